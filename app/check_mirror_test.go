@@ -25,7 +25,7 @@ func commitForTopicID(t *testing.T, b testkafka.Broker, group, topic string, id 
 	require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]kafka.Committed{topic: {0: {Metadata: metadata}}}))
 }
 
-func TestCheckFailsOnTopicIDMismatch(t *testing.T) {
+func TestCheckFailsIfCommitIsForAnotherTopicID(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		base, c := planned(t, b, time.Hour)
 		commitForTopicID(t, b, c.Group.ID, base+"-delay", offset.TopicID{1})
@@ -38,7 +38,7 @@ func TestCheckFailsOnTopicIDMismatch(t *testing.T) {
 	})
 }
 
-func TestCheckWarnsWithoutTopicIDs(t *testing.T) {
+func TestCheckOnlyWarnsIfBrokersDoNotSupportTopicIDs(t *testing.T) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(int16(kmsg.Metadata), 9)
 	b := testkafka.Fake(t, kfake.MaxVersions(versions), kfake.SeedTopics(1, "a", "a-delay", "a-dlq"))

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFixtureCleansUpAfterFailure(t *testing.T) {
+func TestFixtureRunsAllCleanupsInReverseAfterFailure(t *testing.T) {
 	var order []int
 	err := try(func() {
 		f := &fixture{}
@@ -24,7 +24,7 @@ func TestFixtureCleansUpAfterFailure(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrClosed)
 }
 
-func TestTryPropagatesUnexpectedPanic(t *testing.T) {
+func TestTryHelperDoesNotSwallowUnexpectedPanic(t *testing.T) {
 	require.PanicsWithValue(t, "bug", func() { _ = try(func() { panic("bug") }) })
 }
 

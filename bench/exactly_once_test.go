@@ -16,7 +16,7 @@ func TestDuplicateIsCountedWhenAnotherRecordIsLost(t *testing.T) {
 	require.ErrorContains(t, try(func() { append(d, delivery{number: 3}).duplicates(3) }), `"key-0000000003" was not written by this run`)
 }
 
-func TestRecordIsVisibleOnceStableOffsetPassesIt(t *testing.T) {
+func TestRecordCountsAsVisibleOnceLastStableOffsetPassesIt(t *testing.T) {
 	c := deliveries{{number: 0, offset: 4}, {number: 1, partition: 1, offset: 7}}
 	reading := func(second, first, other int64) stableAt {
 		return stableAt{at: time.Unix(second, 0), bounds: map[int32]kafka.Bounds{0: {Stable: first}, 1: {Stable: other}}}

@@ -56,8 +56,8 @@ func (b *bench) windowed(window time.Duration) *bench {
 	return &c
 }
 
-// fullRateWindow returns the period to measure if sending starts now. The period begins after the longest delay, when records fall
-// due as fast as they are sent. b must come from the method windowed.
+// fullRateWindow returns the period to measure if sending starts now. The period begins after the longest delay, because only
+// then do records fall due as fast as they are sent. Call it on the bench that the method windowed returns.
 func (b *bench) fullRateWindow() period { return periodOf(time.Now().Add(b.o.mostDelay), b.o.window) }
 
 func (b *bench) steadyPairs(ctx context.Context, rate, pairs int) {

@@ -27,13 +27,13 @@ func TestGeneratedRetryRecordsAreValid(t *testing.T) {
 	require.ErrorContains(t, err, "not written by this run")
 }
 
-func TestOnlyRetriesWithinMaxDelayAreGenerated(t *testing.T) {
+func TestGeneratedRetryAttemptsAreLimitedByLongestDelay(t *testing.T) {
 	for most, want := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 1, 4 * time.Second: 2, time.Minute: 5, time.Hour: 5} {
 		require.Equal(t, want, stagesWithin(time.Second, most), "%v", most)
 	}
 }
 
-func TestRetryPolicyReachesGeneratedConfig(t *testing.T) {
+func TestGeneratedSchedulerConfigHasGivenRetryPolicy(t *testing.T) {
 	c := configOf(t, "a-retry", settings{retry: "{initial: 2s}"})
 	require.Equal(t, 2*time.Second, c.Sources[0].Retry.Initial)
 	require.Equal(t, maxAttempts, c.Sources[0].Retry.MaxAttempts)

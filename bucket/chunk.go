@@ -24,7 +24,7 @@ const (
 type chunk struct {
 	min, max Key // the smallest and the greatest key of its records
 	data     []byte
-	bin      *bin  // the range of due times that the chunk belongs to; nil for a chunk from farTier.loose, which never grows
+	bin      *bin  // the due-time range that holds the chunk; nil if farTier.loose made the chunk, which then never grows
 	base     int64 // due times are stored relative to base
 	last     int64 // the offset of the record that was added last
 	lane     uint32

@@ -284,7 +284,8 @@ func (f *farTier) take(n int, until int64, dst []record) []record {
 		if c.max.Due > until {
 			dst, s.records = separateLater(dst, start, until, s.records)
 		}
-		// Keep only the n earliest records so far. This lowers the variable bound, so that the loop decodes fewer chunks.
+		// Keep only the n earliest records found so far. The latest of them becomes the new bound, and chunks that begin
+		// after the bound need not be decoded.
 		if more := len(dst) - from - n; more >= 0 && (bound == Endless || more >= max(n/4, maxLoose)) {
 			trim()
 		}

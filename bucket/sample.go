@@ -57,7 +57,7 @@ func (x *Index) Sample(s Sampler) (exact bool) {
 }
 
 // eachSecond calls visit for each second in [from, to) in which records are due. If there may be more than limit
-// such seconds, it visits only every n-th, and returns n as stride.
+// such seconds, it visits only a sample of them: one in every stride.
 func (t *nearTier) eachSecond(from, to int64, limit int, visit func(sampledSecond)) (stride int) {
 	if t.n == 0 {
 		return 1
@@ -84,7 +84,7 @@ type sampledSecond struct {
 	s         *second
 	run       *run // the delivery order of the records in s; nil until the first of them is popped
 	start     int64
-	n, weight int // how many records the second has, and how many they stand for in the sample
+	n, weight int // the number of records in s, and the number of records that s represents in the sample
 }
 
 func (t *nearTier) sampled(number int64, s *second, stride int) sampledSecond {
@@ -126,8 +126,8 @@ func (r *sampleReader) share(n int) (read, weight int) {
 	return min(n, weight/r.every), weight
 }
 
-// report passes a sampled record to Sampler.Record. It is the i-th of read samples that together stand for weight records, and
-// gets an equal part of that weight.
+// report passes one sampled record, number i of its group, to Sampler.Record. The parameter read is the number of samples in
+// the group, and weight is the number of records that they represent. Each sample gets an equal part of weight.
 func (r *sampleReader) report(e record, i, read, weight int) {
 	if e.due < r.From || e.due >= r.To {
 		return

@@ -40,7 +40,7 @@ func number(n *int64, unit int64) data {
 	return strconv.AppendInt(nil, *n/unit, 10)
 }
 
-func TestSend(t *testing.T) {
+func TestLibraryDelayedRecordsParseToExpectedTargetAndDueTime(t *testing.T) {
 	require.EqualValues(t, now, section[int64](t, "now_ms"))
 	each(t, "send", func(t *testing.T, v send) {
 		q, refusal := parse(v.record(), false)
@@ -55,7 +55,7 @@ func TestSend(t *testing.T) {
 }
 
 // The libraries refuse only what the scheduler would dead-letter.
-func TestBadSend(t *testing.T) {
+func TestSchedulerRefusesEverySendThatLibrariesReject(t *testing.T) {
 	each(t, "bad_send", func(t *testing.T, v send) {
 		c := v.Call
 		v.Want = record{Topic: "orders-delay", Headers: c.Headers.with(delay.HeaderTargetTopic, c.Topic).
@@ -66,7 +66,7 @@ func TestBadSend(t *testing.T) {
 	})
 }
 
-func TestCancel(t *testing.T) {
+func TestSchedulerRecognisesOnlyValidLibraryCancels(t *testing.T) {
 	each(t, "cancel", func(t *testing.T, v send) {
 		require.Equal(t, delay.Effect{Kind: delay.Cancels, Name: v.Call.Name, Extended: true}, delay.EffectOf(v.record()))
 	})
@@ -77,7 +77,7 @@ func TestCancel(t *testing.T) {
 }
 
 // A new event that fails is at its first attempt, and nothing on it names another origin.
-func TestNewEvent(t *testing.T) {
+func TestLibraryNewEventInheritsNoFailureHistory(t *testing.T) {
 	each(t, "new_event", func(t *testing.T, v struct{ Want headers }) {
 		event := record{Topic: "invoices", Headers: v.Want}.read()
 		require.False(t, (&delay.Rules{Retry: true}).MeantForUs(event.Headers))
@@ -85,7 +85,7 @@ func TestNewEvent(t *testing.T) {
 	})
 }
 
-func TestSubscription(t *testing.T) {
+func TestLibrariesAndGoConsumerReadAndWriteSameTopics(t *testing.T) {
 	each(t, "subscription", func(t *testing.T, v struct {
 		Group                 string
 		Topics, Reads, Writes []string
@@ -123,14 +123,14 @@ func (v consumed) failure() *delay.Failure {
 	}
 }
 
-func TestHandled(t *testing.T) {
+func TestLibrariesAndGoConsumerHandleSameRecords(t *testing.T) {
 	each(t, "handled", func(t *testing.T, v consumed) {
 		o := retry.ConsumerOptions{Group: v.Group, Topics: []string{v.Topic}}
 		require.Equal(t, v.Handled, slices.Contains(o.Reads(), v.Record.Topic))
 	})
 }
 
-func TestFailure(t *testing.T) {
+func TestLibrariesAndGoWriteSameRetriesAndDeadLetters(t *testing.T) {
 	each(t, "failure", func(t *testing.T, v consumed) {
 		f := v.failure()
 		out := f.Retry(v.Record.read(), delay.RetryTopic(v.Topic))
@@ -146,14 +146,14 @@ func TestFailure(t *testing.T) {
 	})
 }
 
-func TestPointer(t *testing.T) {
+func TestLibrariesAndGoWriteSamePositionOnlyDeadLetter(t *testing.T) {
 	each(t, "pointer", func(t *testing.T, v consumed) {
 		out := v.failure().Pointer(v.Record.read(), delay.DeadLetterTopic(v.Topic), delay.Reason(v.Reason))
 		require.Equal(t, delay.Outgoing{Topic: v.Want.Topic, Key: v.Want.Key, Headers: v.Want.Headers.list()}, out)
 	})
 }
 
-func TestPartition(t *testing.T) {
+func TestLibrariesAndSchedulerMapKeyToSamePartition(t *testing.T) {
 	each(t, "partition", func(t *testing.T, v struct {
 		Key                   data
 		Partitions, Partition int32

@@ -226,7 +226,7 @@ func TestGeneratedFilesAreUpToDate(t *testing.T) {
 }
 
 // Every key must have a comment that begins with its name, ends with a full stop, and states its real default.
-func TestKeyCommentsStateRealDefaults(t *testing.T) {
+func TestConfigFieldCommentsStateRealDefaults(t *testing.T) {
 	t.Parallel()
 	c := readComments(t)
 	source := defaultSource()

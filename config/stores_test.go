@@ -50,7 +50,7 @@ func TestBadKeyStoreOrKerberosSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestStorePasswordsAreNotShown(t *testing.T) {
+func TestShownConfigHidesKeyStorePasswords(t *testing.T) {
 	storeFiles(t)
 	c := load(t, `kafka:
   tls: {enabled: true, truststore_file: me.p12, truststore_password: geheim, keystore_file: me.p12, keystore_password: geheim, key_password: geheim}

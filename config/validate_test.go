@@ -93,7 +93,7 @@ func TestValidationErrorsNameKeyValueAndFix(t *testing.T) {
 	}
 }
 
-func TestKeepSchedulingHeadersIsValidWithoutRetry(t *testing.T) {
+func TestKeepSchedulingHeadersIsAllowedWithoutRetrySource(t *testing.T) {
 	c := load(t, "sources: [{topics: ['*-delay']}]\nforward: {keep_scheduling_headers: true}\n")
 	require.True(t, c.Forward.KeepSchedulingHeaders)
 }
@@ -148,7 +148,7 @@ sources:
 	require.Equal(t, TargetRules{Deny: []string{"c"}}, c.TargetsOf(&c.Sources[1]))
 }
 
-func TestUnreachableTopicPatternWarns(t *testing.T) {
+func TestTopicPatternShadowedByEarlierSourceWarns(t *testing.T) {
 	c := load(t, `
 sources:
 - topics: ["*-delay"]

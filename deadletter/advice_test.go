@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-func TestRetriableErrorsAreClassedAsTemporary(t *testing.T) {
+func TestErrorsLikeTimeoutsAndOutagesAreClassedAsTemporary(t *testing.T) {
 	for _, e := range [][2]string{
 		{"java.net.SocketTimeoutException", "Read timed out"},
 		{"java.util.concurrent.TimeoutException", ""},

@@ -158,8 +158,8 @@ func (l *loader) flush(ctx context.Context) error {
 	return l.handOver(ctx)
 }
 
-// handOver marks the batch's skipped dead letters in the journal, and then passes the batch to the sender. The order matters:
-// once the batch commits its offset, every unmarked dead letter below that offset counts as sent.
+// handOver stores in the replay journal which dead letters were skipped, and only then passes the batch to the sender. Once the
+// batch commits its offset, every dead letter below that offset counts as sent, unless it is stored as skipped.
 func (l *loader) handOver(ctx context.Context) error {
 	b := l.next
 	if err := l.flushSkips(ctx); err != nil {

@@ -86,7 +86,7 @@ func randomDeadLetter(x *rand.Rand, log Log, now time.Time) (delay.Record, Incid
 
 // Error messages that differ only in their numbers share a cache key. They must still get separate error groups
 // if the numbers are codes, such as an HTTP status.
-func TestScanCacheReturnsCorrectErrorGroup(t *testing.T) {
+func TestScanFindsSameErrorGroupWithCacheAsWithout(t *testing.T) {
 	seed := testseed.Get(t)
 	x := rand.New(rand.NewPCG(seed, 0))
 	parts := []string{

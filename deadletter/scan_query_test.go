@@ -116,7 +116,7 @@ func TestScanNeverRevealsMaskedValues(t *testing.T) {
 	})
 }
 
-func TestScanMergesErrorGroupsBeyondLimit(t *testing.T) {
+func TestScanMergesErrorGroupsOverLimitIntoOneGroup(t *testing.T) {
 	c := newScanGroups(time.Now())
 	for n := range 2 * maxScanGroups {
 		c.add([]*groupDelta{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}})

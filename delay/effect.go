@@ -43,7 +43,7 @@ const (
 // headers, never on the configuration. The caller decides whether a cancelled record must also have the same key.
 type Effect struct {
 	Kind EffectKind
-	Name []byte // aliases the record
+	Name []byte // the value of delay-name or delay-cancel; it shares the record's memory
 	// Extended is set if the record has a header that release 0.1.0 ignores: delay-name, delay-cancel,
 	// delay-expires-at, delay-control or delay-carry.
 	Extended bool
@@ -121,8 +121,8 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 	return e, ""
 }
 
-// read returns whether the record has a delay-name and when it expires, or why those headers are invalid. A returned
-// Refusal has FromRules set, meaning that another process may accept the record: release 0.1.0 ignores these headers.
+// read returns whether the record has a delay-name and when it expires, or why those headers are invalid. For a malformed header
+// it sets Refusal.FromRules, which says that another process may accept the record. Release 0.1.0 would: it ignores these headers.
 func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires int64, ref *Refusal) {
 	e, problem := f.effect(rec)
 	named = e.Kind == Replaces

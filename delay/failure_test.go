@@ -55,7 +55,7 @@ func TestConsumerDeadLetterHasReasonAndOrigin(t *testing.T) {
 	requireNoHeader(t, out.Headers, "dlq-pointer")
 }
 
-func TestOversizeDeadLetterPointsToFailedRecord(t *testing.T) {
+func TestDeadLetterOfOversizeRecordHasPositionInsteadOfValue(t *testing.T) {
 	rec := record("orders", nil)
 	rec.Key, rec.Value = []byte("k"), make([]byte, 2<<20)
 	out := down("").Pointer(rec, "orders-dlq", delay.ReasonRecordTooLarge)
@@ -69,7 +69,7 @@ func TestOversizeDeadLetterPointsToFailedRecord(t *testing.T) {
 
 // The scheduler would refuse these retry counts. Failure.Retry overwrites them, so that the record is still
 // retried.
-func TestRetryToleratesInvalidCounts(t *testing.T) {
+func TestRetryRecordGetsValidCountDespiteInvalidCountHeader(t *testing.T) {
 	for name, tt := range map[string]struct {
 		headers []delay.Header
 		want    string
@@ -132,7 +132,7 @@ func TestFailureHeadersOfAnotherTopicAreDropped(t *testing.T) {
 	require.Equal(t, "orders-billing-redelivery", accept(t, retryRules(), &delay.Record{Topic: out.Topic, Timestamp: now, Headers: out.Headers}).Target)
 }
 
-func TestRetryIsRoutedDespiteWrongOriginalTopic(t *testing.T) {
+func TestRetryReturnsToItsTopicDespiteWrongOriginalTopicHeader(t *testing.T) {
 	for name, hs := range map[string][]delay.Header{
 		"nothing":      nil,
 		"another":      headers("original-topic", "carts", "original-offset", "5"),

@@ -45,7 +45,7 @@ func requirePrintable(t *testing.T, what, text string, limit int) {
 	}
 }
 
-func TestHostileHeadersAreSanitised(t *testing.T) {
+func TestHostileHeadersYieldValidTargetOrPrintableDeadLetter(t *testing.T) {
 	good := headers("target-topic", "orders", "delay-ms", "5000")
 	origin := delay.Origin{Topic: "orders-delay", Partition: 3, Offset: 17}
 	for _, name := range names {

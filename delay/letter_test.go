@@ -43,7 +43,7 @@ func TestReadLetterLeavesUnreadableFieldsEmpty(t *testing.T) {
 	require.Equal(t, base, delay.ReadLetter(record("", headers("dlq-time", "253402300800000"))).Died, "no date can say the year 10000")
 }
 
-func TestDeadLetterReportsHighestAttemptCount(t *testing.T) {
+func TestReadLetterTakesHighestAttemptCountAmongHeaders(t *testing.T) {
 	for _, tt := range []struct {
 		headers []delay.Header
 		want    int32

@@ -28,8 +28,8 @@ func (h *history) letterConflict(rec *Record) string {
 	}
 	why := describeConflict(h.Conflict(p.Topic, false))
 	if t := h.Get(dialect.DLQDetail); why == "" && t != nil {
-		// The headers may instead conflict with the source's business_topic setting, which is not known here. The
-		// scheduler has then described that conflict in the dlq-detail header.
+		// The headers agree with each other, but may contradict the source's business_topic setting, which this code cannot see.
+		// If they did, the scheduler described the conflict in the dlq-detail header, so take the text from there.
 		if found, _, ok := bytes.Cut(t.Bytes, []byte(conflictAdvice)); ok {
 			return oneLine(string(found), maxDetail)
 		}
@@ -75,8 +75,8 @@ func (h *history) returnsToSource() bool {
 // conflictAdvice is the fix that dlq-detail suggests when a record's headers disagree about its original topic.
 const conflictAdvice = ": do not copy failure headers to other records, or set " + HeaderTargetTopic
 
-// conflict describes how a record's headers disagree about its original topic, or returns "". It checks the
-// headers against r.BusinessTopic if that is set, and otherwise against topic.
+// conflict describes how a record's headers disagree about its original topic, or returns "". The parameter topic is where
+// the record was read. If r.BusinessTopic is set, the headers are compared with that topic instead.
 func (r *Rules) conflict(h *dialect.History, topic string) string {
 	if r.BusinessTopic == "" {
 		return describeConflict(h.Conflict(topic, false))

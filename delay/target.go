@@ -60,8 +60,8 @@ func (p *Parser) readTarget(f *fields, q *Request) *Refusal {
 	return nil
 }
 
-// named returns the target topic that the headers specify, and the name of the header that specifies it.
-// grouped is set if the target is a consumer group's redelivery topic.
+// named returns the target topic that the record's headers specify, or nil. The result "what" is the name of the header
+// that specifies it. grouped is set if the target is a consumer group's redelivery topic.
 func (t *targets) named(f *fields) (name []byte, what string, grouped bool) {
 	if f.target != nil {
 		return f.target.Value, HeaderTargetTopic, false
@@ -76,7 +76,8 @@ func (t *targets) named(f *fields) (name []byte, what string, grouped bool) {
 	return origin.Bytes, origin.Spec.Name, false
 }
 
-// derived returns the default target: the business topic, or the group's redelivery topic.
+// derived returns the target of a record whose headers name none. That is base, the business topic, or the consumer group's
+// redelivery topic if the record has a target-group header.
 func (t *targets) derived(base string, group *Header) []byte {
 	t.scratch = append(t.scratch[:0], base...)
 	if group != nil {
@@ -122,7 +123,7 @@ func (t *targets) judge(name []byte) *verdict {
 	v := t.known[string(name)]
 	if v == nil {
 		if len(name) > maxTopicName {
-			return &verdict{why: illegal} // not cached, because its length is unbounded
+			return &verdict{why: illegal} // Do not cache an overlong name, which could take any amount of memory.
 		}
 		v = t.decide(string(name))
 		t.remember(v)
@@ -190,7 +191,7 @@ func (t *targets) allowed(name string) bool {
 // number of characters and ? for one.
 func MatchGlob(pattern, name string) bool {
 	p, n := 0, 0
-	star, mark := -1, 0 // the last * and where its match ends so far
+	star, mark := -1, 0 // the index of the last * in pattern, and the index in name at which its match ends so far
 	for n < len(name) {
 		switch {
 		case p < len(pattern) && pattern[p] == '*':

@@ -16,7 +16,7 @@ import (
 
 // Bytes in flight never exceed the limit plus one record for each active lane, and each lane gets its
 // minimum.
-func TestInFlightBytesAreBoundedAndShared(t *testing.T) {
+func TestInFlightBytesAreBoundedAndEachLaneGetsItsMinimum(t *testing.T) {
 	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	const lanes, limit = 20, 1 << 20
@@ -67,7 +67,7 @@ func TestInFlightBytesAreBoundedAndShared(t *testing.T) {
 	require.Zero(t, r.excess)
 }
 
-func TestEqualSizedRecordsStayWithinInFlightLimit(t *testing.T) {
+func TestLanesFilledInTurnStayWithinInFlightByteLimit(t *testing.T) {
 	r := newCapacity(1<<20, 100)
 	var used [100]int64
 	for i := range used {
@@ -153,7 +153,7 @@ func TestSourcePartitionsShareTargetFairly(t *testing.T) {
 }
 
 // In-flight capacity is reserved for a port that then sends nothing. Other ports must wait only until the reservation expires.
-func TestUnusedInFlightReservationExpires(t *testing.T) {
+func TestInFlightCapacityReservedForIdlePortIsReleased(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.silent = true })
 		p := w.open("a-delay", 0)
@@ -177,7 +177,7 @@ func TestUnusedInFlightReservationExpires(t *testing.T) {
 	})
 }
 
-func TestStoppedSenderUnblocksWaitingSenders(t *testing.T) {
+func TestPortThatStopsWaitingForCapacityUnblocksOtherPorts(t *testing.T) {
 	for name, leave := range map[string]func(p *Port){
 		"withdraw": (*Port).Withdraw, "abandon": (*Port).Abandon, "close": (*Port).Close,
 	} {

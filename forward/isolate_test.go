@@ -186,7 +186,7 @@ func TestOrderSurvivesLeaderFailures(t *testing.T) {
 
 // After a restart, records may be queued for an isolated partition whose health this process does not
 // know yet.
-func TestFailedPartitionIsTestedAfterRestart(t *testing.T) {
+func TestIsolatedPartitionGetsOnlyTrialRecordsAfterRestart(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(12, 3))
 		w.cluster.set("orders", func(t *topic) { t.delay = 3 * time.Second }) // the producer's retries take this long
@@ -224,7 +224,7 @@ func (s *stalled) Produce(name string, records []delay.Outgoing) {
 }
 
 // A probe must wait for Send calls in progress. Otherwise their records would overtake earlier ones that must be resent.
-func TestProbeWaitsForSendsInProgress(t *testing.T) {
+func TestFailedPartitionIsNotProbedUntilSendCallsReturn(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		slow := w.open("a-delay", 0)
 		through := &stalled{cluster: w.cluster, port: slow, ends: make(chan struct{})}
@@ -249,7 +249,7 @@ func TestProbeWaitsForSendsInProgress(t *testing.T) {
 	})
 }
 
-func TestFailingPartitionGetsOwnLaneAtLaneLimit(t *testing.T) {
+func TestFailingPartitionIsIsolatedEvenWhenMaxLanesIsReached(t *testing.T) {
 	inBubble(t, Options{MaxLanes: 10}, []string{"orders"}, func(w *world) {
 		inventor := w.owner("b-delay", 0)
 		for i := range int64(20) {

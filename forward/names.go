@@ -62,7 +62,7 @@ func (c *nameCache) sweep(at, keep time.Duration) {
 // tokenBucket is a rate limiter that allows bursts.
 type tokenBucket struct {
 	burst  float64
-	rate   float64 // per second
+	rate   float64 // tokens added per second
 	left   float64
 	filled time.Duration
 }

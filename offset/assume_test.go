@@ -83,7 +83,7 @@ func liveWithTransactions(t *testing.T, seed uint64, steps int) (fitted, refused
 	return fitted, refused
 }
 
-func TestTransactionalCommitMatchesModel(t *testing.T) {
+func TestCommitsStayCorrectUnderRandomTransactions(t *testing.T) {
 	var fitted, refused int
 	for seed := range testseed.Range(t, uint64(*worldFlag/4)) {
 		a, b := liveWithTransactions(t, seed, 150)
@@ -143,7 +143,7 @@ func FuzzEncodeWhole(f *testing.F) {
 
 // A process with little memory sends the first records of a lagging lane before it has read the later ones. The commit needs
 // a horizon for each of the two offset ranges: with only one, half of the later records would be exceptions.
-func TestCommitWhileRereadingLosesNoProgress(t *testing.T) {
+func TestCommitDuringRebuildKeepsAllCompletedRecords(t *testing.T) {
 	const n, limit = 6000, 512
 	r := rand.New(rand.NewPCG(1, 2))
 	all := make([]flight, n)

@@ -76,7 +76,7 @@ type segmentPlan struct {
 // setPlan is a Set that is prepared for encoding. To meet a size limit, it can leave out the highest offsets.
 type setPlan struct {
 	set      *Set
-	segments []segmentPlan // ascending by from
+	segments []segmentPlan // sorted by their first offset
 	controls []byte        // the encoded data about cancel requests and copies; nil in metadata format ds1
 	most     int           // the size limit in bytes
 	cut      int64         // offsets from here on are not written
@@ -110,8 +110,8 @@ func newSetPlan(s *Set, most int) setPlan {
 	return p
 }
 
-// capList shortens a list of offset ranges that is certain to exceed the size limit, given that a range takes at least two bits.
-// It then lowers p.cut, so that the commit leaves out all offsets from the first dropped range on.
+// capList truncates a list that has more offset ranges than could fit in the commit, where a range takes at least two bits.
+// It also lowers p.cut, so that the commit leaves out all offsets from the first dropped range on.
 func (p *setPlan) capList(spans []span) []span {
 	if most := 4 * p.most; len(spans) > most {
 		p.cut = min(p.cut, spans[most].from)
@@ -157,7 +157,7 @@ func (p *setPlan) size(cut int64) int64 {
 	return n
 }
 
-// append encodes the set, leaving out the offsets from p.cut on.
+// append appends the set's encoding to dst. It leaves out the offsets at or above p.cut.
 func (p *setPlan) append(dst []byte) []byte {
 	s := p.set
 	dst = append(dst, s.TopicID[:]...)
@@ -196,8 +196,8 @@ func (h *Hold) append(dst []byte, offset int64) []byte {
 	return binary.AppendVarint(dst, h.Since)
 }
 
-// nextDue returns the due time relative to which the next segment's due time is encoded. That is s.horizon.Due if it is a real
-// time, and otherwise the previous base, due.
+// nextDue returns the base for the next segment's due time, which is encoded as a difference from that base. The base is this
+// segment's horizon. If the horizon is missing or is not a real time, the base stays at the parameter due.
 func (s *segment) nextDue(due int64) int64 {
 	if s.horizon == noKey || s.horizon.Due == Refused {
 		return due
@@ -211,7 +211,7 @@ func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(s.from-offset))
 	dst = binary.AppendUvarint(dst, uint64(min(s.to, cut)-s.from))
-	if s.stale || s.lenient { // The range comes from an earlier commit that was written under other settings.
+	if s.stale || s.lenient { // The segment was taken over from an earlier commit, written under other parsing settings.
 		flags |= flagStale
 	}
 	if s.whole {
@@ -264,7 +264,7 @@ func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
 }
 
 // encodePlain returns the set as commit metadata of at most limit characters, and the first offset that it left out to fit.
-// Unlike encode, it adds no extra entries for the header-parsing settings (Readings).
+// Unlike encode, it does not add the extra segment that says how record headers were parsed (Readings).
 func (s *Set) encodePlain(limit int) (string, int64) {
 	limit = min(max(limit, len(prefix)), maxMetadata)
 	most := encoding.DecodedLen(limit - len(prefix))

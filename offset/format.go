@@ -10,18 +10,19 @@ type Format uint8
 
 // The formats of commit metadata.
 const (
-	// DS1 can be read by every release. It stores nothing about cancel requests: neither their results nor Set.Floor.
+	// DS1 can be read by every release. It stores nothing about cancels by offset: neither their results nor how far a restart
+	// must read to see them (Set.Floor).
 	DS1 Format = iota
-	// DS2 adds Set.Floor, the results of cancel requests and partitioner ids. It also allows format ds3, which stores which
+	// DS2 adds cancels by offset (their results and Set.Floor) and partitioner ids. It also allows format ds3, which stores which
 	// copies of pending records were accepted.
 	DS2
-	// DS2AllLanes is like DS2, but has no fixed limit on how many lagging lanes a commit describes by a due time of their own.
-	// Only the size of the metadata limits them.
+	// DS2AllLanes is like DS2, but a commit may hold a separate due-time cutoff for any number of lagging lanes.
+	// Only the size of the metadata limits their number.
 	DS2AllLanes
 )
 
-// charactersPerLane is the commit metadata budgeted for each lagging lane: half for the due time up to which its records are
-// done, and half for the offsets of those that are still pending.
+// charactersPerLane is how many characters of commit metadata are budgeted for each lagging lane. Half are for the lane's
+// due-time cutoff, and half for the offsets of its records that are still pending.
 const charactersPerLane = 42
 
 // Version returns the format version of commit metadata, or 0 if its prefix is unknown.
@@ -54,8 +55,8 @@ func (f Format) restrict(s *Set) *Set {
 	}
 	s.Floor, s.receipts = 0, nil
 	for i := range s.segments {
-		// Format ds1 cannot hold a due-time cutoff for this many lanes. Use the earliest cutoff for all lanes, so that no
-		// pending record counts as done.
+		// Format ds1 limits how many lanes can have their own due-time cutoff. Above that limit, give all lanes the earliest
+		// cutoff, so that no pending record counts as done.
 		if seg := &s.segments[i]; seg.hasManyLanes() {
 			for _, l := range seg.horizons() {
 				seg.horizon = earlier(seg.horizon, l.done)

@@ -5,18 +5,18 @@ const (
 	samplesEvery = 512
 )
 
-// dueSample records a moment in due order: the latest record that had fallen due, and how many had fallen due in total.
+// dueSample is one sample of sending progress: the key of the latest record that had fallen due, and how many had in total.
 type dueSample struct {
 	lastDue Key
 	total   int64
 }
 
-// dueHistory keeps samples of how far sending had got in due order, for about the last hundred thousand due records. If a commit
-// is too large, it counts records as done only up to one of these samples. The sample's record count then gives an upper bound on
-// the completed records that the commit leaves out.
+// dueHistory keeps samples of sending progress, in due order, for about the last hundred thousand due records. A commit that
+// would be too large falls back to an earlier sample, and counts only the records up to that sample as done. The number of
+// records that fell due after the sample is an upper bound on the completed records that such a commit leaves out.
 type dueHistory struct {
-	every int64 // records between two samples
-	since int64 // records since the last sample
+	every int64 // how many records fall due between two samples
+	since int64 // how many records have fallen due since the last sample
 	total int64
 	ring  []dueSample
 	next  int // the index of the oldest sample, once the ring is full

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAbortedTxnLeavesHeldDeadLetterPending(t *testing.T) {
+func TestHeldInvalidRecordStaysPendingIfItsTransactionAborts(t *testing.T) {
 	tr := New(Options{})
 	tr.SetHold(&Hold{Below: 3, Due: 100, Decided: true})
 	for at := range int64(3) {

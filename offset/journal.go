@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// charactersPerSpan limits the completed offsets in commit metadata to one range for every 8 characters of its size limit,
-	// which fills about a quarter of it. If there are more ranges, they move to the progress topic.
+	// charactersPerSpan limits the ranges of completed offsets in commit metadata: one range for every 8 characters of the size limit.
+	// That many ranges fill about a quarter of the metadata. If there are more, they move to the progress topic.
 	charactersPerSpan = 8
 	// collectEvery is how many newly completed offsets may accumulate before they are sorted into
 	// ranges. It keeps each sort short.
@@ -22,8 +22,8 @@ const (
 	// snapshotSpans is the most offset ranges in one Write of a full listing of the completed offsets.
 	// Later Writes store the rest.
 	snapshotSpans = 1 << 15
-	// All completed offsets are written to the progress topic again (a snapshot) after maxDeltas records with only additions.
-	// That also happens once those records take twice the bytes of the last snapshot, plus minDeltaBytes.
+	// These constants decide when a new full listing of the completed offsets (a snapshot) is written to the progress topic. One is
+	// due after maxDeltas incremental records, or once those records take twice the last snapshot's bytes plus minDeltaBytes.
 	maxDeltas     = 256
 	minDeltaBytes = 16 << 10
 )
@@ -50,7 +50,7 @@ type Journal struct {
 	position int64
 
 	snapshot   *snapshot // the full listing of completed offsets that is being written, or nil
-	checkpoint *Set      // the state at the last finished WriteNow, for Checkpoint
+	checkpoint *Set      // the completed set that the last finished WriteNow stored; Checkpoint encodes it
 	branch     *branch   // the progress records that the last WriteBatch wrote for an open transaction, or nil
 }
 
@@ -71,9 +71,9 @@ type snapshot struct {
 	next, to int64 // the offsets in [next, to) are still to be written
 }
 
-// Journal returns the writer of the tracker's exact offsets, and creates it if necessary. Do not keep the result, because any
-// call on the tracker may replace it. After a restart from a commit without exact offsets, the result is nil until the offsets
-// that the commit describes have been read again.
+// Journal returns the tracker's Journal, which stores exact completed offsets, and creates it if necessary. Do not keep the result:
+// any call on the tracker may replace it. After a restart from a commit without exact offsets, the result is nil until the
+// records that the commit describes have been read again.
 func (t *Tracker) Journal() *Journal {
 	if t.journal == nil && (t.exact != nil || !t.restored.active() && t.Skippable() == 0) {
 		t.journal = &Journal{enc: &t.encoder}
@@ -81,8 +81,8 @@ func (t *Tracker) Journal() *Journal {
 	return t.journal
 }
 
-// add notes that a record is no longer pending. It ignores offsets from j.position on, because the method collect will find those
-// by scanning the tracker. j may be nil.
+// add notes that the record at offset is no longer pending. It ignores offsets at or above j.position, which the journal has not
+// scanned yet: the method collect will find them in the tracker. j may be nil.
 func (j *Journal) add(offset int64) {
 	if j != nil && offset < j.position {
 		j.ended = append(j.ended, offset)
@@ -180,8 +180,8 @@ func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 }
 
 // WriteNow returns a Write that stores all offsets completed so far in the progress topic, or nil. Use it when they do not fit in
-// a commit and no commit is in flight. After the Write, Checkpoint returns a commit of the state at this call, which is useful if
-// the offsets completed since then do not fit either.
+// a commit and no commit is in flight. Offsets that complete during the Write may not fit in a commit either. In that case,
+// Checkpoint returns a commit without them.
 func (j *Journal) WriteNow(limit int, now int64) *Write {
 	if j.collect(); j.writing != nil || !j.whole || len(j.tail) == 0 {
 		return nil
@@ -275,7 +275,7 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 	return len(w.links) > 0 || w.partEnd > 0
 }
 
-// set returns the Set for a commit of exact offsets, with everything but the list of completed offsets, which the caller adds.
+// set returns the Set from which a commit of exact offsets is encoded. The caller must add the completed offsets to it.
 func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
@@ -284,8 +284,9 @@ func (j *Journal) set(limit int, batch []span) *Set {
 	return enc.format.restrict(s)
 }
 
-// Encode returns a commit of at most limit characters, and reports whether it fits. The commit also lists the offsets
-// in batch as completed, without changing the tracker. Encode may reorder batch. It requires Tracker.IsExact.
+// Encode returns a commit of at most limit characters, and reports whether the completed set fits. Tracker.IsExact must be true.
+// batch has the offsets that an open transaction completes. The commit lists them as completed, but the tracker is not changed.
+// Encode may reorder batch.
 func (j *Journal) Encode(limit int, batch []int64, now int64) (Encoded, bool) {
 	enc := j.enc
 	if j.collect(); !j.whole {
@@ -344,18 +345,18 @@ func (j *Journal) Committing() {
 type Write struct {
 	now                int64
 	delta, part, batch []span
-	position, partEnd  int64 // the offsets at which the lists delta and part end; partEnd is 0 unless a full listing is being written
+	position, partEnd  int64 // the source offsets at which delta and part end; partEnd is 0 unless part belongs to a full listing
 	parent             link
 	verify             []link
 
-	// Only the journal's goroutine uses these fields.
+	// Only the goroutine that owns the Journal uses the next two fields.
 	checkpoint *Set
 	abandoned  bool
 
-	// Only Run uses these fields until it returns.
+	// While the method Run is running, only Run may use the fields below.
 	records  []record
 	links    []link
-	happened int // the index in records of the first record that lists an open transaction's offsets
+	happened int // records[happened:] list an open transaction's offsets; the earlier records list completed ones
 	err      error
 }
 
@@ -402,9 +403,9 @@ func (w *Write) run(ctx context.Context, log ProgressLog, source string, partiti
 	return nil
 }
 
-// explain classifies err, a failure to read an older record of the progress topic. If the record just written is readable, only
-// the older one is unavailable, as when its partition has no leader. explain then wraps err in ErrProgressGone, which makes the
-// journal write all completed offsets again.
+// explain classifies err, a failure to read an older record of the progress topic. It tests whether the record just written is
+// readable. If so, only the older record is unavailable, for example because its partition has no leader. explain then wraps
+// ErrProgressGone around err, so that the journal writes all completed offsets again.
 func (w *Write) explain(ctx context.Context, log ProgressLog, err error) error {
 	if len(w.links) == 0 || errors.Is(err, ErrProgressGone) {
 		return err

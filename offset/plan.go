@@ -42,9 +42,9 @@ func (s step) coding() coding { return coding(s &^ sameBlock) }
 type costs [codings]int64
 
 const (
-	headerBits   = 32                // the size assumed for a block's header; only a block too large for any metadata needs more
+	headerBits   = 32                // the size assumed for a block's header; any block that fits in a commit needs no more
 	listBytes    = 5                 // the most bytes that a list's count of blocks takes
-	longSpan     = int64(1) << 40    // a longer span is always encoded as a run
+	longSpan     = int64(1) << 40    // a longer offset range is always encoded as a start and a length
 	infiniteCost = math.MaxInt64 / 4 // more than the size of any list
 )
 
@@ -129,7 +129,7 @@ func (p *listPlan) below(cut int64) int {
 	return i
 }
 
-// size returns an upper bound on the encoded bytes of the list's offsets below cut.
+// size returns an upper bound on the list's encoded bytes if only its offsets less than cut are encoded.
 func (p *listPlan) size(cut int64) int64 {
 	n := p.below(cut)
 	if n == 0 {
@@ -138,7 +138,7 @@ func (p *listPlan) size(cut int64) int64 {
 	return listBytes + (p.cost[n]+7)/8
 }
 
-// append writes the offsets below cut. Nothing is written if there are none.
+// append appends the encoding of the list's offsets that are less than cut to dst. It appends nothing if there are none.
 func (p *listPlan) append(dst []byte, cut int64) []byte {
 	n := p.below(cut)
 	if n == 0 {

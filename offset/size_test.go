@@ -180,7 +180,7 @@ func TestCommitStaysSmallInSingleTargetBurst(t *testing.T) {
 	requireSameAfterRestart(t, f, e)
 }
 
-func TestCommitFitsWithSlowAcks(t *testing.T) {
+func TestCommitOmitsNoCompletedRecordWhenAcksAreSlow(t *testing.T) {
 	skipRaced(t)
 	r := rand.New(rand.NewPCG(7, 8))
 	f, _ := steadyFlow(900_000, func() int64 { return 250 + r.Int64N(500) })

@@ -9,7 +9,7 @@ import (
 type window struct {
 	start     int64 // the offset at which reading began
 	low, next int64 // the watermark and the reading position
-	started   bool  // a record was given to Read or Keep
+	started   bool  // the tracker has been given at least one record, through Tracker.Read or Tracker.Keep
 	pending   offsetSet
 }
 
@@ -34,7 +34,8 @@ func (w *window) advance(next int64) bool {
 	return true
 }
 
-// raiseLow moves the watermark to the next pending record, if offset, which is no longer pending, was the watermark.
+// raiseLow is called when the record at offset is no longer pending. If the watermark was at that record, it moves to the
+// next pending record, or to the reading position if there is none.
 func (w *window) raiseLow(offset int64) {
 	if offset == w.low {
 		w.low = w.next

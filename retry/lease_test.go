@@ -31,7 +31,7 @@ func TestNoHandlerStartsAfterLeaseExpires(t *testing.T) {
 
 // When a paused process resumes, a worker may run before the partition's goroutine, so it must check
 // the lease itself.
-func TestWorkerStopsWhenLeaseExpires(t *testing.T) {
+func TestWorkerHandlesNoMoreRecordsWhileLeaseIsExpired(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.frozen = 30 * time.Second
 		k.append("orders", 0, "bad")

@@ -56,7 +56,7 @@ func TestMultiplierOfOneGivesConstantInterval(t *testing.T) {
 	require.Equal(t, time.Second, got)
 }
 
-func TestStepsSetRetryIntervals(t *testing.T) {
+func TestRetryIntervalsFollowConfiguredList(t *testing.T) {
 	steps := []time.Duration{30 * time.Second, 5 * time.Minute, time.Hour}
 	p := newPolicy(t, retry.Policy{Steps: steps, MaxInterval: time.Minute, MaxAttempts: retry.Unset})
 	for i, want := range steps {
@@ -133,7 +133,7 @@ func TestMaxAgeEndsRetries(t *testing.T) {
 	require.Empty(t, refusal, "no limit")
 }
 
-func TestNewListsAllPolicyErrors(t *testing.T) {
+func TestInvalidRetryPolicyErrorListsEveryProblem(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(p *retry.Policy)

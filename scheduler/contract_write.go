@@ -12,8 +12,8 @@ import (
 // Otherwise a plain commit that arrived late could overwrite the commit of a later transaction.
 type Transactor interface {
 	// Transact writes the commit and the records, if any, in one transaction. It never blocks. The forwarder learns each record's
-	// outcome before c.Done is called. Any error but ErrInDoubt means that nothing was or will be stored. After Handler.Quiesce, a
-	// transaction of the old session either fails, or its commit appears in the next assignment's claims.
+	// outcome before c.Done is called. Any error but ErrInDoubt means that nothing was or will be stored. A transaction that is still
+	// open at Handler.Quiesce either fails, or commits in time for the next Handler.Assign to receive its offset.
 	Transact(c Commit, records []delay.Outgoing)
 }
 
@@ -29,14 +29,15 @@ var (
 // Batcher is a Port that collects records for a transaction instead of producing them. They count as in flight.
 type Batcher interface {
 	// Batched counts the records that wait for a transaction. full means that the batch has no capacity for further due
-	// records, so the transaction should begin now. Ready is signalled when either changes.
+	// records, so the transaction should begin now. Port.Ready is signalled when n or full changes.
 	Batched() (n int, full bool)
-	// Batch appends to dst the entries that wait for a transaction. Entries whose target has failed are returned unsent instead.
+	// Batch appends to dst the entries that wait for a transaction. An entry whose target has failed is left out, and goes back
+	// to the partition unsent.
 	Batch(dst []bucket.Entry) []bucket.Entry
 	// Seal closes the batch and returns the transaction's records in sending order. They are the entries from the latest call of
 	// Batch, up to and including the given (due time, offset) key. The later entries go back to the partition unsent.
 	Seal(last bucket.Key) []delay.Outgoing
-	// Unbatch returns all waiting records unsent, so that they do not overtake the records of a failed transaction.
+	// Unbatch gives all batched records back to the partition unsent, so that they do not overtake those of a failed transaction.
 	Unbatch()
 }
 

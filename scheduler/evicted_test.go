@@ -110,7 +110,7 @@ func TestNewlyDueRecordsDoNotStarvePayloadRefetch(t *testing.T) {
 
 // Regression test: refetches are bounded, and the first target to recover used the whole allowance until its evicted
 // queue was empty.
-func TestRecoveredTargetsSharePayloadRefetches(t *testing.T) {
+func TestRecoveredTargetsGetEqualShareOfRefetchCapacity(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

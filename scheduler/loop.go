@@ -73,8 +73,8 @@ func (p *partition) run(memory []remembered) {
 	}
 }
 
-// awaitsResults reports whether the results of requests must be processed at once. They must if something waits for them, or
-// for the capacity and memory that the records in flight take.
+// awaitsResults reports whether the loop must process the results of sends and commits as soon as they arrive. It must if other
+// work waits for those results, or for the capacity and memory that the records in flight take.
 func (p *partition) awaitsResults() bool {
 	return p.phase != running || p.transactions != nil || p.drains.any() || p.store.Waiting() || p.reader.halted() ||
 		p.refetcher.stream != nil || p.barrier.asking
@@ -141,7 +141,7 @@ func (p *partition) turn() time.Duration {
 		if p.phase == running {
 			p.store.Announce(p.port.Expect)
 		}
-		retention := p.s.opts.retention(p.claim.Topic) // Read before the snapshot, so that a change meanwhile is still noticed.
+		retention := p.s.opts.retention(p.claim.Topic) // Read before describe: a change during that call then triggers a new status.
 		st := p.describe(wall.UnixMilli(), boot)
 		st.idle, st.retention = p.idle, retention
 		p.status.latest.Store(st)
@@ -156,7 +156,7 @@ func (p *partition) turn() time.Duration {
 	}
 	wakeAt := min(boot+maxSleep, barrierAt, carryAt, progressAt, p.refetcher.wakeAt(p.store, boot), p.committer.wakeAt, p.drains.wakeAt(), p.lingerAt(), p.status.wakeAt)
 	sleep := p.store.Idle(wall, wakeAt-boot)
-	if sleep < wakeAt-boot { // The sleep ends at a due time, so make it precise: subtract the time used so far, and set the alarm.
+	if sleep < wakeAt-boot { // The sleep ends at a due time, so it must be precise. Subtract this turn's duration, and set the alarm.
 		sleep -= p.clock.Boot() - boot
 		p.s.alarm.Add(sleep)
 	}

@@ -58,7 +58,7 @@ func (w *harness) nothingLeft() {
 	})
 }
 
-func TestRecordsAreSentOnceDespiteMixedFailures(t *testing.T) {
+func TestRecordsAreSentOnceDespiteRandomTargetAndDLQFailures(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {

@@ -19,7 +19,7 @@ func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges [
 	return &fakeRecall{quit: make(chan struct{})}
 }
 
-func TestMissingRecordIsFetchedAgainBeforeGivingUp(t *testing.T) {
+func TestRecordMissingFromRefetchIsFetchedAloneBeforeDropped(t *testing.T) {
 	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(3)
 	store := newStore(sc, func(*pending.Lane) {})
 	store.KeepPayloadsUntil(0)
@@ -43,7 +43,7 @@ func TestMissingRecordIsFetchedAgainBeforeGivingUp(t *testing.T) {
 	require.Equal(t, 2, store.Offsets().Pending())
 }
 
-func TestSparseFetchRangeListsWantedOffsets(t *testing.T) {
+func TestRefetchMergesNearbyOffsetsIntoOneRange(t *testing.T) {
 	var wanted []bucket.Wanted
 	for _, o := range []int64{10, 11, 12, 100, 150, 900_000, 900_003} {
 		wanted = append(wanted, bucket.Wanted{Offset: o})

@@ -9,17 +9,17 @@ import (
 )
 
 type start struct {
-	from int64 // -1: at the log's start
+	from int64 // the offset at which reading starts; -1: the log's start
 	// copied says that the group's commit was written for another topic id, as after mirroring. Overdue records may then
 	// have been delivered from that other topic.
 	copied bool
-	// strict is true under exactly-once. unreadable is true if, in addition, the commit's metadata is unusable. Overdue records may
-	// then have been delivered, so they wait for an operator's decision.
+	// strict is true under exactly-once delivery. unreadable is true if strict is, and the commit's metadata cannot be used.
+	// Overdue records may then have been delivered already, so they wait for an operator's decision.
 	strict, unreadable bool
 }
 
-// startOf decides where reading of a newly assigned partition starts. The returned claim has no commit if the group's
-// commit is for another topic id, or only marks the partition as possibly another program's (offset.Candidate).
+// startOf decides where reading of a newly assigned partition starts. It removes the commit from the returned claim in two cases:
+// the commit is for another topic id, or it is only the marker for a topic that is not scheduled yet (offset.Candidate).
 func startOf(c Claim) (Claim, start) {
 	from, copied := offset.Copied(c.Metadata, c.TopicID, c.Committed)
 	if !copied && c.Metadata != offset.Candidate {
@@ -33,8 +33,8 @@ func startOf(c Claim) (Claim, start) {
 // and then starts reading.
 func (p *partition) restore(memory []remembered) {
 	set, usable := p.intake.decode()
-	// Without usable metadata, assume that the offset was set by hand or by another program. Obey it, and forget which records this
-	// process had completed but not committed.
+	// If the commit's metadata is unusable, assume that the offset was set by hand or by another program. Start at that offset, and
+	// forget which records this process had completed but not committed.
 	if !usable {
 		memory = nil
 	}
@@ -77,8 +77,8 @@ func (in *intake) restore(offsets *offset.Tracker, set *offset.Set, memory []rem
 	}
 	var also []*offset.Set
 	for _, r := range slices.Backward(memory) {
-		// Ignore what this process had completed but not committed, if its topic id or leader epoch differs from the commit's. Those
-		// records may have been truncated since, and the reader checks only one epoch for truncation.
+		// r lists records that this process completed but did not commit. Ignore r if its topic id or leader epoch differs from the
+		// commit's. The log may have been truncated since, and the reader can check only one leader epoch for truncation.
 		if !r.set.TopicID.Matches(in.claim.TopicID) || reached.Epoch.Known() && r.reached.Epoch != reached.Epoch {
 			continue
 		}

@@ -177,7 +177,7 @@ func TestDeletedRecordsAreCountedAsLost(t *testing.T) {
 	})
 }
 
-func TestCompactedRecordCountsAsLostAfterRecheck(t *testing.T) {
+func TestCompactedRecordCountsAsLostAfterFetchOfItsExactOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = small
 		w.scatter(3000, 20*time.Second, 21*time.Second)
@@ -198,7 +198,7 @@ func TestCompactedRecordCountsAsLostAfterRecheck(t *testing.T) {
 	})
 }
 
-func TestReusedOffsetIsDetectedOnRefetch(t *testing.T) {
+func TestRefetchDetectsDifferentRecordAtSameOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = small
 		w.scatter(3000, 20*time.Second, 21*time.Second)
@@ -290,7 +290,7 @@ func TestLargePayloadsOfManyFailingTargetsAreEvicted(t *testing.T) {
 	})
 }
 
-func TestRecordOverBudgetIsDelivered(t *testing.T) {
+func TestRecordLargerThanMemoryBudgetIsDelivered(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = small
 		w.scatter(2000, 3*time.Second, 30*time.Second)
@@ -346,7 +346,7 @@ func TestCrashWithEvictionLosesNothing(t *testing.T) {
 	})
 }
 
-func TestCatchUpAfterAssignmentReportsProgress(t *testing.T) {
+func TestStatusShowsRebuildProgressAndTimeLeft(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.scatter(5000, time.Hour, 2*time.Hour)
 		w.start()

@@ -82,7 +82,7 @@ func TestReplayInAnotherProcessCannotBeStopped(t *testing.T) {
 	require.Contains(t, body, "another process")
 }
 
-func TestResumeRefusesPrecheckCommand(t *testing.T) {
+func TestAPIRefusesToResumeReplayThatRunsShellCommand(t *testing.T) {
 	s := stocked()
 	s.replays = []deadletter.Replay{{ID: "r1", State: deadletter.ReplayStopped, Request: deadletter.Request{By: "anna", Precheck: "./check"}}}
 	_, base := serve(t, s, Options{Admits: admits})
@@ -115,7 +115,7 @@ func TestReplayStopsIfClientLeavesBeforeGettingItsID(t *testing.T) {
 	require.Eventually(t, func() bool { r, _ := s.ReplayOf(t.Context(), "r1"); return r.State == deadletter.ReplayStopped }, time.Minute, time.Millisecond)
 }
 
-func TestCloseStopsAndRefusesReplays(t *testing.T) {
+func TestServerCloseStopsRunningReplayAndRefusesNewOnes(t *testing.T) {
 	s := slow()
 	server := New(s, Options{Admits: admits}, zap.NewNop())
 	begin := func() (dlqops.Status, error) {
@@ -146,7 +146,7 @@ func (d deafDesk) Replay(_ context.Context, _ deadletter.Request, watch func(dea
 	return deadletter.Replay{}, nil
 }
 
-func TestCloseStopsWaitingWhenContextEnds(t *testing.T) {
+func TestServerCloseStopsWaitingForReplayWhenContextEnds(t *testing.T) {
 	release := make(chan struct{})
 	server := New(deafDesk{release: release}, Options{Admits: admits}, zap.NewNop())
 	a, err := server.desk.StartReplay(t.Context(), deadletter.Request{By: "anna"})

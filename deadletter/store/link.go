@@ -10,7 +10,7 @@ import (
 )
 
 // These are the stored states of a dead letter that a replay has selected (column item.state). There is no state "sent", so that
-// sending need not update every row. Instead, a "taken" row is sent if its offset is below the replay's progress (share.done).
+// sending need not update every row. A "taken" row counts as sent once the replay's progress (column share.done) passes its offset.
 const (
 	taken   = 0
 	skipped = 1
@@ -110,7 +110,7 @@ func (s *replayItem) countFailure(ctx context.Context, t *txn) error {
 		return err
 	}
 	if !s.sent {
-		return nil // Store.Sent will count this repeat failure when it marks the record as sent.
+		return nil // The replay has not marked the record as sent yet. Store.Sent will count the failure when it does.
 	}
 	_, err := do(ctx, t, sqlf("update replay set died_again = died_again + 1 where id = ?", s.replay))
 	return err

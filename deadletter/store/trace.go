@@ -17,11 +17,11 @@ import (
 // These are the values of the SQL column replay.unlinked. The column is set when a new dead letter might be one of the replay's
 // records failing again, but cannot be traced to any replay. Replay.DiedAgainUnknown is derived from it.
 const (
-	// withPosition means that each dead letter of unknown origin names the offset at which its record was consumed. The replay
-	// can rule those records out once it has stored all the offsets that it wrote.
+	// withPosition means that each untraced dead letter names the offset at which its record was consumed. Once the replay has
+	// stored all the offsets that it wrote, comparing the offsets shows whether those records came from the replay.
 	withPosition = 1
-	// withoutPosition means that a dead letter of unknown origin names no usable offset, so nothing can tell whether its
-	// record came from the replay.
+	// withoutPosition means that an untraced dead letter does not say at which offset its record was consumed, or that this offset
+	// cannot be trusted. Nothing can then tell whether the record came from the replay.
 	withoutPosition = 2
 )
 
@@ -174,8 +174,8 @@ func tracePartition(ctx context.Context, t *txn, at deadletter.Log, dead []*inco
 	return nil
 }
 
-// link records that a new dead letter without replay headers is a replayed record that failed again. The parameter
-// source is the offset of the earlier dead letter, from which the record was replayed.
+// link records that the new dead letter d is a replayed record that failed again, although d has no replay headers.
+// The parameter source is the offset of the earlier dead letter, from which the record was replayed.
 func (r *storedRun) link(ctx context.Context, t *txn, d *incoming, source int64) error {
 	if d.again != 0 || d.log == r.log && d.Position.Offset <= source {
 		return nil
@@ -231,8 +231,8 @@ func noteUnlinked(ctx context.Context, t *txn, dead []*incoming) error {
 	if len(levels) == 0 {
 		return nil
 	}
-	// Also flag every running replay: it may not have stored all the offsets that it wrote, and its records may fail into
-	// any dead-letter topic.
+	// The untraced dead letters may also come from any running replay, so flag those replays too. A running replay may not have
+	// stored all the offsets that it wrote, and its records may fail into any dead-letter topic.
 	_, err := do(ctx, t, sqlf("update replay set unlinked = ? where unlinked = 0 and state = ?", withPosition, string(deadletter.ReplayRunning)))
 	return err
 }

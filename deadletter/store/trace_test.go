@@ -15,7 +15,7 @@ func failedAt(at, born int64, key string) deadletter.Incident {
 	return died("orders-dlq", at, func(i *deadletter.Incident) { i.Born.Offset, i.Key, i.Died = born, []byte(key), start })
 }
 
-func TestRepeatFailureIsLinkedToReplayByOffset(t *testing.T) {
+func TestReplayedRecordThatFailsAgainIsLinkedToReplayByOffset(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, ctx, log := d.open(t), t.Context(), logOf("orders-dlq", 0)
 		orders(t, s, 4)
@@ -45,7 +45,7 @@ func TestRepeatFailureIsLinkedToReplayByOffset(t *testing.T) {
 	})
 }
 
-func TestUntracedFailureMakesReplayCountUncertain(t *testing.T) {
+func TestDeadLetterOfUnknownOriginMakesReplayFailuresUnknown(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		orders(t, s, 1)
@@ -58,7 +58,7 @@ func TestUntracedFailureMakesReplayCountUncertain(t *testing.T) {
 	})
 }
 
-func TestF54RetentionCountsFromArrival(t *testing.T) {
+func TestF54IncidentRetentionCountsFromArrivalNotFailureTime(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		for at := range int64(2) {

@@ -39,7 +39,7 @@ func headers(pairs ...string) (all []delay.Header) {
 	return all
 }
 
-func TestSendMatchesDeliveryByHeaders(t *testing.T) {
+func TestSendCommandIdentifiesDeliveredRecordByHeaders(t *testing.T) {
 	read := time.UnixMilli(1_700_000_000_500)
 	forwarded := delay.Record{
 		Topic: "orders", Offset: 5, Timestamp: 1_700_000_000_400,
@@ -116,7 +116,7 @@ func TestSendCountsEarlyAndDuplicateDeliveries(t *testing.T) {
 	require.Equal(t, 1, r.Duplicates)
 }
 
-func TestSendForgetsRecordsOfOtherProducers(t *testing.T) {
+func TestSendCommandDoesNotRetainOtherProducersDeliveries(t *testing.T) {
 	s := newTestSender(t)
 	for o := range int64(3 * maxUnclaimed) {
 		s.arrived(delivered(o, 0))
@@ -129,7 +129,7 @@ func TestSendForgetsRecordsOfOtherProducers(t *testing.T) {
 	require.Equal(t, 1, s.result().Arrived)
 }
 
-func TestEstimateExtrapolatesPendingCount(t *testing.T) {
+func TestPendingCountIsExtrapolatedFromPartlyReadPartition(t *testing.T) {
 	for name, c := range map[string]struct {
 		p            PartitionOffsets
 		n            int64

@@ -61,7 +61,7 @@ func TestOffsetsAndHealthEscapeUntrustedText(t *testing.T) {
 	}
 }
 
-func TestErrorsAreEscaped(t *testing.T) {
+func TestErrorOutputEscapesControlCharacters(t *testing.T) {
 	r := scheduler(t, "run", "--set", "log.level="+testcli.ControlText, "--brokers", testcli.ControlText)
 
 	require.Equal(t, command.ExitUsage, r.Code)

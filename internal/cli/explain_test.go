@@ -45,7 +45,7 @@ func TestExplainShowsNamesCancelsAndExpiry(t *testing.T) {
 	}
 }
 
-func TestExplainEscapesNames(t *testing.T) {
+func TestExplainEscapesControlCharactersInDelayName(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"delay-name", "delay-cancel"} {
 		r := scheduler(t, "explain", "--topic", "a-delay", "--key", "k", "--header", name+"=a\x1b[2J\nforged")

@@ -59,7 +59,7 @@ func TestOffsetsCommandExplainsUnusableCommitMetadata(t *testing.T) {
 	require.Equal(t, command.ExitFailure, scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "nope").Code)
 }
 
-func TestOffsetsCommandMarksTopicNotYetScheduled(t *testing.T) {
+func TestOffsetsCommandNotesTopicNotYetRecognisedAsSource(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 	record := &kgo.Record{Topic: "orders-delay", Partition: 1}

@@ -259,7 +259,7 @@ func createPrompt(plan preflight.TopicPlan, fix bool) string {
 	return strings.ToUpper(text[:1]) + text[1:] + "?"
 }
 
-// retryTopicFlags selects the optional redelivery and fixed-delay retry topics.
+// retryTopicFlags holds the flags that ask for optional topics: consumer groups' redelivery topics, and fixed-delay retry topics.
 type retryTopicFlags struct {
 	groups, ladder []string
 }

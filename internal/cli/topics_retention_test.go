@@ -94,7 +94,7 @@ func (a aged) requireRefused(config, to, why string) {
 	require.Equal(a.t, before, a.setting("orders-delay", "retention.ms"))
 }
 
-func TestLoweringRetentionRequiresSchedulerWithCarry(t *testing.T) {
+func TestLoweringRetentionNeedsRunningSchedulerWithCarryOn(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 14*oneDay)
 	carry := a.config("carry: true")
@@ -127,7 +127,7 @@ func TestRetentionCannotBeSetBelowPendingDelay(t *testing.T) {
 	require.Equal(t, "3283200000", a.setting("orders-delay", "retention.ms"))
 }
 
-func TestRetentionIsKeptWhileTransactionIsOpen(t *testing.T) {
+func TestLoweringRetentionIsRefusedWhileTransactionIsOpen(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 14*oneDay)
 	config := a.config("carry: true")
@@ -144,7 +144,7 @@ func TestRetentionIsKeptWhileTransactionIsOpen(t *testing.T) {
 	require.Equal(t, "21600000", a.setting("orders-delay", "segment.ms"))
 }
 
-func TestRetentionIsKeptIfCommitIsPastLogEnd(t *testing.T) {
+func TestLoweringRetentionIsRefusedIfCommitIsPastLogEnd(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 14*oneDay)
 	a.pending(3*oneDay, 10*oneDay)
@@ -220,7 +220,7 @@ func TestTopicIsCreatedEvenIfSegmentMsIsRefused(t *testing.T) {
 	require.NotContains(t, r.Stdout, "changed the settings")
 }
 
-func TestStaleTopicPlanIsNotApplied(t *testing.T) {
+func TestTopicsCommandFailsIfTopicChangesDuringConfirmation(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, oneDay)
 	config := a.config("max_delay: 7d")

@@ -113,12 +113,13 @@ func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
 	return err
 }
 
-// accepts reports whether a scheduler would let the copy at the given offset replace its original. Where a
-// scheduler would look in its index of pending records, accepts looks in the matchSet.
+// accepts reports whether a scheduler would let the record copy at offset at replace its original. It applies the scheduler's
+// rule, but looks up pending records in w instead of in a scheduler's index.
 func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
 	var ok bool
 	if before := w.find(eff.Of); before != nil && !before.is(notPending) {
-		// The original is still pending. The copy cannot replace it if a restarted scheduler would skip the copy's offset.
+		// The original is still pending. The copy replaces it, unless the hold forbids that or the copy lies in a skip range,
+		// which a restarted scheduler does not read.
 		ok = w.p.hold.Passes(before.is(held), at, eff.Held) && t.SkipTo(at) == at
 	} else if t.Verdict(at, eff.Of) == offset.OriginalUnknown {
 		ok = true
@@ -132,8 +133,8 @@ func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
 	return ok
 }
 
-// fate returns whether a record waits for an operator's decision, or was released or dropped by "scheduler offsets accept". A
-// copy that was mirrored from another cluster already counts as waiting if the scheduler will hold it once it reads it.
+// fate returns whether a record waits for an operator's decision, or was released or dropped by "scheduler offsets accept".
+// A record copy that was mirrored from another cluster may count as waiting before the scheduler has read it and put it on hold.
 func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
 	switch h := p.hold; {
 	case e.verdict != misplaced && e.Held:
@@ -154,7 +155,7 @@ func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
 // commit says which copies below the committed offset replaced their originals.
 type trail struct {
 	latest  map[int64]int64              // the latest copy's offset, by requested offset; absent if there is no copy
-	waiting map[sourcelog.Origin][]int64 // the requested offsets, by the offset and timestamp in the record's delay-id
+	waiting map[sourcelog.Origin][]int64 // the offsets that the caller asked for, by their record's identity (from delay-id)
 	deleted map[int64]bool               // requested offsets that Kafka has deleted, and for which no copy was seen yet
 }
 
@@ -176,7 +177,8 @@ func (t *trail) resolve(at int64) int64 {
 	return at
 }
 
-// follow reports whether rec is the newest copy so far of a requested record. Call it for every record, after matchSet.apply.
+// follow reports whether rec is the newest copy so far of a record that the caller asked for by offset. The parameter requested
+// says whether the caller asked for rec itself. Call follow for every record, after matchSet.apply.
 func (t *trail) follow(w *matchSet, rec *delay.Record, eff effect, requested bool) (continues bool) {
 	if eff.verdict == accepted {
 		for _, at := range [...]int64{eff.Origin.Offset, eff.Of} {

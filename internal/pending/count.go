@@ -9,7 +9,7 @@ import (
 // Count summarises the pending records of one partition, from its committed offset up to a limit. Times are in epoch ms.
 type Count struct {
 	Read    int64 // how many offsets were read, starting at the committed one
-	Pending int64 // the pending and held records in the range read; cancels beyond that range are missed
+	Pending int64 // the pending and held records in the range read, including any that a record beyond that range cancels
 	All     bool  // the partition was read to its end
 	// HasDue says that NextDue and LastDue are set. It is false if no valid record is pending; invalid records have no due time.
 	HasDue           bool

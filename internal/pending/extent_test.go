@@ -31,7 +31,7 @@ func TestCancelSkipsRecordsWrittenAfterPreview(t *testing.T) {
 	})
 }
 
-func TestListRefusesToReadMoreThanMaxRead(t *testing.T) {
+func TestListingFailsIfItWouldReadMoreOffsetsThanAllowed(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", time.Hour), f.delayed("b", "b", time.Hour))
 	_, err := f.List(t.Context(), Query{MaxRead: 1}, nil)

@@ -24,8 +24,8 @@ const (
 // with the new due time, and that scheduler accepts or rejects the copy.
 type owner struct {
 	missing string      // why no scheduler can accept the copies, and what to do about it; empty if one can
-	first   *offset.Set // the earliest commit that the change has seen; nil: none yet
-	answer  *offset.Set // the commit that the scheduler made in answer to the last submit; nil: none yet
+	first   *offset.Set // the first commit of the partition that this reschedule has seen; nil: none yet
+	answer  *offset.Set // the commit that says which of the last submitted copies were accepted; nil: none yet
 	givenUp int         // the number of records whose copies were all rejected
 }
 
@@ -44,8 +44,8 @@ func whyNoOwners(g preflight.Group) string {
 
 const keepsRejecting = "the scheduler keeps rejecting the change, because the record is being sent or its index is full (degraded reason budget): try again later"
 
-// noteRejection counts the scheduler's rejection of a record's rescheduled copy. Once a batch's worth of records has run out of
-// retries, no more copies are written. The scheduler's index is then probably full, so it would reject them too.
+// noteRejection counts one rejection, by the scheduler, of a record's rescheduled copy. After too many rejections the record is
+// given up. Once a full batch of records is given up, no more copies are written, because the scheduler's index is probably full.
 func (c *changer) noteRejection(e entry) {
 	if c.rejections[e.first]++; c.rejections[e.first] > maxRepairs {
 		if c.owner.givenUp++; c.owner.givenUp >= offset.MaxCopiesPerRequest {
@@ -54,8 +54,8 @@ func (c *changer) noteRejection(e entry) {
 	}
 }
 
-// submit appends rescheduled copies of records, followed by a request that the scheduler commit which of them it accepts. It
-// waits for that commit, and returns the result of each copy's write. If the commit does not come, it sets c.owner.missing.
+// submit appends rescheduled copies of records. It then asks the scheduler for a commit that says which copies it accepts, and waits
+// for that commit. It returns the result of each copy's write. If the commit does not come, it sets c.owner.missing.
 func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]auditedWrite, error) {
 	written := c.writeAudited(ctx, copies...)
 	request := c.write(ctx, delay.VerdictRequest(c.p.topic))[0]

@@ -62,7 +62,7 @@ func (c catalog) plan(r Request, pause *state.Pause, exists map[string]bool, pau
 	}
 	if r.Redelivery {
 		own.Redelivery, own.Except = true, others
-		// The existing topics also get pauses of their own, because version 0.2.0 ignores Pause.Redelivery.
+		// Also pause each existing redelivery topic by name, because version 0.2.0 ignores Pause.Redelivery.
 		for _, name := range e.redelivery {
 			if _, is := pauses[name]; !is {
 				e.entries = append(e.entries, state.Entry{Target: name, Pause: pause})
@@ -81,7 +81,7 @@ func (e *edit) planResume(r Request, pauses state.Pauses) {
 		switch pause, paused := pauses.Of(name); {
 		case r.Redelivery && own:
 			e.entries, e.changed = append(e.entries, state.Entry{Target: name}), true
-		case !r.Redelivery && paused && !own: // Only the target's pause covers this topic. Give it its own, so that it stays paused.
+		case !r.Redelivery && paused && !own: // Resuming the target must not resume this redelivery topic, so pause it by name.
 			e.entries = append(e.entries, state.Entry{Target: name, Pause: &pause})
 		}
 	}

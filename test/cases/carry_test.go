@@ -99,7 +99,7 @@ func TestRecordsOutliveRetentionWhenMemoryIsFull(t *testing.T) {
 	require.Equal(t, map[int32]int64{0: 0}, w.ends("a"))
 }
 
-func TestRecordsAwaitingOperatorOutliveRetention(t *testing.T) {
+func TestCarryKeepsRecordsThatAwaitOffsetsAccept(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))
@@ -142,7 +142,7 @@ func TestRecordsAwaitingDLQOutliveRetention(t *testing.T) {
 	require.Len(t, slices.Compact(slices.Sorted(slices.Values(w.values("dlq")))), n)
 }
 
-func TestDelayChangeLosesNoRecordNearRetention(t *testing.T) {
+func TestCarryContinuesAfterDelaySettingChanges(t *testing.T) {
 	t.Parallel()
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))
@@ -174,7 +174,7 @@ func TestDelayChangeLosesNoRecordNearRetention(t *testing.T) {
 	require.Len(t, copies(testkafka.ReadOn(t, w.broker, w.topic("a"), n+1, waitTimeout, time.Second, readCommitted)), n+1)
 }
 
-func TestDeletedPendingRecordsAreCopiedFromMemory(t *testing.T) {
+func TestCarryRestoresDeletedRecordsFromMemory(t *testing.T) {
 	t.Parallel()
 	const n = 20_000
 	w := newTestEnv(t, testkafka.Need(t))

@@ -118,7 +118,8 @@ func load(t *testing.T, text string, env []string) effective {
 	path, env := install(t, text, env)
 	_, warnings := said(t, env, "config", "validate", "-c", path)
 	for line := range strings.Lines(warnings) {
-		// Allow two warnings: users supply their own TLS certificate, and TestEveryServerHasATokenFromASecret checks the token.
+		// Allow two warnings: users supply their own TLS certificate, and
+		// TestEveryWorkloadReadsHTTPTokenFromKubernetesSecret checks the token.
 		require.Regexp(t, `http\.(tls|token_file)`, line, "a warning of scheduler config validate")
 	}
 	var e effective

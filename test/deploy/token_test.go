@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func TestEveryServerHasATokenFromASecret(t *testing.T) {
+func TestEveryWorkloadReadsHTTPTokenFromKubernetesSecret(t *testing.T) {
 	s := all(t)
 	for _, template := range []corev1.PodTemplateSpec{
 		s.deployment.Spec.Template, s.sidecar.Spec.Template, s.stateful.Spec.Template, s.desk.Spec.Template, s.deskSQLite.Spec.Template,

@@ -195,8 +195,8 @@ func (e Editor) masked(doc []byte) []byte {
 	return []byte(text)
 }
 
-// withhold replaces a schema error with a generic one, because its text may quote masked values. It keeps err if encoding the
-// masked document fails with the same text, which proves that the text quotes no masked value.
+// withhold replaces a schema error with a generic one, because the error's text may quote masked values. As a test, it encodes the
+// edited value with those values hidden. If that gives the same error text, the text is safe, and withhold returns err.
 func (e Editor) withhold(ctx context.Context, err error, value []byte, headers []delay.Header, edited *node) error {
 	if _, refused := errors.AsType[Refusal](err); !refused || e.Mask == nil {
 		return err

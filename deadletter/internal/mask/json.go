@@ -57,7 +57,8 @@ type jsonWriter struct {
 	edits  []edit
 }
 
-// edit hides one JSON value by replacing the input bytes [from, to). The range includes the separators before the value.
+// edit is one replacement in the JSON input: text takes the place of the bytes [from, to), to hide a value. That range
+// includes the separators before the value.
 type edit struct {
 	from, to int
 	text     []byte
@@ -108,7 +109,7 @@ func (w *jsonWriter) members(open json.Delim, line string) {
 		}
 	}
 	if len(w.out) > w.limit {
-		return // The output is truncated, so the rest is never read.
+		return // The output has reached its size limit, so the remaining input is not needed.
 	}
 	_, _ = w.dec.Token()
 	if n > 0 {

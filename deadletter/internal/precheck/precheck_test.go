@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestPrecheckCommandReceivesRecordToReplay(t *testing.T) {
+func TestUserCommandReceivesRecordToReplayAsJSON(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "questions")
 	c, err := Start(t.Context(), "tee "+file+` | sed 's/.*/{"ok":true}/'`, time.Minute)
 	require.NoError(t, err)

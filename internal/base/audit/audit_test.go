@@ -22,7 +22,7 @@ func TestAuditEntryJSONFormat(t *testing.T) {
 	require.Equal(t, longest, got)
 }
 
-func TestRecordKeepsLatestValidEntries(t *testing.T) {
+func TestRecordHeadersKeepOnlyLatestValidAuditEntries(t *testing.T) {
 	var all []Entry
 	for i := range MaxEntries + 2 {
 		all = append(all, Entry{Action: "release", By: strconv.Itoa(i), At: noon})

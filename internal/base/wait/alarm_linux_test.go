@@ -17,7 +17,7 @@ func requireSetTo(t *testing.T, a *Alarm, want time.Duration) {
 	require.Equal(t, want, time.Duration(spec.Value.Nano()).Round(time.Hour))
 }
 
-func TestAlarmFollowsTheEarliestTimer(t *testing.T) {
+func TestAlarmIsSetToEarliestRemainingWakeUpTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var a Alarm
 		defer a.Close()
@@ -38,7 +38,7 @@ func TestAlarmFollowsTheEarliestTimer(t *testing.T) {
 	})
 }
 
-func TestSimultaneousTimersShareAlarm(t *testing.T) {
+func TestAlarmMergesNearlyEqualWakeUpTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var a Alarm
 		defer a.Close()
@@ -65,7 +65,7 @@ func TestAlarmOpensTimerfdLazily(t *testing.T) {
 
 // An Alarm works only if the Go runtime polls its timerfd. SetReadDeadline fails on a file that is not polled, so the
 // test calls it.
-func TestRuntimePollsTheKernelTimer(t *testing.T) {
+func TestGoRuntimePollsAlarmTimerfd(t *testing.T) {
 	var a Alarm
 	defer a.Close()
 	a.Add(time.Millisecond)

@@ -94,7 +94,7 @@ type gatherer struct {
 	sources *setup.Sources
 	facts   preflight.Facts
 	states  map[string]kafka.TopicState
-	commits map[string][]ownCommit // by source topic
+	commits map[string][]ownCommit // the scheduler group's decoded commits, by source topic
 	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.
 	// Only "scheduler check" sets it; a running scheduler notices the same problems during its normal work.
 	full bool

@@ -65,7 +65,8 @@ type placedName struct {
 func (k *keySample) add(rec *delay.Record) {
 	effect := delay.EffectOf(rec)
 	if effect.Name == nil || delay.IsVerdictRequest(rec) {
-		// An internal request for a commit looks like a cancel, but is not partitioned by its key.
+		// Skip records without a name, and records that ask the scheduler to commit (delay.VerdictRequest). The latter look like
+		// cancels, but their key does not decide their partition.
 		return
 	}
 	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
@@ -84,8 +85,8 @@ func (k *keySample) describe(s *preflight.Source) {
 	count := int32(len(s.Partitions))
 	split, found := placement.Detect(keys, count)
 	if !found && len(keys) > 0 {
-		// Try again with the cancels included, to find producers that use another partitioner. Do not report added partitions
-		// here: a cancel that was written before the topic grew is harmless.
+		// Repeat the detection with the cancels' keys included, to find producers that use another partitioner. Ignore a mismatch that
+		// comes from partitions being added to the topic: a cancel that was written before the topic grew is harmless.
 		split, found = placement.Detect(append(keys, k.cancels...), count)
 		found = found && !split.Grown()
 	}

@@ -36,8 +36,8 @@ func (s *ruleScan) needed(info offset.Info) bool {
 	if !tracker.Restoring() { // The commit does not depend on due times: it lists no sent records, or lists their exact offsets.
 		return false
 	}
-	// Check whether the settings have changed since the commit. SameDues compares the hash of those that decide due times. The
-	// fingerprint's upper 32 bits hash those that make a record invalid; the tracker has them in a commit's form.
+	// Check whether the settings have changed since the commit. SameDues compares the settings that decide due times. The upper
+	// 32 bits of a fingerprint hash the settings that make a record invalid. Snapshot gives the current hash as a commit stores it.
 	differs := !s.set.SameDues(s.source.Fingerprint) || tracker.Snapshot().Fingerprint>>32 != s.set.Fingerprint>>32
 	return slices.ContainsFunc(info.Segments, func(seg offset.SegmentInfo) bool {
 		return (differs || seg.Stale) && !seg.Whole && (seg.Horizon != nil || len(seg.Lanes) > 0)

@@ -61,7 +61,7 @@ func securityOptions(t config.KafkaTLS, s config.SASL) kafka.SecurityOptions {
 
 // latestCore passes log entries to a logger that can be replaced. It does not support With.
 type latestCore struct {
-	zapcore.Core // a no-op
+	zapcore.Core // a no-op Core, which supplies the methods that latestCore does not define
 	to           atomic.Pointer[zap.Logger]
 }
 

@@ -95,7 +95,7 @@ func TestLargeReportIsTruncated(t *testing.T) {
 	require.Contains(t, got.Truncated, fmt.Sprintf("%d of 5000 partitions", 5000-len(got.Partitions)))
 }
 
-func TestReportRedactsRecordNames(t *testing.T) {
+func TestStatusReportOmitsDelayNamesOfRecords(t *testing.T) {
 	r := fullReport()
 	r.Troubles = []scheduler.Trouble{{Reason: scheduler.DegradedNameCollision, Detail: "the latest at offset 4 for the name card: 4111: send those again"}}
 	value := string(encode(t, r))

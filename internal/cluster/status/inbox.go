@@ -29,7 +29,7 @@ type inbox struct {
 	// they are written.
 	end int64
 
-	latest   map[string]*received // by the result of Report.reporter
+	latest   map[string]*received // each process's latest report, by process id and member id (see reporter)
 	bytes    int
 	rejected map[rejection]rejections
 }
@@ -38,7 +38,7 @@ type inbox struct {
 type received struct {
 	*Report
 	at            time.Time // the broker's timestamp
-	untimed       bool      // the field at comes from the producer's clock, so the report's age is unknown
+	untimed       bool      // the report's timestamp is the producer's, not the broker's, so its age is unknown
 	offset, first int64     // the offsets of this report and of the same process's earliest report
 	bytes         int
 	verified      bool // the writer's member id has been seen in a DescribeGroups response
@@ -148,7 +148,7 @@ func (in *inbox) expire(members map[string]*Member) {
 // brokerClock estimates the broker's current time: a record's timestamp, plus the monotonic time since that record was read. The
 // age of a report thus does not depend on this machine's wall clock, and keeps growing while Kafka cannot be read.
 type brokerClock struct {
-	at   time.Time // the estimated broker time at the moment that the field "read" records
+	at   time.Time // the estimated broker time when the local clock showed c.read
 	read time.Time
 	last time.Time // the timestamp of the latest record that was read as soon as it was written
 	// live is true once a record has been read as soon as it was written. Until then the estimate rests on old records, and the

@@ -293,7 +293,7 @@ func TestReportAgeDoesNotTrustProducerTimestamp(t *testing.T) {
 	})
 }
 
-func TestViewUsesOwnReportIfStatusTopicIsDenied(t *testing.T) {
+func TestMemberShowsOnlyItsOwnStatusIfStatusTopicIsDenied(t *testing.T) {
 	twoMembers(t, func(w *world, a, _ *Report) {
 		in := w.inputs()
 		in.self, in.inbox, in.local = a, nil, "denied"

@@ -15,7 +15,7 @@ type readiness struct {
 	short    string
 	title    string // the method headline replaces the placeholder WHO with a subject such as "This member"
 	text     Prose
-	cause    bool // show Report.NotReady as the cause, because it says more than the title
+	cause    bool // whether to show the text of Report.NotReady, because it says more than the title
 }
 
 // readinessOf reports whether a process is not ready, and if so, explains why.
@@ -152,7 +152,8 @@ func dlqHeadline(worst Severity) Headline {
 	return Headline{worst, "The DLQ service is reading dead letters", text, ""}
 }
 
-// timeliness returns the headline for the case that schedulers have current reports, and no record is overdue or blocked.
+// timeliness returns the headline for a group in which schedulers have current reports, and no record is overdue or blocked.
+// The headline says that records are on time, or why they may not be, such as a rebuild.
 func timeliness(v *status.View, records string, worst Severity) Headline {
 	h := Headline{Severity: worst, Text: "Nothing is overdue."}
 	if v.Totals.Limited > 0 {

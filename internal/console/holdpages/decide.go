@@ -70,8 +70,8 @@ func (v *decideView) count(counts pendingservice.HeldCounts) {
 	}
 }
 
-// decide stores the operator's decision to send or drop the records that may have been delivered already. It reuses the preview's
-// "now" and cut-off time, so that it drops no record that the preview said would be sent.
+// decide stores the operator's decision to send or drop the records that may have been delivered already. It takes the current
+// time and the drop_before time from the preview page, so that it drops no record that the preview said would be sent.
 func (p pages) decide(r *web.Request) (web.Response, error) {
 	v, err := newView(r)
 	if err != nil {

@@ -133,8 +133,8 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 	if err := v.plan(ctx, r); err != nil {
 		return nil, err
 	}
-	// Show the preview again instead of replaying if more dead letters match than the operator saw. With a limit on their number,
-	// do so also if fewer match: another process may have handled this form already, and a second replay would exceed the limit.
+	// If more dead letters match than the operator saw, show the preview again instead of replaying. If the operator set a record
+	// limit, do the same when fewer match. Another process may have handled this form already, and a second replay would exceed it.
 	if total := v.Plan.Total; total > v.seen || total < v.seen && most > 0 || v.Send == 0 || len(v.Plan.Problems) > 0 {
 		v.Warning = changedSince
 		return v.show(ctx, r, http.StatusConflict)

@@ -21,7 +21,7 @@ func committed(t *testing.T, b testkafka.Broker, topic string, n int) []*kgo.Rec
 	return testkafka.ReadAll(t, b, topic, n, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 }
 
-func TestReplayCommitsCheckpointAtomically(t *testing.T) {
+func TestReplayCommitsRecordsAndProgressInOneTransaction(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		origin := testkafka.UniqueName(t)
 		letters := origin + "-dlq"

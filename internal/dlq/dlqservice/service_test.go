@@ -30,7 +30,7 @@ func settings(t *testing.T, brokers ...string) *config.Config {
 	return c
 }
 
-func TestConfigurationErrorIsReported(t *testing.T) {
+func TestMissingAlertTemplateMakesDLQServiceNotReady(t *testing.T) {
 	c := settings(t, testkafka.Fake(t).Addrs()...)
 	c.DeadLetters.DataDir = t.TempDir()
 	c.DeadLetters.Alerts.TemplateFile = filepath.Join(t.TempDir(), "missing")
@@ -50,7 +50,7 @@ func TestConfigurationErrorIsReported(t *testing.T) {
 }
 
 // If Close left a Kafka client open, the goroutine leak check in TestMain would fail.
-func TestOpenScanNeedsNoStore(t *testing.T) {
+func TestDeadLettersCanBeCountedFromKafkaWithoutDatabase(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-dlq", 1, nil)
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-dlq"})

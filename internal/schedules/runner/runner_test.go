@@ -140,7 +140,7 @@ func TestInvalidScheduleIsDeadLetteredOnce(t *testing.T) {
 	})
 }
 
-func TestRejectedRunDoesNotBlockOtherRuns(t *testing.T) {
+func TestOversizeRunIsDeadLetteredAndBlocksNoOtherSchedule(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, map[string]string{"max.message.bytes": "2000"})
@@ -155,7 +155,7 @@ func TestRejectedRunDoesNotBlockOtherRuns(t *testing.T) {
 	})
 }
 
-func TestTopicProblemsAreReported(t *testing.T) {
+func TestScheduleTopicProblemsAreReportedAsDegraded(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.config.Schedules.Topics = append(f.config.Schedules.Topics, f.name+"-plain-schedule", f.name+"-absent-schedule")
 		f.config.Schedules.MaxCount = 1
@@ -211,7 +211,7 @@ func TestRestartSkipsRunsMissedDuringDowntime(t *testing.T) {
 	})
 }
 
-func TestNoDeadLetterIsLostWhenBufferOverflows(t *testing.T) {
+func TestAllInvalidSchedulesReachDLQDespiteBufferOverflow(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)

@@ -18,14 +18,15 @@ const (
 
 // version is a schedule as one record defined it.
 type version struct {
-	body   delay.Message // the value and headers, with the target as the key
+	body   delay.Message // the value and headers of each run; the message's key is used to store the target topic
 	timing *spec.Timing  // nil if the schedule is deleted, invalid or over a limit
 	from   int64         // the version applies to runs scheduled after this time
-	since  int64         // since when the schedule has had this timing; earlier than from if only other fields changed
+	since  int64         // when this timing took effect; before "from" if this version kept the previous one's timing
 	offset int64
 }
 
-// segment is a version of a schedule with the end of its validity: it applies to runs scheduled up to and including until.
+// segment is a version of a schedule together with the time at which the next version replaces it. The version applies to
+// runs scheduled up to and including until.
 type segment struct {
 	version
 	until int64
@@ -47,10 +48,11 @@ type entry struct {
 	name  string
 	next  int64 // the scheduled time of the first run that is not written yet
 	index int32 // in table.queue, or -1
-	size  int32 // spec.Definition.Size
+	size  int32 // the bytes that the schedule counts against schedules.max_bytes
 }
 
-// table derives the runs of one partition from its log. It does no I/O, and one goroutine owns it.
+// table holds the schedules in one partition of a schedule topic, and computes their runs from that partition's records.
+// It does no I/O, and one goroutine owns it.
 type table struct {
 	limits   config.Schedules
 	source   string
@@ -67,7 +69,7 @@ type table struct {
 	// schedules.max_count or max_bytes, and false if it is invalid.
 	refused map[uint64]bool
 	counts  counts
-	step    *step // nil between steps
+	step    *step // the set of runs that is being written, or nil
 }
 
 // counts has the number of schedules in each state. invalid includes overLimit.
@@ -81,8 +83,8 @@ func newTable(limits config.Schedules, source string, progress spec.Progress) *t
 	}
 }
 
-// apply updates the table with the partition's next record, which applies to runs scheduled after from. If the schedule is
-// invalid or over a limit, apply returns the reason. It must not be called while t.step is set.
+// apply updates the table with the next record of the schedule topic's partition. The record affects only runs scheduled after the
+// time from. If the schedule is invalid or over a limit, apply returns the reason. Do not call it while runs are being written (t.step).
 func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	e := t.entries[string(rec.Key)]
 	if e == nil {
@@ -154,8 +156,8 @@ func (t *table) countRefused(overLimit bool, n int) {
 	}
 }
 
-// requeue sets e.next to the schedule's first run after the time done, and updates its place in the queue. It drops outdated
-// versions that have no run left, and then the whole entry if the schedule is deleted or refused.
+// requeue sets e.next to the schedule's first run after the time done, and updates the schedule's place in the queue. It drops
+// outdated versions that have no run left. If none remains and the schedule is deleted or refused, it removes the schedule.
 func (t *table) requeue(e *entry, done int64) {
 	old := t.replaced[e]
 	for len(old) > 0 && old[0].first(done) == never {

@@ -22,7 +22,7 @@ const (
 
 var errUncertain = errors.New("the broker did not answer")
 
-// ticket is the Tag of a record that the runner writes.
+// ticket tracks the write of one run or dead letter. It is stored in the record's Tag, which the acknowledgement returns.
 type ticket struct {
 	offset int64 // the offset of the schedule's record in the schedule topic
 	due    int64
@@ -49,8 +49,8 @@ func acknowledge(all []forward.Ack) {
 	}
 }
 
-// send makes one attempt to write records to a topic, and to commit the given offset with the progress of the runs. After an
-// error, it returns the unwritten records in two lists: those to try again, and those that were rejected for good.
+// send makes one attempt to write records to a topic and to commit. The commit has the given offset of the schedule topic, and says
+// which runs are written. After an error, send returns the unwritten records: those to try again, and those rejected for good.
 func (p *partition) send(ctx context.Context, topic string, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
 	waiting := &acks{done: make(chan struct{})}
 	waiting.pending.Store(int64(len(records)))

@@ -10,7 +10,7 @@ const redeliverySuffix = "-redelivery"
 // Pauses holds the stored pauses by target.
 type Pauses map[string]Pause
 
-// Apply adds or removes the entry's paused target. It returns false for a report, which changes nothing.
+// Apply pauses or resumes the entry's target. If the entry is a member's Report instead, Apply changes nothing and returns false.
 func (p Pauses) Apply(e Entry) bool {
 	switch {
 	case e.Report != nil:

@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestLookupSkipsHungBrokers(t *testing.T) {
+func TestCoordinatorLookupSkipsHungBrokers(t *testing.T) {
 	b := testkafka.Fake(t)
 	healthy := b.Addrs()[0]
 	// Dials to the hung brokers never time out: they block until the healthy broker has been dialled.

@@ -31,13 +31,13 @@ type Producer struct {
 	sink   forward.Sink
 	log    *zap.Logger
 
-	// members are the group's member ids in the previous generation. If the group has shrunk since, some transactional ids have
-	// lost their owner. Sessions run one after another, so no lock is needed.
+	// members are the group's member ids in the previous generation. The next session uses them to find the transactional ids
+	// that have no owner since the group shrank. Sessions run one after another, so no lock is needed.
 	members []string
 
 	ctx  context.Context //nolint:containedctx // Close cancels it
 	stop context.CancelFunc
-	wake chan struct{} // capacity 1
+	wake chan struct{} // signals that Produce has queued test records in probes; capacity 1
 	wg   sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
@@ -126,7 +126,7 @@ func (p *Producer) probe() {
 	p.report(records, refusals, rest)
 }
 
-// report tells the forwarder the outcome of each record: refusals[i] if record i was rejected, and otherwise the outcome in rest.
+// report tells the forwarder the outcome of each record. A rejected record i gets refusals[i], and every other record gets rest.
 // Rejections go first, so that the forwarder stops sending to a failing topic before it retries that topic's other records.
 func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, rest forward.Ack) {
 	buffer := ackBuffers.Get().(*[ackChunk]forward.Ack)

@@ -60,7 +60,7 @@ func TestQueuedCommitsShareOneTransaction(t *testing.T) {
 	require.Zero(t, plain.Hits())
 }
 
-func TestRejectedRecordFailsOnlyItsTransactCall(t *testing.T) {
+func TestRejectedRecordAbortsOnlyItsSourcePartitionsCommit(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 2)
@@ -85,7 +85,7 @@ func TestRejectedRecordFailsOnlyItsTransactCall(t *testing.T) {
 	})
 }
 
-func TestTrialWriteToTopicIsNeverCommitted(t *testing.T) {
+func TestRecordsThatProbeTargetAreNeverCommitted(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
@@ -100,7 +100,7 @@ func TestTrialWriteToTopicIsNeverCommitted(t *testing.T) {
 	})
 }
 
-func TestHungTopicFailsOnlyItsOwnTransactCalls(t *testing.T) {
+func TestHungTargetAbortsOnlySourcePartitionsThatWriteToIt(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 2)
@@ -260,7 +260,7 @@ func TestTxnAndPlainCommitsReturnSameErrors(t *testing.T) {
 	}
 }
 
-func TestCommitToRecreatedTopicFails(t *testing.T) {
+func TestOffsetCommitFailsIfSourceTopicWasRecreated(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
@@ -323,7 +323,7 @@ func TestSmallTxnWaitsWhileLargeTxnIsRunning(t *testing.T) {
 	}
 }
 
-func TestTransactCallsOfOnePartitionCommitInOrder(t *testing.T) {
+func TestTransactionsOfOneSourcePartitionCommitInOrder(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)

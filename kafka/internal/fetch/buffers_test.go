@@ -37,7 +37,7 @@ func TestBatchReleaseIsIdempotent(t *testing.T) {
 	require.NotNil(t, in.spare)
 }
 
-func TestReleaseClearsDecodeBuffer(t *testing.T) {
+func TestDecodeBufferIsClearedWhenReturnedToPool(t *testing.T) {
 	used := new(decodeBuffer)
 	headers := used.headers.alloc(3)
 	headers[2].Key = []byte("k")

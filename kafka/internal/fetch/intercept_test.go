@@ -33,7 +33,7 @@ func fetchFrame(version int16, number uint32, batches []byte) []byte {
 	return body
 }
 
-func TestRecordsAreStrippedBeforeSaramaDecodes(t *testing.T) {
+func TestRecordsAreRemovedFromFetchResponseBeforeSaramaSeesIt(t *testing.T) {
 	batches := written(kmsg.RecordBatch{}, kmsg.Record{Value: []byte("v")})
 	for version := int16(minInterceptVersion); version <= maxInterceptVersion; version++ {
 		in := bytes.NewReader(append(fetchFrame(version, 7, batches), "next"...))

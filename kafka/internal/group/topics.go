@@ -102,8 +102,8 @@ type topicBaseline struct {
 	count int
 }
 
-// baseline returns each topic's id and partition count at the start of this generation, for detecting later changes.
-// It takes them from the metadata used for the join, unless the assignment was based on different values.
+// baseline returns each topic's id and partition count at the start of this generation, for detecting later changes. The values
+// come from the metadata used for the join. Ids in claims, and counts that this member used as group leader, take precedence.
 func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
 	base := make(map[string]topicBaseline, len(g.subscribed))
 	for name, state := range g.subscribed {
@@ -123,8 +123,8 @@ func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) 
 		b.id = id
 		base[name] = b
 	}
-	// If this member computed the assignment, use the partition counts that it had then. A partition that is missing from the
-	// assignment then looks new, and causes a rebalance.
+	// If this member computed the assignment as group leader, use the partition counts that the assignment was computed from.
+	// A partition that the assignment lacks then looks new, and causes a rebalance.
 	planned := g.client.plannedCounts()
 	for name, b := range base {
 		if n, ok := planned[name]; ok {

@@ -255,8 +255,8 @@ type slot struct {
 	acks  ackCounter
 	use   slotUse
 	tried bool
-	// failures is the pool's count of partition failures (writability.changes) as of this id's last write.
-	// If the count has grown since, this id's producer refreshes its metadata before it writes again.
+	// failures is how many partition failures the whole pool had seen (writability.changes) when this slot last wrote.
+	// If there have been more since, the slot's producer refreshes its metadata before it writes again.
 	failures uint64
 	// offsetBytes limits the size of a TxnOffsetCommit request, which the broker appends as one batch.
 	offsetBytes int

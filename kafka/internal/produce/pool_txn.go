@@ -211,7 +211,7 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
 		<-done
 	}
-	// Report the failed records in their Calls, even if the transaction timed out. Otherwise the caller would retry those
+	// Set Call.Refusals for the failed records, even if the transaction timed out. Otherwise the caller would retry those
 	// records, and they would abort every later transaction too.
 	if failed := s.acks.takeFailed(); len(failed) > 0 && (err == nil || errors.Is(err, errTooSlow)) {
 		return p.blame(s, calls, failed)
