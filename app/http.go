@@ -68,8 +68,8 @@ func (a *App) status(w http.ResponseWriter, _ *http.Request) {
 // groupView returns the members' status reports and whether the brokers answer. The API computes the group's health from these. The
 // brokers are probed only if the console is enabled.
 func (a *App) groupView(ctx context.Context) (*status.View, monitor.Contact) {
-	// Wait for the status reports to load. The reader fetches them only while somebody asks, so a script that asks rarely would
-	// otherwise always get "loading".
+	// Wait for the members' status reports to load. The status topic is read only while requests for it keep coming, so without
+	// this wait a script that polls rarely would always get "loading".
 	const loadingWait, loadingPoll = 5 * time.Second, 50 * time.Millisecond
 	view := a.group.View(ctx)
 	for end := time.Now().Add(loadingWait); view.Loading && time.Now().Before(end) && wait.Sleep(ctx, loadingPoll); {

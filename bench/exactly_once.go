@@ -68,8 +68,8 @@ type stableAt struct {
 	bounds map[int32]kafka.Bounds
 }
 
-// watchStable polls a topic's last stable offsets until the second context ends, and once more after that. Polling replaces a
-// read_committed consumer, which would take CPU time from the scheduler under measurement.
+// watchStable polls a topic's last stable offsets until the context named watching ends, and once more after that. It polls
+// because a read_committed consumer would take CPU time from the scheduler under measurement.
 func (c *cluster) watchStable(ctx, watching context.Context, topic string) (readings []stableAt) {
 	for more := true; more; {
 		more = wait.Sleep(watching, fastPoll)

@@ -49,7 +49,7 @@ func TestVariablesExpandInEnvAndFlags(t *testing.T) {
 	require.Equal(t, "prod-x", c.Group.ID)
 }
 
-func TestVariableIsNotParsedAsYAML(t *testing.T) {
+func TestEnvVariableValueIsNotParsedAsYAML(t *testing.T) {
 	t.Setenv("OTHER", "expanded twice")
 	for _, content := range []string{"a: b #c", "x\nlog: {level: debug}", `"quoted'`, "*alias", "null", "${OTHER}", "$${OTHER}"} {
 		t.Setenv("CONTENT", content)
@@ -77,7 +77,7 @@ func TestVariableInSecretMustBeTheWholeValue(t *testing.T) {
 	}
 }
 
-func TestUnsetOrEmptyVariableFails(t *testing.T) {
+func TestReferenceToUnsetOrEmptyEnvVariableIsAnError(t *testing.T) {
 	t.Setenv("EMPTY", "")
 	require.Equal(t, []string{
 		"kafka.brokers[1] (scheduler.yaml:4): environment variable SECOND is not set: set it, or write $${SECOND} for the literal text",
@@ -85,7 +85,7 @@ func TestUnsetOrEmptyVariableFails(t *testing.T) {
 	}, refused(t, "kafka:\n  brokers:\n  - a:1\n  - ${SECOND}:1\nhttp:\n  token: ${EMPTY}\n", nil))
 }
 
-func TestErrorsHideVariableContent(t *testing.T) {
+func TestConfigErrorsHideEnvVariableValues(t *testing.T) {
 	t.Setenv("PW", "hunter2")
 	lines := refused(t, "kafka:\n  brokers: ${PW}\nhttp:\n  token_file: ${PW}\nforward:\n  linger: ${PW}\n", nil)
 	require.Len(t, lines, 3)

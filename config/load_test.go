@@ -54,7 +54,7 @@ func TestDefaultYAMLMatchesDefaults(t *testing.T) {
 	require.Equal(t, Default(), load(t, DefaultYAML()))
 }
 
-func TestShowOutputLoadsAsSameConfig(t *testing.T) {
+func TestPrintedConfigLoadsAsSameConfig(t *testing.T) {
 	c := load(t, `
 kafka: {brokers: ["a:1", "[::1]:2"], client_id: "null", version: "3.9"}
 group: {id: "it's: a \"group\" #1", instance_id: "17"}
@@ -187,7 +187,7 @@ func TestEnvListsAreCommaSeparated(t *testing.T) {
 	require.Equal(t, []string{"a:9092", "b:9092"}, c.Kafka.Brokers)
 }
 
-func TestErrorSaysWhereValueWasSet(t *testing.T) {
+func TestConfigErrorSaysWhereValueWasSet(t *testing.T) {
 	t.Setenv("SCHEDULER_FORWARD_LINGER", "quick")
 	t.Setenv("SCHEDULER_SOURCES", "orders-delay")
 	require.Equal(t, []string{
@@ -274,7 +274,7 @@ func TestMissingOrUnreadableFileIsAnError(t *testing.T) {
 	require.ErrorContains(t, err, "file size 8MiB exceeds the limit of 4MiB")
 }
 
-func TestAllErrorsAreReported(t *testing.T) {
+func TestLoadReportsAllConfigErrorsAtOnce(t *testing.T) {
 	path := writeFile(t, `kafka:
   broker: [a:9092]
 group:

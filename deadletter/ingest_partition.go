@@ -34,7 +34,7 @@ type partitionReader struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run returns
 
-	stored atomic.Int64 // the next offset to store, or the log start if nothing was stored yet; -1: not known
+	stored atomic.Int64 // the next offset that the incident store needs (the log start if it has none yet); -1: not known
 	next   atomic.Int64 // the offset after the last buffered record
 	logEnd atomic.Int64 // the log end offset of the last fetch; 0: not known
 	// readErr is why fetching fails, and storeErr is why the store rejects writes. Both are nil when healthy.
@@ -108,7 +108,7 @@ func (p *partitionReader) read(ctx context.Context) error {
 	log := Log{Cluster: cluster, TopicID: p.claim.TopicID, Topic: p.claim.Topic, Partition: p.claim.Partition}
 	at, err := p.position(ctx, log)
 	if trackAvailability(&p.r.queryErr, err) != nil {
-		if !isUnavailable(err) { // The Reader reports a store outage once for all partitions.
+		if !isUnavailable(err) { // A store outage is not this partition's error: the Reader reports it once for all partitions.
 			p.setReadError(fmt.Errorf("load the read position from the incident store: %w", err))
 		}
 		return err

@@ -33,7 +33,7 @@ type replayJob struct {
 	id       string
 	req      Request
 	resumed  bool      // the replay was resumed, so another process may have sent some records
-	resumes  int64     // Replay.Resumes as of this job's start; it grows in the store if another process takes over
+	resumes  int64     // how often the replay had been resumed when this job began; a higher stored count means a takeover
 	nextSend time.Time // when Request.Rate allows the next batch; used only by the sender's goroutine
 	throttle Throttle  // applies the targets' pauses and rate limits; may be nil; used only by the sender's goroutine
 	// check runs the user's command that accepts, rejects or edits each record. It is nil without Request.Precheck.
@@ -332,7 +332,7 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	by, _ := errors.AsType[StoppedBy](context.Cause(ctx))
 	ctx, release := withGrace(ctx, stopGrace)
 	defer release()
-	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience) // The store may be busy with records that have failed again.
+	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience) // Allow time: the store may be busy ingesting replayed records that failed again.
 	defer cancel()
 	state, why := ReplayStopped, ""
 	pause, paused := errors.AsType[pausedError](err)
@@ -361,7 +361,8 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	return a, err
 }
 
-// replaced adds the ids of the other running replays to an ErrReplaced error, because one of them may have fenced this replay.
+// replaced adds the ids of the other running replays to err, which says that this replay's producer was fenced (ErrReplaced).
+// One of those replays may be the cause.
 func (j *replayJob) replaced(ctx context.Context, err error) error {
 	all, _ := j.journal.Replays(ctx, recentReplays)
 	for _, a := range all {

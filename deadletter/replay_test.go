@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestReplaySkipsRejectedRecords(t *testing.T) {
+func TestReplaySkipsRecordsThatBrokerRejects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		w.brokers.refuse = func(r delay.Outgoing) string {
@@ -70,7 +70,7 @@ func TestReplayObeysRateLimit(t *testing.T) {
 	})
 }
 
-func TestReplayResolvesInDoubtCommit(t *testing.T) {
+func TestReplaySendsOnceIfTxnCommitOutcomeIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		w.brokers.doubt, w.brokers.dropped = 2, 2
@@ -237,7 +237,7 @@ func TestFencedReplayStops(t *testing.T) {
 	})
 }
 
-func TestReplayIsRefusedAfterStoreIsReplaced(t *testing.T) {
+func TestReplayIsRefusedIfLastReplayUsedAnotherStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		first, _ := w.process(0)
@@ -276,7 +276,7 @@ func TestReplayEndIsRecordedDespiteSlowStore(t *testing.T) {
 	})
 }
 
-func TestCheckpointSurvivesTextRoundTrip(t *testing.T) {
+func TestReplayCheckpointSurvivesTextRoundTrip(t *testing.T) {
 	m := Checkpoint{Partition: 3, Below: 42, Replay: "20260101-1200-abcde", TopicID: offset.TopicID{1, 2, 3}}
 	read, err := ParseCheckpoint(3, 42, m.Text())
 	require.NoError(t, err)

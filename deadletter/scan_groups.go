@@ -129,7 +129,7 @@ func (d *distinctSketch) add(hash uint64) {
 	if len(d.smallest) == cap(d.smallest) && len(d.smallest) >= 2*sketchSize {
 		d.compact()
 	}
-	if d.below == 0 || hash < d.below { // Check after compact, which may have lowered the bound.
+	if d.below == 0 || hash < d.below { // Compare only now, because d.compact may have lowered d.below.
 		d.smallest = append(d.smallest, hash)
 	}
 }
@@ -161,7 +161,7 @@ type groupDelta struct {
 	first, last   int64 // epoch ms
 	sample        string
 	keys          []uint64 // hashes of record keys, for the estimate of distinct keys
-	below         uint64   // the estimate of distinct keys needs only the hashes below this bound; 0: it needs all
+	below         uint64   // key hashes at or above this bound are not needed to estimate distinct keys; 0: no bound
 }
 
 // add counts a record, and reports whether it is the group's first in this batch.

@@ -75,7 +75,7 @@ func TestOwnHeadersOverrideOtherFrameworks(t *testing.T) {
 	})
 }
 
-func TestRepeatedHeadersGiveFirstTopicAndLastError(t *testing.T) {
+func TestRepeatedFailureHeadersGiveOldestTopicAndNewestError(t *testing.T) {
 	for _, tt := range []struct{ topic, class, first, last string }{
 		{"original.topic", "error.class", "birth", "newest"},
 		{"kafka_original-topic", "kafka_exception-fqcn", "birth", "newest"},
@@ -148,7 +148,7 @@ func TestMalformedFrameworkHeadersAreRefused(t *testing.T) {
 
 // A dead letter from a Kafka share group has none of the original record's headers, so the scheduler cannot count
 // its retries. Retrying such a record therefore needs the accept_bare setting.
-func TestShareGroupRetryRequiresAcceptBare(t *testing.T) {
+func TestShareGroupDeadLetterIsRetriedOnlyIfConfigAllows(t *testing.T) {
 	hs := headers("__dlq.errors.topic", "orders", "__dlq.errors.partition", "0", "__dlq.errors.offset", "7",
 		"__dlq.errors.group", "g", "__dlq.errors.delivery.count", "5", "__dlq.errors.message", "Offset rejected by client.")
 	rec := record("dlq.orders", hs)
@@ -186,7 +186,7 @@ func TestJitterSeedUsesAnyFrameworksOriginHeaders(t *testing.T) {
 	}
 }
 
-func TestSchedulerRecordsAreRecognisedByHeaders(t *testing.T) {
+func TestHeadersTellIfRecordIsMeantForScheduler(t *testing.T) {
 	bare := retryRules()
 	bare.AcceptBare = true
 	ladder := retryRules()

@@ -48,7 +48,7 @@ type Placement struct {
 	original int32 // the record's original partition, for OriginalPartition
 }
 
-// Place returns the Placement in target of a record with these headers.
+// Place returns what is needed, besides the key, to choose the partition in target for a record with these headers.
 func (p Partitioner) Place(target string, headers []Header) Placement {
 	if p != OriginalPartition {
 		return Placement{by: p}
@@ -58,7 +58,7 @@ func (p Partitioner) Place(target string, headers []Header) Placement {
 	return h.placeAtOrigin(target)
 }
 
-// Place returns the message's Placement in target under partitioner p.
+// Place returns what partitioner p needs, besides the key, to choose the message's partition in target.
 func (m Message) Place(p Partitioner, target string) Placement {
 	if p != OriginalPartition {
 		return Placement{by: p}

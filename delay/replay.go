@@ -43,7 +43,7 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 	}
 	headers := make([]Header, 0, len(rec.Headers)+replayHeaders)
 	for _, header := range rec.Headers {
-		if isCommand(header.Key) && header.Value != nil { // A replayed cancel would be delivered as an ordinary record.
+		if isCommand(header.Key) && header.Value != nil { // Refuse to replay a cancel: consumers would get it as an ordinary record.
 			return Outgoing{}, fmt.Errorf("%w: it is a rejected cancel (%s); cancel the record again", ErrNoRecord, header.Key)
 		}
 		if r.keeps(header.Key, &h) {
@@ -72,9 +72,9 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 	if t := dialect.Lookup(key); t != nil {
 		switch t.Field {
 		case dialect.OriginTopic, dialect.OriginPartition, dialect.OriginOffset, dialect.PreviousTopic:
-			// Keep only our original-* and the dotted original.* headers: other frameworks treat a record with their
-			// own origin headers as failed. If the origin came from another framework, drop original-* too, because
-			// appendNativeOrigin writes those again.
+			// Keep only the headers named original-* (ours) and original.*. Other frameworks' headers for the origin would make
+			// those frameworks treat the record as failed. If the origin was read from such headers, drop original-* too:
+			// appendNativeOrigin writes them anew.
 			return t.Dialect == dialect.Dotted || t.Dialect == dialect.Native && !(h.HasForeignOrigin() && isOriginHeader(key))
 		case dialect.Group:
 			return t.Dialect == dialect.Native && r.Retry

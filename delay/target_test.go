@@ -46,7 +46,7 @@ func TestIllegalOrDeniedTargetsAreRefused(t *testing.T) {
 	require.Equal(t, "orders-eu", accept(t, r, record("a-delay", headers("delay-ms", "5", "target-topic", "orders-eu"))).Target)
 }
 
-func TestNullTargetIsRefusedInLegacyMode(t *testing.T) {
+func TestNullTargetHeaderIsRefusedIfParsedAsOldReleaseDid(t *testing.T) {
 	hs := append(headers("delay-ms", "5", "target-topic", "a"), delay.Header{Key: []byte("target-topic")})
 	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonTargetRefused, ref.Reason)

@@ -116,7 +116,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	if current && l.state == halfOpen {
 		l.trial--
 	}
-	if s.trial && a.Uncertain { // A record that tests the target is never committed, so it certainly was not delivered.
+	if s.trial && a.Uncertain { // A transaction that only tests the target is never committed, so its record was not delivered.
 		a = Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
 	}
 	aborted := a.Err != nil && a.Err.Class == Aborted

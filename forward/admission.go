@@ -8,7 +8,7 @@ type admission struct {
 	capacity      capacity
 	transactional bool
 	contended     map[*lane]struct{} // the lanes in which ports wait for capacity or have some reserved
-	granting      bool               // a woken port may have unused capacity reserved, so check for its expiry more often
+	granting      bool               // capacity may be reserved for a port that has not used it yet, so check often for expiry
 	maintenance   wakeup
 }
 
@@ -79,8 +79,8 @@ func (a *admission) serve(l *lane, at time.Duration) {
 	for len(q.waiters) > 0 && l.sendable() {
 		need := a.capacity.quantum(q.waiters[0].first, q.waiters[0].asked)
 		if !a.capacity.fits(l.used+q.granted, need) || l.state == halfOpen && len(q.grants) > 0 {
-			// Committing frees capacity, but ask for that only if records use it up. Bytes that are merely reserved for woken
-			// ports do not count, because they may never be used.
+			// Committing the transaction frees capacity. Ask for an early commit only if the lane's own records fill the capacity.
+			// Bytes that are merely reserved for waiting ports do not count, because they may never be used.
 			if a.batches(l) && !a.capacity.fits(l.used, need) {
 				l.requestFlush()
 			}

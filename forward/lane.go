@@ -57,12 +57,12 @@ type lane struct {
 	// These fields are used only with Options.Transactional.
 	batched        batchedBytes
 	txnTrials      int    // records in flight that test the target, including those from before its latest failure
-	txnTrialFailed bool   // one of the records that txnTrials counts has failed
+	txnTrialFailed bool   // one of those test records (txnTrials) has failed
 	isolations     uint16 // how often a failing partition of the target was moved to its own lane
 
 	health
 
-	// stuckAt is when this dead-letter topic last rejected a record permanently.
+	// stuckAt is when the lane's topic, a dead-letter topic, last rejected a record permanently.
 	stuckAt  time.Duration
 	stuckErr *Error
 	// lastErr is kept for LaneStatus, even after the target recovers.
@@ -110,8 +110,8 @@ func (l *lane) noteError(err *Error, at time.Duration) {
 // refusals tracks how long a target has been missing or forbidden.
 type refusals struct {
 	firstAt   time.Duration  // time of the first missing-or-forbidden error since the last successful write or pause
-	lastAt    time.Duration  // time of the latest such error
-	probeOKAt time.Duration  // when a probe last succeeded, unless a missing-or-forbidden error has followed
+	lastAt    time.Duration  // time of the latest missing-or-forbidden error
+	probeOKAt time.Duration  // when a metadata probe last succeeded; cleared by a missing-or-forbidden error
 	verdict   *delay.Refusal // the dead-letter reason for the target's records; nil while the forwarder still waits for the target
 }
 

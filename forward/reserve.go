@@ -17,7 +17,7 @@ type reservation struct {
 	producer   Producer
 	epoch      uint32
 	second     int32  // the send time in seconds of boot time, or the constant unsealed if the records wait for a transaction
-	isolations uint16 // the value of lane.isolations at the time of reserving
+	isolations uint16 // how often the target's partitions had been isolated (lane.isolations) at the time of reserving
 	trial      bool
 	isolated   *map[string]*isolatedSet // the failing partitions of all targets at the time of reserving
 	n          int
@@ -56,7 +56,7 @@ func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Durat
 		return reservation{}
 	}
 	if l.isolated != p.seen {
-		p.ready.signal() // The target's failing partitions have changed. Wake the caller, so that it calls Apart again.
+		p.ready.signal() // The target's failing partitions have changed. Wake the caller to get the new list from Port.Apart.
 		return reservation{}
 	}
 	return f.reserveFor(l, p, sizes, at)
@@ -116,7 +116,7 @@ func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration)
 	switch {
 	case r.trial:
 		l.txnTrials += n
-	case second == unsealed && p != nil: // For queued dead letters p is nil, and reserveQueued counts their bytes.
+	case second == unsealed && p != nil: // The records wait for a transaction. p is nil for queued dead letters, which reserveQueued counts.
 		l.batched.add(p, r.bytes)
 		f.admission.serve(l, at)
 	}
@@ -143,7 +143,8 @@ func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) b
 		}
 		b.add(s)
 	}
-	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.lanes.isolated.Load() == r.isolated && !p.hasReturned() // recheck after building
+	// Check again: the lease or the target's state may have changed while the records were being built.
+	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.lanes.isolated.Load() == r.isolated && !p.hasReturned()
 	if handed && r.lane.meter != nil && !r.toDLQ {
 		r.lane.meter.Begin(n)
 	}

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestAllBoundsReturnsOffsetsOfEachPartition(t *testing.T) {
+func TestOffsetLookupReturnsStartAndEndOfEachPartition(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, one, two := startAdmin(t, b), testkafka.UniqueName(t), testkafka.UniqueName(t)
 		b.CreateTopic(one, 2, nil)
@@ -29,7 +29,7 @@ func TestAllBoundsReturnsOffsetsOfEachPartition(t *testing.T) {
 	})
 }
 
-func TestAllBoundsOmitsFailingTopic(t *testing.T) {
+func TestOffsetLookupOmitsFailingTopicAndSaysWhy(t *testing.T) {
 	fake := testkafka.Fake(t)
 	fake.CreateTopic("a", 2, nil)
 	fake.CreateTopic("b", 1, nil)
@@ -70,7 +70,7 @@ func TestAdminReportsGroupLag(t *testing.T) {
 	})
 }
 
-func TestBoundsSinceStartsAtTimestamp(t *testing.T) {
+func TestOffsetLookupByTimeStartsAtFirstRecordSinceThen(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)

@@ -159,7 +159,7 @@ func requireNoTopicsOf(t *testing.T, o Options) {
 	}, 2*time.Minute, 20*time.Millisecond)
 }
 
-func TestRunMeasuresAndDeletesTopics(t *testing.T) {
+func TestBenchmarkReportsFiguresThenDeletesItsTopics(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o := small(t, b, &toy{})
@@ -191,7 +191,7 @@ func TestRunMeasuresAndDeletesTopics(t *testing.T) {
 	})
 }
 
-func TestRunDetectsDeliveryFaults(t *testing.T) {
+func TestBenchmarkDetectsLostDuplicateAndEarlyRecords(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	for name, c := range map[string]struct {
@@ -220,7 +220,7 @@ func TestRunDetectsDeliveryFaults(t *testing.T) {
 }
 
 // A duplicate can make the number of delivered records look complete while another record is still missing.
-func TestRunWaitsForLateRecordDespiteDuplicate(t *testing.T) {
+func TestBenchmarkWaitsForLateRecordDespiteDuplicate(t *testing.T) {
 	t.Parallel()
 	s := &toy{
 		copies: func(n uint64) int { return 1 + int(max(n, 1)-n) },
@@ -239,7 +239,7 @@ func TestRunWaitsForLateRecordDespiteDuplicate(t *testing.T) {
 	require.Equal(t, []string{"1 twice"}, r.Broken(), "%+v", r)
 }
 
-func TestRunWithoutSchedulerFails(t *testing.T) {
+func TestBenchmarkFailsIfNoSchedulerRuns(t *testing.T) {
 	t.Parallel()
 	o := small(t, testkafka.Fake(t), &toy{})
 	o.Start, o.Appear = nil, 300*time.Millisecond
@@ -250,7 +250,7 @@ func TestRunWithoutSchedulerFails(t *testing.T) {
 	requireNoTopicsOf(t, o)
 }
 
-func TestInterruptedRunDeletesTopics(t *testing.T) {
+func TestInterruptedBenchmarkDeletesItsTopics(t *testing.T) {
 	t.Parallel()
 	o := small(t, testkafka.Fake(t), &toy{})
 	o.Delays = Fixed(time.Hour)
@@ -268,7 +268,7 @@ func TestInterruptedRunDeletesTopics(t *testing.T) {
 	requireNoTopicsOf(t, o)
 }
 
-func TestAbortedCleanupNamesRemainingTopics(t *testing.T) {
+func TestAbortedBenchmarkCleanupNamesUndeletedTopics(t *testing.T) {
 	o := small(t, testkafka.Fake(t), &toy{})
 	o.Start = func(context.Context) (func() error, error) { return nil, errors.New("no scheduler today") }
 	hurry, skip := context.WithCancel(t.Context())
@@ -283,7 +283,7 @@ func TestAbortedCleanupNamesRemainingTopics(t *testing.T) {
 	}
 }
 
-func TestRunReportsSchedulerStopError(t *testing.T) {
+func TestBenchmarkReportsErrorFromStoppingScheduler(t *testing.T) {
 	o := small(t, testkafka.Fake(t), &toy{})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -299,7 +299,7 @@ func TestRunReportsSchedulerStopError(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestExistingTopicIsNotDeleted(t *testing.T) {
+func TestBenchmarkFailsOnExistingTopicAndDoesNotDeleteIt(t *testing.T) {
 	b := testkafka.Fake(t)
 	o := small(t, b, &toy{})
 	b.CreateTopic(o.Topics.Targets[1], 1, nil)
@@ -316,7 +316,7 @@ func TestExistingTopicIsNotDeleted(t *testing.T) {
 	require.ErrorIs(t, err, kafka.ErrUnknownTopic)
 }
 
-func TestOptionsAreConvertedToLoadPlan(t *testing.T) {
+func TestBenchmarkOptionsSetRateCountAndDurationOfLoad(t *testing.T) {
 	o := Options{Duration: 200 * time.Millisecond}
 	require.Equal(t, load.Plan{Count: math.MaxInt, Duration: o.Duration}, o.plan())
 	require.Zero(t, o.Planned())

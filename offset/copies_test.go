@@ -64,7 +64,7 @@ func (j *judging) requireVerdictsIn(t *testing.T, s *Set) {
 	}
 }
 
-func TestCommitAlwaysKeepsRejectedCopyOffsets(t *testing.T) {
+func TestCommitCutToSizeLimitStillListsRejectedCopies(t *testing.T) {
 	var empty, cut int
 	for seed := range uint64(200) {
 		j := newJudging(seed)
@@ -95,7 +95,7 @@ func TestCommitAlwaysKeepsRejectedCopyOffsets(t *testing.T) {
 	require.Positive(t, cut)
 }
 
-func TestSnapshotIsUnchangedByLaterRecordCopies(t *testing.T) {
+func TestTrackerSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
 	for seed := range uint64(50) {
 		j := newJudging(seed)
 		j.read(200, 0.7)
@@ -126,7 +126,7 @@ func TestTruncationForgetsRemovedRecordCopies(t *testing.T) {
 	}
 }
 
-func TestOldFormatListsRejectedRecordCopiesAsDone(t *testing.T) {
+func TestCommitFormatV1ListsRejectedRecordCopiesAsDone(t *testing.T) {
 	j := newJudging(1)
 	j.read(300, 0.5)
 	j.SetFormat(DS1)

@@ -48,11 +48,11 @@ func Decode(metadata string, id TopicID, committed int64) (*Set, error) {
 }
 
 // Copied reports whether a commit was written for another log and copied here, as by a mirroring tool. It also returns the
-// offset from which to read this log; -1 means its start.
+// offset from which to read this log; -1 means the log's start.
 //
-// A mirror translates the committed offset but not the offset inside the metadata. So if the two differ, reading starts at the
-// committed offset, unless the commit has a Hold, whose records may lie lower. If they are equal, reading starts at the log's
-// start, because the commit may be left over from a deleted topic of the same name.
+// The metadata repeats the committed offset, and a mirror translates only the committed offset. If the two differ, reading starts
+// at the committed offset. The exception is a commit with held records: they may lie lower, so the whole log is read.
+// If the two are equal, the whole log is read too, because the commit may be left over from a deleted topic of the same name.
 func Copied(metadata string, id TopicID, committed int64) (from int64, copied bool) {
 	s, _, err := parse(metadata)
 	switch {

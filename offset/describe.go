@@ -35,8 +35,8 @@ func (t *Tracker) Snapshot() *Set { return t.encoder.snapshot() }
 // completed before their due time may be missing from the set.
 func (t *Tracker) Memory() *Set { return t.encoder.memory() }
 
-// Smallest is like Snapshot, but picks the form of the set that encodes shortest. Use it only if the partition will be read
-// again from the watermark, not from a lower offset.
+// Smallest returns the completed set in the form that needs the least commit metadata. Unlike Snapshot, use it only if the
+// partition will be read again from the watermark, not from a lower offset.
 func (t *Tracker) Smallest() *Set { return t.encoder.smallest() }
 
 func (enc *encoder) snapshot() *Set {
@@ -47,7 +47,7 @@ func (enc *encoder) snapshot() *Set {
 	s.completedEnd = enc.prediction.completedEnd
 	start := enc.start
 	if h := enc.hold(); h != nil && h.Due == Everything {
-		start = min(start, h.Below) // After the operator decides, the log is read again from the held records on.
+		start = min(start, h.Below) // After the operator's decision about the held records, the log is read again from there.
 	}
 	if start < enc.low {
 		s.segments = append(s.segments, segment{from: start, to: enc.low, horizon: noKey, whole: true})
@@ -120,8 +120,8 @@ func (enc *encoder) current(horizon Key) segment {
 		// record, which changes no record's state and encodes shorter.
 		h := laneHorizon{id: g.lane.id, done: later(g.lane.done, g.lane.keys.min().before())}
 		if isolated {
-			// A failing partition of this target may have pending records after seg.horizon, and the commit does not list those.
-			// The target's cutoff applies to them too, so it must not pass seg.horizon, or they would count as done.
+			// A failing partition of this target may have pending records after the commit's general cutoff (seg.horizon), and
+			// the commit does not list those. They would count as done if the target's own cutoff were later, so cap it.
 			h.done = earlier(h.done, seg.horizon)
 		}
 		if p := g.lane.part; p != nil {
@@ -149,9 +149,9 @@ func (enc *encoder) current(horizon Key) segment {
 	return seg
 }
 
-// markerLanes returns up to two dummy lane entries that serve as flags in a commit. The HeldLane entry keeps held records pending
-// until an operator decides about them. The other entry says that release 0.1.0 would parse the headers of some record
-// differently, at the offset from or later.
+// markerLanes returns up to two dummy lane entries that serve as flags in a commit. One, HeldLane, keeps held records pending
+// until an operator decides about them. The other says that some record with an offset >= from has headers that release 0.1.0
+// would parse differently.
 func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	if h := enc.hold(); h != nil && !h.Decided {
 		lanes = []laneHorizon{{id: HeldLane, done: noKey}}
@@ -159,9 +159,9 @@ func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	return enc.rules.markRereads(lanes, from)
 }
 
-// lagging returns the lanes that are far behind horizon, the point in due order up to which a commit counts records as done. Each
-// of these lanes gets an earlier cutoff of its own. The second result counts the pending records that still lie before a cutoff,
-// which the commit must list by offset.
+// lagging returns the lanes that are far behind horizon, the commit's general due-time cutoff. Each of these lanes gets an
+// earlier cutoff of its own. The second result counts the records that are pending although they lie before their lane's cutoff.
+// The commit must list those by offset.
 func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	var gains []laneGain
 	exceptions := 0
@@ -204,12 +204,12 @@ func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 	})
 }
 
-// besideRestored returns another form of the completed set, for commits made while the partition is still being read again after
-// a restart. It returns nil if there is none.
+// besideRestored returns the completed set in a form that can be shorter while the partition is being read again after a
+// restart. It returns nil if the commit that was restored at the restart cannot be reused.
 //
-// This form repeats the restored commit unchanged, and describes separately what this tracker has completed. That can be shorter
-// than merging the two, as enc.set does. A merged set has each lagging lane twice, and lists every pending record that is due
-// between the old and the new cutoff.
+// This form repeats the restored commit unchanged, and describes separately what this tracker has completed. The usual form
+// (enc.set) merges the two. It then has each lagging lane twice, and lists every pending record that is due between the
+// restored cutoff and the new one.
 func (enc *encoder) besideRestored() *Set {
 	original := enc.restored.reusable(enc.low)
 	if len(original) == 0 {

@@ -6,8 +6,8 @@ import "slices"
 // other settings for due times, which cannot use the commit's due-time cutoffs and would otherwise send duplicates. An owner
 // with the same settings ignores the list.
 //
-// An owner that uses the list must not read the listed offsets. If it did, its own commits would have to name each completed
-// record that is due in the future, such as a cancelled one.
+// An owner that uses the list must skip the listed offsets when it reads the log. Otherwise its own commits would have to list
+// each completed record that is not due yet, such as a cancelled one.
 
 // listLane is a dummy lane id. In a commit, it labels the list of all completed offsets; see ListAll.
 const listLane = skipLane + 1

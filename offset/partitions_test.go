@@ -81,7 +81,7 @@ func TestProgressSurvivesPartitionerChange(t *testing.T) {
 	}
 }
 
-func TestOldFormatKeepsProgressWithAnyPartitioner(t *testing.T) {
+func TestCommitFormatV1KeepsProgressAfterPartitionerChange(t *testing.T) {
 	e, waits := stalledPartition(1, DS1)
 	require.Equal(t, 1, Version(e.Metadata))
 	next := restarted(t, e, 5)
@@ -91,7 +91,7 @@ func TestOldFormatKeepsProgressWithAnyPartitioner(t *testing.T) {
 	}
 }
 
-func TestUnknownPartitionerLosesNoRecord(t *testing.T) {
+func TestCommitWrittenWithUnknownPartitionerLosesNoRecord(t *testing.T) {
 	e, waits := stalledPartition(1, DS2)
 	rewritten := restarted(t, e, 5).Encode(4096) // committed again in metadata format ds1, before the rebuild has finished
 	require.Equal(t, 1, Version(rewritten.Metadata))

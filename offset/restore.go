@@ -60,8 +60,8 @@ func (t *Tracker) Restoring() bool { return t.restoring() }
 
 func (s *state) restoring() bool { return s.restored.active() || s.exact.restoring() }
 
-// unpinIfRestored frees the empty lanes once all restored offsets have been read again. Until then, they are kept because each
-// remembers the latest record that it completed.
+// unpinIfRestored frees the lanes without pending records, once all offsets of the restored commit have been read again. Until
+// then such lanes are kept, because each remembers the latest record that it completed.
 func (s *state) unpinIfRestored() {
 	if !s.restoring() {
 		s.prediction.open.unpin()
@@ -84,8 +84,8 @@ func (t *Tracker) doneInSegments(k Key, lane uint64, at Placement, fromRules boo
 
 func (r *restoredSets) active() bool { return len(r.unread) > 0 }
 
-// add takes over the offset ranges of a restored set. It flags them if the set was written under other settings than the current
-// ones, whose hash is fingerprint.
+// add stores the offset ranges of s, a restored completed set. fingerprint is the hash of the current settings. If s was written
+// under other settings, add marks its ranges, because their due-time cutoffs may no longer apply.
 func (r *restoredSets) add(s *Set, fingerprint uint64) {
 	for _, seg := range s.segments {
 		seg.stale = seg.stale || !s.SameDues(fingerprint)
@@ -180,8 +180,8 @@ func (r *restoredSets) bytes() (sum int64) {
 	return sum
 }
 
-// mayBeDone reports whether the record at offset may have been completed before the settings changed. Its old due time is
-// unknown, so that is possible whenever s covers the offset by due time and does not list it as pending.
+// mayBeDone reports whether a record may have been completed under the old settings with which s was committed. The record's due
+// time under those settings is unknown. So it may be done if s has a due-time cutoff for its offset and does not list it as pending.
 func (s *segment) mayBeDone(offset int64, refused bool) bool {
 	latest := s.greatest()
 	return s.from <= offset && offset < s.to && !covers(s.pending, offset) &&

@@ -10,8 +10,8 @@ type Options struct {
 	// Fingerprint is a hash of the caller's settings for reading headers. Its lower 32 bits hash the settings for due times and
 	// lanes, and its upper 32 bits hash the settings for refusing records.
 	Fingerprint uint64
-	// Nonce is written into each commit, so that the writer can recognise its own commits. After Tracker.ScopeNames, commits
-	// have only its lower 32 bits, and use the upper 32 for other data.
+	// Nonce is written into each commit, so that the writer can recognise its own commits. Once Tracker.ScopeNames has been
+	// called, commits have only the nonce's lower 32 bits, and use the upper 32 for other data.
 	Nonce uint64
 }
 
@@ -22,7 +22,7 @@ type Tracker struct {
 	state
 
 	encoder encoder
-	journal *Journal // nil until the method Journal creates it
+	journal *Journal // writes completed offsets to the progress topic; nil until Tracker.Journal is called
 }
 
 // state holds the parts of a Tracker. Each part is declared in its own file, beside the Tracker methods
@@ -33,10 +33,10 @@ type state struct {
 	exact      *exact       // the state for committing exact offsets; nil if commits describe progress by due time
 	restored   restoredSets // the completed sets that earlier owners of the partition committed
 	holds      holds        // records that wait for an operator
-	cancels    cancels      // the position and the results of cancel requests
+	cancels    cancels      // the results of cancel requests, and how far a new owner must read to see them all
 	copies     copies       // which copies of pending records were accepted or rejected
 	skips      skips        // offset ranges that need not be read after a restart
-	rules      rules        // the hash of the settings, and records that release 0.1.0 reads differently
+	rules      rules        // the settings' hash, and which records have headers that release 0.1.0 parses differently
 	readings   readings     // how delay-name and null headers are interpreted, by offset
 }
 
@@ -70,7 +70,8 @@ func (t *Tracker) ReadKeyed(offset, due int64, lane uint64, key int32, fromRules
 	return t.ReadPlaced(offset, due, lane, Placement{MayTake: mayTake}, fromRules)
 }
 
-// ReadPlaced is like ReadKeyed, but works with any partitioner.
+// ReadPlaced is like Read, but is also told which target partitions the record may go to, under any partitioner. It returns the
+// lane to pass in all later calls about the record, as ReadKeyed does.
 func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromRules bool) (in uint64, done bool) {
 	if !t.isNew(offset) {
 		return lane, true
@@ -124,7 +125,7 @@ func (t *Tracker) Advance(next int64) {
 		t.unpinIfRestored()
 	}
 	if t.exact.restoring() && next >= t.exact.end {
-		if t.exact.readsAll { // Drop the journal: it may list records as completed that were found pending when read again.
+		if t.exact.readsAll { // Drop the journal: the progress topic may list records as completed that turned out to be pending.
 			t.journal = nil
 		}
 		t.exact.endRestore()

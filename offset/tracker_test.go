@@ -65,7 +65,7 @@ func TestEmptyCompletedSetEncodesOnlyHeader(t *testing.T) {
 	require.Equal(t, uint64(5), set.Fingerprint)
 }
 
-func TestEncodeIsDeterministic(t *testing.T) {
+func TestCommitMetadataEncodingIsDeterministic(t *testing.T) {
 	tr := newTracker(0)
 	for o := range int64(2000) {
 		lane := uint64(o % 50)
@@ -179,7 +179,7 @@ func TestCompletionBeforeDueTimeSurvivesRestart(t *testing.T) {
 	check()
 }
 
-func TestWrongTrackerArgumentsLoseNoRecord(t *testing.T) {
+func TestTrackerToleratesWrongOffsetsAndLanes(t *testing.T) {
 	tr := newTracker(5)
 	require.True(t, tr.Read(4, 1, laneA, false), "before the start")
 	require.True(t, tr.Read(math.MaxInt64, 1, laneA, false))
@@ -250,7 +250,7 @@ func TestUncommittedCompletionsAreRestoredFromMemory(t *testing.T) {
 	}
 }
 
-func TestCommitDropsOffsetRangesBeyondLimit(t *testing.T) {
+func TestCommitOmitsLastOffsetRangesIfThereAreTooMany(t *testing.T) {
 	set := &Set{TopicID: TopicID{1}, Fingerprint: 5}
 	for i := range int64(12) {
 		set.segments = append(set.segments, segment{from: 10 * i, to: 10*i + 10, horizon: Key{500, 0}})
@@ -270,7 +270,7 @@ func TestCommitDropsOffsetRangesBeyondLimit(t *testing.T) {
 	}
 }
 
-func TestEncodeRespectsSizeLimit(t *testing.T) {
+func TestCommitMetadataStaysWithinSizeLimit(t *testing.T) {
 	tr := newTracker(0)
 	for o := range int64(3000) {
 		tr.Read(o, o*7919%5000, uint64(o%3), false)

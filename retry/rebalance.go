@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// lingerAfter is how long members get to rejoin the group after a rebalance has stopped waiting for their
-	// handlers. If the rebalance takes longer, a partition resumes work under the old group generation. It then
-	// commits every lingerInterval, so that its next owner repeats few records.
+	// lingerAfter is how long a partition stays paused for a rebalance, after the wait for its running handlers has ended. If the
+	// rebalance takes longer, the partition resumes work under the old group generation. It then commits every lingerInterval,
+	// so that its next owner repeats few records.
 	lingerAfter    = 2 * time.Second
 	lingerInterval = 50 * time.Millisecond
 )

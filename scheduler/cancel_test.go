@@ -357,7 +357,7 @@ func TestMalformedNameIsDeadLettered(t *testing.T) {
 	})
 }
 
-func TestUpgradeDeadLettersNewlyInvalidRecord(t *testing.T) {
+func TestUpgradeDeadLettersPendingRecordWithInvalidName(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		// Simulate a commit by release 0.1.0, which ignores the delay-name header: add the invalid header only after the commit.
 		w.topic.add("a", time.Hour)
@@ -470,7 +470,7 @@ func TestCancelledRecordStaysUnsentAfterHoldEnds(t *testing.T) {
 	})
 }
 
-func TestTruncatedCancelByOffsetDoesNotBlockSending(t *testing.T) {
+func TestCancelLostToLogTruncationDoesNotBlockSending(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		pin := w.topic.add("a", time.Minute)
 		control := w.control(w.topic.add("a", time.Hour))

@@ -40,7 +40,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 	if p.carrier == nil {
 		return never
 	}
-	p.canceller.copies.forgetInFlight() // The records just sent are not in the cached list of in-flight offsets.
+	p.canceller.copies.forgetInFlight() // The records just sent have made the cached list of in-flight offsets out of date.
 	c, blocked := p.committer, ""
 	switch {
 	case p.s.parts.Appender == nil:
@@ -49,7 +49,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.phase.sends(), !c.leased(boot), p.drains.resetting(), !p.progress.mayCarry(p.store.Offsets()):
 		blocked = "the partition cannot commit at the moment"
-	case !p.intake.rebuild.judged(p.store.Offsets()): // Read further first: the log may already have copies of these records.
+	case !p.intake.rebuild.judged(p.store.Offsets()): // Copy nothing yet: the unread part of the log may already have copies of the pending records.
 		return never
 	case offset.Version(c.previous().metadata) < 3:
 		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"

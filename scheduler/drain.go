@@ -21,7 +21,7 @@ const (
 	forStop
 	forTruncation
 	forDecision // an operator has decided whether to send or drop the held records
-	forRecorder // the commit encoder needs the partition to be read again
+	forRecorder // the partition must be read again, so that its progress fits in the commit metadata
 	drainReasons
 )
 

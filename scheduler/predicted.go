@@ -44,10 +44,10 @@ type predicted struct {
 	verified bool // the commit found at assignment was checked: it is usable, or overdue records were held
 	caughtUp bool // reading has caught up since the last reset
 	unsure   bool // the source's settings changed, so it is unknown which records were sent
-	rebuilt  bool // the store was reset, and has forgotten which records may have been sent
+	rebuilt  bool // the pending store was reset, so it no longer knows which records may have been sent
 
-	// fullSince is the time since which no transaction has fitted in the commit metadata, or the constant never. The partition is
-	// read again if that lasts for rebuildDelay.
+	// fullSince is when the commit metadata became too full for any further transaction, or the constant never. If it stays
+	// full for rebuildDelay, the partition is read again.
 	fullSince, rebuildDelay time.Duration
 	window                  window
 	merge                   merge
@@ -60,7 +60,7 @@ type window struct {
 	// one with each transaction. It is at least 1, because a single record needs no commit metadata.
 	size       int
 	exceptions int           // how many records were out of due order at the last count
-	changedAt  time.Duration // when the count last changed or was below the limit
+	changedAt  time.Duration // when the field exceptions last changed, or reading was last allowed
 }
 
 // merge detects whether an extra read of the partition, made only to shrink the commit, is stuck. It stores the read position, the
@@ -106,14 +106,15 @@ func (r *predicted) mayCarry(offsets *offset.Tracker) bool {
 	return !r.keepsCommit() || r.amendsCommit(offsets)
 }
 
-// keepsCommit reports whether the group's commit must not be overwritten, which happens only under exactly-once. After a change of
-// the source's settings, the operator needs that commit to revert them. And overwriting an unchecked commit could hide damage.
+// keepsCommit reports whether the group's commit must not be overwritten. That happens only under exactly-once, in two cases:
+//   - The source's settings have changed. The operator needs the old commit to revert the change.
+//   - The commit found at assignment has not been checked yet. Overwriting it could hide damage.
 func (r *predicted) keepsCommit() bool {
 	return r.transactions != nil && (r.unsure || !r.verified && r.claim.Committed >= 0)
 }
 
-// amendsCommit reports whether commits may still record which copies replaced their originals, after a change of the source's
-// settings has stopped all sending.
+// amendsCommit reports whether the old commit may still be updated, although a change of the source's settings has stopped all
+// sending. Such an update records only which copies of pending records (from carry or a reschedule) were accepted.
 func (r *predicted) amendsCommit(offsets *offset.Tracker) bool {
 	return r.unsure && r.verified && !r.rebuilt && offsets.SureOfVerdicts()
 }
@@ -130,7 +131,8 @@ func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
 	if free > 0 || n != w.exceptions {
 		w.exceptions, w.changedAt = n, boot
 	}
-	// Resume reading if the out-of-order records make no progress. Their target is paused or failing, and must not block others.
+	// Resume reading if the records that wait to be sent out of due order are stuck. Their target is paused or failing, and
+	// must not block other targets.
 	if boot-w.changedAt >= windowTimeout {
 		w.active = false
 		return readChunk
@@ -140,8 +142,8 @@ func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
 
 func (r *predicted) maxInFlight() int { return r.inFlight }
 
-// maxRefetching returns how many due records may wait for a payload refetch. With nearly full commit metadata, each commit can send
-// only a few records. Refetching more would take the memory that those few need.
+// maxRefetching returns how many due records may wait for their payload to be refetched. While the commit metadata is nearly full,
+// each transaction can send only a few records. Refetching more payloads would take the memory that those few records need.
 func (r *predicted) maxRefetching() int {
 	if r.window.active {
 		return r.window.size
@@ -195,7 +197,7 @@ func (r *predicted) maxCommitSize() int {
 }
 
 func listed(metadata string) (n int64) {
-	info, _ := offset.Inspect(metadata) // Unreadable metadata counts as no exceptions.
+	info, _ := offset.Inspect(metadata) // If the metadata is unreadable, the count of listed offsets is 0.
 	for _, s := range info.Segments {
 		n += s.Pending + s.Done
 	}

@@ -50,7 +50,7 @@ func TestBackoffCountsFromErrorTimestampHeader(t *testing.T) {
 	})
 }
 
-func TestSkippedBackoffIsReported(t *testing.T) {
+func TestRetryWhoseOldTimestampSkipsItsBackoffIsReported(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 5*time.Second)
 		w.start()

@@ -23,8 +23,8 @@ func hashesOf(name pending.Name) [2]uint64 {
 	return [2]uint64{withKey, alone}
 }
 
-// recentNames remembers the most recently cancelled or replaced delay-names. If Kafka has deleted the cancelled record, only its
-// name shows that a late copy of that record must be rejected. The zero value is empty.
+// recentNames remembers the most recently cancelled or replaced delay-names. A copy of a record can reach the log after that
+// record's cancel, and must be rejected. If Kafka has deleted the original, only the name shows this. The zero value is empty.
 type recentNames struct {
 	newer, older map[uint64]int64 // offset of the latest cancel or replacement, by each hash of its name
 }

@@ -37,7 +37,7 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	if ref != nil || s.Policy == nil {
 		return req, ref
 	}
-	// Even if a header gives a retry's due time, the source's settings decide whether it is dead-lettered.
+	// A retry always depends on the source's settings, even if a header gives its due time: they decide if it is dead-lettered.
 	req.FromRules = true
 	// Attempts made during an outage of the consumer (excused ones) do not count against the retry limit.
 	interval, why := s.Policy.Next(req.Attempt-req.Excused, p.RetryIdentity(rec), req.Base, req.FirstFailure)
@@ -68,7 +68,7 @@ func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser
 	switch {
 	case hold.Fate(rec.Offset, f.Due) != offset.Free:
 		f.Lane = offset.HeldLane
-		t.MarkHeldRefusal(rec.Offset) // Commits cannot describe held records by due time, so they must list this one.
+		t.MarkHeldRefusal(rec.Offset) // Commits cannot describe a held record by due time, so make them list its offset.
 	case refused != nil:
 		f.Due = offset.Refused
 	}

@@ -15,7 +15,7 @@ type watcher struct {
 // conditions are the process-wide states that idle partitions must react to. No event signals a change, so they are polled.
 type conditions struct {
 	jumps           int    // clock jumps so far
-	memoryRequest   uint64 // serial number of the budget's latest request for memory
+	memoryRequest   uint64 // changes each time the memory budget asks the partitions to free memory
 	upgraded, known bool
 	exact           bool
 }
@@ -48,7 +48,7 @@ func (w *watcher) poll() time.Duration {
 		}
 		switch alarm := p.sleeper.alarm.Load(); {
 		case alarm == nil:
-			if changed { // The loop may be about to sleep without having seen the change.
+			if changed { // The partition is awake, but may be about to sleep without having seen the changed conditions.
 				p.sleeper.signal()
 			}
 		case wakeAll, wall.UnixMilli() >= alarm.wall, boot >= alarm.boot, p.status.latest.Load().outdated(retention):

@@ -181,7 +181,7 @@ func TestWebhookFormatsEscapeTextAndLimitSize(t *testing.T) {
 	}
 }
 
-func TestDefaultWebhookBodyEscapesOnlyAlertText(t *testing.T) {
+func TestJSONWebhookEscapesAlertTextButNotDataFields(t *testing.T) {
 	m := decode[Message](t, posted(t, Options{}, groupsWith(1, hostile))[0])
 	require.Equal(t, hostile, m.Alerts[0].Group.Class)
 	requireInert(t, m.Alerts[0].Text)
@@ -214,7 +214,7 @@ func TestPagerDutyEventsSucceedOrFailSeparately(t *testing.T) {
 	})
 }
 
-func TestNewRejectsInvalidFormat(t *testing.T) {
+func TestInvalidWebhookFormatOptionsAreRejected(t *testing.T) {
 	for want, o := range map[string]Options{
 		`unknown alert format "irc"`: {Format: "irc"},
 		"combined with a template":   {Format: "slack", Template: "{}"},

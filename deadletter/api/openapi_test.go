@@ -51,7 +51,7 @@ var schemas = map[string]any{
 	"Silence": Silence{}, "Stats": deadletter.Stats{}, "Steering": ReplayAction{}, "Tally": deadletter.Tally{}, "Target": deadletter.Target{},
 }
 
-func TestOpenAPIHasEveryField(t *testing.T) {
+func TestOpenAPISchemasListEveryJSONField(t *testing.T) {
 	apitest.RequireSchemas(t, document3(t), schemas)
 }
 

@@ -10,9 +10,10 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-// editGuard keeps releases up to 0.2.0, which know no edits, from resuming an edited replay and sending the original record.
-// It is a shell command that always fails. It is stored as the replay's Request.Precheck, with the edit appended in Base64.
-// Old servers refuse to resume a replay with a precheck, and the old command line runs it and fails. Do not change the text.
+// editGuard is a shell command that always fails. A replay of an edited record stores it, followed by the edit in Base64, as
+// its per-record check command (Request.Precheck). Releases up to 0.2.0 know no edits, and would otherwise resume the replay
+// and send the original record. Their servers refuse a replay with a check command, and their CLI runs it and fails.
+// Do not change the text.
 const editGuard = `echo 'this replay sends an edited record: resume it with a release after 0.2.0' >&2; exit 1 # edit `
 
 // storedRequest is the JSON in the SQL column replay.request. Older releases read only the embedded Request, and
@@ -26,7 +27,7 @@ type storedRequest struct {
 // precheckEdits is the stored history of the records that the user's precheck command has edited during one replay.
 type precheckEdits struct {
 	Count   int64                     `json:"count"`
-	Below   map[int64]int64           `json:"below"` // for each partition's row id, the offset below which edits are already in Count
+	Below   map[int64]int64           `json:"below"` // by the partition's row id: the edited records below this offset are already in Count
 	Records []deadletter.EditedRecord `json:"records"`
 }
 

@@ -80,7 +80,7 @@ func TestJournalTracksReplayFromBeginToEnd(t *testing.T) {
 	})
 }
 
-func TestReplaySelectsOpenIncidentsBelowReplayLimit(t *testing.T) {
+func TestReplaySelectsOpenIncidentsNotReplayedTooOften(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		replays := func(n int32) func(*deadletter.Incident) {

@@ -43,7 +43,7 @@ type branch struct {
 	born        string
 	targetGroup string
 	last        int64
-	open, count int64 // the open and total incidents of the whole error group
+	open, count int64 // how many incidents the whole error group has: open ones, and in total
 }
 
 // errPayload refuses a search in payloads, which the store does not keep.
@@ -152,7 +152,7 @@ func (s *scope) selectBranches(ctx context.Context, t *txn, f *deadletter.Filter
 	}
 	switch {
 	case len(f.Groups) > 0:
-		s.others = nil // The list is incomplete, because the query read only the named error groups.
+		s.others = nil // The list of non-matching subsets is incomplete: the query read only the error groups in f.Groups.
 	case len(s.others) == 0:
 		s.branches = nil // Everything matches, so no condition is needed.
 	case some > rest/8:

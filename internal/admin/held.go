@@ -32,8 +32,8 @@ type HeldPartition struct {
 	Below     int64  `json:"below"`
 	// DueBy limits the hold to records that are due at or before this time. Nil means no such limit.
 	DueBy *time.Time `json:"due_by,omitempty"`
-	// CopiesOnly is true if the only held records are the scheduler's copies of pending records (carry) that name another
-	// partition or topic id, as in a mirrored topic. They are held whatever their due time.
+	// CopiesOnly is true if all held records are copies that the scheduler made to outlast retention (carry), and were made in
+	// another partition or topic, as happens when a topic is mirrored. Such copies are held whatever their due time.
 	CopiesOnly bool `json:"copies_only,omitempty"`
 	// Decided means that the scheduler has applied an operator's decision about these records, or is applying it.
 	Decided bool `json:"decided"`
@@ -117,8 +117,8 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 // before it are dropped.
 func (h HeldPartition) DropBefore(c Choice) int64 { return h.dropBefore(c.Since, c.Now) }
 
-// dropBefore returns the due time before which held records are dropped: normally the time that the operator asked for. "Drop
-// all" spares the records that are not due yet, unless the hold covers every due time (h.due is offset.Everything).
+// dropBefore returns the due time before which held records are dropped. That is normally asked, the operator's choice. If the
+// operator chose to drop all, records that are not due yet are still kept, unless the partition holds records of every due time.
 func (h HeldPartition) dropBefore(asked int64, now time.Time) int64 {
 	switch {
 	case asked != offset.Everything || h.due == offset.Everything:

@@ -91,7 +91,7 @@ func TestSendRefusesToCancelRecordOfOtherKey(t *testing.T) {
 	s.requireSent(delay.HeaderDelayName, Routing{}, "same name but another key", homeOfK)
 }
 
-func TestSendCancelMatchesKeyIfNamesArePerKey(t *testing.T) {
+func TestSendCancelFindsRecordByKeyIfNamesArePerKey(t *testing.T) {
 	s := newNamedSource(t)
 	elsewhere := (homeOfK + 1) % 4
 	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "beside k"))

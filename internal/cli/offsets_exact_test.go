@@ -81,7 +81,7 @@ func TestOffsetsCommandReadsProgressTopic(t *testing.T) {
 	}
 }
 
-func TestCommandsShowUnknownIfProgressTopicIsDeleted(t *testing.T) {
+func TestCommandsSayProgressIsUnknownIfItsTopicIsDeleted(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay", "__g-progress")
 	commitWithProgress(t, brokers, true)

@@ -72,7 +72,7 @@ func (d *Detail) addEnding(ctx context.Context, log Log, p *Partition) error {
 		return nil
 	}
 	return p.fetch(ctx, log, []int64{d.EndedBy.Offset}, func(rec *delay.Record) bool {
-		// Take only the last entry: the earlier ones were inherited from the replaced record.
+		// rec cancelled or replaced the record. Take only its last delay-change entry: earlier ones came from the replaced record.
 		if all := audit.Of(rec.Headers); len(all) > 0 && !slices.Contains(d.Changes, all[len(all)-1]) {
 			d.Changes = append(d.Changes, all[len(all)-1])
 		}

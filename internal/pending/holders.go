@@ -17,8 +17,8 @@ import (
 // stableTimeout is how long Holders waits for open transactions to end. Most take less than a second.
 const stableTimeout = 10 * time.Second
 
-// Holders lists the pending records that a cancel or replacement with a given key and delay-name would hit, if it were written
-// to each record's partition.
+// Holders lists a topic's pending records that have one delay-name. A cancel or replacement with that name and a given key would
+// remove each of them, if it were written to that record's partition.
 type Holders struct {
 	Own    []Holder // the records with the given key, sorted by partition
 	Others []Holder // the records with another key, sorted by partition
@@ -31,8 +31,8 @@ type Holder struct {
 	Position delay.Position
 	// SafeUntil is the local time until which no scheduler can send the record. It is zero if the due time is unknown.
 	SafeUntil time.Time
-	// ScopeAssumed is true if the search assumed, without a commit to confirm it, that a record replaces any earlier one with its
-	// delay-name. If the scheduler replaces only within a key, earlier records with this name and other keys are still pending.
+	// ScopeAssumed is true if no commit says whether names are per key or per partition, and the search assumed per partition.
+	// If they are per key, earlier records with this name and another key were not replaced, and are still pending.
 	ScopeAssumed bool
 }
 

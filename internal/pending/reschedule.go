@@ -16,8 +16,8 @@ import (
 // only if the original is still pending. So the copy has no effect if the original was sent, cancelled or copied just
 // before. If no scheduler can accept copies, a named record is replaced instead; see replace.go.
 
-// reschedule gives records the change's due time. Records with the same due time are sent in offset order, so it appends
-// them in the order of the preview.
+// reschedule gives the records in todo the requested due time. It appends their copies in the order that the operator's preview
+// showed, because the scheduler sends records with equal due times in offset order.
 func (c *changer) reschedule(ctx context.Context, todo []entry) error {
 	return inBatches(ctx, c.p.inOrder(todo), loadBytes/recordOverhead, func(next []entry) (int, error) {
 		n, again, err := c.rescheduleSome(ctx, next, false)
@@ -34,12 +34,12 @@ func (c *changer) reschedule(ctx context.Context, todo []entry) error {
 	})
 }
 
-// rescheduleSome fetches as many records from the start of next as fit in memory (n), and reschedules them in batches. It
-// fetches them all at once because they are not in offset order: a fetch for each batch would read the log many times.
+// rescheduleSome fetches the first n records of next, as many as fit in memory, and reschedules them in batches. It fetches
+// them all at once because they are not in offset order: a fetch for each batch would read the log many times.
 //
-// It stops early if a record was copied to a new offset or the scheduler rejects a copy. The records without a result are then
-// returned in again, to be passed to lookUp. fresh is true if next comes straight from lookUp; the first batch is then written
-// even if one of its records was copied.
+// It stops early if a record has moved to a new offset, or if the scheduler rejects a rescheduled copy. The result "again" then
+// lists the unfinished records, for the caller to find with lookUp. Pass fresh if next comes straight from lookUp: the first
+// batch is then written even if one of its records has moved.
 func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) (n int, again []entry, err error) {
 	records, n, err := c.p.load(ctx, c.reader, next)
 	if err != nil {
@@ -125,7 +125,7 @@ func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, no
 // newDue returns the due time of a record's copy, in epoch ms.
 func (c *changer) newDue(e entry, now time.Time) int64 {
 	switch {
-	case c.p.source.Rules.MaxLateness > 0: // A time in the past would use up the record's allowed lateness.
+	case c.p.source.Rules.MaxLateness > 0: // The source limits lateness, and a due time in the past would count against that limit.
 		return max(c.Due.UnixMilli(), now.UnixMilli())
 	case c.Action == Release: // Keep an overdue record's due time, so that it is still sent before those due later.
 		return min(e.due, c.began.UnixMilli())

@@ -89,7 +89,7 @@ func TestLowRateLimitHoldsAcrossRestarts(t *testing.T) {
 	require.Equal(t, 1, s.measure(10*time.Second), "the restarts delay the second record by seconds at most")
 }
 
-func TestLowRateLimitNeedsWritableStateTopic(t *testing.T) {
+func TestLowRateLimitSendsNothingIfStateTopicIsUnwritable(t *testing.T) {
 	s := newSimulation(t, 1, "1/m", true)
 	s.step = maxRetry
 	p := s.start("a", flood)
@@ -104,7 +104,7 @@ func TestLowRateLimitNeedsWritableStateTopic(t *testing.T) {
 	require.Empty(t, p.reporter.Troubles())
 }
 
-func TestMemberSendsSoonAfterProcessStall(t *testing.T) {
+func TestRateLimitedMemberSendsSoonAfterItWasSuspended(t *testing.T) {
 	s := newSimulation(t, 1, "1/h", true)
 	s.group(0, 0)
 	p := s.processes[0]
@@ -142,7 +142,7 @@ func TestRateLimitHoldsAfterStallAndCrash(t *testing.T) {
 	}
 }
 
-func TestNonMemberSharesRateLimit(t *testing.T) {
+func TestProcessOutsideGroupSharesGroupsRateLimit(t *testing.T) {
 	s := newSimulation(t, 1, "100/s", true)
 	s.group(flood, 0)
 	guest := s.start("", flood)
@@ -177,7 +177,7 @@ func TestOldReleaseMemberKeepsItsRateShare(t *testing.T) {
 	require.LessOrEqual(t, s.measure(2*time.Second), 600)
 }
 
-func TestUnsentRecordsDoNotUseRateLimit(t *testing.T) {
+func TestRateAllowanceUnusedByBlockedLaneGoesToOthers(t *testing.T) {
 	s := newSimulation(t, 1, "1000/s", true)
 	s.start("a", flood, flood).lanes[0].refuses = true
 	s.start("b", flood).lanes[0].refuses = true

@@ -36,7 +36,7 @@ func TestSlidingWindowMatchesConfiguredRate(t *testing.T) {
 	}
 }
 
-func TestRecordCountsAgainstLimitAfterAck(t *testing.T) {
+func TestRecordCountsAgainstRateLimitForOneWindowAfterAck(t *testing.T) {
 	l, now := limiter(1), time.Duration(0)
 	l.boot = func() time.Duration { return now }
 	p, m := l.Pace("slow"), l.Meter("slow")
@@ -94,7 +94,7 @@ func TestUnlimitedTargetNeedsNoLockOrAllocation(t *testing.T) {
 	require.Nil(t, l.Meter("fast"))
 }
 
-func TestTokenBucketCountIsBounded(t *testing.T) {
+func TestLimiterKeepsABoundedNumberOfTokenBuckets(t *testing.T) {
 	l := limiter(100)
 	for i := range 3 * maxBuckets {
 		l.Take("slow"+strconv.Itoa(i), 1, 0)

@@ -35,7 +35,8 @@ const (
 // Group is what a Member needs to know of its consumer group. No method may block.
 type Group interface {
 	MemberID() string // empty before the first join
-	// Seats returns the sorted names of the members and this one's index, if they are known for the current generation.
+	// Seats returns the sorted names of the group's members, and this member's index among them. known is false until they
+	// are known for the current group generation.
 	Seats() (names []string, own int, known bool)
 }
 
@@ -61,7 +62,7 @@ type Member struct {
 	position int64      // the state topic's offset after the last record read
 	applied  int64      // the state topic's offset after the last applied pause or resume
 	failure  error      // why the pauses may be out of date
-	degraded bool       // the failure degrades health, because the state topic exists or is required
+	degraded bool       // failure makes the process degraded, because the state topic exists or is required
 }
 
 // NewMember returns a Member that connects when Run is called. The admin client must stay open until Run has

@@ -94,7 +94,7 @@ func TestDLQF54DeadLetterAgeCountsFromArrival(t *testing.T) {
 	require.Zero(t, purged)
 }
 
-func TestDLQF52ConflictingOriginalTopicIsRefused(t *testing.T) {
+func TestDLQF52ConflictingOriginHeadersAreRefused(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("orders", "invoices", "invoices-retry", "invoices-dlq")
@@ -121,7 +121,7 @@ func TestDLQF52ConflictingOriginalTopicIsRefused(t *testing.T) {
 	require.Zero(t, d.produce(d.record("orders", ""))[0].Offset, "nothing was written to orders")
 }
 
-func TestReplaySendsExhaustedRetryToItsTargetTopic(t *testing.T) {
+func TestReplayOfExhaustedRetryFollowsTargetHeader(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("orders", "billing-orders", "orders-retry", "orders-dlq")
@@ -139,7 +139,7 @@ func TestReplaySendsExhaustedRetryToItsTargetTopic(t *testing.T) {
 	require.Zero(t, d.produce(d.record("orders", ""))[0].Offset, "nothing was written to orders")
 }
 
-func TestDLQRecognizesFailedReplayByOriginalOffset(t *testing.T) {
+func TestDLQDetectsRepeatFailureByOriginalOffset(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t, "replay_limit: 2")
 	d.create("orders-dlq")
@@ -193,7 +193,7 @@ func TestDLQRecognizesFailedReplayByOriginalOffset(t *testing.T) {
 	}
 }
 
-func TestDLQCommandsRejectMisspeltOrUnreadTopic(t *testing.T) {
+func TestDLQCommandsRejectUnknownOrUningestedTopic(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("orders", "orders-dlq", "orders-dlt")

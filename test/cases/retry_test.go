@@ -189,7 +189,7 @@ func requireOnce(t *testing.T, r *kgo.Record) {
 // atOnce is a retry policy with almost no backoff.
 const atOnce = "initial: 1ms, max_interval: 1ms, jitter: 0"
 
-func TestF11RepeatedFailuresKeepRecordSize(t *testing.T) {
+func TestF11RecordDoesNotGrowWithEachRetry(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	limit := testkafka.LogAppendTime()
@@ -251,7 +251,7 @@ func TestF45RetryLimitIsExact(t *testing.T) {
 	w.requireCount("zero", 0)
 }
 
-func TestF45HeaderCopyingConsumerHitsLimit(t *testing.T) {
+func TestF45RetryLimitHoldsIfConsumerCopiesHeaders(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("a", "a-retry", "a-dlq")

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestCheckerCountsRecordsThatOutliveRetention(t *testing.T) {
+func TestCheckerCountsDeliveriesAfterOriginalWasDeleted(t *testing.T) {
 	var l sourceLog
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for n := range 3 {
@@ -33,7 +33,7 @@ func TestCheckerCountsRecordsThatOutliveRetention(t *testing.T) {
 	require.Regexp(t, `delay-id a-delay/1/0/1790000000000, .*copied to 7 .*original deleted`, v.details)
 }
 
-func TestDuplicatesNeedAtLeastOnceModeAndAFault(t *testing.T) {
+func TestCheckerAllowsDuplicatesOnlyAfterFaultInAtLeastOnce(t *testing.T) {
 	w, c := good(1)
 	for name, tc := range map[string]struct {
 		o       options

@@ -87,8 +87,8 @@ func TestJAASConfigIsParsed(t *testing.T) {
 	}
 }
 
-// TestParsersMatchJavaImplementation compares with java.util.Properties and Kafka's JAAS parser, on the cases above and on random text.
-func TestParsersMatchJavaImplementation(t *testing.T) {
+// TestPropertiesAndJAASParsersMatchJava compares with java.util.Properties and Kafka's JAAS parser, on the cases above and on random text.
+func TestPropertiesAndJAASParsersMatchJava(t *testing.T) {
 	testkafka.NeedLaunch(t)
 	jars, err := testkafka.ClientJars()
 	require.NoError(t, err)

@@ -8,9 +8,9 @@ const RedeliverySuffix = "-redelivery"
 // failedTopics holds the topics that a record's headers name as the place where it failed. The topics can differ
 // if a service copied a failed record's headers to a new record, and the new record then failed too.
 type failedTopics struct {
-	appended  Value // the last header that names a failed topic, not counting SmallRye's headers
-	prepended Value // the first SmallRye header that names a failed topic, since SmallRye puts new headers in front
-	other     Value // the last header that names a failed topic, not counting original-topic
+	appended  Value // the last header that names the topic of a failure, except those of the SmallRye framework
+	prepended Value // the first such header of SmallRye, which puts new headers in front
+	other     Value // the last such header of any framework, except the header original-topic
 }
 
 func (f *failedTopics) add(t *Spec, topic []byte) {
@@ -43,8 +43,9 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 		}
 		here := stem([]byte(topic))
 		confirmed := (business || len(here) < len(topic)) && belongsTo(claim.Bytes, here)
-		// Report no conflict if the record was read from its original topic or a related one, such as its retry topic. If the
-		// topic read is related to neither header, check only the newest header: older ones may be copied from another record.
+		// There is no conflict if the record was read from its original topic or a related one, such as its retry topic.
+		// If it was read from a topic that is not related to claim's topic either, only the newest headers (f.appended and
+		// f.prepended) can conflict, because older ones may have been copied from another record.
 		if belongsTo(here, origin) || !confirmed && (claim == &f.other || !h.namesAnotherRecord(claim)) {
 			continue
 		}
@@ -53,9 +54,10 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	return nil, nil
 }
 
-// namesAnotherRecord reports whether the header claim names another original topic than Get(OriginTopic),
-// and so describes another record. It returns false in these cases:
-//   - Both headers are from one framework, or claim has a name such as orders-failed. It may be this record's retry topic.
+// namesAnotherRecord reports whether claim is a header that gives a different original topic than h.Get(OriginTopic) does, and
+// so must describe another record. It returns false in these cases:
+//   - One framework wrote both headers, or claim's topic extends the other's name, as orders-failed extends orders.
+//     claim's topic may then be this record's own retry topic.
 //   - The record has no original offset. A producer has then set the original topic on purpose, to route the record.
 func (h *History) namesAnotherRecord(claim *Value) bool {
 	named := h.Get(OriginTopic)

@@ -23,7 +23,7 @@ import (
 	"delay-scheduler/credential"
 )
 
-// The configuration keys that errors name.
+// The configuration keys that this package's error messages refer to.
 const (
 	KeyPrincipal = "kafka.sasl.username"
 	KeyKeytab    = "kafka.sasl.kerberos.keytab_file"

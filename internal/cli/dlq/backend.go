@@ -86,7 +86,7 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 	d.o.Progress = func(at deadletter.Progress) { // a scan calls this concurrently
 		drawing.Lock()
 		defer drawing.Unlock()
-		unsearched = max(unsearched, at.Unsearched) // A command may scan more than once.
+		unsearched = max(unsearched, at.Unsearched) // Keep the highest count, because one dlq command may scan the topics several times.
 		undecoded = max(undecoded, at.Undecoded)
 		p.Show("%3.0f%%  %d records read", at.Share*100, at.Records)
 		if at.Share >= 1 {

@@ -42,7 +42,7 @@ func TestFirstClusterCheckWaitsForPartitionsToLoad(t *testing.T) {
 	}
 }
 
-func TestLoadingEndsOnlyWhenAllPartitionsAreLoaded(t *testing.T) {
+func TestRebuildCountsAsDoneOnlyWhenAllPartitionsAreRead(t *testing.T) {
 	read, reading := scheduler.PartitionStatus{}, scheduler.PartitionStatus{Rebuilding: true}
 	require.True(t, rebuilt(0, nil))
 	require.True(t, rebuilt(2, []scheduler.PartitionStatus{read, read}))
@@ -101,7 +101,7 @@ func start(t *testing.T, run func(context.Context)) (stop func()) {
 	}
 }
 
-func TestRepeatedRequestsStartOneClusterCheck(t *testing.T) {
+func TestRepeatedRecheckRequestsStartOnlyOneClusterCheck(t *testing.T) {
 	for name, onDemand := range map[string]bool{"periodic": false, "on demand": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ type head struct {
 	DLQOnly    bool    `json:"dlq_only,omitempty"`
 	Stopped    bool    `json:"stopped,omitempty"`
 	Pending    int64   `json:"pending"`
-	Total      []int64 `json:"total"` // see periodRow
+	Total      []int64 `json:"total"` // the counts since the process started, encoded by periodRow
 }
 
 // body is the second line of a status record. It holds the rest of the Report.
@@ -59,7 +59,7 @@ type body struct {
 	Troubles    []scheduler.Trouble  `json:"degraded,omitempty"`
 	Used        int64                `json:"used_bytes"`
 	Budget      int64                `json:"budget_bytes"`
-	Recent      []int64              `json:"recent"` // see periodRow
+	Recent      []int64              `json:"recent"` // the counts of the most recent period, encoded by periodRow
 	Partitions  []partitionRows      `json:"partitions,omitempty"`
 	Forecast    *forecastBody        `json:"forecast,omitempty"`
 	Lanes       []forward.LaneStatus `json:"lanes,omitempty"`

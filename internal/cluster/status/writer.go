@@ -29,9 +29,9 @@ const (
 
 // Process is the process that a Writer reports on.
 type Process interface {
-	// Report returns a new report from memory, without Group, Process, At and Forecast.
+	// Report returns a new report, without any network request. It leaves the fields Group, Process, At and Forecast empty.
 	Report() *Report
-	// Forecast counts the pending records. It is called only after a report with pending records.
+	// Forecast counts the pending records by due time. It is called only if the latest Report showed pending records.
 	Forecast(context.Context) (*figures.Forecast, error)
 }
 
@@ -54,7 +54,7 @@ type Writer struct {
 	wake            chan struct{}
 	failure         atomic.Pointer[string]    // why the last write failed
 	acknowledged    atomic.Pointer[time.Time] // when the last write succeeded
-	warned          bool                      // the failure is logged; only Run uses it
+	warned          bool                      // the current write failure has been logged; only Run's goroutine uses this field
 	written, failed prometheus.Counter
 }
 
@@ -101,13 +101,13 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 		wait.Sleep(writing, stopTimeout)
 		cancel()
 	})
-	var last *Report // nil after a failure
+	var last *Report // the last report written; nil if that write failed
 	var retryAt time.Time
 	for timer := time.NewTimer(0); ctx.Err() == nil; {
 		began, r := time.Now(), w.report(ctx, false)
 		timer.Reset(Interval)
 		w.history.add(r.reporter(), r.At, sample{r.Total, headOf(r).Pending, r.Generation})
-		// Readers ignore a scheduler that has no member id.
+		// A scheduler writes no report until it has a member id, because the status topic's readers would ignore it.
 		if w.topic != nil && (r.Member != "" || r.DLQOnly) && !time.Now().Before(retryAt) {
 			last = r
 			if err := w.write(writing, r); err != nil {

@@ -110,7 +110,7 @@ func TestRecordPageShowsStackAndPayload(t *testing.T) {
 	require.Contains(t, x.Partial(link).Text(), "Kafka no longer has this record")
 }
 
-func TestRecordDataIsEscapedAndHiddenIfUntrusted(t *testing.T) {
+func TestDeadLetterDataIsEscapedAndHiddenFromUntrustedViewers(t *testing.T) {
 	const secret = "<script>hidden_value</script>\r\n\xff"
 	x := newFixture(t, testkafka.Fake(t))
 	hostile := func() *kgo.Record {
@@ -226,7 +226,7 @@ func (faultyDesk) Show(ctx context.Context, _ delay.Position) (deadletter.Detail
 	return deadletter.DetailView{}, context.Cause(ctx)
 }
 
-func TestPagesExplainStoreAndKafkaOutages(t *testing.T) {
+func TestDeadLetterPagesExplainStoreAndKafkaOutages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &faultyService{closed: true}
 		c := webtest.Reader(t, Routes(s))

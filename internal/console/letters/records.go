@@ -27,7 +27,7 @@ type recordList struct {
 	InGroup bool
 	Topics  []deadletter.Backlog
 	Kept    url.Values // the query parameters that the search form has no input field for
-	Terms   []term     // the filters in Kept, in words
+	Terms   []term     // descriptions of the filter conditions in the field Kept
 	Clear   string     // the link that clears the filter; empty if no filter is set
 	Invalid error
 
@@ -65,7 +65,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if list.InGroup {
 		f.Groups = []deadletter.GroupID{group}
 	}
-	if list.Invalid != nil || list.InGroup && r.Partial { // A refresh of a group's page does not reload its records.
+	if list.Invalid != nil || list.InGroup && r.Partial { // The automatic refresh of an error group's page does not reload its dead letters.
 		return list, nil
 	}
 	found, err := r.desk.List(ctx, f, order)
@@ -76,7 +76,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if len(list.Rows) == 0 && order.After == "" {
 		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
 	}
-	list.Selection.Del("at") // The row checkboxes are also named "at", so the filter's positions would count as ticked rows.
+	list.Selection.Del("at") // Remove the filter by position: the row checkboxes are also named "at", so it would look like ticked rows.
 	if found.Next != "" {
 		list.Next = p.With(route, "after", found.Next)
 	}
@@ -102,7 +102,7 @@ type recordDetail struct {
 	deadletter.Incident
 	CanEdit  bool
 	Outcomes []deadletter.Outcome
-	Fetched  *fetched // nil at first; the browser loads it in a second request
+	Fetched  *fetched // key, headers and value; nil at first, because the browser loads them in a second request
 }
 
 // fetched is a dead letter's key, headers and value, which are read from Kafka and not from the store.

@@ -110,7 +110,7 @@ func TestLargeBacklogIsListedOnlyOnRequest(t *testing.T) {
 	require.Equal(t, []int64{unaskedRead, 0}, []int64{l.queries[0].MaxRead, l.queries[1].MaxRead})
 }
 
-func TestInvalidFieldShowsErrorAndValue(t *testing.T) {
+func TestInvalidSearchFieldShowsErrorAndKeepsTypedValue(t *testing.T) {
 	l := &lister{}
 	c := webtest.Reader(t, Routes(l, noMember))
 	for query, name := range map[string]string{

@@ -36,7 +36,7 @@ type selection struct {
 	Due       field // the form field for the new due time of a reschedule
 	NewDue    time.Time
 	Limit     field // the form field that restricts the change to the first N matching records
-	first     int   // the parsed Limit; 0: all matches
+	first     int   // the number in the form field Limit; 0: change all matching records
 }
 
 func readSelection(query url.Values, now time.Time) (*selection, error) {

@@ -16,7 +16,8 @@ import (
 )
 
 // ownWait limits how long a pause or resume request waits for this process to read the change back from Kafka, so that the next
-// page shows it. That can be slow outside the consumer group, and can take a second if the topic of pauses is new.
+// page shows it. Reading it back can be slow if this process is not in the consumer group. It can also take a second if the
+// topic that stores pauses was just created.
 const ownWait = 2 * time.Second
 
 var changeTemplate = newTemplate("change")

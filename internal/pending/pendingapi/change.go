@@ -79,7 +79,7 @@ func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
 	switch {
 	case b.Positions != nil && len(b.Positions) == 0:
 		selection = errors.New("positions: must not be empty")
-	case b.Filter != nil && (b.All || b.Positions != nil): // Check here: the service would take an empty filter for no filter.
+	case b.Filter != nil && (b.All || b.Positions != nil): // The service cannot check this: it takes an empty filter for a missing one.
 		selection = errors.New("positions, filter and all exclude each other: use one")
 	case b.Filter != nil:
 		c.Filter, selection = parseFilter(b.Filter, time.Now())

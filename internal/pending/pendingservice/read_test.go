@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/pending"
 )
 
-func TestWithholdKeepsKindOfCopy(t *testing.T) {
+func TestHidingRecordDataKeepsCarriedAndRescheduledFlags(t *testing.T) {
 	require.True(t, withhold(pending.Record{Carried: true}).Carried)
 	require.True(t, withhold(pending.Record{Rescheduled: true}).Rescheduled)
 }

@@ -123,7 +123,7 @@ func TestConsoleSearchFailsFastInKafkaOutage(t *testing.T) {
 	})
 }
 
-func TestInterruptedChangeReportsPartialResults(t *testing.T) {
+func TestInterruptedChangeOfPendingRecordsReportsPartialResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, logs := newFake()
 		stops := []func(*Run){(*Run).Stop, func(*Run) { require.NoError(t, s.Close(t.Context())) }}

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/schedules/calendar"
 )
 
-func TestNextRuns(t *testing.T) {
+func TestCronExpressionGivesNextRunTimesInItsZone(t *testing.T) {
 	for _, test := range []struct{ name, expr, zone, after, want string }{
 		{"weekdays", "30 2 * * MON-FRI", "Europe/Berlin", "2027-01-08T00:00:00Z", "2027-01-08T01:30:00Z 2027-01-11T01:30:00Z"},
 		{"seconds", "*/20 * * * * *", "", "2027-01-08T00:00:19.999Z", "2027-01-08T00:00:20Z 2027-01-08T00:00:40Z"},
@@ -41,7 +41,7 @@ func TestNextRuns(t *testing.T) {
 	}
 }
 
-func TestParseErrors(t *testing.T) {
+func TestInvalidCronExpressionOrZoneIsRejected(t *testing.T) {
 	for _, test := range []struct{ expr, zone, want string }{
 		{"", "", "has 0 fields"},
 		{"0 0 12 * * * 2030", "", "has 7 fields"},

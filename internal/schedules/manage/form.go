@@ -173,8 +173,8 @@ func explainYAML(err error, file []byte) error {
 	for _, m := range yamltext.SyntaxMistakes(yamltext.CodeLines(file)) {
 		lines = append(lines, fmt.Sprintf("line %d: %s", m.Line, m.Text))
 	}
-	if !strings.Contains(err.Error(), "unknown anchor") { // That message quotes the value.
-		lines = append(lines, err.Error()) // Add the parser's error too: the suspected mistakes may be harmless text in a value.
+	if !strings.Contains(err.Error(), "unknown anchor") { // Leave that error out: it quotes a value from the file, which may be secret.
+		lines = append(lines, err.Error()) // Add the parser's own error, because the mistakes listed above are only guesses.
 	}
 	return errors.New(cmp.Or(strings.Join(lines, "\n"), "YAML reads an unquoted * as an alias: put the value in quotes"))
 }

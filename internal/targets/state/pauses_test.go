@@ -30,7 +30,7 @@ func TestPauseCoversRedeliveryTopics(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(10, func() { pauses.Of("orders-my-group-redelivery") }))
 }
 
-func TestRedeliveryPauseFormat(t *testing.T) {
+func TestPauseOfRedeliveryTopicsRoundTripsThroughJSON(t *testing.T) {
 	value := []byte(`{"v":1,"since_ms":5,"redelivery":true,"except":["a-eu"]}`)
 	e, err := parse([]byte("pause/a"), value)
 	require.NoError(t, err)

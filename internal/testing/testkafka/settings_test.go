@@ -82,7 +82,7 @@ func TestOnlyStaleWorkdirsAreRemoved(t *testing.T) {
 	require.NoError(t, fresh.remove())
 }
 
-func TestOffsetsPartitionMatchesKafka(t *testing.T) {
+func TestGroupMapsToSameConsumerOffsetsPartitionAsInKafka(t *testing.T) {
 	for group, hash := range map[string]int32{ // The absolute value of Java's "...".hashCode().
 		"":                   0,
 		"a":                  97,

@@ -65,7 +65,7 @@ func TestNewMembersReuseOldTransactionalIDs(t *testing.T) {
 	require.Len(t, ids, 2*produce.PoolSize+1)
 }
 
-func TestMemberCommitsAfterItsTxnIDsAreFenced(t *testing.T) {
+func TestMemberRecoversFromFencedTxnIDsWithoutRebalance(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
@@ -95,7 +95,7 @@ func TestRemovedMemberCannotCommit(t *testing.T) {
 	})
 }
 
-func TestMemberDoesNotJoinIfTransactionsFail(t *testing.T) {
+func TestMemberDoesNotJoinGroupUntilInitProducerIDWorks(t *testing.T) {
 	t.Parallel()
 	for code, fix := range map[*kerr.Error]string{
 		kerr.TransactionalIDAuthorizationFailed: "grant Write and Describe on the transactional ids with the prefix",

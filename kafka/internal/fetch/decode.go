@@ -46,7 +46,7 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 	d.next, d.limit = from, cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
-			break // The rest is in the current record format, and is left to the next fetch.
+			break // The old message format ends here. The next fetch reads the record batches that follow.
 		}
 		d.messageSet(set.MsgSet)
 	}
@@ -70,7 +70,7 @@ type decoder struct {
 	from         int64
 	wanted       offsetFilter
 	headers      *headerSlab
-	decompressed int   // bytes
+	decompressed int   // bytes decompressed so far
 	limit        int64 // most decompressed bytes that one batch may have
 
 	aborted  []*sarama.AbortedTransaction // aborted transactions not yet reached, sorted by first offset

@@ -69,8 +69,8 @@ type Fetcher struct {
 
 	buffers  decodePool
 	decoders decoders
-	// quickLimit bounds the memory of fetch responses for lagging partitions. refetchLimit does the same for records that are read
-	// a second time. It is separate because those records are due soon, and must not wait for a lagging partition's reader.
+	// quickLimit bounds the memory of fetch responses for partitions whose readers are catching up. refetchLimit bounds that of
+	// refetched payloads. The limits are separate because refetched records are due soon, and must not wait for those readers.
 	quickLimit, refetchLimit *responseLimit
 
 	mu     sync.Mutex // guards the fields below

@@ -128,7 +128,7 @@ func TestF33_DeletedRecordsAreCountedAsLost(t *testing.T) {
 	})
 }
 
-func TestF33_EmptiedLogResumesAtEnd(t *testing.T) {
+func TestF33_FetchResumesAtLogEndIfAllRecordsAreDeleted(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)

@@ -13,7 +13,7 @@ import (
 // sarama cannot remove a single partition from a session.
 type fetchSession struct {
 	id, epoch int32               // id is 0 if there is no session
-	unchanged []*partitionRequest // the last fetch's partitions, if none of them changed
+	unchanged []*partitionRequest // the partitions of the last fetch; set only if that fetch found no change in any of them
 }
 
 // prepare sets the session fields of a request, and reports whether it is incremental.

@@ -73,7 +73,7 @@ func TestHighWatermarkFollowsLeader(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestHighWatermarksShareRequest(t *testing.T) {
+func TestPartitionsShareOneHighWatermarkRequest(t *testing.T) {
 	t.Parallel()
 	p := newWatermarkPoller(sarama.NewConfig(), "")
 	require.Same(t, p.join(connection.TopicPartition{Topic: "a"}), p.join(connection.TopicPartition{Topic: "b", Partition: 1}))

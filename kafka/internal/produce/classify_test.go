@@ -78,7 +78,7 @@ func TestProduceErrorsAreClassified(t *testing.T) {
 }
 
 // A batch that may be written must never fail, so no error may be both final and ambiguous.
-func TestErrorIsRetriedIfBatchMayBeWritten(t *testing.T) {
+func TestBatchThatMayBeWrittenIsNeverFailedOrSplit(t *testing.T) {
 	for code := sarama.KError(-1); code < 200; code++ {
 		v := classify(code)
 		if v.action == actionFail || v.action == actionSplit {
@@ -88,7 +88,7 @@ func TestErrorIsRetriedIfBatchMayBeWritten(t *testing.T) {
 	}
 }
 
-func TestNotLeaderWithoutOffsetMeansNotWritten(t *testing.T) {
+func TestNotLeaderErrorWithoutOffsetMeansBatchWasNotWritten(t *testing.T) {
 	block := func(offset int64) *sarama.ProduceResponseBlock { return &sarama.ProduceResponseBlock{Offset: offset} }
 	for _, c := range []struct {
 		err       error

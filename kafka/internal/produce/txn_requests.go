@@ -28,7 +28,7 @@ type txnRequest func(*sarama.Broker) (sarama.KError, error)
 func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send txnRequest) (ambiguous bool, err error) {
 	limit, cancel := context.WithTimeout(ctx, d.opts.Patience)
 	defer cancel()
-	var busy error // the last response, if it said that the coordinator is busy
+	var busy error // set if the last response said that the coordinator is busy
 	for backoff := minTxnBackoff; ; backoff = min(2*backoff, maxTxnBackoff) {
 		var answer sarama.KError
 		reached, err := c.Do(limit, connection.RequestTimeout, func(b *sarama.Broker) (err error) {
@@ -216,7 +216,7 @@ func (d *txnDriver) commitOffsets(ctx context.Context, s membership, offsets []t
 		if code := worst(codes); code != sarama.ErrUnknownTopicOrPartition || !d.producer.loop.transaction.pooled {
 			return code, nil
 		}
-		return sarama.ErrNoError, nil // Do not retry an unknown topic's offset: the whole transaction would wait.
+		return sarama.ErrNoError, nil // Do not retry committing an offset for an unknown topic, which would delay the whole transaction.
 	})
 	return codes, err
 }
