@@ -94,7 +94,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 		work, memory = a.runDLQ, setup.DLQMemoryNeed
 	}
 	setup.LimitMemory(memory, a.log)
-	defer context.AfterFunc(ctx, a.pending.Stop)() // stops a running cancel or reschedule early, so its batch ends during the drain
+	defer context.AfterFunc(ctx, a.pending.Stop)() // At shutdown, a running cancel or reschedule finishes only its current batch.
 	stopReports := a.reporter.start(hurry)
 	err := a.state.start(ctx)
 	if err == nil {
@@ -160,8 +160,8 @@ func (a *App) runDLQ(ctx, hurry context.Context) error {
 	return a.dlq.Run(ctx, hurry)
 }
 
-// compareStores checks the dead-letter stores of the group's members against each other until ctx ends. It makes its own reads of
-// the status topic, because the shared reader (App.group) would then never go idle.
+// compareStores checks, until ctx ends, that the group's members use the same dead-letter store. It reads the status topic itself,
+// because using the shared reader (App.group) would keep that reader polling for ever.
 func (a *App) compareStores(ctx context.Context) {
 	a.stores.Run(ctx, a.dlq, func(ctx context.Context) (*status.View, error) { return status.Read(ctx, a.config) }, a.log.Named("deadletter"))
 }

@@ -50,7 +50,7 @@ func requireLossless[From, To any](t *testing.T, convert func(From) To) {
 	require.JSONEq(t, string(want), string(got))
 }
 
-func TestConversionsKeepEveryField(t *testing.T) {
+func TestConversionBetweenPublicAndAdminTypesKeepsEveryField(t *testing.T) {
 	requireLossless(t, AccessOptions.toAdmin)
 	requireLossless(t, TopicsOptions.toAdmin)
 	requireLossless(t, toSendResult)
@@ -60,7 +60,7 @@ func TestConversionsKeepEveryField(t *testing.T) {
 	requireLossless(t, toHealth)
 }
 
-func TestCommandResultsMatchInternalAdminResults(t *testing.T) {
+func TestEstimateAndDoneWorkOnPublicResultTypes(t *testing.T) {
 	for _, p := range []admin.PartitionOffsets{
 		{Lag: 1001, Counted: &admin.Counted{Read: 101, Pending: 51}},
 		{Lag: 10, Progress: "exact", Skippable: 4, Known: 20, LogEnd: 20},

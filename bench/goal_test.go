@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestResultIsComparedWithRequirementAndGoal(t *testing.T) {
+func TestBenchmarkValueIsJudgedByRequirementAndOptionalGoal(t *testing.T) {
 	atMost := goal{must: 1.3, aim: 1.1}
 	atLeast := goal{must: 190_000, aim: 400_000, atLeast: true, unit: "/s"}
 	for _, c := range []struct {
@@ -73,7 +73,7 @@ func TestQuickRunIgnoresMissedPerformanceLimits(t *testing.T) {
 	require.False(t, r.missed())
 }
 
-func TestMemoryPerRecordAccountsForEvictedPayloads(t *testing.T) {
+func TestMemoryPerRecordAddsBackBytesFreedByEviction(t *testing.T) {
 	b := &bench{report: new(report), stderr: io.Discard, o: options{far: 10_000_000}}
 	b.reportFarMemory(
 		footprint{resident: 300 << 20, far: 1_000_000, payload: 200 << 20},
@@ -86,7 +86,7 @@ func TestMemoryPerRecordAccountsForEvictedPayloads(t *testing.T) {
 	require.Equal(t, "MISSED", b.report.Figures[1].verdict(), "nothing went beyond the budget")
 }
 
-func TestLatenessGoalCountsOnlyAtFullLoad(t *testing.T) {
+func TestLatenessGoalIsNotMetIfLoadWasSpreadOverTooLong(t *testing.T) {
 	late := deliveries{{appended: 50}, {number: 1, appended: 60}}
 	for span, verdict := range map[int]string{1500: "pass", 500: "pass, goal met"} {
 		b := &bench{report: new(report), stderr: io.Discard, o: options{far: 2, span: time.Duration(span) * time.Second}}

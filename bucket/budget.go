@@ -31,8 +31,7 @@ type request struct {
 	others int // how many later calls to Ask had a later due time than this request
 }
 
-// asksKept is how long an urgent request for memory (Budget.Ask) is remembered: until this many less
-// urgent requests have followed.
+// asksKept makes a request for memory (Budget.Ask) expire: it is forgotten after this many requests with later due times.
 const asksKept = 64
 
 // NewBudget returns a budget of limit bytes.

@@ -130,7 +130,7 @@ func (p *pausing) check() {
 	}
 }
 
-func TestPauseAndResumeMatchModel(t *testing.T) {
+func TestIndexMatchesReferenceModelUnderRandomPauseAndResume(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for _, spread := range []int64{2, 900, 3000, 1_000_000} {

@@ -9,8 +9,7 @@ const (
 	// presplitChunks limits the sorting that one PopDue does ahead of time, to this many chunks in each tier without payloads. A
 	// chunk is a block of encoded records, and takes about 30 µs to sort.
 	presplitChunks = 4
-	// presplitEvery sets how much Promote sorts ahead of time: one more chunk of the far tier for every 256 records that it
-	// moves.
+	// Promote sorts one more chunk of the far tier in advance for every presplitEvery records that it moves to the near tier.
 	presplitEvery = 256
 )
 
@@ -25,7 +24,8 @@ func (x *Index) PopUnpaused(now int64, limit int, dst []Entry) []Entry {
 	return x.pop(&x.far, &farTier{min: Endless}, now, limit, dst)
 }
 
-// pop removes up to limit due records, in due order, from the near tier and from two tiers without payloads, f and g.
+// pop removes up to limit due records, in due order, from the near tier, f and g. f and g hold records without payloads: one is
+// the far tier, and the other has the paused records or is empty.
 func (x *Index) pop(f, g *farTier, now int64, limit int, dst []Entry) []Entry {
 	if f.n == 0 || g.min.Less(f.min) {
 		f, g = g, f
@@ -42,16 +42,16 @@ func (x *Index) pop(f, g *farTier, now int64, limit int, dst []Entry) []Entry {
 	return dst
 }
 
-// popFar removes the due records of f and g, two tiers without payloads, and appends them to dst in due order.
-// Records of the near tier that sort between them are popped too. f must have the earlier first record. popFar also
-// returns the unused part of limit.
+// popFar removes up to limit due records from f and g (the far and the paused tier, in either order), and appends them to dst in
+// due order. It also pops the near tier's records that sort between them, and returns the unused part of limit. f's first record
+// must be earlier than g's.
 func (x *Index) popFar(f, g *farTier, now int64, limit int, dst []Entry) ([]Entry, int) {
 	s, t := takeScratch(), takeScratch()
 	defer s.release()
 	defer t.release()
 	s.records = f.take(limit, now, s.records)
 	if slices.SortFunc(s.records, compareKeys); len(s.records) == limit {
-		now = s.records[limit-1].due // Tier f alone fills the limit, so take no later records from tier g.
+		now = s.records[limit-1].due // f alone has enough records, so take none from g that is due later than the last of them.
 	}
 	if g.n > 0 && g.min.Due <= now {
 		t.records = g.take(limit, now, t.records)

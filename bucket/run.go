@@ -6,7 +6,7 @@ type run struct {
 	s      *second
 	order  []uint32 // the records' storage positions, sorted by due time and offset; nil stands for 0, 1, 2, ...
 	cursor int      // the index in order of the next record to pop
-	end    int      // the length of order, or of the sequence that a nil order stands for
+	end    int      // len(order), or the number of records if order is nil
 	late   heap[place]
 	left   int
 	freed  int64 // bytes of the blocks freed since takeFreed

@@ -68,7 +68,7 @@ func (x expansion) conceal(found problems) {
 			continue
 		}
 		e.Value = x.written
-		if strings.HasSuffix(x.path, "_file") { // these messages quote a file system error, which contains the path
+		if strings.HasSuffix(x.path, "_file") { // the error of a *_file setting quotes the expanded path, so hide it there too
 			e.Want = strings.ReplaceAll(e.Want, x.expanded, x.written)
 		}
 	}

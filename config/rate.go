@@ -58,7 +58,7 @@ func (d *decoder) inlineLimits(text string, f field, path string) ([]any, bool) 
 		doc.problems.add(path, "", fmt.Sprintf("want YAML that expands to at most %d values", maxNodes))
 	}
 	for _, e := range doc.problems {
-		e.Where = "" // The function build fills in the flag or variable that set the value.
+		e.Where = "" // The value has no file and line. The function build later names the flag or environment variable instead.
 	}
 	d.problems = append(d.problems, doc.problems...)
 	items, ok := v.([]any)

@@ -30,8 +30,8 @@ func (f *arrivalFloor) raise(records []delay.Record, now time.Time) {
 type Arrival struct {
 	// At is when the incident's retention period starts. If At is zero, it starts at Incident.Died.
 	At time.Time
-	// Redate tells the store to replace Incident.Died with At. It is set if the record has no dlq-time header and Died is over a
-	// minute away from At. The store ignores Redate for records that were in the topic before ingestion began.
+	// Redate tells the store to use At as the time of dead-lettering (Incident.Died). It is set if the record has no dlq-time header
+	// and the two times are over a minute apart. The store ignores it for records that were in the topic before ingestion began.
 	Redate bool
 }
 

@@ -25,8 +25,8 @@ func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
 
 const warnIgnoredEdit = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
 
-// precheck passes each record of the current batch to the user's command (Request.Precheck). It keeps the records that the
-// command accepts or edits, and skips those that it rejects.
+// precheck passes each record of the current batch to the shell command given with "dlq replay --precheck". It keeps the records
+// that the command accepts or edits, and skips those that it rejects.
 func (l *loader) precheck(ctx context.Context) error {
 	asked := l.next
 	l.next = &replayBatch{log: l.log, skips: asked.skips}
@@ -59,8 +59,8 @@ func (l *loader) precheck(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	// Hide sensitive values in the error, which is stored with the replay. The error quotes the command's output, and the
-	// command has seen the records unmasked.
+	// Mask the error, because it is stored with the replay. It quotes the output of the user's --precheck command, which has seen
+	// the records unmasked.
 	if text := l.editor.Mask.Redact(err.Error()); text != err.Error() {
 		return maskedError{text, err}
 	}
@@ -76,8 +76,8 @@ type maskedError struct {
 func (e maskedError) Error() string { return e.text }
 func (e maskedError) Unwrap() error { return e.cause }
 
-// applyAnswer changes the outgoing record as the user's precheck command has asked. If that edit is invalid, applyAnswer
-// returns the reason for skipping the record.
+// applyAnswer edits an outgoing record as requested by the shell command given with "dlq replay --precheck". If that edit is
+// invalid, applyAnswer returns the reason for skipping the record.
 func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.Outgoing, c *edit.Change) (refused string, _ error) {
 	if err := l.checkEdits(); err != nil {
 		return "", err
@@ -89,7 +89,7 @@ func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.
 	if err == nil && len(found) > 0 {
 		patch.Apply(out, l.id)
 		if len(l.next.edits) >= MaxEditedRecords {
-			found = nil // Beyond MaxEditedRecords, the journal counts an edit but keeps no details.
+			found = nil // Beyond MaxEditedRecords, the replay's history counts an edit but does not store what it changed.
 		}
 		l.next.edits = append(l.next.edits, editedRecord(at, found))
 	}

@@ -175,8 +175,8 @@ type cachedCause struct {
 const (
 	// maxCachedCauses limits the cached error messages of a partition, and also its cached error groups.
 	maxCachedCauses = 1000
-	// maxCachedShapes limits the cache that maps an error message, with its long numbers zeroed, to its error group. It exceeds
-	// maxCachedCauses because one group needs an entry for each length of those numbers.
+	// maxCachedShapes limits a second cache of error groups, whose key is the error message with each digit of its long numbers
+	// zeroed. It exceeds maxCachedCauses because numbers of different lengths give one error group several keys.
 	maxCachedShapes = 4000
 )
 

@@ -60,7 +60,7 @@ func TestF52ConflictingOriginHeadersAreDetected(t *testing.T) {
 	}
 }
 
-func TestDeadLetterNamesItsReplayTarget(t *testing.T) {
+func TestDeadLetterHeadersTellWhichTopicToReplayTo(t *testing.T) {
 	for _, c := range []struct {
 		source, headers string
 		reason          delay.Reason

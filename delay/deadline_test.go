@@ -134,7 +134,7 @@ func TestDeadlineCopiedFromOtherRecordIsIgnored(t *testing.T) {
 	}
 }
 
-func TestReplayDropsDeadline(t *testing.T) {
+func TestReplayRemovesExpiryDeadlineHeaders(t *testing.T) {
 	out, err := delay.Replay{To: "orders-retry", Retry: true}.Make(copiedTo("orders-dlq", deliveredCode(t), "original-topic", "orders"))
 	require.NoError(t, err)
 	requireNoHeader(t, out.Headers, "delay-deadline", "delay-deadline-for")

@@ -135,7 +135,7 @@ type parts struct {
 	flags          byte
 	carried        bool
 	appendTime     bool
-	first          int64 // the offset of the producer's record, if this message is a copy with a delay-carry header
+	first          int64 // the offset at which the producer wrote the record; set only if the record was appended again (delay-carry)
 	timestamp      int64
 	expires        int64
 	attempt, hops  int32

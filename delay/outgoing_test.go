@@ -38,7 +38,7 @@ func TestForwardStripsSchedulingHeaders(t *testing.T) {
 	require.Len(t, out.Headers, len(hs)+2)
 }
 
-func TestForwardDropsForgedHeaders(t *testing.T) {
+func TestForwardDropsProducersValuesOfSchedulerOwnedHeaders(t *testing.T) {
 	hs := headers("delay-id", "forged", "a", "1", "delay-due", "0", "delay-hops", "9", "retry-attempt", "0", "delay-id", "again")
 	for _, keep := range []bool{false, true} {
 		r := retryRules()
@@ -51,7 +51,7 @@ func TestForwardDropsForgedHeaders(t *testing.T) {
 	}
 }
 
-func TestF11ForwardDoesNotGrowRecord(t *testing.T) {
+func TestF11HeadersDoNotGrowOverRepeatedRetries(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "1", "trace", "t"))
 	var sizes []int
 	for range 30 {
@@ -111,7 +111,7 @@ func TestForwardKeepsSourceTimestamp(t *testing.T) {
 	require.Equal(t, base, delay.Pack(awkward(), &delay.Request{}, nil).Forward(r, origin, "a", nil).Timestamp)
 }
 
-func TestRecordsSharingABufferDoNotOverlap(t *testing.T) {
+func TestForwardedRecordsSharingABufferKeepTheirOwnHeaders(t *testing.T) {
 	rec := awkward()
 	m := delay.Pack(rec, &delay.Request{Attempt: 1, Hops: 1}, nil)
 	places := make([]delay.Header, 0, 2*(m.HeaderCount()+delay.AddedHeaders))
@@ -137,7 +137,7 @@ func TestRecordsSharingABufferDoNotOverlap(t *testing.T) {
 	requireHeader(t, second.Headers, "delay-id", "b-delay/0/0/1790000000000")
 }
 
-func TestForwardWritesExtremeNumericHeaders(t *testing.T) {
+func TestForwardWritesMaxIntValuesToHeaders(t *testing.T) {
 	rec := &delay.Record{Timestamp: math.MaxInt64}
 	o := delay.Origin{Topic: "t", Partition: math.MaxInt32, Offset: math.MaxInt64, Due: math.MaxInt64}
 	out := delay.Pack(rec, &delay.Request{Attempt: math.MaxInt32, Hops: math.MaxInt32}, nil).Forward(delayRules(), o, "a", nil)

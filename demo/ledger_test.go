@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestLedgerTracksPaymentStages(t *testing.T) {
+func TestDemoShowsLatestRetryStateOfEachPayment(t *testing.T) {
 	now := time.Now()
 	b := newLedger(7, now)
 	for _, s := range []observation{
@@ -33,7 +33,7 @@ func TestLedgerTracksPaymentStages(t *testing.T) {
 	require.Equal(t, 5, b.result().Lost)
 }
 
-func TestLedgerRequiresOneChargePerPayment(t *testing.T) {
+func TestDemoPassesOnlyIfPaymentIsChargedAndDeadLettersReplayedOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		charged       map[int]int
 		dead, replays int
@@ -62,7 +62,7 @@ func TestLedgerRequiresOneChargePerPayment(t *testing.T) {
 	}
 }
 
-func TestPaymentStageIsDerivedFromRecord(t *testing.T) {
+func TestTopicAndHeadersTellPaymentsRetryState(t *testing.T) {
 	rec := func(topic, header, value string) *delay.Record {
 		return &delay.Record{Topic: topic, Key: []byte("payment-03"), Headers: []delay.Header{{Key: []byte(header), Value: []byte(value)}}}
 	}

@@ -37,7 +37,7 @@ func (o *owner) hold(target string) (release func()) {
 	return func() { o.send(target, held...) }
 }
 
-func TestF67_MissingTargetTimeoutExcludesPause(t *testing.T) {
+func TestF67_PausedTimeDoesNotCountTowardsGivingUpOnTarget(t *testing.T) {
 	eachRefusal(t, func(t *testing.T, w *world, _ func()) {
 		var paused atomic.Bool
 		w.f.UsePauses(func(string) bool { return paused.Load() })

@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-func TestBrokerClockReadsCommitTime(t *testing.T) {
+func TestBrokerTimeIsReadFromTimestampOfLatestCommit(t *testing.T) {
 	b := testkafka.Need(t)
 	topic, client := testkafka.UniqueName(t), testkafka.Admin(t, b)
 	b.CreateTopic(topic, 1, nil)

@@ -37,7 +37,7 @@ func TestTopicIDStringMatchesKafka(t *testing.T) {
 	require.Equal(t, "AQIDAAAAAAAAAAAAAAAAAA", TopicID{1, 2, 3}.String())
 }
 
-func TestDecodeExplainsUnusableMetadata(t *testing.T) {
+func TestDecodeSaysWhyCommitMetadataIsUnusable(t *testing.T) {
 	s := sampleSets()[4]
 	m, _ := s.encode(4096)
 	other := *s
@@ -71,7 +71,7 @@ func TestDecodeExplainsUnusableMetadata(t *testing.T) {
 	}
 }
 
-func TestDecodeDetectsCorruption(t *testing.T) {
+func TestDecodeRejectsCommitMetadataWithOneCharacterChanged(t *testing.T) {
 	for _, s := range sampleSets() {
 		m, _ := s.encode(1 << 20)
 		for i := range m {
@@ -85,14 +85,14 @@ func TestDecodeDetectsCorruption(t *testing.T) {
 	}
 }
 
-func TestMetadataIsASCII(t *testing.T) {
+func TestCommitMetadataIsASCII(t *testing.T) {
 	for _, s := range sampleSets() {
 		m, _ := s.encode(1 << 20)
 		require.Regexp(t, `^ds[12]\.[A-Za-z0-9_-]+$`, m)
 	}
 }
 
-func TestSnapshotTellsHowFarLogWasRead(t *testing.T) {
+func TestTrackerSnapshotHasOffsetAfterLastRecordRead(t *testing.T) {
 	tracker := New(Options{Start: 7})
 	require.EqualValues(t, 7, tracker.Snapshot().Reached())
 	for o := range int64(5) {
@@ -103,7 +103,7 @@ func TestSnapshotTellsHowFarLogWasRead(t *testing.T) {
 	require.EqualValues(t, 12, tracker.Snapshot().Reached())
 }
 
-func TestInspectDescribesMetadata(t *testing.T) {
+func TestInspectReportsContentsOfCommitMetadata(t *testing.T) {
 	s := sampleSets()[4]
 	m, _ := s.encode(4096)
 	info, err := Inspect(m)
@@ -129,7 +129,7 @@ func TestInspectDescribesMetadata(t *testing.T) {
 	require.ErrorIs(t, err, ErrForeign)
 }
 
-func TestSmallestBlockEncodingIsChosen(t *testing.T) {
+func TestOffsetListIsEncodedInSmallestFormat(t *testing.T) {
 	var runsList, strewn, dense []span
 	for i := range int64(200) {
 		runsList = append(runsList, span{i * 10_000, i*10_000 + 5000})
@@ -156,7 +156,7 @@ func TestSmallestBlockEncodingIsChosen(t *testing.T) {
 	require.Regexp(t, `^runs \d, bitset 1, sparse 1$`, info.Segments[0].Kinds)
 }
 
-func TestOversizedOffsetListIsCutBeforeEncoding(t *testing.T) {
+func TestOffsetListTooLongForCommitIsCutBeforeEncoding(t *testing.T) {
 	var list []span
 	for i := range int64(1000) {
 		list = append(list, span{2 * i, 2*i + 1})
@@ -166,7 +166,7 @@ func TestOversizedOffsetListIsCutBeforeEncoding(t *testing.T) {
 	require.Len(t, p.segments[0].pending.spans, 4*60)
 }
 
-func TestGoldenMetadataStillDecodes(t *testing.T) {
+func TestGoldenCommitMetadataStillDecodes(t *testing.T) {
 	for m, want := range golden {
 		got, err := Decode(m, want.TopicID, want.Offset)
 		require.NoError(t, err)

@@ -23,7 +23,7 @@ func (p Part) takes(key int32) bool { return key >= 0 && key%p.Of == p.Index }
 type Placement struct {
 	// Partitioner identifies the partitioner that places the record now. It is below 1<<31.
 	Partitioner uint32
-	// MayTake reports whether a partitioner sends the record to a partition. It must return true if that is unknown.
+	// MayTake reports whether the given partitioner would send the record to partition p. It must return true if that is unknown.
 	MayTake func(partitioner uint32, p Part) bool
 }
 
@@ -51,8 +51,8 @@ func (p partOf) id() uint64 {
 // needsDS2 reports whether a commit needs metadata format ds2 to name this partition. Format ds1 supports only partitioner 0.
 func (p partOf) needsDS2() bool { return p.partitioner != 0 }
 
-// partHorizon is the point in due order up to which the records for one failing target partition count as done. It is ignored if
-// the whole target's records are done only up to an earlier point.
+// partHorizon is the due-time cutoff of one failing target partition: the records for that partition count as done up to it. If
+// the whole target has an earlier cutoff, that one applies instead.
 type partHorizon struct {
 	partOf
 	done Key
@@ -62,8 +62,8 @@ type partHorizon struct {
 // the topic. With a separate lane, a commit can describe them by one due time instead of listing their offsets.
 func (t *Tracker) Part(lane uint64, part Part) uint64 { return t.PartBy(lane, part, 0) }
 
-// PartBy is like Part, but works with any partitioner. For a partitioner other than 0, commits of format DS1 still have to list
-// the partition's pending records by offset.
+// PartBy is like Part, but takes the partitioner's id. The older commit format, ds1, supports only id 0. With any other id, it
+// still has to list the target partition's pending records by offset.
 func (t *Tracker) PartBy(lane uint64, part Part, partitioner uint32) uint64 {
 	return t.prediction.open.addPartition(partOf{lane, part, partitioner})
 }
@@ -76,19 +76,19 @@ func (t *Tracker) PartOf(lane uint64) (Part, bool) {
 	return Part{}, false
 }
 
-// Divided reports whether ReadPlaced needs to know each record's target partition (its Placement argument). It does only while
-// the offsets of a restored commit are being read again and some failing target partition has its own lane.
+// Divided reports whether callers must give ReadPlaced each record's Placement, the target partitions that it may go to. That is
+// so only while a restored commit's offsets are being reread and some failing target partition has its own lane.
 func (t *Tracker) Divided() bool {
 	return len(t.restored.unread) > 0 && len(t.prediction.open.parts) > 0
 }
 
-// Move moves a due record to another lane. It does nothing if the record is not in the lane from.
+// Move moves a due record from one lane to another. It does nothing if the record is not in the first lane.
 func (t *Tracker) Move(offset, due int64, from, to uint64) {
 	t.prediction.open.move(Key{Due: due, Offset: offset}, from, to)
 }
 
-// Overtaken notes a completed record in part, the separate lane of the record's target partition. Call it if the record was sent
-// through the lane of the whole target instead. Otherwise commits would count the record as pending.
+// Overtaken counts a completed record as done in its failing target partition's own lane, whose id is part. Call it if the record
+// was sent through the lane of the whole target instead. Otherwise commits would count the record as pending.
 func (t *Tracker) Overtaken(offset, due int64, part uint64) {
 	if k := (Key{Due: due, Offset: offset}); !t.prediction.done.less(k) {
 		t.prediction.open.raise(k, part)
@@ -116,15 +116,15 @@ func (s *openSet) move(k Key, from, to uint64) {
 	s.emptied(l)
 	s.n--
 	s.insert(k, to, done)
-	// The new lane inherits the old lane's latest completed record, so that records completed before the
-	// move still count as done.
+	// If the record is alone in the new lane, that lane takes over the old lane's due-time cutoff. Records that were completed
+	// before the move then still count as done.
 	if into := s.lane(to); into.keys.len() == 1 {
 		into.done = later(into.done, done)
 	}
 }
 
-// raiseParts notes the completed record k in every lane that belongs to a single partition of the given target lane. Use it when
-// the record's target partition is unknown.
+// raiseParts counts the completed record k as done in the lane of each failing partition of a target. lane is the id of the whole
+// target's lane. Use raiseParts when it is unknown which of the target's partitions the record went to.
 func (s *openSet) raiseParts(k Key, lane uint64) {
 	for id, p := range s.parts {
 		if p.lane == lane {
@@ -133,7 +133,7 @@ func (s *openSet) raiseParts(k Key, lane uint64) {
 	}
 }
 
-// hasOpenPartition reports whether any lane of a single target partition has a record that is due and not completed.
+// hasOpenPartition reports whether a failing target partition with its own lane has a record that is due and not completed.
 func (s *openSet) hasOpenPartition() bool {
 	if len(s.parts) == 0 {
 		return false
@@ -146,8 +146,8 @@ func (s *openSet) hasOpenPartition() bool {
 	return false
 }
 
-// boundOf returns the point in due order up to which a record counts as done. That is the cutoff of the record's lane, or that
-// of its target partition if it is earlier.
+// boundOf returns the due-time cutoff that decides whether a record counts as done. That is its lane's cutoff, unless the record
+// may go to a failing target partition that has an earlier one.
 func (s *segment) boundOf(lane uint64, at Placement) Key {
 	bound := s.bound(lane)
 	for _, p := range s.parts {

@@ -21,12 +21,12 @@ type Readings struct {
 	writer  writerKind
 	perKey  bool    // names match only within one record key, from the last offset in changes on
 	changes []int64 // the ascending offsets at which names switch between per-key and per-partition
-	// pinnedEnd is the offset after the last record whose effect depends on these settings. They cannot be changed below it.
+	// pinnedEnd is the offset below which the settings cannot change, because they decided what an earlier record did or cancelled.
 	pinnedEnd int64
 
 	nullsFrom int64 // null headers are absent from this offset on; below it they are empty, as in release 0.2.0
 	nullsEnd  int64 // the offset after the last record that had a null header which counted as absent
-	nullsTime int64 // the latest timestamp of those records
+	nullsTime int64 // the latest timestamp of a record whose null header counted as absent
 }
 
 // writerKind says which kind of release wrote the commit that a Readings was restored from.
@@ -60,13 +60,13 @@ func (s *Set) storedReadings() Readings {
 	return r
 }
 
-// with returns r with a new setting for the records that no owner has read yet: perKey, whether a delay-name matches only within
+// with returns r changed so that, for the records that no owner has read yet, perKey says whether a delay-name matches only within
 // one record key. low is the watermark of the commit that r came from, and reached is how far that commit's writer had read.
 func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	switch r.writer {
 	case noWriter:
 		return Readings{writer: currentWriter, perKey: perKey}
-	case oldWriter: // The old release may have applied any cancel in the log, so keep its setting for all existing records.
+	case oldWriter: // The old release may have applied any cancel in the log, so perKey applies only from the log's end on.
 		r.writer, r.pinnedEnd = currentWriter, logEnd
 	case currentWriter:
 	}
@@ -74,7 +74,7 @@ func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 		return r
 	}
 	changed := r.forget(low).changedAt(max(r.pinnedEnd, reached))
-	if len(changed.changes) > maxScopeChanges && !perKey { // Too many changes: keep per-key names, which cancel fewer records.
+	if len(changed.changes) > maxScopeChanges && !perKey { // A commit cannot store another change, so stay with per-key names: they cancel fewer records.
 		return r
 	}
 	return changed
@@ -90,9 +90,8 @@ func (r Readings) changedAt(offset int64) Readings {
 	return r
 }
 
-// forget makes room in r.changes if it is full. It removes the oldest range of offsets in which a delay-name matched in the whole
-// partition, if that range lies below the watermark low. For copies of that range's records, names then match only within one
-// key.
+// forget makes room in r.changes if it is full. It drops the oldest offset range that was read with sources[].names: partition,
+// provided that the range is below the watermark (low). Copies of that range's records are then read as with names: key.
 func (r Readings) forget(low int64) Readings {
 	n := 1
 	if r.PerKey(-1) {
@@ -143,8 +142,8 @@ func (r Readings) PinnedEnd() int64 { return r.pinnedEnd }
 // NullsFrom returns the offset from which a null header counts as absent.
 func (r Readings) NullsFrom() int64 { return r.nullsFrom }
 
-// Known reports whether r says for every offset how a delay-name matches: within one record key, or in the whole partition. See
-// Tracker.ScopeNames.
+// Known reports whether r tells, for every offset, if a delay-name matches within one record key or in the whole partition.
+// Tracker.ScopeNames makes that known.
 func (r Readings) Known() bool { return r.writer == currentWriter }
 
 // readings holds a tracker's header-parsing settings (Readings). The other fields are needed to change those settings, and to
@@ -153,8 +152,8 @@ type readings struct {
 	Readings
 
 	reached  int64   // how far the restored commit's writer had read
-	restored listing // the offsets that the restored commit listed for older releases; used until they are read again
-	assumed  []int64 // the offsets below nullsEnd that an open transaction completes; nil except in EncodeWhole
+	restored listing // the offsets that the restored commit listed for older releases; needed until their records are reread
+	assumed  []int64 // offsets below nullsEnd that count as done because they are in an open transaction; only in EncodeWhole
 }
 
 func (r *readings) restore(primary *Set, others int) {
@@ -164,8 +163,8 @@ func (r *readings) restore(primary *Set, others int) {
 	}
 }
 
-// readsLike reports whether s and the committed set, primary, interpret null headers in the same way. s holds uncommitted
-// progress that was kept in memory. If the two differ, s could count a pending record as done.
+// readsLike reports whether s, which is uncommitted progress kept in memory, interprets null headers as the committed set primary
+// does. If it does not, using s could count a pending record as done.
 func (s *Set) readsLike(primary *Set) bool {
 	return primary == nil || s.readings.nullsEnd <= primary.Offset ||
 		max(s.readings.nullsFrom, primary.Offset) >= primary.storedReadings().nullsFrom
@@ -191,8 +190,8 @@ func (t *Tracker) PinReadings(offset int64) {
 	t.readings.pinnedEnd = max(t.readings.pinnedEnd, offset+1)
 }
 
-// MarkNull notes that a record has a null header, which counted as absent. Release 0.2.0 and older would refuse the record, so
-// commits need extra data for them. Call it before passing the record to Read, Keep or Advance.
+// MarkNull notes that a record has a null header, which was treated as absent. Release 0.2.0 and older find such a record invalid,
+// so commits must list it in case of a rollback. Call MarkNull before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkNull(offset, timestamp int64) {
 	r := &t.readings
 	r.nullsEnd, r.nullsTime = max(r.nullsEnd, offset+1), max(r.nullsTime, timestamp)

@@ -15,8 +15,8 @@ const (
 	anyDelay = 10 * 365 * 24 * 60 * 60 * 1000
 )
 
-// horizonSegment describes the completed records as "all that have fallen due", with a list of the offsets for which that is
-// wrong. The offsets in batch count as completed. It fails if the list needs more than most ranges.
+// horizonSegment describes the completed records as "all that have fallen due", plus a list of exceptions by offset. The offsets
+// in batch count as completed. ok is false if the list would be too long: the argument most limits its offset ranges.
 func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) {
 	var open []span
 	for run := range enc.exact.open.runs(enc.low, enc.next) {
@@ -56,8 +56,8 @@ func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment
 	return segments, true
 }
 
-// holdDueBy returns a Hold that makes the set's records wait for an operator if they are due by the given time. The result also
-// covers the set's own Hold, and the records that were dead-lettered before their due time.
+// holdDueBy returns a Hold that makes records wait for an operator if they are due by the given time. The Hold is widened to cover
+// s.Hold, and the records that expired and were dead-lettered before their due time.
 func (s *Set) holdDueBy(due int64) *Hold {
 	h := &Hold{From: s.Offset, Below: s.exact.end, Due: max(due, s.exact.lastDue.Due)}
 	if expired := s.exact.expiredRange; expired.end > s.Offset {
@@ -82,8 +82,8 @@ func (s *Set) WithoutProgress(fingerprint uint64, now int64) *Set {
 	case s.exact.rollbackHold != nil:
 		r.Hold = s.exact.rollbackHold
 	}
-	// Add a range that lists nothing as done, so that Set.Reached still tells how far the log was read. Detecting a
-	// truncation needs that offset.
+	// Add a segment that marks no record as done. It only lets Set.Reached tell how far the log was read, which is needed to detect
+	// a truncation.
 	r.segments = append(slices.Clip(r.segments), segment{from: s.Offset, to: s.exact.end, horizon: noKey})
 	return &r
 }

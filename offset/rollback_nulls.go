@@ -17,14 +17,14 @@ const (
 	// maxListedRuns limits the offset ranges in each list that a commit has for older releases. More would not fit in commit
 	// metadata of the usual size.
 	maxListedRuns = 2048
-	// nullsLane is a dummy lane id. In a commit, it labels the list of completed offsets that only old releases use.
+	// nullsLane is a dummy lane id. In a commit, it labels the completed offsets that are listed for release 0.2.0 and older.
 	nullsLane = listLane + 1
 )
 
 // listing has the pending and completed offsets up to the last record with a null header. Commits include them for older
 // releases, which misread such records.
 type listing struct {
-	pending []span // nil after Decode, which leaves these offsets in Set.segments
+	pending []span // nil in a decoded commit, where these offsets are part of Set.segments
 	done    []span
 	partial bool // the lists are incomplete, so older releases must keep the records back for an operator
 }
@@ -65,7 +65,8 @@ func collectSpans(spans iter.Seq[span]) (all []span, fits bool) {
 	return all, true
 }
 
-// completing returns the listing with the offsets in batch, which an open transaction completes, moved from pending to done.
+// completing returns the listing with the offsets in batch moved from pending to done. batch has the records of an open
+// transaction.
 func (l listing) completing(batch []span) listing {
 	if len(batch) > 0 && len(l.pending) > 0 {
 		l.pending, l.done = subtract(l.pending, batch), union(l.done, batch)
@@ -85,11 +86,11 @@ func (s *Set) encode(limit int) (string, int64) {
 		return s.withReadings(nil).encodePlain(limit)
 	}
 	room := limit
-	if s.exact == nil { // Keep the other half for listing records that complete out of due order.
+	if s.exact == nil { // Use half of the metadata for the offset lists. The rest is for records that complete out of due order.
 		room /= 2
 	}
-	// If the list of completed offsets for older releases does not fit, try again without the offsets below nullsFrom. Those
-	// matter least: few of them can have been cancelled by a record with a null header, the case that older releases get wrong.
+	// If the completed offsets listed for older releases do not fit, try again without those below nullsFrom. The list is needed for
+	// records whose cancel has a null header, which older releases ignore, and few such records lie below nullsFrom.
 	for _, from := range slices.Compact([]int64{s.Offset, max(s.Offset, s.readings.nullsFrom)}) {
 		if s.listing.partial {
 			break
@@ -101,8 +102,8 @@ func (s *Set) encode(limit int) (string, int64) {
 	return s.withReadings(s.holdOnNulls()).encodePlain(limit)
 }
 
-// withListing returns the set with s.listing added in a form that older releases understand. The pending offsets go into the
-// existing segments, and the completed offsets from doneFrom on go into a new segment.
+// withListing returns a copy of the set that lists offsets (s.listing) for older releases, which misread null headers. The pending
+// offsets go into the existing segments, and the completed offsets from doneFrom on go into a new segment.
 func (s *Set) withListing(doneFrom int64) *Set {
 	with := *s
 	with.segments = slices.Clone(s.segments)
@@ -140,7 +141,8 @@ func (s *Set) holdOnNulls() *Hold {
 	return h.including(s.Hold)
 }
 
-// including widens h, which the operator has not decided yet, so that it also covers the records of other. other may be nil.
+// including widens the hold h so that it also covers the records of other, which may be nil. h must have no operator's decision
+// yet.
 func (h *Hold) including(other *Hold) *Hold {
 	if other != nil {
 		h.From, h.Below, h.Due = min(h.From, other.From), max(h.Below, other.Below), max(h.Due, other.Due)

@@ -65,7 +65,7 @@ func (t *Tracker) Skippable() int64 {
 func (t *Tracker) restoreSkips(s *Set) {
 	switch {
 	case len(s.skips) == 0:
-	case s.Offset > t.start: // Reading starts below s.Offset, so skip nothing: a range may contain the cancel of one of those earlier records.
+	case s.Offset > t.start: // Skip nothing: records below s.Offset will be read, and their cancels may lie in the ranges.
 		t.restored.unread = append(t.restored.unread, doneSegment(s.skips))
 		t.prediction.lastDue = later(t.prediction.lastDue, s.skipsDone)
 	default:
@@ -73,15 +73,15 @@ func (t *Tracker) restoreSkips(s *Set) {
 	}
 }
 
-// maySkip reports whether a commit may list new offset ranges for the next owner to skip. It may not during a Hold on records of
-// every due time, because the log will be read again from below the watermark. It also may not in a temporary tracker (see
-// ForMerging), which does not know all cancelled records.
+// maySkip reports whether a commit may list new offset ranges for the next owner to skip. That needs AllowSkips, and is ruled out:
+//   - during a Hold on records of every due time, because the log will be read again from below the watermark;
+//   - in a tracker that only merges sets (see ForMerging), because it does not know all cancelled records.
 func (enc *encoder) maySkip() bool {
 	h := enc.hold()
 	return enc.skips.allowed && !enc.restored.merging && (h == nil || h.Due != Everything)
 }
 
-// chooseSkips returns the offset ranges that a commit of limit characters tells the next owner to skip.
+// chooseSkips returns the offset ranges that a commit tells the next owner to skip. limit is the commit metadata's size limit.
 func (enc *encoder) chooseSkips(restored []span, limit int) []span {
 	if !enc.maySkip() || enc.completed() < minSkip {
 		return restored

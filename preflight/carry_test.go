@@ -31,7 +31,7 @@ func TestCarryAllowsDelayLongerThanRetention(t *testing.T) {
 	require.Contains(t, found, "up to 180 times")
 }
 
-func TestShortRetentionSuggestsCarry(t *testing.T) {
+func TestCheckSuggestsCarryIfRetentionIsTooShort(t *testing.T) {
 	f := carrying()
 	f.Sources[0].Carry = false
 	require.Contains(t, only(t, Judge(f), IDRetention, "orders-delay").Do, "sources[0].carry: true")
@@ -69,7 +69,7 @@ func TestCheckReportsCarryProblems(t *testing.T) {
 	}
 }
 
-func TestPlannedRetentionIgnoresMaxDelayWithCarry(t *testing.T) {
+func TestRetentionOfNewTopicWithCarryDoesNotDependOnMaxDelay(t *testing.T) {
 	r := request()
 	r.MaxDelay, r.Carried = 90*day, []string{"orders-delay"}
 	p, err := PlanTopics(r)
@@ -90,7 +90,7 @@ func TestPlannedRetentionIgnoresMaxDelayWithCarry(t *testing.T) {
 	require.Equal(t, millis(28*day), p.Topics[3].Configs[keyRetention])
 }
 
-func TestCheckNamesFeaturesThatOldReleaseBreaks(t *testing.T) {
+func TestCheckFailsIfOldMemberLacksExactlyOnceOrCarry(t *testing.T) {
 	for feature, want := range map[string]string{FeatureExactlyOnce: "exactly-once does not hold for its partitions", FeatureCarry: "no member carries"} {
 		f := healthy()
 		f.Settings.Rules, f.Group.Members = map[string]string{"delivery": "1"}, []Member{member("old", "x", nil)}

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestExpiredRecordIsNotRetriedInProcess(t *testing.T) {
+func TestConsumerDoesNotRetryLocallyPastRecordsDeadline(t *testing.T) {
 	now := time.UnixMilli(1_790_000_000_000)
 	for name, c := range map[string]struct {
 		opts   ConsumerOptions

@@ -57,14 +57,14 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 		return
 	}
 	c.accept(store, at, cp.Of, verdict)
-	if added && name.Name != nil { // A copy that is already complete must not take the name from a pending record.
+	if added && name.Name != nil { // Only a pending copy gets the delay-name. A completed one would take it from a pending record.
 		store.Name(name, at)
 	}
 }
 
-// applyAhead accepts or rejects a copy that was found by reading ahead of the stopped main reader. It returns false if the copy
-// came from another log. To accept a new copy it must know the original's state, so the original must have been read before the
-// scan began.
+// applyAhead accepts or rejects a copy that the scan found ahead of the stalled reader. It returns false if the copy was mirrored
+// or moved here from another log. A new copy is accepted only if its original was read before the scan began, because the
+// original's state is unknown otherwise.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
 	cp, own := c.read(rec)
 	if !own {
@@ -73,7 +73,8 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	c.free(cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
-	// The original may have been cancelled or replaced by a record that is not read yet, so the scan must search for its name.
+	// A record that is not read yet may have cancelled or replaced the original, so the scan must look for the original's
+	// delay-name.
 	needsName := verdict == offset.OriginalUnknown && name.Name != nil && cp.Of < s.below
 	used, answered := s.nameUsed(name)
 	switch {
@@ -101,15 +102,15 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	return true
 }
 
-// verdict returns the earlier decision about a copy (accepted or rejected), or else whether its original is still pending. If Kafka
-// has deleted the original, the due time decides whether the original may have been sent.
+// verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still
+// pending. If Kafka has deleted the original, the record's due time decides whether the original may have been sent.
 func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Copy) offset.Verdict {
 	verdict := offsets.Verdict(rec.Offset, cp.Of)
 	if verdict != offset.OriginalUnknown {
 		return verdict
 	}
-	// A client has rescheduled a record whose state is unknown. The copy has a new due time, which cannot show whether the original
-	// was sent, so assume that it was.
+	// A client has rescheduled the record, and it is unknown whether the original was sent. The original's due time could tell, but
+	// the copy has a new one. So assume that the original was sent.
 	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {
 		return offset.OriginalEnded
 	}
@@ -165,8 +166,8 @@ func (c *copies) count(counter *prometheus.Counter, of *prometheus.CounterVec) {
 	(*counter).Inc()
 }
 
-// free takes a record back from the forwarder if it is only queued there, and reports whether the record is now not in flight. It
-// also applies the outcomes of finished sends, so call it before deciding whether a copy replaces the record.
+// free reports whether the record at an offset is not in flight, after taking it back from the forwarder if it is only queued
+// there. It also applies the outcomes of finished sends, so call it before deciding whether a copy replaces the record.
 func (c *copies) free(at int64) bool {
 	if !c.tookBack && c.isInFlight(at) {
 		c.takeBack()
@@ -176,9 +177,9 @@ func (c *copies) free(at int64) bool {
 	return !c.isInFlight(at)
 }
 
-// takeBack returns to the store the records that wait in the forwarder for a transaction or for the DLQ.
+// takeBack moves unsent records from the forwarder back to the store: those that wait for a transaction or for the DLQ.
 func (p *partition) takeBack() {
-	if p.phase.sends() && !p.drains.resetting() { // If not, the records are withdrawn already and the port must stay stopped.
+	if p.phase.sends() && !p.drains.resetting() { // Otherwise sending has stopped, the records are back already, and it must not resume.
 		p.port.Withdraw()
 		p.port.Resume()
 	}
@@ -205,7 +206,7 @@ func (c *copies) isInFlight(at int64) bool {
 func (c *copies) holdForeign(store *pending.Store, at int64, cp delay.Copy, logEnd int64) {
 	offsets := store.Offsets()
 	offsets.MarkEffect(at)
-	name := make([]byte, delay.MaxName) // Padding: the generated name must be longer than any that a producer can set.
+	name := make([]byte, delay.MaxName) // Pad the internal name built below, so that it is longer than any producer's delay-name.
 	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
 	switch h, below := offsets.Hold(), max(logEnd, at+1); {
 	case h == nil:

@@ -100,7 +100,7 @@ func TestUnreadableProgressTopicBlocksSending(t *testing.T) {
 	})
 }
 
-func TestProgressWriteErrorBlocksOnlyExactlyOnce(t *testing.T) {
+func TestProgressWriteErrorStopsSendingOnlyUnderExactlyOnce(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		sent := len(w.out.all())
 		w.progress.fail(nil, errNoLeader)
@@ -130,7 +130,7 @@ func TestLostProgressTopicRecordsAreRewritten(t *testing.T) {
 	})
 }
 
-func TestProgressSnapshotIsRewrittenBeforeDeletion(t *testing.T) {
+func TestProgressIsRewrittenBeforeRetentionDeletesIt(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		w.progress.change(func() { w.progress.retention = 10 * time.Minute })
 		for range 6 {
@@ -236,7 +236,7 @@ func TestDisablingProgressTopicRepeatsNothing(t *testing.T) {
 	}
 }
 
-func TestRecordIsSentIfItsReplacementIsTruncated(t *testing.T) {
+func TestReplacedRecordIsSentIfLogTruncationRemovesReplacement(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		original := w.topic.addNamed("x", "a", time.Hour)
 		sent := w.topic.add("a", time.Second)
@@ -252,7 +252,7 @@ func TestRecordIsSentIfItsReplacementIsTruncated(t *testing.T) {
 	})
 }
 
-func TestReusedOffsetIsSentWithoutLeaderEpochs(t *testing.T) {
+func TestNewRecordAtCompletedOffsetIsSentIfLeaderEpochIsUnknown(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Hour)
 		reused := w.topic.add("a", time.Second)
@@ -352,7 +352,7 @@ func TestRetryIsSentOnceIfProgressLostAndBackoffChanged(t *testing.T) {
 	})
 }
 
-func TestRandomDueOrderNeedsFewTransactions(t *testing.T) {
+func TestRecordsDueOutOfOffsetOrderAreSentInFewTransactions(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.exactlyOnce, w.out.ordered, w.metadataLimit = true, true, 512
 		w.start()

@@ -11,7 +11,7 @@ import (
 )
 
 // A large fetch is processed over many loop turns, and its first records are sent meanwhile.
-func TestStopDuringFirstFetchRepeatsNothing(t *testing.T) {
+func TestStopWhileProcessingFirstFetchCausesNoDuplicates(t *testing.T) {
 	const n = 40 * readChunk
 	for name, reason := range map[string]drainReason{"stop": forStop, "rebalance": forRebalance} {
 		t.Run(name, func(t *testing.T) {

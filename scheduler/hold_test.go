@@ -66,7 +66,7 @@ func TestOverdueRecordsAreHeldIfCommitsAreLost(t *testing.T) {
 	})
 }
 
-func TestOverdueRecordsAreHeldAfterLogStartMoves(t *testing.T) {
+func TestOverdueRecordsAreHeldIfCommitsAndOldestRecordAreGone(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.topic.cut(1)
@@ -168,7 +168,7 @@ func TestHeldRecordReleaseWaitsForSendsInFlight(t *testing.T) {
 	})
 }
 
-func TestNoHoldIfLogIsNewerThanOffsetRetention(t *testing.T) {
+func TestNothingIsHeldIfRecordsAreNewerThanOffsetRetention(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.keptFor = week
 		w.topic.addOld("a", week-time.Minute, time.Hour)
@@ -230,7 +230,7 @@ func TestDroppingAllHeldRecordsSendsNothing(t *testing.T) {
 	})
 }
 
-func TestTruncationDuringHoldDecisionLosesNothing(t *testing.T) {
+func TestLogTruncationWhileReleasingHeldRecordsLosesNothing(t *testing.T) {
 	for _, decideFirst := range []bool{true, false} {
 		withHarness(t, func(t *testing.T, w *harness) {
 			w.oldLog()

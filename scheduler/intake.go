@@ -86,7 +86,7 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 	if len(r.unread) == len(r.batch.Records) {
 		in.holdIfUncertain(offsets, &r.batch, wall)
 	}
-	// Mark reading as started, which allows commits: the batch's first records may be sent before its last ones are indexed.
+	// Allow commits from now on, because the batch's first records may be sent before its last ones are indexed.
 	if len(r.unread) > 0 {
 		in.started, in.sawRecord = true, true
 	}
@@ -206,16 +206,17 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		return true
 	}
 	in.producers.check(rec, &req, ref, now, boot)
-	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only failed probes: the
-	// previous owner sent the other retries, so their failures would inflate this process's failure rate.
+	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only the breaker's own trial
+	// retries. The previous owner sent the others, so their failures would inflate this process's failure rate.
 	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
 	return true
 }
 
-// hasProgress reports whether there is anything to commit. A partition's first commit waits for its first record, whose age decides
-// whether overdue records must wait for an operator. A next owner that found a commit would skip that check.
+// hasProgress reports whether there is anything to commit. A group's first commit waits until the partition's first record is
+// read. That record's age decides whether overdue records must wait for an operator, and an owner that finds a commit skips the
+// check.
 func (in *intake) hasProgress(store *pending.Store) bool {
 	read := in.started && (in.sawRecord || store.Offsets().Next() >= in.rebuild.target)
 	return read || in.claim.Committed >= 0 || in.candidate.foreign()

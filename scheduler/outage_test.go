@@ -141,7 +141,7 @@ func (p *provider) requireEvenRate(since time.Time) {
 	require.LessOrEqual(t, most, 3*mean/2+5)
 }
 
-func TestLongOutageLosesNoRetry(t *testing.T) {
+func TestCircuitBreakerKeepsRetriesBackThroughLongOutage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

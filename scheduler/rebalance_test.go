@@ -58,7 +58,7 @@ func TestRebalanceDoesNotRereadRetainedPartition(t *testing.T) {
 
 // A stop may begin while partitions are being assigned. If it missed one, that partition's sends would not be awaited,
 // and would be repeated after the next start.
-func TestStopAlsoDrainsPartitionsBeingAssigned(t *testing.T) {
+func TestShutdownAlsoDrainsPartitionsAssignedMeanwhile(t *testing.T) {
 	t.Run("a partition that is new", func(t *testing.T) {
 		withHarness(t, func(t *testing.T, w *harness) {
 			w.topic.add("a", time.Second)

@@ -91,7 +91,7 @@ func TestCrashAfterTruncationLosesNoNewRecord(t *testing.T) {
 	})
 }
 
-func TestLostPendingRecordsAreCountedOnce(t *testing.T) {
+func TestRecordsLostToTruncationOrTopicDeletionAreCountedOnce(t *testing.T) {
 	for name, lose := range map[string]func(*harness){
 		"truncated": func(w *harness) { w.topic.truncate(1) },
 		"deleted":   func(w *harness) { w.group.refuse(ErrGone) },
@@ -168,7 +168,7 @@ func TestNothingIsHeldIfNoRecordIsOverdue(t *testing.T) {
 	})
 }
 
-func TestGainingOrLosingTopicIDsRepeatsNothing(t *testing.T) {
+func TestNothingIsResentIfBrokersStartOrStopReportingTopicIDs(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.topicID = offset.TopicID{}
 		w.topic.add("a", time.Hour)
@@ -185,7 +185,7 @@ func TestGainingOrLosingTopicIDsRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestWildcardTopicCommitsPastAbortedRecords(t *testing.T) {
+func TestPatternMatchedTopicWithOnlyAbortedRecordsCommitsItsEnd(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.start()

@@ -116,8 +116,8 @@ func scanBlock(row *sql.Rows) (b block, err error) {
 	return b, err
 }
 
-// fewBlocks is how many blocks of offsets a text search may match and still read only those blocks. The limit is a quarter of
-// all blocks if that is more. Beyond the limit, the text is so common that a plain scan finds it quickly.
+// A text search reads only the offset blocks whose Bloom filters match, if there are at most fewBlocks of them or at most a
+// quarter of all blocks. If more match, the text is so common that a plain scan finds it quickly.
 const fewBlocks = 32
 
 // blocksWith returns the blocks of offsets that may contain text and have an incident at or after since, newest

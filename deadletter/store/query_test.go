@@ -167,7 +167,7 @@ func TestStatsCountByTopicReasonClassAndHour(t *testing.T) {
 	})
 }
 
-func TestChangeUpdatesIncidentAndGroupStates(t *testing.T) {
+func TestOperatorActionsUpdateIncidentAndErrorGroupStates(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		add(t, s, died("orders-dlq", 1), died("orders-dlq", 2), died("orders-dlq", 3))
@@ -209,7 +209,7 @@ func TestChangeUpdatesIncidentAndGroupStates(t *testing.T) {
 	})
 }
 
-func TestReopenCountsEachChangedGroupOnce(t *testing.T) {
+func TestReopenCountsEachChangedErrorGroupOnce(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		class := func(name string) func(*deadletter.Incident) { return func(i *deadletter.Incident) { i.Class = name } }
@@ -222,7 +222,7 @@ func TestReopenCountsEachChangedGroupOnce(t *testing.T) {
 	})
 }
 
-func TestGroupSilenceCanBeSetAndEnded(t *testing.T) {
+func TestErrorGroupCanBeSilencedAndUnsilenced(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		id := add(t, s, died("orders-dlq", 1))[0].Group.ID

@@ -171,8 +171,8 @@ func (a *accessList) addPrefix(res preflight.Resource, src *config.Source) {
 	a.request.DeadLetters = append(a.request.DeadLetters, dead)
 }
 
-// addExisting adds ACL resources for the existing topics that match certain source patterns. Each entry of paths
-// identifies one pattern by its place in the configuration.
+// addExisting adds ACL resources for the existing topics that match source patterns which no ACL can express, such as *-delay.
+// paths has the configuration paths of those patterns.
 func (a *accessList) addExisting(ctx context.Context, paths []string) error {
 	admin, err := setup.Admin(a.config)
 	if err != nil {

@@ -29,7 +29,7 @@ type position struct {
 // delivery is a record seen in the target or the dead-letter topic, or a cancellation seen in the source.
 type delivery struct {
 	from    position // the record's position in the source
-	id      string   // its delay-id; a dead letter has none
+	id      string   // the record's delay-id header; a dead letter has none
 	due     time.Time
 	arrival Arrival
 	// cancelledBy is the record that cancelled or replaced this one, or nil.
@@ -43,7 +43,7 @@ type unclaimed struct {
 	by   map[int64][]delivery
 }
 
-// maxUnclaimed is the size at which Send prunes its buffer of unmatched deliveries, by dropping other producers' records.
+// maxUnclaimed is the number of offsets in an unclaimed buffer at which the entries for other producers' records are dropped.
 const maxUnclaimed = 4096
 
 func (u *unclaimed) add(d delivery) {

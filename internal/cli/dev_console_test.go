@@ -78,7 +78,7 @@ func TestDevStateSurvivesRestart(t *testing.T) {
 	require.Empty(t, errorGroups(t, file))
 }
 
-func TestDevHidesConfiguredToken(t *testing.T) {
+func TestDevNeitherPrintsNorStoresConfiguredHTTPToken(t *testing.T) {
 	t.Parallel()
 	const secret = "a-token-that-the-user-chose"
 	data := t.TempDir()

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 )
 
-func TestSendPartitionerFlag(t *testing.T) {
+func TestSendChoosesPartitionByPartitionerFlag(t *testing.T) {
 	t.Parallel()
 	send := []string{"send", "--brokers", broker(t, "a-delay"), "--topic", "a-delay", "--key", "order-1", "--cancel", "n", "-o", "json", "--partitioner"}
 	for name, want := range map[string]int32{"murmur2": 0, "CRC32": 1} {

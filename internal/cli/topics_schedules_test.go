@@ -36,7 +36,7 @@ func TestTopicsCreatesScheduleTopic(t *testing.T) {
 	require.Equal(t, "pass: the schedule topic is compacted and has broker timestamps", scheduleFindings(t, brokers, "orders-schedule"))
 }
 
-func TestCheckReportsWrongScheduleTopic(t *testing.T) {
+func TestCheckReportsMisconfiguredScheduleTopic(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t, "orders-schedule")
 	found := scheduleFindings(t, brokers, "orders-schedule")

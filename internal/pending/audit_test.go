@@ -43,7 +43,7 @@ func TestCancelAndRescheduleStoreOperatorAndReason(t *testing.T) {
 	require.ErrorContains(t, err, "the reason has 501 bytes")
 }
 
-func TestReplacementRecordHasOperatorName(t *testing.T) {
+func TestRescheduleByReplacementStoresWhoRescheduled(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", time.Hour))
 	f.apply(f.plan(Change{Action: Reschedule, Filter: byName("a"), Due: tomorrow(), By: "ann"}))
@@ -79,7 +79,7 @@ func (w *smallTopic) write(_ context.Context, _ int32, records []delay.Outgoing)
 	return results
 }
 
-func TestAuditHeaderShrinksToFitLargeRecords(t *testing.T) {
+func TestAuditHeaderIsShortenedOrOmittedIfRecordGetsTooLarge(t *testing.T) {
 	w := &smallTopic{limit: 20_000}
 	c := &changer{Change: &Change{Action: Release, By: "ann", Reason: strings.Repeat("x", 500)}, p: &Partition{}, writer: w, began: time.Now()}
 	var records []delay.Outgoing

@@ -12,8 +12,8 @@ import (
 // held when they may have been delivered before.
 type HeldCount struct{ Send, Drop int64 }
 
-// CountHeld counts the records that wait for "scheduler offsets accept". Both maps are keyed by partition, as a position
-// with offset 0. Records due before the time in dropBefore (epoch ms) count as Drop, and the rest as Send. A partition is
+// CountHeld counts, for each partition in dropBefore, the records that wait for "scheduler offsets accept". Those due before the
+// partition's time in dropBefore (epoch ms) count as Drop, and the rest as Send. Both maps' keys have offset 0. A partition is
 // left out of the result if its records in the progress topic cannot be read.
 func (s *Service) CountHeld(ctx context.Context, dropBefore map[delay.Position]int64) (map[delay.Position]HeldCount, error) {
 	snap, err := s.snapshot(ctx, &Filter{})

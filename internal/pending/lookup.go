@@ -13,8 +13,9 @@ import (
 // wait lets that send finish. The wait doubles with each rejection.
 const firstRetry = 50 * time.Millisecond
 
-// lookUp reads the latest commit before a reschedule is retried, and reports a Result for each record that is no longer pending.
-// It returns a changer that uses the new commit, and the remaining records at their current offsets, in the same order.
+// lookUp finds out which records are still pending, before a reschedule is retried. It reads the latest commit and reports a
+// Result for each record that is not. It returns a changer that uses that commit, and the pending records at their current
+// offsets, in the same order.
 func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, found []entry, err error) {
 	positions, rejections := make([]delay.Position, len(entries)), 0
 	for i, e := range entries {
@@ -24,7 +25,7 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 		return nil, nil, context.Cause(ctx)
 	}
 	if c.owner.missing == "" {
-		if _, err := c.submit(ctx); err != nil { // Without copies, submit only makes the scheduler commit its current state.
+		if _, err := c.submit(ctx); err != nil { // There are no records to submit, so this only makes the scheduler commit its current state.
 			return nil, nil, err
 		}
 	}
@@ -65,9 +66,8 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 	return view, found, nil
 }
 
-// judgedPredecessor returns the offset at which to look for the record at the given offset. Usually the two are the same. For a
-// copy that the scheduler has not yet accepted or rejected, it returns the offset of the original, which may still be the
-// pending record.
+// judgedPredecessor returns at, unless the record there is a copy that the scheduler has not yet accepted or rejected. It then
+// returns the offset of the original, which may still be the pending record.
 func (p *Partition) judgedPredecessor(at int64) int64 {
 	for c, found := p.unjudged[at]; found; c, found = p.unjudged[at] {
 		at = c.of

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/internal/cluster/sourcelog"
 )
 
-// targetCost is how many entries take as much memory as one target topic's name. It limits the names that a matchSet keeps.
+// targetCost is the memory that one target topic's name takes, in units of one entry. A matchSet uses it to limit its topic names.
 const targetCost = 8
 
 type flags uint16
@@ -26,7 +26,7 @@ const (
 	redundant    // a copy of a pending record that the scheduler rejected, and never sends
 	rescheduled  // a copy that a reschedule wrote, or the scheduler's later copy of that record
 	otherDue     // the due time is uncertain: it is unknown whether the scheduler accepted a reschedule
-	expiresFirst // the record expires no later than the due time that the change would give it
+	expiresFirst // the record would expire by the new due time that a release or reschedule gives it
 	isCancel
 	isControl
 
@@ -43,9 +43,9 @@ type entry struct {
 	flags  flags
 }
 
-// place returns the offset that orders records with the same due time. Normally it is the record's first offset, so the order
-// survives when the scheduler copies the record forward. For a rescheduled record it is the current offset, so records that were
-// rescheduled together keep the order in which they were rewritten.
+// place returns the offset by which records with the same due time are sorted. Normally that is where the record was first
+// written, so that a copy made by carry keeps its order. For a rescheduled record it is the current offset, so that records that
+// were rescheduled together keep the order in which they were rewritten.
 func (e entry) place() int64 {
 	if e.is(rescheduled) {
 		return e.offset
@@ -164,8 +164,9 @@ func (w *matchSet) endName(name sourcelog.Name, by ending) {
 	w.names.End(name, func(at int64) { w.end(at, by) })
 }
 
-// expectCopies lets apply recognise a second copy of a record whose first copy is already an entry. The scheduler rejects a copy
-// if the original is being sent, and may then copy the original again. Call expectCopies before applying newer records.
+// expectCopies prepares for a record being copied twice: the scheduler rejects a copy while the original is being sent, and may
+// copy the original again. It links each undecided copy's original to that copy's entry. Call it before passing newer records to
+// apply.
 func (w *matchSet) expectCopies() {
 	for at, c := range w.p.unjudged {
 		if !c.rejected && w.find(at) != nil {

@@ -14,7 +14,7 @@ const laneTimeout = 500 * time.Millisecond
 // get more than a small batch of records ahead of the one that has been allowed the fewest.
 type queue struct {
 	lanes   []*pace
-	least   int64 // the lowest pace.served in lanes; it never falls
+	least   int64 // how many records the least-served sender has been allowed (pace.served); it never falls
 	changed bool  // least may be out of date
 	scanned time.Duration
 }
@@ -36,7 +36,7 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 		return math.MaxInt
 	}
 	end := q.least + int64(math.Ceil(round/float64(len(q.lanes))))
-	if joins && p.waiting == 0 { // A new sender waits for the next round, unless it had only timed out of the queue with records waiting.
+	if joins && p.waiting == 0 { // A new sender waits for the next round. One that timed out with records waiting is not new.
 		p.served = max(p.served, end)
 	}
 	return int(max(end-p.served, 0))

@@ -80,7 +80,7 @@ func TestCheckerDetectsMishandledCancels(t *testing.T) {
 	}
 }
 
-func TestPlannedCancelsFallBeforeAndAfterDueTime(t *testing.T) {
+func TestGeneratedWorkloadCancelsBeforeAndAfterDueTime(t *testing.T) {
 	o := options{targets: 1, seed: 1, records: 10_000, rate: 1000, partitions: 4, delay: time.Minute, named: 0.5, cancelled: 0.9}
 	writes := plan(o)
 	require.Equal(t, writes, plan(o))

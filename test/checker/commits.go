@@ -47,8 +47,8 @@ func (w *commitWatch) snapshot() commitTimes {
 	return maps.Clone(w.times)
 }
 
-// watchCommits polls the group's commits and notes when they change, in runs where kills can cause duplicates. It notes the time
-// of the previous poll, which is the earliest at which the new commit can have been stored.
+// watchCommits polls the group's commits and records when each changes. It runs only if kills can cause duplicates. A change gets
+// the time of the previous poll, which is the earliest at which the new commit can have been stored.
 func (r *run) watchCommits(ctx context.Context) error {
 	if r.o.delivery != atLeastOnce || r.o.kills == 0 && r.o.attach == "" {
 		return nil

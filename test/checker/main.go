@@ -34,7 +34,7 @@ type options struct {
 	jsonOut               bool
 	fault                 string // the deliberate bug to enable in a scheduler built with -tags fault
 	resident              int    // resident memory limit of a process in MiB; 0: not checked
-	used                  string // a metric that must be above 0 at the end
+	used                  string // the name of a scheduler metric that must be above 0 when the run ends
 	pin                   bool
 	named, cancelled      float64 // share of records with a name, and share of those that are cancelled
 	transaction           time.Duration

@@ -29,7 +29,7 @@ type sourceLog struct {
 	copies    map[int][]logged
 	changes   map[int][]int64             // by record number, the distinct due times that releases and reschedules have written
 	numbers   map[string]int              // record number by "topic/partition/offset"; only with the flag -changes
-	replaced  []int                       // named records that a release or reschedule produced again as new records, because no scheduler answered
+	replaced  []int                       // numbers of the named records that a release or reschedule had to replace by name, because no scheduler answered
 	appends   map[topicPartition][]logged // offset and append time of every record
 	starts    map[topicPartition][]logged // each log start offset, and when it was first seen
 	err       error

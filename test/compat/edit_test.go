@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestRollbackNeverDropsEditFromReplay(t *testing.T) {
+func TestOldReleaseRefusesReplayOfEditedRecord(t *testing.T) {
 	eachRelease(t, "0.2.0", func(t *testing.T, release version) {
 		broker := testkafka.Fake(t)
 		old := deployOn(t, broker, 2, "mask: []")

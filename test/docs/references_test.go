@@ -34,7 +34,7 @@ func TestDocLinksInPastReleasesStillResolve(t *testing.T) {
 	}
 }
 
-func TestBrokenReferencesAreReported(t *testing.T) {
+func TestBrokenDocLinksAndUnknownTestNamesAreReported(t *testing.T) {
 	files := fstest.MapFS{}
 	for name, text := range map[string]string{
 		"docs/a.md":     "# A `b.c`\n# Same\n# Same\n```\n# Comment\n[code](none.md)\n```\n[x](#a-bc) [x](#same-1) [x](../p) [x](https://example.com/x.md)",

@@ -120,7 +120,7 @@ func (t *translator) requireProtocol(prefix, key string) {
 func (t *translator) brokers(protocolGiven bool) {
 	p := t.take("bootstrap.servers", "metadata.broker.list")
 	if joined.MatchString(p.value) {
-		t.set("kafka.brokers", p) // set reports that the value contains another property
+		t.set("kafka.brokers", p) // Another property has run into this value. t.set reports that as an error.
 		return
 	}
 	if strings.ContainsAny(p.value, `"'#`) {

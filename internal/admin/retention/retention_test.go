@@ -85,7 +85,7 @@ func TestLoweringRetentionKeepsSafetyMargin(t *testing.T) {
 	}
 }
 
-func TestFailedChangeRestoresRetention(t *testing.T) {
+func TestOldRetentionIsRestoredIfLoweringItFails(t *testing.T) {
 	for want, fault := range map[string]func(*model, context.CancelFunc){
 		"is still 3d": func(m *model, _ context.CancelFunc) { m.broken = true },
 		"no leader": func(m *model, _ context.CancelFunc) {
@@ -121,7 +121,7 @@ func TestErrorNamesOldRetentionIfRestoreFails(t *testing.T) {
 	})
 }
 
-func TestConcurrentChangeIsNotOverwritten(t *testing.T) {
+func TestLoweringRetentionStopsIfSomeoneElseChangesIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(t, 14*day, 3*day)
 		m.onFacts = func(*Facts) error {
@@ -146,7 +146,7 @@ func TestRetentionChangesEvenIfSegmentMsIsRefused(t *testing.T) {
 	})
 }
 
-func TestUnsafeRetentionIsRefused(t *testing.T) {
+func TestRetentionThatMayDeletePendingRecordsIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts Facts
 		to    time.Duration

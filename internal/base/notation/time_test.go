@@ -28,7 +28,7 @@ func resolve(t *testing.T, text, now string, which Occurrence) string {
 	return got.Format(time.RFC3339Nano)
 }
 
-func TestDatesRespectDaylightSaving(t *testing.T) {
+func TestDatesAreParsedWithTimeZoneAndDaylightSaving(t *testing.T) {
 	for text, want := range map[string]string{
 		"2026-12-24":                     "2026-12-24T00:00:00+01:00",
 		"2026-12-24 10:00":               "2026-12-24T10:00:00+01:00",
@@ -57,7 +57,7 @@ func TestDatesRespectDaylightSaving(t *testing.T) {
 	}
 }
 
-func TestTimeOfDayRespectsDaylightSaving(t *testing.T) {
+func TestTimeWithoutDateIsResolvedAcrossDaylightSaving(t *testing.T) {
 	require.Equal(t, "2026-03-29T10:00:00+02:00", resolve(t, "10:00", "2026-03-28T12:00:00+01:00", Next))
 	require.Equal(t, "2026-03-28T13:00:00+01:00", resolve(t, "13:00", "2026-03-29T12:00:00+02:00", Last))
 	require.Equal(t, "2026-03-30T02:30:00+02:00", resolve(t, "02:30", "2026-03-29T12:00:00+02:00", Next))

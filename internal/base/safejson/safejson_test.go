@@ -26,7 +26,7 @@ func TestEncodeEscapesControlCharacters(t *testing.T) {
 	require.Contains(t, b.String(), "<n> &")
 }
 
-func TestTimeClampsToJSONRange(t *testing.T) {
+func TestAnyTimestampCanBeEncodedAsJSON(t *testing.T) {
 	for _, ms := range []int64{math.MinInt64, -1, 0, 1789999999000, 1789999999000 * 1000, math.MaxInt64} {
 		for _, hours := range []int{-12, 0, 14} {
 			at := Time(ms).In(time.FixedZone("", hours*3600))

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFlagArgsKeepsBoolValue(t *testing.T) {
+func TestBoolFlagKeepsValueWhenTurnedBackIntoArguments(t *testing.T) {
 	for given, want := range map[string]string{"--force": "--force", "--force=true": "--force", "--force=false": "--force=false", "--force=0": "--force=false"} {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		flags.Bool("force", false, "")

@@ -100,7 +100,7 @@ func TestSearchByKeyExplainsEmptyResult(t *testing.T) {
 	require.Contains(t, s.console.Get("dead-letters?key=a,b&state=resolved").Text(), "is left out because it is open")
 }
 
-func TestDryRunChangesNoState(t *testing.T) {
+func TestDryRunOfDiscardOrAckLeavesDeadLettersOpen(t *testing.T) {
 	s := newSurfaces(t)
 	require.Contains(t, s.cli("discard", "*", "-y", "--dry-run").Stdout, "3 dead letters would be discarded")
 	require.JSONEq(t, `{"dry_run": true, "groups": 1}`, s.cli("ack", "a-dlq", "--dry-run", "-o", "json").Stdout)

@@ -84,9 +84,8 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 	return running.Wait()
 }
 
-// hasKeyedNames reports whether a restarted scheduler may read a record that only a cancel with the same key can cancel
-// (sources[].names: key). Records keep the setting under which they were first read, and so do the copies that carry makes of
-// them. The result can therefore be true after the setting was turned off.
+// hasKeyedNames reports whether a restart from this commit may read a record whose delay-name is per key (sources[].names: key).
+// That can be so after the setting was turned off: a record and its copies keep the setting under which it was first read.
 func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
 	r := c.set.Readings(source.NamesPerKey, c.end)
 	perKey, changedAt := r.Scope()

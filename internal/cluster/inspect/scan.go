@@ -63,8 +63,8 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, retention time.Duration, limited bool) bool {
 	// A record's delay can exceed retention.ms only if max_delay does, or if delays may count from the origin-time header.
 	risky := limited && !s.Carry && (retention < s.MaxDelay || source.Rules.OriginTime)
-	// Also scan the source if Kafka will soon delete its oldest record. That is harmless if a later
-	// record has cancelled it, which only a scan can show.
+	// Also scan the source if Kafka will soon delete its oldest pending record. Only a scan can show whether a later record has
+	// cancelled that one, which makes the deletion harmless.
 	endangered := preflight.Endangered
 	if s.Carry {
 		endangered = preflight.CarryBehind

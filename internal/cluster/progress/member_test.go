@@ -165,7 +165,7 @@ func TestMemberStopsUsingDeniedProgressTopic(t *testing.T) {
 	})
 }
 
-func TestMemberIsNotReadyIfRequiredTopicIsDenied(t *testing.T) {
+func TestMemberIsNotReadyIfRequiredProgressTopicIsDenied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "true", errDenied)
 		w.after(time.Hour, errOutage)

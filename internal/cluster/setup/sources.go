@@ -124,9 +124,8 @@ func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint
 	return uint64(refusals.Sum32())<<32 | uint64(dues.Sum32())
 }
 
-// comparedTargets returns a source's allowed and denied targets, for the hash of the configuration. It leaves out the name in
-// progress.topic, so that renaming that topic keeps the hash. With a changed hash, a restarted scheduler would dead-letter
-// invalid records a second time.
+// comparedTargets returns a source's allowed and denied targets, for the configuration hash that commits store. It ignores
+// progress.topic, because a hash that changed with that name would make a restart dead-letter invalid records a second time.
 func comparedTargets(c *config.Config, src *config.Source) config.TargetRules {
 	unnamed := *c
 	unnamed.Progress.Topic = ""

@@ -11,8 +11,8 @@ import (
 type Effect struct {
 	delay.Effect
 
-	// Scoped is the hashed name from the record's delay-name or delay-cancel header. It also says whether the name matches only
-	// records with the same key.
+	// Scoped is the hash of the record's delay-name or delay-cancel header, together with whether that name matches only records
+	// with the same key.
 	Scoped Name
 	// Cancelled lists the offsets that the record cancels, if it is a valid control record (a cancel by offset). Otherwise it is
 	// nil.

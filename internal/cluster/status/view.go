@@ -150,10 +150,10 @@ type Totals struct {
 	Pending, Overdue, Limited int
 	OverdueFor                time.Duration // how late the oldest overdue record is
 	Rebuilding                int           // the number of partitions that are still loading their pending records
-	RebuildShare              float64       // the mean progress of that loading, from 0 to 1
+	RebuildShare              float64       // the mean progress of the partitions that are still loading, from 0 to 1
 	RebuildLeft               time.Duration
 	Holds                     int   // the number of partitions with records that wait for "scheduler offsets accept"
-	Held                      int64 // the number of those waiting records
+	Held                      int64 // the number of records that wait for "scheduler offsets accept"
 	AtRisk                    int64
 	Margin                    time.Duration // the shortest time until Kafka may delete a pending record; valid if MarginKnown
 	MarginKnown               bool

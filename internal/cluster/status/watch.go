@@ -170,7 +170,7 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 			}
 		})
 	})
-	if bounds[0].Start < bounds[0].End { // If the topic is empty, load only after the first successful fetch, which proves that Read is allowed.
+	if bounds[0].Start < bounds[0].End { // An empty topic is loaded only after a fetch has succeeded, which proves that the ACLs allow Read.
 		load()
 	}
 	// Fail if no fetch succeeds for readTimeout. The stream's own errors are not enough: it retries forever, may report a lasting
@@ -254,7 +254,7 @@ func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, s
 			r.bytes += len(rec.Value) + recordOverhead
 			r.oldest, r.newest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp), max(r.newest, rec.Timestamp)
 		}
-		if r.bytes >= 2*size { // Try to finish the chunk even above the size limit, because its newest records come last.
+		if r.bytes >= 2*size { // Allow twice the size limit before cutting a chunk short, because its newest records come last.
 			break
 		}
 	}

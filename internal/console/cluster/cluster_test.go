@@ -140,7 +140,7 @@ func TestDifferingMemberSettingsAreMarked(t *testing.T) {
 	require.NotContains(t, r.Text(), "older")
 }
 
-func TestHeldRecordsShowAcceptCommand(t *testing.T) {
+func TestClusterPageShowsCommandsToSendOrDropHeldRecords(t *testing.T) {
 	p := twoMembers()
 	p.own.Partitions[0].Held = &scheduler.Held{Records: 40, From: 12, Below: 60, Due: 1767225600000}
 	p.silence()
@@ -161,7 +161,7 @@ func TestClusterPageHidesStaleDataInKafkaOutage(t *testing.T) {
 	}
 }
 
-func TestClusterPageShowsReportsWithoutOffsets(t *testing.T) {
+func TestClusterPageShowsPartitionsIfGroupOffsetsAreUnreadable(t *testing.T) {
 	for want, assignment := range map[string]cached.Result[inspect.Assignment]{"Holds – Not known": {}, "denied": {At: time.Now(), Err: errors.New("denied")}} {
 		p := twoMembers()
 		p.Assignment = assignment
@@ -191,7 +191,7 @@ func TestPartitionListIsPagedAndFiltered(t *testing.T) {
 	}
 }
 
-func TestFindingsAreGroupedByCheck(t *testing.T) {
+func TestClusterPageCollapsesManyWarningsOfOneCheck(t *testing.T) {
 	p := twoMembers()
 	findings := []preflight.Finding{{ID: preflight.IDAccess, Severity: preflight.Fail, Subject: "orders", Found: "no WRITE", Do: "grant it"}}
 	for i := range 100 {
@@ -226,7 +226,7 @@ func TestClusterPageWorksInDLQOnlyProcess(t *testing.T) {
 	require.Zero(t, p.checks)
 }
 
-func TestPageShowsDeliverySettings(t *testing.T) {
+func TestClusterPageShowsDeliveryModeAndCarry(t *testing.T) {
 	p, c := twoMembers(), config.Default()
 	requireText(t, p.get(t, ""), "at-least-once", "must cover its longest delay")
 	c.Delivery, c.Sources[0].Carry = "exactly-once", true

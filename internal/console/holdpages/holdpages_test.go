@@ -80,7 +80,7 @@ func (f *fixture) holds() *admin.Holds {
 	return holds
 }
 
-func TestPreviewCountsRecordsToSendAndDrop(t *testing.T) {
+func TestPreviewCountsHeldRecordsToSendAndDrop(t *testing.T) {
 	f := newFixture(t)
 	c := webtest.Operator(t, Routes(f))
 	require.Contains(t, c.Partial("holds").Text(), "orders-delay/0 0 to 3 Until")
@@ -105,7 +105,7 @@ func TestPreviewCountsRecordsToSendAndDrop(t *testing.T) {
 	require.Empty(t, f.holds().Decisions)
 }
 
-func TestSendOrDropWorksIfSavingUserNameFails(t *testing.T) {
+func TestDecisionOnHeldRecordsIsKeptIfSavingWhoMadeItFails(t *testing.T) {
 	f := newFixture(t)
 	f.broker.ControlKey(int16(kmsg.OffsetCommit), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		f.broker.KeepControl()
@@ -119,7 +119,7 @@ func TestSendOrDropWorksIfSavingUserNameFails(t *testing.T) {
 	require.Contains(t, webtest.Reader(t, Routes(f)).Partial("holds").Text(), "send all not applied yet – not known")
 }
 
-func TestInvalidOrOutdatedFormIsRejected(t *testing.T) {
+func TestInvalidOrOutdatedDecisionOnHeldRecordsIsRejected(t *testing.T) {
 	f := newFixture(t)
 	c := webtest.Operator(t, Routes(f))
 	preview := c.Partial("holds-decide?overdue=drop")

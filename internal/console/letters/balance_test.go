@@ -22,7 +22,7 @@ type replica struct{ *dlqservice.Service }
 
 func (replica) SharesStore() bool { return true }
 
-func TestReplayIsStoppedBehindLoadBalancer(t *testing.T) {
+func TestUserCanStopReplayThroughLoadBalancer(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	group := x.fail(3, "Declined")
 	c := config.Default()

@@ -172,7 +172,7 @@ func applyChange(ctx context.Context, r *request) (web.Response, error) {
 	}
 	change := deadletter.Change{Action: c.store, Filter: c.filter, By: r.Viewer.Name, Note: c.Note}
 	if c.groups != "" {
-		change.Filter.States = []deadletter.State{deadletter.Open} // Select only open records, so that reopening an error group reopens none of its records.
+		change.Filter.States = []deadletter.State{deadletter.Open} // Without this filter, unacknowledging an error group would reopen its closed dead letters.
 	}
 	changed, err := r.desk.Change(ctx, change)
 	if errors.Is(err, deadletter.ErrRunning) {

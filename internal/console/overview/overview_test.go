@@ -261,7 +261,7 @@ func TestOverviewShortensLongLists(t *testing.T) {
 	require.Contains(t, get(t, p, "?page=5000").Text(), "t999-delay")
 }
 
-func TestPauseReasonIsEscapedAndHiddenIfUntrusted(t *testing.T) {
+func TestPauseReasonIsHTMLEscapedAndHiddenWithoutLogin(t *testing.T) {
 	p := healthy()
 	p.own.Pauses = state.Pauses{"orders": {Since: now, By: "ada", Reason: "<b>`order 17`</b>"}}
 	require.Contains(t, get(t, p, "").HTML, "&lt;b&gt;`order 17`&lt;/b&gt;")

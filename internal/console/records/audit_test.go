@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/console/web/webtest"
 )
 
-func TestOnlyTrustedViewersSeeWhoCancelled(t *testing.T) {
+func TestWhoCancelledAndWhyIsHiddenWithoutLogin(t *testing.T) {
 	f := serve(t, order("a", "a"))
 	const record, reason = "pending-record?at=orders-delay/0/0", "<script>paid</script>"
 	preview := f.Partial("pending-change?action=cancel&at=orders-delay/0/0")

@@ -90,7 +90,7 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 	}
 	t.Warnings = list.Warnings
 	for _, target := range list.Targets {
-		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // Use the members' reports: this process may be unable to read the pauses.
+		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // This process may have failed to read the pauses, so use those that the members report.
 			target.Paused, target.Pause = true, &pause
 		}
 		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], DeadLettersOnly: !d.Pausable(target.Name)})

@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestScheduleRoutes(t *testing.T) {
+func TestScheduleAPIReturnsExpectedStatusAndBodyForEachRequest(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("orders-schedule", 1, spec.TopicSettings())
 	b.CreateTopic("orders-delay", 1, nil)

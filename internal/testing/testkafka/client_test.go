@@ -13,7 +13,7 @@ type seeds []string
 func (s seeds) Addrs() []string { return s }
 
 // A client must retry when its first connection is accepted and then closed, as the proxy of a killed broker does.
-func TestClientRetriesInitialEOF(t *testing.T) {
+func TestClientRetriesIfItsFirstConnectionIsClosed(t *testing.T) {
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

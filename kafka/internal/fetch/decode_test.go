@@ -195,7 +195,7 @@ func TestDecompressRejectsBatchAboveLimit(t *testing.T) {
 	require.ErrorContains(t, err, "codec 7")
 }
 
-func TestSnappyAllocatesExactSize(t *testing.T) {
+func TestSnappyDecompressionAllocatesNoSpareBytes(t *testing.T) {
 	random := make([]byte, 100_000)
 	for i := range random {
 		random[i] = byte(rand.Uint32())
@@ -251,7 +251,7 @@ func TestDecodeReadsLegacyMessageSets(t *testing.T) {
 	}}, p)
 }
 
-func TestDecodeNeverMovesOffsetBackwards(t *testing.T) {
+func TestBatchBelowFetchOffsetDoesNotMovePositionBack(t *testing.T) {
 	b := written(kmsg.RecordBatch{LastOffsetDelta: 3}, kmsg.Record{OffsetDelta: 3})
 	p := decodePage("a", 0, 100, partOf(b), nil, 0)
 	require.Equal(t, int64(100), p.next)

@@ -33,8 +33,8 @@ func (v *validation) later(epoch int32) bool {
 	return v.reached.Epoch.Known() && epoch > v.reached.Epoch.Number()
 }
 
-// meetsNewEpoch reports whether fetched records show a leader change, after which the log must be checked for truncation.
-// It looks at the batches up to the furthest offset read, or else the next batch, and reports each new leader epoch only once.
+// meetsNewEpoch reports whether fetched records show a leader change, after which the log must be checked for truncation. It looks
+// at the first batch, and at later ones only if they were read before. It reports each new leader epoch only once.
 func (v *validation) meetsNewEpoch(records []byte) bool {
 	for {
 		b, rest, _ := nextBatch(records) // Ignore the error: decoding reports it later.

@@ -245,7 +245,7 @@ func TestFailingCommitTimesOut(t *testing.T) {
 
 // A commit may time out in the middle of an attempt. Its error must be the broker's earlier one, not our own
 // timeout.
-func TestCommitTimeoutKeepsBrokerError(t *testing.T) {
+func TestTimedOutCommitReportsEarlierBrokerError(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1)
 	said := sarama.ErrConsumerCoordinatorNotAvailable
@@ -319,7 +319,7 @@ func TestStaleGenerationCannotCommit(t *testing.T) {
 	})
 }
 
-func TestDeletedTopicFailsOnlyItsCommit(t *testing.T) {
+func TestCommitToDeletedTopicDoesNotFailOtherTopics(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		kept, deleted := testkafka.UniqueName(t), testkafka.UniqueName(t)
 		b.CreateTopic(kept, 1, nil)

@@ -181,7 +181,7 @@ func TestRefusedStaticMemberJoinsAsDynamic(t *testing.T) {
 	}
 }
 
-func TestNewPartitionsAreAssignedWithoutDescribeGroups(t *testing.T) {
+func TestNewPartitionsAreAssignedEvenIfDescribeGroupsFails(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeGroups}, Count: -1, Err: kerr.InvalidRequest})
@@ -192,7 +192,7 @@ func TestNewPartitionsAreAssignedWithoutDescribeGroups(t *testing.T) {
 	m.awaitClaims(3)
 }
 
-func TestRestartedMemberIsAssignedOnlyCurrentTopics(t *testing.T) {
+func TestMemberRestartedWithOtherTopicsIsAssignedOnlyThose(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o, removed := deriving(t, b, 2)

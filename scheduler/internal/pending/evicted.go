@@ -24,8 +24,8 @@ type evictedQueue struct {
 	keys      keyQueue
 	tail      []bucket.Entry // records that fell due after those in keys; they may have payloads
 
-	// skippedBelow is the due time below which this lane's payloads were not prefetched. When those records fall due they wait in
-	// this queue, because refetching them at once could delay other lanes' refetches.
+	// skippedBelow is the due time before which this lane's records were left out of prefetching. When they fall due they wait in
+	// this queue, because refetching them all at once could delay other lanes' refetches.
 	skippedBelow int64
 }
 
@@ -57,7 +57,7 @@ func (b *backlog) evictTail(l *Lane, n int) (freed int64) {
 }
 
 func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
-	b.requeue() // Requeue first, or returned and refetched records would overtake those whose payloads are dropped.
+	b.requeue() // First queue the records that were refetched or that the forwarder returned, or they would overtake evicted ones.
 	freed = b.mem.releasePaced()
 	for _, l := range b.active {
 		if freed < goal && l.slow(b.boot) && !b.mem.pinned {
@@ -75,8 +75,8 @@ func (b *backlog) evictLane(l *Lane) int64 {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
 	}
-	// Keep only the first payloads that fit in this lane's part of the memory. Only one payload at a time may exceed the memory
-	// budget; if it is one of those kept, endOverdraft passes that right on to other lanes.
+	// Keep only the first payloads that fit in this lane's part of the memory. One oversized payload at a time may exceed the memory
+	// budget. If this lane keeps that payload, endOverdraft allows another one, so that other lanes are not blocked.
 	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), b.mem.endOverdraft, evict)
 	if l.Ready() < ready {
 		b.refetching.removeFrom(l, earliest, evict) // Later records must not overtake those that just lost their payloads.
@@ -122,8 +122,8 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 		max(int(b.mem.capacity())/lanes, minPrefetch))
 	switch {
 	case l.state() == admission.Paced:
-		// A rate-limited lane's payloads stay in memory for long, so request only what fits. Each request may read the whole log, so
-		// wait until most records of the previous request are sent.
+		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory. Each refetch may read the
+		// whole log, so wait until most records of the previous one are sent.
 		want, have := l.Admission.Prefetch(b.boot), l.Waiting()-l.evicted.keys.Len()-len(l.evicted.tail)
 		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
 		if have > min(want, fit)/2 {
@@ -159,8 +159,8 @@ func (b *backlog) promoteTail(l *Lane) {
 	}
 }
 
-// mostlyWithoutPayload returns the length of the longest prefix in which at least half of the records have no payload. The caller
-// drops the prefix's remaining payloads, because refetching it all together takes fewer passes over the log.
+// mostlyWithoutPayload returns the length of the longest prefix of entries in which at least half of the records have no payload.
+// The caller evicts the other payloads in that prefix too, because refetching the whole prefix takes fewer passes over the log.
 func mostlyWithoutPayload(entries []bucket.Entry) (n int) {
 	missing := 0
 	for i := range entries {

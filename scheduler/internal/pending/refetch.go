@@ -98,7 +98,7 @@ func (s *Store) skipsPrefetch(w bucket.Wanted) bool {
 	return w.Offset < s.logStart || s.cancelled(w.Offset)
 }
 
-// Restore gives a record its refetched payload. If the record is already due, only the Offset of w is used.
+// Restore gives a record its refetched payload. w identifies the record; if that is already due, w needs only its Offset.
 func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, ref *delay.Refusal) Result {
 	r, awaited := s.due.refetching.missing[w.Offset]
 	if !s.offsets.IsPending(w.Offset) { // The record was cancelled: it must not wait for memory, and its lane may be gone.
@@ -121,7 +121,8 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	bytes := s.mem.cost(len(m)) - bucket.Cost(0)
 	if !s.evictor.chargeRefetched(l, w, bytes, awaited) {
 		s.due.flushRefetched() // Sending the refetched records frees memory.
-		// The payload does not fit. Make the refetch wait for memory (NoMemory) only if that delays no record that could be sent.
+		// The payload does not fit in memory. Return NoMemory, which makes the refetch wait, only if waiting delays no other due
+		// record.
 		if awaited && s.due.refetching.isFirst(w) ||
 			!awaited && w.Due-s.now >= time.Second.Milliseconds() && s.Refetching() == 0 {
 			return NoMemory

@@ -24,7 +24,7 @@ func TestOversizedRecordsAreSentOneAtATime(t *testing.T) {
 	require.Equal(t, []int64{0, 1, 2}, m.order)
 }
 
-func TestDeletedRecordDoesNotBlockLane(t *testing.T) {
+func TestRecordDeletedByKafkaDoesNotBlockLaterRecords(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.KeepPayloadsUntil(0)
 	for _, due := range []int64{250, 60_000, 250, 60_000} {
@@ -37,7 +37,7 @@ func TestDeletedRecordDoesNotBlockLane(t *testing.T) {
 	require.Equal(t, map[int64]Reason{0: Lost, 1: Lost, 2: Delivered, 3: Delivered}, m.completed)
 }
 
-func TestRefetchDetectsDifferentRecordAtOffset(t *testing.T) {
+func TestRefetchedRecordWithOtherTargetOrDueTimeIsRejected(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.KeepPayloadsUntil(0)
 	m.add("a", 250, 10)
@@ -65,7 +65,7 @@ func TestStoreResetFreesAllMemory(t *testing.T) {
 }
 
 // A full refetchSet would stop the popping of records for every target.
-func TestOneLaneTakesAtMostHalfOfRefetchCapacity(t *testing.T) {
+func TestOneTargetTakesAtMostHalfOfRefetchQueue(t *testing.T) {
 	const n = 5000
 	m := newModel(t, 1<<20)
 	l := m.due.lanes.get(laneName{Target: "a"})
@@ -123,7 +123,7 @@ func TestManyPartitionsWithDueBacklogsStayWithinBudget(t *testing.T) {
 	require.Zero(t, cfg.Refetching.Load())
 }
 
-func TestQueueFreesUnusedCapacity(t *testing.T) {
+func TestMostlyEmptyReadyQueueShrinksItsArray(t *testing.T) {
 	var q readyQueue
 	for at := range int64(1000) {
 		q.push(bucket.Entry{Offset: at})
