@@ -58,7 +58,7 @@ func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Log
 }
 
 // Explain reports what a scheduler with this configuration would do with a record. A negative rec.Offset means that the record is
-// not written yet. Explain does not check whether a control record names the right topic id; ExplainAt does.
+// not written yet. For a record that cancels others by offset, only ExplainAt checks that it names the right topic id.
 func Explain(c *config.Config, rec *delay.Record) (Explanation, error) {
 	e, err := admin.Explain(c, rec)
 	return toExplanation(e), err
@@ -151,9 +151,9 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 	return admin.PlanTopics(ctx, c, o.toAdmin())
 }
 
-// CreateTopics creates a plan's missing topics and, if fix is set, changes the settings that differ from the plan. It
-// calls report for each step. It skips a topic that was created meanwhile, and an optional topic that the cluster
-// refuses. Pass a recent plan: its changes are safe only while the topics have the settings that PlanTopics read.
+// CreateTopics takes the result of PlanTopics and creates the missing topics. If fix is set, it also corrects the settings of
+// existing ones. It calls report for each step. It skips a topic that was created meanwhile, and an optional topic that the
+// cluster refuses. Pass a recent plan: its changes are safe only while the topics have the settings that PlanTopics read.
 func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPlan, fix bool, report func(string)) error {
 	return admin.CreateTopics(ctx, c, plan, fix, report)
 }

@@ -139,7 +139,7 @@ func TestDLQOnlyProcessRunsNoScheduler(t *testing.T) {
 	require.Empty(t, testkafka.Committed(t, b, c.Group.ID, "a-delay"))
 }
 
-func TestDLQOnlyProcessOmitsSchedulerMetric(t *testing.T) {
+func TestDLQOnlyProcessExportsNoMemoryBudgetMetric(t *testing.T) {
 	const metric = "delay_scheduler_budget_limit_bytes"
 	b := testkafka.Fake(t)
 	scheduler, dlq := run(t, testConfig(t, b.Addrs()...)), runDLQ(t, dlqConfig(t, b.Addrs()...))

@@ -51,7 +51,7 @@ func ask(t *testing.T, client *http.Client, url, authorization string) (int, str
 	return resp.StatusCode, string(body)
 }
 
-func TestTokenRequiredExceptForProbes(t *testing.T) {
+func TestHTTPRoutesNeedTokenExceptLivenessProbe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(path, []byte("geheim\n"), 0o600))
 	r := withoutBroker(t, func(c *config.Config) { c.HTTP.TokenFile = path })

@@ -51,7 +51,7 @@ func TestReleasedMemoryReturnsToSharedPool(t *testing.T) {
 	require.False(t, first.Take(1))
 }
 
-func TestBudgetSharesAdjustAsAccountsOpenAndClose(t *testing.T) {
+func TestMemorySharesAdjustAsPartitionsAreAddedAndRemoved(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	first := b.Open()
@@ -72,7 +72,7 @@ func TestBudgetSharesAdjustAsAccountsOpenAndClose(t *testing.T) {
 	require.Equal(t, b.Limit(), b.Used())
 }
 
-func TestEmptyMemoryAccountAcceptsRecordOfAnySize(t *testing.T) {
+func TestPartitionUsingNoMemoryMayTakeOneRecordOfAnySize(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(100)
 	full, empty := b.Open(), b.Open()
@@ -166,7 +166,7 @@ func churn(t *testing.T, b *Budget, r *rand.Rand, largest int64) {
 }
 
 // One goroutine drives all accounts, so that the expected result of every step is known exactly.
-func TestBudgetMatchesModel(t *testing.T) {
+func TestBudgetGrantsMemoryOnlyWithinShareOrSharedPool(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for range 50 {
@@ -220,7 +220,7 @@ func TestForcedReservationMayExceedBudget(t *testing.T) {
 }
 
 // Take grants exactly as many bytes as Free reports.
-func TestAccountCanReserveExactlyItsFreeBytes(t *testing.T) {
+func TestBudgetGrantsExactlyTheBytesItReportsAsFree(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for range 2000 {
@@ -254,7 +254,7 @@ func TestAccountCanReserveExactlyItsFreeBytes(t *testing.T) {
 	}
 }
 
-func TestBudgetReportsMostUrgentMemoryRequest(t *testing.T) {
+func TestBudgetReportsEarliestDueTimeThatNeedsMemory(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	due, first := b.Asked()
@@ -291,7 +291,7 @@ func TestBudgetReportsMostUrgentMemoryRequest(t *testing.T) {
 }
 
 // Asked never mixes the serial number of one request with the due time of another. An urgent Ask is visible to every later call.
-func TestConcurrentMemoryRequestsStayConsistent(t *testing.T) {
+func TestConcurrentMemoryRequestsKeepSerialAndDueTimePaired(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	var work sync.WaitGroup

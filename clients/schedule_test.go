@@ -31,7 +31,7 @@ func (v schedule) definition() spec.Definition {
 	}
 }
 
-func TestSchedule(t *testing.T) {
+func TestScheduleTestVectorsMatchSchedulersParser(t *testing.T) {
 	each(t, "schedule", func(t *testing.T, v schedule) {
 		require.Equal(t, v.Call.Delete, v.Want.Value == nil)
 		require.Equal(t, v.Call.Name, string(v.Want.Key))

@@ -77,7 +77,8 @@ func (c *Config) Unprotected() string {
 	if c.HTTP.Loopback() || c.HTTP.Guarded() || c.Access.HasRoles() {
 		return ""
 	}
-	// Keys, names, headers and payloads are not listed here: without a token, /v1/pending hides them from remote clients.
+	// The text omits the keys, delay-names, headers and payloads of pending records, because without a token /v1/pending hides them
+	// from remote clients.
 	rest := "status, metrics and the targets and due times of pending records"
 	if c.HTTP.PProf {
 		rest = "Go profiles (/debug/pprof), " + rest

@@ -53,7 +53,7 @@ func TestKeyAndValueAreMaskedAndTruncated(t *testing.T) {
 	require.NotNil(t, got.Headers, "JSON needs an array")
 }
 
-func TestErrorGroupUsesMaskedMessage(t *testing.T) {
+func TestErrorsDifferingOnlyInMaskedSecretShareAGroup(t *testing.T) {
 	groups := map[deadletter.GroupID]bool{}
 	for _, card := range []string{"abcd", "efgh"} {
 		i := deadletter.Incident{Message: "no card=" + card}
@@ -64,7 +64,7 @@ func TestErrorGroupUsesMaskedMessage(t *testing.T) {
 	require.Len(t, groups, 1)
 }
 
-func TestMaskAppliesToMessageDetailAndKey(t *testing.T) {
+func TestSecretsAreMaskedInErrorMessageInDetailAndInKey(t *testing.T) {
 	i := deadletter.Incident{Message: "card=1", Detail: "no card=2", Key: []byte(`{"card":3}`)}
 	deadletter.NewMask(nil).Apply(&i)
 	require.Equal(t, "card=1", i.Message)

@@ -107,8 +107,8 @@ func retryDeadline(rec *Record, h *dialect.History, target string) int64 {
 	if (d.covers(target) || d.covers(rec.Topic)) && (d.sums == sums || h.Foreign && d.sums.resembles(rec)) {
 		return d.at
 	}
-	// The consumer may have sent the retry to another target, so also accept a deadline for the topic in which the record
-	// failed. The header that names that topic may be copied from another record, so require the same key and value.
+	// The consumer may have given the retry another target, so also accept a deadline that was set for the topic in which the record
+	// failed. The header that names that topic may be copied from another record, so here both key and value must be unchanged.
 	failedIn := h.Get(dialect.PreviousTopic)
 	if failedIn == nil {
 		failedIn = h.Get(dialect.OriginTopic)

@@ -19,9 +19,9 @@ type Failure struct {
 	Class, Message, Stack string
 	At                    int64  // epoch ms; it becomes the time of the first failure if the record has none
 	Group                 string // the consumer group that gets the retry; empty means every reader of the topic
-	// Topic is the business topic that the consumer reads. If it is set, an original-topic header that names another
-	// topic counts as copied from another record. A record read from Topic then loses its old failure headers. A record
-	// read from a redelivery topic keeps them, and gets a target-topic header so that the retry reaches this consumer.
+	// Topic is the business topic that the consumer reads, or empty. It matters if a record's original-topic header names another
+	// topic. If that record was read from Topic, its old failure headers are dropped as copied from another record. If it was read
+	// from a redelivery topic, they are kept, and a target-topic header is added so that the retry reaches this consumer.
 	Topic string
 	// Earlier counts this process's previous failed attempts at the record, which the record's headers do not include yet.
 	// The field Since holds the time of the first of those attempts, in epoch ms.

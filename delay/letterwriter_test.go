@@ -77,7 +77,7 @@ var written = map[string][]delay.Header{
 		"dead-letter-exception-class-name", "Timeout", "dead-letter-reason", "no answer"),
 }
 
-func TestDeadLetterGetsConfiguredFrameworksHeaders(t *testing.T) {
+func TestDeadLetterHasErrorHeadersOfConfiguredFramework(t *testing.T) {
 	for dialect, want := range written {
 		t.Run(dialect, func(t *testing.T) {
 			hs := dead(t, dialect, 5, failed)

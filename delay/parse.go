@@ -66,7 +66,8 @@ type Request struct {
 	// Base is the time that delays count from, in epoch ms.
 	Base   int64
 	Target string
-	// Attempt is the number of this retry, or 0 outside retry sources. The retry limit applies even if a header sets Due.
+	// Attempt is the number of this retry, or 0 if the source is not a retry topic. It counts against the retry limit even if the
+	// record's headers give their own due time.
 	Attempt int32
 	// Excused is the number of earlier attempts that do not count against the retry limit, because the
 	// target's circuit breaker was open (see Message.Excuse).
@@ -80,8 +81,8 @@ type Request struct {
 	Hops int32
 	// FromRules is set if the due time or target depends on the configuration.
 	FromRules bool
-	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time.
-	// Due and Target are still set, because older releases forward the record and their commits cannot be read without them.
+	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time. Due
+	// and Target are still set: older releases forward the record, and their commits say what was sent by due time and target.
 	Conflict *Refusal
 	// Named is set if the record has a valid delay-name, even if the record is invalid for another reason.
 	Named bool
@@ -103,8 +104,8 @@ type Parser struct {
 	numbers       numbers // number parser for the current record
 	released      *Parser
 	nullsFrom     int64 // null headers count as absent from this offset on; see KeepNullsBelow
-	// untrusted is set if the current record's delay-carry header may be forged: it claims that the record is a
-	// copy of a newer record. max_delay is then also measured from copiedAt, the current record's own timestamp.
+	// untrusted is set if the current record's delay-carry header may be forged, because it says that the original is newer than
+	// this copy. max_delay is then also measured from copiedAt, the current record's own timestamp.
 	untrusted bool
 	copiedAt  int64
 }
@@ -417,11 +418,11 @@ func ceilMilliseconds(d time.Duration) int64 {
 	return ms
 }
 
-// MeantForUs reports whether a record's headers show that its topic, which only a pattern matches, is meant for
-// the scheduler. Headers such as delay-id do not count, because consumers copy them from delivered records.
+// MeantForUs reports whether a record's headers show that it was written for the scheduler. It is used for topics that match a
+// source only by a pattern. Headers such as delay-id do not count, because consumers copy them from delivered records.
 //
-// The result is false if the record has a Spring Kafka or SmallRye retry counter. Those frameworks consume
-// their own retry topics, so each record would be retried twice.
+// The result is false if the record has a Spring Kafka or SmallRye retry counter. Those frameworks consume their own retry topics,
+// so each record would be retried twice.
 func (r *Rules) MeantForUs(headers []Header) bool {
 	ours := r.AcceptBare || r.HasDelay
 	for i := range headers {

@@ -29,7 +29,7 @@ func TestPositionRoundTripsAsTextAndJSON(t *testing.T) {
 	}
 }
 
-func TestInvalidPositionIsRefused(t *testing.T) {
+func TestParsePositionRejectsMalformedTopicPartitionOffset(t *testing.T) {
 	for _, text := range []string{
 		"", "/", "a/", "a/1", "a/1/", "a/x/1", "a/1/x", "a/-1/1", "a/1/-1", "a/1/2/3", "/1/2", "a b/1/2", "..", "a/2147483648/1",
 		"a/1/9223372036854775808", "\x1b[2J/1/2", strings.Repeat("a", 250) + "/1/2",

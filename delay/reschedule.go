@@ -43,8 +43,8 @@ func IsRescheduled(rec *Record) bool {
 	return n >= 2 && endsWithCarry(h) && string(h[n-2].Key) == HeaderDelayRescheduled
 }
 
-// ChangesDue reports whether the copy rec was made to reschedule the record at offset c.Of. c is rec's
-// delay-carry header. The result is false for a plain copy of a record that was rescheduled earlier.
+// ChangesDue reports whether rec, a copy of a pending record, was written to give that record a new due time. c is rec's parsed
+// delay-carry header. The result is false if rec is only a plain copy of a record that was rescheduled earlier.
 func (c Copy) ChangesDue(rec *Record) bool {
 	if !IsRescheduled(rec) {
 		return false

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// maxIsolated is how many failing target partitions may have their own lanes. Each needs its own probes, so beyond this limit a
-// failing partition stops sending to its whole topic instead.
+// maxIsolated is how many failing target partitions may have their own lanes. It is limited because each needs its own probes. If
+// a further partition fails, the forwarder stops sending to that partition's whole topic.
 const maxIsolated = 96
 
 // isolatedSet lists the failing partitions of an otherwise healthy target. It is immutable, so a
@@ -46,7 +46,8 @@ func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) 
 		}
 		own := l.part(part.Index)
 		if own == nil && l.state == open && !l.isDLQ {
-			// The caller treats this partition as failing, perhaps because a previous process did. Test it with a few records first.
+			// The caller of SendPart says that this partition is failing, perhaps as a previous process found. The forwarder has no lane
+			// for it yet, so create one that first sends only a few test records.
 			if own = f.lanes.addPartition(l, part, at); own != nil {
 				own.state = halfOpen
 				f.lanes.publishIsolated(l)
@@ -68,9 +69,9 @@ func (l *lane) part(index int32) *lane {
 	return l.parts[i]
 }
 
-// submitted reports whether all Send calls that began before the lane failed have handed their records to the producer. It also
-// checks the calls that began before a partition of the target failed (lane.before). Later calls are ignored, because the healthy
-// partitions of a busy target may always have one in progress.
+// submitted reports whether every Send call that began before a failure has handed its records to the producer. The failure may be
+// that of lane l or of one of the target's partitions. Calls that began later are ignored, because a busy target may always have
+// one in progress for its healthy partitions.
 func (l *lane) submitted() bool {
 	if l.submitting.Load() > 0 {
 		return false
@@ -87,9 +88,12 @@ func (l *lane) resetSubmitting() (before *atomic.Int32) {
 	return before
 }
 
-// isolate returns a separate lane for the failing partition that err names, so that the target's other partitions keep sending.
-// It returns nil if err is not a transient error of one partition, no other partition is healthy, or a limit on lanes is reached.
-// It also returns nil for a dead-letter topic, whose records wait in one queue for all partitions.
+// isolate returns a separate lane for the failing partition that err names, so that the target's other partitions keep sending. It
+// returns nil if:
+//   - err is not a transient error of one partition;
+//   - no other partition of the target is healthy;
+//   - there are too many lanes; or
+//   - l is for a dead-letter topic, whose records wait in one queue for all partitions.
 func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 	part, own := err.Part, l.part(err.Part.Index)
 	others := int32(0)
@@ -105,7 +109,7 @@ func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 		return t.addPartition(l, part, at)
 	}
 	if own.partition.Of != part.Of { // The topic has gained partitions, so this partition now gets other keys.
-		own.partition.Of = part.Of // Leave Index alone: probes read it without the lock.
+		own.partition.Of = part.Of // Do not write partition.Index, which probes read without the lock.
 		t.publishIsolated(l)
 	}
 	return own
@@ -116,7 +120,7 @@ func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *la
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
 	own.state, own.parent, own.partition, own.meter = open, l, part, l.meter
-	l.parts = append(l.parts, own) // Append first: t.evict below never drops a lane that has parts, so l is safe.
+	l.parts = append(l.parts, own) // Append before t.evict runs: it never drops a lane with partition lanes, so l survives.
 	if t.partitions >= maxIsolated || len(t.byName) >= t.limit && !t.evict() {
 		l.parts = l.parts[:len(l.parts)-1]
 		return nil

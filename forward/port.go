@@ -22,7 +22,7 @@ type Port struct {
 	ready     wakeup
 	lease     atomic.Int64 // the port may send only until this time, on the forwarder's boot clock
 	held      atomic.Int64 // the number of this port's dead letters in dlqQueues
-	full      atomic.Bool  // commit p.batch soon, as other ports wait for its capacity; written under Forwarder.mu
+	full      atomic.Bool  // other ports wait for in-flight capacity, so commit p.batch soon; written under Forwarder.mu
 
 	// Only the source partition's goroutine uses these fields.
 	inFlight int

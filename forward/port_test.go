@@ -39,7 +39,7 @@ func TestNothingIsSentWithoutALease(t *testing.T) {
 
 // If the lease ends or the lane is parked while records are being built, the whole reservation is
 // released.
-func TestUnsentRecordsReleaseInFlightCapacity(t *testing.T) {
+func TestInterruptedSendReleasesReservedInFlightCapacity(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -92,7 +92,7 @@ func TestStoppingAndResumingSendsKeepsOrder(t *testing.T) {
 	})
 }
 
-func TestAbandonedSendsAreReportedAsUncertain(t *testing.T) {
+func TestAbandonReportsUnacknowledgedRecordsAsInDoubt(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -223,7 +223,7 @@ func TestMetricsCountForwardedAndDeadLettered(t *testing.T) {
 	})
 }
 
-func TestRecordIsInFlightUntilResultIsCollected(t *testing.T) {
+func TestRecordCountsAsInFlightUntilDrainReportsIt(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.f.Open("a-delay", 0, &delay.Rules{})
 		defer p.Close()

@@ -28,8 +28,8 @@ type prober struct {
 	spawn func(work func(context.Context)) // starts a goroutine that Forwarder.Close stops
 }
 
-// parkFor stops sending after a produce error for s. It stops only the failing partition if that can get its own lane, and
-// otherwise the whole target.
+// parkFor stops sending after the record s has failed with a produce error. If the failing partition can get its own lane, only
+// that partition is stopped. Otherwise the whole target is.
 func (pr *prober) parkFor(s *delivery, err *Error, at time.Duration) {
 	l := s.lane
 	if l.parent == nil && s.refusal == nil {
@@ -65,9 +65,9 @@ func (pr *prober) park(l *lane, err *Error, at time.Duration) {
 	}
 }
 
-// scheduleProbe sets the time of the next probe. The backoff is random, to spread out lanes that failed at the same time. A
-// missing or forbidden target is also probed when Options.GiveUpAfter expires, because only an error after that time starts the
-// dead-lettering of its records.
+// scheduleProbe sets the time of a failing lane's next probe. The backoff is random, to spread out lanes that failed together. A
+// missing or forbidden target gets an extra probe when Options.GiveUpAfter expires. Its records are dead-lettered only once it has
+// failed again after that time.
 func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
 	backoff := pr.opts.ProbeMax
 	if l.failed < 30 {
@@ -167,7 +167,8 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 		pr.producer.fail(err)
 	}
 	if l.state == resolving {
-		// The target's first metadata lookup failed. park starts no second probe goroutine, so this one must keep running.
+		// The target's first metadata lookup failed. Report that probing is not finished, because park relies on this goroutine to
+		// continue it and starts no other.
 		pr.park(l, err, at)
 		return false
 	}

@@ -269,7 +269,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 }
 
 // Responses to records sent before the lane was parked arrive late. They must not change the lane's state.
-func TestAcksFromBeforeTargetFailureAreIgnored(t *testing.T) {
+func TestAcksOfSendsBeforeFailureDoNotChangeLaneState(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -298,7 +298,7 @@ func TestAcksFromBeforeTargetFailureAreIgnored(t *testing.T) {
 }
 
 // Failed records must be resent before newer ones, so Send accepts nothing until Port.Drain has collected them.
-func TestSendWaitsUntilFailedRecordsAreCollected(t *testing.T) {
+func TestPortAcceptsNothingUntilDrainReturnsFailedRecords(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "bills"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -316,7 +316,7 @@ func TestSendWaitsUntilFailedRecordsAreCollected(t *testing.T) {
 	})
 }
 
-func TestWallClockJumpsAreIgnored(t *testing.T) {
+func TestMissingTargetTimeoutIgnoresWallClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Options{}, []string{"a-dlq"})
 		defer w.end()

@@ -49,7 +49,7 @@ func TestDescribeTopicsMarksLeaderlessPartition(t *testing.T) {
 	require.EqualValues(t, -1, states["a"].Partitions[1].Leader)
 }
 
-func TestTopicWithOneOfflinePartitionHasNoError(t *testing.T) {
+func TestOneLeaderlessPartitionIsNotReportedAsTopicError(t *testing.T) {
 	s := stateOf(&sarama.TopicMetadata{Err: sarama.ErrLeaderNotAvailable, Partitions: []*sarama.PartitionMetadata{
 		{ID: 1, Leader: 7}, {ID: 0, Leader: 7, Err: sarama.ErrLeaderNotAvailable},
 	}})
@@ -107,7 +107,7 @@ func TestAdminDescribesAGroup(t *testing.T) {
 	})
 }
 
-func TestAdminReadsFirstRecords(t *testing.T) {
+func TestAdminReadsFirstCommittedRecordFromGivenOffsets(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)

@@ -88,7 +88,8 @@ func (r *Result) Broken() (out []string) {
 	return out
 }
 
-// CopyShare returns the forwarding throughput divided by that of the baseline copy, or 0 without a copy.
+// CopyShare returns the scheduler's throughput as a fraction of the baseline, a plain copy between topics. It returns 0 if the
+// baseline was not measured.
 func (r *Result) CopyShare() float64 {
 	if r.Copy.PerSecond == 0 {
 		return 0

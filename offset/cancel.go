@@ -123,8 +123,8 @@ func (t *Tracker) AddReceipt(r Receipt) { t.cancels.addReceipt(r) }
 // format (ds1), once the watermark has passed the last cancel request or accepted copy.
 func (t *Tracker) DropReceipts() { t.cancels.receipts = nil }
 
-// appendControls encodes a commit's data about cancel requests: s.Floor, and as many of the latest results as fit in most bytes.
-// It also stores the offset of a client's last question about copies, in the form of one more result (see request.go).
+// appendControls encodes a commit's data about cancel requests: s.Floor, and as many of the latest results as fit in the given
+// number of bytes. The offset of the last delay.VerdictRequest is encoded as one extra result (see request.go).
 func (s *Set) appendControls(dst []byte, most int) []byte {
 	var written []byte
 	n := 0

@@ -23,8 +23,8 @@ const (
 // Verdict tells the caller whether to accept or reject a copy, which is a pending record that was appended to the log again.
 type Verdict uint8
 
-// The values of Verdict. The first two repeat an earlier decision about the copy. The other three mean that the copy is
-// undecided, and give the state of the record that it was made from (its original).
+// The values of Verdict. A Copy... value repeats an earlier decision about the copy. An Original... value means that the copy is
+// undecided, and gives the state of the record that it was made from.
 const (
 	CopyAccepted Verdict = iota // an earlier owner accepted the copy
 	CopyRejected                // an earlier owner rejected the copy
@@ -37,27 +37,28 @@ const (
 // it must leave out completed records to fit.
 type verdicts struct {
 	judged int64 // the offset after the last copy that was accepted or rejected
-	// knownFrom marks records that Kafka deleted while they may have been pending: every offset below it that the field rejected
-	// does not list is such a record.
+	// knownFrom ends the range of records that Kafka deleted while they may have been pending. The range consists of the offsets
+	// below knownFrom that v.rejected does not list.
 	knownFrom int64
 	// rejected has the offsets of the rejected copies. Set values share this slice, so it is never changed in place.
 	rejected []span
-	// requestEnd is the offset after the last record in which a client asks which copies were accepted, or 0 if there is none.
+	// requestEnd is the offset after the last delay.VerdictRequest, with which a client asks that commits say which copies were
+	// accepted. It is 0 if there is no such record.
 	requestEnd int64
 }
 
 // copies holds a tracker's decisions about copies (pending records that were appended to the log again), and the facts that it
 // needs to accept or reject new ones.
 type copies struct {
-	verdicts // which copies were accepted; knownFrom is out of date here, and verdictsAt computes it for each commit
+	verdicts // which copies were accepted; its field knownFrom is not kept current, so use verdictsAt to read it
 
 	deleted  deleted
 	expected bool // commits must say which copies were accepted, even before the first copy; see ExpectCopies
-	// If the restored commit does not say which copies were accepted, these two offsets limit the uncertainty. An earlier owner
-	// may have accepted any copy below doubtUntil (the log's end at assignment) of a record below doubtBelow.
+	// doubtBelow and doubtUntil are used if the restored commit does not say which copies were accepted. An earlier owner may then
+	// have accepted any copy whose offset is below doubtUntil (the log's end at assignment) and whose original is below doubtBelow.
 	doubtBelow, doubtUntil int64
-	// adopted stops a record from being replaced twice when the tracker does not know its state, usually because Kafka deleted
-	// it. It has the offsets of such records that were already replaced by a copy, or cancelled.
+	// adopted has the offsets of records that were cancelled or replaced by a copy while the tracker did not know their state,
+	// usually because Kafka had deleted them. A further copy of such a record must not be accepted.
 	adopted map[int64]struct{}
 	aheadTo int64 // every copy from the reading position to this offset is already accepted or rejected
 
@@ -129,11 +130,11 @@ func (t *Tracker) Rejections() int { return len(skip(t.copies.rejected, t.low)) 
 // or if a copy lies above the watermark.
 func (t *Tracker) HasCopies() bool { return t.copies.needed(t.low) }
 
-// EncodeVerdicts returns the commit earlier with only its data about copies updated: which were accepted, and Floor. It reports
-// whether the result fits in limit characters. earlier must have metadata format ds3.
+// EncodeVerdicts takes a previous commit in metadata format ds3, and updates only its Floor and its list of accepted and rejected
+// copies. It returns the updated commit, and whether that fits in limit characters.
 //
-// Use it instead of Encode while Unsure is true, after the settings for due times have changed. The rest of the commit then
-// stays valid for a process with the old settings.
+// Use it instead of Encode while Unsure is true, after the settings for due times have changed. The rest of the commit then stays
+// valid for a process with the old settings.
 func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	s, err := Decode(earlier.Metadata, t.encoder.id, earlier.Offset)
 	if err != nil || !s.judgedAll || !t.SureOfVerdicts() {
@@ -144,8 +145,8 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	}
 	answered := s.copies.requestEnd
 	s.copies, s.Floor, s.Nonce = t.copies.verdictsAt(s.Offset), t.cancels.floor, t.encoder.nonce
-	// A client may be waiting for a commit to answer its request before it appends copies. Do not answer a new request yet,
-	// because the client might then copy a record that was already delivered.
+	// A client appends copies (to reschedule records) only once a commit has answered its delay.VerdictRequest. Do not answer a new
+	// request yet, because the client might then copy a record that was already delivered.
 	s.copies.requestEnd = min(s.copies.requestEnd, answered)
 	metadata, cut := s.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != "" && cut >= s.described()
@@ -244,8 +245,8 @@ func (c *copies) restore(primary *Set, start int64) {
 	}
 }
 
-// agreesWith reports whether every copy accepted in s is also accepted in the committed set, primary. If not, restoring s could
-// lose a record: s counts the original as replaced, while its copy may be rejected, so neither would be sent.
+// agreesWith reports whether every copy of a record that s accepts is also accepted by primary, the set from the group's commit.
+// If not, restoring s could lose a record: s counts the original as replaced, but the copy may be rejected, so neither is sent.
 func (s *Set) agreesWith(primary *Set) bool {
 	if s == primary || s.copies.judged == 0 {
 		return true
@@ -281,8 +282,8 @@ func (s *Set) NeedsReopening(end int64) bool {
 // Reopened returns the completed set to use for reading the whole log again after a truncation. The truncation may have removed
 // copies, which makes their originals pending again. So below the watermark, only records that are due by now count as done.
 //
-// Set exact if the offset of the truncation is known rather than estimated. Otherwise the result forgets which copies were
-// accepted, because copies above the estimated offset may still exist.
+// Pass exact as true if the offset of the truncation is known rather than estimated. If it is false, the result forgets which
+// copies were accepted, because copies above the estimated offset may still exist.
 func (s *Set) Reopened(now int64, exact bool) *Set {
 	all := union([]span{{0, s.Offset}}, s.skips)
 	byTime := segment{to: all[len(all)-1].to, horizon: Key{Due: now, Offset: maxOffset}, lanes: []laneHorizon{rereadMark}}

@@ -27,7 +27,7 @@ type encoder struct {
 	format    Format
 	listAll   bool // EncodeWhole also lists every run of completed offsets
 	laneLimit int  // how many lanes may have their own due-time cutoff in a commit
-	crowded   bool // in the last encoding, more lanes lagged behind than laneLimit allows for
+	crowded   bool // the last encoding needed a separate due-time cutoff for more than laneLimit lanes
 	sorter    sorter
 }
 
@@ -81,8 +81,8 @@ func (enc *encoder) doneFrom(cut int64) int64 {
 }
 
 // encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. That omits few
-// records when one partition of a target hangs. If other, a commit that leaves out the highest offsets instead, omits no more
-// records, encodeEarlier returns other.
+// records when one partition of a target hangs. The argument other is the alternative commit, which leaves out the highest
+// offsets. The result is whichever of the two omits fewer records, or other if they are equal.
 func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 	n := enc.prediction.history.len()
 	if n == 0 {

@@ -278,7 +278,7 @@ func TestSmallCompletedSetNeedsNoProgressRecord(t *testing.T) {
 	require.EqualValues(t, 1_000_000-tr.Pending(), next.Skippable())
 }
 
-func TestLoadDetectsChangedProgressRecords(t *testing.T) {
+func TestLoadRejectsMissingOrAlteredProgressRecords(t *testing.T) {
 	for name, change := range map[string]func(*memoryLog){
 		"truncated": func(m *memoryLog) { m.values = m.values[:len(m.values)-1] },
 		"foreign":   func(m *memoryLog) { m.values[0] = []byte("hello") },
@@ -302,7 +302,7 @@ func TestLoadDetectsChangedProgressRecords(t *testing.T) {
 	}
 }
 
-func TestOldReleaseCommitInvalidatesExactOffsets(t *testing.T) {
+func TestExactOffsetsAreIgnoredIfOldReleaseRecommittedThem(t *testing.T) {
 	tr := partlyDone(1000, 10)
 	s := load(t, commitExactly(t, tr, new(memoryLog), 4096), nil)
 	pointer := s.pointerSegment(false)
@@ -312,7 +312,7 @@ func TestOldReleaseCommitInvalidatesExactOffsets(t *testing.T) {
 	require.False(t, load(t, repeated, nil).IsExact())
 }
 
-func TestCommitOfExactOffsetsKeepsOperatorHold(t *testing.T) {
+func TestHeldRecordsStayHeldInCommitOfExactOffsets(t *testing.T) {
 	for _, hold := range []*Hold{nil, {From: 2, Below: 2000, Due: 5}, {Below: 10, Due: 5, Decided: true, Since: 3}} {
 		tr := partlyDone(1000, 10)
 		tr.SetHold(hold)

@@ -42,8 +42,8 @@ const (
 	pointerExpired
 )
 
-// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done. If
-// holds is true, it also packs the partition's Hold, because the commit's own Hold field is needed for those releases.
+// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
+// Pass holds as true if the commit's Hold field is used to stop older releases from sending. The real Hold is then packed too.
 func (s *Set) pointerSegment(holds bool) segment {
 	x := s.exact
 	b := binary.LittleEndian.AppendUint32([]byte{pointerVersion, 0}, uint32(s.Nonce))
@@ -151,8 +151,9 @@ func (s *Set) readPointer(seg *segment) {
 	}
 }
 
-// encodeExact encodes a set that lists completed offsets exactly, and reports whether it fits. For older releases it adds a
-// description by due time or, if that is impossible or too long, a Hold on the overdue records.
+// encodeExact encodes a set that lists completed records by offset, and reports whether it fits in limit. Older releases cannot
+// read that list, so the commit also describes the records by due time. If that is impossible or too long, the commit instead
+// makes older releases hold the overdue records for an operator.
 func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 	if s.exact.predictable {
 		if e, fits := s.encodeWith(s.pointerSegment(false), limit); fits {
@@ -160,7 +161,7 @@ func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 		}
 	}
 	held, x := *s, *s.exact
-	if held.exact = &x; len(s.skips) > 0 { // This commit omits s.skips, so their records cannot be described by due time.
+	if held.exact = &x; len(s.skips) > 0 { // The commit drops the skip ranges, so no due-time cutoff covers their records.
 		x.unpredictedEnd = max(x.unpredictedEnd, s.skips[len(s.skips)-1].to)
 	}
 	pointer := held.pointerSegment(true)

@@ -3,7 +3,7 @@ package offset
 import "slices"
 
 const (
-	maxSegments = 8  // the most offset ranges in a commit; restarting before the restored offsets are read again adds one
+	maxSegments = 8  // the most offset ranges in a commit; a restart during a rebuild adds one range
 	maxLanes    = 16 // the most per-lane due-time cutoffs for one offset range in metadata format ds1
 )
 
@@ -15,9 +15,9 @@ type laneHorizon struct {
 	done Key
 }
 
-// segment describes which records in one offset range are done. A record is done if the field done lists it. It is also done if
-// it is at or before the field horizon in due order, unless the field pending lists it. If the settings for due times change,
-// horizon becomes invalid and only the two lists can be used.
+// segment describes which records in one offset range are complete ("done"). Those are the records up to the due-time cutoff
+// s.horizon, plus the offsets in s.done, minus those in s.pending. If the settings that decide due times change, the cutoff
+// becomes invalid and only the two lists can be used.
 type segment struct {
 	from, to int64
 	horizon  Key
@@ -48,18 +48,18 @@ type Set struct {
 	listing   listing
 	receipts  []Receipt
 	copies    verdicts
-	judgedAll bool // the field copies is complete: it says of every copy below copies.judged whether it was accepted
+	judgedAll bool // the commit says of every copied record below copies.judged whether it replaced its original
 	segments  []segment
 	skips     []span
-	skipsDone Key // the latest completed record, in due order, in the ranges of the field skips
+	skipsDone Key // the due time and offset of the latest-due completed record in the skip ranges
 	// completedEnd is the offset after the highest completed record. It is zero in a set straight from Decode.
 	completedEnd int64
 	merging      bool // the set is for a temporary tracker that only shortens the commit; see ForMerging
-	// exact is the exact list of completed offsets, or nil. If it is set, only older releases use the field segments.
+	// exact lists the completed records by offset, or is nil. If it is set, s.segments is kept only for older releases.
 	exact *exactSet
 }
 
-// Reached returns an offset up to which the set's writer had read. The set describes only lower offsets.
+// Reached returns an offset up to which the process that made this set had read the log. The set describes only lower offsets.
 func (s *Set) Reached() int64 {
 	if s.exact != nil {
 		return max(s.exact.end, s.copies.judged)
@@ -79,7 +79,7 @@ func (s *Set) described() int64 {
 	return reached
 }
 
-// bound returns the point in due order up to which a lane's records count as done: the lane's own cutoff, or else s.horizon.
+// bound returns the due time and offset up to which a lane's records count as done: the lane's own cutoff, or else s.horizon.
 func (s *segment) bound(lane uint64) Key {
 	if len(s.lanes) == 0 || lane == refusedLane {
 		return s.horizon
@@ -99,8 +99,8 @@ func (s *segment) bound(lane uint64) Key {
 	return s.horizon
 }
 
-// isDone reports whether s counts a record as done. Call trim first, because each list is searched from its start.
-// changed is true if the process that committed s may have computed another due time for the record.
+// isDone reports whether the segment counts the record k as done. Set changed if the committing process may have computed another
+// due time for that record. Call trim first, because s.done and s.pending are searched from their start.
 func (s *segment) isDone(k Key, lane uint64, at Placement, changed bool) bool {
 	switch {
 	case k.Offset < s.from || k.Offset >= s.to:

@@ -19,8 +19,8 @@ const (
 	producerLimit = 1 << 20
 )
 
-// carried checks retention.ms (given as kept), segment.ms and max.message.bytes of a source with carry:
-// true, where the scheduler appends old pending records again before Kafka deletes them.
+// carried checks the retention.ms, segment.ms and max.message.bytes of a source that uses carry. With carry, the scheduler appends
+// old pending records again before Kafka deletes them. kept is the topic's retention.
 func (j *judge) carried(s *Source, kept time.Duration) {
 	half := max(kept/2, time.Millisecond)
 	found := fmt.Sprintf("records are kept for %s and carried every %s: the scheduler must never be down for as long as %[2]s. A record delayed by %s (%s.max_delay) is written again up to %d times",

@@ -24,7 +24,7 @@ func carriedPlan(t *testing.T, change func(*ExistingTopic)) PlannedTopic {
 	return p.Topics[1]
 }
 
-func TestPlanNeverLowersRetention(t *testing.T) {
+func TestPlanTopicsNeverLowersRetentionOfExistingTopic(t *testing.T) {
 	for _, is := range []string{millis(97 * day), "-1"} {
 		got := carriedPlan(t, func(e *ExistingTopic) { e.Configs[keyRetention] = is })
 		require.Equal(t, is, got.Configs[keyRetention])
@@ -36,7 +36,7 @@ func TestPlanNeverLowersRetention(t *testing.T) {
 	require.NotContains(t, got.Configs, keyCleanup)
 }
 
-func TestPlanDoesNotChangeUnknownTopicConfigs(t *testing.T) {
+func TestPlanTopicsChangesNothingIfATopicConfigIsUnknown(t *testing.T) {
 	for _, key := range []string{keyRetention, keyCleanup, keySegment} {
 		got := carriedPlan(t, func(e *ExistingTopic) { delete(e.Configs, key) })
 		require.Empty(t, got.Fixes(), key)
@@ -44,7 +44,7 @@ func TestPlanDoesNotChangeUnknownTopicConfigs(t *testing.T) {
 }
 
 // Under cleanup.policy=compact the retention limits have no effect, so old records may be pending.
-func TestTurningOffCompactionKeepsOldRecords(t *testing.T) {
+func TestFixForCompactedTopicAlsoMakesRetentionUnlimited(t *testing.T) {
 	got := carriedPlan(t, func(e *ExistingTopic) {
 		e.Configs[keyCleanup], e.Configs[keyRetention], e.Configs[keyRetentionBytes] = "compact", millis(day), "1000000"
 	})
@@ -87,7 +87,7 @@ func TestAdvisedRetentionKeepsOldestPendingRecord(t *testing.T) {
 	}
 }
 
-func TestCarryPlanSetsSegmentMs(t *testing.T) {
+func TestPlanTopicsSetsSegmentMsOnlyForSourcesWithCarry(t *testing.T) {
 	r := request()
 	r.Carried = []string{r.Delay}
 	p, err := PlanTopics(r)
@@ -110,7 +110,7 @@ func TestCheckEstimatesCarriedCopiesOnDisk(t *testing.T) {
 	require.Contains(t, got.Found, "up to 3 versions")
 }
 
-func TestPlanLowersSegmentMsOnlyWhenSafe(t *testing.T) {
+func TestSegmentMsIsLoweredOnlyIfOldestPendingRecordIsYoung(t *testing.T) {
 	for name, c := range map[string]struct {
 		oldest  *Oldest
 		fixable bool

@@ -34,7 +34,7 @@ func TestCheckReportsStatusTopicProblems(t *testing.T) {
 	}
 }
 
-func TestStatusTopicPlanChangesOnlyTimestampType(t *testing.T) {
+func TestOnlyTimestampTypeOfExistingStatusTopicIsCorrected(t *testing.T) {
 	is := &ExistingTopic{Partitions: 3, Replication: 1, Configs: map[string]string{keyTimestamp: "CreateTime", keyRetention: "1000", keyMinInSync: "1"}}
 	require.Len(t, PlanStatusTopic("s", 3, is).Drift, 1)
 	require.Equal(t, map[string]string{keyTimestamp: "LogAppendTime"}, PlanStatusTopic("s", 3, is).Fixes())

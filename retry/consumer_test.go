@@ -215,7 +215,7 @@ func TestKeepOrderBlocksOnlyTheFailingKey(t *testing.T) {
 	})
 }
 
-func TestKeepOrderStopsAtMaxAttempts(t *testing.T) {
+func TestKeepOrderOptionDeadLettersAfterMaxAttempts(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "a")
 		o := options()
@@ -278,7 +278,7 @@ func TestInProcessRetriesStopDuringOutage(t *testing.T) {
 	})
 }
 
-func TestInProcessRetryPausesAreBounded(t *testing.T) {
+func TestBackoffOfInProcessRetriesDoesNotStallPartition(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		seen := map[int64]bool{}
 		s := k.start(options(), func(_ context.Context, rec *delay.Record) error {

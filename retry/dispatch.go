@@ -126,7 +126,7 @@ func (p *partition) handlerFailed(q *keyQueue, t *task, f *fault) {
 	}
 }
 
-// settle marks the records that a worker has handled so far as complete. It skips those that are already marked.
+// settle marks the records that a worker has handled, j.tasks[:done], as complete. It skips those that are already marked.
 func (p *partition) settle(j *job, done int) {
 	n := done - j.seen
 	if n <= 0 {

@@ -20,9 +20,9 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, seed))
 }
 
-// TestProgressMatchesSimpleModel compares the watermark and the completed set with a plain list, under completions
+// TestConsumerCommitsMatchPlainListOfCompletedOffsets compares the watermark and the completed set with a plain list, under completions
 // in any order, restarts and transactional commits.
-func TestProgressMatchesSimpleModel(t *testing.T) {
+func TestConsumerCommitsMatchPlainListOfCompletedOffsets(t *testing.T) {
 	r := newRand(t)
 	id := offset.TopicID{7}
 	for range 30 {
@@ -112,7 +112,7 @@ func requireKnown(t *testing.T, id offset.TopicID, enc offset.Encoded, end int64
 
 // Consumers fail, hang, crash, stop and rebalance at random, and the fake cluster checks every commit. Every record
 // must be handled or written to a retry or dead-letter topic. With transactions, it is written at most once.
-func TestNoLossUnderRandomFaults(t *testing.T) {
+func TestConsumerLosesNoRecordUnderRandomFaults(t *testing.T) {
 	r := newRand(t)
 	for _, exactly := range []bool{false, true} {
 		for range 15 {

@@ -122,16 +122,16 @@ func (r *reader) notePosition(b *Batch) {
 	case !b.Truncated:
 		r.commits.dirty = r.commits.dirty || b.Reached.Epoch != r.reached.Epoch
 		r.reached = b.Reached
-	case r.positioned(): // Before the first read, Truncated is no data loss: it only gives the log's end for FromEnd.
+	case r.positioned(): // Before the first read, a Truncated batch only gives the log's end, for a consumer that starts there.
 		r.metrics.truncated.Inc()
 		r.log.Error("the log was truncated: Kafka has lost the records from that offset on", zap.Int64("at", b.Next),
 			zap.Int64("position", max(r.progress.next, r.reached.Next)), zap.Bool("verified_by_epoch", b.Reached.Epoch.Known()))
 	}
 }
 
-// truncate rewinds the reader after the broker has truncated the log. It does nothing while a truncated
-// record is still pending, because new records will reuse those offsets. Commits keep the old leader epoch
-// until then, so that the partition's next owner would detect the truncation too.
+// truncate rewinds the reader after the broker has truncated the log. It does nothing while a record beyond the truncation point
+// is still being handled, because new records will reuse those offsets. Meanwhile commits keep the old leader epoch, so that the
+// partition's next owner would detect the truncation too.
 func (r *reader) truncate() {
 	end := r.batch.Next
 	if last := r.progress.last; last != nil && last.offset >= end {

@@ -50,7 +50,7 @@ func TestCarryKeepsAllRecordsWithNearlyFullIndex(t *testing.T) {
 }
 
 // Each carried record frees index space for an unread one, which is then carried too.
-func TestCarrySavesRecordsThatDoNotFitInIndex(t *testing.T) {
+func TestRecordsThatDoNotFitInIndexAreStillCarried(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -68,7 +68,7 @@ func TestCarrySavesRecordsThatDoNotFitInIndex(t *testing.T) {
 	})
 }
 
-func TestCarriedRecordIsCancelledWhenIndexIsFull(t *testing.T) {
+func TestCancelReachesCarriedRecordEvenIfIndexIsFull(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		for at := int64(0); at < 4000; at += 7 {
@@ -96,7 +96,7 @@ func TestCancelOfRejectedCopyReportsNotPending(t *testing.T) {
 	})
 }
 
-func TestTruncatedCopiesLoseNothingWithFullIndex(t *testing.T) {
+func TestOriginalsAreSentIfCopiesAreTruncatedWithFullIndex(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		end := w.topic.logEnd()
@@ -108,7 +108,7 @@ func TestTruncatedCopiesLoseNothingWithFullIndex(t *testing.T) {
 	})
 }
 
-func TestStaleHighWatermarkLosesNoCarriedRecord(t *testing.T) {
+func TestCarriedRecordIsSentDespiteStaleHighWatermark(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		end := w.topic.logEnd()
@@ -122,7 +122,7 @@ func TestStaleHighWatermarkLosesNoCarriedRecord(t *testing.T) {
 
 // The index is too full to read the original of a copy that a former owner wrote. Carrying must not wait until that copy is
 // accepted or rejected, or it would never resume.
-func TestCopyOfUnreadRecordDoesNotBlockCarry(t *testing.T) {
+func TestCarryContinuesIfFullIndexHidesOriginalOfACopy(t *testing.T) {
 	withCarry(t, time.Minute, func(_ *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		w.land(w.copyOf(3999))

@@ -79,7 +79,7 @@ func TestCopiesReleasedFromHoldAreSentOnce(t *testing.T) {
 	})
 }
 
-func TestCopyArrivingAfterHoldEndsIsIgnored(t *testing.T) {
+func TestCopyAppendedAfterHeldOriginalWasSentIsIgnored(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.topic.appendWith(appendOutcome{lands: 5 * time.Second})
 		w.startHeld(3)
@@ -91,7 +91,7 @@ func TestCopyArrivingAfterHoldEndsIsIgnored(t *testing.T) {
 	})
 }
 
-func TestTruncationDoesNotHoldReleasedCopiesAgain(t *testing.T) {
+func TestTruncationAfterOperatorDecisionStartsNoNewHold(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.startHeld(3)
 		w.after(30 * time.Second)
@@ -107,7 +107,7 @@ func TestTruncationDoesNotHoldReleasedCopiesAgain(t *testing.T) {
 	})
 }
 
-func TestHeldCopiesSurviveLostCommit(t *testing.T) {
+func TestCarriedHeldRecordsStayHeldAfterGroupOffsetIsLost(t *testing.T) {
 	withCarry(t, 20*time.Second, func(t *testing.T, w *verifier) {
 		w.startHeld(3)
 		w.after(30 * time.Second)
@@ -121,7 +121,7 @@ func TestHeldCopiesSurviveLostCommit(t *testing.T) {
 	})
 }
 
-func TestMirroredCopyIsCarriedAndHeld(t *testing.T) {
+func TestCopyFromOtherClusterIsCarriedAndAwaitsOperator(t *testing.T) {
 	withCarry(t, 20*time.Second, func(t *testing.T, w *verifier) {
 		w.start()
 		w.land(copied(&delay.Record{
@@ -148,7 +148,7 @@ func (l *verifier) changeRules() {
 	l.ladder(2 * time.Second)
 }
 
-func TestCarryContinuesAfterSettingsChange(t *testing.T) {
+func TestNewRecordsAreStillCarriedAfterRulesChange(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.predictionOnly()
 		h.in2003()
@@ -174,7 +174,7 @@ func TestCarryContinuesAfterSettingsChange(t *testing.T) {
 }
 
 // The original was delivered before the source's rules changed, so its copy must not be delivered.
-func TestCarryStopsIfSentRecordsAreUnknown(t *testing.T) {
+func TestCarryIsDegradedIfRuleChangeHidesWhatWasSent(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.predictionOnly()
 		h.in2003()

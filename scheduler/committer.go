@@ -26,7 +26,7 @@ type commitMode uint8
 
 const (
 	commitNever    commitMode = iota
-	commitIdle                // commit only to renew the lease, unless another partition renews it
+	commitIdle                // commit only to renew the lease, and only if no other partition's commit renews it
 	commitPeriodic            // commit after the commit interval
 	commitEager               // commit at once
 	commitFinal               // commit at once, for the last time before a rebalance or stop; no lease renewals follow
@@ -45,7 +45,7 @@ type committer struct {
 	transactional          bool
 
 	session  Session
-	fenced   bool          // the session has ended
+	fenced   bool          // the consumer group session has ended, so no more commits can succeed
 	inDoubt  bool          // a transaction's outcome is unknown, so it is unknown which records are pending
 	renewed  time.Duration // when the lease began
 	lease    time.Duration
@@ -139,7 +139,7 @@ func (c *committer) markUrgent() { c.dirty, c.urgent = true, true }
 // were read since the last commit.
 func (c *committer) settled() bool { return !c.dirty && !c.inFlight }
 
-// saved reports whether all progress was committed under the current session.
+// saved reports whether all completions and the reading position are committed, under the current group generation.
 func (c *committer) saved() bool { return c.settled() && !c.read && c.accepted.session == c.session }
 
 // transacting reports whether records wait for the outcome of their transaction.
@@ -179,7 +179,7 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 		at = boot
 	case mode == commitIdle:
 		at = min(c.repeatAt(), c.renewed+c.groupTimeout/renewalsPerTimeout)
-	case c.dirty, c.read, c.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
+	case c.dirty, c.read, c.clock.unconfirmed(): // After a clock jump, commit to get a broker timestamp to compare with.
 		at = c.sent.at + c.interval
 	}
 	if at = min(at, batchAt); c.failures > 0 {
@@ -192,7 +192,8 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 }
 
 // format returns the newest commit metadata format that all group members can read. A member that cannot read a commit would send
-// records again, even those held for an operator. While the members' releases are unknown, the last format is kept.
+// records again, even those held for an operator. While the members' releases are unknown, the last format is kept. limited is
+// true under exactly-once, or once a target was paused or rate-limited.
 func (c *committer) format(limited bool) offset.Format {
 	all, known := true, true
 	if c.upgraded != nil {
@@ -204,7 +205,7 @@ func (c *committer) format(limited bool) offset.Format {
 	switch {
 	case !all:
 		return offset.DS1
-	case limited: // Only pauses, rate limits and exactly-once need this format. Avoiding it otherwise allows a rollback.
+	case limited: // Use this format only when it is needed, because it prevents a rollback to an older release.
 		return offset.DS2AllLanes
 	}
 	return offset.DS2
@@ -276,7 +277,7 @@ func (c *committer) finish(r commitResult) error {
 		}
 		return nil
 	}
-	if c.dirty = true; errors.Is(r.err, ErrAborted) { // A target has failed, not the commit; the forwarder reports that.
+	if c.dirty = true; errors.Is(r.err, ErrAborted) { // A failing target aborted the transaction. The forwarder reports that.
 		c.lastErr = nil
 		return nil
 	}
@@ -285,7 +286,7 @@ func (c *committer) finish(r commitResult) error {
 	case errors.Is(r.err, ErrInDoubt) && r.commit.records > 0:
 		c.fenced, c.inDoubt = true, true
 		return r.err
-	case !current: // The commit was sent under an old session. The next one repeats its progress.
+	case !current: // The commit was sent before the last rebalance. The next commit includes its progress.
 	case errors.Is(r.err, ErrFenced), errors.Is(r.err, ErrGone):
 		c.fenced = true
 		return r.err

@@ -22,7 +22,7 @@ type exact struct {
 	writer   *progressWriter
 	overflow bool        // the last commit was too large, and writing to the progress topic cannot shrink it
 	waits    int         // how often the next commit has waited for a write to the progress topic
-	written  *bucket.Key // last (due time, offset) of the batch already written to the progress topic; nil: none
+	written  *bucket.Key // the next transaction's last record whose offset went to the progress topic; nil: none
 	// leaving is true while the partition is switching to commits that do not use the progress topic.
 	leaving bool
 }
@@ -56,7 +56,8 @@ func (r *exact) encode(store *pending.Store, final bool, boot time.Duration) (d 
 	if d.ok = fits >= fitsPart; !d.ok {
 		d.Encoded, d.ok = j.Encode(limit, nil, now)
 	}
-	// Before a rebalance or stop, keep half of the commit metadata free, in case the next owner cannot use the progress topic.
+	// The last commit before a rebalance or stop should use at most half of the metadata limit. The partition's next owner needs the
+	// other half if it cannot use the progress topic.
 	overHalf := final && len(d.Metadata) > limit/2 && len(d.records) == 0 && r.writer.err == nil && r.waits == 0
 	needsSpace := !d.ok || fits == fitsNone || overHalf
 	if r.overflow = (!d.ok || fits == fitsNone) && !j.Unwritten(); needsSpace && j.Unwritten() {

@@ -42,7 +42,7 @@ func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []buc
 	if s.dlqRefusedAt = min(s.dlqRefusedAt, boot); boot-s.dlqRefusedAt < dlqTimeout {
 		return 0
 	}
-	// The DLQ is unavailable. Port.Send keeps expired records until the DLQ recovers, so hand them over to unblock the target's
-	// queue.
+	// The DLQ is unavailable, and the expired records block their target's queue. Pass them to Port.Send, which does not deliver
+	// them to the target but keeps them until the DLQ recovers.
 	return s.port.Send(l.Target, batch)
 }

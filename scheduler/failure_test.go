@@ -129,7 +129,7 @@ func TestTruncatedLogIsReadAgain(t *testing.T) {
 
 // After a truncation or an offset mismatch, records in flight must be answered before the log is read again. Otherwise
 // they would be sent twice.
-func TestResetAfterTruncationAwaitsRecordsInFlight(t *testing.T) {
+func TestTruncatedLogIsRereadOnlyAfterSendsAreAcknowledged(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.out.slow["a"] = 3 * time.Second
 		for i := range 100 {
@@ -196,7 +196,7 @@ func TestLargeBacklogLeavesMemoryForOtherTopic(t *testing.T) {
 	})
 }
 
-func TestDeletedTopicStopsPartition(t *testing.T) {
+func TestDeletedSourceTopicDegradesHealthAndReportsLoss(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Hour)
 		w.start()
@@ -214,7 +214,7 @@ func TestDeletedTopicStopsPartition(t *testing.T) {
 	})
 }
 
-func TestMetadataShrinksToBrokerLimit(t *testing.T) {
+func TestCommitMetadataShrinksIfBrokerRejectsItsSize(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.out.refuse["b"] = true
 		for range 2000 {

@@ -44,8 +44,8 @@ func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused
 	return p.taken, limit.Paused, limit.Rate
 }
 
-// GiveBack does nothing, because the rate limiter needs no refund. Sent reports only the records that the forwarder accepted, and
-// the forwarder itself reports any that it returns unsent.
+// GiveBack does nothing, because a Pace needs no refund for unsent records. Pace.Sent counts only the records that the forwarder
+// accepted. If the forwarder later returns some unsent, it tells the rate limiter itself.
 func (*pacedLane) GiveBack(string, int) {}
 
 func (p *pacedLane) Sent(n int) {

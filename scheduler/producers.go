@@ -21,8 +21,8 @@ const (
 type producerFaults struct {
 	*scope
 
-	// caughtUp is a time, in epoch ms, at which the log was read to its end, so every unread record arrived later. It is taken from
-	// a few batches ago, because the process may have been suspended between fetching a batch and processing it.
+	// caughtUp is a time, in epoch ms, at which the log had been read to its end, so every unread record arrived later. It lags a
+	// few batches behind on purpose: the process may have been suspended between fetching a batch and processing it.
 	caughtUp int64
 	batches  [batchesAhead]int64 // when each of the latest batches was processed, oldest first
 
@@ -32,8 +32,8 @@ type producerFaults struct {
 
 type skippedBackoff struct {
 	offset int64
-	age    time.Duration // minimum age of the record's timestamp on arrival; 0: no backoff was skipped
-	at     time.Duration // boot time
+	age    time.Duration // the record's timestamp was at least this old when it reached Kafka; 0: no backoff was skipped
+	at     time.Duration // when the skipped backoff was noticed, on the boot clock
 }
 
 func newProducerFaults(sc *scope) producerFaults {

@@ -112,7 +112,8 @@ type remembered struct {
 	age     int // assignments since the partition was revoked
 }
 
-// rememberFor is for how many rebalances a revoked partition's uncommitted completions are kept, in case it comes back.
+// rememberFor is a number of rebalances. For that long, this process remembers a revoked partition's completed but uncommitted
+// records, so that it does not send them again if it regains the partition.
 const rememberFor = 8
 
 // Scheduler runs one loop for each assigned partition. It implements Handler.
@@ -230,7 +231,8 @@ func (s *Scheduler) broadcast(c func(p *partition, done func())) []commandWait {
 	return waits
 }
 
-// await waits for all commands to finish. It returns false if ctx ends first.
+// await waits until each partition loop has finished the function that broadcast gave it, or has ended. It returns false if ctx
+// ends first.
 func await(ctx context.Context, waits []commandWait) bool {
 	for _, w := range waits {
 		select {
@@ -255,8 +257,8 @@ func (s *Scheduler) all() []*partition {
 	return s.sorted
 }
 
-// Assign implements Handler. A partition keeps its loop if the group still has that loop's last commit; otherwise a new loop reads
-// it again. During a stop no new loop is started, but kept loops can still commit.
+// Assign implements Handler. A partition keeps its running loop if nobody else has committed since that loop did. Otherwise a new
+// loop reads the partition again. During a shutdown no new loop is started, but the kept loops can still commit.
 func (s *Scheduler) Assign(session Session, claims []Claim) {
 	s.metrics.rebalances.Inc()
 	kept := map[topicPartition]bool{}
@@ -292,7 +294,7 @@ func (s *Scheduler) loop(at topicPartition) *partition {
 	return s.loops[at]
 }
 
-// ask runs q on a loop and returns its result, or false if the loop has ended.
+// ask runs q on the goroutine of partition p and returns its result, or false if that goroutine has ended.
 func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 	answer := make(chan bool, 1)
 	if !p.do(func(p *partition) { answer <- q(p) }) {
@@ -309,7 +311,7 @@ func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 func (s *Scheduler) start(at topicPartition, session Session, c Claim) {
 	p := newPartition(s, c, s.opts.Source(c.Topic))
 	s.mu.Lock()
-	if s.stopping { // Check again: a stop may have begun during Assign, and would not wait for this loop.
+	if s.stopping { // Stop or Drain may have begun during Assign, and would not wait for this new loop.
 		s.mu.Unlock()
 		p.port.Close()
 		p.store.Close()
@@ -346,7 +348,8 @@ func (s *Scheduler) discard(at topicPartition, p *partition) {
 	}
 }
 
-// uncommitted abandons the sends in flight, and returns the completions that may not be committed, or nil.
+// uncommitted stops waiting for the records in flight. It returns the completed records that may be missing from the group's
+// commit, or nil if there are none to remember.
 func (p *partition) uncommitted() *remembered {
 	p.sender.abandon(p.store)
 	if c := p.committer; p.phase == gone || c.transactional || c.settled() && c.sent == c.accepted {

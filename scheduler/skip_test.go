@@ -111,7 +111,7 @@ func TestTruncationOfSentRecordsLosesNoNewRecord(t *testing.T) {
 	}
 }
 
-func TestRestartSkipsNoOffsetsWithoutLeaderEpochs(t *testing.T) {
+func TestCommitListsNoSkipRangesWithoutLeaderEpochs(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.predictionOnly()
 		w.start()

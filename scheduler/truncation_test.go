@@ -39,7 +39,7 @@ func TestNewRecordAtTruncatedCompletedOffsetIsSent(t *testing.T) {
 
 // A revoked partition's uncommitted completions are remembered by offset. After a truncation, new records have those
 // offsets.
-func TestReusedOffsetOfUncommittedRecordIsSent(t *testing.T) {
+func TestTruncationForgetsUncommittedSendsSoNewRecordsAreSent(t *testing.T) {
 	for name, tt := range map[string]struct {
 		regained bool          // the log is truncated after the partition is assigned again
 		flying   time.Duration // how long the last send stays unanswered
@@ -87,7 +87,7 @@ func TestReusedOffsetOfUncommittedRecordIsSent(t *testing.T) {
 }
 
 // The log may be truncated while another process owns the partition, and that process may not notice.
-func TestTruncationWhileRevokedLosesNoNewRecord(t *testing.T) {
+func TestNewRecordsAreSentIfLogWasTruncatedWhileUnassigned(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for range 100 {
 			w.topic.add("a", time.Second)

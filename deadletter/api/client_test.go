@@ -41,7 +41,7 @@ func says(status int, text string) http.HandlerFunc {
 
 func hangsUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-func TestReplayPollingSurvivesErrors(t *testing.T) {
+func TestClientKeepsPollingReplayAfterServerErrors(t *testing.T) {
 	base := answering(
 		t, says(200, `{"id": "r1", "state": "running", "left": 1}`),
 		says(503, `{"code": "unavailable", "message": "the disk is full"}`), says(502, "<html>"), hangsUp,
@@ -112,7 +112,7 @@ func TestServerAddressMustBeURL(t *testing.T) {
 }
 
 // JSON would alter a key that is not UTF-8, and the server would replay another key's records.
-func TestClientKeepsKeyBytes(t *testing.T) {
+func TestClientSendsBinaryAndEmptyKeyFiltersUnchanged(t *testing.T) {
 	client := remote(t, stocked())
 	for _, f := range []deadletter.Filter{{Key: new("\xff")}, {Key: new("hex:ff")}, {Key: new("")}, {Key: new(""), NullKey: true}} {
 		r, err := client.Replay(t.Context(), deadletter.Request{Filter: f, By: "anna"}, nil)

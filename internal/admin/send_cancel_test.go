@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-func TestSendKeepsWaitingAfterLateCancel(t *testing.T) {
+func TestSendCommandAwaitsDeliveryIfCancelCameAfterDueTime(t *testing.T) {
 	due := delivered(7, 0).due
 	cancelled := func(seen time.Time) *sender {
 		s := newTestSender(t)
@@ -40,7 +40,7 @@ func TestSendKeepsWaitingAfterLateCancel(t *testing.T) {
 	require.Nil(t, s.result().Records[0].CancelledBy)
 }
 
-func TestSendDoesNotCountCopyAsReplacement(t *testing.T) {
+func TestSendCommandDoesNotReportCarriedRecordAsReplaced(t *testing.T) {
 	watch, first := nameWatch{name: []byte("n"), pending: -1}, delay.Record{Topic: "a-delay", Offset: 7, Key: []byte("k"), Headers: headers(delay.HeaderDelayName, "n")}
 	copied, cancel := first, first
 	copied.Offset, copied.Headers = 8, delay.CopyOf(&first, [16]byte{}).Headers

@@ -19,7 +19,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// TopicsOptions describe the topics to plan for one business topic.
+// TopicsOptions tell PlanTopics which delay, retry and dead-letter topics one business topic should have.
 type TopicsOptions struct {
 	Topic       string
 	Partitions  int32         // 0 means the same as the business topic
@@ -27,8 +27,8 @@ type TopicsOptions struct {
 	Groups      []string      // consumer groups that have their own redelivery topic
 	Ladder      []Rung        // further retry topics, with fixed delays
 	MaxDelay    time.Duration // 0 means the source's max_delay
-	// Pause adds to the plan the topic that stores which targets are paused. If Pause is false, that topic is planned
-	// only if it exists or the configuration uses it.
+	// Pause asks for the state topic, which stores the paused targets. If Pause is false, PlanTopics includes that topic only if it
+	// exists or the configuration uses it.
 	Pause bool
 }
 
@@ -210,15 +210,15 @@ func refusedTargetNotes(sources *setup.Sources, r preflight.TopicRequest) (notes
 	return notes
 }
 
-// addExistingTopics adds to the request a description of each planned topic that already exists. One of them is
-// stateTopic, which stores the paused targets. If wanted is false, a failure to describe stateTopic is ignored.
+// addExistingTopics describes, in r.Existing, each of the requested topics that already exists. That includes stateTopic, which
+// stores the paused targets. If wanted is false, a failure to describe stateTopic is ignored.
 func addExistingTopics(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest, stateTopic string, wanted bool) error {
 	names := slices.Concat([]string{r.Topic, stateTopic}, r.Sources(), r.DeadLetters)
 	for _, back := range r.Redelivery {
 		names = append(names, back.Topic)
 	}
 	if bad := slices.DeleteFunc(slices.Clone(names), delay.ValidTopic); len(bad) > 0 {
-		return nil // planning the topics reports the invalid names, and needs no broker for that
+		return nil // preflight.PlanTopics reports the invalid names later, without a broker.
 	}
 	cluster, err := admin.Cluster(ctx)
 	if err != nil {
@@ -265,8 +265,8 @@ func brokerSetting(ctx context.Context, admin *kafka.Admin, cluster kafka.Cluste
 	return 0
 }
 
-// addOldest adds to the request the age of the oldest pending record of each source that uses carry and has too high a
-// segment.ms. Shorter segments are deleted sooner, so the plan needs that age to tell whether lowering segment.ms is safe.
+// addOldest notes in r the age of a source's oldest pending record, if the source uses carry and its segment.ms is too high. Kafka
+// deletes shorter segments sooner, so that age decides whether segment.ms can be lowered safely.
 func addOldest(ctx context.Context, admin *kafka.Admin, group string, r *preflight.TopicRequest) {
 	for _, name := range r.Carried {
 		if e := r.Existing[name]; preflight.LongSegments(e.Configs) {
@@ -277,9 +277,9 @@ func addOldest(ctx context.Context, admin *kafka.Admin, group string, r *preflig
 	}
 }
 
-// CreateTopics creates a plan's missing topics and, if fix is set, changes the settings that differ from the plan. It
-// calls report for each step. It skips a topic that was created meanwhile, and an optional topic that the cluster
-// refuses. Pass a recent plan: its changes are safe only while the topics have the settings that PlanTopics read.
+// CreateTopics takes the result of PlanTopics and creates the missing topics. If fix is set, it also corrects the settings of
+// existing ones. It calls report for each step. It skips a topic that was created meanwhile, and an optional topic that the
+// cluster refuses. Pass a recent plan: its changes are safe only while the topics have the settings that PlanTopics read.
 func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPlan, fix bool, report func(string)) error {
 	admin, err := setup.Admin(c)
 	if err != nil {

@@ -37,7 +37,7 @@ func TestRecurringScheduleDeliversRecords(t *testing.T) {
 	}, testTimeout, 200*time.Millisecond)
 }
 
-func TestScheduleChangesArePreviewed(t *testing.T) {
+func TestScheduleCommandsPreviewAndWriteOnlyIfConfirmed(t *testing.T) {
 	t.Parallel()
 	run, brokers := devSchedules(t)
 	file := testcli.File(t, "s.yaml", `schedules: [{name: report, target: orders, cron: "30 2 * * *", zone: Europe/Berlin, start: 2090-03-25}]`)

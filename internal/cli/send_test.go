@@ -141,7 +141,7 @@ func TestExplainSaysWhyARecordIsRefused(t *testing.T) {
 	}
 }
 
-func TestExplainFollowsTheConfiguration(t *testing.T) {
+func TestExplainCommandUsesSourceSettingsFromConfigFile(t *testing.T) {
 	t.Parallel()
 	path := testcli.File(t, "scheduler.yaml", "sources: [{topics: [a-delay], base: origin-time, delay: 1m, dead_letter_topic: graves}]\n")
 
@@ -169,7 +169,7 @@ func TestExplainSaysWhyRecordIsNotFound(t *testing.T) {
 	}
 }
 
-func TestSendToFixedDelayRetryTopicNeedsNoHeaders(t *testing.T) {
+func TestSendCommandTakesTargetAndDelayFromLadderConfig(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "brew.payments.retry.30s")
 	file := testcli.File(t, "scheduler.yaml", `

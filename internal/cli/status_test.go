@@ -42,7 +42,7 @@ func failingGroup(text string) *status.View {
 	return v
 }
 
-func TestStatusCommandTextOutput(t *testing.T) {
+func TestStatusTextListsProblemsAndEscapesControlCharacters(t *testing.T) {
 	format := func(v *status.View) string {
 		d, err := verdict.Describe(v, "", verdict.Observer{Trusted: true})
 		require.NoError(t, err)

@@ -175,11 +175,11 @@ type changer struct {
 	w         *matchSet
 	writer    writer // nil until the first write
 	retention int64  // the topic's retention.ms; 0: unlimited or unknown
-	fitted    int    // the size of the largest record that Kafka has accepted from writeAudited
+	fitted    int    // the size of the largest record with a delay-change header that Kafka has accepted
 	answering bool   // a scheduler is running and has confirmed every cancel so far
 
 	owner      *owner
-	rejections map[int64]int // how many rescheduled copies of a record the scheduler has rejected, by entry.first
+	rejections map[int64]int // how often the scheduler has rejected a reschedule, by the record's original offset
 	began      time.Time
 }
 
@@ -284,8 +284,8 @@ func (c *changer) catchUp(ctx context.Context) error {
 	return c.follow(ctx, bounds[c.p.number].Stable, nil)
 }
 
-// follow reads the partition on to the offset end, and updates the state of the selected records. If observe is not nil, it is
-// called for each record that cancels or replaces others, but not for the scheduler's copies of pending records.
+// follow continues reading the partition up to the offset end, and updates the state of the records selected for the change. If
+// observe is not nil, it is called for each record that cancels or replaces others, except the scheduler's copies (carry).
 func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Record, sourcelog.Effect)) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no record within %v: a transaction may be open", c.Timeout))
 	defer cancel()

@@ -12,8 +12,8 @@ type classifier struct {
 	p      *Partition
 	parser *delay.Parser
 	commit *sourcelog.Rebuild
-	// sent classifies records only by the due time up to which their target's records were sent. A completed record that is due
-	// later was cancelled, not sent. The field is nil unless detectUnsent sets it.
+	// sent is a second classifier, which uses only the commit's due-time cutoffs. A completed record that is due after its target's
+	// cutoff was cancelled, not sent. The field is nil unless detectUnsent sets it.
 	sent *classifier
 
 	reached int64 // the commit describes only the offsets below this one
@@ -29,15 +29,16 @@ func newClassifierOf(p *Partition, set *offset.Set) *classifier {
 	return c
 }
 
-// detectUnsent makes the classifier flag the completed records that were certainly cancelled rather than sent. A commit's list
-// of completed offsets has both kinds. But for older releases, the commit also stores the due time up to which each target's
-// records were sent, and a record that is due later was not sent.
+// detectUnsent makes the classifier flag the completed records that were certainly cancelled rather than sent. The commit's list
+// of completed offsets does not tell the two apart. But the commit also has, for older releases, the due time up to which each
+// target's records were sent. A completed record that is due later must have been cancelled.
 func (c *classifier) detectUnsent() {
 	set := c.commit.Set
 	if set == nil || !set.IsExact() {
 		return
 	}
-	// Keep only the commit's due times, without its exact offsets. WithoutProgress changes Hold if those due times are unusable.
+	// Build a set from the commit's due-time cutoffs alone. If those are unusable, WithoutProgress returns a set with a different
+	// Hold, and cancelled records cannot be detected.
 	if old := set.WithoutProgress(c.p.source.Fingerprint, 0); old.Hold == set.Hold {
 		c.sent = newClassifierOf(c.p, old)
 	}

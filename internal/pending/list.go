@@ -127,11 +127,11 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 // total counts the matches of a listing's scans.
 type total struct {
 	matches atomic.Int64
-	skipped atomic.Bool // a scan has left out a record that may match
+	skipped atomic.Bool // a scan has left out a record that may match, so the count is only a lower bound
 }
 
-// widen makes a scan keep every match, so that all can be counted. Once half of the scan's capacity is used, the scan goes back
-// to keeping only the matches that may be on the requested page.
+// widen makes a scan keep all matching records, not only those of the requested page, so that they can be counted. Once half of
+// the scan's capacity is used, it again keeps only those that may be on the page, and the count becomes a lower bound.
 func (t *total) widen(sc *scan) {
 	forPage, kept := sc.wants, 0
 	sc.wants = func(e entry, target string) bool {
@@ -193,8 +193,8 @@ func (w *matchSet) match(e entry) match { return match{e, w.p, w.targets[e.targe
 
 func (m match) rank() rank { return rank{m.due, m.p.position(m.place())} }
 
-// rank is a record's sort key in a listing: due time, then position. The offset comes from entry.place, so a cursor stays
-// valid when the scheduler copies the record to a new offset (carry).
+// rank is a record's sort key in a listing: due time, then topic, partition and offset. The offset is the one from before the
+// scheduler copied the record (carry), so that a page cursor stays valid after a copy. See entry.place.
 type rank struct {
 	due int64
 	at  delay.Position
@@ -229,7 +229,7 @@ func parseCursor(cursor string) (*rank, error) {
 // soonest collects the pending records that are due first, across all scans. It keeps at most size records.
 type soonest struct {
 	size   int
-	after  *rank        // if not nil, only later records are kept
+	after  *rank        // if not nil, only the records that sort after this cursor are kept
 	latest atomic.Int64 // the latest due time that can still get into matches
 
 	mu      sync.Mutex // guards matches

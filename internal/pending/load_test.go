@@ -137,7 +137,7 @@ func TestProgressCacheStaysWithinSizeLimit(t *testing.T) {
 	require.Equal(t, len(cache.values)*(len(value)+cacheOverhead), cache.bytes)
 }
 
-func TestLoaderUsesNewerCommitIfProgressIsDeleted(t *testing.T) {
+func TestNewerCommitIsLoadedIfOldProgressRecordsAreDeleted(t *testing.T) {
 	m := &memoryProgress{}
 	superseded, gone := m.complete(t, hundredRead(), 1, 3, 5), m.complete(t, nil)
 	m.values = nil
@@ -167,7 +167,7 @@ func TestEachKindOfProgressErrorIsReportedOnce(t *testing.T) {
 	require.Contains(t, notes[1], "and 24 more: it is unknown which records were sent: offset 1: ")
 }
 
-func TestProgressTopicOutageTimesOutOnlyOnce(t *testing.T) {
+func TestHungProgressTopicCostsOneTimeoutForAllPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &memoryProgress{}
 		partitions := []*Partition{m.complete(t, hundredRead(), 1)}

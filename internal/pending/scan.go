@@ -25,12 +25,12 @@ type scan struct {
 	// offsets, if not nil, selects records by offset, in ascending order, and the filter is ignored. The scan returns these
 	// records and their later copies even if they are not pending.
 	offsets []int64
-	// The function wants, if not nil, is an extra filter on records. It may accept fewer records as the scan goes on.
+	// wants is an optional extra filter on records. It may become stricter as the scan goes on.
 	wants func(e entry, target string) bool
 	// ranks limits the matches to a range of the listing's sort order.
 	ranks rankRange
-	// byRank makes a scan whose matches do not fit in memory return them in the listing's sort order, rather than in offset order.
-	// Each of its reads must then cover the whole log.
+	// byRank matters if the matches do not fit in memory, so that the log is read several times. If it is set, the matches come in
+	// the listing's order (due time) rather than in offset order, and every read covers the whole log.
 	byRank bool
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool
@@ -169,7 +169,7 @@ func (s *scan) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
 	return matches
 }
 
-// selects checks the conditions that are cheap to test: the requested offsets, or the key and the delay-id.
+// selects reports whether rec passes the cheap part of the filter: the requested offsets, or else the key and the delay-id.
 func (s *scan) selects(ctx context.Context, rec *delay.Record) bool {
 	if s.offsets == nil {
 		return (s.filter.hasKey(rec.Key) || s.hasDecodedKey(ctx, rec)) && s.filter.hasID(rec)

@@ -25,7 +25,7 @@ func member(stateTopic string) *Member {
 	return NewMember(c, kafka.Options{}, nil, alone{}, zap.NewNop())
 }
 
-func TestPausesLastUntilStateTopicIsDeleted(t *testing.T) {
+func TestPausesSurviveReadErrorsButNotStateTopicDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := member("")
 		m.exists = true

@@ -17,8 +17,8 @@ const (
 	reportInterval = 200 * time.Millisecond
 	// reportGap is the shortest time between two reports.
 	reportGap = 20 * time.Millisecond
-	// writeTimeout limits the write of a report. While the write is unfinished, this member cannot fall back to its default shares
-	// of the rate limits: the report may be stored at any moment, which lets other members use those shares.
+	// writeTimeout limits the write of a report to the state topic. Once stored, a report may let other members use this member's
+	// default shares of the rate limits. So this member cannot fall back to those shares while the write is unfinished.
 	writeTimeout = 10 * time.Second
 	// failingRetry is the time between reports that keep failing. It is long, because brokers log every denied request.
 	failingRetry = 5 * time.Second
@@ -45,7 +45,8 @@ func (m *Member) report(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		began := time.Now()
-		// Wake up regularly even when idle. The member id can change unannounced, and paused targets must then be confirmed again.
+		// Wake up regularly even when idle. This process may get a new member id without notice, and must then report again that it
+		// obeys the current pauses.
 		interval := pollInterval
 		if r.turn(ctx) {
 			interval = reportInterval
@@ -62,7 +63,8 @@ func (m *Member) report(ctx context.Context) {
 	}
 }
 
-// turn writes a report to the state topic if one is needed, and returns whether the next is due after reportInterval.
+// turn writes a report to the state topic if one is needed. If busy is true, the caller waits only reportInterval before the next
+// call, rather than pollInterval.
 func (r *reporter) turn(ctx context.Context) (busy bool) {
 	r.mu.Lock()
 	reading := r.reading
@@ -80,8 +82,8 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 			r.note(errNotReading)
 		}
 	case r.failing:
-		// The last write failed, so retry with a report that requests no shares of the rate limits. By making requests, the member
-		// would give up its default shares, which it may be using now.
+		// The last write failed. Retry with a report that requests no shares of the rate limits, because a request gives up the
+		// member's default shares, which it may be using now.
 		if r.now() >= r.retryAt && (confirm || len(r.config.Targets.Limits) > 0) {
 			r.send(ctx, next)
 		}

@@ -73,8 +73,8 @@ func (s *sends) leaving(by time.Duration) (n int) {
 	return n
 }
 
-// downTo returns the time at which at most keep records still count against the limit. If that is already true, it returns
-// the constant never, which is before all times.
+// downTo returns the time from which no more than the given number of records count against the rate limit. If that is already so,
+// it returns the constant never, which here is earlier than every real time.
 func (s *sends) downTo(keep int) time.Duration {
 	at, left := never, s.total
 	for _, e := range s.entries[s.head:] {

@@ -86,7 +86,7 @@ func (w *testEnv) awaitShort(p *process) {
 }
 
 // A record larger than its partition's share of the budget is delivered, and delays no other record.
-func TestRecordOverBudgetIsDelivered(t *testing.T) {
+func TestRecordLargerThanMemoryShareIsDelivered(t *testing.T) {
 	t.Parallel()
 	const partitions, large, small = 4, 24, 4000
 	w := newTestEnv(t, testkafka.Need(t))

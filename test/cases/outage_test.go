@@ -61,7 +61,7 @@ func (c *consumer) run(ctx context.Context, client *kgo.Client, retries string) 
 }
 
 // Without the circuit breaker, three retries a second apart would be used up long before the provider is back.
-func TestCircuitBreakerSavesRetriesDuringOutage(t *testing.T) {
+func TestOutageDoesNotExhaustRetriesWithCircuitBreaker(t *testing.T) {
 	t.Parallel()
 	const payments, retries = 6, 3
 	w := newTestEnv(t, testkafka.Need(t))

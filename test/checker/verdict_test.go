@@ -71,7 +71,7 @@ func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 }
 
 // On a busy machine commits are late, so a kill repeats more than the records of the last two seconds.
-func TestSlowCommitsAllowOnlyUncommittedDuplicates(t *testing.T) {
+func TestCheckerAllowsOldDuplicatesOnlyIfCommitsWereSlow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		commits []time.Duration // after the first delivery
 		kill    time.Duration
@@ -127,7 +127,7 @@ func TestCheckerIgnoresOrderOfKeylessRecords(t *testing.T) {
 	require.True(t, v.Kept(), v)
 }
 
-func TestCheckerEnforcesMemoryLimitAndMetric(t *testing.T) {
+func TestCheckerFailsIfMemoryIsTooHighOrRequiredMetricIsZero(t *testing.T) {
 	r := &run{o: options{resident: 100, used: "recalled"}, procs: []*process{{usage: usage{resident: 100 << 20, used: 0}}, {usage: usage{resident: 1 << 20, used: 2}}}}
 	var v Verdict
 	r.checkUsage(&v)
@@ -142,7 +142,7 @@ func TestCheckerEnforcesMemoryLimitAndMetric(t *testing.T) {
 	require.False(t, v.Kept(), v)
 }
 
-func TestMetricValueMatchesWholeName(t *testing.T) {
+func TestMetricLookupIgnoresNamesWithSamePrefix(t *testing.T) {
 	text := "VmHWMs:\t 7 kB\nVmHWM:\t  2048 kB\n# HELP a_total Something.\na_total 3\na_total_more 4\n"
 	require.EqualValues(t, 2048, metricValue(text, "VmHWM:"))
 	require.EqualValues(t, 3, metricValue(text, "a_total"))

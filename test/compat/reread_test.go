@@ -40,7 +40,7 @@ func TestUpgradeFixesMisreadHeaders(t *testing.T) {
 
 // Two records are pending, but 0.1.0 computes earlier due times for them. It must not take them as complete because
 // those times are below the commit's horizon.
-func TestRollbackKeepsRecordsThatOldReleaseMisreads(t *testing.T) {
+func TestRollbackLosesNoRecordThatOldReleaseMisreads(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	date := d.produce(d.record("-delay", 0, "date", "target-topic", d.name, "deliver-at", time.Now().Add(time.Hour).Format(time.RFC3339)))

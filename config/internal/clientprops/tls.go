@@ -30,15 +30,15 @@ func (t *translator) tls() {
 	t.refuseUnknown("ssl.", "security.")
 }
 
-// accept checks a property for which the scheduler's behaviour is fixed. values lists the values that match
-// that behaviour. Any other value is reported as an error, whose text is the argument otherwise.
+// accept checks a client property that the scheduler has no setting for. values lists the values that match what the scheduler
+// always does. Any other value is an error, and the second argument is its message.
 func (t *translator) accept(name, otherwise string, values ...string) {
 	if p := t.take(name); p.value != "" && !slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, p.value) }) {
 		t.refuse(p, otherwise)
 	}
 }
 
-// trust translates the CA certificates.
+// trust converts the client properties for CA certificates to kafka.tls settings.
 func (t *translator) trust() {
 	const ca, store = tls + "ca_file", tls + "truststore_file"
 	// Skip the values that mean the system's CAs, which Go uses by default: "probe", and the directory /etc/ssl/certs.
@@ -49,7 +49,7 @@ func (t *translator) trust() {
 	t.store("ssl.truststore", tls+"truststore", ca)
 }
 
-// identity translates the client's certificate and key.
+// identity converts the client properties for the client's certificate and key to kafka.tls settings.
 func (t *translator) identity() {
 	const cert, key, store = tls + "cert_file", tls + "key_file", tls + "keystore_file"
 	// Note whether the properties file has a private key. If so, ssl.key.password still applies when
@@ -65,7 +65,8 @@ func (t *translator) identity() {
 	}
 }
 
-// store translates the location, type and password of a key store or trust store.
+// store converts the properties for a key store or trust store (location, type and password) to kafka.tls settings. from and to
+// are the prefixes of the properties and of the settings. rivals are the settings that can be used instead of the store.
 func (t *translator) store(from, to string, rivals ...string) {
 	t.setPath(to+"_file", t.take(from+".location"), rivals...)
 	if t.value(to+"_file") != "" {
@@ -76,8 +77,8 @@ func (t *translator) store(from, to string, rivals ...string) {
 	}
 }
 
-// inline reports an error for a property that contains PEM text instead of a file name. There is no error
-// if the user has overridden the property by setting the configuration key, or its alternative, rival.
+// inline reports an error for a property that contains PEM text instead of a file name. There is no error if the user has
+// overridden the property in the configuration. key and rival are the two configuration keys that can override it.
 func (t *translator) inline(p Property, key, rival string) {
 	if p.value != "" && t.owned(key, rival) == "" {
 		t.refuse(p, "PEM text in the file is not supported: save it as a file, and set "+key)

@@ -50,9 +50,8 @@ type candidate struct {
 	lock func() (io.Closer, error)
 }
 
-// Acquire locks and returns a group.instance.id that no live process uses. It prefers the ids in members, which
-// the consumer group currently lists. If such an id can be locked, its process has died, and the group is waiting
-// for that member to return.
+// Acquire locks and returns a group.instance.id that no live process uses. members lists the ids that are in the consumer group
+// now, and Acquire tries those first. If one of them can be locked, its process has died and the group is waiting for it.
 func (h Host) Acquire(group string, members []string) (*Lock, error) {
 	var dead, unused []candidate
 	for _, c := range h.candidates(group) {

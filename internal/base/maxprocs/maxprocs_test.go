@@ -74,7 +74,7 @@ func withFake(t *testing.T, test func(t *testing.T, f *fake)) {
 	})
 }
 
-func TestBurstGetsAllProcessorsAtOnce(t *testing.T) {
+func TestHighCPUUseRestoresGOMAXPROCSQuickly(t *testing.T) {
 	withFake(t, func(t *testing.T, f *fake) {
 		require.True(t, f.run(0.5, time.Minute))
 		require.False(t, f.run(1, 2*checkEvery))
@@ -83,7 +83,7 @@ func TestBurstGetsAllProcessorsAtOnce(t *testing.T) {
 	})
 }
 
-func TestIdleProcessIsCheckedRarely(t *testing.T) {
+func TestIdleProcessSamplesItsCPUUseOncePerSecond(t *testing.T) {
 	withFake(t, func(t *testing.T, f *fake) {
 		require.True(t, f.run(0.1, time.Minute))
 		require.False(t, f.run(0.01, 2*period))
@@ -93,7 +93,7 @@ func TestIdleProcessIsCheckedRarely(t *testing.T) {
 	})
 }
 
-func TestLateCheckRestoresAllProcessors(t *testing.T) {
+func TestGoroutineSchedulingDelayRestoresGOMAXPROCS(t *testing.T) {
 	withFake(t, func(t *testing.T, f *fake) {
 		require.True(t, f.run(0.3, time.Minute))
 		f.locked(func() { f.stall = 2 * maxLate })
@@ -101,7 +101,7 @@ func TestLateCheckRestoresAllProcessors(t *testing.T) {
 	})
 }
 
-func TestGOMAXPROCSVariableTurnsItOff(t *testing.T) {
+func TestAdaptDoesNothingIfGOMAXPROCSVariableIsSet(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "4")
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

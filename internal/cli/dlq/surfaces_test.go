@@ -173,7 +173,7 @@ func TestErrorGroupStatesParseInCLIAPIAndConsole(t *testing.T) {
 	}
 }
 
-func TestDurationsAgreeInCLIAndAPI(t *testing.T) {
+func TestCLIAndAPIBothAcceptDurationsInDaysAndWeeks(t *testing.T) {
 	s := newSurfaces(t)
 	groups, err := s.desk.Groups(t.Context(), deadletter.Filter{}, nil)
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestSchemaRegistryAuthentication(t *testing.T) {
+func TestSchemaRegistryClientUsesTLSAndRereadsCredentials(t *testing.T) {
 	ca, file := testkafka.NewAuthority(t), filepath.Join(t.TempDir(), "secret")
 	pair, err := tls.LoadX509KeyPair(ca.Issue(t, "localhost").Files(t))
 	require.NoError(t, err)

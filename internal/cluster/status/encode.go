@@ -19,7 +19,7 @@ import (
 const (
 	maxTargets      = figures.MaxTargets
 	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets
-	maxSameTroubles = 64  // for health problems that have the same degraded reason
+	maxSameTroubles = 64  // the most health problems listed for one degraded reason
 	// partitionsShrinkAt is how many times Encode halves an oversized report's other lists before it also halves the list of
 	// partitions. That list is cut last, because readers show an omitted partition's state as unknown.
 	partitionsShrinkAt = 6
@@ -64,8 +64,8 @@ func first[T any](b *body, what string, items []T, n int) []T {
 	return slices.Clone(items[:min(len(items), n)])
 }
 
-// bodyOf converts r into the second line of a status record, with the list limits halved shrink times. It copies the lists, so
-// that cleaning their text does not change r.
+// bodyOf converts r into the body of a status record, which is its second line. shrink is how many times the limits on list
+// lengths are halved. The lists are copied, so that cleaning their text does not change r.
 func bodyOf(r *Report, shrink int) *body {
 	b := &body{
 		Host: r.Host, Listen: r.Listen, Version: r.Version, Started: r.Started.UTC(), At: r.At.UTC(), Store: r.Store,

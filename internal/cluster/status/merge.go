@@ -20,7 +20,7 @@ const (
 // description is the last DescribeGroups response for the scheduler's consumer group, with the sizes of the source topics.
 type description struct {
 	kafka.GroupState
-	asked   time.Time      // when the request was sent; zero until one has succeeded
+	asked   time.Time      // when the DescribeGroups request was sent; zero until one has succeeded
 	sources map[string]int // the number of partitions of each source topic
 	err     string         // why the last request failed
 }
@@ -29,7 +29,7 @@ type description struct {
 type inputs struct {
 	group       string
 	description description
-	inbox       *inbox // nil while the status topic is not loaded, or if local is set
+	inbox       *inbox // nil while the status topic is not loaded or cannot be used
 	local       string // why the status topic cannot be used; empty if it can
 	self        *Report
 	selfHistory *history
@@ -118,8 +118,8 @@ func (m *merger) addReports() {
 			v.Services = append(v.Services, Member{ID: r.Process, Name: r.Host})
 			m.attach(&v.Services[len(v.Services)-1], r, age)
 		case member == nil:
-			// The writer is not in the group. List its report as ignored, unless there is a normal explanation: the writer was a
-			// member before, has stopped, or may have joined after the group was described.
+			// The process that wrote this report is not in the group. List the report as ignored, unless there is a normal explanation:
+			// the process was a member before, has stopped, or may have joined after the DescribeGroups request.
 			if !r.verified && !r.Stopped && r.at.Before(described) {
 				m.ignored[rejection{r.Member, "the coordinator does not list this member: it has left the group, or the report is forged"}]++
 				if age < SilentAfter && in.clock.live {
@@ -264,7 +264,7 @@ func (m *merger) list() {
 	slices.SortFunc(v.Ignored, func(a, b Ignored) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Member, b.Member))
 	})
-	if len(v.Ignored) > maxIgnored { // Leave out the member ids, so that each reason is listed once.
+	if len(v.Ignored) > maxIgnored { // Too many to list one by one: drop the member ids and list each reason once.
 		var reasons []Ignored
 		for _, one := range v.Ignored {
 			if len(reasons) == 0 || reasons[len(reasons)-1].Reason != one.Reason {

@@ -37,7 +37,7 @@ func (s Severity) Name() string {
 
 // Observer holds what the calling process knows besides the members' reports. A CLI command sets only Trusted.
 type Observer struct {
-	Trusted bool // the reader may see who paused a target and why, and a target's errors
+	Trusted bool // the user may see who paused a target and why, and a target's errors
 	Kafka   monitor.Contact
 	Now     time.Time // the local time, for comparison with Kafka.Last; View.Now may be the brokers' time
 }
@@ -70,7 +70,7 @@ type Problem struct {
 	More     int // the number of affected partitions, targets or members left out of Parts
 }
 
-// Part is a partition, a target or a member that a problem affects. Its text comes from reports.
+// Part is a partition, a target or a member that a problem affects. Its text comes from the members' status reports.
 type Part struct {
 	Member  string `json:"member,omitempty"`
 	Subject string `json:"subject,omitempty"`
@@ -198,7 +198,8 @@ func reporting(v *status.View) (all []*status.Member) {
 	return all
 }
 
-// processes returns the members and services of v, or only the selected one.
+// processes returns the group members and DLQ services in v. If v is narrowed to one of them (v.Selected), it returns only that
+// one.
 func processes(v *status.View) (all []*status.Member) {
 	if v.Selected != "" {
 		return []*status.Member{v.Member(v.Selected)}

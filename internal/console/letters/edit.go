@@ -135,7 +135,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 		return f.page(r, http.StatusOK), nil
 	}
 	response, err := f.replay(ctx, r, request, step == stepSend)
-	// Show these errors above the form, so that the operator's text is not lost.
+	// Show the expected errors of a replay above the form rather than on an error page, so that the operator's text is not lost.
 	switch {
 	case isInvalid(err):
 		f.Plan, f.Problem = nil, strings.TrimPrefix(err.Error(), deadletter.ErrRequest.Error()+": ")

@@ -99,7 +99,7 @@ func newFlows(s *page, number int, chosenRange string) flows {
 // sourceCount is the number of pending records in one source topic, as the members have reported it.
 type sourceCount struct {
 	pending            int64
-	covered, uncovered bool // whether some partition has a current status report, and whether some partition has none
+	covered, uncovered bool // covered: some partition has a current status report; uncovered: some partition has none
 }
 
 func countSources(v *status.View) map[string]sourceCount {

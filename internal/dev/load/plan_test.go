@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLoadPlanKeepsRateCountAndDuration(t *testing.T) {
+func TestLoadGeneratorObeysRateCountAndDuration(t *testing.T) {
 	const ms, unlimited = time.Millisecond, math.MaxInt
 	for _, c := range []struct {
 		plan       Plan

@@ -74,8 +74,8 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 	return s, deadletter.NewOperations(options, s, cluster, log), nil
 }
 
-// deskOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP
-// API. Only the command line allows a precheck, which is a program of the user's choice that a replay runs.
+// deskOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP API. Only on
+// the command line may a replay run a program that the user names (a precheck).
 func deskOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
 	schemas, err := setup.SchemaRegistry(c, log)
 	return deadletter.Options{

@@ -110,7 +110,7 @@ func TestProxyUserIsIgnoredIfNoRolesAreConfigured(t *testing.T) {
 	require.Equal(t, httpapi.Identity{Role: httpapi.Viewer, User: "ann"}, got)
 }
 
-func TestOtherSitesCannotActAsProxyUser(t *testing.T) {
+func TestCrossSiteRequestWithProxyLoginIsRefused(t *testing.T) {
 	post := func(headers ...string) error {
 		r := request(proxy, append(headers, user, "ann")...)
 		r.Method = http.MethodPost
@@ -150,7 +150,7 @@ func TestEqualViewerAndOperatorTokensGrantReadOnly(t *testing.T) {
 	require.Equal(t, 1, logs.Len())
 }
 
-func TestClientAddressBehindTrustedProxies(t *testing.T) {
+func TestForwardedClientAddressIsTakenOnlyFromTrustedProxies(t *testing.T) {
 	for want, r := range map[string]*http.Request{
 		"192.0.2.1":   request(stranger, forwarded, "198.51.100.1"),
 		"10.1.0.7":    request(proxy, forwarded, "198.51.100.1, unknown"),
@@ -231,7 +231,7 @@ func TestParallelLoginsFromOneNetworkShareRateLimit(t *testing.T) {
 	})
 }
 
-func TestRepeatedWrongTokenDoesNotBlockClient(t *testing.T) {
+func TestRepeatingOneWrongTokenDoesNotLockClientOut(t *testing.T) {
 	g := New(options())
 	for range 3 * maxWrong {
 		require.Equal(t, httpapi.NoRole, roleAt(g, request(stranger, bearer, "Bearer old", "Cookie", cookiePrefix+"old=x")))

@@ -67,7 +67,7 @@ func oracle(r rule, walls []time.Time) []bool {
 	return runs
 }
 
-func TestNextMatchesReferenceAtClockChanges(t *testing.T) {
+func TestNextCronRunMatchesReferenceAroundDaylightSaving(t *testing.T) {
 	zones := zoneNames(t)
 	if !*allZones {
 		rand.New(rand.NewPCG(testseed.Get(t), 0)).Shuffle(len(zones), func(i, j int) { zones[i], zones[j] = zones[j], zones[i] })

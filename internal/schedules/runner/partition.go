@@ -43,7 +43,7 @@ type partition struct {
 	status  status
 
 	session scheduler.Session
-	stop    <-chan struct{} // closed to end run after the current batch
+	stop    <-chan struct{} // closing it makes the method run return after the current batch
 	stream  scheduler.Stream
 
 	table     *table // nil until the first load
@@ -107,7 +107,7 @@ func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
 	p.status.update(func(s *state) { s.next, s.counts = progress.Time, counts{} })
 }
 
-// awaitTopic waits until the topic's settings allow runs.
+// awaitTopic waits until a check has found the schedule topic's settings usable.
 func (p *partition) awaitTopic(ctx context.Context) error {
 	for !p.status.get().usable {
 		select {
@@ -147,8 +147,8 @@ func (p *partition) loop(ctx context.Context) error {
 	}
 }
 
-// round reads the log to its end, and then writes the runs that are due soon. It can miss only the schedule changes that were
-// acknowledged after it began. Those are too late to apply to these runs anyway (see spec.Notice).
+// round reads the schedule topic to its end, and then writes the runs that are due soon. It misses only schedule changes that
+// Kafka acknowledged after the round began. Those come too late to be guaranteed for these runs (see spec.Notice).
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
 	now := p.now()

@@ -35,8 +35,8 @@ type Progress struct {
 	counter *Counter // a cache for History, shared by copies of this Progress
 }
 
-// Step describes partly written runs. The runs in (Progress.Time, Until] are written for every schedule whose name
-// hashes to at most Hash.
+// Step records how far a runner has got with writing the runs in the period (Progress.Time, Until]. They are written for every
+// schedule whose name has a hash of at most Hash.
 type Step struct {
 	Until int64  `json:"until"`
 	Hash  uint64 `json:"hash,string"`
@@ -44,8 +44,8 @@ type Step struct {
 	Missed bool `json:"missed,omitempty"`
 }
 
-// Downtime is a period (From, To] in which no runs were written. Each schedule's schedule-missed decided which
-// were sent afterwards.
+// Downtime is a period (From, To] in which no runs were written. Each schedule's schedule-missed header decided which of the
+// missed runs were sent afterwards.
 type Downtime struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`

@@ -33,7 +33,7 @@ const (
 	maxMillis = 253402300799999
 )
 
-// Backlog replaces the rate in Report.Demand when a member has records waiting: the member would use any rate that it gets.
+// Backlog is the value in Report.Demand for a target whose records are waiting. It means that the member would use any rate.
 const Backlog = -1
 
 // Pause describes since when, why and by whom a target is paused.

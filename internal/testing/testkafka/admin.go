@@ -75,7 +75,7 @@ func (a *admin) retryUntilRegistered(ctx context.Context, create func() error) e
 	for {
 		err := create()
 		if errors.Is(err, kerr.TopicAlreadyExists) {
-			return nil // Names are unique, so an earlier attempt created the topic.
+			return nil // Each test has its own topic names, so an earlier attempt must have created the topic.
 		}
 		if !errors.Is(err, kerr.InvalidReplicaAssignment) && !errors.Is(err, kerr.InvalidReplicationFactor) {
 			return err
@@ -163,7 +163,7 @@ func (a *admin) await(ctx context.Context, name string, so func(kmsg.MetadataRes
 	return nil
 }
 
-// agree calls objection for each node, repeatedly, until it returns nil for all of them. Stopped and frozen nodes are left out.
+// agree polls until the callback returns nil for every node. Stopped and frozen nodes are left out.
 func (a *admin) agree(ctx context.Context, objection func(kmsg.Requestor) error) error {
 	for {
 		var problem error

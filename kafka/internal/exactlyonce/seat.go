@@ -76,8 +76,8 @@ func (s *session) leaveSeat() {
 }
 
 // vacated returns the positions in the member list that disappeared when the group shrank. Each position has its own transactional
-// ids, whose open transactions the caller must end. So that only one member does this, the result is nil except for the first
-// member that was also in the previous generation.
+// ids, whose open transactions the caller must end. Only one member should do that, so only the first member that was also in the
+// previous generation gets a result. All others get nil.
 func vacated(before, now []string, member string) (seats []int) {
 	first := slices.IndexFunc(now, func(id string) bool { return slices.Contains(before, id) })
 	if first < 0 || now[first] != member {

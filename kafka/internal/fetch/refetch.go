@@ -58,8 +58,8 @@ func (r *refetch) advance(next int64) {
 	}
 }
 
-// usableEnd returns the offset below which the decoded records may be delivered: normally next, where decoding ended.
-// A range marked Exact needs a fetch of its own, so if a later one begins before next, the result is that range's first offset.
+// usableEnd returns the offset below which the decoded records may be delivered. Normally that is next, the offset at which
+// decoding ended. But a range with Range.Exact needs a fetch of its own, so delivery stops before the next such range.
 func (r *refetch) usableEnd(next int64) int64 {
 	for i := r.at + 1; i < len(r.ranges) && r.ranges[i].From < next; i++ {
 		if r.ranges[i].Exact {
@@ -87,7 +87,7 @@ func (r *refetch) filter() offsetFilter {
 		for at < len(only) && only[at] < first {
 			at++
 		}
-		// If [first, last] extends beyond the current range, accept it too: it may contain offsets of the next range.
+		// Also want the offsets first to last if they reach beyond the current range: they may include some of the next range.
 		return at < len(only) && only[at] <= last || ranges[0].Below <= last
 	}
 }

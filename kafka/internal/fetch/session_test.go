@@ -79,7 +79,7 @@ func TestIncrementalFetchSeesNewRecordsAndDeletedTopic(t *testing.T) {
 	})
 }
 
-func TestIdleStreamReportsHungBroker(t *testing.T) {
+func TestFetchOfIdlePartitionReportsHungBroker(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for as long as a broker may be silent")
 	}
@@ -95,7 +95,7 @@ func TestIdleStreamReportsHungBroker(t *testing.T) {
 	batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err == nil })
 }
 
-func TestIdleStreamReportsOffsetsSoonerDuringOpenTxn(t *testing.T) {
+func TestIdleFetchReportsHighWatermarkIfTransactionIsOpen(t *testing.T) {
 	now := time.Now()
 	p := &poller{tail: true, node: &node{opts: Options{IdleInterval: time.Hour}}}
 	w := &partitionRequest{from: 5, end: 5, lastDelivery: now.Add(-statusInterval)}
@@ -105,7 +105,7 @@ func TestIdleStreamReportsOffsetsSoonerDuringOpenTxn(t *testing.T) {
 	require.False(t, p.unchanged(w, part, nil, now))
 }
 
-func TestIdleIntervalHasAMinimum(t *testing.T) {
+func TestFetchOptionsRejectTooShortIdleInterval(t *testing.T) {
 	o := Options{Options: connection.Options{Brokers: []string{"localhost:9092"}}, IdleInterval: time.Second}
 	require.ErrorContains(t, o.withDefaults().validate(), "IdleInterval is 1s, must be at least 3s")
 }

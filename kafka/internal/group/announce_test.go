@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestExtraUserDataDoesNotBreakStickyAssignor(t *testing.T) {
+func TestExtraJoinGroupUserDataKeepsStickyAssignment(t *testing.T) {
 	announced, err := newAnnouncement(map[string]string{"rule.a": "1"})
 	require.NoError(t, err)
 	sticky := sarama.NewBalanceStrategySticky()

@@ -64,7 +64,8 @@ type partitionState struct {
 	index int32
 	node  *node // the leader; nil: none
 	epoch int32 // leader epoch
-	// unwritable is why transactions treat the partition as if it had no leader, such as too few in-sync replicas.
+	// unwritable, if set, is why the partition cannot take writes although it has a leader, such as too few in-sync replicas.
+	// Transactions then treat it like a partition without a leader.
 	unwritable error
 
 	window []*batch // sent batches without a final outcome; at most maxWindow
@@ -74,10 +75,10 @@ type partitionState struct {
 
 	id            identity        // the producer id and epoch that the partition writes under
 	next          int32           // sequence number of the next record
-	established   bool            // the broker recently accepted a batch under id, so several batches may be in flight
+	established   bool            // the broker recently accepted a batch with this producer id, so pipelining is safe
 	establishedAt time.Time       // time of the last successful write
 	deferred      *deferredAction // the oldest sent batch's error, kept until all of the partition's requests are answered
-	skipped       int             // how many batches at the start of window are not resent for now; see probeNext
+	skipped       int             // how many of the oldest sent batches are not being resent for now; see probeNext
 	end           int64           // offset after the last acknowledged batch
 	conn          *conn           // connection of the batches in flight
 	sentAt        time.Time       // when the latest batch was sent
@@ -99,7 +100,7 @@ type partitionState struct {
 }
 
 type failure struct {
-	since   time.Time // zero if healthy
+	since   time.Time // when the failures began; zero if there are none
 	err     error
 	class   forward.Class
 	count   int // consecutive error responses

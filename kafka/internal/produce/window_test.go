@@ -144,7 +144,7 @@ func TestOrderIsKeptWhenOnePipelinedBatchFails(t *testing.T) {
 	}
 }
 
-func TestProducerRecoversWhenBrokerLosesItsState(t *testing.T) {
+func TestProducerRecoversWhenBrokerForgetsSequenceNumbers(t *testing.T) {
 	const n = 300
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "forgotten"))
 	p, acks := provenProducer(t, c, "forgotten", nil)
@@ -195,7 +195,7 @@ func TestDisconnectWithBatchesInFlightLosesNoRecords(t *testing.T) {
 	}
 }
 
-func TestInFlightBatchesFailInOrder(t *testing.T) {
+func TestFailuresOfPipelinedBatchesAreReportedInSendOrder(t *testing.T) {
 	const n = 200
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "short"))
 	p, acks := provenProducer(t, c, "short", nil)
@@ -254,7 +254,7 @@ func TestOnlyRejectedRecordsFailWhenPipelining(t *testing.T) {
 }
 
 // A rejected record is never retried by the caller, so one checksum error must not reject it.
-func TestOneChecksumErrorIsRetried(t *testing.T) {
+func TestSingleCorruptMessageErrorIsNotPermanentFailure(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "wire"))
 	c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.CorruptMessage, Count: 1})
 	p, acks := testProducer(t, c, func(o *Options) { o.Patience = time.Millisecond })

@@ -27,7 +27,7 @@ type Limit struct {
 
 	state      State // the state due to the pause and the rate limit only, ignoring a.next
 	rate       float64
-	withheldAt int64 // when the pause or rate limit, and nothing else, last made records wait; epoch ms
+	withheldAt int64 // when records last waited only because of the pause or the rate limit, in epoch ms
 }
 
 // NewLimit returns the admission for one lane. next may be nil.

@@ -16,8 +16,8 @@ const (
 	// Overdue payloads may always use a quarter of the partition's memory share, even if the budget is full. Otherwise a failing
 	// target's backlog could fill the budget and leave the other targets memory for only one record at a time.
 	overdraftDivisor = 4
-	// Beyond its partition's own share, a rate-limited lane may reserve a quarter of the free memory. Even n such lanes then leave
-	// 3/(n+3) of that memory free for other lanes.
+	// A rate-limited lane may reserve its partition's unused memory share, plus a quarter of the other free memory. Even n such
+	// lanes then leave 3/(n+3) of that other memory for the remaining lanes.
 	pacedPoolDivisor = 4
 	noOffset         = -1
 )
@@ -77,8 +77,9 @@ func (m *memory) release(e *bucket.Entry) int64 {
 // new payload is already in memory.
 func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket.Cost(from)) }
 
-// overdraw charges for an overdue payload although the memory budget is full, and reports whether that was allowed. The partition's
-// payloads may take a quarter of its memory share. One sendable record at a time may exceed even that, so huge records get through.
+// overdraw charges an overdue record's payload to the memory budget although the budget is full, and reports whether it did. It
+// does so while the partition's payloads take at most a quarter of its memory share. Beyond that it allows one record at a time,
+// and only one that can be sent now (sendable), so that huge records are still delivered.
 func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
 	if m.account.Used()-m.index+bytes > m.account.Share()/overdraftDivisor {
 		if m.oversized != noOffset || !sendable {
@@ -97,7 +98,7 @@ func (m *memory) endOverdraft(offset int64) {
 	}
 }
 
-// reserve charges for up to n records of average size in advance, and returns how many.
+// reserve charges the memory budget in advance for up to n records of average size, and returns how many fitted.
 func (m *memory) reserve(n int64) int64 {
 	for n > 0 && !m.tryCharge(n*m.average) {
 		n /= 2
