@@ -89,7 +89,7 @@ func TestNothingIsSentIfPauseTopicIsMisconfigured(t *testing.T) {
 	r.shutDown()
 }
 
-func TestPauseIsRefusedWithBadTopicOrOldMember(t *testing.T) {
+func TestPauseIsRefusedIfStateTopicIsUncompactedOrMemberIsTooOld(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	service := targetsOf(t, c)

@@ -102,7 +102,7 @@ var (
 	goalProgressBytes = goal{must: 2, aim: 0.5, unit: " %"}
 	goalCarry         = goal{must: 2, aim: 1.1}
 	goalExactBurst    = goal{must: 0.8, aim: 0.95, atLeast: true}
-	goalVisible       = goal{must: 150, aim: 70, unit: " ms"} // must is transaction.interval + 100 ms; aim is transaction.interval + 20 ms
+	goalVisible       = goal{must: 150, aim: 70, unit: " ms"} // required: transaction.interval + 100 ms; desired: + 20 ms
 )
 
 // unenforced returns why this machine is too slow or busy to enforce requirements on absolute rates and times,

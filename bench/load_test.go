@@ -57,14 +57,14 @@ func TestForwardingKeepsHeaderCount(t *testing.T) {
 	require.Equal(t, original.Value, forwarded.Value)
 }
 
-func TestValueWithoutDueTimeIsRejected(t *testing.T) {
+func TestBenchmarkRejectsRecordWhoseValueHasNoDueTime(t *testing.T) {
 	for _, value := range []string{"", "short", "no number at all"} {
 		_, err := dueOf(&delay.Record{Topic: "x", Offset: 7, Value: []byte(value)})
 		require.ErrorContains(t, err, "x/0 at offset 7 was not written by this run")
 	}
 }
 
-func TestNameHeaderIsNotForwarded(t *testing.T) {
+func TestDelayNameOfGeneratedRecordIsNotForwarded(t *testing.T) {
 	forwarded := func(named bool) delay.Outgoing {
 		record := asRead(recipe{target: "orders", due: at(time.UnixMilli(1_700_000_012_345)), named: named}.make(0, 2)[1])
 		rules := &delay.Rules{MaxDelay: time.Hour}

@@ -69,7 +69,7 @@ func TestEvictSparesRecordsBeingDelivered(t *testing.T) {
 
 // If many records are due at once, Evict frees only about the requested bytes, from the last of those records. Repeated
 // small calls must not each scan all the records.
-func TestEvictFreesOnlyRequestedBytesOfBurst(t *testing.T) {
+func TestEvictFreesLittleMoreThanAskedIfManyAreDueAtOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -102,7 +102,7 @@ func TestEvictFreesOnlyRequestedBytesOfBurst(t *testing.T) {
 	}
 }
 
-func TestRefetchedPayloadIsRejectedIfNotNeeded(t *testing.T) {
+func TestRefetchedPayloadIsRejectedIfRecordHasOneOrLeftIndex(t *testing.T) {
 	t.Parallel()
 	x := farIndex()
 	x.Add(Entry{Due: t0, Offset: 1, Lane: 5})
@@ -134,7 +134,7 @@ func messages(entries []Entry) []delay.Message {
 	return all
 }
 
-func TestEvictedRecordPopsWithoutPayload(t *testing.T) {
+func TestPopDueReturnsEvictedRecordsWithoutPayloads(t *testing.T) {
 	t.Parallel()
 	x := farIndex()
 	for i := range int64(5000) {
@@ -186,7 +186,7 @@ func TestBurstIsRefetchedInOffsetOrder(t *testing.T) {
 	require.Less(t, x.Bytes(), full/20)
 }
 
-func TestEvictingHugeByteCountFreesAllPayloads(t *testing.T) {
+func TestEvictFreesAllPayloadsIfAskedForUpToMaxInt64Bytes(t *testing.T) {
 	for _, need := range []int64{math.MaxInt64, math.MaxInt64/2 + 1<<20} {
 		x := New()
 		for offset := range int64(2 * cutFrom) {

@@ -334,7 +334,7 @@ func payload(offset int64) delay.Message {
 	return delay.Message(binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }
 
-func TestIndexMatchesSortedList(t *testing.T) {
+func TestIndexBehavesLikeSortedListUnderRandomOperations(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	runs := 16

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestSampleIncludesRecordsWithoutPayloads(t *testing.T) {
+func TestIndexSampleIncludesRecordsWithEvictedPayloads(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 7))
@@ -51,7 +51,7 @@ func TestSampleIncludesRecordsWithoutPayloads(t *testing.T) {
 	}
 }
 
-func TestLimitedSampleEstimatesRecordsPerLane(t *testing.T) {
+func TestPartialSampleOfIndexEstimatesRecordsPerLane(t *testing.T) {
 	const n, limit = 60_000, 2000
 	for name, x := range map[string]*Index{"near": New(), "far": farIndex()} {
 		r := rand.New(rand.NewPCG(1, 7))

@@ -87,7 +87,7 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	return c, nil
 }
 
-// decode builds and validates a Config from raw values. It returns the problems in known, followed by any that it finds.
+// decode builds and validates a Config from raw values. It returns the problems found earlier (known), followed by new ones.
 func (d *decoder) decode(values map[string]any, known problems) (*Config, problems) {
 	c := Default()
 	d.given = map[string]bool{}
@@ -239,7 +239,7 @@ func unknownEnvironment(environment []string) []string {
 	for _, variable := range environment {
 		name, _, _ := strings.Cut(variable, "=")
 		rest, ours := strings.CutPrefix(name, envPrefix+"_")
-		rest = strings.TrimPrefix(rest, "CONSOLE_") // The Helm chart also has the Service NAME-console.
+		rest = strings.TrimPrefix(rest, "CONSOLE_") // Kubernetes also sets variables for the Helm chart's Service NAME-console.
 		if !ours || strings.HasPrefix(rest, "PORT") || strings.HasPrefix(rest, "SERVICE_") || rest == "OPERATOR" || rest == "CONFIG" {
 			continue
 		}

@@ -32,7 +32,7 @@ func TestLimitAcceptsRateWithUnit(t *testing.T) {
 	}
 }
 
-func TestBadLimitNamesKeyValueAndFix(t *testing.T) {
+func TestInvalidRateLimitErrorShowsConfigKeyValueAndFix(t *testing.T) {
 	for list, want := range map[string]string{
 		"[{topics: [a], rate: 5/x}]":       `targets.limits[0].rate is "5/x" (flag): want a rate such as 500/s, 30/m, 100/h or 0.5/s`,
 		"[{topics: [a], rate: 0/m}]":       `targets.limits[0].rate is "0" (flag): want 1/d to 1000000000/s`,

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestGroupIDDependsOnTopicAndError(t *testing.T) {
+func TestErrorGroupIDDependsOnTopicAndError(t *testing.T) {
 	i := deadletter.Incident{
 		Position: delay.Position{Topic: "orders-dlq", Offset: 5}, Reason: delay.ReasonNonRetryable,
 		Class: "Timeout", Message: "no answer to payment-1",
@@ -36,7 +36,7 @@ func TestGroupIDDependsOnTopicAndError(t *testing.T) {
 }
 
 // The expected ids come from a released version. Stores and alerts refer to them.
-func TestGroupIDsAreStable(t *testing.T) {
+func TestErrorGroupIDsAreStableAcrossReleases(t *testing.T) {
 	for want, i := range map[deadletter.GroupID]deadletter.Incident{
 		"0bfca78d": {Reason: delay.ReasonMaxRetryExceeded, Class: "java.net.SocketTimeoutException", Message: "no answer from 10.3.1.6:443 after 3000 ms"},
 		"fd4fa8f0": {Reason: delay.ReasonNonRetryable, Class: "com.example.billing.CardDeclined", Message: "card of account 5100 was reported stolen"},

@@ -25,7 +25,7 @@ func prechecked(t *testing.T, w *replayEnv, command string, patience time.Durati
 	return NewReplayer(o, w.journal.of(m), w.brokers.as(m), zap.NewNop()).Replay(t.Context(), Request{Precheck: command}, nil)
 }
 
-func TestReplaySkipsRecordsThatFailPrecheck(t *testing.T) {
+func TestReplaySkipsRecordsThatValidationScriptRejects(t *testing.T) {
 	w := newReplayEnv()
 	done, err := prechecked(t, w, checker(t, `while read -r line; do
 	case "$line" in
@@ -41,7 +41,7 @@ done`), time.Minute)
 	require.Equal(t, map[State]int{Replayed: 18, Open: 2}, w.journal.states())
 }
 
-func TestPrecheckFailureStopsReplay(t *testing.T) {
+func TestReplayStopsIfValidationScriptExitsHangsOrPrintsJunk(t *testing.T) {
 	// This script's subshell keeps the pipes open until the test ends. A replay must not wait for them to close.
 	hang := `read -r a; (while [ -d "` + t.TempDir() + `" ]; do sleep 1; done); true`
 	for _, c := range []struct{ name, script, why string }{
@@ -67,7 +67,7 @@ func TestPrecheckFailureStopsReplay(t *testing.T) {
 	}
 }
 
-func TestPrecheckIsRefusedUnlessEnabled(t *testing.T) {
+func TestReplayWithValidationScriptIsRefusedUnlessEnabled(t *testing.T) {
 	w := newReplayEnv()
 	p, _ := w.process(0)
 	_, err := p.Replay(t.Context(), Request{Precheck: "true"}, nil)

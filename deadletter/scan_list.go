@@ -84,7 +84,7 @@ func (p *scanPage) listing() Listing {
 }
 
 type scanCursor struct {
-	millis int64 // Incident.Died in epoch ms
+	millis int64 // when the record was dead-lettered, in epoch ms
 	at     delay.Position
 }
 

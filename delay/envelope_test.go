@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestEnvelopeMatchesReadLetter(t *testing.T) {
+func TestOnDemandDeadLetterDecodingMatchesFullDecoding(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

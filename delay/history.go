@@ -12,8 +12,8 @@ type history struct{ dialect.History }
 
 func (h *history) read(headers []Header) { h.readAs(headers, new(numbers)) }
 
-// readAs collects a record's failure headers into h. Release 0.1.0 ignores Kafka Streams headers, so readAs skips them
-// if n emulates that release. Otherwise it sets n.Reread for them, to note that 0.1.0 may parse the record differently.
+// readAs collects a record's failure headers into h. Release 0.1.0 ignores Kafka Streams headers, so they are skipped if the
+// number parser n is set to emulate that release. Otherwise such a header sets n.Reread: 0.1.0 may parse the record differently.
 func (h *history) readAs(headers []Header, n *numbers) {
 	*h = history{}
 	for i := range headers {
@@ -41,8 +41,8 @@ func (h *history) dropOwnError() {
 	}
 }
 
-// countOf parses a header that holds a count, partition or offset. For a number too large for int64 it
-// returns the kind overflow and no Refusal.
+// countOf parses a header that holds a count, partition or offset. A number too large for int64 is not refused:
+// the integerKind result is then overflow.
 func countOf(t *dialect.Value) (int64, integerKind, *Refusal) {
 	return countAs(t, &numbers{order: eitherOrder})
 }
@@ -70,8 +70,8 @@ func numberOf(t *dialect.Value) int64 {
 	return max(n-t.Spec.Bias, 0)
 }
 
-// timeOf parses a header that holds a time, to epoch ms. For a number too large for int64 it returns the
-// kind overflow and no Refusal.
+// timeOf parses a header that holds a time, to epoch ms. A number too large for int64 is not refused:
+// the integerKind result is then overflow.
 func timeOf(t *dialect.Value) (int64, integerKind, *Refusal) {
 	return timeAs(t, &numbers{order: eitherOrder})
 }

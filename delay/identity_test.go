@@ -28,7 +28,7 @@ func TestJitterSeedDependsOnOriginalPosition(t *testing.T) {
 	}
 }
 
-func TestJitterSeedFallsBackToOwnOffset(t *testing.T) {
+func TestJitterSeedUsesRecordOffsetIfOriginalOffsetIsMissing(t *testing.T) {
 	for _, hs := range [][]delay.Header{nil, headers("original-topic", "orders"), headers("original-topic", "orders", "original-offset", "")} {
 		one, two := record("a-retry", hs), record("a-retry", hs)
 		two.Offset++

@@ -89,7 +89,7 @@ func TestMalformedRetryHeadersAreRefused(t *testing.T) {
 	}
 }
 
-func TestHeaderlessRetryNeedsAcceptBare(t *testing.T) {
+func TestRetryWithoutFailureHeadersIsRefusedUnlessConfigured(t *testing.T) {
 	for name, hs := range map[string][]delay.Header{
 		"no header":          nil,
 		"a stranger's":       headers("trace-id", "1", "Retry-Count", "1"),
@@ -158,7 +158,7 @@ func TestRetryTargetComesFromHeadersOrTopicName(t *testing.T) {
 	})
 }
 
-func TestDerivedTargetsObeyDenyList(t *testing.T) {
+func TestDenyListAppliesToRetryTargetFromTopicNameOrHeaders(t *testing.T) {
 	r := retryRules()
 	r.Deny = []string{"*-redelivery", "secret*"}
 	for _, tt := range []struct {

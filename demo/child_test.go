@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/dev/proc"
 )
 
-func TestStopSucceedsAfterFailedStart(t *testing.T) {
+func TestStoppingChildProcessThatFailedToStartSucceeds(t *testing.T) {
 	dir := t.TempDir()
 	c := &child{proc.Scheduler{Binary: filepath.Join(dir, "missing"), Files: filepath.Join(dir, "scheduler")}}
 

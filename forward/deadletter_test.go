@@ -49,7 +49,7 @@ func TestF39_OversizeRecordFailsAlone(t *testing.T) {
 	}
 }
 
-func TestRejectedRecordIsDeadLettered(t *testing.T) {
+func TestRecordThatTargetRejectsIsDeadLettered(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) {
 			t.refuse = func(r delay.Outgoing) *Error {
@@ -159,7 +159,7 @@ func TestDLQOutageLosesNoRecord(t *testing.T) {
 }
 
 // A record that the dead-letter topic always rejects stays pending without delaying others.
-func TestRejectedDeadLetterStaysPending(t *testing.T) {
+func TestRecordThatDLQRejectsStaysPending(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		w.cluster.set("a-dlq", func(t *topic) {
@@ -233,7 +233,7 @@ func TestDLQQueueIsBounded(t *testing.T) {
 	})
 }
 
-func TestStoppedSenderHandsBackQueuedDeadLetters(t *testing.T) {
+func TestPortWithdrawReturnsRecordsQueuedForDLQ(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		p, q := w.open("a-delay", 0), w.open("a-delay", 1)
@@ -264,7 +264,7 @@ func TestStoppedSenderHandsBackQueuedDeadLetters(t *testing.T) {
 	})
 }
 
-func TestNoDeadLetterAfterLeaseExpires(t *testing.T) {
+func TestQueuedDeadLettersAreNotSentWhileLeaseIsExpired(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		p := w.open("a-delay", 0)

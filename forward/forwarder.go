@@ -148,7 +148,7 @@ func (f *Forwarder) Close() {
 
 const (
 	tick     = time.Second           // interval of lane maintenance
-	fastTick = 50 * time.Millisecond // the shorter interval while capacity is reserved for a woken port
+	fastTick = 50 * time.Millisecond // used instead while in-flight capacity is reserved for a port that was told to send
 )
 
 // maintain is the maintenance goroutine. It runs until the forwarder is closed.
@@ -169,7 +169,7 @@ func (f *Forwarder) maintain(ctx context.Context) {
 	}
 }
 
-// sweep frees capacity that was reserved for ports and not used, and periodically drops idle lanes. It returns
+// sweep frees in-flight capacity that was reserved for waiting ports and not used, and periodically drops idle lanes. It returns
 // the time until the next sweep.
 func (f *Forwarder) sweep(at time.Duration) time.Duration {
 	f.mu.Lock()

@@ -69,8 +69,8 @@ func (t *laneTable) parked(topic string) bool {
 	return l != nil && l.state == parked
 }
 
-// sweep does the periodic upkeep. It drops idle lanes, resets the GiveUpAfter timer of paused targets, and expires old entries
-// of t.names. It then wakes the ports that could not get a lane.
+// sweep does the periodic upkeep. It drops idle lanes, resets the GiveUpAfter timer of paused targets, and forgets old errors
+// of missing, forbidden or invalid topics. It then wakes the ports that could not get a lane.
 func (t *laneTable) sweep(at time.Duration, o *Options) {
 	for _, l := range t.byName {
 		if l.refused.firstAt != never && t.paused(l.target) {
@@ -147,7 +147,8 @@ func (t *laneTable) evictionRank(l *lane) (rank int, since time.Duration) {
 	return 0, 0
 }
 
-// drop removes a lane. If its topic is missing, forbidden or invalid, the error is kept in t.names for the topic's next lane.
+// drop removes a lane. If its topic is missing, forbidden or invalid, the error is remembered, and a later lane for that topic
+// starts with it.
 func (t *laneTable) drop(l *lane) {
 	delete(t.byName, l.name)
 	t.admission.forget(l)

@@ -8,7 +8,7 @@ import (
 // Decision is an operator's choice of which held records (see Hold) to send and which to drop. It is stored as commit metadata of
 // a separate consumer group, because the scheduler's own group accepts commits only from its members.
 type Decision struct {
-	Below, Due int64 // the Hold's fields of the same names; they identify the hold that this decision is for
+	Below, Due int64 // Hold.Below and Hold.Due, which identify the held records that this decision is for
 	// Since is a due time in epoch ms. Held records due earlier are dropped, and the others are sent. If Since is
 	// the constant Everything, all are dropped.
 	Since int64

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestListedOffsetsStayDoneAfterConfigChange(t *testing.T) {
+func TestOffsetsListedInCommitStayCompleteAfterConfigChange(t *testing.T) {
 	for seed := range testseed.Range(t, 50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		n := 100 + r.Int64N(7000)

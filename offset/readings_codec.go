@@ -19,7 +19,7 @@ import (
 
 const (
 	readingsTag     = 0x72656164 // must be even, because the lowest bit says whether names are per-key
-	readingsVersion = 0x81       // must differ from every pointerVersion, because this byte tells the two kinds of dummy segment apart
+	readingsVersion = 0x81       // must differ from every pointerVersion, which starts a segment that links to the progress topic
 )
 
 const (
@@ -27,8 +27,8 @@ const (
 	readingsRealHold
 )
 
-// storedNonce returns the nonce to write into a commit. Once the header-parsing settings are known, its upper half is a tag that
-// says whether a delay-name matches only within one record key.
+// storedNonce returns the nonce, the number by which a writer recognises its own commits. Once the header-parsing settings are
+// known, the nonce's upper half is a tag that says whether a delay-name matches only within one record key.
 func (s *Set) storedNonce() uint64 {
 	if !s.readings.Known() {
 		return s.Nonce
@@ -49,8 +49,8 @@ func readingsOfNonce(nonce uint64) Readings {
 }
 
 // withReadings returns the set with an extra first segment that stores its header-parsing settings, if a record above the
-// watermark depends on them. rollback is a Hold that only older releases should apply, or nil. It takes the place of s.Hold,
-// which then moves into the extra segment.
+// watermark depends on them. rollback, if not nil, makes older releases keep records waiting for an operator. It is stored as
+// the commit's Hold, and the real s.Hold moves into the extra segment.
 func (s *Set) withReadings(rollback *Hold) *Set {
 	r := &s.readings
 	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {

@@ -35,7 +35,8 @@ func (d *drains) add(o *drainRequest) {
 
 func (d *drains) active() bool { return len(d.requests) > 0 }
 
-// complete removes the requests for which finished returns true, and wakes their callers. It reports whether there were any.
+// complete ends the shutdown and rebalance requests for which finished returns true, and wakes their callers. It reports whether
+// it ended any.
 func (d *drains) complete(finished func(*drainRequest) bool) bool {
 	before := len(d.requests)
 	d.requests = slices.DeleteFunc(d.requests, func(o *drainRequest) bool {

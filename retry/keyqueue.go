@@ -20,7 +20,7 @@ type queueState uint8
 const (
 	queueIdle     queueState = iota // empty
 	queueReady                      // waiting for a worker
-	queueBusy                       // with a worker
+	queueBusy                       // a worker is handling the queue's first record
 	queueSleeping                   // waiting for its next attempt
 )
 
@@ -34,7 +34,7 @@ type keyQueues struct {
 	only   keyQueue
 
 	ready    fifo // queues that wait for a worker
-	woken    fifo // queues whose retry pause has ended; served first, even when the partition is full
+	woken    fifo // queues whose retry pause has ended; served first, even when too many records are waiting
 	sleeping sleepHeap
 	size     int // tasks in all queues
 	blocked  int // tasks in blocked queues

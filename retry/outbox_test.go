@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestRejectedDeadLetterKeepsItsPayload(t *testing.T) {
+func TestDeadLetterThatBrokerRejectsIsRetriedWithItsPayload(t *testing.T) {
 	for _, exactlyOnce := range []bool{false, true} {
 		bubble(t, func(t *testing.T, k *cluster) {
 			k.refuse = func(delay.Outgoing) error { return ErrRejected }

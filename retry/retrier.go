@@ -41,7 +41,7 @@ type retrier struct {
 	route   route
 
 	quickFailures int           // records in a row that failed all of their QuickAttempts
-	credit        time.Duration // time available for pauses that block the partition
+	credit        time.Duration // remaining time budget for retry pauses that block the whole partition
 	credited      time.Time     // when credit was last updated
 }
 

@@ -25,8 +25,8 @@ var errNoWatermarks = errors.New("the log does not implement scheduler.Watermark
 // barrier is a partition's read barrier: a due record waits until every cancel that Kafka acknowledged before its due time was
 // read. For a record with a delay-name, that means reading up to a high watermark requested at or after the due time.
 //
-// After an assignment, all records wait until the last cancel by offset and the last accepted copy known to the commit are read
-// again. One high watermark request is outstanding at a time, and serves all records that were due when it was sent.
+// After an assignment, all records also wait until reading has passed the commit's last cancel by offset and last accepted copy.
+// One high watermark request is outstanding at a time, and serves all records that were due when it was sent.
 type barrier struct {
 	*scope
 
@@ -47,7 +47,7 @@ type barrier struct {
 }
 
 type readState struct {
-	at int64 // the time, in epoch ms
+	at int64 // when these offsets were noted, in epoch ms
 	// position and scanned are the next offsets of the main reader and of the read-ahead scan. Nothing is sent until reading
 	// reaches floor, the offset after the last cancel by offset or accepted copy.
 	position, scanned, floor int64
@@ -167,7 +167,7 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 			read, cleared = max(read, b.scan.next), max(cleared, b.scan.cleared)
 		}
 		if read < b.turn.floor || e.Due > cleared && e.Message.Named() {
-			if e.Due <= b.turn.at { // If not, the clock has stepped back, and no high watermark could unblock the record.
+			if e.Due <= b.turn.at { // Due is later only after the clock has stepped back; no high watermark could then unblock the record.
 				b.blocked = max(b.blocked, e.Offset)
 			}
 			return batch[:i]
@@ -176,8 +176,8 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 	return batch
 }
 
-// ask requests the high watermark if a due record waits for unread cancels, and returns when to call ask again. Call it after
-// sending. It also asks if reading has stopped (stalled): the answer starts a scan for cancels, which may free memory.
+// ask requests the high watermark if a due record waits at the barrier, and returns when to call ask again. Call it after sending.
+// It also does so if a full index has stopped the reader (stalled). The answer then starts a scan for cancels, which may free memory.
 func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
 	if b.blockedSince = min(b.blockedSince, boot); b.blocked < 0 {
 		b.blockedSince = never

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// slowGap and fastGap are pauses for each pending record that is copied before retention deletes it. fastGap applies when
-	// copying is behind schedule.
+	// slowGap and fastGap are the pause per copied record, which limits the rate of copying. fastGap applies when copying is
+	// behind schedule.
 	slowGap, fastGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// One pass over the log reads at most carryPass records. One append has at most carryBytes, or a single record.
 	carryPass  = 1 << 14
@@ -23,17 +23,18 @@ const (
 	// rescueBytes limits the payload bytes that are copied from memory in one go, after Kafka has deleted their records. Those
 	// payloads stay allocated until all are copied, even if their records are sent meanwhile.
 	rescueBytes = 4 << 20
-	// charactersPerCopy is the commit metadata reserved for each copy of a record that is being appended. If the copy is rejected,
-	// the commit must list its offset; adjacent offsets take only a few characters each.
+	// charactersPerCopy is how many characters of commit metadata are reserved for each copy being appended. If the copy is
+	// rejected, the commit must list its offset; adjacent offsets take only a few characters each.
 	charactersPerCopy = 4
 	maxCopies         = 256
 	urgentBatches     = 4 // multiplies the batch size when Kafka will soon delete the records
-	// A commit should list at most one rejected copy per charactersPerRejection characters of its size limit. Beyond that, records
-	// that are due soon are not copied: they would probably be sent first, and their copies be rejected too.
+	// A commit must list the offset of each rejected copy, and should have at most one per charactersPerRejection characters of its
+	// size limit. With more, records that are due soon are not copied: they would probably be sent first, so their copies would
+	// be rejected too.
 	charactersPerRejection = 32
 
-	carryPause    = 25 * time.Millisecond // wait between passes
-	carryTimeout  = 2 * time.Second       // after this long without progress, copying yields to other partitions or is reported
+	carryPause    = 25 * time.Millisecond // wait between two reads of the log for records to copy
+	carryTimeout  = 2 * time.Second       // a partition whose copying is stuck this long loses its turn or is reported
 	appendTimeout = 10 * time.Second
 )
 
@@ -248,7 +249,7 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ d
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
-		late && !c.copies.free(rec.Offset): // Take the record from the forwarder, where failing transactions could keep it.
+		late && !c.copies.free(rec.Offset): // Deletion is near, so take the record back: failing transactions could keep it in flight.
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
 	}

@@ -24,8 +24,8 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 	if !c.s.carrying.granted(c) {
 		return
 	}
-	// The partition whose records Kafka will delete soonest gets to copy first. Assume a late deletion until the next record is
-	// read, so that an unreadable partition does not block the others.
+	// Partitions take turns to copy, earliest deadline (deletion by Kafka) first. Set a distant deadline until the next record
+	// is read, so that an unreadable partition does not block the others.
 	c.deadline = now + c.retention/2
 	if c.movedAt = boot; !c.readMemory(store) && !c.readLog(store) {
 		c.endRound(now)
@@ -94,7 +94,7 @@ func (c *carrier) accept(store *pending.Store, b Batch, open bool) {
 	switch {
 	case !open:
 		c.close()
-		c.s.carrying.request(c) // Ask again at once for permission to carry: our records may still be the oldest.
+		c.s.carrying.request(c) // Queue at once for another turn to copy: this partition's records may still be the oldest.
 		c.round.next, c.notBefore = c.passEnd, max(c.notBefore, boot+carryPause)
 	case b.Lost > 0: // Kafka has deleted the records, so the next pass copies them from memory.
 		c.endPass()

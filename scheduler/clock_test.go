@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestClockJumpIsIgnoredUntilRecordConfirmsIt(t *testing.T) {
+func TestClockJumpIsIgnoredUntilRecordTimestampConfirmsIt(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.topic.add("a", 10*time.Second)
@@ -30,7 +30,7 @@ func TestClockJumpIsIgnoredUntilRecordConfirmsIt(t *testing.T) {
 	})
 }
 
-func TestClockJumpIsTrustedIfPolicyIsSend(t *testing.T) {
+func TestClockJumpIsTrustedIfOnJumpIsSetToSend(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.jump = JumpSend
 		w.start()

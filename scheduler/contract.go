@@ -77,8 +77,9 @@ type Log interface {
 
 // Resumer is a Log that also detects truncation that happened while no stream was open.
 type Resumer interface {
-	// Resume is like Log.Open, but first checks whether the log was truncated below reached, where an earlier reader of the topic
-	// id stopped. If so, the first batch is Truncated, and reading continues at the truncation point, even if that is after from.
+	// Resume is like Log.Open, but first checks whether the log was truncated below reached, the position where an earlier reader
+	// stopped. If so, the first batch has Truncated set, and reading continues at the truncation point, even if that is above
+	// the offset from.
 	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
 }
 
@@ -210,8 +211,8 @@ type Policy interface {
 // Guard is a circuit breaker for each target of a retry source. It opens when most retries fail
 // again. All partitions of the source share it concurrently. Times are on the boot clock.
 type Guard interface {
-	// Take returns how many of n records may be sent now, and counts them as sent. The result out is true while the breaker
-	// is open. Only probes may then be sent, and they do not count against the retry limit.
+	// Take returns how many of n records may be sent now, and counts them as sent. The second result, out, is true while the
+	// breaker is open. Only probes may then be sent, and they do not count against the retry limit.
 	Take(target string, n int, now time.Duration) (may int, out bool)
 	// GiveBack refunds n records that Take allowed but that were not sent.
 	GiveBack(target string, n int)

@@ -52,7 +52,7 @@ func withAndWithoutRestart(t *testing.T, f func(t *testing.T, w *verifier, perha
 	})
 }
 
-func TestCopyReplacesOriginalOnce(t *testing.T) {
+func TestFirstCopyReplacesOriginalAndSecondIsRejected(t *testing.T) {
 	withAndWithoutRestart(t, func(t *testing.T, w *verifier, perhapsRestart func()) {
 		w.add("", 2*time.Minute) // It pins the watermark, so a restart reads the original again.
 		original := w.add("", time.Minute)
@@ -177,7 +177,7 @@ func TestCopiesAndCancelsApplyWhileReaderIsStalled(t *testing.T) {
 	})
 }
 
-func TestConfirmedCancelSurvivesNewOwner(t *testing.T) {
+func TestConfirmedCancelOfCopiedRecordSurvivesCrash(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.limit = small / 4
 		original := w.add("", time.Minute)
@@ -199,7 +199,7 @@ func TestConfirmedCancelSurvivesNewOwner(t *testing.T) {
 	})
 }
 
-func TestCancelByOldOffsetOfCopiedRecordFails(t *testing.T) {
+func TestCancelByOriginalOffsetDoesNotCancelAcceptedCopy(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		for i := range 3000 {
 			w.add(strconv.Itoa(i), time.Minute)
@@ -313,7 +313,7 @@ func TestCopyOfDeletedRecordIsSentAfterRestarts(t *testing.T) {
 	})
 }
 
-func TestLateCopyOfLostRecordIsDelivered(t *testing.T) {
+func TestCopyWrittenAfterKafkaDeletedOriginalIsDelivered(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.limit = small
 		w.scatter(3000, time.Second, time.Minute)
@@ -329,7 +329,7 @@ func TestLateCopyOfLostRecordIsDelivered(t *testing.T) {
 	})
 }
 
-func TestDuplicateCopiesAreSentOnce(t *testing.T) {
+func TestOnlyOneOfTwoCopiesOfDeletedRecordIsSent(t *testing.T) {
 	withAndWithoutRestart(t, func(_ *testing.T, w *verifier, perhapsRestart func()) {
 		original := w.add("", time.Minute)
 		w.start()
@@ -344,7 +344,7 @@ func TestDuplicateCopiesAreSentOnce(t *testing.T) {
 	})
 }
 
-func TestCopyFromOtherTopicOrPartitionIsHeld(t *testing.T) {
+func TestCopyFromOtherTopicOrPartitionWaitsForOperator(t *testing.T) {
 	for name, mirrored := range map[string]func(r delay.Record, id offset.TopicID) delay.Record{
 		"topic id":  func(r delay.Record, _ offset.TopicID) delay.Record { return copied(&r, offset.TopicID{9}) },
 		"partition": func(r delay.Record, id offset.TopicID) delay.Record { r.Partition = 1; return copied(&r, id) },
@@ -411,7 +411,7 @@ func TestForgedCopyCannotReachDeniedTarget(t *testing.T) {
 	})
 }
 
-func TestCopyWithFutureOriginalOffsetIsHeld(t *testing.T) {
+func TestCopyThatDoesNotFollowItsOriginalWaitsForOperator(t *testing.T) {
 	withAndWithoutRestart(t, func(t *testing.T, w *verifier, perhapsRestart func()) {
 		w.add("", time.Minute)
 		w.start()

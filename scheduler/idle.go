@@ -51,7 +51,7 @@ func (p *partition) idleUntil(now int64) int64 {
 	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
 	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
 	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:
-	case p.store.Offsets().Merging(): // An extra read is shrinking the commit, and a normal read must follow.
+	case p.store.Offsets().Merging(): // The log is being read only to shorten the commit; a normal rebuild must follow.
 	case p.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
 	case p.format() != p.sentFormat, !p.progress.idle(): // Commit again, in a format that every member can read.
 	default:

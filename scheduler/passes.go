@@ -26,8 +26,8 @@ func newPassLimits(budget int64) *passLimits {
 
 func (l *passLimits) mayStart() bool { return l.running.Load() < l.maxRunning }
 
-// keep counts a fetched batch that waits for memory, and reports whether it may stay buffered. A batch of any size may stay if it
-// is the only one.
+// keep adds the size of a refetched batch whose payloads do not fit in the memory budget yet, and reports whether the batch may
+// stay buffered. A batch of any size may stay if it is the only one.
 func (l *passLimits) keep(bytes int64) bool {
 	all := l.kept.Add(bytes)
 	return all <= l.maxKept || all == bytes

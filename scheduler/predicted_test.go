@@ -85,7 +85,7 @@ func TestSendingContinuesDespiteFrequentCrashes(t *testing.T) {
 }
 
 // The rebuild that merges the completed set's segments does not index most pending records. They must still be delivered.
-func TestShrinkingCommitMetadataLosesNoRecord(t *testing.T) {
+func TestRebuildThatShortensCommitMetadataLosesNoRecord(t *testing.T) {
 	for name, event := range map[string]func(w *verifier){
 		"cancels": func(w *verifier) {
 			for at := int64(0); at < 6000; at += 3 {

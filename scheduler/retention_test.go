@@ -41,7 +41,7 @@ func TestAtRiskRecordCountFollowsRetentionChanges(t *testing.T) {
 	require.Zero(t, count(day, 0))
 }
 
-func TestRetentionRiskCountIsNeverTooLow(t *testing.T) {
+func TestCountOfRecordsDueAfterRetentionIsNeverTooLow(t *testing.T) {
 	type record struct{ timestamp, due int64 }
 	for seed := range testseed.Range(t, 50) {
 		random := rand.New(rand.NewPCG(seed, 0))

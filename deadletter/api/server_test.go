@@ -78,7 +78,7 @@ func TestBadRequestsReturnErrorCodeAndMessage(t *testing.T) {
 	}
 }
 
-func TestAllQueryErrorsAreReported(t *testing.T) {
+func TestEveryInvalidURLParameterIsReportedInOneResponse(t *testing.T) {
 	_, base := serve(t, stocked(), Options{})
 	_, _, body := send(t, "GET", base+Base+"/incidents?since=tomorrow&positions=a&positions=b/c&most=x&colour=red", "", "")
 	var p Problem

@@ -12,9 +12,9 @@ type commitError struct{ error }
 
 func (u commitError) Unwrap() error { return u.error }
 
-// doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. A retry would then find nothing new,
-// so it must return the first call's new and reopened error groups, or their alerts would be lost. A retry that fails
-// before it can tell whether that commit succeeded keeps the doubt for the next retry.
+// doubt remembers a call of Store.Add whose commit returned an error but may have succeeded. If it did, a retry finds nothing new.
+// The retry must then return the first call's new and reopened error groups, or their alerts would be lost.
+// The doubt is kept until a retry has found out whether that commit succeeded.
 type doubt struct {
 	pages []deadletter.Page // the pages passed to Store.Add, without their incidents
 	news  []deadletter.News

@@ -14,10 +14,10 @@ func (s *Store) ID(ctx context.Context) (string, error) {
 	var seed int64
 	read := func(t *txn) error { return one(ctx, t, sqlf(s.engine.seedQuery()), &seed) }
 	err := s.read(ctx, "look up the id of the incident store", read)
-	if err == nil && seed == 0 { // The number that the id is hashed from is not set yet. This happens only with SQLite.
+	if err == nil && seed == 0 { // The id is a hash of seed, and an SQLite database has no seed at first.
 		err = s.write(ctx, "give the incident store an id", func(t *txn) error {
 			if err := read(t); err != nil || seed != 0 {
-				return err // Another process may have set the number in the meantime.
+				return err // Another process may have stored a seed in the meantime.
 			}
 			seed = 1 + rand.Int64N(math.MaxInt32)
 			_, err := t.ExecContext(ctx, fmt.Sprintf("pragma user_version = %d", seed))

@@ -232,7 +232,8 @@ func (f *sqliteFile) search(part string) (in func(text string) string, argument 
 	return func(text string) string { return "dead_letter_has(" + text + ", ?)" }, part
 }
 
-// within implements engine. It uses a cross join, which SQLite does not reorder, so only the given offsets are read.
+// within implements engine: it returns SQL that reads only the incidents in the given offset ranges. It uses a cross join,
+// because SQLite never reorders one, and so looks up each range by primary key.
 func (f *sqliteFile) within(blocks string) string {
 	return fmt.Sprintf("%s b cross join incident i where i.log = b.column1 and i.off >= b.column2 and i.off < b.column2 + %d and ", blocks, blockSize)
 }

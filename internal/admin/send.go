@@ -319,7 +319,7 @@ func (s *sender) unclaimedOf(partition int32) *unclaimed {
 // claim stores the outcome of a record that Send wrote: delivered, dead-lettered or cancelled.
 func (s *sender) claim(sent *Sent, d delivery) {
 	if d.id != "" && d.id != sent.ID {
-		return // the delay ids differ: d came from a deleted topic with the same name
+		return // The delay ids differ, so the delivered record came from an earlier, deleted source topic of the same name.
 	}
 	if d.cancelledBy != nil {
 		s.cancel(sent, d.cancelledBy)

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-func TestTopicsCreateConfirmsAndIsIdempotent(t *testing.T) {
+func TestTopicsCreateNeedsConfirmationAndIsIdempotent(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t)
 	args := []string{"--brokers", brokers, "--topic", "orders", "--partitions", "3", "--replication", "1", "--group", "billing", "--max-delay", "7d"}
@@ -102,7 +102,7 @@ func TestGroupFlagAddsRedeliveryTopicAndACLs(t *testing.T) {
 	require.Contains(t, refused.Stderr, `group "team/billing" cannot have retries of its own`)
 }
 
-func TestACLsPrintShellCommands(t *testing.T) {
+func TestTopicsACLsCommandPrintsShellScript(t *testing.T) {
 	t.Parallel()
 	args := []string{"topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders", "--group", "billing"}
 
@@ -135,7 +135,7 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 	require.Contains(t, r.Stdout, rules[5].Command)
 }
 
-func TestPlanShowsAndExplainsRetention(t *testing.T) {
+func TestTopicsPlanCommandShowsAndExplainsRetention(t *testing.T) {
 	t.Parallel()
 	r := testcli.RequireOK(t, scheduler(t, "topics", "plan", "--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--max-delay", "1h", "--group", "billing"))
 	text := strings.Join(strings.Fields(r.Stdout), " ")

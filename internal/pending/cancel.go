@@ -55,8 +55,8 @@ func (c *changer) fitting(batch []entry) int {
 	return len(batch)
 }
 
-// cancelOnce appends one cancel or control record for a batch, and reports each entry's outcome. Entries that
-// must be cancelled again are appended to missed instead.
+// cancelOnce appends one record that cancels a batch of pending records, and reports the outcome for each. A pending record that
+// must be cancelled again is not reported, but appended to the slice missed, which is returned.
 func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entry, error) {
 	var a cancelResult
 	for _, e := range batch {
@@ -147,7 +147,7 @@ type cancelResult struct {
 	offset    int64
 	listed    []int64 // the offsets in the control record
 	byName    bool
-	acked, at time.Time   // when Kafka acknowledged the record, and when set was read
+	acked, at time.Time   // when Kafka acknowledged the cancel, and when the scheduler's commit was read
 	unread    error       // the error from reading the log up to the cancel, if any
 	set       *offset.Set // the completed set of the scheduler's commit; nil: no commit
 }

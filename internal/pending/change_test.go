@@ -40,7 +40,7 @@ func TestCancelWorksWithoutRunningScheduler(t *testing.T) {
 	})
 }
 
-func TestApplySkipsRecordsWrittenAfterPlanning(t *testing.T) {
+func TestCancelAndReleaseSkipRecordsWrittenAfterPreview(t *testing.T) {
 	for _, action := range []Action{Cancel, Release} {
 		f := newFixture(t, testkafka.Fake(t), nil)
 		f.produce(f.delayed("a", "old", time.Hour))
@@ -67,7 +67,7 @@ func TestCancelKeepsRecordThatProducerJustReplaced(t *testing.T) {
 	require.Contains(t, f.pending(), "new")
 }
 
-func TestCancelIsUnconfirmedIfPartitionMoves(t *testing.T) {
+func TestCancelOfDueRecordIsUnconfirmedIfPartitionOwnerChanges(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	commit := func(nonce uint64, outcomes ...offset.Outcome) *offset.Set {
 		tracker := f.tracker(nonce)
@@ -101,7 +101,7 @@ func TestCancelIsUnconfirmedIfPartitionMoves(t *testing.T) {
 	}
 }
 
-func TestRescheduleRefusesUnsafeChanges(t *testing.T) {
+func TestRescheduleByReplacementRefusesUnnamedNearDueOrExpiring(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, testkafka.LogAppendTime())
 		in := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
@@ -171,7 +171,7 @@ func TestConcurrentChangeByProducerOverridesReschedule(t *testing.T) {
 	}
 }
 
-func TestChangeHandlesMoreRecordsThanFitInMemory(t *testing.T) {
+func TestRescheduleAndCancelReachMoreRecordsThanFitInMemory(t *testing.T) {
 	const n = 2500
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.capacity = 1100

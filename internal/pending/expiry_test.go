@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestOnlyWaitingRecordsAreMarkedExpired(t *testing.T) {
+func TestOnlyPendingRecordsThatMissTheirDeadlineShowAsExpired(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	in := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
 	waited := f.delayed("", "waited too long", 0, delay.HeaderDelayExpiresAt, in(-time.Minute))

@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Extent holds the offset ranges in which a Plan counted its records. It lets another process apply a
-// previewed change without touching the records that were written after the preview.
+// Extent holds the offset ranges that the preview (Plan) of a cancel, release or reschedule has read. It lets another process
+// apply that change without touching the records that were written after the preview.
 type Extent struct {
 	Matched int64
 	ranges  []offsetRange // at most one for each partition
@@ -23,8 +23,8 @@ type offsetRange struct {
 	below int64
 }
 
-// Extent returns the plan's number of matches, and the offset range that it read from each partition with a
-// match.
+// Extent returns what the preview p covered: its number of matching records, and the offset range that it read from each
+// partition with a match.
 func (p *Plan) Extent() *Extent {
 	x := &Extent{Matched: p.Matched, last: p.last}
 	for i := range p.scans {

@@ -16,8 +16,8 @@ func (p *Partition) inOrder(entries []entry) []entry {
 	return slices.SortedStableFunc(slices.Values(entries), func(a, b entry) int { return p.rankOf(a).compare(p.rankOf(b)) })
 }
 
-// keepFirstHalf frees memory by dropping the second half of the matches, in a listing's sort order. It narrows w.ranks
-// accordingly, so that the scan's next read of the log finds the dropped matches again.
+// keepFirstHalf frees memory by dropping the second half of the matching records, in a listing's sort order. It ends the
+// covered range (w.ranks) at the last record kept, so that the next read of the log finds the dropped records again.
 func (w *matchSet) keepFirstHalf() {
 	if w.compact(); len(w.entries) < 2 {
 		return

@@ -33,7 +33,7 @@ func TestRescheduleIgnoresCancelOfOtherKey(t *testing.T) {
 	require.Equal(t, []string{"ann"}, f.pendingValues())
 }
 
-func TestDelayNamesStayPerKeyAfterConfigChange(t *testing.T) {
+func TestEarlierRecordsKeepPerKeyDelayNamesAfterConfigChange(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.reminder("ann"), f.reminder("bob"), f.reminder("replaced"), f.reminder("stranger"))
 	tracker := f.tracker(1)

@@ -22,7 +22,7 @@ const (
 	maxRepairs   = 5 // limits the retries after a race with a producer or the scheduler
 )
 
-// move tracks the replacement of one named record.
+// move tracks the rescheduling of one record by a replacement: a new record with the same delay-name and another due time.
 //
 // The replacement is a single append, so a crash loses nothing. But a producer may cancel or replace the record just before our
 // append, which then undoes the producer's change. So we read the log up to our record afterwards, and repeat any such change:
@@ -83,8 +83,8 @@ func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due 
 	return m
 }
 
-// replace writes the replacement records and sets each move's result. If a replacement undid a
-// producer's concurrent cancel or replacement, replace repeats the producer's change.
+// replace writes the replacement records and sets each move's result. A write may undo a cancel or replacement that a
+// producer made just before it. The producer's change is then repeated.
 func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 	for round := 0; len(moves) > 0; round++ {
 		written, err := c.writeMoves(ctx, moves, round > 0)
@@ -122,8 +122,8 @@ func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 	return failure
 }
 
-// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order. restored says
-// that the records are a producer's own, written again, so they get no header with the operator's name.
+// writeMoves appends the replacement records, and returns the moves that Kafka acknowledged, in offset order. restored is true if
+// the records repeat a producer's own writes. They then get no header that says which operator changed them.
 func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) (written []*move, failure error) {
 	records := make([]delay.Outgoing, len(moves))
 	for i, m := range moves {
@@ -154,8 +154,8 @@ func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) 
 	return written, failure
 }
 
-// verify reads the log up to our last replacement, and notes the cancels and replacements that other writers
-// made for the same names.
+// verify reads the log up to the last replacement record in moves. It notes in each move the cancels and replacements that
+// other writers made for the same delay-name.
 func (c *changer) verify(ctx context.Context, moves []*move) error {
 	if len(moves) == 0 {
 		return nil
@@ -200,7 +200,7 @@ func (m *move) observe(at int64, kind delay.EffectKind) {
 	m.superseded = m.superseded || at > m.ours
 }
 
-// withdraw cancels each replacement whose original a producer had cancelled just before the replacement was written.
+// withdraw cancels the replacement records in moves. A producer had cancelled their originals just before they were written.
 func (c *changer) withdraw(ctx context.Context, moves []*move) error {
 	if len(moves) == 0 {
 		return nil

@@ -105,7 +105,7 @@ func (o *fakeOwner) send(at int64) {
 
 func tomorrow() time.Time { return time.UnixMilli(time.Now().Add(day).UnixMilli()) }
 
-func TestRescheduleHandlesUnnamedAndOverdueRecords(t *testing.T) {
+func TestUnnamedAndOverdueRecordsCanBeRescheduled(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("", "unnamed", time.Hour), f.delayed("near", "near", time.Second), f.delayed("", "overdue", 0))
 	f.own()
@@ -128,7 +128,7 @@ func TestRescheduleHandlesUnnamedAndOverdueRecords(t *testing.T) {
 	require.Contains(t, f.show(3).Detail, "ask the scheduler for a commit")
 }
 
-func TestRescheduleHandlesConcurrentSendCancelOrCopy(t *testing.T) {
+func TestRescheduleReportsRightOutcomeIfRacedBySendCancelOrCarry(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rival func(*fakeOwner, *kgo.Record)
 		want  Outcome
@@ -156,7 +156,7 @@ func TestRescheduleHandlesConcurrentSendCancelOrCopy(t *testing.T) {
 	}
 }
 
-func TestReleaseKeepsOrderIfRecordIsCopied(t *testing.T) {
+func TestEarlyReleaseKeepsDueOrderIfRecordIsCarriedMeanwhile(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := f.delayed("first", "", time.Hour)
 	f.produce(f.delayed("second", "", 2*time.Hour), first)
@@ -194,7 +194,7 @@ func TestRescheduleIsUnconfirmedWithoutSchedulerReply(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("a")}))
 }
 
-func TestRescheduleReplacesRecordIfCopyIsImpossible(t *testing.T) {
+func TestRescheduleReplacesByDelayNameIfSchedulerCannotAcceptCopy(t *testing.T) {
 	for name, tc := range map[string]struct {
 		obstacle func(*fakeOwner)
 		age      time.Duration
@@ -226,7 +226,7 @@ func TestRescheduleReplacesRecordIfCopyIsImpossible(t *testing.T) {
 	}
 }
 
-func TestOverdueRescheduleIsUnconfirmedIfPartitionMoves(t *testing.T) {
+func TestReschedulingDueRecordIsUnconfirmedIfOwnerChanges(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("", "overdue", 0), f.delayed("", "far", time.Hour))
 	o := f.own()
@@ -238,7 +238,7 @@ func TestOverdueRescheduleIsUnconfirmedIfPartitionMoves(t *testing.T) {
 	require.Equal(t, []Outcome{NotConfirmed, Rescheduled}, []Outcome{results[0].Outcome, results[1].Outcome})
 }
 
-func TestReleaseKeepsOrderAcrossBatches(t *testing.T) {
+func TestEarlyReleaseOfManyRecordsKeepsTheirDueOrder(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	want := f.scrambled(2*offset.MaxCopiesPerRequest+1, 1)
 	f.own()
@@ -249,7 +249,7 @@ func TestReleaseKeepsOrderAcrossBatches(t *testing.T) {
 	require.Equal(t, want, f.listed(Filter{DueBefore: results[0].NewDue.Add(time.Millisecond)}))
 }
 
-func TestReleaseRefusesExpiredRecord(t *testing.T) {
+func TestEarlyReleaseOfExpiredRecordIsRefused(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	r := f.delayed("", "expired", 0, delay.HeaderDelayExpiresAt, strconv.FormatInt(time.Now().Add(-time.Minute).UnixMilli(), 10))
 	r.Timestamp = time.Now().Add(-time.Hour)

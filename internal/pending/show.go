@@ -148,7 +148,8 @@ type status struct {
 	inDoubt bool // the record was cancelled or replaced, but may have been sent or still be sent
 }
 
-// statusOf returns the state of the record at an offset. The matchSet must have kept its cancelled records (w.endings is not nil).
+// statusOf returns the state of the record at an offset. w must have been set to keep cancelled and replaced records
+// (w.endings is not nil).
 func (s *Service) statusOf(w *matchSet, at int64, now time.Time) status {
 	p, e := w.p, w.find(at)
 	switch {

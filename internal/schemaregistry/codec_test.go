@@ -195,7 +195,7 @@ func TestSchemaIDIsReadFromHeader(t *testing.T) {
 	require.Equal(t, []byte{}, encoded, "not a tombstone")
 }
 
-func TestProtobufIndexMaySkipMapEntryTypes(t *testing.T) {
+func TestDecodeAcceptsProtobufMessageIndexThatSkipsMapEntries(t *testing.T) {
 	f := newFixture(t)
 	require.Equal(t, "shop.Order.Payment", f.Decode(t.Context(), Value, append(f.proto[:5:5], 4, 2, 0), nil).Name)
 }

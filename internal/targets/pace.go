@@ -15,7 +15,7 @@ type pace struct {
 	limit   *limit
 
 	// Limiter.mu guards what follows.
-	bucket       *bucket // the bucket that the last Take used
+	bucket       *bucket // the target's rate-limit state that the last Take used
 	taken        int     // how many of bucket.taken were allowed to this sender
 	waiting      int     // the records that the last Take left waiting
 	served       int64   // a running count of records allowed, which the queue compares between senders
@@ -84,7 +84,7 @@ func (m *meter) Begin(n int) {
 	l.bucket(m.target, m.limit, l.boot()).taken += n
 }
 
-// End implements forward.Meter. It finds the same bucket as Begin did, because a target never changes buckets
+// End implements forward.Meter. It updates the same rate-limit state (bucket) as Begin did, because a target keeps its bucket
 // while it has records in flight.
 func (m *meter) End(n int, produced bool) {
 	l := m.limiter

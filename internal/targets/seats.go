@@ -13,8 +13,8 @@ const (
 	// startWait is the longest that a new member waits before it takes a share of a rate limit. The previous process may have sent
 	// records without reporting them, and the wait lets those stop counting against the limit.
 	startWait = 2 * time.Second
-	// minSlot is the shortest time slot, for members that take turns by the clock. A waiting sender asks at least twice in this
-	// time, so it does not miss its slot.
+	// minSlot is the shortest time slot when members take turns to send (see usesSlots). A lane that waits for the rate limit
+	// tries at least twice in this time, so it does not miss its slot.
 	minSlot = 2 * maxRetry
 )
 
@@ -37,12 +37,12 @@ type limit struct {
 	settling  int
 	settledAt time.Duration
 	raiseAt   time.Duration // no share may grow before this time, because unreported sends may still count against the limit
-	sharedAt  time.Duration // the last time at which this limit could be shared by requests in the state topic
-	blocked   bool          // requests cannot be used now, because a member that does not report may be taking turns by the clock
+	sharedAt  time.Duration // when the members could last divide this limit through the state topic
+	blocked   bool          // the state topic cannot divide this limit now: a silent member may be using time slots
 }
 
-// observe refreshes l.seats. If the group's members have changed, it keeps this member's shares from growing while records
-// that were sent under the old shares may still count against the limits.
+// observe refreshes the cached list of the group's members. After a change, this member's shares of the rate limits may not
+// grow for a while, because records sent under the old shares may still count against the limits.
 func (l *Limiter) observe(now time.Duration) {
 	s := &l.seats
 	if s.known && now-s.observed < observeInterval {
@@ -76,8 +76,8 @@ func (l *Limiter) observe(now time.Duration) {
 	l.signal()
 }
 
-// part returns the default share of the member at an index: n divided among the members as evenly as possible. If there are
-// more members than n, every share is 0.
+// part returns the default share of the rate limit for the member at an index. The limit's w.n records are divided among the
+// members as evenly as possible. If there are more members than records, every share is 0.
 func (w window) part(index, members int) int {
 	switch {
 	case index < 0 || w.n < members:
@@ -105,9 +105,9 @@ func (l *Limiter) usesSlots(lim *limit, now time.Duration) bool {
 	return lim.n < len(l.seats.names) && now >= max(lim.settledAt, lim.sharedAt+lendTime+lim.length)
 }
 
-// inSlot reports whether the current time slot is this member's, so that it may send one record. Each slot belongs
-// to n members, in rotation. The gap between two slots is one window length plus half a slot, which allows for
-// clock skew between members.
+// inSlot reports whether the current time slot is this member's, so that it may send one record. For a limit of n records per
+// period, each slot belongs to n members, in rotation. The gap between two slots is that period plus half a slot, which
+// allows for clock skew between members.
 func (l *Limiter) inSlot(lim *limit) bool {
 	slot := max(minSlot, lim.length/20)
 	cycle, members := slot+lim.length+slot/2, int64(len(l.seats.names))

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestLittleEndianHeadersNeedIntegersSetting(t *testing.T) {
+func TestHeadersAreLittleEndianOnlyIfConfigured(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("dotnet-delay", "delay", "retry", "a", "dlq")
@@ -32,7 +32,7 @@ func TestLittleEndianHeadersNeedIntegersSetting(t *testing.T) {
 	require.Contains(t, p.logText(t), "set sources[].integers to little-endian")
 }
 
-func TestHealthWarnsWhenOldTimestampSkipsBackoff(t *testing.T) {
+func TestHealthWarnsIfOldRecordTimestampSkipsBackoff(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("retry", 1, map[string]string{"message.timestamp.type": "CreateTime"})

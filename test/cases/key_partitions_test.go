@@ -80,7 +80,7 @@ func awaitMissed(t *testing.T, members []*process, want string) {
 	}, waitTimeout, 50*time.Millisecond, "want %q, have %q", want, lazy(func() any { return details() }))
 }
 
-func TestSendCancelFindsPartitionOfRecord(t *testing.T) {
+func TestSendCommandWritesCancelToRecordsPartition(t *testing.T) {
 	t.Parallel()
 	const key, partitions = "order-1", 4
 	w := newTestEnv(t, testkafka.Need(t))

@@ -74,7 +74,7 @@ func (p *process) config() string {
 	if p.o.retries > 0 {
 		fmt.Fprintf(&b, "  - topics: [\"check-%s-retry\"]\n    retry: {max_attempts: %d}\n%s", p.run, 5+p.revision, carry)
 	}
-	for i := range p.revision { // Each rolling restart adds a source topic to the configuration. Only the first of them exists.
+	for i := range p.revision { // Each rolling restart adds a source topic to the configuration. Only the first added topic exists in Kafka.
 		fmt.Fprintf(&b, "  - topics: [\"check-%[1]s-added%[2]d\"]\n    dead_letter_topic: check-%[1]s-dlq\n%[3]s", p.run, i, carry)
 	}
 	if p.o.backlog > 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // A busy process answers slowly, and keeps sending meanwhile.
-func TestKillTimeIsRecordedAfterReadingMetrics(t *testing.T) {
+func TestCheckerRecordsKillTimeAfterScrapingProcessMetrics(t *testing.T) {
 	answered := make(chan time.Time, 1)
 	metrics := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { answered <- time.Now() }))
 	defer metrics.Close()

@@ -154,7 +154,7 @@ func (d *deployment) withOtherRules() *deployment {
 	return d.with("-delay]", "-delay], max_delay: 1000h")
 }
 
-func TestProgressTopicStopsWhenOldVersionJoins(t *testing.T) {
+func TestProgressTopicIsUnusedOnceOldVersionJoins(t *testing.T) {
 	const partitions = 3 // With the retry partition, each member gets two.
 	eachDelivery(t, "0.1.0", partitions, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later, later, later)

@@ -165,7 +165,7 @@ func TestPlainManifestsMatchChart(t *testing.T) {
 	}
 }
 
-func TestChartGeneratesUniqueToken(t *testing.T) {
+func TestChartGeneratesDifferentHTTPTokenForEachInstall(t *testing.T) {
 	a, b := render(t, "payments"), render(t, strings.Repeat("x", 53), "--set", "dlq.enabled=true")
 	a.requireRunnable(t)
 	secret := objects[corev1.Secret](a)[0]

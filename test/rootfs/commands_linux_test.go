@@ -71,7 +71,7 @@ func TestDLQStoresBurstWithoutTempDirectory(t *testing.T) {
 	require.Zero(t, open())
 }
 
-func TestSchedulerDerivesItsInstanceID(t *testing.T) {
+func TestSchedulerJoinsAsStaticMemberWithoutConfiguredInstanceID(t *testing.T) {
 	r, b := newRoot(t), testkafka.Fake(t)
 	b.CreateTopic("orders-delay", 1, nil)
 	listen, err := port.Free()

@@ -39,7 +39,7 @@ func apply(t *testing.T, e Editor, out delay.Outgoing, c Change) (delay.Outgoing
 	return out, strings.Join(lines, "; "), nil
 }
 
-func TestEditJSON(t *testing.T) {
+func TestEditOfJSONValueKeepsMaskedAndUnchangedFields(t *testing.T) {
 	const two = `[{"id":1,"n":0,"card":"4111"},{"id":2,"n":0,"card":"4222"}]`
 	for _, c := range []struct{ name, old, edited, want, differences string }{
 		{"keeps masked content", `{"total":-3,"card":{"n":"4111"}}`, `{"total": 3, "card": "***"}`, `{"total":3,"card":{"n":"4111"}}`, `changed value.total: -3 > 3`},
@@ -94,7 +94,7 @@ func TestInvalidValueEditIsRefused(t *testing.T) {
 	}
 }
 
-func TestEditText(t *testing.T) {
+func TestEditOfTextValueReportsChangedLines(t *testing.T) {
 	out, differences, err := apply(t, Editor{}, delay.Outgoing{Value: []byte("a\r\nb\r\nc")}, Change{Text: new("a\r\nB\r\nnew\r\nc")})
 	require.NoError(t, err)
 	require.Equal(t, "a\r\nB\r\nnew\r\nc", string(out.Value))
@@ -109,7 +109,7 @@ func TestEditText(t *testing.T) {
 	require.Equal(t, "changed value: *** > ***", differences)
 }
 
-func TestEditHeaders(t *testing.T) {
+func TestEditSetsAndRemovesHeadersButRefusesReservedOnes(t *testing.T) {
 	old := delay.Outgoing{Headers: headers("type", "a", "authorization", "secret", "old", "card=4111", "type", "b", "replay-edited", "r0")}
 	out, differences, err := apply(t, masked, old, Change{Set: map[string]string{"type": "c", "authorization": Stars, "card": "4222"}, Remove: []string{"old", "absent"}})
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestEditHeaders(t *testing.T) {
 	}
 }
 
-func TestEditWithSchema(t *testing.T) {
+func TestEditedValueIsEncodedAndValidatedWithItsSchema(t *testing.T) {
 	r := testregistry.Start(t)
 	avro := r.Add(t, "a", sr.Schema{Schema: `{"type":"record","name":"P","fields":[{"name":"total","type":"int"},{"name":"card","type":"string"}]}`})
 	strict := r.Add(t, "j", sr.Schema{Type: sr.TypeJSON, Schema: `{"properties":{"total":{"minimum":0},"card":{"additionalProperties":{"type":"string"}}}}`})
@@ -159,7 +159,7 @@ func TestEditWithSchema(t *testing.T) {
 	require.NotContains(t, err.Error(), "4111")
 }
 
-func TestPatchDecryptsOnlyWithOriginalRecord(t *testing.T) {
+func TestStoredEditDecryptsOnlyWithOriginalRecord(t *testing.T) {
 	rec := &delay.Record{Offset: 4, Value: []byte(`{"card":"4111"}`)}
 	p := &Patch{Value: new([]byte{}), Set: headers("a", ""), Remove: []string{"b"}}
 	sealed, err := p.Seal(rec)
@@ -197,7 +197,7 @@ func FuzzEdit(f *testing.F) {
 	})
 }
 
-func TestEditProtobuf(t *testing.T) {
+func TestEditOfProtobufValueKeepsMaskedField(t *testing.T) {
 	r := testregistry.Start(t)
 	id := r.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message P { int32 total = 1; string card = 2; }`})
 	e := masked
@@ -214,7 +214,7 @@ func TestEditProtobuf(t *testing.T) {
 	}
 }
 
-func TestProtobufAnyErrorHidesMaskedValue(t *testing.T) {
+func TestErrorFromEditingProtobufAnyFieldHidesMaskedValue(t *testing.T) {
 	r := testregistry.Start(t)
 	id := r.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; import "google/protobuf/any.proto";
 		message P { google.protobuf.Any a = 1; } message S { string card = 1; } message N { bool card = 1; }`})

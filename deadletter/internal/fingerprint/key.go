@@ -41,7 +41,7 @@ func appendShape(b []byte, message string, digit byte) []byte {
 		for i < len(text) && isDigit(text[i]) {
 			i++
 		}
-		isPort := i-from == 5 && from > 0 && text[from-1] == ':' // Keep a port, because its value decides whether the address is valid.
+		isPort := i-from == 5 && from > 0 && text[from-1] == ':' // Do not zero a port number: its value decides whether the address is valid.
 		if i-from >= longNumber && !isPort {
 			for n := range text[from:i] {
 				text[from+n] = digit

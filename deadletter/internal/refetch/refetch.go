@@ -131,7 +131,7 @@ func (r *Reader) absent(ctx context.Context, offsets []int64, logStart int64, ex
 	return nil
 }
 
-// rangesOf merges nearby offsets into ranges, or gives each its own range if exactly is set.
+// rangesOf merges nearby offsets into ranges to fetch. If the parameter "exactly" is true, each offset gets its own range.
 func rangesOf(offsets []int64, exactly bool) (ranges []scheduler.Range) {
 	if exactly {
 		for _, at := range offsets {

@@ -60,7 +60,7 @@ func keytabOf(t testing.TB, name string, etype int32) string {
 	return string(data)
 }
 
-func TestTicketRequestsAgainstRealKDC(t *testing.T) {
+func TestRealKDCGrantsTicketOnlyForValidSettings(t *testing.T) {
 	kdc := testkafka.NewKDC(t, testkafka.Realm)
 	kdc.Keytab("kafka/broker.test", "-requires_preauth")
 	kdc.Admin("addprinc", "+requires_preauth", "-pw", "geheim", "typed")

@@ -20,12 +20,12 @@ func backendWithValue(value string) *fakeBackend {
 	return &fakeBackend{incidents: []deadletter.Incident{i, i}, detail: deadletter.NewDetailView(i, &delay.Record{Value: []byte(value)}, []string{"card"})}
 }
 
-func TestShowSaysWhyMaskingHidesWholeValue(t *testing.T) {
+func TestShowCommandSaysWhyMaskingHidesWholeValue(t *testing.T) {
 	r := testcli.RequireOK(t, dlq(t, backendWithValue("anna;4242"), "show", "payments-dlq/0/1"))
 	require.Contains(t, r.Stdout, "value, 9 bytes of text\n  <withheld: dead_letters.mask cannot be applied, because it is not JSON>\n")
 }
 
-func TestExportWarnsOfOmittedData(t *testing.T) {
+func TestExportWarnsOfMaskedOrTruncatedRecords(t *testing.T) {
 	for value, want := range map[string]string{
 		"anna;4242":       "2 records with a value, key or header withheld",
 		`{"card":"4242"}`: "2 records with fields hidden",

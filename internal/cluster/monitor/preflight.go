@@ -48,7 +48,7 @@ type preflightMonitor struct {
 	mu       sync.Mutex // guards what follows
 	latest   Check
 	ended    time.Time           // when the last check ended, even if it failed
-	findings []preflight.Finding // the findings that count in health and metrics
+	findings []preflight.Finding // the findings that the health endpoint and the metrics report
 }
 
 // run repeats the cluster check until ctx ends. So as not to slow down the start, it first waits
@@ -78,7 +78,7 @@ func (m *preflightMonitor) runOnDemand(ctx context.Context) {
 	for {
 		select {
 		case <-m.wake:
-			_, _ = m.refresh(ctx) // refresh stores the error for Set.Check.
+			_, _ = m.refresh(ctx) // refresh stores the error, and Set.Check returns it.
 		case <-ctx.Done():
 			return
 		}

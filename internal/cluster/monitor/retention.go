@@ -50,7 +50,7 @@ type topicPartition struct {
 }
 
 type oldestRecord struct {
-	from   int64 // the offset at which record was fetched
+	from   int64 // the offset from which the partition was read to find this record
 	record preflight.Pending
 }
 
@@ -86,7 +86,7 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due fun
 	from := map[string]map[int32]int64{}
 	for st := range m.partitions {
 		first := st.Watermark
-		// Records that wait for "scheduler offsets accept" whatever their due time may lie below the committed offset.
+		// If a whole offset range waits for "scheduler offsets accept", the range may begin below the committed offset.
 		if h := st.Held; h != nil && h.Due == offset.Everything {
 			first = min(first, h.From)
 		} else if st.Pending == 0 && st.Position >= st.LogEnd {

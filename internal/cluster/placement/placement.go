@@ -104,8 +104,8 @@ func Detect(sample []Placed, count int32) (_ Split, found bool) {
 	return Split{}, false
 }
 
-// chance returns the probability that randomly partitioned keys would all land in one of the two partitions that s allows. It
-// returns -1 if a key of the sample is in neither partition.
+// chance returns the probability that the sample fits s by coincidence: that every key, placed at random, would land in one of
+// the two partitions that s computes for it. It returns -1 if a key of the sample is in neither partition.
 func (s Split) chance(sample []Placed) float64 {
 	chance, seen := 1.0, map[string]bool{}
 	for _, p := range sample {

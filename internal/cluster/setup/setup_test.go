@@ -40,7 +40,7 @@ func TestAddingSourceKeepsHashOfDueTimeSettings(t *testing.T) {
 	require.Equal(t, uint32(before), uint32(now))
 }
 
-func TestEachSettingIsHashedSeparately(t *testing.T) {
+func TestChangingOneSettingChangesOnlyItsConfigHash(t *testing.T) {
 	announce := func(change func(*config.Config)) map[string]string {
 		c := config.Default()
 		c.Targets.Allow = []string{"a", "b"}

@@ -23,8 +23,8 @@ var (
 	errRange     = errors.New("the report has an impossible number or name")
 )
 
-// parseHead parses the first line of a status record. It also returns the decoded head.Total, and the unparsed second line. Even
-// after an error, h has the member id if that was readable.
+// parseHead parses the first line of a status record. It also returns that line's Total field in decoded form, and the unparsed
+// second line. Even after an error, h has the member id if that was readable.
 func parseHead(value []byte, group string) (h head, total figures.Period, rest []byte, err error) {
 	line, rest, _ := bytes.Cut(value, []byte("\n"))
 	if err = errMalformed; len(line) <= maxHead {
@@ -49,7 +49,7 @@ func parseHead(value []byte, group string) (h head, total figures.Period, rest [
 	return h, total, rest, err
 }
 
-// parseBody returns the report of a valid head and its body.
+// parseBody parses the second line of a status record, and builds the Report from it and the valid first line, h.
 func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	var b body
 	if err := json.Unmarshal(line, &b); err != nil {
@@ -87,8 +87,8 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	if r.Forecast != nil {
 		r.Forecast.Partitions = len(r.Partitions)
 	}
-	// Reject a DLQ service's report if it has a scheduler's figures. The service is not in the consumer group, so a forged report
-	// in its name could not be detected.
+	// A report from a DLQ service must not have a scheduler's figures. The service is not in the consumer group, so a forged
+	// report in its name could not be detected.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
 	if v.failed {
 		return nil, errRange

@@ -207,7 +207,7 @@ func TestDiscardSkipsRecordsSentByCrashedReplay(t *testing.T) {
 
 // A process that was suspended must not mark a replay as ended after another process has resumed it. Otherwise an
 // operator could discard records that are still being replayed.
-func TestFormerOwnerCannotEndResumedReplay(t *testing.T) {
+func TestProcessCannotEndReplayThatAnotherHasResumed(t *testing.T) {
 	x := newSharedStore(t)
 	suspended, second := x.process(0, nil), x.process(time.Hour, nil)
 	wait, stop := x.background(slowReplay(suspended))

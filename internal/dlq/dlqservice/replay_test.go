@@ -116,7 +116,7 @@ func TestReplaySendsDeadLetters(t *testing.T) {
 	})
 }
 
-func TestRejectedReplayRecordsStayOpen(t *testing.T) {
+func TestDeadLetterStaysOpenIfTargetRejectsItsReplay(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		origin := testkafka.UniqueName(t)
 		b.CreateTopic(origin, 1, map[string]string{"max.message.bytes": "2000"})
@@ -150,7 +150,7 @@ func TestReplayToMissingTopicIsRefused(t *testing.T) {
 	})
 }
 
-func TestShowDetectsRecreatedTopic(t *testing.T) {
+func TestDeadLetterIsShownAsGoneIfDLQTopicWasRecreated(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		origin := testkafka.UniqueName(t)
 		topic := origin + "-dlq"

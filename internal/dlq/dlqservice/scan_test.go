@@ -121,7 +121,7 @@ func TestScanReadsSpringAndConnectDLQs(t *testing.T) {
 	})
 }
 
-func TestScanSinceSkipsOlderOffsets(t *testing.T) {
+func TestScanWithSinceFilterDoesNotReadOlderRecords(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t) + "-dlq"
 		b.CreateTopic(topic, 1, nil)

@@ -58,7 +58,7 @@ func (f *fixture) begin(ctx context.Context, request string) <-chan *httptest.Re
 
 const cancelAll = `POST /pending/cancel {"by": "anna", "all": true}`
 
-func TestOnlyOneScanRunsAtATime(t *testing.T) {
+func TestSecondConcurrentSearchOrChangeGetsHTTP429(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := serveEndless(t)
 		for range 2 { // the second round shows that the first released its concurrency slots

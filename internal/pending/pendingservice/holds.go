@@ -47,8 +47,8 @@ func (s *Service) Holds(ctx context.Context, c Caller, topics []string) (*admin.
 // HeldCounts has the counts of held records by partition. A key is a position with offset 0.
 type HeldCounts = map[delay.Position]pending.HeldCount
 
-// CountHeld counts how many held records the operator's choice would send and drop. With an error, it still returns the
-// partitions counted so far.
+// CountHeld previews a decision about the records that wait for an operator: it counts how many the choice would send and drop.
+// With an error, it still returns the partitions counted so far.
 func (s *Service) CountHeld(ctx context.Context, c Caller, held []admin.HeldPartition, choice admin.Choice) (HeldCounts, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTimeout, fmt.Errorf("no result within %v", countTimeout))
 	defer cancel()

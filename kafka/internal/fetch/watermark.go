@@ -22,7 +22,7 @@ func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int
 	f.mu.Lock()
 	closed := f.closed
 	if !closed {
-		f.wg.Add(1) // Close must wait, because attach may start goroutines.
+		f.wg.Add(1) // Close must wait for this call, which may start a broker's fetch goroutines.
 		defer f.wg.Done()
 	}
 	f.mu.Unlock()

@@ -130,8 +130,8 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
 		states, err := c.lookup.Topics(ctx, topics...)
 		if err == nil {
-			// Believe that a known topic is gone only on the last try, because a broker that has just started may not know every
-			// topic.
+			// A broker that has just started may not know every topic. So accept a response that lacks a known topic only on the
+			// last try.
 			late := time.Now().Add(backoff).After(deadline)
 			if c.update(topics, states, late) {
 				return nil

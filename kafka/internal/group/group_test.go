@@ -182,7 +182,7 @@ func TestSlowJoinIsLoggedOnce(t *testing.T) {
 	require.Equal(t, 1, told.Len())
 }
 
-func TestGroupFetchesNoRecords(t *testing.T) {
+func TestConsumerGroupClientSendsNoFetchRequests(t *testing.T) {
 	t.Parallel()
 	// sarama's group only assigns partitions. Any records that it fetched would waste memory and never reach
 	// the scheduler.

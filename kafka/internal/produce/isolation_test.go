@@ -223,7 +223,7 @@ func TestUnreachableBrokersFailRecordsAsTransient(t *testing.T) {
 	require.NoError(t, closeProducer(t, p, time.Second))
 }
 
-func TestImmediateCloseReportsEveryRecord(t *testing.T) {
+func TestCloseRightAfterProduceReportsOutcomeOfEveryRecord(t *testing.T) {
 	c := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "short"))
 	for i := range 20 {
 		p, acks := testProducer(t, c, nil)

@@ -95,8 +95,8 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 	case s.action == actionFail:
 		p.skipped = 0 // Any later retry resends from the oldest batch.
 	case p.skipped > 0:
-		// This batch was resent to find out whether the earlier batches were written (see probeNext), and the broker rejected it.
-		// Try the same with the next batch if possible; otherwise resend all batches under a new producer id or epoch.
+		// This batch was resent out of order, because its success would prove that the earlier batches were written (see probeNext).
+		// The broker rejected it. Try the next batch if possible; otherwise resend all batches under a new producer id or epoch.
 		s.action = actionResequence
 	}
 	p.deferred = s

@@ -111,7 +111,7 @@ func (tt *topicTable) handleMetadata(v metadataUpdate, now time.Time) {
 		tv := &v.topics[i]
 		t := tt.byName[tv.name]
 		if t == nil && tv.err != nil {
-			continue // Keep no state for a topic that only a failed Resolve asked for.
+			continue // The lookup failed and no record was produced to this topic, so keep no state for it.
 		}
 		if t == nil {
 			t = tt.get(tv.name, now)
@@ -260,7 +260,7 @@ func (t *topicState) idle() bool {
 }
 
 // evict drops an idle topic's state and requests a new producer id. The topic's sequence numbers will restart at 0, and under the
-// old id brokers would drop those batches as duplicates. (An epoch bump instead is unsafe; see inDoubt.)
+// old id brokers would drop those batches as duplicates. Bumping the producer epoch instead is unsafe; see sequencer.inDoubt.
 func (tt *topicTable) evict(name string, t *topicState) {
 	tt.forget(name, t)
 	tt.sequencer.renewIdentity(false)

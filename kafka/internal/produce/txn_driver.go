@@ -142,8 +142,8 @@ func (d *txnDriver) endPrevious(ctx context.Context) error {
 	return nil
 }
 
-// commit sends EndTxn for the pending commit, and replies to the transaction's calls once the outcome is known. It returns
-// an error only while the outcome is unknown; the caller must then try again, never abort.
+// commit sends EndTxn for the pending commit. Once the outcome is known, it passes that to the goroutines that wait for the
+// transaction. It returns an error only while the outcome is unknown; the caller must then try again, never abort.
 func (d *txnDriver) commit(ctx context.Context) error {
 	s := &d.state
 	e := s.committing

@@ -36,7 +36,7 @@ type view struct {
 	brokers   map[int32]string
 
 	compared bool  // the other brokers were asked too
-	doubt    error // why the other brokers' metadata could not be shown to match, or nil
+	doubt    error // why the other brokers did not confirm this metadata, or nil
 	// missingSince is when the brokers first agreed that the topic does not exist.
 	missingSince time.Time
 }

@@ -19,8 +19,8 @@ const (
 	minRefetching     = 256
 	maxRefetching     = 16384
 	// Due records that wait for a payload refetch may use 1/allRefetchingDivisor of the memory budget, in all partitions together.
-	// Beyond that, a partition may use 1/ownRefetchingDivisor of its own memory share, and always enough for leastRefetching
-	// records.
+	// Once that is used up, each partition is limited to 1/ownRefetchingDivisor of its own memory share, but never to fewer than
+	// leastRefetching records.
 	allRefetchingDivisor = 8
 	ownRefetchingDivisor = 4
 	leastRefetching      = 8
@@ -36,7 +36,7 @@ type backlog struct {
 	evictions interface{ Add(float64) }
 	log       *zap.Logger
 	capacity  int // the most records that may wait for a refetch at once
-	fit       int // the highest value of capacity that the memory budget allows
+	fit       int // the upper limit that the memory budget puts on the field capacity
 	boot      time.Duration
 
 	allRefetching *atomic.Int64 // due records of all partitions that wait for a refetch
@@ -101,8 +101,8 @@ func (b *backlog) bytes() int64 {
 	return n
 }
 
-// readyUnlimited counts the records ready to be sent; when there are many, Store.Pop takes due records from the index more slowly.
-// Paused or rate-limited lanes and those in a slow start are not counted: they need all their due records to compute a rate.
+// readyUnlimited counts the records ready to be sent. When there are many, Store.Pop takes due records from the index more slowly.
+// Lanes that are paused, rate-limited or in a slow start are left out, because they need all their due records to compute a rate.
 func (b *backlog) readyUnlimited() (n int) {
 	for _, l := range b.active {
 		if l.state() == admission.Unlimited {
@@ -219,8 +219,8 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	for _, e := range entries {
 		at := tie{e.Due, l.id}
 		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
-		// If an earlier record has lost its payload, drop this entry's payload too, so that the entry queues behind it. But keep
-		// the payload if a record with the same due time and a higher offset would then overtake the entry.
+		// If an earlier record's payload was evicted, evict this entry's too, so that the entry queues behind that record. But do
+		// not evict it if a record with the same due time and a higher offset would then be sent first.
 		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && q.keys.popped.Less(e.Key())
 		switch {
 		case follows && i == len(ties[at]) && e.Offset >= ready[e.Due]:

@@ -10,10 +10,10 @@ const (
 // hourCounts counts the entries of the index by the hour in which they are due. Counting them
 // on request would mean reading the whole index. The zero value is empty.
 type hourCounts struct {
-	byHour map[int64]int // by hours since the epoch; no count is 0
+	byHour map[int64]int // by hours since the epoch; hours without records have no entry
 	peak   int           // the most entries that byHour has had
 
-	// unsaved is a count for this hour that is not in byHour yet. It saves a map update for consecutive records of one hour.
+	// unsaved is a count not yet added to byHour[hour]. It saves a map update for consecutive records due in the same hour.
 	hour    int64
 	unsaved int
 }

@@ -72,7 +72,7 @@ func TestBrokerStopsOnClosedStdin(t *testing.T) {
 	require.False(t, listens(addr))
 }
 
-func TestBrokerDiesWithAKilledProcess(t *testing.T) {
+func TestBrokerStopsWhenItsLauncherIsKilled(t *testing.T) {
 	t.Parallel()
 	for name, sig := range map[string]syscall.Signal{"SIGKILL": syscall.SIGKILL, "SIGTERM": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
