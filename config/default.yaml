@@ -213,8 +213,8 @@ sources:
     # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/carry.md).
     carry: false
     # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
-    # key. With partition, it also ends one with another key in its partition, which is the degraded reason name_collision.
-    # Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+    # key. With partition, the name alone must match within the partition; a match between different keys is reported as the
+    # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
     # One of: partition, key.
     names: partition
     # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
@@ -338,8 +338,8 @@ schedules:
   # memory, in addition to memory.budget. A schedule that does not fit is dead-lettered and has no runs.
   # Range: 1KiB to 1TiB.
   max_bytes: 64MiB
-  # missed_after is the shortest interruption that counts as downtime, to which schedule-missed applies.
-  # After a shorter one, such as a failover, every run is sent late.
+  # missed_after is the shortest interruption after which a schedule's schedule-missed header decides what
+  # happens to its missed runs. After a shorter interruption, such as a failover, every run is sent late.
   # Range: 2s to 1d.
   missed_after: 1m
   # max_missed is the most runs that a schedule with schedule-missed: all makes up for after downtime.
@@ -416,8 +416,9 @@ forward:
   # whichever is longer. A higher value makes fewer and larger requests to a busy or distant broker.
   # Range: 0s to 1s.
   linger: 5ms
-  # precision is the interval at whose multiples due records are sent, never early. A higher value makes fewer and larger
-  # requests, which saves CPU time and makes records later (docs/operate/operations.md). It is whole milliseconds.
+  # precision rounds the time of sending up to a multiple of this interval, so no record is early. A higher
+  # value makes fewer and larger requests, which saves CPU time but makes records later
+  # (docs/operate/operations.md). It must be whole milliseconds.
   # Range: 1ms to 250ms.
   precision: 1ms
   # request_timeout is how long a broker may take to acknowledge a produce request. A request
@@ -603,9 +604,9 @@ http:
     cert_file: ""
     # key_file is the unencrypted PEM private key for cert_file.
     key_file: ""
-  # token is the operators' token, sent as "Authorization: Bearer TOKEN". If a token or a role in access is
-  # set, all routes except /livez and /readyz need one. To callers without, /readyz shows only readiness,
-  # its reason and the number of degraded parts.
+  # token is the operators' token, sent as "Authorization: Bearer TOKEN". Once a token or a role in access is
+  # set, all routes except /livez and /readyz need a token or a user with a role. To other callers, /readyz
+  # shows only readiness, its reason and the number of degraded parts.
   token: ""
   # token_file is a file containing the token. It is reread for every request.
   token_file: ""
@@ -629,9 +630,9 @@ http:
 # access gives roles in the console and the APIs to the users of an authenticating proxy, such as
 # oauth2-proxy (docs/guides/console.md). Once anybody has a role, every request needs a user or a token.
 access:
-  # proxies lists the IP addresses or CIDR networks of trusted proxies. Only the TCP peer is compared.
-  # Anything at such an address can act as any user. Their X-Forwarded-For names the client for the limit
-  # on login attempts; if no user or group has a role, that is all they are trusted for.
+  # proxies lists the IP addresses or CIDR networks of trusted proxies, which are compared with the TCP peer's address.
+  # Anything at such an address can act as any user. The limit on login attempts takes the client's address from a
+  # trusted proxy's X-Forwarded-For header. If no user or group has a role, proxies are trusted only for that header.
   proxies: []
   # user_header is the header in which the proxy sends the user's name. The proxy must remove it from
   # the requests of clients.
@@ -657,9 +658,9 @@ console:
   # prefix also serves the console at PREFIX/ui/, for a proxy that forwards its path unchanged,
   # such as /ops/scheduler. A proxy that removes its prefix needs no setting.
   prefix: ""
-  # hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the
-  # console answers only to these, localhost and IP addresses, which prevents DNS rebinding. So do the
-  # APIs for the users of a proxy.
+  # hosts lists the names that a proxy on the same machine sends in the Host header. On loopback the console
+  # answers only to these names, localhost and IP addresses, which prevents DNS rebinding. The same check
+  # applies to API requests from a proxy's users.
   hosts: []
   # trace_url is the address of a trace in your tracing system, such as https://jaeger.example.com/trace/{trace_id}.
   # The page of a record with a traceparent header links to it, with {trace_id} and {span_id} filled in.
