@@ -241,7 +241,7 @@ func TestRollingConfigChangeCausesNoDuplicates(t *testing.T) {
 	})
 }
 
-func TestLiveMemberRecoversFromLostProgressTopic(t *testing.T) {
+func TestLosingProgressTopicWhileRunningCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*progressWorld){"deleted": (*progressWorld).replaceTopic, "truncated": (*progressWorld).truncate} {
 		for traffic, n := range map[string]int{"busy": 8000, "idle": 0} {
@@ -314,7 +314,7 @@ func TestRestartHoldsRecordsIfProgressTopicIsLost(t *testing.T) {
 	}
 }
 
-func TestMemberWaitsForUnreadableProgressTopic(t *testing.T) {
+func TestMemberIsDegradedUntilProgressTopicIsReadable(t *testing.T) {
 	t.Parallel()
 	for text, begin := range map[string]func(b *testkafka.FakeCluster, topic string) (end func()){
 		"grant Read": func(b *testkafka.FakeCluster, topic string) func() {

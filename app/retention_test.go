@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-func TestDelayBeyondRetentionIsReported(t *testing.T) {
+func TestDelayBeyondRetentionWarnsInSendCheckAndHealth(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t) + "-delay"
 		b.CreateTopic(topic, 1, map[string]string{"retention.ms": "86400000"})

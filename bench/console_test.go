@@ -22,7 +22,7 @@ func serving(t *testing.T, pages ...string) (*process, *atomic.Int64) {
 	return &process{Scheduler: proc.Scheduler{Addr: server.Listener.Addr().String()}}, requests
 }
 
-func TestPageLoadIsTimedUntilContentAppears(t *testing.T) {
+func TestConsolePageTimingPollsUntilExpectedTextAppears(t *testing.T) {
 	p, requests := serving(t, "999", `10,000,050 <span class="spinner">`, "10,000,050")
 
 	err := try(func() { p.timePage(t.Context(), overviewPage, withCommas(10_000_050)) })

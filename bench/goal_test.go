@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBenchmarkValueIsJudgedByRequirementAndOptionalGoal(t *testing.T) {
+func TestBenchmarkFigureIsRatedMissedPassOrGoalMet(t *testing.T) {
 	atMost := goal{must: 1.3, aim: 1.1}
 	atLeast := goal{must: 190_000, aim: 400_000, atLeast: true, unit: "/s"}
 	for _, c := range []struct {
@@ -47,7 +47,7 @@ func verdicts(r *report) (all []string) {
 	return all
 }
 
-func TestRateAndTimeLimitsAreWaivedOnSlowMachine(t *testing.T) {
+func TestSlowMachineWaivesAbsoluteButNotRatioRequirements(t *testing.T) {
 	const missed, unenforced = "MISSED", "missed, not enforced"
 	fine := machine{CopyRate: 400_000, Probed: true, IdleP99: 4}
 	require.Equal(t, []string{missed, missed, missed}, verdicts(slow(fine)))
@@ -64,7 +64,7 @@ func TestRateAndTimeLimitsAreWaivedOnSlowMachine(t *testing.T) {
 	}
 }
 
-func TestQuickRunIgnoresMissedPerformanceLimits(t *testing.T) {
+func TestQuickBenchmarkPassesDespiteMissedSpeedRequirements(t *testing.T) {
 	r := slow(machine{CopyRate: 400_000, Probed: true})
 	r.Quick = true
 	require.Equal(t, []string{"missed, not enforced", "missed, not enforced", "MISSED"}, verdicts(r))
@@ -73,7 +73,7 @@ func TestQuickRunIgnoresMissedPerformanceLimits(t *testing.T) {
 	require.False(t, r.missed())
 }
 
-func TestMemoryPerRecordAddsBackBytesFreedByEviction(t *testing.T) {
+func TestMemoryPerRecordFigureIsNotLoweredByEvictedPayloads(t *testing.T) {
 	b := &bench{report: new(report), stderr: io.Discard, o: options{far: 10_000_000}}
 	b.reportFarMemory(
 		footprint{resident: 300 << 20, far: 1_000_000, payload: 200 << 20},
@@ -86,7 +86,7 @@ func TestMemoryPerRecordAddsBackBytesFreedByEviction(t *testing.T) {
 	require.Equal(t, "MISSED", b.report.Figures[1].verdict(), "nothing went beyond the budget")
 }
 
-func TestLatenessGoalIsNotMetIfLoadWasSpreadOverTooLong(t *testing.T) {
+func TestLatenessGoalIsNotMetIfDueTimesAreTooSpreadOut(t *testing.T) {
 	late := deliveries{{appended: 50}, {number: 1, appended: 60}}
 	for span, verdict := range map[int]string{1500: "pass", 500: "pass, goal met"} {
 		b := &bench{report: new(report), stderr: io.Discard, o: options{far: 2, span: time.Duration(span) * time.Second}}

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestSizeConstantsMatchStructSizes(t *testing.T) {
+func TestMemoryAccountingConstantsEqualStructSizes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, uintptr(entryBytes), unsafe.Sizeof(entry{}))
 	require.Equal(t, uintptr(slotBytes), unsafe.Sizeof(delay.Message{}))
@@ -20,7 +20,7 @@ func TestSizeConstantsMatchStructSizes(t *testing.T) {
 }
 
 // Growing an empty slice by n bytes rounds its capacity up to the allocator's size class for n.
-func TestSizeClassesMatchRuntime(t *testing.T) {
+func TestAllocationEstimateEqualsGoAllocatorSizeClass(t *testing.T) {
 	t.Parallel()
 	for n := 1; n < 100_000; n += 1 + n/100 {
 		require.Equal(t, int64(cap(append([]byte(nil), make([]byte, n)...))), allocated(n), "%d bytes", n)
@@ -33,7 +33,7 @@ func TestSizeClassesMatchRuntime(t *testing.T) {
 
 // Whatever their due times, records use no more heap than Cost and Index.Bytes report. The test subtracts completedBytes
 // from Cost, because package offset allocates that part.
-func TestHeapUseNeverExceedsReportedCost(t *testing.T) {
+func TestHeapUseNeverExceedsBytesChargedToMemoryBudget(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

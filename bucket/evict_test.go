@@ -69,7 +69,7 @@ func TestEvictSparesRecordsBeingDelivered(t *testing.T) {
 
 // If many records are due at once, Evict frees only about the requested bytes, from the last of those records. Repeated
 // small calls must not each scan all the records.
-func TestEvictFreesLittleMoreThanAskedIfManyAreDueAtOnce(t *testing.T) {
+func TestEvictFreesOnlyPartOfBurstWithSameDueTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -158,7 +158,7 @@ func TestPopDueReturnsEvictedRecordsWithoutPayloads(t *testing.T) {
 
 // A burst of a million records at one instant is promoted in offset order. Each call's time depends on the
 // records that it promotes, not on the size of the burst.
-func TestBurstIsRefetchedInOffsetOrder(t *testing.T) {
+func TestMillionRecordsDueAtOnceAreRefetchedInOffsetOrder(t *testing.T) {
 	const n, piece = 1_000_000, 10_000
 	x := farIndex()
 	for i := range int64(n) {

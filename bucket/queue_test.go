@@ -40,7 +40,7 @@ func TestQueueIsFIFO(t *testing.T) {
 	require.Empty(t, q.Pop(1, nil))
 }
 
-func TestQueueUsesAtMostThreeBytesPerKey(t *testing.T) {
+func TestQueueStoresDueTimeAndOffsetInAtMostThreeBytes(t *testing.T) {
 	const n = 1_000_000
 	before := heapBytes()
 	var q Queue

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestIndexSampleIncludesRecordsWithEvictedPayloads(t *testing.T) {
+func TestUnlimitedIndexSampleYieldsEveryRecordInDueRange(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 7))
@@ -51,7 +51,7 @@ func TestIndexSampleIncludesRecordsWithEvictedPayloads(t *testing.T) {
 	}
 }
 
-func TestPartialSampleOfIndexEstimatesRecordsPerLane(t *testing.T) {
+func TestPartialIndexSampleEstimatesLaneSizesWithin10Percent(t *testing.T) {
 	const n, limit = 60_000, 2000
 	for name, x := range map[string]*Index{"near": New(), "far": farIndex()} {
 		r := rand.New(rand.NewPCG(1, 7))
@@ -67,7 +67,7 @@ func TestPartialSampleOfIndexEstimatesRecordsPerLane(t *testing.T) {
 	}
 }
 
-func TestQueueIteratorSkipsPoppedKeys(t *testing.T) {
+func TestQueueIteratorYieldsOnlyEntriesNotYetPopped(t *testing.T) {
 	var q Queue
 	for i := range int64(5000) {
 		q.Push(Key{Due: t0 + 7*i, Offset: i})

@@ -55,7 +55,7 @@ func TestLibraryDelayedRecordsParseToExpectedTargetAndDueTime(t *testing.T) {
 }
 
 // The libraries refuse only what the scheduler would dead-letter.
-func TestSchedulerRefusesEverySendThatLibrariesReject(t *testing.T) {
+func TestSchedulerRefusesEveryRecordThatLibrariesWillNotSend(t *testing.T) {
 	each(t, "bad_send", func(t *testing.T, v send) {
 		c := v.Call
 		v.Want = record{Topic: "orders-delay", Headers: c.Headers.with(delay.HeaderTargetTopic, c.Topic).
@@ -77,7 +77,7 @@ func TestSchedulerRecognisesOnlyValidLibraryCancels(t *testing.T) {
 }
 
 // A new event that fails is at its first attempt, and nothing on it names another origin.
-func TestLibraryNewEventInheritsNoFailureHistory(t *testing.T) {
+func TestRecordDerivedFromRetriedOneStartsAtAttemptOne(t *testing.T) {
 	each(t, "new_event", func(t *testing.T, v struct{ Want headers }) {
 		event := record{Topic: "invoices", Headers: v.Want}.read()
 		require.False(t, (&delay.Rules{Retry: true}).MeantForUs(event.Headers))
@@ -85,7 +85,7 @@ func TestLibraryNewEventInheritsNoFailureHistory(t *testing.T) {
 	})
 }
 
-func TestLibrariesAndGoConsumerReadAndWriteSameTopics(t *testing.T) {
+func TestLibrariesAndGoConsumerDeriveSameTopicNames(t *testing.T) {
 	each(t, "subscription", func(t *testing.T, v struct {
 		Group                 string
 		Topics, Reads, Writes []string
@@ -123,7 +123,7 @@ func (v consumed) failure() *delay.Failure {
 	}
 }
 
-func TestLibrariesAndGoConsumerHandleSameRecords(t *testing.T) {
+func TestLibrariesAndGoConsumerAgreeOnWhichRecordsToSkip(t *testing.T) {
 	each(t, "handled", func(t *testing.T, v consumed) {
 		o := retry.ConsumerOptions{Group: v.Group, Topics: []string{v.Topic}}
 		require.Equal(t, v.Handled, slices.Contains(o.Reads(), v.Record.Topic))
@@ -146,7 +146,7 @@ func TestLibrariesAndGoWriteSameRetriesAndDeadLetters(t *testing.T) {
 	})
 }
 
-func TestLibrariesAndGoWriteSamePositionOnlyDeadLetter(t *testing.T) {
+func TestLibrariesAndGoWriteSameDeadLetterIfValueIsOmitted(t *testing.T) {
 	each(t, "pointer", func(t *testing.T, v consumed) {
 		out := v.failure().Pointer(v.Record.read(), delay.DeadLetterTopic(v.Topic), delay.Reason(v.Reason))
 		require.Equal(t, delay.Outgoing{Topic: v.Want.Topic, Key: v.Want.Key, Headers: v.Want.Headers.list()}, out)

@@ -45,7 +45,7 @@ func TestUnknownKeySuggestsNearest(t *testing.T) {
 	}
 }
 
-func TestWrongYAMLTypeIsRejected(t *testing.T) {
+func TestMismatchedYAMLTypeErrorNamesExpectedType(t *testing.T) {
 	for text, want := range map[string]string{
 		"kafka: localhost:9092":                       `kafka is "localhost:9092" (scheduler.yaml:1): want a mapping of keys to values`,
 		"kafka: [a]":                                  "kafka (scheduler.yaml:1): want a mapping of keys to values",
@@ -62,7 +62,7 @@ func TestWrongYAMLTypeIsRejected(t *testing.T) {
 	}
 }
 
-func TestErrorsAfterBadListItemHaveCorrectIndex(t *testing.T) {
+func TestErrorsKeepYAMLListIndexAfterMalformedItem(t *testing.T) {
 	require.Equal(t, []string{
 		`sources[0] is "oops" (scheduler.yaml:2): want a mapping of keys to values`,
 		`sources[1].base is "now" (scheduler.yaml:4): want timestamp or origin-time`,

@@ -66,7 +66,7 @@ sources:
 	require.Equal(t, Default(), load(t, Default().Show()))
 }
 
-func TestLoadReadsEveryKey(t *testing.T) {
+func TestLoadCopiesEveryYAMLSettingIntoConfigStruct(t *testing.T) {
 	c := load(t, `
 kafka: {brokers: [a:9092, b:9093], client_id: me, version: 3.7.2, metadata_refresh: 5s, max_decompressed_batch: 1GiB}
 group: {id: g, instance_id: i-0, derive_instance_id: false, session_timeout: 45s, rebalance_timeout: 2m, rebalance_drain: 500ms, create_topics: false}

@@ -31,7 +31,7 @@ func TestProgressTopicIsUsedUnlessTurnedOff(t *testing.T) {
 	}
 }
 
-func TestBadProgressSettingsAreRejected(t *testing.T) {
+func TestInvalidProgressTopicSettingsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`progress: {enabled: maybe}`:                                          "progress.enabled",
 		`{progress: {enabled: true}, commit: {format: ds1}}`:                  "while commit.format is ds1",

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLimitAcceptsRateWithUnit(t *testing.T) {
+func TestTargetRateLimitParsesPerSecondMinuteOrHour(t *testing.T) {
 	for text, want := range map[string]TargetLimit{
 		"500": {Rate: 500}, "500/s": {Rate: 500}, "1e+06": {Rate: 1e6}, "30/m": {Rate: 30, Per: time.Minute},
 		"100/h": {Rate: 100, Per: time.Hour}, "0.5": {Rate: 1, Per: 2 * time.Second}, "2.5/s": {Rate: 5, Per: 2 * time.Second},
@@ -47,7 +47,7 @@ func TestInvalidRateLimitErrorShowsConfigKeyValueAndFix(t *testing.T) {
 	}
 }
 
-func TestAlertRateAcceptsUnit(t *testing.T) {
+func TestAlertRateThresholdIsConvertedToPerMinute(t *testing.T) {
 	for text, want := range map[string]int{"0": 0, "100": 100, "100/m": 100, "2/s": 120, "600/h": 10} {
 		c, err := build("f", nil, map[string]string{"dead_letters.alerts.rate": text})
 		require.NoError(t, err, text)

@@ -17,7 +17,7 @@ func storeFiles(t *testing.T) files {
 	return f
 }
 
-func TestBadKeyStoreOrKerberosSettingsAreRejected(t *testing.T) {
+func TestInvalidTLSKeyStoreOrKerberosSettingsAreRejected(t *testing.T) {
 	f := storeFiles(t)
 	tls := func(keys string) string { return "kafka: {tls: {enabled: true, " + keys + "}}" }
 	gssapi := func(keys string) string { return "kafka: {sasl: {mechanism: gssapi, " + keys + "}}" }

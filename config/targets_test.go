@@ -22,7 +22,7 @@ func TestFirstMatchingRateLimitApplies(t *testing.T) {
 	require.Equal(t, c.Targets, shown.Targets)
 }
 
-func TestBadTargetSettingsNameTheirKey(t *testing.T) {
+func TestInvalidTargetSettingErrorNamesItsConfigKey(t *testing.T) {
 	for text, key := range map[string]string{
 		`targets: {limits: [{topics: [a]}]}`:               "targets.limits[0].rate",
 		`targets: {limits: [{topics: [a], rate: 5/x}]}`:    "targets.limits[0].rate",

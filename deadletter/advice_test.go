@@ -49,7 +49,7 @@ func tallies(pairs ...any) []deadletter.Tally {
 	return ts
 }
 
-func TestStatsAdviceNamesDominantCause(t *testing.T) {
+func TestDeadLetterStatsGiveAdviceOnMostCommonFailure(t *testing.T) {
 	for name, tt := range map[string]struct {
 		stats     deadletter.Stats
 		temporary float64

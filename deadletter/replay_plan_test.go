@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestReplayTargetDependsOnRequestAndOriginalTopic(t *testing.T) {
+func TestReplayGoesToRequestedTopicOrElseWhereRecordFailed(t *testing.T) {
 	for _, c := range []struct {
 		name, born, group, want string
 		to                      Target
@@ -103,7 +103,7 @@ func (payLayout) Locate(topic string) (string, delay.Role) {
 	return delay.Locate(topic)
 }
 
-func TestReplayTargetsUseConfiguredTopicNames(t *testing.T) {
+func TestReplayGoesToCustomNamedBusinessAndRetryTopics(t *testing.T) {
 	for _, c := range []struct {
 		born, want string
 		to         Target

@@ -81,7 +81,7 @@ func TestReplaySendsOnceIfTxnCommitOutcomeIsUnknown(t *testing.T) {
 	})
 }
 
-func TestReplaySurvivesShortOutages(t *testing.T) {
+func TestReplaySendsEachRecordOnceDespiteShortOutages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		tries := 0
@@ -237,7 +237,7 @@ func TestFencedReplayStops(t *testing.T) {
 	})
 }
 
-func TestReplayIsRefusedIfLastReplayUsedAnotherStore(t *testing.T) {
+func TestReplayIsRefusedIfLastOneUsedOtherIncidentStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newReplayEnv()
 		first, _ := w.process(0)
@@ -266,7 +266,7 @@ func (j slowEnd) End(ctx context.Context, id string, s ReplayState, why string) 
 	return j.Journal.End(ctx, id, s, why)
 }
 
-func TestReplayEndIsRecordedDespiteSlowStore(t *testing.T) {
+func TestReplayEndsAsDoneEvenIfIncidentStoreIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newReplayEnv().process(0)
 		r.journal = slowEnd{r.journal}

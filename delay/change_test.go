@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestOperatorAuditHeaderIsNotForwarded(t *testing.T) {
+func TestDelayChangeHeaderIsStrippedFromOutgoingRecords(t *testing.T) {
 	t.Parallel()
 	id, rules := [16]byte{1}, delayRules()
 	original := record("orders-delay", headers("x", "y", "delay-change", "old", "target-topic", "orders", "delay-ms", "1"))

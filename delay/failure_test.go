@@ -69,7 +69,7 @@ func TestDeadLetterOfOversizeRecordHasPositionInsteadOfValue(t *testing.T) {
 
 // The scheduler would refuse these retry counts. Failure.Retry overwrites them, so that the record is still
 // retried.
-func TestRetryRecordGetsValidCountDespiteInvalidCountHeader(t *testing.T) {
+func TestRetryOverwritesMalformedRetryCountHeader(t *testing.T) {
 	for name, tt := range map[string]struct {
 		headers []delay.Header
 		want    string
@@ -101,14 +101,14 @@ func TestRetryRecordGetsValidCountDespiteInvalidCountHeader(t *testing.T) {
 	}
 }
 
-func TestInvalidFailureTimeIsReplaced(t *testing.T) {
+func TestMalformedFirstFailureTimeHeaderIsResetToNow(t *testing.T) {
 	for _, v := range []string{"x", "-1", "1790000000", "", "99999999999999999999"} {
 		out := down("").Retry(record("orders", headers("first-failure-time", v)), "orders-retry")
 		require.Equal(t, strconv.FormatInt(now, 10), valueOf(out.Headers, "first-failure-time"), v)
 	}
 }
 
-func TestErrorTextsAreTruncated(t *testing.T) {
+func TestLongErrorMessageAndStackHeadersAreTruncated(t *testing.T) {
 	f := down(strings.Repeat("é", 1<<19))
 	f.Message, f.Class = strings.Repeat("界", 1<<18), strings.Repeat("c", 1<<20)
 	out := f.Retry(record("orders", nil), "orders-retry")
@@ -120,7 +120,7 @@ func TestErrorTextsAreTruncated(t *testing.T) {
 
 // An application that copies headers from input to output passes on another topic's failure headers. Trusting
 // those headers would send the retry to the other topic, with its attempts already used up.
-func TestFailureHeadersOfAnotherTopicAreDropped(t *testing.T) {
+func TestRetryHeadersInheritedFromAnotherTopicAreReset(t *testing.T) {
 	rec := record("orders", headers("a", "b", "original-topic", "carts", "original-partition", "0", "original-offset", "5", "retry-count", "4", "retry-attempt", "5", "retry-excused", "4"))
 	out := down("").Retry(rec, "orders-retry")
 	requireHeader(t, out.Headers, "a", "b")
@@ -151,7 +151,7 @@ func TestRetryReturnsToItsTopicDespiteWrongOriginalTopicHeader(t *testing.T) {
 
 // Regression test F-11: another framework appended the same headers on every retry, until the record
 // was too large to publish.
-func TestF11_RetriesDoNotGrowRecord(t *testing.T) {
+func TestF11_RepeatedRetriesDoNotAccumulateHeaders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rec := &delay.Record{Topic: "orders", Offset: rapid.Int64Range(0, 1<<50).Draw(t, "offset"), Timestamp: base, Headers: drawHeaders(t)}
 		f := down(strings.Repeat("s", rapid.IntRange(0, 1<<20).Draw(t, "stack")))

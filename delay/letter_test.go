@@ -15,7 +15,7 @@ func at(topic string, partition int32, offset int64) delay.Position {
 	return delay.Position{Topic: topic, Partition: partition, Offset: offset}
 }
 
-func TestReadLetterDecodesSchedulerHeaders(t *testing.T) {
+func TestSchedulersDeadLetterHeadersAreDecodedIntoFields(t *testing.T) {
 	rec := record("orders-dlq", append(headers(
 		"dlq-reason", "MAX_RETRY_EXCEEDED", "dlq-detail", "5 attempts are allowed; read at orders-retry/3/17", "dlq-time", "1790000000123",
 		"previous-topic", "orders", "replay-count", "2", "replayed-from", "orders-dlq/0/4", "replay-time", "1789999998000"), failed...))
@@ -89,7 +89,7 @@ var goldenLetters = map[string]delay.Letter{
 	"share-group dlq.copies-true":               {Attempts: 1},
 }
 
-func TestReadLetterDecodesOtherFrameworks(t *testing.T) {
+func TestDeadLetterHeadersOfOtherFrameworksAreDecoded(t *testing.T) {
 	read := 0
 	for _, g := range golden {
 		want, ok := goldenLetters[g.file+" "+g.topic]
@@ -113,7 +113,7 @@ func TestReadLetterDecodesOtherFrameworks(t *testing.T) {
 	require.Len(t, goldenLetters, read)
 }
 
-func TestReadLetterSanitisesHeaders(t *testing.T) {
+func TestDecodedDeadLetterHeadersArePrintableAndBounded(t *testing.T) {
 	for _, name := range names {
 		for kind, v := range hostileValues {
 			l := delay.ReadLetter(record("a-dlq", headers(name, v)))

@@ -68,13 +68,13 @@ func TestReplayStripsOtherFrameworksHeaders(t *testing.T) {
 	}
 }
 
-func TestReplayRestartsInvalidReplayCountAndCapsHugeOne(t *testing.T) {
+func TestReplayCountHeaderRestartsIfMalformedAndIsCapped(t *testing.T) {
 	for v, want := range map[string]string{"2147483647": "2147483647", "99999999999999999999": "2147483647", "x": "1", "-5": "1", "": "1", be32(7): "8"} {
 		requireHeader(t, replay(t, toOrders, record("", headers("replay-count", v))).Headers, "replay-count", want)
 	}
 }
 
-func TestDeadLetterWithoutPayloadIsNotReplayed(t *testing.T) {
+func TestReplayFailsIfDeadLetterOmitsOriginalRecordValue(t *testing.T) {
 	rec := record("a-delay", headers("target-topic", "a"))
 	rec.Value = make([]byte, 2<<20)
 	pointer := delay.Pack(rec, nil, nil).Pointer(origin, "a-dlq", refused, now)
@@ -89,7 +89,7 @@ func TestDeadLetterWithoutPayloadIsNotReplayed(t *testing.T) {
 
 // A record that the scheduler refused before any delivery keeps its scheduling headers when it is
 // replayed to its delay topic.
-func TestRefusedRecordKeepsDelayHeadersIfReplayedToDelayTopic(t *testing.T) {
+func TestDeadLetterReplayedToDelayTopicKeepsItsDueTime(t *testing.T) {
 	asked := headers("target-topic", "orders", "deliver-at", strconv.FormatInt(due, 10))
 	rec := record("orders-delay", asked)
 	out := delay.Pack(rec, nil, nil).DeadLetter(delayRules(), origin, "orders-dlq", refused, now, nil)
@@ -101,7 +101,7 @@ func TestRefusedRecordKeepsDelayHeadersIfReplayedToDelayTopic(t *testing.T) {
 	requireNoHeader(t, replay(t, toOrders, letter).Headers, "target-topic", "deliver-at")
 }
 
-func TestDelayedReplayResetsAttempts(t *testing.T) {
+func TestReplayThroughRetryTopicRestartsAtAttemptOne(t *testing.T) {
 	later := delay.Replay{To: "orders-retry", From: at("orders-dlq", 2, 42), At: now, Retry: true, Delay: 90*time.Second + 1}
 	for name, tt := range map[string]struct {
 		headers []delay.Header

@@ -13,7 +13,7 @@ func appendedAt(offset int64, out delay.Outgoing) *delay.Record {
 	return &delay.Record{Topic: out.Topic, Partition: 3, Offset: offset, Timestamp: base + offset, Key: out.Key, Value: out.Value, Headers: out.Headers}
 }
 
-func TestRescheduledCopyChangesOnlyDueTime(t *testing.T) {
+func TestRescheduledRecordIsForwardedLikeOriginalAtNewTime(t *testing.T) {
 	const due = base + 5
 	later := strconv.FormatInt(base+3_600_000, 10)
 	for _, timing := range [][]string{
@@ -51,7 +51,7 @@ func TestRescheduledCopyChangesOnlyDueTime(t *testing.T) {
 	}
 }
 
-func TestRescheduledCopyObeysMaxDelay(t *testing.T) {
+func TestRecordRescheduledBeyondMaxDelayIsRefused(t *testing.T) {
 	original := record("orders-delay", headers("target-topic", "orders", "delay-ms", "1"))
 	last := base + maxDelay.Milliseconds()
 	accept(t, delayRules(), appendedAt(1000, delay.RescheduledCopyOf(original, [16]byte{}, last)))
@@ -59,7 +59,7 @@ func TestRescheduledCopyObeysMaxDelay(t *testing.T) {
 	require.Equal(t, delay.ReasonDelayOutOfRange, ref.Reason)
 }
 
-func TestVerdictRequestRecordAlsoParsesAsCancel(t *testing.T) {
+func TestRequestForCopyVerdictsAlsoParsesAsCancelRecord(t *testing.T) {
 	request := appendedAt(1, delay.VerdictRequest("orders-delay"))
 	require.True(t, delay.IsVerdictRequest(request))
 	require.Equal(t, delay.Cancels, delay.EffectOf(request).Kind)

@@ -62,7 +62,7 @@ func TestRateLimitCountsAcksThatArriveAfterPortCloses(t *testing.T) {
 	})
 }
 
-func TestRateLimitIgnoresDeadLetters(t *testing.T) {
+func TestSendsToDLQAreNotChargedToRateLimit(t *testing.T) {
 	for _, dlqDown := range []bool{false, true} {
 		inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 			m, p := w.metered()

@@ -79,7 +79,7 @@ func TestRecordsAreDeliveredOnceTargetIsCreated(t *testing.T) {
 }
 
 // GiveUpAfter counts from the lane's first error, not from each record.
-func TestMissingTargetTimeoutStartsAtFirstError(t *testing.T) {
+func TestGiveUpTimerOfMissingTargetStartsAtFirstError(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("gone", entry(0, 5))
@@ -162,7 +162,7 @@ type resolver struct {
 func (r *resolver) Resolve(_ context.Context, name string) *Error { return r.answer(name) }
 
 // Returned records must be resent before new ones, for each source and also among equal due times.
-func TestOrderSurvivesTargetOutage(t *testing.T) {
+func TestRecordsArriveInOrderDespiteTargetOutages(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -197,7 +197,7 @@ func TestOrderSurvivesTargetOutage(t *testing.T) {
 	}
 }
 
-func TestRecoveringLaneSendsOnlyAFewRecords(t *testing.T) {
+func TestRecoveringLaneSendsBacklogOnlyAfterProbesAreAcked(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.down = true })
 		o := w.owner("a-delay", 0)
@@ -269,7 +269,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 }
 
 // Responses to records sent before the lane was parked arrive late. They must not change the lane's state.
-func TestAcksOfSendsBeforeFailureDoNotChangeLaneState(t *testing.T) {
+func TestLateAcksNeitherReopenNorParkRecoveringLane(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))
@@ -298,7 +298,7 @@ func TestAcksOfSendsBeforeFailureDoNotChangeLaneState(t *testing.T) {
 }
 
 // Failed records must be resent before newer ones, so Send accepts nothing until Port.Drain has collected them.
-func TestPortAcceptsNothingUntilDrainReturnsFailedRecords(t *testing.T) {
+func TestPortTakesNoNewRecordUntilFailedOnesAreCollected(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "bills"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 5))

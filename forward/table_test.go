@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestIdleLanesAreDropped(t *testing.T) {
+func TestLaneWithoutWaitingRecordsIsRemovedAfterIdleTimeout(t *testing.T) {
 	inBubble(t, Options{IdleAfter: time.Minute}, []string{"orders"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("orders", entry(0, 5))
@@ -42,7 +42,7 @@ func TestLeastRecentlyUsedIdleLaneIsEvicted(t *testing.T) {
 	})
 }
 
-func TestBusyLanesAreNotEvicted(t *testing.T) {
+func TestNewTargetWaitsIfMaxLanesAllHaveRecordsInFlight(t *testing.T) {
 	inBubble(t, Options{MaxLanes: 2}, []string{"t0", "t1", "t2"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		for i := range int64(2) {

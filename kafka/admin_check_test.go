@@ -38,7 +38,7 @@ func TestDescribeTopicsReportsReplicasAndACLs(t *testing.T) {
 	})
 }
 
-func TestDescribeTopicsMarksLeaderlessPartition(t *testing.T) {
+func TestDescribeTopicsGivesLeaderMinusOneIfThereIsNone(t *testing.T) {
 	fake := testkafka.Fake(t)
 	fake.CreateTopic("a", 2, nil)
 	defer fake.Leaderless("a", 1)()
@@ -82,7 +82,7 @@ func TestAdminReadsBrokerVersionsAndConfigs(t *testing.T) {
 	})
 }
 
-func TestAdminDescribesAGroup(t *testing.T) {
+func TestDescribeGroupReturnsStateAndMembersClientIDs(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic, group := startAdmin(t, b), testkafka.UniqueName(t), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)

@@ -65,7 +65,7 @@ func TestBrokerClockRetriesFailedRequest(t *testing.T) {
 	}
 }
 
-func TestBrokerClockFailsOnUnsupportedBroker(t *testing.T) {
+func TestReadingBrokerTimeFailsIfBrokerDoesNotExposeIt(t *testing.T) {
 	w, err := NewBrokerClock(Options{Brokers: testkafka.Fake(t).Addrs()}, "g")
 	require.NoError(t, err)
 	defer w.Close()

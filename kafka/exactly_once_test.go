@@ -57,7 +57,7 @@ func TestBrokerTimeCanBeReadFromTransactionalOffsetCommit(t *testing.T) {
 	require.WithinRange(t, at, before, time.Now())
 }
 
-func TestLastCommittedIgnoresOpenTxn(t *testing.T) {
+func TestLastCommittedOffsetExcludesOffsetsOfOpenTxn(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		ctx, name := t.Context(), testkafka.UniqueName(t)
 		b.CreateTopic(name, 1, nil)

@@ -54,7 +54,7 @@ func requireReadFails(t *testing.T, l *ProgressLog, at offset.Address, gone bool
 	}
 }
 
-func TestProgressLogServesManyPartitionsAtOnce(t *testing.T) {
+func TestConcurrentProgressRecordWritesAreReadBackIntact(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
@@ -82,7 +82,7 @@ func TestProgressLogServesManyPartitionsAtOnce(t *testing.T) {
 	})
 }
 
-func TestOldProgressIsReadableAfterProgressTopicChanges(t *testing.T) {
+func TestProgressRecordsStayReadableAfterSwitchToOtherTopic(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t, kfake.SeedTopics(1, "default", "named"))
 	old, reg := newTestProgressLog(t, b, "default"), prometheus.NewRegistry()
@@ -200,7 +200,7 @@ func lagHighWatermark(b *testkafka.FakeCluster) (end func()) {
 	return func() { ended.Store(true) }
 }
 
-func TestProgressWriteFailsOverToOtherPartition(t *testing.T) {
+func TestProgressWriteUsesNextPartitionIfOneIsUnavailable(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t, kfake.NumBrokers(3))
 	b.CreateTopicOn("p", [][]int32{{0}, {1}, {2}}, nil)

@@ -58,7 +58,7 @@ func TestFixForCompactedTopicAlsoMakesRetentionUnlimited(t *testing.T) {
 }
 
 // An operator may apply the suggested fixes in any order, so all must advise a retention that keeps every pending record.
-func TestAdvisedRetentionKeepsOldestPendingRecord(t *testing.T) {
+func TestEveryAdvisedRetentionExceedsAgeOfPendingRecords(t *testing.T) {
 	for name, c := range map[string]struct {
 		facts  func() Facts
 		policy string
@@ -110,7 +110,7 @@ func TestCheckEstimatesCarriedCopiesOnDisk(t *testing.T) {
 	require.Contains(t, got.Found, "up to 3 versions")
 }
 
-func TestSegmentMsIsLoweredOnlyIfOldestPendingRecordIsYoung(t *testing.T) {
+func TestSegmentMsIsNotLoweredUntilCarryHasCaughtUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		oldest  *Oldest
 		fixable bool

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCheckReportsStatusTopicProblems(t *testing.T) {
+func TestCheckWarnsOfInaccessibleOrMisconfiguredStatusTopic(t *testing.T) {
 	for found, c := range map[string]struct {
 		change func(*StatusTopic)
 		want   Severity
@@ -34,7 +34,7 @@ func TestCheckReportsStatusTopicProblems(t *testing.T) {
 	}
 }
 
-func TestOnlyTimestampTypeOfExistingStatusTopicIsCorrected(t *testing.T) {
+func TestTopicPlanAltersOnlyTimestampTypeOfStatusTopic(t *testing.T) {
 	is := &ExistingTopic{Partitions: 3, Replication: 1, Configs: map[string]string{keyTimestamp: "CreateTime", keyRetention: "1000", keyMinInSync: "1"}}
 	require.Len(t, PlanStatusTopic("s", 3, is).Drift, 1)
 	require.Equal(t, map[string]string{keyTimestamp: "LogAppendTime"}, PlanStatusTopic("s", 3, is).Fixes())

@@ -20,9 +20,9 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, seed))
 }
 
-// TestConsumerCommitsMatchPlainListOfCompletedOffsets compares the watermark and the completed set with a plain list, under completions
+// TestConsumerCommitsMarkOnlyFinishedOffsetsAsComplete compares the watermark and the completed set with a plain list, under completions
 // in any order, restarts and transactional commits.
-func TestConsumerCommitsMatchPlainListOfCompletedOffsets(t *testing.T) {
+func TestConsumerCommitsMarkOnlyFinishedOffsetsAsComplete(t *testing.T) {
 	r := newRand(t)
 	id := offset.TopicID{7}
 	for range 30 {

@@ -13,7 +13,7 @@ func layout(l delay.Layout) func(string) delay.Layout {
 	return func(string) delay.Layout { return l }
 }
 
-func TestFailedRecordsGoToConfiguredTopics(t *testing.T) {
+func TestFailingRecordGoesThroughCustomLadderTopicsToDLQ(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		o := options()
 		o.Layout = layout(delay.Layout{Retry: []string{"unused"}, Ladder: []string{"fast", "slow"}, DeadLetter: "dead", Dialect: delay.Dotted})
@@ -39,7 +39,7 @@ func TestFailedRecordsGoToConfiguredTopics(t *testing.T) {
 	})
 }
 
-func TestInvalidTopicLayoutIsRefused(t *testing.T) {
+func TestConsumerRejectsMissingInvalidOrLoopingRetryTopics(t *testing.T) {
 	for want, l := range map[string]delay.Layout{
 		`the layout of "orders" has no retry topic`:             {},
 		`has "a b", which is not a valid topic name`:            {Retry: []string{"a b"}},

@@ -15,7 +15,7 @@ func (w *harness) lowerRetention(to time.Duration) {
 	w.reportRetention(to)
 }
 
-func TestDeletedRecordsAreCarriedFromMemory(t *testing.T) {
+func TestRecordsDeletedByRetentionAreReappendedFromMemory(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		limits := w.limits()
 		limits.set("b", Limit{Paused: true})
@@ -37,7 +37,7 @@ func TestDeletedRecordsAreCarriedFromMemory(t *testing.T) {
 }
 
 // The copies and new records need memory too, and an evicted payload could not be refetched.
-func TestPayloadsDeletedByKafkaStayInMemory(t *testing.T) {
+func TestPayloadsAreNotEvictedOnceKafkaHasDeletedThem(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -64,7 +64,7 @@ func TestPayloadsDeletedByKafkaStayInMemory(t *testing.T) {
 }
 
 // Young records may be deleted by retention.bytes. Copying them at once would grow the log and cause the next deletion.
-func TestYoungRecordDeletedByKafkaIsNotCarriedAtOnce(t *testing.T) {
+func TestRecordDeletedLongBeforeRetentionIsNotCarriedAtOnce(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.add("", 2*time.Hour)
 		w.start()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestClockJumpIsIgnoredUntilRecordTimestampConfirmsIt(t *testing.T) {
+func TestClockJumpIsIgnoredUntilBrokerTimestampConfirmsIt(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.topic.add("a", 10*time.Second)
@@ -30,7 +30,7 @@ func TestClockJumpIsIgnoredUntilRecordTimestampConfirmsIt(t *testing.T) {
 	})
 }
 
-func TestClockJumpIsTrustedIfOnJumpIsSetToSend(t *testing.T) {
+func TestClockJumpSendsNewlyDueRecordsIfConfiguredTo(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.jump = JumpSend
 		w.start()

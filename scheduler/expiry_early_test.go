@@ -25,7 +25,7 @@ func withBothModes(t *testing.T, f func(t *testing.T, w *harness)) {
 	}
 }
 
-func TestRecordDueAfterDeadlineExpiresWhenRead(t *testing.T) {
+func TestRecordThatExpiresBeforeDueIsDeadLetteredWhenRead(t *testing.T) {
 	withBothModes(t, func(t *testing.T, w *harness) {
 		var refusal *delay.Refusal
 		w.out.arrive = func(_ string, e bucket.Entry) { refusal = e.Message.Refusal() }
@@ -103,7 +103,7 @@ func TestDisablingProgressTopicRepeatsNoExpiredRecord(t *testing.T) {
 	}
 }
 
-func TestExpiryWaitsForDueTimeWithoutProgressTopic(t *testing.T) {
+func TestExpiredRecordGoesToDLQOnlyWhenDueIfNoProgressTopic(t *testing.T) {
 	withProgress(t, false, func(t *testing.T, w *harness) {
 		w.in2003()
 		expired := w.topic.addExpiring(time.Hour, time.Minute)
@@ -168,7 +168,7 @@ func TestRecordExpiresWhileTargetIsPausedOrFailing(t *testing.T) {
 }
 
 // The truncation removes a cancel, so the log is read again from its start.
-func TestExpiredRecordStaysDeadLetteredAfterTruncation(t *testing.T) {
+func TestLogTruncationDoesNotRedeliverExpiredRecord(t *testing.T) {
 	for _, when := range []string{"running", "down"} {
 		t.Run(when, func(t *testing.T) {
 			withBothModes(t, func(t *testing.T, w *harness) {

@@ -70,7 +70,7 @@ func TestFailingPartitionDoesNotBlockOthers(t *testing.T) {
 	})
 }
 
-func TestCrashWithFailingPartitionRepeatsNothing(t *testing.T) {
+func TestCrashWhileTargetPartitionFailsCausesNoDuplicates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -99,7 +99,7 @@ func TestCrashWithFailingPartitionRepeatsNothing(t *testing.T) {
 
 // A target may return a record after later ones were moved to the isolated partition's lane, and the partition may
 // recover at the same moment.
-func TestReturnedRecordKeepsDueOrderWhenTargetPartitionFails(t *testing.T) {
+func TestResendKeepsDueOrderIfTargetPartitionBrieflyFails(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.keys, w.out.slow["a"], w.out.bounce["a"] = 100, 100*time.Millisecond, 1
 		w.start()
@@ -159,7 +159,7 @@ func TestPayloadsForFailingPartitionAreEvictedFirst(t *testing.T) {
 }
 
 // Partitions fail and recover, the target returns records, and the waiting payloads do not fit in memory.
-func TestDueOrderSurvivesFlappingPartitions(t *testing.T) {
+func TestDueOrderIsKeptAsTargetPartitionsFailAndRecover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -11,7 +11,7 @@ import (
 
 // If the scan waited for a stalled reader, carrying would stop, and only carrying can free index space for that reader.
 
-func TestCancelAppliesToCopyIfOriginalIsDeletedAndIndexIsFull(t *testing.T) {
+func TestFullIndexStillCancelsCarriedCopyOfDeletedRecord(t *testing.T) {
 	for _, effect := range []string{"none", "replacement", "cancel"} {
 		t.Run(effect, func(t *testing.T) {
 			withCarry(t, time.Minute, func(_ *testing.T, w *verifier) {
@@ -46,7 +46,7 @@ func (l *verifier) shrinkAfterCopy() int64 {
 	return records - 1
 }
 
-func TestFullIndexIsNotStuckOnCopyWhoseOriginalIsUnread(t *testing.T) {
+func TestFullIndexDeliversCarriedRecordWhoseOriginalIsUnread(t *testing.T) {
 	withCarry(t, time.Minute, func(_ *testing.T, w *verifier) {
 		w.shrinkAfterCopy()
 		w.finish(8 * time.Minute)

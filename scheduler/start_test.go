@@ -31,7 +31,7 @@ func (w *harness) sentTo(target string) (offsets []int64) {
 
 // The truncation point may be below the watermark or inside the completed set, and the new records may be due before
 // the horizon.
-func TestTruncationDuringDowntimeLosesNoNewRecord(t *testing.T) {
+func TestLogTruncationWhileDownLosesNoRecordAtReusedOffset(t *testing.T) {
 	for seed := range testseed.Range(t, 60) {
 		withHarness(t, func(t *testing.T, w *harness) {
 			r := rand.New(rand.NewPCG(seed, 0))
@@ -69,7 +69,7 @@ func TestTruncationDuringDowntimeLosesNoNewRecord(t *testing.T) {
 	}
 }
 
-func TestCrashAfterTruncationLosesNoNewRecord(t *testing.T) {
+func TestCrashAfterLogTruncationLosesNoRecordAtReusedOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for range 100 {
 			w.topic.add("a", 0)
@@ -120,7 +120,7 @@ func TestRecordsLostToTruncationOrTopicDeletionAreCountedOnce(t *testing.T) {
 	}
 }
 
-func TestOverdueRecordsAreHeldIfCommitWasMirrored(t *testing.T) {
+func TestOverdueRecordsAreHeldIfCommitCameFromOtherCluster(t *testing.T) {
 	for name, tt := range map[string]struct {
 		id                 offset.TopicID
 		written, committed int64
@@ -185,7 +185,7 @@ func TestNothingIsResentIfBrokersStartOrStopReportingTopicIDs(t *testing.T) {
 	})
 }
 
-func TestPatternMatchedTopicWithOnlyAbortedRecordsCommitsItsEnd(t *testing.T) {
+func TestWildcardSourceWithOnlyAbortedRecordsCommitsEndOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.start()
@@ -199,7 +199,7 @@ func TestPatternMatchedTopicWithOnlyAbortedRecordsCommitsItsEnd(t *testing.T) {
 
 // A commit on a topic that only a pattern matches must not come too early. The next owner would conclude that no commits were
 // lost, and would send the overdue records instead of holding them.
-func TestOverdueRecordsAreHeldAfterCrashAtStart(t *testing.T) {
+func TestCrashAtStartStillHoldsOverdueRecordsForOperator(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.oldLog()

@@ -56,7 +56,7 @@ func TestOnlyNewAndReopenedGroupsAlert(t *testing.T) {
 	}
 }
 
-func TestFastGrowingGroupAlertsOncePerInterval(t *testing.T) {
+func TestFastGrowingErrorGroupAlertsOncePerRepeatInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, &receiver{}, func(o *Options) { o.Rate, o.Repeat = 100, time.Hour })
 		grow := func(n int64, state deadletter.GroupState) {
@@ -175,7 +175,7 @@ func TestClosePostsQueuedAlertsWithinDeadline(t *testing.T) {
 	})
 }
 
-func TestConcurrentNotifyAndCloseAreSafe(t *testing.T) {
+func TestConcurrentNotifyAndCloseNeitherPanicNorHang(t *testing.T) {
 	for range 50 {
 		b := start(t, &receiver{})
 		var work sync.WaitGroup

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-func TestCreateTopicsCreatesMissingAndFixesDrift(t *testing.T) {
+func TestCreateTopicsAddsMissingAndAltersExistingOnlyIfAsked(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		base := testkafka.UniqueName(t)
 		c := testConfig(t, b.Addrs()...)
@@ -67,7 +67,7 @@ func TestTopicSetupRejectsTopicWithoutConfiguredSources(t *testing.T) {
 	require.ErrorContains(t, plan("orders"), "has no retry")
 }
 
-func TestLadderTopicSetupNeedsSourceWithSameDelay(t *testing.T) {
+func TestPlanningLadderTopicFailsWithoutSourceOfSameDelay(t *testing.T) {
 	b := testkafka.Fake(t)
 	c := testConfig(t, b.Addrs()...)
 	o := TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1, Ladder: []Rung{{"30s", 30 * time.Second}, {"5m", 5 * time.Minute}}}
@@ -99,7 +99,7 @@ func TestTopicSetupWarnsIfRedeliveryTopicIsNotAnAllowedTarget(t *testing.T) {
 	require.Equal(t, []string{"retries that go back to orders-billing-redelivery will end in the dead-letter topic: it matches nothing in targets.allow"}, plan.Notes)
 }
 
-func TestACLsListEachExistingTopicThatMatchesSuffixWildcard(t *testing.T) {
+func TestACLsExpandSuffixWildcardToExistingTopics(t *testing.T) {
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "b-retry", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)

@@ -36,7 +36,7 @@ func topicID(t *testing.T, brokers, topic string) offset.TopicID {
 	return offset.TopicID(topics[topic].ID)
 }
 
-func TestOffsetsCommandExplainsUnusableCommitMetadata(t *testing.T) {
+func TestOffsetsCommandExplainsForeignOrDamagedCommits(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay", "paid-delay")
 	tracker := offset.New(offset.Options{TopicID: topicID(t, brokers, "paid-delay")})
@@ -59,7 +59,7 @@ func TestOffsetsCommandExplainsUnusableCommitMetadata(t *testing.T) {
 	require.Equal(t, command.ExitFailure, scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "nope").Code)
 }
 
-func TestOffsetsCommandNotesTopicNotYetRecognisedAsSource(t *testing.T) {
+func TestOffsetsCommandMarksPartitionAsNotScheduledYet(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay")
 	record := &kgo.Record{Topic: "orders-delay", Partition: 1}

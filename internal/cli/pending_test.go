@@ -94,7 +94,7 @@ func TestPendingCommandsEscapeAndMaskRecordKeys(t *testing.T) {
 	require.Subset(t, rows[2], []string{fmt.Sprintf("%x", testcli.ControlText), "hex"})
 }
 
-func TestBadPendingRequestsChangeNothing(t *testing.T) {
+func TestInvalidPendingCommandArgumentsExitWithUsageError(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "orders-delay", "orders")
 	run := pendingOn(t, brokers)

@@ -46,7 +46,7 @@ func TestFlagTypesAndShorthandsAgreeAcrossCommands(t *testing.T) {
 	require.NotContains(t, byName, "max", "use command.LimitFlag")
 }
 
-func TestCommandWithFlagAlsoHasFlagsThatGoWithIt(t *testing.T) {
+func TestCommandsHaveCompanionFlagsSuchAsDryRunForYes(t *testing.T) {
 	t.Parallel()
 	needs := map[string]string{"yes": "dry-run", "dry-run": "output", "key": "key-hex", "server": "output"}
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {

@@ -100,7 +100,7 @@ func TestIAMPolicyRejectsBadARNAndFlags(t *testing.T) {
 	}
 }
 
-func TestDocumentedIAMPolicyMatchesOutput(t *testing.T) {
+func TestIAMPolicyInDocsEqualsOutputOfTopicsACLsCommand(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/operate/managed-kafka.md")
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ func progressFinding(t *testing.T, args ...string) preflight.Finding {
 	return findings[i]
 }
 
-func TestTopicsCreateSkipsProgressTopicIfBrokerRefuses(t *testing.T) {
+func TestTopicsCreateSucceedsIfOptionalProgressTopicIsDenied(t *testing.T) {
 	t.Parallel()
 	for _, code := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.PolicyViolation} {
 		fake := testkafka.Fake(t)

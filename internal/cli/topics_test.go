@@ -37,7 +37,7 @@ func TestTopicsCreateNeedsConfirmationAndIsIdempotent(t *testing.T) {
 	require.NotContains(t, again.Stderr, "created")
 }
 
-func TestTopicSettingsAreFixedOnlyWithFlag(t *testing.T) {
+func TestTopicsCreateAltersExistingTopicOnlyWithFixDriftFlag(t *testing.T) {
 	t.Parallel()
 	args := []string{"--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--yes"}
 
@@ -52,7 +52,7 @@ func TestTopicSettingsAreFixedOnlyWithFlag(t *testing.T) {
 	require.Contains(t, fixed.Stdout, "changed the settings of orders-delay")
 }
 
-func TestBadTopicNameIsUsageError(t *testing.T) {
+func TestInvalidTopicsCommandArgumentsExitWithUsageError(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
 		{"topics", "plan"},
@@ -79,7 +79,7 @@ func TestBadTopicNameIsUsageError(t *testing.T) {
 	require.Contains(t, missing.Stderr, "give --replication")
 }
 
-func TestGroupFlagAddsRedeliveryTopicAndACLs(t *testing.T) {
+func TestGroupFlagAddsRedeliveryTopicAndACLPerConsumerGroup(t *testing.T) {
 	t.Parallel()
 	yaml := testcli.File(t, "scheduler.yaml", `sources:
   - topics: ["*-delay"]
@@ -102,7 +102,7 @@ func TestGroupFlagAddsRedeliveryTopicAndACLs(t *testing.T) {
 	require.Contains(t, refused.Stderr, `group "team/billing" cannot have retries of its own`)
 }
 
-func TestTopicsACLsCommandPrintsShellScript(t *testing.T) {
+func TestTopicsACLsCommandPrintsKafkaACLsShellCommands(t *testing.T) {
 	t.Parallel()
 	args := []string{"topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders", "--group", "billing"}
 
@@ -146,7 +146,7 @@ func TestTopicsPlanCommandShowsAndExplainsRetention(t *testing.T) {
 	require.Contains(t, text, "retention.ms 604800000 (7d) 608400000 (7d1h)")
 }
 
-func TestTopicCommandsUseConfiguredBusinessTopic(t *testing.T) {
+func TestTopicsPlanAndACLsUseCustomTopicNamesFromConfig(t *testing.T) {
 	t.Parallel()
 	yaml := testcli.File(t, "scheduler.yaml", `sources:
   - {business_topic: pay.v1, topics: [pay.retry.30s, pay.slow], ladder: [30s, 1h], dead_letter_topic: pay.dlq}

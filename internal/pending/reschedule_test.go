@@ -128,7 +128,7 @@ func TestUnnamedAndOverdueRecordsCanBeRescheduled(t *testing.T) {
 	require.Contains(t, f.show(3).Detail, "ask the scheduler for a commit")
 }
 
-func TestRescheduleReportsRightOutcomeIfRacedBySendCancelOrCarry(t *testing.T) {
+func TestRescheduleLosesRaceToSendOrCancelButNotToCarry(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rival func(*fakeOwner, *kgo.Record)
 		want  Outcome
@@ -194,7 +194,7 @@ func TestRescheduleIsUnconfirmedWithoutSchedulerReply(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("a")}))
 }
 
-func TestRescheduleReplacesByDelayNameIfSchedulerCannotAcceptCopy(t *testing.T) {
+func TestRescheduleReplacesNamedRecordIfCopyCannotBeUsed(t *testing.T) {
 	for name, tc := range map[string]struct {
 		obstacle func(*fakeOwner)
 		age      time.Duration
@@ -249,7 +249,7 @@ func TestEarlyReleaseOfManyRecordsKeepsTheirDueOrder(t *testing.T) {
 	require.Equal(t, want, f.listed(Filter{DueBefore: results[0].NewDue.Add(time.Millisecond)}))
 }
 
-func TestEarlyReleaseOfExpiredRecordIsRefused(t *testing.T) {
+func TestSendingExpiredRecordAheadOfDueTimeIsRefused(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	r := f.delayed("", "expired", 0, delay.HeaderDelayExpiresAt, strconv.FormatInt(time.Now().Add(-time.Minute).UnixMilli(), 10))
 	r.Timestamp = time.Now().Add(-time.Hour)

@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestMembersTogetherSendAtRateLimit(t *testing.T) {
+func TestCombinedSendRateOfMembersEqualsRateLimit(t *testing.T) {
 	for name, arrivals := range map[string][]float64{
 		"everywhere": {flood, flood, flood}, "on one": {flood, 0, 0}, "on two": {flood, 0, flood},
 		"beside light traffic": {flood, 100, 7}, "uneven": {700, 300, 200}, "just above a third": {flood, 340, 0},
@@ -116,7 +116,7 @@ func TestRateLimitedMemberSendsSoonAfterItWasSuspended(t *testing.T) {
 }
 
 // The others still hear the member, and go back to claims when the one that kept all in time slots leaves.
-func TestRateLimitHoldsWhenMemberStopsReporting(t *testing.T) {
+func TestRateLimitIsNotExceededIfMemberCannotWriteClaims(t *testing.T) {
 	for offset := range 4 {
 		s := newSimulation(t, 1, "1/s", true)
 		s.seats = []string{"dead"}
@@ -129,7 +129,7 @@ func TestRateLimitHoldsWhenMemberStopsReporting(t *testing.T) {
 }
 
 // The stalled member cannot tell how old the last report of the dead one is, which the others still hear.
-func TestRateLimitHoldsAfterStallAndCrash(t *testing.T) {
+func TestRateLimitIsNotExceededIfMembersStallAndCrash(t *testing.T) {
 	for offset := range 4 {
 		s := newSimulation(t, 1, "1/s", true)
 		s.group(0, flood, 0)
@@ -164,7 +164,7 @@ func TestProcessOutsideGroupSharesGroupsRateLimit(t *testing.T) {
 	require.Positive(t, guest.lanes[0].sent)
 }
 
-func TestOldReleaseMemberKeepsItsRateShare(t *testing.T) {
+func TestRateLimitShareIsReservedForMemberOnOlderVersion(t *testing.T) {
 	s := newSimulation(t, 1, "900/s", true)
 	s.seats = []string{"old"}
 	s.group(flood, 0)

@@ -149,7 +149,7 @@ func (a *dlqEnv) golden(topic, name string) (all []*kgo.Record) {
 
 // The process is killed after a number of stored dead letters, not after a time, so that each kill interrupts work
 // however slow the machine is.
-func TestChaosKilledIngesterLosesNothing(t *testing.T) {
+func TestChaosKilledDLQServiceLosesNoDeadLetter(t *testing.T) {
 	t.Parallel()
 	const each = 3000
 	rnd := seeded(t)

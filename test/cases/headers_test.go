@@ -32,7 +32,7 @@ func TestHeadersAreLittleEndianOnlyIfConfigured(t *testing.T) {
 	require.Contains(t, p.logText(t), "set sources[].integers to little-endian")
 }
 
-func TestHealthWarnsIfOldRecordTimestampSkipsBackoff(t *testing.T) {
+func TestHealthDegradesIfBackdatedRetrySkipsBackoff(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("retry", 1, map[string]string{"message.timestamp.type": "CreateTime"})

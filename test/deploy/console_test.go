@@ -84,7 +84,7 @@ func TestIngressRoutesOnlyTheConsole(t *testing.T) {
 	require.Contains(t, notes, "The console is at https://ops.example.com/tools/scheduler/ui/\n")
 }
 
-func TestChartRejectsBadIngress(t *testing.T) {
+func TestHelmChartRejectsInvalidOrUnprotectedIngress(t *testing.T) {
 	const host = "ingress.hosts={ops.example.com},"
 	for set, want := range map[string]string{
 		"ingress.path=/ops":                                 "ingress.hosts is empty",

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/deadletter/internal/mask"
 )
 
-func TestMaskRedactsMessagesAndKeys(t *testing.T) {
+func TestMaskHidesSecretFieldsInErrorTextAndRecordKeys(t *testing.T) {
 	m := mask.New([]string{"card", "*token*", ""})
 	for message, want := range map[string]string{
 		"the card was declined":                       "the card was declined",
@@ -39,7 +39,7 @@ func TestMaskRedactsMessagesAndKeys(t *testing.T) {
 	require.Equal(t, "card=1", mask.New(nil).Redact("card=1"))
 }
 
-func TestMaskHidesProtobufExtension(t *testing.T) {
+func TestMaskHidesProtobufExtensionFieldsInJSON(t *testing.T) {
 	got := mask.New([]string{"card"}).InPlace([]byte(`{"[bank.card]":"4111","[card]":"4111","[card.kind]":"visa","bank.card":1}`))
 	require.JSONEq(t, `{"[bank.card]":"***","[card]":"***","[card.kind]":"visa","bank.card":1}`, string(got))
 }

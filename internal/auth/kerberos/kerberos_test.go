@@ -188,7 +188,7 @@ func TestFailedKDCIsTriedLast(t *testing.T) {
 	require.ErrorContains(t, err, "the answer is not Kerberos")
 }
 
-func TestTicketCacheRenewsAndThrottlesRetries(t *testing.T) {
+func TestTicketIsRenewedAtHalfLifeAndRetriesAreThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failure error
 		fetches := 0

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-func TestAssignmentListsAllPartitions(t *testing.T) {
+func TestAssignmentListsOffsetsOfEvenUnassignedPartitions(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		c, topic := settings(t, b.Addrs()...), testkafka.UniqueName(t)+"-delay"
 		c.Sources[0].Topics, c.Sources = []string{topic}, c.Sources[:1]

@@ -75,7 +75,7 @@ func TestRecordsAtOrAboveEndOffsetAreCutFromBatch(t *testing.T) {
 	require.Empty(t, Below(records, 3))
 }
 
-func TestOffsetRangesSplitAtLargeGaps(t *testing.T) {
+func TestOffsetsFarApartAreReadInSeparateRanges(t *testing.T) {
 	require.Equal(t, []scheduler.Range{
 		{From: 0, Below: 1001, Only: []int64{0, 1000}},
 		{From: 2001, Below: 2002, Only: []int64{2001}},

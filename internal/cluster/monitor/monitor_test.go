@@ -70,7 +70,7 @@ func TestShortRetentionDegradesHealth(t *testing.T) {
 	require.Eventually(t, func() bool { return len(set.Troubles()) == 0 }, timeout, 10*time.Millisecond)
 }
 
-func TestOperatorSendOrDropDecisionReachesScheduler(t *testing.T) {
+func TestOperatorDecisionOnHeldRecordsIsPassedToScheduler(t *testing.T) {
 	t.Parallel()
 	s := &fakeScheduler{partition: scheduler.PartitionStatus{Topic: "a-delay", Held: &scheduler.Held{}}}
 	_, admin := runSet(t, s)

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-func TestBreakerStatusCountsWaitingRecords(t *testing.T) {
+func TestCircuitBreakerStatusSumsWaitingRecordsPerTarget(t *testing.T) {
 	g, err := retry.NewBreaker(retry.Rules{Share: 0.5, Samples: 4, Window: time.Hour})
 	require.NoError(t, err)
 	boot := kafka.BootTime()

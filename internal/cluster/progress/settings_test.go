@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestProgressTopicSettingsAdaptToCluster(t *testing.T) {
+func TestProgressTopicReplicasAndRetentionDeriveFromCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster           Cluster
 		replication       int16

@@ -60,13 +60,13 @@ func fullReport() *Report {
 	}
 }
 
-func TestReportRoundTrip(t *testing.T) {
+func TestStatusReportIsUnchangedByEncodingAndParsing(t *testing.T) {
 	got, err := parse(encode(t, fullReport()))
 	require.NoError(t, err)
 	require.Equal(t, fullReport(), got)
 }
 
-func TestLargeReportIsTruncated(t *testing.T) {
+func TestOversizeStatusReportIsTruncatedAndSaysSo(t *testing.T) {
 	r := fullReport()
 	r.Partitions, r.Forecast.Targets = nil, nil
 	for i := range 5000 {
@@ -103,7 +103,7 @@ func TestStatusReportOmitsDelayNamesOfRecords(t *testing.T) {
 	require.NotContains(t, value, "card")
 }
 
-func TestInvalidReportsAreRejected(t *testing.T) {
+func TestMalformedOrOutOfRangeStatusReportsAreRejected(t *testing.T) {
 	good := string(encode(t, fullReport()))
 	for _, c := range []struct {
 		from, to string

@@ -96,8 +96,8 @@ func twoMembers(t *testing.T, test func(w *world, a, b *Report)) {
 	})
 }
 
-// TestGroupViewSurvivesRandomRebalancesAndCrashes runs a group through random rebalances, crashes and forged reports.
-func TestGroupViewSurvivesRandomRebalancesAndCrashes(t *testing.T) {
+// TestGroupTotalsCountNoPartitionTwiceUnderRandomFaults runs a group through random rebalances, crashes and forged reports.
+func TestGroupTotalsCountNoPartitionTwiceUnderRandomFaults(t *testing.T) {
 	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, map[string][]int32{})
@@ -179,7 +179,7 @@ func TestGroupViewSurvivesRandomRebalancesAndCrashes(t *testing.T) {
 	})
 }
 
-func TestMemberStateSaysWhyReportIsMissing(t *testing.T) {
+func TestMemberWithoutStatusReportIsMarkedWithTheCause(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		state := func() MemberState {
 			w.send(a)
@@ -207,7 +207,7 @@ func TestMemberStateSaysWhyReportIsMissing(t *testing.T) {
 	})
 }
 
-func TestForgedReportsAreIgnoredWithReason(t *testing.T) {
+func TestForgedStatusReportsAreExcludedAndListedWithReason(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		b.Partitions = append(b.Partitions, Partition{Topic: source, Pending: 1e6})
 		double, stranger := w.report("a", 9, 0), w.report("x", 9, 0)
@@ -246,7 +246,7 @@ func TestForgedReportsAreIgnoredWithReason(t *testing.T) {
 	})
 }
 
-func TestReportAgeUsesBrokerClock(t *testing.T) {
+func TestStatusReportAgeIsMeasuredByBrokerTimestamps(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		w.inbox.end = 2 // Both reports were written before the reader started, nobody knows how long.
 		w.send(a)
@@ -273,7 +273,7 @@ func TestReportAgeUsesBrokerClock(t *testing.T) {
 	})
 }
 
-func TestReportAgeDoesNotTrustProducerTimestamp(t *testing.T) {
+func TestStatusReportAgeIgnoresProducerSetTimestamp(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		w.inbox.end = 2
 		send := func(r *Report, skew time.Duration) {
@@ -314,7 +314,7 @@ func TestMemberShowsOnlyItsOwnStatusIfStatusTopicIsDenied(t *testing.T) {
 	})
 }
 
-func TestViewSumsFiguresOfAllMembers(t *testing.T) {
+func TestGroupStatusSumsCountsAndRatesOfAllMembers(t *testing.T) {
 	twoMembers(t, func(w *world, a, b *Report) {
 		a.Forecast.Minute.Counts[1], a.Forecast.Minute.Counts[20], a.Forecast.Hour.Counts[0] = 5, 7, 12
 		for i := range 20 {

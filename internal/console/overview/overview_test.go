@@ -172,7 +172,7 @@ func TestOverviewShowsEveryMember(t *testing.T) {
 	requireText(t, get(t, p, "?member=%3Cb%3Egone"), "The group has no member <b>gone", "Pending 1,534")
 }
 
-func TestHealthIsUnknownIfMemberHasNoReport(t *testing.T) {
+func TestHealthIsUnknownIfAMembersStatusReportIsMissing(t *testing.T) {
 	for _, absence := range []status.MemberState{status.Silent, status.Old, status.Unreadable, status.Stopped} {
 		p := healthy()
 		p.Add("<i>pod", 300)
@@ -194,7 +194,7 @@ func TestSparklinesShowTheGroupsHistory(t *testing.T) {
 	require.Contains(t, get(t, p, "").HTML, `aria-label="Pending records in the last 1 h"><polygon points="0,30 0.0,29.0 50.0,15.5 100.0,2.0 100,30"`)
 }
 
-func TestOverviewHidesStaleDataInKafkaOutage(t *testing.T) {
+func TestOverviewHidesLagAndHealthyStatusWhileKafkaIsDown(t *testing.T) {
 	p := healthy() // idle, and still a member as far as it knows
 	p.Add("pod-1").Recent = forwarded(600, time.Millisecond)
 	p.Kafka = monitor.Contact{Lost: true, Last: time.Now().Add(-7 * time.Minute), Why: "connection refused"}
@@ -245,7 +245,7 @@ func TestDiagramShowsTopicsInOrderWithCounts(t *testing.T) {
 	require.Contains(t, get(t, p, "").Text(), "Offsets cannot be read from Kafka. denied orders Delay orders-delay 1,234 pending")
 }
 
-func TestOverviewShortensLongLists(t *testing.T) {
+func TestOverviewTruncatesProblemListAndPaginatesTopics(t *testing.T) {
 	p := healthy()
 	p.Survey.Value = nil
 	for i := range 1000 {

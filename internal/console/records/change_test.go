@@ -42,7 +42,7 @@ func TestCancelSkipsRecordsWrittenAfterPreview(t *testing.T) {
 	}
 }
 
-func TestResultPageListsEachOutcome(t *testing.T) {
+func TestCancelResultPageShowsOutcomeOfEachRecord(t *testing.T) {
 	f := serve(t, order("a", "a"), order("b", ""), order("c", "c"))
 	preview := f.Partial("pending-change?action=cancel&matching=1")
 	require.Contains(t, preview.Text(), "Every pending record of every source")
@@ -90,7 +90,7 @@ func hiddenOfLastForm(page webtest.Response) url.Values {
 	return page.Form("pending-change")
 }
 
-func TestInvalidSelectionChangesNoRecords(t *testing.T) {
+func TestCancelFormWithEmptyOrMalformedFilterCancelsNothing(t *testing.T) {
 	f := serve(t, order("a", "a"))
 	require.Contains(t, f.Get("pending-change?action=cancel&key=a").Text(), "Select at least one row")
 	require.Contains(t, f.Get("pending-change?action=cancel&matching=1&due_from=x").Text(), "Correct the search first")

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/console/web/webtest"
 )
 
-func TestLinksAndFormsKeepTheGroupMemberFilter(t *testing.T) {
+func TestLinksAndFormsKeepTheMemberQueryParameter(t *testing.T) {
 	template := web.NewTemplate(fstest.MapFS{"page.html": {Data: []byte(`{{define "content"}}{{.Data}}
 		<a class="x" href="{{link "pending" "key" "a&b"}}#list">list</a> <a href="./?member=">all</a> <a href="#top">top</a>
 		<a href="https://example.com/">other</a> <form method="post" action="page">{{template "guard" .Viewer}}</form>{{end}}`)}}, "page.html")

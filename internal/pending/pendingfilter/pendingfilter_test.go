@@ -11,7 +11,7 @@ import (
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-func TestEachCommaSeparatedTargetCountsTowardsFilterLimit(t *testing.T) {
+func TestFilterWithTooManyCommaSeparatedTargetsIsRejected(t *testing.T) {
 	form := Form{Targets: []string{strings.Repeat("a,", ServerPatterns), "b"}}
 	_, errs := form.Parse(noon, ServerPatterns)
 	require.EqualError(t, errs.Join(nil), "targets: has 101 values, must have 1 to 100")

@@ -47,7 +47,7 @@ var invalid = map[string]string{
 	"schedule-every=1s;target-topic=":                                           "no target-topic",
 }
 
-func TestParseRejectsInvalidSchedules(t *testing.T) {
+func TestScheduleWithInvalidHeadersOrNullKeyIsRejected(t *testing.T) {
 	for headers, want := range invalid {
 		_, _, err := new(Parser).Parse(record("a", headers))
 		require.ErrorContains(t, err, want, headers)
@@ -70,7 +70,7 @@ func TestScheduleRunGetsUserHeadersTargetAndTimes(t *testing.T) {
 	require.Equal(t, []byte{}, run.Value)
 }
 
-func TestHistoryReportsLastAndSkippedRuns(t *testing.T) {
+func TestScheduleHistoryGivesLastRunAndNumberOfSkippedRuns(t *testing.T) {
 	p := Progress{Began: epoch, Time: epoch + 65_000, Downtimes: []Downtime{{From: epoch + 25_000, To: epoch + 65_000}}}
 	for missed, want := range map[string][2]int64{"latest": {epoch + 60_000, 3}, "all": {epoch + 60_000, 2}, "none": {epoch + 20_000, 4}} {
 		last, skipped := p.History(timing(t, "schedule-every=10s;schedule-missed="+missed), 0, 2*epoch, 2)

@@ -85,7 +85,7 @@ func TestRejectedRecordAbortsOnlyItsSourcePartitionsCommit(t *testing.T) {
 	})
 }
 
-func TestRecordsThatProbeTargetAreNeverCommitted(t *testing.T) {
+func TestTargetProbeIsWrittenInAbortedTransaction(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
@@ -154,7 +154,7 @@ func TestRetriedTxnRequestBumpsProducerEpoch(t *testing.T) {
 	}
 }
 
-func TestUnknownCommitOutcomeCausesRejoin(t *testing.T) {
+func TestMemberRejoinsGroupIfTxnCommitOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)
@@ -230,7 +230,7 @@ func TestStopAbortsOpenTxn(t *testing.T) {
 	w.requireVisible(w.out)
 }
 
-func TestTxnAndPlainCommitsReturnSameErrors(t *testing.T) {
+func TestTxnOffsetCommitErrorCodesMapToSchedulerErrors(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[*kerr.Error]error{
 		kerr.IllegalGeneration:        scheduler.ErrFenced,

@@ -75,7 +75,7 @@ func TestCorruptPartitionDoesNotBlockOthers(t *testing.T) {
 }
 
 // Identical records compress to less than a byte each, which sarama mistakes for corruption.
-func TestFetchReadsHighlyCompressedBatch(t *testing.T) {
+func TestFetchReadsBatchCompressedBelowOneBytePerRecord(t *testing.T) {
 	const n = 20_000
 	alike := alikeBatch(t, n)
 	require.Less(t, len(alike), n)
@@ -126,7 +126,7 @@ func oldMessage(offset int64, value string) []byte {
 	return m.AppendTo(nil)
 }
 
-func TestFetchSurvivesDisconnects(t *testing.T) {
+func TestFetchResumesAtNextOffsetAfterDisconnect(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	s := startFetcher(t, fake).Open("orders-delay", 0, 0)
 	w := testkafka.NewWriter(t, fake)
@@ -197,7 +197,7 @@ func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 	})
 }
 
-func TestFetchRejectsWrongTopicID(t *testing.T) {
+func TestFetchReportsRecreatedTopicIfTopicIDDiffers(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

@@ -37,7 +37,7 @@ func TestOversizeRecordIsRetriedCompressed(t *testing.T) {
 	})
 }
 
-func TestUnsupportedCodecFailsOnlyOversizeRecord(t *testing.T) {
+func TestOnlyOversizeRecordFailsIfBrokerRejectsCompression(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []*kerr.Error{kerr.UnsupportedCompressionType, kerr.UnsupportedForMessageFormat} {
 		c := testkafka.Fake(t)
