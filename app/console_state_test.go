@@ -23,7 +23,7 @@ func (r *running) awaitPage(route string, want ...string) {
 	}
 }
 
-func TestConsoleShowsPartitionsAndOutage(t *testing.T) {
+func TestConsoleShowsPartitionOwnersThenKafkaOutage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a rebalance and for the probe")
 	}

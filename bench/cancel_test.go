@@ -18,7 +18,7 @@ func TestGeneratedCancelHasKeyAndNameOfRecordToCancel(t *testing.T) {
 	require.Equal(t, delay.Effect{Kind: delay.Cancels, Name: victim.Key, Extended: true}, delay.EffectOf(asRead(cancel)))
 }
 
-func TestCancelBenchmarkCountsWrongDeliveries(t *testing.T) {
+func TestBenchmarkCountsCancelledDeliveriesAndLostRecords(t *testing.T) {
 	delivered, missing := cancels{0, 2}.check([]int{0, 1, 0, 1})
 	require.Equal(t, []int{0, 0}, []int{delivered, missing})
 

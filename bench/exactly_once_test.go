@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-func TestDuplicateIsCountedWhenAnotherRecordIsLost(t *testing.T) {
+func TestLostRecordDoesNotHideDuplicateInBenchmarkCount(t *testing.T) {
 	d := deliveries{{number: 0}, {number: 1, offset: 1}, {number: 1, partition: 1}}
 
 	require.Equal(t, 1, d.duplicates(3))

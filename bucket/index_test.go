@@ -48,7 +48,7 @@ func TestPopOrderIsDueThenOffset(t *testing.T) {
 	require.Equal(t, []int64{4, 2, 1, 3, 0}, offsets(x.PopDue(t0+2000, 100, nil)))
 }
 
-func TestPopDueRespectsLimit(t *testing.T) {
+func TestPopDueReturnsAtMostRequestedNumberOfRecords(t *testing.T) {
 	t.Parallel()
 	x := New()
 	for i := range int64(10) {

@@ -41,7 +41,7 @@ func TestReaderStoresEachDeadLetterOnce(t *testing.T) {
 	})
 }
 
-func TestReaderResumesFromStoredOffset(t *testing.T) {
+func TestDLQReaderResumesAtDatabaseOffsetNotKafkaCommit(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		m.store.next[Log{Cluster: "cluster", TopicID: offset.TopicID{1}, Topic: "a-dlq"}] = 60
@@ -148,7 +148,7 @@ func TestRejectedStoreWriteBlocksOnlyItsPartition(t *testing.T) {
 	})
 }
 
-func TestDeletedUnreadRecordsCountAsLost(t *testing.T) {
+func TestDeadLettersDeletedBeforeIngestRaiseLostMetric(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		r := m.open(ReaderOptions{})
@@ -168,7 +168,7 @@ func TestDeletedUnreadRecordsCountAsLost(t *testing.T) {
 }
 
 // The topic is recreated during a store outage. The records already read from the old topic are kept.
-func TestReaderKeepsOldIncidentsOfRecreatedTopic(t *testing.T) {
+func TestIncidentsReadBeforeDLQTopicWasRecreatedAreSaved(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 5000)
 		m.store.refuse = func(pages []Page) error {
@@ -193,7 +193,7 @@ func TestReaderKeepsOldIncidentsOfRecreatedTopic(t *testing.T) {
 	})
 }
 
-func TestReaderCountsLossAndResumesAfterTruncation(t *testing.T) {
+func TestDLQReaderCountsTruncatedRecordsAsLostAndReadsOn(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 100)
 		r := m.open(ReaderOptions{})
@@ -212,7 +212,7 @@ func TestReaderCountsLossAndResumesAfterTruncation(t *testing.T) {
 	})
 }
 
-func TestDrainStoresBufferedIncidentsAndCommits(t *testing.T) {
+func TestStoppingDLQReaderSavesBufferedIncidentsAndCommits(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.set("a-dlq", 1, 0, 1000)
 		m.store.takes = 300 * time.Millisecond
@@ -229,7 +229,7 @@ func TestDrainStoresBufferedIncidentsAndCommits(t *testing.T) {
 	})
 }
 
-func TestOldIncidentsExpireInBatches(t *testing.T) {
+func TestIncidentsPastRetentionAreDeletedInBatches(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		m.store.expired = []int{2500, 10}
 		r := m.open(ReaderOptions{Retention: time.Hour})
@@ -289,7 +289,7 @@ func TestMetricLabelValuesAreLimitedInNumberAndLength(t *testing.T) {
 	require.Equal(t, "a", l.of("a"))
 }
 
-func TestReaderMetricsCanBeCollected(t *testing.T) {
+func TestDLQReaderMetricsPassPedanticPrometheusRegistry(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		reg := prometheus.NewPedanticRegistry()
 		m.set("a-dlq", 1, 0, 10)

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/deadletter/internal/refetch"
 )
 
-func TestShowAllReturnsDeadLettersInRequestedOrder(t *testing.T) {
+func TestDeadLettersFetchedTogetherComeInRequestedOrder(t *testing.T) {
 	w := newReplayEnv()
 	w.brokers.starts["a-dlq"] = 2
 	d := &storeOperations{cluster: w.brokers.as(&fakeProcess{})}

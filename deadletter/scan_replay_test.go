@@ -56,7 +56,7 @@ func (w *replayEnv) scans(last int) (Operations, *fakeProcess) {
 	return NewScanOperations(o, openBrokers{w.brokers}.scanner(), w.brokers.as(m), zap.NewNop()), m
 }
 
-func TestReplayWithoutIncidentStoreResumesWhenRunAgain(t *testing.T) {
+func TestRerunOfCrashedReplayWithoutDatabaseSendsEachOnce(t *testing.T) {
 	again := Request{Again: true}
 	for last := 1; ; last++ {
 		survived := false
@@ -104,7 +104,7 @@ func TestReplayWithoutIncidentStoreSendsOldestFirst(t *testing.T) {
 	})
 }
 
-func TestReplayWithoutIncidentStoreRequiresAgainFlag(t *testing.T) {
+func TestReplayWithoutDatabaseIsRefusedWithoutAgainFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _ := newReplayEnv().scans(0)
 		_, err := d.Replay(t.Context(), Request{}, nil)

@@ -50,7 +50,7 @@ func exhibitJSON(t *testing.T, rec *delay.Record, mask []string) (DetailView, st
 	return e, string(text)
 }
 
-func TestUnmaskableValueIsHidden(t *testing.T) {
+func TestRecordValueIsHiddenIfItsFieldsCannotBeMasked(t *testing.T) {
 	for _, tt := range []struct{ value, why string }{
 		{"anna;" + cardNumber, "not JSON"},
 		{"<pan>" + cardNumber + "</pan>", "not JSON"},
@@ -84,7 +84,7 @@ func TestUnmaskableValueIsHidden(t *testing.T) {
 	}
 }
 
-func TestEscapedOrEncodedFieldsAreMasked(t *testing.T) {
+func TestJSONFieldsAreMaskedEvenIfEscapedOrBase64Encoded(t *testing.T) {
 	escaped := `{"c\u0061rd":"` + cardNumber + `"}`
 	name, _ := json.Marshal(cardJSON)
 	for _, value := range []string{
@@ -102,7 +102,7 @@ func TestEscapedOrEncodedFieldsAreMasked(t *testing.T) {
 	}
 }
 
-func TestEncodedKeysAndHeadersAreHidden(t *testing.T) {
+func TestMaskingHidesSerializedObjectsInRecordKeyAndHeaders(t *testing.T) {
 	e, text := exhibitJSON(t, &delay.Record{Key: []byte(avroCard), Headers: []delay.Header{
 		{Key: []byte("springDeserializerExceptionValue"), Value: []byte("\xac\xed\x00\x05" + avroCard)},
 		{Key: []byte("body"), Value: []byte("<card>" + cardNumber + "</card>")},
@@ -119,7 +119,7 @@ func TestEncodedKeysAndHeadersAreHidden(t *testing.T) {
 	}
 }
 
-func TestPayloadSearchSkipsMaskedValues(t *testing.T) {
+func TestPayloadSearchCannotMatchTextOfMaskedFields(t *testing.T) {
 	log := &fixedLog{}
 	for _, value := range []string{`{"card" : "` + cardNumber + `", "shop": "k\u00f6ln"}`, inStrings(cardJSON, 2), avroCard, "köln " + cardNumber, `{"shop": "bonn"}`} {
 		rec := deadLetter("orders-dlq", 0, log.end, time.Now(), "k", "Timeout", "no answer")

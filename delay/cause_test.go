@@ -128,7 +128,7 @@ func TestRootCauseReplacesWrapperException(t *testing.T) {
 	}
 }
 
-func TestStackTraceDoesNotOverrideUsefulErrorHeaders(t *testing.T) {
+func TestSpecificErrorClassAndMessageWinOverStackTrace(t *testing.T) {
 	for _, tt := range [][3]string{
 		{illegalState, "card declined", causedByIO},
 		{"java.lang.RuntimeException", "card declined", causedByIO},
@@ -149,7 +149,7 @@ func TestStackTraceDoesNotOverrideUsefulErrorHeaders(t *testing.T) {
 
 // The test removes the message and cause headers from recorded Spring records, so that the root cause of the error
 // can only come from the stack trace.
-func TestCauseIsFoundInGoldenStackTraces(t *testing.T) {
+func TestRootCauseIsFoundInRecordedSpringStackTraces(t *testing.T) {
 	for _, file := range []string{"spring-kafka", "spring-kafka-retry-topics", "spring-cloud-stream"} {
 		for _, records := range readGolden(t, "testdata/"+file+".json") {
 			rec := &delay.Record{}
@@ -165,7 +165,7 @@ func TestCauseIsFoundInGoldenStackTraces(t *testing.T) {
 }
 
 // The scheduler truncates another framework's stack trace when it copies the trace into the error-stack header.
-func TestCauseSurvivesStackTruncation(t *testing.T) {
+func TestRootCauseIsStillFoundInTruncatedStackTrace(t *testing.T) {
 	rec := readGolden(t, "testdata/spring-kafka.json")["payments-failed"][0]
 	for i, h := range rec.Headers {
 		switch string(h.Key) {

@@ -74,14 +74,14 @@ func TestMalformedHeaderErrorNamesTheDefect(t *testing.T) {
 	}
 }
 
-func TestNullDelayHeaderIsMalformedWhenParsedAsOldRelease(t *testing.T) {
+func TestNullDelayHeaderIsMalformedUnderEarlierReleaseRules(t *testing.T) {
 	hs := append(headers("target-topic", "a"), delay.Header{Key: []byte("delay-ms")})
 	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonMalformedHeader, ref.Reason)
 	require.Equal(t, "delay-ms null is no integer", ref.Detail)
 }
 
-func TestMalformedDueTimeHeaderIsRefusedEvenBesideValidOne(t *testing.T) {
+func TestOneMalformedDueTimeHeaderAmongValidOnesRefusesRecord(t *testing.T) {
 	const at = "1790000100000"
 	for _, hs := range [][]delay.Header{
 		headers("next-retry-time", at, "deliver-at", "x"),

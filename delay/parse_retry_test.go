@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestRetryWithoutDueTimeUsesRetryPolicy(t *testing.T) {
+func TestRetryWithoutDueTimeLeavesDelayToConfiguredBackoff(t *testing.T) {
 	q := accept(t, retryRules(), record("a-retry", headers("retry-count", "2", "first-failure-time", "1789999999000")))
 	require.Equal(t, delay.Request{Base: base, Target: "a", Attempt: 2, FirstFailure: 1_789_999_999_000, FromRules: true}, q)
 }
@@ -28,7 +28,7 @@ func TestRetrySourceAppliesItsFixedDelay(t *testing.T) {
 	require.Equal(t, delay.Request{Due: base + 30_000, HasDue: true, Base: base, Target: "payments", Attempt: 1, FromRules: true}, q)
 }
 
-func TestAttemptUsesHigherOfCountAndAttemptHeaders(t *testing.T) {
+func TestAttemptNumberIsMaxOfRetryCountAndLastAttemptPlusOne(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		count, attempt string
@@ -89,7 +89,7 @@ func TestMalformedRetryHeadersAreRefused(t *testing.T) {
 	}
 }
 
-func TestRetryWithoutFailureHeadersIsRefusedUnlessConfigured(t *testing.T) {
+func TestRetryWithoutFailureHeadersNeedsAcceptBareSetting(t *testing.T) {
 	for name, hs := range map[string][]delay.Header{
 		"no header":          nil,
 		"a stranger's":       headers("trace-id", "1", "Retry-Count", "1"),

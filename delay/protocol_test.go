@@ -82,7 +82,7 @@ func stringConstants(t *testing.T, prefix string, others ...string) (values []st
 }
 
 // Package dialect repeats the scheduler's header names as literals, because it cannot import this package.
-func TestOwnFailureHeadersHaveExportedConstants(t *testing.T) {
+func TestNativeDialectHeaderNamesHaveExportedConstants(t *testing.T) {
 	t.Parallel()
 	constants := stringConstants(t, "Header")
 	for _, spec := range dialect.Specs {

@@ -261,7 +261,7 @@ func TestFailingTargetDoesNotRecoverIfProbeFails(t *testing.T) {
 	}
 }
 
-func TestAfterProducerChangeLaneAwaitsOldProbeThenProbesAgain(t *testing.T) {
+func TestLaneSendsNothingUntilReplacedProducersProbeIsAnswered(t *testing.T) {
 	inTransactions(t, Options{}, func(w txnWorld, p *Port) {
 		w.fail("orders", errDown)
 		pass(time.Second)

@@ -71,7 +71,7 @@ func TestInterruptedSendReleasesReservedInFlightCapacity(t *testing.T) {
 	})
 }
 
-func TestStoppingAndResumingSendsKeepsOrder(t *testing.T) {
+func TestWithdrawingAndResumingPortKeepsRecordOrder(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 10 * time.Millisecond })
 		o := w.owner("a-delay", 0)
@@ -223,7 +223,7 @@ func TestMetricsCountForwardedAndDeadLettered(t *testing.T) {
 	})
 }
 
-func TestRecordCountsAsInFlightUntilDrainReportsIt(t *testing.T) {
+func TestRecordStaysInFlightUntilItsOutcomeIsCollected(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.f.Open("a-delay", 0, &delay.Rules{})
 		defer p.Close()

@@ -62,7 +62,7 @@ func TestAdminCreatesAndDeletesTopic(t *testing.T) {
 	})
 }
 
-func TestAdminReadsOneRecord(t *testing.T) {
+func TestReadRecordReturnsRecordAtOffsetOrSaysWhyNot(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
@@ -146,7 +146,7 @@ func TestClusterInfoMarksUnreachableBroker(t *testing.T) {
 	require.Error(t, info.Brokers[2].Err)
 }
 
-func TestUnreachableClusterErrorNamesConfigKey(t *testing.T) {
+func TestUnreachableClusterErrorPointsToBrokersSetting(t *testing.T) {
 	addr, err := port.Free()
 	require.NoError(t, err)
 

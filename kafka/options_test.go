@@ -12,7 +12,7 @@ import (
 )
 
 // Public option structs are copied field by field into internal ones, and the compiler would not notice a forgotten field.
-func TestOptionConversionsCopyEveryField(t *testing.T) {
+func TestEveryPublicOptionIsCopiedToInternalOptions(t *testing.T) {
 	requireCopied(t, FetchOptions.forFetcher)
 	requireCopied(t, GroupOptions.forGroup)
 	requireCopied(t, TransactorOptions.forTransactor)

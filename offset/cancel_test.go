@@ -35,7 +35,7 @@ func TestCancelAdvancesWatermark(t *testing.T) {
 	require.Equal(t, e, tr.Encode(4096))
 }
 
-func TestCommitKeepsLatestCancelResults(t *testing.T) {
+func TestCommitKeepsReceiptsOfLastTwoControlRecords(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	tr := New(Options{})
 	tr.SetFormat(DS2)
@@ -62,7 +62,7 @@ func TestCommitKeepsLatestCancelResults(t *testing.T) {
 	require.EqualValues(t, 30, tr.Snapshot().Below(30).Floor)
 }
 
-func TestMetadataVersion2IsWrittenOnlyWhenNeeded(t *testing.T) {
+func TestCommitUsesFormat1UnlessItsContentNeedsFormat2(t *testing.T) {
 	tr := New(Options{})
 	tr.SetFormat(DS2AllLanes)
 	tr.Read(0, 1000, 7, false)

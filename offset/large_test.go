@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTrackerUsesOneBitPerOffset(t *testing.T) {
+func TestCompletedSetNeedsUnderTwoBitsPerOffset(t *testing.T) {
 	skipRaced(t)
 	const n = 10_000_000
 	before := heap()

@@ -14,9 +14,9 @@ import (
 
 var worldFlag = flag.Int("offset.worlds", 60, "how many worlds the model test tries, a quarter with -short or under the race detector")
 
-// TestTrackerModel drives trackers through random histories of a partition, and compares them with a model
+// TestCompletedSetMatchesModelInRandomHistories drives trackers through random histories of a partition, and compares them with a model
 // that remembers everything.
-func TestTrackerModel(t *testing.T) {
+func TestCompletedSetMatchesModelInRandomHistories(t *testing.T) {
 	seed := testseed.Get(t)
 	var total worldStats
 	worlds := *worldFlag

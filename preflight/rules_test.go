@@ -66,7 +66,7 @@ func TestACLsCoverDLQService(t *testing.T) {
 	require.Contains(t, Access(r)[6].Command("b:1", "", "User:a"), "--transactional-id g.replay. --resource-pattern-type prefixed")
 }
 
-func TestACLsCoverOldBrokersAndPreflightChecks(t *testing.T) {
+func TestACLsIncludeIdempotentWriteAndPreflightPermissions(t *testing.T) {
 	r := AccessRequest{Group: "g", Sources: resources("a-delay"), DeadLetters: resources("a-dlq"), Old: true, Checks: true, Decisions: "g-accepted", Consumers: []string{"billing"}}
 	require.Equal(t, []string{
 		"Read group g literal", "Read topic a-delay literal", "Write topic a-dlq literal", "IdempotentWrite cluster kafka-cluster literal",

@@ -111,7 +111,7 @@ func TestStopAwaitsHandlersOfRevokedPartitions(t *testing.T) {
 	})
 }
 
-func TestStopAfterRevokeSkipsCommit(t *testing.T) {
+func TestStopAfterRevokeCancelsHandlerAndReturnsAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "slow")
 		var ended atomic.Value

@@ -100,7 +100,7 @@ func TestUnreadableProgressTopicBlocksSending(t *testing.T) {
 	})
 }
 
-func TestProgressWriteErrorStopsSendingOnlyUnderExactlyOnce(t *testing.T) {
+func TestProgressTopicOutageStopsOnlyExactlyOnceSending(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		sent := len(w.out.all())
 		w.progress.fail(nil, errNoLeader)
@@ -158,7 +158,7 @@ func TestProgressRecordsPerCommitAreBounded(t *testing.T) {
 	})
 }
 
-func TestLostProgressHoldsRecordsOnlyIfSettingsChanged(t *testing.T) {
+func TestProgressTopicLossHoldsRecordsOnlyIfRulesChanged(t *testing.T) {
 	for _, rulesChange := range []bool{false, true} {
 		t.Run(fmt.Sprint("rules change: ", rulesChange), func(t *testing.T) {
 			withChain(t, func(t *testing.T, w *harness) {
@@ -284,7 +284,7 @@ func TestFullCommitMetadataIsReportedAsDegraded(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceSendsWhileCatchingUp(t *testing.T) {
+func TestExactlyOnceSendsDueRecordBeforeRebuildEnds(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.exactlyOnce, w.out.ordered = true, true
 		first := w.topic.add("a", time.Minute)
@@ -327,7 +327,7 @@ func TestHungProgressTopicBlocksNoRebalanceOrStop(t *testing.T) {
 }
 
 // With the new backoff, a delivered retry appears not yet due. Holding only overdue records would therefore send it again.
-func TestRetryIsSentOnceIfProgressLostAndBackoffChanged(t *testing.T) {
+func TestRetryIsSentOnceAfterProgressTopicLossAndNewBackoff(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.metadataLimit = 512
 		w.retrying(3, time.Second)

@@ -39,7 +39,7 @@ func (w *harness) claimBeside(n int32) {
 	w.s.Assign(w.group.next(), claims)
 }
 
-func TestForecastSumsPartitions(t *testing.T) {
+func TestDueTimeForecastAddsUpRecordsOfAllPartitions(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		midnight := time.Now().UTC()
 		w.limits().set("paused", Limit{Paused: true})
@@ -81,7 +81,7 @@ func TestForecastSumsPartitions(t *testing.T) {
 	})
 }
 
-func TestForecastIsCachedForASecond(t *testing.T) {
+func TestDueTimeForecastIsCachedForOneSecond(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		var viewers sync.WaitGroup
@@ -100,7 +100,7 @@ func TestForecastIsCachedForASecond(t *testing.T) {
 	})
 }
 
-func TestForecastTimesOutIfPartitionLoopHangs(t *testing.T) {
+func TestDueTimeForecastTimesOutIfPartitionLoopHangs(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", time.Hour)
 		w.start()
@@ -124,7 +124,7 @@ func TestForecastTimesOutIfPartitionLoopHangs(t *testing.T) {
 	})
 }
 
-func TestForecastIsMarkedIncompleteWithFullIndex(t *testing.T) {
+func TestDueTimeForecastIsMarkedIncompleteIfIndexIsFull(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = 64 << 10
 		w.scatter(20_000, 24*time.Hour, 48*time.Hour)
@@ -136,7 +136,7 @@ func TestForecastIsMarkedIncompleteWithFullIndex(t *testing.T) {
 	})
 }
 
-func TestForecastOfTooManyTargetsKeepsThoseWithMostRecords(t *testing.T) {
+func TestDueTimeForecastListsLargestTargetsIfThereAreTooMany(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.beside = newFakeTopic()
 		for i := range figures.MaxTargets {

@@ -144,7 +144,7 @@ func TestDroppedHeldRecordsAreCommittedAsDone(t *testing.T) {
 	})
 }
 
-func TestHoldReleasesOnlyRecordsDueSinceGivenTime(t *testing.T) {
+func TestOnlyHeldRecordsDueSinceOperatorsCutoffAreSent(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.oldLog()
 		w.start()
@@ -266,7 +266,7 @@ func TestLogTruncationWhileReleasingHeldRecordsLosesNothing(t *testing.T) {
 	}
 }
 
-func TestMaxDelayChangeLosesNoHeldRecord(t *testing.T) {
+func TestChangingMaxDelaySettingLosesNoHeldRecord(t *testing.T) {
 	// A refused record is held by its timestamp, and an accepted one by its due time.
 	for name, tt := range map[string]struct {
 		before, after, wait time.Duration

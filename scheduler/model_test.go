@@ -294,7 +294,7 @@ func (m *lifecycleModel) verify() {
 	require.Positive(t, cancelled)
 }
 
-func TestCancelModel(t *testing.T) {
+func TestTimelyCancelWinsUnderRandomFaults(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {

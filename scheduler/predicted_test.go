@@ -40,7 +40,7 @@ func (w *harness) segments() int {
 }
 
 // The index has room for all records, but the budget has none for their payloads.
-func TestLowMemoryRestartReadsLogBeforeSending(t *testing.T) {
+func TestLowMemoryStartReadsWholePartitionBeforeSending(t *testing.T) {
 	const n = 10_000
 	withPrediction(t, func(t *testing.T, w *verifier) {
 		w.limit, w.topic.fetchTime = small, 10*time.Millisecond
@@ -85,7 +85,7 @@ func TestSendingContinuesDespiteFrequentCrashes(t *testing.T) {
 }
 
 // The rebuild that merges the completed set's segments does not index most pending records. They must still be delivered.
-func TestRebuildThatShortensCommitMetadataLosesNoRecord(t *testing.T) {
+func TestRebuildThatMergesCompletedSetLosesNoPendingRecord(t *testing.T) {
 	for name, event := range map[string]func(w *verifier){
 		"cancels": func(w *verifier) {
 			for at := int64(0); at < 6000; at += 3 {

@@ -85,7 +85,7 @@ func TestRestartAppliesCancelAmongCompletedOffsets(t *testing.T) {
 	}
 }
 
-func TestTruncationOfSentRecordsLosesNoNewRecord(t *testing.T) {
+func TestRecordsWrittenAfterSentOnesWereTruncatedAreSent(t *testing.T) {
 	for _, skipped := range []bool{false, true} {
 		withHarness(t, func(t *testing.T, w *harness) {
 			w.start()

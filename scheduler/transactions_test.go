@@ -231,7 +231,7 @@ func TestLogTruncationDuringOpenTransactionRepeatsNoRecord(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceHoldsOverdueRecordsIfCommitIsUnreadable(t *testing.T) {
+func TestExactlyOnceHoldsOverdueRecordsIfCommitMetadataIsCorrupt(t *testing.T) {
 	for name, damage := range map[string]func(string) string{
 		"damaged":         func(m string) string { return m[:len(m)-8] + "AAAAAAAA" },
 		"unknown version": func(m string) string { return "ds9" + m[3:] },
@@ -267,7 +267,7 @@ func (w *harness) ladder(d time.Duration) {
 	w.rules, w.source.Fingerprint = &rules, uint64(d/time.Second)
 }
 
-func TestExactlyOnceStopsIfDelaySettingChangeInvalidatesCommit(t *testing.T) {
+func TestExactlyOnceStopsSendingIfNewLadderInvalidatesPrediction(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.predictionOnly()
 		w.ladder(time.Second)
@@ -292,7 +292,7 @@ func TestExactlyOnceStopsIfDelaySettingChangeInvalidatesCommit(t *testing.T) {
 	})
 }
 
-func TestDelaySettingChangeAffectingNoSentRecordStopsNothing(t *testing.T) {
+func TestSendingContinuesIfLadderChangeAffectsNoSentRecord(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.ladder(time.Minute)
 		w.topic.add("a", time.Minute)
@@ -309,7 +309,7 @@ func TestDelaySettingChangeAffectingNoSentRecordStopsNothing(t *testing.T) {
 	})
 }
 
-func TestFailingTransactionsAreReported(t *testing.T) {
+func TestFailingTransactionsDegradeHealthUntilOneCommits(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.group.transact(func(int) txnOutcome { return txnOutcome{err: errors.New("grant Write on the transactional id")} })
 		w.topic.add("a", time.Second)
@@ -324,7 +324,7 @@ func TestFailingTransactionsAreReported(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceSendsNothingIfSessionHasNoTransactor(t *testing.T) {
+func TestExactlyOnceSendsNothingWithoutTransactionalProducer(t *testing.T) {
 	withTransactions(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.lose()

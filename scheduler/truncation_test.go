@@ -39,7 +39,7 @@ func TestNewRecordAtTruncatedCompletedOffsetIsSent(t *testing.T) {
 
 // A revoked partition's uncommitted completions are remembered by offset. After a truncation, new records have those
 // offsets.
-func TestTruncationForgetsUncommittedSendsSoNewRecordsAreSent(t *testing.T) {
+func TestNewRecordsAtTruncatedOffsetsOfUncommittedSendsAreSent(t *testing.T) {
 	for name, tt := range map[string]struct {
 		regained bool          // the log is truncated after the partition is assigned again
 		flying   time.Duration // how long the last send stays unanswered
@@ -110,7 +110,7 @@ func TestNewRecordsAreSentIfLogWasTruncatedWhileUnassigned(t *testing.T) {
 
 // A stop may come before the partition is read again. Its last commit must reflect the truncation, because the next
 // process cannot detect it.
-func TestStopAfterTruncationLosesNoNewRecord(t *testing.T) {
+func TestStopAfterLogTruncationLosesNoRecordWrittenLater(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for range 100 {
 			w.topic.add("a", time.Second)

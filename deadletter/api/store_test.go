@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/internal/dlq/dlqops"
 )
 
-func TestServerRefusesActionPreviewedOnAnotherIncidentStore(t *testing.T) {
+func TestActionPreviewedOnAnotherIncidentDatabaseIsRefused(t *testing.T) {
 	one, _ := serve(t, stocked(), Options{Admits: admits, StoreID: "one"})
 	two, _ := serve(t, stocked(), Options{Admits: admits, StoreID: "two"})
 	var current atomic.Pointer[Server]

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-func TestRetriedAddReportsNewGroupsOnceAfterUnconfirmedCommit(t *testing.T) {
+func TestRetriedDatabaseWriteReturnsNewErrorGroupsOnlyOnce(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		other := d.open(t)
 		s, err := Open(t.Context(), Options{URL: d.url, Now: d.now, Patience: 50 * time.Millisecond}, zaptest.NewLogger(t))

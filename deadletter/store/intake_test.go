@@ -59,7 +59,7 @@ func TestIncidentsAtTruncatedOffsetsAreDeleted(t *testing.T) {
 	})
 }
 
-func TestStoringIncidentsAdvancesDLQReadOffsetAtomically(t *testing.T) {
+func TestIncidentsAndNextDLQOffsetAreSavedAtomically(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, other := d.open(t), d.open(t)
 		log := logOf("orders-dlq", 0)
@@ -158,7 +158,7 @@ func TestErrorGroupRateCountsDeadLettersOfLastHour(t *testing.T) {
 	})
 }
 
-func TestErrorGroupEstimatesDistinctKeys(t *testing.T) {
+func TestErrorGroupEstimatesNumberOfDistinctRecordKeys(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -180,7 +180,7 @@ func TestErrorGroupEstimatesDistinctKeys(t *testing.T) {
 }
 
 // Headers can hold any bytes that a producer wrote.
-func TestIncidentWithInvalidBytesIsStored(t *testing.T) {
+func TestIncidentWithNULAndInvalidUTF8IsStored(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		bad := "a\x00b\xffc\x1b[31m'; drop table incident; --"
@@ -200,7 +200,7 @@ func TestIncidentWithInvalidBytesIsStored(t *testing.T) {
 	})
 }
 
-func TestExpireDeletesOldIncidentsUnlessInReplay(t *testing.T) {
+func TestIncidentsPastRetentionAreDeletedUnlessBeingReplayed(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		for n := range int64(10) {

@@ -54,7 +54,7 @@ func TestIncidentStateCannotChangeDuringReplay(t *testing.T) {
 	})
 }
 
-func TestStoppedReplaySkipsResolvedAndDiscardedIncidents(t *testing.T) {
+func TestResumedReplaySkipsIncidentsResolvedOrDiscardedSince(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		orders(t, s, 4)

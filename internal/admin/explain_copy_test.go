@@ -27,7 +27,7 @@ func setCarry(c *config.Config, on bool) {
 	}
 }
 
-func TestExplainFindsCopyOfDeletedRecord(t *testing.T) {
+func TestExplainFindsCarriedCopyOfDeletedRecord(t *testing.T) {
 	c, b := shortRetention(t)
 	setCarry(c, true)
 	first := delay.Record{Timestamp: time.Now().Add(-time.Minute).UnixMilli(), Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")}
@@ -65,7 +65,7 @@ func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {
 	require.Equal(t, []any{due, "a-delay/0/0", int64(1)}, []any{e.DueMS, e.CopyOf, *e.Offset})
 }
 
-func TestSendWarnsOfShortRetention(t *testing.T) {
+func TestSendWarnsIfDelayExceedsRetentionWithoutCarry(t *testing.T) {
 	c, _ := shortRetention(t)
 	for _, carry := range []bool{false, true} {
 		setCarry(c, carry)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAllowDriftAcceptsDifferingTopicSettings(t *testing.T) {
+func TestAllowDriftFlagLeavesMismatchedTopicAndSucceeds(t *testing.T) {
 	t.Parallel()
 	create := []string{"topics", "create", "--brokers", broker(t, "orders-delay"), "--topic", "orders", "--partitions", "3", "--replication", "1", "--yes"}
 	r := scheduler(t, append(create, "--allow-drift")...)

@@ -32,7 +32,7 @@ func TestExplainEscapesHeaders(t *testing.T) {
 	}
 }
 
-func TestSendEscapesUntrustedText(t *testing.T) {
+func TestSendOutputEscapesControlCharacters(t *testing.T) {
 	at := time.Now()
 	sent := admin.SendResult{Written: 1, Trouble: testcli.ControlText, Missing: 1, Target: "orders", Records: []admin.Sent{{
 		ID: "orders-delay/0/1/2", Arrival: &admin.Arrival{Topic: "orders-dlq", At: at, Refused: &admin.Refused{Reason: testcli.ControlText, Detail: strings.Repeat(testcli.ControlText, 1000)}},

@@ -29,7 +29,7 @@ var required = map[string]string{
 	"schedules set": "a", "schedules show": "a", "schedules pause": "a", "schedules resume": "a", "schedules trigger": "a", "schedules delete": "a",
 }
 
-func TestAllCommandsApplySetFlag(t *testing.T) {
+func TestEveryCommandThatLoadsConfigAppliesSetFlag(t *testing.T) {
 	t.Parallel()
 	var without []string
 	for _, c := range everyCommand(tree()) {
@@ -60,7 +60,7 @@ func TestDurationFlagsUseConfigSyntax(t *testing.T) {
 	}
 }
 
-func TestTimeFlagsPrintAssumedZone(t *testing.T) {
+func TestTimeFlagWithoutZonePrintsNoteThatLocalZoneIsUsed(t *testing.T) {
 	t.Parallel()
 	want := time.Date(2026, 12, 24, 10, 0, 0, 0, time.Local).Format("2006-01-02 15:04:05 MST (-07:00)")
 	for _, c := range everyCommand(tree()) {
@@ -77,7 +77,7 @@ func TestTimeFlagsPrintAssumedZone(t *testing.T) {
 	}
 }
 
-func TestEmptyConfigFileWarns(t *testing.T) {
+func TestCommandsWarnOnceThatConfigFileIsEmpty(t *testing.T) {
 	t.Parallel()
 	empty := testcli.File(t, "scheduler.yaml", "")
 	for _, args := range []string{"config validate", "config show", "explain -o JSON --topic a-delay --header target-topic=a --header delay-ms=1"} {

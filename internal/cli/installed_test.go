@@ -35,7 +35,7 @@ func installUnreadable(t *testing.T) string {
 	return path
 }
 
-func TestCommandsUseInstalledConfig(t *testing.T) {
+func TestCommandsUseSystemConfigFileByDefault(t *testing.T) {
 	path := install(t, "{kafka: {brokers: ['"+broker(t, "orders-delay")+"']}, group: {id: installed}}")
 	require.Equal(t, path+" is valid\n", scheduler(t, "config", "validate").Stdout)
 	r := scheduler(t, "pending", "stats", "-o", "json")
@@ -51,7 +51,7 @@ func TestCommandsUseInstalledConfig(t *testing.T) {
 	require.NotContains(t, service.errOut.String(), "note:", "the log has only JSON")
 }
 
-func TestFlagsAndEnvironmentOverrideInstalledConfig(t *testing.T) {
+func TestFlagsAndEnvironmentOverrideSystemConfigFile(t *testing.T) {
 	install(t, "group: {id: installed}")
 	byFlag, byVariable := configFile(t, "group: {id: flag}"), configFile(t, "group: {id: variable}")
 	for name, c := range map[string]struct {
@@ -81,7 +81,7 @@ func TestFlagsAndEnvironmentOverrideInstalledConfig(t *testing.T) {
 	}
 }
 
-func TestUnreadableInstalledConfigIsReported(t *testing.T) {
+func TestUnreadableSystemConfigFileIsNamedInErrorOrWarning(t *testing.T) {
 	path := installUnreadable(t)
 	r := scheduler(t, "config", "show")
 	require.Equal(t, command.ExitUsage, r.Code)

@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 )
 
-func TestSendRejectsBadNameOrExpiry(t *testing.T) {
+func TestSendRejectsInvalidNameCancelAndExpiryFlags(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "a-delay", "a-retry", "no-source")
 	const later = "--topic a-delay --target a --delay 1h "
@@ -72,7 +72,7 @@ func TestSendWritesCancelToPartitionOfRecord(t *testing.T) {
 	require.Empty(t, r.Stderr, "a cancel is not refused")
 }
 
-func TestSendWaitEndsOnCancelOrReplace(t *testing.T) {
+func TestSendWaitFailsIfRecordIsCancelledOrReplaced(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"cancelled by": {"--cancel", "n"},

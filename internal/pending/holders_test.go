@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestSearchByDelayNameReportsOpenTransactionUntilItEnds(t *testing.T) {
+func TestSearchByDelayNameFlagsOpenTransactionThatHidesRecords(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	producer := testkafka.Client(t, f.b, kgo.TransactionalID(f.topic), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))

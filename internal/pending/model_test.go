@@ -345,7 +345,7 @@ func TestScanStaysWithinMemoryLimitAndFindsAllRecords(t *testing.T) {
 	}
 }
 
-func TestStatsCapListedTargetsAndBuildDueTimeHistogram(t *testing.T) {
+func TestStatsCapTargetListAndCountRecordsByDueTime(t *testing.T) {
 	p, log := uniform(2500, false)
 	q := StatsQuery{Filter: Filter{DueFrom: time.UnixMilli(modelBase)}, Step: time.Second}
 
@@ -359,7 +359,7 @@ func TestStatsCapListedTargetsAndBuildDueTimeHistogram(t *testing.T) {
 	}
 }
 
-func TestInterruptedScanReturnsError(t *testing.T) {
+func TestListingReturnsErrorIfContextIsCancelledMidway(t *testing.T) {
 	p, log := uniform(10, true)
 	p.end++ // The scan now waits for a record that never comes.
 	ctx, cancel := context.WithCancel(t.Context())

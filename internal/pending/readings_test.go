@@ -22,7 +22,7 @@ func (f *fixture) reminder(key string) *kgo.Record {
 
 func (f *fixture) pendingValues() []string { return slices.Sorted(maps.Keys(f.pending())) }
 
-func TestRescheduleIgnoresCancelOfOtherKey(t *testing.T) {
+func TestRescheduleIgnoresCancelOfSameNameUnderOtherRecordKey(t *testing.T) {
 	f := newSourceFixture(t, testkafka.Fake(t), nil, "names: key")
 	f.produce(f.reminder("ann"), f.reminder("bob"), f.cancelOf("reminder"))
 	f.race(f.record("bob", "", delay.HeaderDelayCancel, "reminder"))
@@ -33,7 +33,7 @@ func TestRescheduleIgnoresCancelOfOtherKey(t *testing.T) {
 	require.Equal(t, []string{"ann"}, f.pendingValues())
 }
 
-func TestEarlierRecordsKeepPerKeyDelayNamesAfterConfigChange(t *testing.T) {
+func TestExistingDelayNamesStayPerRecordKeyAfterConfigChange(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.reminder("ann"), f.reminder("bob"), f.reminder("replaced"), f.reminder("stranger"))
 	tracker := f.tracker(1)
@@ -46,7 +46,7 @@ func TestEarlierRecordsKeepPerKeyDelayNamesAfterConfigChange(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{0: Refused, 1: Refused, 3: Rescheduled}, outcomes, "replacements would end each other")
 }
 
-func TestCancelDeadLetteredByOldReleaseIsIgnored(t *testing.T) {
+func TestRecordStaysPendingIfOlderReleaseDeadLetteredItsCancel(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	cancel := func(name string) *kgo.Record {
 		r := f.cancelOf(name)

@@ -34,7 +34,7 @@ func (a *dlqEnv) dlq(into any, args ...string) {
 
 // F-13: a null value is a tombstone. Replayed as an empty value, it would fail to delete its key from a compacted
 // topic.
-func TestF13_DLQKeepsNullValue(t *testing.T) {
+func TestF13_DLQReplayKeepsNullRecordValue(t *testing.T) {
 	t.Parallel()
 	a := newDLQEnv(t)
 	a.create("dlq", "customers")
@@ -83,7 +83,7 @@ func headerNames(r *kgo.Record) (names []string) {
 }
 
 // A full cycle through the consumer template, the scheduler, the DLQ service and a replay.
-func TestReplayResetsAttemptsAndLinksNewDeadLetter(t *testing.T) {
+func TestReplayedRecordFailingAgainLinksToItsDeadLetter(t *testing.T) {
 	t.Parallel()
 	a := newDLQEnv(t)
 	own := a.name[len(a.name)-8:]

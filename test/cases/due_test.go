@@ -84,7 +84,7 @@ func TestF07HugeDelayIsNotSentEarly(t *testing.T) {
 	w.requireCount("a", 0)
 }
 
-func TestF09NumberHeadersAreDecodedOrDeadLettered(t *testing.T) {
+func TestF09DelayIsParsedAsTextOrBinaryElseDeadLettered(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestOversizeSourceBatchIsReadOnceLimitIsRaised(t *testing.T) {
+func TestLargeBatchIsReadOnceDecompressionLimitIsRaised(t *testing.T) {
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
 	w.produce(w.later("a", 0))

@@ -62,7 +62,7 @@ func TestF03TimestampTypeDecidesWhenDelayStarts(t *testing.T) {
 }
 
 // Retention never deletes the segment of a record with a timestamp in microseconds, and nothing else would report it.
-func TestF29MicrosecondTimestampIsReported(t *testing.T) {
+func TestF29MicrosecondTimestampIsLoggedAsInTheFuture(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("delay", 1, map[string]string{"message.timestamp.after.max.ms": strconv.FormatInt(math.MaxInt64, 10)})

@@ -27,7 +27,7 @@ func (d *dlqEnv) withConfig(p *process, extra ...string) *searcher {
 	return s
 }
 
-func TestSchemasAreDecodedSearchedAndMasked(t *testing.T) {
+func TestDecodedAvroIsSearchableExceptMaskedFields(t *testing.T) {
 	t.Parallel()
 	r, d := testregistry.Start(t), newDLQEnv(t, "enabled: true")
 	id := r.Add(t, "payment", sr.Schema{Schema: cardSchema})

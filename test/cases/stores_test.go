@@ -21,7 +21,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestReplayPreviewedOnAnotherDLQStoreIsRefused(t *testing.T) {
+func TestReplayPreviewedOnAnotherDLQDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
 	const letters, token = 40, "the-token-of-the-test-of-separate-stores"
 	w := newTestEnv(t, testkafka.Need(t))

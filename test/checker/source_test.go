@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestCheckerCountsDeliveriesAfterOriginalWasDeleted(t *testing.T) {
+func TestCheckerCountsDeliveredCopiesWhoseOriginalKafkaDeleted(t *testing.T) {
 	var l sourceLog
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for n := range 3 {
@@ -58,7 +58,7 @@ func TestCheckerAllowsDuplicatesOnlyAfterFaultInAtLeastOnce(t *testing.T) {
 	}
 }
 
-func TestCheckerDetectsWrongOrMissingDeadLetters(t *testing.T) {
+func TestCheckerDetectsLostDuplicateOrAlteredDeadLetters(t *testing.T) {
 	letter := func(reason, offset string) arrived {
 		_, c := good(1)
 		c.topic, c.record.Headers = "a-dlq", []kgo.RecordHeader{

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestJavaPartitionMatchesKnownValues(t *testing.T) {
+func TestJavaPartitionerPutsSampleKeysInKnownPartitions(t *testing.T) {
 	for key, want := range map[string]int32{"foobar": 6, "order-1": 10, "order-2": 3, "order-42": 0, "abc": 3} {
 		require.Equal(t, want, javaPartition([]byte(key), 12), key)
 	}
@@ -71,7 +71,7 @@ func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 }
 
 // On a busy machine commits are late, so a kill repeats more than the records of the last two seconds.
-func TestCheckerAllowsOldDuplicatesOnlyIfCommitsWereSlow(t *testing.T) {
+func TestCheckerWidensDuplicateWindowOnlyIfCommitsWereSlow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		commits []time.Duration // after the first delivery
 		kill    time.Duration
@@ -142,7 +142,7 @@ func TestCheckerFailsIfMemoryIsTooHighOrRequiredMetricIsZero(t *testing.T) {
 	require.False(t, v.Kept(), v)
 }
 
-func TestMetricLookupIgnoresNamesWithSamePrefix(t *testing.T) {
+func TestMetricLookupMatchesWholeMetricNameNotPrefix(t *testing.T) {
 	text := "VmHWMs:\t 7 kB\nVmHWM:\t  2048 kB\n# HELP a_total Something.\na_total 3\na_total_more 4\n"
 	require.EqualValues(t, 2048, metricValue(text, "VmHWM:"))
 	require.EqualValues(t, 3, metricValue(text, "a_total"))

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCheckerDetectsMishandledReschedules(t *testing.T) {
+func TestCheckerDetectsUndoneEarlyOrDuplicatedReschedules(t *testing.T) {
 	type delivery struct{ due, at int64 } // ms after the first due time
 	type faults struct{ undone, early, changed, twice, revived int }
 	const postponed = 60_000

@@ -11,7 +11,7 @@ import (
 )
 
 // Version 0.1.0 reads a delay-ms such as "500\n" as a binary number of about ten days, and refuses fractions and dates.
-func TestUpgradeFixesMisreadHeaders(t *testing.T) {
+func TestUpgradeCorrectsDueTimeMisreadByOlderRelease(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	loose := func(value, name, v string) *kgo.Record {
@@ -40,7 +40,7 @@ func TestUpgradeFixesMisreadHeaders(t *testing.T) {
 
 // Two records are pending, but 0.1.0 computes earlier due times for them. It must not take them as complete because
 // those times are below the commit's horizon.
-func TestRollbackLosesNoRecordThatOldReleaseMisreads(t *testing.T) {
+func TestRollbackLosesNoRecordWithMisparsedDueTime(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	date := d.produce(d.record("-delay", 0, "date", "target-topic", d.name, "deliver-at", time.Now().Add(time.Hour).Format(time.RFC3339)))

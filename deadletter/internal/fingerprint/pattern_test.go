@@ -113,7 +113,7 @@ var causes = [][2]string{
 	{"", ""},
 }
 
-func TestPatternReplacesVariableParts(t *testing.T) {
+func TestVariablePartsOfErrorMessageBecomePlaceholders(t *testing.T) {
 	seen := map[string]string{}
 	for _, c := range causes {
 		got := fingerprint.Pattern(c[0])
@@ -138,7 +138,7 @@ var templates = []string{
 	"shard %n: circuit breaker 'payments-%n' is open", "key=%n value=%w",
 }
 
-func TestVariantsOfAMessageShareOnePattern(t *testing.T) {
+func TestErrorMessagesFromOneTemplateShareOnePattern(t *testing.T) {
 	n := 1_000_000
 	if testing.Short() {
 		n = 50_000

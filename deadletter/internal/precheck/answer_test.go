@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestEditInCommandOutputIsIgnoredIfOutputHasOKField(t *testing.T) {
+func TestRecordEditIsIgnoredIfUserScriptAlsoReturnsOKField(t *testing.T) {
 	for line, want := range map[string]Answer{
 		`{"ok":true,"value":"x","headers":[{"name":"a","value":"b"}]}`: {},
 		`{"ok":true,"edit":5}`:              {},
@@ -20,7 +20,7 @@ func TestEditInCommandOutputIsIgnoredIfOutputHasOKField(t *testing.T) {
 	}
 }
 
-func TestMalformedEditInCommandOutputFailsWithoutQuotingIt(t *testing.T) {
+func TestMalformedEditFromUserScriptFailsWithoutLeakingData(t *testing.T) {
 	for _, edit := range []string{
 		`null`, `"4111"`, `{"key":"4111"}`, `{"value":null}`, `{"value":{"card":4111}}`, `{"value":"4111","value_json":{}}`,
 		`{"value_base64":"4111!"}`, `{"headers":[{"name":"a","value":"4111"}]}`, `{"value":"4111`, "{\"value\":\"\xff\"}",
@@ -31,7 +31,7 @@ func TestMalformedEditInCommandOutputFailsWithoutQuotingIt(t *testing.T) {
 	}
 }
 
-func TestErrorHidesRecordIfCommandEchoesItsInput(t *testing.T) {
+func TestErrorOmitsRecordDataIfUserScriptEchoesItsInput(t *testing.T) {
 	for _, line := range []string{`{"position":"a/0/1","value_base64":"NDExMQ=="}`, `{'position': 'a/0/1', 'value_base64': 'NDExMQ=='}`} {
 		_, err := parseAnswer([]byte(line))
 		require.ErrorContains(t, err, "its input")

@@ -37,7 +37,7 @@ type stream chan scheduler.Batch
 func (s stream) Batches() <-chan scheduler.Batch { return s }
 func (stream) Close()                            {}
 
-func TestMissingOffsetIsConfirmedBySecondFetch(t *testing.T) {
+func TestOffsetIsReportedCompactedOnlyAfterSecondFetch(t *testing.T) {
 	log := &scripted{batches: []scheduler.Batch{
 		{LogStart: 2, Next: 5, Records: []delay.Record{{Offset: 4}}},
 		{LogStart: 2, Next: 4, Records: []delay.Record{{Offset: 2}}},

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-func TestCacheReadsOncePerInterval(t *testing.T) {
+func TestCacheRefreshesOnDemandAtMostOncePerInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads := 0
 		v := New(5*time.Second, time.Second, func(context.Context) (int, error) { reads++; return reads, nil })
@@ -58,7 +58,7 @@ func TestTimedOutReadReplacesCachedValueWithError(t *testing.T) {
 	})
 }
 
-func TestAwaitReturnsCachedValueIfRefreshTakesTooLong(t *testing.T) {
+func TestAwaitReturnsPreviousResultIfRefreshOutlastsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		takes := 10 * time.Millisecond
 		v := New(time.Second, time.Minute, func(ctx context.Context) (time.Duration, error) {

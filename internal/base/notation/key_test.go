@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestKeyIsFormattedAsHexOnlyIfUnprintableOrAmbiguous(t *testing.T) {
+func TestRecordKeyPrintsAsHexOnlyIfUnprintableOrAmbiguous(t *testing.T) {
 	require.Equal(t, "<null>", FormatKey(nil))
 	require.Nil(t, ParseKey("<null>").Bytes)
 	for key, want := range map[string]string{
@@ -21,13 +21,13 @@ func TestKeyIsFormattedAsHexOnlyIfUnprintableOrAmbiguous(t *testing.T) {
 	}
 }
 
-func TestParseKeyTakesPlainTextLiterally(t *testing.T) {
+func TestRecordKeyInPlainTextIsParsedAsItsOwnBytes(t *testing.T) {
 	for _, text := range []string{"", "0xff00", "ff00", "null", "hex:zz", "HEX:ff", " a ", "a\nb", "\xff", "'a", `"a"`, `\x00`} {
 		require.Equal(t, RecordKey{Bytes: []byte(text)}, ParseKey(text))
 	}
 }
 
-func TestKeyWrittenAs0xGetsAdviceToUseHexPrefix(t *testing.T) {
+func TestRecordKeyWrittenAs0xGetsAdviceToUseHexPrefix(t *testing.T) {
 	require.Contains(t, HexHint([]byte("0xff00")), "write hex:ff00")
 	require.Empty(t, HexHint([]byte("0xford"))+HexHint([]byte("ff00"))+HexHint(nil))
 }

@@ -147,7 +147,7 @@ func TestFiltersAgreeInCLIAPIAndConsole(t *testing.T) {
 	}
 }
 
-func TestFilterErrorsAgreeAcrossInterfaces(t *testing.T) {
+func TestCLIAPIAndConsoleExplainInvalidFiltersAlike(t *testing.T) {
 	s := newSurfaces(t)
 	for _, c := range [][3]string{
 		{"since", "soon", "an age"},
@@ -164,7 +164,7 @@ func TestFilterErrorsAgreeAcrossInterfaces(t *testing.T) {
 	}
 }
 
-func TestErrorGroupStatesParseInCLIAPIAndConsole(t *testing.T) {
+func TestCLIAPIAndConsoleAcceptSameErrorGroupStateFilters(t *testing.T) {
 	s := newSurfaces(t)
 	for _, state := range []string{"acked", "Open,ack", "all"} {
 		require.Zero(t, dlq(t, &fakeBackend{}, "groups", "--state", state).Code, state)

@@ -142,7 +142,7 @@ func TestFiltersAgreeInCLIAPIAndConsole(t *testing.T) {
 	}
 }
 
-func TestFilterErrorsAgreeAcrossInterfaces(t *testing.T) {
+func TestCLIAPIAndConsoleExplainInvalidFiltersAlike(t *testing.T) {
 	s := newSurfaces(t)
 	for _, c := range [][3]string{
 		{"due_before", "soon", "duration from now"},

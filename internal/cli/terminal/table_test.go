@@ -28,7 +28,7 @@ func TestColumnsAlignByDisplayWidth(t *testing.T) {
 	require.Equal(t, "      N    NOTE\n注文  100\n a    7    x  y\n", out.String())
 }
 
-func TestTableNotesPrintAtAnyTerminalWidth(t *testing.T) {
+func TestNoteUnderTableRowPrintsAtTinyOrInvalidWidth(t *testing.T) {
 	for _, columns := range []string{"1", "2", "3", "4", "0", "-1", "wide"} {
 		t.Setenv("COLUMNS", columns)
 		var out strings.Builder

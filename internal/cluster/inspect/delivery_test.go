@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-func TestCheckFailsOnTooLongTransactionTimeout(t *testing.T) {
+func TestCheckCommandFailsOnTooLongTransactionTimeout(t *testing.T) {
 	c := config.Default()
 	c.Kafka.Brokers, c.Delivery = testkafka.Fake(t).Addrs(), "exactly-once"
 	for timeout, want := range map[time.Duration]preflight.Severity{30 * time.Second: preflight.Pass, time.Hour: preflight.Fail} {

@@ -127,7 +127,7 @@ func (*fakeScheduler) Holders(context.Context, string, int32, []scheduler.KeyedN
 	return nil
 }
 
-func TestWrongPartitionCancelIsReported(t *testing.T) {
+func TestCancelOutsideItsRecordsPartitionRaisesAlert(t *testing.T) {
 	for name, end := range map[string]func(*fakeSource){
 		"cancelled": func(f *fakeSource) { f.write(0, delay.HeaderDelayCancel, "k", "n") },
 		"replaced":  func(f *fakeSource) { f.write(0, delay.HeaderDelayName, "k", "n") },
@@ -146,7 +146,7 @@ func TestWrongPartitionCancelIsReported(t *testing.T) {
 	}
 }
 
-func TestWrongPartitionCancelAlertEndsAfterTenMinutes(t *testing.T) {
+func TestMissedCancelAlertEndsTenMinutesAfterRecordIsSent(t *testing.T) {
 	for _, others := range []int{0, 1} {
 		withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 			for range others {
@@ -163,7 +163,7 @@ func TestWrongPartitionCancelAlertEndsAfterTenMinutes(t *testing.T) {
 	}
 }
 
-func TestWrongPartitionCheckIgnoresHarmlessCancels(t *testing.T) {
+func TestCancelMeantForNoPendingRecordRaisesNoAlert(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		f.write(1, delay.HeaderDelayCancel, "k", "cancelled before")
 		for _, name := range []string{"cancelled before", "shared", "cancelled in both"} {
@@ -179,7 +179,7 @@ func TestWrongPartitionCheckIgnoresHarmlessCancels(t *testing.T) {
 	})
 }
 
-func TestWrongPartitionCancelIsFoundAmongOldCancels(t *testing.T) {
+func TestCancelInOtherPartitionIsFoundAfterManyEarlierCancels(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		for i := range tailOffsets {
 			f.write(1, delay.HeaderDelayCancel, "k", strconv.Itoa(i))
@@ -191,7 +191,7 @@ func TestWrongPartitionCancelIsFoundAmongOldCancels(t *testing.T) {
 	})
 }
 
-func TestWrongPartitionCancelIsFoundAfterReadErrors(t *testing.T) {
+func TestCancelInOtherPartitionIsFoundOnceReadErrorsEnd(t *testing.T) {
 	withFakeSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
 		f.write(0, delay.HeaderDelayName, "k", "n")
 		f.write(1, delay.HeaderDelayCancel, "k", "n")
@@ -204,7 +204,7 @@ func TestWrongPartitionCancelIsFoundAfterReadErrors(t *testing.T) {
 	})
 }
 
-func TestWrongPartitionCancelSearchIsBounded(t *testing.T) {
+func TestSearchForCancelsInOtherPartitionsCapsRecordsRead(t *testing.T) {
 	const partitions = 3 * maxTails
 	withFakeSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
 		for p := range int32(partitions - 1) {

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/config"
 )
 
-func TestConfigHashCoversBusinessTopicAndRetryDelays(t *testing.T) {
+func TestRulesFingerprintChangesWithBusinessTopicOrLadder(t *testing.T) {
 	of := func(business string, ladder ...time.Duration) uint32 {
 		c := config.Default()
 		c.Sources[1].Topics, c.Sources[1].BusinessTopic, c.Sources[1].Ladder = []string{"a", "b"}, business, ladder

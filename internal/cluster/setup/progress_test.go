@@ -23,7 +23,7 @@ func TestConfigHashIgnoresProgressTopicName(t *testing.T) {
 	}
 }
 
-func TestMemberAnnouncesNewCommitFormatsWithoutProgressTopic(t *testing.T) {
+func TestMemberWithoutProgressTopicStillAnnouncesItIsUpgraded(t *testing.T) {
 	pairs := Announcement(config.Default())
 	require.True(t, UsesProgress(WithProgress(pairs)))
 	require.False(t, UsesProgress(pairs))

@@ -116,7 +116,7 @@ func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
 	}
 }
 
-func TestClusterPageExplainsMissingReports(t *testing.T) {
+func TestClusterPageSaysWhyMemberStatusIsMissing(t *testing.T) {
 	p := twoMembers()
 	p.silence()
 	p.own.Truncated, p.Base.Ignored = []string{"<b>9 targets"}, []status.Ignored{{Member: "<b>forger", Reason: "<b>too large", Count: 2}}
@@ -203,7 +203,7 @@ func TestClusterPageCollapsesManyWarningsOfOneCheck(t *testing.T) {
 	require.Equal(t, 1+maxOthers, strings.Count(r.HTML, "one replica"))
 }
 
-func TestClusterCheckRunsOnDemand(t *testing.T) {
+func TestOperatorCanRerunPreflightChecksFromClusterPage(t *testing.T) {
 	p := twoMembers()
 	require.Nil(t, p.get(t, "").Form("cluster"), "without a login")
 	operator := webtest.Operator(t, p.routes())

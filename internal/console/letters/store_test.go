@@ -19,7 +19,7 @@ import (
 // idLink matches a link that names a dead letter, an error group or a replay.
 var idLink = regexp.MustCompile(`href="(dead-letters[a-z-]*\?(?:[^"]*&amp;)?(?:id|at|group|replay|again)=[^"]*)`)
 
-func TestFormsAndLinksFromOtherDLQStoreAreRefused(t *testing.T) {
+func TestFormsAndLinksFromAnotherIncidentDatabaseGet409(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	group := x.fail(4, "Declined")
 	other := *x

@@ -60,7 +60,7 @@ type checkerFunc func(context.Context) deadletter.IngestStatus
 
 func (f checkerFunc) CheckIngest(ctx context.Context) deadletter.IngestStatus { return f(ctx) }
 
-func TestOnlyFirstIngestStatusCallWaitsInKafkaOutage(t *testing.T) {
+func TestOnlyFirstDLQIngestStatusCallBlocksInKafkaOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
 		var troubles []deadletter.Degradation

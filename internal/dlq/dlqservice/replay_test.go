@@ -150,7 +150,7 @@ func TestReplayToMissingTopicIsRefused(t *testing.T) {
 	})
 }
 
-func TestDeadLetterIsShownAsGoneIfDLQTopicWasRecreated(t *testing.T) {
+func TestIncidentIsShownAsGoneFromKafkaIfDLQWasRecreated(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		origin := testkafka.UniqueName(t)
 		topic := origin + "-dlq"

@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestBadRequestsChangeNothing(t *testing.T) {
+func TestInvalidHTTPRequestsGet4xxAndWriteNoRecord(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "a"))
 	const cancel, reschedule = `POST /pending/cancel {"by": "anna"`, `POST /pending/reschedule {"by": "anna", "all": true`
@@ -73,7 +73,7 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 	require.Equal(t, 1, f.written())
 }
 
-func TestCancelAndRescheduleAreReportedAndLogged(t *testing.T) {
+func TestCancelAndRescheduleReturnOutcomesAndAreLogged(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "close-a"), order("b", "close-b"), order("c", ""))
 	dry := ok[changeReport](f, `POST /pending/cancel {"by": "anna", "all": true, "dry_run": true}`)
@@ -100,7 +100,7 @@ func TestCancelAndRescheduleAreReportedAndLogged(t *testing.T) {
 	require.NotRegexp(t, token+`|4111"|tea`, fmt.Sprint(f.logs.AllUntimed()))
 }
 
-func TestBulkCancelReportListsFailuresFirst(t *testing.T) {
+func TestBulkCancelResponseListsUnconfirmedRecordsFirst(t *testing.T) {
 	f := serve(t, admits)
 	var records []*kgo.Record
 	for i := range 2 * pendingservice.MaxResults {
@@ -133,7 +133,7 @@ func TestPauseAlsoCoversRedeliveryTopicsIfRequested(t *testing.T) {
 	f.refused(`POST /targets/orders-dlq/pause {"by": "anna", "dry_run": true}`, 400, "request", "dead-letter topic")
 }
 
-func TestOldVersionMemberBlocksCancelAndPause(t *testing.T) {
+func TestCancelAndPauseGet409UntilAllMembersAreUpgraded(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("a", "a"))
 	old := testkafka.Client(t, f.broker, kgo.ConsumerGroup(config.Default().Group.ID), kgo.ConsumeTopics("orders-delay"), kgo.DisableAutoCommit())

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPauseCoversRedeliveryTopics(t *testing.T) {
+func TestPauseWithRedeliveryOptionMatchesOwnRedeliveryTopics(t *testing.T) {
 	pauses := Pauses{"orders": {Reason: "r", Redelivery: true, Except: []string{"orders-eu"}}, "bills": {}, "a-b": {Redelivery: true}}
 	for topic, business := range map[string]string{
 		"orders-billing-redelivery":    "orders",

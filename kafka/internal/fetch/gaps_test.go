@@ -174,7 +174,7 @@ func readCommitted(t testing.TB, b testkafka.Endpoint, topic, last string) []str
 	return values
 }
 
-func TestHangingTxnReportsProducerID(t *testing.T) {
+func TestLongOpenTransactionIsReportedWithProducerID(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

@@ -148,7 +148,7 @@ func TestHandlerCanCommitWhileReleasingPartitions(t *testing.T) {
 	})
 }
 
-func TestGroupStatusFollowsJoinAndLeave(t *testing.T) {
+func TestGroupStatusIsJoinedOnlyBetweenJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	topic := testkafka.UniqueName(t)

@@ -186,7 +186,7 @@ func TestDueTimeForecastIsExactForRecordsDueAtSameInstant(t *testing.T) {
 	require.Equal(t, []int{50_000, 50_000, 50_000}, []int{f.Minute.Counts[10], f.Hour.Counts[0], f.Hour.Counts[10]})
 }
 
-func TestSampledDueTimeForecastExcludesCancelledRecords(t *testing.T) {
+func TestEstimatedCountsByDueTimeExcludeCancelledRecords(t *testing.T) {
 	const n = 100_000
 	for _, cancelled := range []int{1, n / 10} {
 		// The cancelled records are all due on the third day.
@@ -220,7 +220,7 @@ func TestDueTimeForecastLimitsNumberOfListedTargets(t *testing.T) {
 	require.Equal(t, 2*figures.MaxTargets-2, f.Minute.Counts[5])
 }
 
-func TestPerHourCountersFreeMemoryWhenTheyReachZero(t *testing.T) {
+func TestHourlyRecordCountsFreeMemoryWhenTheyReachZero(t *testing.T) {
 	var h hourCounts
 	for _, n := range []int{1, -1} {
 		for hour := range int64(1000) {

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/bucket"
 )
 
-func TestKeyQueueSortsKeys(t *testing.T) {
+func TestQueuePopsInOrderOfDueTimeThenOffset(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for name, due := range map[string]func(int64) int64{
 		"ascending":  func(i int64) int64 { return i / 3 },
