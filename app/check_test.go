@@ -82,7 +82,7 @@ func TestCheckPassesForTopicsWithRecommendedSettings(t *testing.T) {
 	require.Contains(t, about(findingsOf(t, c), preflight.IDPending, base+"-delay").Found, "kept for another 8.0d")
 }
 
-func TestCheckFindsBadTopicConfigs(t *testing.T) {
+func TestCheckCommandReportsUnsafeKafkaTopicSettings(t *testing.T) {
 	b := testkafka.Need(t)
 	base, c := planned(t, b, 24*time.Hour)
 	delayed, dead := base+"-delay", base+"-dlq"
@@ -159,7 +159,7 @@ func TestCheckFindsMissingRedeliveryTopic(t *testing.T) {
 	})
 }
 
-func TestCheckReportsGroupState(t *testing.T) {
+func TestCheckCommandWarnsOfOtherAppInConsumerGroup(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		base, c := planned(t, b, 24*time.Hour)
 		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs()...), kgo.ConsumerGroup(c.Group.ID), kgo.ConsumeTopics(base+"-delay"),

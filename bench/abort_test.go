@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFixtureRunsAllCleanupsInReverseAfterFailure(t *testing.T) {
+func TestFailedBenchmarkRunsAllCleanupsInReverseOrder(t *testing.T) {
 	var order []int
 	err := try(func() {
 		f := &fixture{}
@@ -24,11 +24,11 @@ func TestFixtureRunsAllCleanupsInReverseAfterFailure(t *testing.T) {
 	require.ErrorIs(t, err, fs.ErrClosed)
 }
 
-func TestTryHelperDoesNotSwallowUnexpectedPanic(t *testing.T) {
+func TestPanicToErrorHelperRethrowsUnexpectedPanic(t *testing.T) {
 	require.PanicsWithValue(t, "bug", func() { _ = try(func() { panic("bug") }) })
 }
 
-func TestFailedTaskCancelsTheOthers(t *testing.T) {
+func TestFailedGoroutineCancelsContextOfParallelOnes(t *testing.T) {
 	fail, block := func(context.Context) { check(io.EOF) }, func(ctx context.Context) { <-ctx.Done() }
 
 	require.ErrorIs(t, try(func() { during(t.Context(), fail, block) }), io.EOF)

@@ -20,7 +20,7 @@ func TestPercentileInterpolatesWithinMillisecond(t *testing.T) {
 	require.Zero(t, interpolated(nil, 50))
 }
 
-func TestRandomTimesHaveRequestedRateAndRange(t *testing.T) {
+func TestRandomDueTimesHaveRequestedRateAndRange(t *testing.T) {
 	instants := randomInstants(time.UnixMilli(5000), 2*time.Second, 100)
 	require.Len(t, instants, 200)
 	require.True(t, slices.IsSorted(instants))
@@ -28,7 +28,7 @@ func TestRandomTimesHaveRequestedRateAndRange(t *testing.T) {
 	require.Less(t, instants[199], int64(7000))
 }
 
-func TestLatenessIsComparedWithPairedBaselineRun(t *testing.T) {
+func TestLatenessIsReportedRelativeToPlainKafkaProduce(t *testing.T) {
 	b := &bench{report: new(report), o: options{rate: 10_000}}
 	forwarded := []windowRun{{p50: 1, p99: 8, consumed: 5}, {p50: 9, p99: 40, consumed: 5}, {p50: 2, p99: 4, consumed: 5}}
 	plain := []windowRun{{p50: 0.75, p99: 2, consumed: 4}, {p50: 8.5, p99: 10, consumed: 4}, {p50: 0.5, p99: 4, consumed: 4}}

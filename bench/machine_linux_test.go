@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHardwareIsReadFromProc(t *testing.T) {
+func TestCPUModelMemoryAndLoadAreReadFromProcfs(t *testing.T) {
 	m := machine{CPU: "unknown CPU"}
 	m.readHardware(fakeProc(t, map[string]string{"cpuinfo": "processor\t: 0\n"}))
 	require.Equal(t, machine{CPU: "unknown CPU"}, m)

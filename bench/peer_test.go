@@ -34,7 +34,7 @@ func TestBenchmarkFailsIfUnsentRecordOrNothingArrives(t *testing.T) {
 	require.ErrorContains(t, err, "received none of 2")
 }
 
-func TestGeneratedRecordsHavePlannedDueTimes(t *testing.T) {
+func TestGeneratedRecordsHaveDelaysInRequestedRange(t *testing.T) {
 	offsets := steadyOffsets(100, 2*time.Second, time.Second, 3*time.Second)
 	table := timetable{start: time.UnixMilli(1_800_000_000_000), offsets: offsets}
 

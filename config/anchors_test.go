@@ -29,7 +29,7 @@ func TestYAMLAnchorsAndMergeKeysAreResolved(t *testing.T) {
 	}
 }
 
-func TestYAMLMergeKeyWorksInFlag(t *testing.T) {
+func TestYAMLMergeKeyIsResolvedInCommandLineFlag(t *testing.T) {
 	c, err := Load("", map[string]string{"targets.limits": "[&l {topics: [a], rate: 5/s}, {<<: *l, topics: [b]}]"})
 	require.NoError(t, err)
 	require.Equal(t, load(t, "targets: {limits: [{topics: [a], rate: 5/s}, {topics: [b], rate: 5/s}]}"), c)

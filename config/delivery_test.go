@@ -27,7 +27,7 @@ func TestOnlyExactlyOnceNeedsTransactionSettings(t *testing.T) {
 	require.Equal(t, Default().Transaction, load(t, "transaction: {interval: '', timeout: ''}").Transaction)
 }
 
-func TestBadDeliverySettingsAreRefused(t *testing.T) {
+func TestInvalidExactlyOnceAndCarrySettingsAreRefused(t *testing.T) {
 	const once = "\ndelivery: exactly-once"
 	for text, want := range map[string]string{
 		"delivery: at-most-once":                                               `delivery is "at-most-once" (scheduler.yaml:1): want at-least-once or exactly-once, or an empty value`,

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestVariablesExpandInValuesOfEveryType(t *testing.T) {
+func TestEnvVariablesExpandInSettingsOfEveryType(t *testing.T) {
 	for name, value := range map[string]string{"API_TOKEN": "s3cret", "BROKERS": "a:1,b:2", "STAGE": "prod", "LINGER": "9ms", "ON": "true", "EMPTY": ""} {
 		t.Setenv(name, value)
 	}
@@ -39,7 +39,7 @@ http:
 	require.Empty(t, c.Warnings())
 }
 
-func TestVariablesExpandInEnvAndFlags(t *testing.T) {
+func TestEnvVariablesExpandInFlagsAndOtherEnvVariables(t *testing.T) {
 	t.Setenv("API_TOKEN", "s3cret")
 	t.Setenv("STAGE", "prod")
 	t.Setenv("SCHEDULER_HTTP_TOKEN", "${API_TOKEN}")
@@ -60,7 +60,7 @@ func TestEnvVariableValueIsNotParsedAsYAML(t *testing.T) {
 	}
 }
 
-func TestVariableInSecretMustBeTheWholeValue(t *testing.T) {
+func TestEnvVariableExpandsInSecretOnlyIfItIsTheWholeSecret(t *testing.T) {
 	t.Setenv("PW", "expanded")
 	for written, tt := range map[string]struct {
 		want   string

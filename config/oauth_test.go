@@ -46,7 +46,7 @@ func TestInvalidOAuthAndAWSSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestEnvSetsConnectionSettings(t *testing.T) {
+func TestEnvVariablesConfigureOAuthAndAWSLogin(t *testing.T) {
 	f := newFiles(t)
 	const role = "arn:aws:iam::123456789012:role/scheduler"
 	for want, variables := range map[SASL][]string{

@@ -59,7 +59,7 @@ func TestInvalidSecretFileKeepsPreviousSecret(t *testing.T) {
 	}, told)
 }
 
-func TestKeyPairReloadNeedsMatchingFiles(t *testing.T) {
+func TestTLSCertificateReloadsOnlyOncePrivateKeyMatches(t *testing.T) {
 	authority := testkafka.NewAuthority(t)
 	first, second := authority.Issue(t, "first"), authority.Issue(t, "second")
 	cert, key := first.Files(t)

@@ -83,7 +83,7 @@ const (
 	wrongTrust = "the store's password is wrong or missing: check tls.truststore_password_file"
 )
 
-func TestOpenSSLKeysAndStoresAreLoaded(t *testing.T) {
+func TestPrivateKeysAndPKCS12FilesFromOpenSSLAreLoaded(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("there is no openssl on this machine")
 	}

@@ -57,7 +57,7 @@ func TestIncidentAlwaysEncodesAsJSON(t *testing.T) {
 	}
 }
 
-func TestIncidentCauseIsErrorMessageOrDetailDependingOnReason(t *testing.T) {
+func TestIncidentCauseIsConsumersErrorOnlyIfConsumerFailed(t *testing.T) {
 	i := deadletter.Incident{Reason: delay.ReasonMaxRetryExceeded, Detail: "5 attempts are allowed", Message: "no answer"}
 	require.Equal(t, "no answer", i.Cause())
 	i.Reason = delay.ReasonUnknownTopic

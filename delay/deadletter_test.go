@@ -40,7 +40,7 @@ func TestDeadLetterKeepsExistingOriginalTopicAndOffsetHeaders(t *testing.T) {
 	}
 }
 
-func TestDeadLetterReplacesOldReason(t *testing.T) {
+func TestDeadLetteringAgainOverwritesReasonHeaders(t *testing.T) {
 	hs := headers("dlq-reason", "LOOP", "x", "1", "dlq-detail", "old", "dlq-time", "1", "dlq-pointer", "a/0/0",
 		"replay-count", "1", "replayed-from", "a-dlq/0/4", "replay-time", "2")
 	out := delay.Pack(record("a-delay", hs), nil, nil).DeadLetter(delayRules(), origin, "a-dlq", refused, now, nil)
@@ -74,7 +74,7 @@ func TestDLQDetailHeaderIsOneLineOfLimitedLength(t *testing.T) {
 	requireHeader(t, out.Headers, "dlq-detail", "größe 5 ")
 }
 
-func TestF39OversizeDeadLetterKeepsRecordPosition(t *testing.T) {
+func TestF39OversizeDeadLetterHasSourceOffsetInsteadOfValue(t *testing.T) {
 	rec := record("a-delay", headers("target-topic", "a", "big", strings.Repeat("x", 500_000), "dlq-reason", "old"))
 	for range 100 {
 		rec.Headers = append(rec.Headers, headers("many", strings.Repeat("y", 200))...)

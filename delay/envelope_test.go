@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestOnDemandDeadLetterDecodingMatchesFullDecoding(t *testing.T) {
+func TestLazyAndEagerParsingOfDeadLetterHeadersAgree(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -35,7 +35,7 @@ func TestOnDemandDeadLetterDecodingMatchesFullDecoding(t *testing.T) {
 	}
 }
 
-func TestErrorCacheKeyDiffersForDifferentErrors(t *testing.T) {
+func TestDeadLettersWithDifferentErrorsNeverShareCacheKey(t *testing.T) {
 	values := []string{
 		"", " ", "a", "a\tb", "a b", "\x00", string(delay.ReasonLoop), "refused; read at orders/0/1", "refused; read at orders/0/2",
 		"refused; read at nowhere", "refused;\tread at orders/0/1", "refused", strings.Repeat("x", 5000), strings.Repeat("x", 5000) + "y",

@@ -27,7 +27,7 @@ func awkward() *delay.Record {
 	}
 }
 
-func TestInMemoryMessageKeepsEveryByteOfRecord(t *testing.T) {
+func TestSerializedRecordReadsBackByteForByte(t *testing.T) {
 	rec := awkward()
 	m := delay.Pack(rec, &delay.Request{Attempt: 5, Hops: 2}, nil)
 	requireSame(t, rec, m)
@@ -47,7 +47,7 @@ func requireSame(t require.TestingT, rec *delay.Record, m delay.Message) {
 	require.Equal(t, len(m), cap(m), "the allocation is exact")
 }
 
-func TestInMemoryMessageTellsNullKeyAndValueFromEmpty(t *testing.T) {
+func TestSerializedRecordTellsNullKeyAndValueFromEmpty(t *testing.T) {
 	for _, v := range [][]byte{nil, {}, []byte("x")} {
 		for _, k := range [][]byte{nil, {}, []byte("x")} {
 			m := delay.Pack(&delay.Record{Key: k, Value: v}, nil, nil)
@@ -58,7 +58,7 @@ func TestInMemoryMessageTellsNullKeyAndValueFromEmpty(t *testing.T) {
 	}
 }
 
-func TestInMemoryMessageKeepsLargePayloadAndMinAndMaxNumbers(t *testing.T) {
+func TestSerializedRecordKeepsLargePayloadAndMinMaxIntegers(t *testing.T) {
 	rec := awkward()
 	rec.Key, rec.Value = bytes.Repeat([]byte("k"), 20_000), bytes.Repeat([]byte("v"), 900<<10)
 	for _, ts := range []int64{math.MinInt64, -1, 0, 1, base, math.MaxInt64} {
@@ -70,7 +70,7 @@ func TestInMemoryMessageKeepsLargePayloadAndMinAndMaxNumbers(t *testing.T) {
 	}
 }
 
-func TestInMemoryMessageSharesNoBytesWithFetchBuffer(t *testing.T) {
+func TestSerializedRecordSharesNoBytesWithFetchBuffer(t *testing.T) {
 	buffer := []byte("key value name content")
 	rec := &delay.Record{Key: buffer[0:3], Value: buffer[4:9], Headers: []delay.Header{{Key: buffer[10:14], Value: buffer[15:22]}}}
 	m := delay.Pack(rec, nil, nil)
@@ -80,7 +80,7 @@ func TestInMemoryMessageSharesNoBytesWithFetchBuffer(t *testing.T) {
 	require.Equal(t, headers("name", "content"), m.Headers(nil))
 }
 
-func TestInMemoryMessageKeepsDeadLetterReason(t *testing.T) {
+func TestSerializedRecordKeepsDeadLetterReason(t *testing.T) {
 	rec := awkward()
 	for _, ref := range []delay.Refusal{
 		{Reason: delay.ReasonTargetRefused, Detail: "target-topic x", FromRules: true},
@@ -96,19 +96,19 @@ func TestInMemoryMessageKeepsDeadLetterReason(t *testing.T) {
 	requireOneLine(t, m.Refusal().Detail)
 }
 
-func TestExhaustedIsTrueOnlyAfterRetryLimit(t *testing.T) {
+func TestOnlyMaxRetryRefusalMarksRecordAsOutOfRetries(t *testing.T) {
 	require.True(t, delay.Pack(awkward(), nil, &delay.Refusal{Reason: delay.ReasonMaxRetryExceeded}).Exhausted())
 	require.False(t, delay.Pack(awkward(), nil, &delay.Refusal{Reason: delay.ReasonLoop}).Exhausted())
 	require.False(t, delay.Pack(awkward(), nil, nil).Exhausted())
 	require.False(t, delay.Message(nil).Exhausted())
 }
 
-func TestFindReturnsLastValueOfRepeatedHeader(t *testing.T) {
+func TestHeaderLookupReturnsLastOfRepeatedHeaders(t *testing.T) {
 	require.Equal(t, []byte("2"), delay.Find(awkward().Headers, "twice"))
 	require.Nil(t, delay.Find(awkward().Headers, "none"))
 }
 
-func TestNilMessageIsEmpty(t *testing.T) {
+func TestNilSerializedRecordHasNoKeyHeadersOrSize(t *testing.T) {
 	var m delay.Message
 	require.Nil(t, m.Refusal())
 	require.Nil(t, m.Key())

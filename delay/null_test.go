@@ -76,7 +76,7 @@ func TestUsersOwnHeaderWithNullValueIsForwarded(t *testing.T) {
 	require.Equal(t, own, out.Headers[:len(out.Headers)-2])
 }
 
-func TestNullHeaderIsParsedAsInOldReleaseOnlyBelowGivenOffset(t *testing.T) {
+func TestNullCancelHeaderIsRefusedOnlyBelowUpgradeOffset(t *testing.T) {
 	rec := record("orders-delay", append(headers("target-topic", "orders", "delay-ms", "5", "delay-name", "n"), delay.Header{Key: []byte("delay-cancel")}))
 	rec.Key = []byte("k")
 	out := delay.CopyOf(rec, [16]byte{1})

@@ -20,7 +20,7 @@ func TestCRC32MatchesLibrdkafka(t *testing.T) {
 	require.EqualValues(t, -1, crc.Partition([]byte{}, 7), "an empty key goes anywhere")
 }
 
-func TestPartitionerNamedOriginalFollowsOriginalPartitionHeader(t *testing.T) {
+func TestOriginalPartitionHeaderCanChooseTargetPartition(t *testing.T) {
 	const murmur2 = 10 // the partition that murmur2 picks for the key order-1, out of 12
 	key := []byte("order-1")
 	for name, c := range map[string]struct {
@@ -101,6 +101,6 @@ func TestKeyHashMatchesJava(t *testing.T) {
 }
 
 // Commits store this ID. It is a hash over dialect.Specs, so an edit of that list could change it by accident.
-func TestIDOfPartitionerNamedOriginalNeverChanges(t *testing.T) {
+func TestIDOfHeaderBasedPartitionerIsStableAcrossReleases(t *testing.T) {
 	require.EqualValues(t, 1090793812, delay.OriginalPartition.ID())
 }

@@ -67,7 +67,7 @@ func TestInFlightBytesAreBoundedAndEachLaneGetsItsMinimum(t *testing.T) {
 	require.Zero(t, r.excess)
 }
 
-func TestLanesFilledInTurnStayWithinInFlightByteLimit(t *testing.T) {
+func TestHundredFullLanesStayWithinTotalInFlightByteLimit(t *testing.T) {
 	r := newCapacity(1<<20, 100)
 	var used [100]int64
 	for i := range used {
@@ -105,7 +105,7 @@ func TestUnresponsiveTargetsDoNotBlockHealthyTarget(t *testing.T) {
 
 // A large record can be sent only when its lane has nothing in flight. It must be sent even while another port
 // keeps sending small records.
-func TestLargeRecordDoesNotStarve(t *testing.T) {
+func TestLargeRecordIsSentDespiteSteadyFlowOfSmallOnes(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 20}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 2 * time.Millisecond })
 		busy, large := w.owner("a-delay", 0), w.owner("a-delay", 1)

@@ -33,7 +33,7 @@ func writeAll(t *testing.T, w *Writer, records []delay.Outgoing) map[any]Written
 	return got
 }
 
-func TestWriterReportsOffsets(t *testing.T) {
+func TestWriterReturnsPartitionAndOffsetOfEachRecord(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -20,7 +20,7 @@ func TestSizeConstantsMatchStructSizes(t *testing.T) {
 }
 
 // Bytes is within a quarter of the tracker's measured heap use.
-func TestTrackerBytesMatchesHeapUse(t *testing.T) {
+func TestMemoryEstimateIsWithinAQuarterOfMeasuredHeap(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -95,7 +95,7 @@ func TestCommitCutToSizeLimitStillListsRejectedCopies(t *testing.T) {
 	require.Positive(t, cut)
 }
 
-func TestTrackerSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
+func TestCompletedSetSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
 	for seed := range uint64(50) {
 		j := newJudging(seed)
 		j.read(200, 0.7)
@@ -111,7 +111,7 @@ func TestTrackerSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
 	}
 }
 
-func TestTruncationForgetsRemovedRecordCopies(t *testing.T) {
+func TestLogTruncationDropsVerdictsOnTruncatedCopies(t *testing.T) {
 	for seed := range uint64(50) {
 		j := newJudging(seed)
 		j.read(300, 0.5)

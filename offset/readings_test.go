@@ -37,7 +37,7 @@ func takeOver(t *testing.T, e Encoded, perKey bool) *Tracker {
 	return tr
 }
 
-func TestChangedNamesSettingAppliesOnlyToLaterOffsets(t *testing.T) {
+func TestChangeOfDelayNameScopeAppliesOnlyToLaterOffsets(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		r := rand.New(rand.NewPCG(seed, 65))
 		tr := New(Options{})
@@ -62,7 +62,7 @@ func TestChangedNamesSettingAppliesOnlyToLaterOffsets(t *testing.T) {
 	}
 }
 
-func TestOldestChangesOfNamesSettingAreForgottenAsPerKey(t *testing.T) {
+func TestOffsetsOlderThanNameScopeHistoryGetPerKeyScope(t *testing.T) {
 	r := Readings{writer: currentWriter}
 	for i := range int64(100) {
 		r = r.with(i%2 == 0, 10*i, 10*i+5, -1)
@@ -72,7 +72,7 @@ func TestOldestChangesOfNamesSettingAreForgottenAsPerKey(t *testing.T) {
 	require.True(t, r.PerKey(0), "a forgotten range has the scope that drops nothing")
 }
 
-func TestTruncatedOffsetsUseLatestNamesSetting(t *testing.T) {
+func TestOffsetsReusedAfterLogTruncationGetCurrentNameScope(t *testing.T) {
 	r := Readings{writer: currentWriter, perKey: true, changes: []int64{10, 20, 30}, pinnedEnd: 40, nullsFrom: 25}
 	for end := range int64(45) {
 		cut := r.below(end)
@@ -83,7 +83,7 @@ func TestTruncatedOffsetsUseLatestNamesSetting(t *testing.T) {
 	}
 }
 
-func TestUpgradeAppliesNewNameAndNullHeaderRulesOnlyToNewOffsets(t *testing.T) {
+func TestUpgradeKeepsOldHeaderParsingForExistingOffsets(t *testing.T) {
 	old := New(Options{})
 	old.Read(0, 1000, 7, false)
 	old.Read(1, Refused, 0, false)
@@ -122,7 +122,7 @@ func nullTimers(n int64, exact bool) *Tracker {
 	return tr
 }
 
-func TestRollbackDoesNotCountPendingNullHeaderRecordsAsDone(t *testing.T) {
+func TestDowngradeDoesNotSkipPendingRecordsWithNullHeaders(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		tr := nullTimers(30, exact)
 		tr.Due(0, 9000, 7)
@@ -149,7 +149,7 @@ func TestRollbackDoesNotCountPendingNullHeaderRecordsAsDone(t *testing.T) {
 	}
 }
 
-func TestRollbackHoldsRecordsIfTooManyHaveNullHeaders(t *testing.T) {
+func TestDowngradeAwaitsOperatorIfManyRecordsHaveNullHeaders(t *testing.T) {
 	const n = 3 * (maxListedRuns + 1)
 	tr := nullTimers(n, false)
 	own := &Hold{From: 1, Below: 2, Due: 5}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOldReleasesCommitIsReadWithDueTimesOfThatRelease(t *testing.T) {
+func TestUpgradeKeepsCompletedSetIfDueTimesNowParseDifferently(t *testing.T) {
 	const lane = 7
 	old := New(Options{})
 	old.Read(0, 9000, lane, false) // 0.1.0 misreads this record, which is due at 10
@@ -29,7 +29,7 @@ func TestOldReleasesCommitIsReadWithDueTimesOfThatRelease(t *testing.T) {
 	}
 }
 
-func TestRecordThatOldReleaseMisreadsKeepsCommitAtFormatV1(t *testing.T) {
+func TestCommitStaysFormatV1WhileRereadRecordIsPending(t *testing.T) {
 	const rules, lanes = 0x1234_0000_5678, 2 * maxLanes
 	tr := New(Options{Fingerprint: rules})
 	tr.MarkReread(0, Former{Due: 1, Lane: 2, Moved: true})

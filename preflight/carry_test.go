@@ -38,7 +38,7 @@ func TestCheckSuggestsCarryIfRetentionIsTooShort(t *testing.T) {
 	require.Contains(t, only(t, Judge(f), IDPending, "orders-delay/1").Do, "sources[0].carry: true")
 }
 
-func TestCheckReportsCarryProblems(t *testing.T) {
+func TestCheckReportsACLsAndTopicSettingsThatBreakCarry(t *testing.T) {
 	for name, c := range map[string]struct {
 		id       string
 		severity Severity
@@ -90,7 +90,7 @@ func TestRetentionOfNewTopicWithCarryDoesNotDependOnMaxDelay(t *testing.T) {
 	require.Equal(t, millis(28*day), p.Topics[3].Configs[keyRetention])
 }
 
-func TestCheckFailsIfOldMemberLacksExactlyOnceOrCarry(t *testing.T) {
+func TestCheckFailsIfAMemberCannotDoExactlyOnceOrCarry(t *testing.T) {
 	for feature, want := range map[string]string{FeatureExactlyOnce: "exactly-once does not hold for its partitions", FeatureCarry: "no member carries"} {
 		f := healthy()
 		f.Settings.Rules, f.Group.Members = map[string]string{"delivery": "1"}, []Member{member("old", "x", nil)}

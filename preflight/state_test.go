@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCheckReportsStateTopicProblems(t *testing.T) {
+func TestCheckReportsUnreadableOrMisconfiguredStateTopic(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*StateTopic)
 		want   Severity // empty means no finding

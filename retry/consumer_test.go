@@ -37,7 +37,7 @@ func TestHandledRecordsAreCommitted(t *testing.T) {
 	})
 }
 
-func TestTemporaryFailureIsRetried(t *testing.T) {
+func TestTemporaryHandlerErrorSendsRecordToRetryTopic(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "bad", "good")
 		var times []time.Time
@@ -136,7 +136,7 @@ func TestPanicStackIsTrimmed(t *testing.T) {
 
 func panicHere() { panic(errors.New("here")) }
 
-func TestPartitionIsHandledInOrder(t *testing.T) {
+func TestHandlerGetsRecordsOfAPartitionInOffsetOrder(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		var want []string
 		for i := range 1000 {
@@ -188,7 +188,7 @@ func TestWorkersKeepPerKeyOrder(t *testing.T) {
 	})
 }
 
-func TestKeepOrderBlocksOnlyTheFailingKey(t *testing.T) {
+func TestOrderedConsumerBlocksOnlyRecordsWithTheFailingKey(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "b", "a", "b")
 		var down atomic.Bool
@@ -215,7 +215,7 @@ func TestKeepOrderBlocksOnlyTheFailingKey(t *testing.T) {
 	})
 }
 
-func TestKeepOrderOptionDeadLettersAfterMaxAttempts(t *testing.T) {
+func TestOrderedConsumerDeadLettersAfterMaxAttempts(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "a")
 		o := options()
@@ -303,7 +303,7 @@ func TestBackoffOfInProcessRetriesDoesNotStallPartition(t *testing.T) {
 	})
 }
 
-func TestStartStopLeaksNothing(t *testing.T) {
+func TestConcurrentConsumerStartAndStopLeaksNoGoroutine(t *testing.T) {
 	k := newCluster(t)
 	k.append("orders", 0, "a", "bad", "c")
 	var wg sync.WaitGroup
@@ -327,7 +327,7 @@ func TestStartStopLeaksNothing(t *testing.T) {
 	wg.Wait()
 }
 
-func TestMetricsCountRecordsByOutcome(t *testing.T) {
+func TestMetricsCountDoneRetriedAndDeadLetteredRecords(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "good", "good", "bad", "dead")
 		reg := prometheus.NewRegistry()

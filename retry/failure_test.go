@@ -84,7 +84,7 @@ func TestOversizeRetryIsTrimmedOrDeadLettered(t *testing.T) {
 	}
 }
 
-func TestHangingHandlerIsAbandoned(t *testing.T) {
+func TestRecordGoesToRetryTopicIfItsHandlerHangs(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "stuck", "good")
 		free := make(chan struct{})

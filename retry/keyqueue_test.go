@@ -12,7 +12,7 @@ import (
 )
 
 // Far more records wait behind the hanging one than the partition normally queues.
-func TestHangingKeyBlocksNoOtherKey(t *testing.T) {
+func TestHandlerHangingOnOneRecordKeyBlocksNoOtherKey(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		for range 600 {
 			k.append("orders", 0, "stuck")

@@ -108,7 +108,7 @@ func TestOriginalsAreSentIfCopiesAreTruncatedWithFullIndex(t *testing.T) {
 	})
 }
 
-func TestCarriedRecordIsSentDespiteStaleHighWatermark(t *testing.T) {
+func TestCarriedRecordIsSentIfBrokerReportsTooLowLogEnd(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		end := w.topic.logEnd()
@@ -122,7 +122,7 @@ func TestCarriedRecordIsSentDespiteStaleHighWatermark(t *testing.T) {
 
 // The index is too full to read the original of a copy that a former owner wrote. Carrying must not wait until that copy is
 // accepted or rejected, or it would never resume.
-func TestCarryContinuesIfFullIndexHidesOriginalOfACopy(t *testing.T) {
+func TestCarryContinuesIfIndexIsTooFullToReadACopysOriginal(t *testing.T) {
 	withCarry(t, time.Minute, func(_ *testing.T, w *verifier) {
 		w.overfill(2 * time.Minute)
 		w.land(w.copyOf(3999))

@@ -23,7 +23,7 @@ func commitAt(c *committer, boot time.Duration, size int) error {
 	return c.finish(<-c.results)
 }
 
-func TestNextCommitTimeDependsOnModeAndLastCommitResult(t *testing.T) {
+func TestFailedCommitIsRetriedSoonButFencedCommitNever(t *testing.T) {
 	c, g := startCommitter()
 	next := func(mode commitMode) time.Duration {
 		if c.due(mode, never, 0) {
@@ -67,7 +67,7 @@ func TestFencedCommitOfOldGenerationDoesNotEndNewGeneration(t *testing.T) {
 	require.True(t, c.due(commitFinal, never, 0))
 }
 
-func TestCommitterRecognizesItsOwnLastCommit(t *testing.T) {
+func TestCommitterTellsItsOwnLastCommitFromAnyOther(t *testing.T) {
 	c, g := startCommitter()
 	first := g.claim()
 	require.True(t, c.owns(first))

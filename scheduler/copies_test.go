@@ -270,7 +270,7 @@ func TestCommitsRenewLeaseDespiteManyRejectedCopies(t *testing.T) {
 	})
 }
 
-func TestCopyIsSentIfOriginalCannotBeFound(t *testing.T) {
+func TestCopyIsSentIfOriginalWasDeletedOrSkippedByOffsetReset(t *testing.T) {
 	for cause, forget := range map[string]func(w *harness, original int64){
 		"deleted": func(w *harness, original int64) { w.topic.cut(original + 1) },
 		"offset reset": func(w *harness, original int64) {
@@ -296,7 +296,7 @@ func TestCopyIsSentIfOriginalCannotBeFound(t *testing.T) {
 	}
 }
 
-func TestCopyOfDeletedRecordIsSentAfterRestarts(t *testing.T) {
+func TestCopyIsSentAfterCrashesIfKafkaDeletedItsOriginal(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		original := w.add("", time.Minute)
 		w.start()
@@ -374,7 +374,7 @@ func TestCopyFromOtherTopicOrPartitionWaitsForOperator(t *testing.T) {
 	}
 }
 
-func TestDamagedCopyIsDeadLettered(t *testing.T) {
+func TestCopyWithAlteredHeaderOrValueIsDeadLettered(t *testing.T) {
 	for name, damage := range map[string]func(*delay.Record){
 		"header":      func(r *delay.Record) { r.Headers[len(r.Headers)-1].Value = []byte("v1 id=") },
 		"version":     func(r *delay.Record) { r.Headers[len(r.Headers)-1].Value[1] = '7' },
@@ -411,7 +411,7 @@ func TestForgedCopyCannotReachDeniedTarget(t *testing.T) {
 	})
 }
 
-func TestCopyThatDoesNotFollowItsOriginalWaitsForOperator(t *testing.T) {
+func TestCopyAtOrBeforeItsOriginalsOffsetWaitsForOperator(t *testing.T) {
 	withAndWithoutRestart(t, func(t *testing.T, w *verifier, perhapsRestart func()) {
 		w.add("", time.Minute)
 		w.start()

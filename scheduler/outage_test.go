@@ -164,7 +164,7 @@ func TestCircuitBreakerKeepsRetriesBackThroughLongOutage(t *testing.T) {
 	})
 }
 
-func TestRestartDuringAnOutageChangesNothing(t *testing.T) {
+func TestRestartsDuringOutageCauseNoRetryBurstOrDeadLetters(t *testing.T) {
 	withProvider(t, func(t *testing.T, w *harness, p *provider) {
 		p.addBreaker()
 		w.start()

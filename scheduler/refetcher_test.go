@@ -19,7 +19,7 @@ func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges [
 	return &fakeRecall{quit: make(chan struct{})}
 }
 
-func TestRecordMissingFromRefetchIsFetchedAloneBeforeDropped(t *testing.T) {
+func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(3)
 	store := newStore(sc, func(*pending.Lane) {})
 	store.KeepPayloadsUntil(0)

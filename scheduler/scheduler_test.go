@@ -125,7 +125,7 @@ func TestCrashRepeatsOnlyUncommitted(t *testing.T) {
 	})
 }
 
-func TestRepeatedStartAndStopDoesNotHang(t *testing.T) {
+func TestStartingAndStoppingSchedulerRepeatedlyDoesNotHang(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for range 200 {
 			w.topic.add("a", 10*time.Millisecond)

@@ -48,7 +48,7 @@ func (p *returningPort) Drain(f func(bucket.Entry, delay.Outcome)) {
 	p.taken = nil
 }
 
-func TestSenderObeysLimitsAndRefundsQuotaOfUnsentRecords(t *testing.T) {
+func TestSenderObeysRateAndInFlightLimitsAndRefundsUnusedRate(t *testing.T) {
 	for name, tt := range map[string]struct {
 		quota, capacity int
 		limits          sendLimits

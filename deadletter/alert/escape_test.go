@@ -28,7 +28,7 @@ func TestEscapingDisablesLinksAndMentions(t *testing.T) {
 	require.Equal(t, "1\\. \\*a\\* \\`b\\` \\[c\\] (d) \\<n\\> \\\\", escapeMarkdown("1. *a* `b` [c](d) <n> \\"))
 }
 
-func TestTruncationSplitsNoRuneOrEscape(t *testing.T) {
+func TestShorteningAlertTextSplitsNoRuneOrHTMLEntity(t *testing.T) {
 	require.Equal(t, "&amp;&amp;", fit("&&", 10, escapeSlack))
 	require.Equal(t, "&amp;…", fit("&&&", 12, escapeSlack))
 	require.Equal(t, "東…", truncate(8, "東京都"))

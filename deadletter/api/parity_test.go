@@ -175,7 +175,7 @@ func alike(t *testing.T, want, got error) {
 	}
 }
 
-func TestClientResultsMatchDirectCalls(t *testing.T) {
+func TestHTTPClientReturnsSameResultsAsInProcessCalls(t *testing.T) {
 	for name, ask := range behaviours {
 		t.Run(name, func(t *testing.T) {
 			want, wantErr := ask(t.Context(), stocked())

@@ -67,7 +67,7 @@ func TestErrorGroupsAreSortedPagedAndCountedByHour(t *testing.T) {
 	})
 }
 
-func TestSnapshotFilterExcludesIncidentsStoredLater(t *testing.T) {
+func TestQueryAtSnapshotOmitsIncidentsAddedLater(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, ctx := d.open(t), t.Context()
 		empty, err := s.Snapshot(ctx)
@@ -133,7 +133,7 @@ func TestReplayOutcomeIsReportedPerDeadLetter(t *testing.T) {
 	})
 }
 
-func TestMigratedStoreLogsOperatorDecisionsAndExpiresThem(t *testing.T) {
+func TestMigratedDatabaseKeepsAuditLogUntilRetentionEnds(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		old, ctx := d.open(t), t.Context()
 		a, b := died("a-dlq", 0), died("b-dlq", 0)

@@ -45,7 +45,7 @@ func TestReplayedRecordThatFailsAgainIsLinkedToReplayByOffset(t *testing.T) {
 	})
 }
 
-func TestDeadLetterOfUnknownOriginMakesReplayFailuresUnknown(t *testing.T) {
+func TestReplayFailureCountIsUnknownAfterUntraceableDeadLetter(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		orders(t, s, 1)

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/measure"
 )
 
-func TestInProcessBenchDisablesDLQService(t *testing.T) {
+func TestSchedulerStartedForLoadTestRunsNoDLQService(t *testing.T) {
 	c := config.Default()
 	c.DeadLetters.Enabled = true
 	require.False(t, selfConfig(c, measure.NewTopics("bench", "-delay", 1, time.Now())).DeadLetters.Enabled)

@@ -97,7 +97,7 @@ func TestCopiedRecordIsFoundByOriginalPosition(t *testing.T) {
 	require.Equal(t, StateCancelled, f.show(0).State)
 }
 
-func TestCursorAndPreviewStayValidIfRecordIsCopied(t *testing.T) {
+func TestPagingAndConfirmedCancelStillFindCarriedRecords(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := []*kgo.Record{f.delayed("a", "a", time.Hour), f.delayed("b", "b", time.Hour)}
 	first[0].Timestamp = time.Now()
@@ -115,7 +115,7 @@ func TestCursorAndPreviewStayValidIfRecordIsCopied(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{2: Cancelled, 3: Cancelled}, f.outcomes(Change{Action: Cancel, All: true, Confirmed: preview.Extent()}))
 }
 
-func TestCancelWorksWhileRecordIsBeingCopied(t *testing.T) {
+func TestRecordCarriedDuringCancelIsNoLongerPending(t *testing.T) {
 	for _, name := range []string{"a", ""} {
 		for _, justBefore := range []bool{false, true} {
 			f := newCarryFixture(t, nil)
@@ -137,7 +137,7 @@ func TestCancelWorksWhileRecordIsBeingCopied(t *testing.T) {
 	}
 }
 
-func TestMaxSizeCancelFindsRecordsCarriedAfterPreview(t *testing.T) {
+func TestLargestBulkCancelFindsRecordsCarriedAfterPreview(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := make([]*kgo.Record, delay.MaxControlOffsets)
 	for i := range first {
@@ -230,7 +230,7 @@ func TestOriginalIsListedAsPendingIfSchedulerRejectedItsCopy(t *testing.T) {
 	require.Equal(t, records[0], f.show(0).Record)
 }
 
-func TestOnlyLastCopyOfRecordFromMirroredTopicIsListed(t *testing.T) {
+func TestTwoCopiesFromAnotherClusterAreListedAsOneHeldRecord(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	other := f.delayed("", "other", time.Hour)
 	f.produce(other)

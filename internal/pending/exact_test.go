@@ -64,7 +64,7 @@ func TestCarriedRecordIsListedOnceUnderExactProgress(t *testing.T) {
 	require.Contains(t, f.show(4).Detail, "never sent")
 }
 
-func TestOriginalStaysPendingIfCommitSkipsCopyWithoutAcceptingIt(t *testing.T) {
+func TestOriginalStaysPendingIfCommitHasNoVerdictOnItsCopy(t *testing.T) {
 	f := newCarryFixture(t, nil)
 	first := f.delayed("a", "", time.Hour)
 	f.produce(first)

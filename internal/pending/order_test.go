@@ -60,7 +60,7 @@ func TestRescheduledRecordsKeepTheOrderShownInPreview(t *testing.T) {
 	}
 }
 
-func TestChangeWithLimitAffectsOnlyPreviewedRecords(t *testing.T) {
+func TestCancelOfFirstNRecordsAffectsOnlyThosePreviewed(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	names := f.scrambled(30, 1)
 	change := Change{Action: Cancel, All: true, Limit: 12}

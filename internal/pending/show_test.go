@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestShowReportsEachRecordState(t *testing.T) {
+func TestLookupByOffsetTellsPendingDoneCancelledAndReplaced(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
 		f.mask = deadletter.NewMask([]string{"card"})
@@ -51,7 +51,7 @@ func TestCancelIsCertainOnlyIfAppendedWellBeforeDueTime(t *testing.T) {
 	}
 }
 
-func TestShowReportsDeletedAndOmitsAbortedRecords(t *testing.T) {
+func TestLookupByOffsetReportsDeletedAndOmitsAbortedRecords(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
 		records := []*kgo.Record{f.delayed("", "gone", time.Hour), f.delayed("a", "kept", time.Hour), f.cancelOf("a")}
@@ -93,7 +93,7 @@ func TestHeldRecordsBelowCommittedOffsetAreListed(t *testing.T) {
 	require.Equal(t, map[int64]Outcome{0: NotConfirmed}, f.outcomes(Change{Action: Cancel, All: true}))
 }
 
-func TestDueRecordsAreHeldIfCommitIsFromAnotherCluster(t *testing.T) {
+func TestDueRecordsAwaitOperatorIfCommitHasAnotherTopicID(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("", "", 0), f.delayed("", "", time.Hour))
 	f.commit(offset.New(offset.Options{TopicID: modelID, Start: 2}))
@@ -102,7 +102,7 @@ func TestDueRecordsAreHeldIfCommitIsFromAnotherCluster(t *testing.T) {
 	require.Equal(t, StatePending, f.show(1).State)
 }
 
-func TestWildcardSourceWithoutDelayHeadersHasNoPendingRecords(t *testing.T) {
+func TestWildcardTopicWithoutDelayHeadersCountsNoRecordAsPending(t *testing.T) {
 	source := modelSource
 	source.Candidate = true
 	for ours, want := range map[bool]int64{false: 0, true: 20} {

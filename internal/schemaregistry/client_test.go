@@ -45,7 +45,7 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestLookupsFailAtOnceForAWhileAfterRegistryTimesOut(t *testing.T) {
+func TestRegistryTimeoutMakesNextSchemaLookupsFailFast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Options{URLs: []string{"http://registry.invalid"}})
 		require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestSchemaCacheLimitsEntryCountAndSize(t *testing.T) {
 	require.LessOrEqual(t, c.size, maxCachedText)
 }
 
-func TestBadRegistryResponsesReturnErrors(t *testing.T) {
+func TestDecodeFailsOnCyclicOversizeOrInvalidRegistryReply(t *testing.T) {
 	refers := func(w http.ResponseWriter, subject string) {
 		fmt.Fprintf(w, `{"schema":"\"int\"","references":[{"name":"a","subject":%q,"version":1}]}`, subject)
 	}
@@ -113,7 +113,7 @@ func TestBadRegistryResponsesReturnErrors(t *testing.T) {
 	}
 }
 
-func TestBuiltinProtosCompile(t *testing.T) {
+func TestSchemaCanImportEveryBundledProtobufFile(t *testing.T) {
 	for name := range builtinTypes {
 		_, err := compileProtobuf(t.Context(), fmt.Sprintf(`syntax = "proto3"; import %q;`, name), nil)
 		require.NoError(t, err, name)

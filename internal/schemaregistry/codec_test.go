@@ -200,7 +200,7 @@ func TestDecodeAcceptsProtobufMessageIndexThatSkipsMapEntries(t *testing.T) {
 	require.Equal(t, "shop.Order.Payment", f.Decode(t.Context(), Value, append(f.proto[:5:5], 4, 2, 0), nil).Name)
 }
 
-func TestDecodeReturnsNilWithoutSchemaID(t *testing.T) {
+func TestPayloadWithoutSchemaIDIsNotDecoded(t *testing.T) {
 	var c *Client
 	for _, v := range []string{"", "{}", "\x00\x00\x00\x01", "\x00\x00\x00\x00\x00\x00\x00\x07", "\x00\xff\x00\x00\x00x"} {
 		require.Nil(t, c.Decode(t.Context(), Value, []byte(v), nil), "%q", v)
@@ -208,7 +208,7 @@ func TestDecodeReturnsNilWithoutSchemaID(t *testing.T) {
 	require.Equal(t, &Decoded{ID: 7, Err: ErrNotConfigured}, c.Decode(t.Context(), Value, testregistry.Frame(7, nil), nil))
 }
 
-func TestDecodeLimitsSizeAndDepth(t *testing.T) {
+func TestDecodeRejectsOversizeOrTooDeeplyNestedPayloads(t *testing.T) {
 	f := newFixture(t)
 	var doubling strings.Builder // 2^40 values in no bytes
 	doubling.WriteString(`{"type":"record","name":"Top","fields":[{"name":"f0","type":{"type":"record","name":"R0","fields":[]}}`)

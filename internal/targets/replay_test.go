@@ -64,7 +64,7 @@ func TestReplayNeedsWriteACLToShareRateLimit(t *testing.T) {
 	require.Contains(t, throttle.Rules().Unshared("sms"), "READ and WRITE")
 }
 
-func TestReplayWorksWithoutStateTopicACLs(t *testing.T) {
+func TestReplayWithoutStateTopicACLsSendsOnlyToUnlimitedTargets(t *testing.T) {
 	t.Parallel()
 	for _, denied := range []kmsg.Key{kmsg.Metadata, kmsg.Fetch} {
 		t.Run(denied.Name(), func(t *testing.T) {

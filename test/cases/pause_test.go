@@ -129,7 +129,7 @@ func TestPauseAppliesToSchedulerThatIsStarting(t *testing.T) {
 	w.requireCount("orders", 0)
 }
 
-func TestF69PauseIncludesRedeliveryTopics(t *testing.T) {
+func TestF69PauseCoversRedeliveryTopicsOnlyWithFlag(t *testing.T) {
 	t.Parallel()
 	const billing, later = "orders-billing-redelivery", "orders-later-redelivery"
 	p := newPauser(t)
@@ -163,7 +163,7 @@ func TestF69PauseIncludesRedeliveryTopics(t *testing.T) {
 	p.arrived(later, 1, waitTimeout)
 }
 
-func TestF68ReplayObeysLimitAndPause(t *testing.T) {
+func TestF68ReplayObeysTargetsRateLimitAndPause(t *testing.T) {
 	t.Parallel()
 	const rate, letters, backlog = 10, 5000, 3000 // Neither is used up during the test.
 	w := newTestEnv(t, testkafka.Need(t))

@@ -126,7 +126,7 @@ func TestGeneratedWorkloadCancelsBeforeAndAfterDueTime(t *testing.T) {
 	require.Greater(t, min(chained, wellBefore, justBefore, after), 200)
 }
 
-func TestInvalidCancelFlagsAreRejected(t *testing.T) {
+func TestInvalidCancelWorkloadFlagsAreRejected(t *testing.T) {
 	for _, args := range [][]string{{"-named", "90"}, {"-cancel", "0.9"}, {"-transaction", "1s"}, {"-named", "1", "-transaction", "1s", "-rate", "10"}} {
 		_, err := parse(args)
 		require.Error(t, err, args)

@@ -17,7 +17,7 @@ func withNull(r *kgo.Record, header string) *kgo.Record {
 }
 
 // Version 0.2.0 dead-letters a record with a null header. Whichever version judged a record first, its outcome stays.
-func TestNullHeaderRecordKeepsOutcomeAcrossVersions(t *testing.T) {
+func TestNullHeaderDeadLetterStaysDeadAcrossVersions(t *testing.T) {
 	t.Parallel()
 	v020 := releases[1]
 	for name, c := range map[string]struct {
@@ -66,7 +66,7 @@ func TestNullHeaderRecordKeepsOutcomeAcrossVersions(t *testing.T) {
 }
 
 // No commit of 0.2.0 lists what it has replaced, and this one does not even say how far the log was read.
-func TestUpgradeToPerKeyNamesSendsNoReplacedRecord(t *testing.T) {
+func TestUpgradeToPerKeyScopeRevivesNoReplacedRecord(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	remind := func(key string) *kgo.Record { return named(d.delayed(0, key, time.Hour), "reminder") }

@@ -23,7 +23,7 @@ func imageEnv(t *testing.T) []string {
 }
 
 // Only this test checks the Dockerfile's default builder image, because test/containers overrides it.
-func TestBuilderGoVersionMatchesModule(t *testing.T) {
+func TestDockerfileGoVersionMatchesGoMod(t *testing.T) {
 	release := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(file(t, "go.mod"))[1]
 	require.Contains(t, file(t, "Dockerfile"), "\nARG BUILDER_IMAGE=golang:"+release+"\n")
 	require.Contains(t, file(t, "docs/start/install.md"), "`golang:"+release+"`")

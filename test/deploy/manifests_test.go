@@ -88,7 +88,7 @@ func all(t *testing.T) set {
 	}
 }
 
-func TestEveryManifestIsDecodedStrictly(t *testing.T) {
+func TestKubernetesManifestsHaveNoUnknownFields(t *testing.T) {
 	all(t)
 	entries, err := os.ReadDir(filepath.Join(root, manifests))
 	require.NoError(t, err)
@@ -167,7 +167,7 @@ func TestPodSpecsAgreeWithSchedulerConfig(t *testing.T) {
 	}
 }
 
-func TestSidecarHasItsOwnGroupAndSources(t *testing.T) {
+func TestSidecarManifestHasOwnConsumerGroupAndSourceTopics(t *testing.T) {
 	s := all(t)
 	shared, own := load(t, s.config.Data["scheduler.yaml"], nil), load(t, s.sidecarConfig.Data["scheduler.yaml"], nil)
 	require.NotEqual(t, shared.Group.ID, own.Group.ID)
@@ -183,7 +183,7 @@ func requireMounted(t *testing.T, config *corev1.ConfigMap, pod corev1.PodSpec, 
 	require.Equal(t, config.Name, volumeOf(t, pod, mountsOf(c)["/etc/delay-scheduler"]).ConfigMap.Name)
 }
 
-func TestPodsAreHardened(t *testing.T) {
+func TestPodsRunAsNonRootWithReadOnlyFSAndNoCapabilities(t *testing.T) {
 	s := all(t)
 	for name, template := range map[string]corev1.PodTemplateSpec{
 		"deployment": s.deployment.Spec.Template, "sidecar": s.sidecar.Spec.Template, "statefulset": s.stateful.Spec.Template,
@@ -210,7 +210,7 @@ func TestPodsAreHardened(t *testing.T) {
 	}
 }
 
-func TestProbesTolerateBrokerOutage(t *testing.T) {
+func TestPodProbesUseLivezAndNonStrictReadyz(t *testing.T) {
 	s := all(t)
 	for name, template := range map[string]corev1.PodTemplateSpec{
 		"deployment": s.deployment.Spec.Template, "sidecar": s.sidecar.Spec.Template, "statefulset": s.stateful.Spec.Template,
@@ -248,7 +248,7 @@ func TestOnlyStatefulSetSetsInstanceID(t *testing.T) {
 	}
 }
 
-func TestSelectorsMatchSchedulerPods(t *testing.T) {
+func TestKubernetesLabelSelectorsMatchSchedulerPods(t *testing.T) {
 	s := all(t)
 	matches := func(selector *metav1.LabelSelector, template corev1.PodTemplateSpec) bool {
 		sel, err := metav1.LabelSelectorAsSelector(selector)

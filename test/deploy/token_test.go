@@ -64,7 +64,7 @@ func TestOnlyHealthAndMetricsRoutesNeedNoToken(t *testing.T) {
 	}
 }
 
-func TestDLQServiceWarnsWithoutToken(t *testing.T) {
+func TestDLQServiceLogsWarningIfNoHTTPTokenIsConfigured(t *testing.T) {
 	_, log := serve(t, nil, "dlq", "run")
 	require.Contains(t, log, "anyone can read the payloads, keys, headers and error messages of dead letters")
 }

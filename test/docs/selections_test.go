@@ -11,7 +11,7 @@ import (
 )
 
 // go test passes if -run selects nothing, so a renamed test would silently leave CI.
-func TestScriptsSelectExistingTests(t *testing.T) {
+func TestMakefileAndCIScriptNameOnlyExistingTests(t *testing.T) {
 	repo := load(t, os.DirFS("../.."))
 	selection := regexp.MustCompile(`(?:RUN=|-run )'?\^?([A-Z][\w|]+)`)
 	for _, name := range []string{".ci/run", "Makefile"} {

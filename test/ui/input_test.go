@@ -100,7 +100,7 @@ func TestDeadLetterPagesEscapeHTML(t *testing.T) {
 	b.audit("dead-letters-history")
 }
 
-func TestBinaryAndLargePayloadsRender(t *testing.T) {
+func TestRecordPagesShowOnlyStartOfLargePayloads(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
 	const megabyte = 1 << 20

@@ -65,7 +65,7 @@ func TestEditOfJSONValueKeepsMaskedAndUnchangedFields(t *testing.T) {
 	}
 }
 
-func TestInvalidValueEditIsRefused(t *testing.T) {
+func TestEditWithInvalidJSONOrMovedRedactedFieldIsRefused(t *testing.T) {
 	const two = `[{"id":1,"card":"4111"},{"id":2,"card":"4222"}]`
 	for _, c := range []struct{ old, edited, why string }{
 		{`{"card":"4111"}`, `{"shown":"***"}`, "value.shown: *** stands for"},
@@ -94,7 +94,7 @@ func TestInvalidValueEditIsRefused(t *testing.T) {
 	}
 }
 
-func TestEditOfTextValueReportsChangedLines(t *testing.T) {
+func TestEditOfPlainTextPayloadListsChangedLines(t *testing.T) {
 	out, differences, err := apply(t, Editor{}, delay.Outgoing{Value: []byte("a\r\nb\r\nc")}, Change{Text: new("a\r\nB\r\nnew\r\nc")})
 	require.NoError(t, err)
 	require.Equal(t, "a\r\nB\r\nnew\r\nc", string(out.Value))
@@ -132,7 +132,7 @@ func TestEditSetsAndRemovesHeadersButRefusesReservedOnes(t *testing.T) {
 	}
 }
 
-func TestEditedValueIsEncodedAndValidatedWithItsSchema(t *testing.T) {
+func TestEditedRecordValueIsEncodedWithItsRegistrySchema(t *testing.T) {
 	r := testregistry.Start(t)
 	avro := r.Add(t, "a", sr.Schema{Schema: `{"type":"record","name":"P","fields":[{"name":"total","type":"int"},{"name":"card","type":"string"}]}`})
 	strict := r.Add(t, "j", sr.Schema{Type: sr.TypeJSON, Schema: `{"properties":{"total":{"minimum":0},"card":{"additionalProperties":{"type":"string"}}}}`})
@@ -159,7 +159,7 @@ func TestEditedValueIsEncodedAndValidatedWithItsSchema(t *testing.T) {
 	require.NotContains(t, err.Error(), "4111")
 }
 
-func TestStoredEditDecryptsOnlyWithOriginalRecord(t *testing.T) {
+func TestSavedEditDecryptsOnlyWithTheRecordItWasMadeFor(t *testing.T) {
 	rec := &delay.Record{Offset: 4, Value: []byte(`{"card":"4111"}`)}
 	p := &Patch{Value: new([]byte{}), Set: headers("a", ""), Remove: []string{"b"}}
 	sealed, err := p.Seal(rec)
@@ -173,7 +173,7 @@ func TestStoredEditDecryptsOnlyWithOriginalRecord(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestMaskAppliesToStoredEditDiff(t *testing.T) {
+func TestDiffOfEditHidesContentOfSensitiveFields(t *testing.T) {
 	for field, before := range map[string]string{
 		"value.card.n": `"4111"`, "value.a": `{"card":"4111"}`, "value.b": `{"card":"4111...`, "value line 1": "4111", "header x": "card=4111",
 	} {

@@ -13,7 +13,7 @@ import (
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
-func TestAuditEntryJSONFormat(t *testing.T) {
+func TestAuditEntryEncodesActionUserReasonAndTimeAsJSON(t *testing.T) {
 	require.Equal(t, `{"action":"cancel","by":"ann","reason":"a < b","at":"2026-01-02T12:00:00.001Z"}`,
 		string(Entry{"cancel", "ann", "a < b", noon.Add(1500 * time.Microsecond)}.Encode()))
 	longest := Entry{"reschedule", strings.Repeat("\x01", MaxText), strings.Repeat("\x01", MaxText), noon}

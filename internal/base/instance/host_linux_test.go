@@ -59,7 +59,7 @@ func TestInstanceIDOfKilledMemberIsReusedFirst(t *testing.T) {
 	require.Equal(t, killed.ID, acquire(t, h, group, alive.ID, "elsewhere", killed.ID).ID)
 }
 
-func TestDifferentHostsGetDifferentIDs(t *testing.T) {
+func TestDifferentHostsGetDifferentGroupInstanceIDs(t *testing.T) {
 	h, group := thisHost(t), rand.Text()
 	first := acquire(t, h, group)
 	first.Release()
@@ -91,7 +91,7 @@ func TestInstanceIDSurvivesDockerRestart(t *testing.T) {
 	require.Equal(t, first.ID, acquire(t, h, group).ID)
 }
 
-func TestAnyHostNameGivesValidID(t *testing.T) {
+func TestAnyHostNameGivesValidKafkaGroupInstanceID(t *testing.T) {
 	for _, name := range []string{"", "(none)", "büro 1", strings.Repeat("long.", 60)} {
 		h := thisHost(t)
 		h.name = name

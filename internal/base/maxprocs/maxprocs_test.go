@@ -93,7 +93,7 @@ func TestIdleProcessSamplesItsCPUUseOncePerSecond(t *testing.T) {
 	})
 }
 
-func TestGoroutineSchedulingDelayRestoresGOMAXPROCS(t *testing.T) {
+func TestGOMAXPROCSIsRaisedAgainIfGoroutinesRunLate(t *testing.T) {
 	withFake(t, func(t *testing.T, f *fake) {
 		require.True(t, f.run(0.3, time.Minute))
 		f.locked(func() { f.stall = 2 * maxLate })
@@ -101,7 +101,7 @@ func TestGoroutineSchedulingDelayRestoresGOMAXPROCS(t *testing.T) {
 	})
 }
 
-func TestAdaptDoesNothingIfGOMAXPROCSVariableIsSet(t *testing.T) {
+func TestGOMAXPROCSEnvVariableDisablesAutomaticTuning(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "4")
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

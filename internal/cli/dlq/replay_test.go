@@ -109,7 +109,7 @@ func TestRefusedReplayHasNoResumeHint(t *testing.T) {
 	require.NotContains(t, r.Stderr, "--resume")
 }
 
-func TestStoppedReplayWithoutStorePrintsCommandToRunAgain(t *testing.T) {
+func TestStoppedReplayWithoutDatabasePrintsCommandToRerun(t *testing.T) {
 	since := time.Date(2026, 1, 2, 3, 4, 5, 600, time.UTC)
 	d := &fakeBackend{plan: aPlan(), replay: deadletter.Replay{
 		ID: "scan-1", State: deadletter.ReplayStopped, Selected: 2, Sent: 1, Left: 1, Request: deadletter.Request{Filter: deadletter.Filter{Since: since}},
@@ -149,7 +149,7 @@ func TestReplayIsRefusedIfTargetTopicIsMissing(t *testing.T) {
 	}
 }
 
-func TestEmptyReplaySucceeds(t *testing.T) {
+func TestReplayThatMatchesNoDeadLettersExitsWithZero(t *testing.T) {
 	d := &fakeBackend{plan: deadletter.Plan{Taken: 5}}
 
 	r := testcli.RequireOK(t, dlq(t, d, "replay", "3f2a91c0", "--yes"))
@@ -168,7 +168,7 @@ func TestReplayProgressShowsRateAndETA(t *testing.T) {
 	require.Equal(t, "[........................]   0%  0 of 5 sent", replayLine(deadletter.Replay{Selected: 5}, 0, 0))
 }
 
-func TestAckCommandTakesUserNameFromFlagEnvironmentOrOS(t *testing.T) {
+func TestAcknowledgingErrorGroupTakesUserFromFlagEnvOrOS(t *testing.T) {
 	who := func(args ...string) string {
 		d := &fakeBackend{}
 		testcli.RequireOK(t, dlq(t, d, append([]string{"ack", "3f2a91c0"}, args...)...))
@@ -183,7 +183,7 @@ func TestAckCommandTakesUserNameFromFlagEnvironmentOrOS(t *testing.T) {
 	require.Equal(t, u.Username, who())
 }
 
-func TestResolveDiscardAndReopenReportOutcome(t *testing.T) {
+func TestResolveDiscardAndReopenPrintWhatTheyChanged(t *testing.T) {
 	d := &fakeBackend{groups: someGroups(time.Now())[:1], incidents: []deadletter.Incident{anIncident(1, 0), anIncident(2, 0)}}
 
 	require.Equal(t, "resolved 2 dead letters of 1 group\n", testcli.RequireOK(t, dlq(t, d, "resolve", "3f2a91c0", "--yes", "--note", "done")).Stdout)
@@ -197,7 +197,7 @@ func TestResolveDiscardAndReopenReportOutcome(t *testing.T) {
 	require.Equal(t, "nothing to reopen: looked for group 3f2a91c0 (scheduler dlq groups --all lists all error groups)\n", testcli.RequireOK(t, dlq(t, &fakeBackend{}, "reopen", "3f2a91c0")).Stdout)
 }
 
-func TestSilenceCommandSetsAndClearsTimeUntilWhichAlertsAreOff(t *testing.T) {
+func TestSilenceCommandMutesAndUnmutesAlertsOfErrorGroup(t *testing.T) {
 	d := &fakeBackend{}
 	r := testcli.RequireOK(t, dlq(t, d, "silence", "3f2a91c0", "--for", "4h"))
 	require.WithinDuration(t, time.Now().Add(4*time.Hour), d.silence, time.Minute)

@@ -52,7 +52,7 @@ func TestMemberVersionsAreRecheckedAfterRebalance(t *testing.T) {
 	})
 }
 
-func TestGroupCountsAsNotUpgradedIfOldCommitFormatIsConfigured(t *testing.T) {
+func TestCommitFormatV1SettingMarksConsumerGroupNotUpgraded(t *testing.T) {
 	c := config.Default()
 	c.Commit.Format = "ds1"
 	all, known := NewMembers(c, nil).Upgraded()
@@ -60,7 +60,7 @@ func TestGroupCountsAsNotUpgradedIfOldCommitFormatIsConfigured(t *testing.T) {
 	require.False(t, all)
 }
 
-func TestOldVersionMemberDegradesHealthIfCancelsUsed(t *testing.T) {
+func TestMemberOnOlderReleaseDegradesHealthIfCancelsAreUsed(t *testing.T) {
 	parts := []scheduler.PartitionStatus{{}}
 	m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return parts }, func() bool { return false }, zap.NewNop())
 	m.observeMembers(*groupWith(true, false))

@@ -42,7 +42,7 @@ func TestFirstClusterCheckWaitsForPartitionsToLoad(t *testing.T) {
 	}
 }
 
-func TestRebuildCountsAsDoneOnlyWhenAllPartitionsAreRead(t *testing.T) {
+func TestRebuildIsDoneOnlyWhenAllPartitionsAreRead(t *testing.T) {
 	read, reading := scheduler.PartitionStatus{}, scheduler.PartitionStatus{Rebuilding: true}
 	require.True(t, rebuilt(0, nil))
 	require.True(t, rebuilt(2, []scheduler.PartitionStatus{read, read}))

@@ -40,7 +40,7 @@ func TestAddingSourceKeepsHashOfDueTimeSettings(t *testing.T) {
 	require.Equal(t, uint32(before), uint32(now))
 }
 
-func TestChangingOneSettingChangesOnlyItsConfigHash(t *testing.T) {
+func TestChangingASettingChangesOnlyThatSettingsHash(t *testing.T) {
 	announce := func(change func(*config.Config)) map[string]string {
 		c := config.Default()
 		c.Targets.Allow = []string{"a", "b"}
@@ -79,7 +79,7 @@ func TestConfigHashCoversRateLimitPeriod(t *testing.T) {
 	require.NotEqual(t, digest(0), digest(time.Minute))
 }
 
-func TestConfigHashIgnoresExpiryAndRateLimits(t *testing.T) {
+func TestRulesFingerprintIgnoresExpiryAndRateLimits(t *testing.T) {
 	of := func(c *config.Config) scheduler.Source {
 		all, err := NewSources(c)
 		require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestConfigHashIgnoresCarryAndDeliveryMode(t *testing.T) {
 	}
 }
 
-func TestMemberLackingNewCommitFormatCountsAsOld(t *testing.T) {
+func TestMemberWithoutCommitFormatV3SupportIsNotUpgraded(t *testing.T) {
 	pairs := Announcement(config.Default())
 	require.True(t, Upgraded(pairs))
 	delete(pairs, "can.ds3")

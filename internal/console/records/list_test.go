@@ -46,7 +46,7 @@ func TestSearchFiltersAndPagesPendingRecords(t *testing.T) {
 	}
 }
 
-func TestRecordDataIsEscapedAndMasked(t *testing.T) {
+func TestRecordPagesEscapeHTMLAndHideSensitiveFields(t *testing.T) {
 	const markup = `"><script>alert(1)</script>`
 	hostile, large := order(markup, markup), order("large", "")
 	hostile.Headers = append(hostile.Headers, kgo.RecordHeader{Key: markup, Value: []byte(markup)})
@@ -88,7 +88,7 @@ func (l *lister) List(_ context.Context, _ pendingservice.Caller, q pending.Quer
 	return nil, l.err
 }
 
-func TestLargeBacklogIsListedOnlyOnRequest(t *testing.T) {
+func TestPageListsLargeBacklogOnlyAfterUserClicksListAll(t *testing.T) {
 	l, m := &lister{err: &pending.TooLongError{Offsets: 10_000_000}}, scopetest.New(noon)
 	m.Add("pod-0", 1000).Forecast.Hour.Counts[5], m.Add("pod-1", 200).Forecast.Hour.Counts[5] = 1000, 200
 	c := webtest.Reader(t, Routes(l, m))

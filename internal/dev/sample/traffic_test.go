@@ -45,7 +45,7 @@ func pending(t *testing.T, records []delay.Outgoing) map[string]time.Time {
 	return due
 }
 
-func TestFirstStartGeneratesPastSampleTraffic(t *testing.T) {
+func TestSampleStartsWithPendingRecordsAndDeadLetters(t *testing.T) {
 	for i := range 6 {
 		now := epoch.Add(time.Duration(i) * (13*time.Hour + 17*time.Second))
 		records := traffic(time.Time{}, now)
@@ -91,7 +91,7 @@ func TestSampleHasSamePendingRecordsWithOrWithoutRestarts(t *testing.T) {
 	require.Equal(t, future(traffic(time.Time{}, now)), future(records))
 }
 
-func TestSampleRecordsAreJSONAndFitRetention(t *testing.T) {
+func TestSampleRecordsAreJSONWithDelaysBelowTopicRetention(t *testing.T) {
 	retention := map[string]int64{}
 	for _, topic := range Topics(config.Default()) {
 		retention[topic.Name], _ = strconv.ParseInt(topic.Configs["retention.ms"], 10, 64)
@@ -107,7 +107,7 @@ func TestSampleRecordsAreJSONAndFitRetention(t *testing.T) {
 	}
 }
 
-func TestSampleTrafficResumesAtCheckpoint(t *testing.T) {
+func TestRestartDoesNotRegeneratePastSampleTraffic(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "checkpoint")
 	synctest.Test(t, func(t *testing.T) {
 		run := func() (sent int) {

@@ -26,7 +26,7 @@ func (s *hangingStore) Backlog(ctx context.Context) ([]deadletter.Backlog, error
 	return []deadletter.Backlog{{Topic: "a-dlq", Open: 3, Groups: 1}, {Topic: "b-dlq", Open: 4, Groups: 2}}, nil
 }
 
-func TestOpenDeadLetterCountIsAnErrorWhileStoreHangs(t *testing.T) {
+func TestCountingOpenDeadLettersFailsWhileDatabaseHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &hangingStore{}
 		c := startBacklogCounter(store)

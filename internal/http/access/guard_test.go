@@ -53,7 +53,7 @@ func request(peer string, headers ...string) *http.Request {
 	return r
 }
 
-func TestIdentifyDerivesRoleFromTokenOrProxyUser(t *testing.T) {
+func TestRequestGetsRoleOfItsBearerTokenOrProxyUser(t *testing.T) {
 	operator := func(name string) httpapi.Identity { return httpapi.Identity{Role: httpapi.Operator, User: name} }
 	viewer := func(name string) httpapi.Identity { return httpapi.Identity{Role: httpapi.Viewer, User: name} }
 	for name, test := range map[string]struct {

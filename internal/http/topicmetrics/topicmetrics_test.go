@@ -43,7 +43,7 @@ func series(t *testing.T, g prometheus.Gatherer) (lines []string) {
 	return lines
 }
 
-func TestGaugesAggregateOverPartitions(t *testing.T) {
+func TestPerTopicGaugeIsSumMinOrMaxOfItsPartitions(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		values []float64
@@ -64,7 +64,7 @@ func TestGaugesAggregateOverPartitions(t *testing.T) {
 	}
 }
 
-func TestPerTopicMetricsOmitWatermarkAndLeaveUnknownGaugeAsIs(t *testing.T) {
+func TestWatermarkIsOmittedAndGaugeWithoutRuleStaysPerPartition(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	gauge(reg, "watermark_offset", map[string][]float64{"a": {1, 2}})
 	gauge(reg, "unknown", map[string][]float64{"a": {1, 2}})
@@ -79,7 +79,7 @@ func TestCountersKeepPartitionLabelInPerTopicMetrics(t *testing.T) {
 	require.Equal(t, []string{"pending_records partition=0 topic=a 1"}, series(t, Gatherer(reg)))
 }
 
-func TestTopicSumExcludesRevokedPartitions(t *testing.T) {
+func TestPerTopicGaugeOmitsRevokedPartitions(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	g := gauge(reg, "pending_records", map[string][]float64{"a": {1, 2}, "b": {4}})
 	before, perTopic := series(t, reg), Gatherer(reg)
@@ -89,7 +89,7 @@ func TestTopicSumExcludesRevokedPartitions(t *testing.T) {
 	require.Equal(t, []string{"pending_records topic=a 2"}, series(t, perTopic))
 }
 
-func TestPerTopicGathererPassesOnRegistryError(t *testing.T) {
+func TestPerTopicMetricsReturnPrometheusGatherError(t *testing.T) {
 	failure := errors.New("collected twice")
 	_, err := Gatherer(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return nil, failure })).Gather()
 	require.ErrorIs(t, err, failure)

@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/targets"
 )
 
-func TestRecordsAreFilteredPagedAndCounted(t *testing.T) {
+func TestAPIFiltersPagesAndCountsPendingRecords(t *testing.T) {
 	f := serve(t, admits)
 	require.Empty(t, ok[pending.Listing](f, "GET /pending").Records)
 	f.produce(order("a", "close-a"), order("b", ""), order("", "close-c"))
@@ -79,7 +79,7 @@ var (
 	addresses = []string{"127.0.0.1", "::1", "192.0.2.1"}
 )
 
-func TestConfiguredTokenIsRequiredEverywhere(t *testing.T) {
+func TestEveryRouteReturns401WithoutTheConfiguredToken(t *testing.T) {
 	f := serve(t, admits)
 	f.produce(order("secret-key", "secret-name"))
 	for _, f.local = range addresses {
@@ -106,7 +106,7 @@ func TestAPIIsReadOnlyWithoutConfiguredToken(t *testing.T) {
 	require.False(t, ok[targets.List](f, "GET /targets").Targets[0].Paused)
 }
 
-func TestAPIWithoutTokenHidesKeysFromRemoteClients(t *testing.T) {
+func TestAPIWithoutTokenHidesRecordKeysFromRemoteClients(t *testing.T) {
 	f := serve(t, nil)
 	f.produce(order("secret-key", "secret-name"))
 	require.Contains(t, ok[pending.Detail](f, "GET /pending/orders-delay/0/0").Content.Value.Text, "tea")

@@ -91,7 +91,7 @@ func TestQueuedConsoleSearchesRunInArrivalOrder(t *testing.T) {
 	})
 }
 
-func TestSearchQueueIsBounded(t *testing.T) {
+func TestSearchFailsAsBusyIfTooManyAreWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := newFake()
 		running, began := search(t.Context(), s), time.Now()

@@ -95,7 +95,7 @@ func set(names ...string) Request {
 	return r
 }
 
-func TestPauseDoesNotOverwriteConcurrentChange(t *testing.T) {
+func TestPausingScheduleDoesNotUndoConcurrentEditOrDelete(t *testing.T) {
 	for name, c := range map[string]struct {
 		before [][]*kgo.Record // what others append just before each of our writes
 		want   string
@@ -142,7 +142,7 @@ func TestScheduleChangeFailsIfScheduleChangedSincePreview(t *testing.T) {
 	require.ErrorIs(t, f.Apply(t.Context(), p), ErrConflict)
 }
 
-func TestSettingScheduleAgainKeepsItPaused(t *testing.T) {
+func TestSavingPausedScheduleAgainKeepsItPaused(t *testing.T) {
 	f := setUp(t, 1)
 	require.Len(t, f.must(set("a", "b")).Changes[0].Schedule.NextRuns, 5)
 	f.must(Request{Action: Pause, Name: "a", Reason: "incident"})
@@ -215,7 +215,7 @@ func TestScheduleListIsPagedFilteredAndMasked(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(*a.Value, a.Headers), "4242")
 }
 
-func TestLastRunIsKnownAfterPause(t *testing.T) {
+func TestPausedScheduleShowsItsLastRunBeforeThePause(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	p := &partition{versions: map[string]*version{}, quota: spec.Quota{MaxCount: 1, MaxBytes: 100}}
 	d := spec.Definition{Name: "a", Target: "orders", Every: time.Hour}
@@ -229,7 +229,7 @@ func TestLastRunIsKnownAfterPause(t *testing.T) {
 	require.Equal(t, []int64{6 * hour, 2}, []int64{last, skipped})
 }
 
-func TestListShowsLastRunFromCommit(t *testing.T) {
+func TestScheduleListTakesLastRunTimeFromOffsetCommit(t *testing.T) {
 	f := setUp(t, 1)
 	f.produce(record("a", "", "schedule-every=1s"))
 	require.Contains(t, f.list(Query{}).Warnings[0], "no scheduler has started")
@@ -242,7 +242,7 @@ func TestListShowsLastRunFromCommit(t *testing.T) {
 
 const sampleFile = "topic: orders-schedule\nschedules:\n  - name: 007\n    cron: \"*/5 * * * *\"\n    start: 2030-01-01\n    value: |\n      grüß\n"
 
-func TestReadFileAcceptsBOMAndUTF16(t *testing.T) {
+func TestScheduleFileMayHaveBOMOrBeUTF16(t *testing.T) {
 	wide := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune(sampleFile)) {
 		wide = append(wide, byte(u), byte(u>>8))

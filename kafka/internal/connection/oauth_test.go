@@ -70,7 +70,7 @@ func TestFailedLoginDoesNotLeakTokenInError(t *testing.T) {
 	require.Equal(t, "geheim", cache.rejected)
 }
 
-func TestTokenIssuerErrorIsNotBrokerError(t *testing.T) {
+func TestUnreachableOAuthIssuerIsReportedAsLoginError(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.AcceptLogins(0, func(string) error { return nil })
 	down := tokenFunc(func(context.Context) (string, error) { return "", fmt.Errorf("ask the issuer: %w", syscall.ECONNRESET) })

@@ -31,7 +31,7 @@ func requireOpenError(t *testing.T, o Options, want string) (err error) {
 	return err
 }
 
-func TestSlowLoginFailureIsReportedAsAuthError(t *testing.T) {
+func TestLoginRefusedAfterConnectTimeoutIsReportedAsSASLError(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	b.AcceptLogins(0, testkafka.SlowLogin(t, 400*time.Millisecond, errors.New("wrong password")))

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestValidateReportsEveryInvalidOption(t *testing.T) {
+func TestAllInvalidConnectionOptionsAreReportedTogether(t *testing.T) {
 	err := Options{MetadataRefresh: -1, Version: "three"}.Validate()
 	require.ErrorContains(t, err, "set kafka.brokers")
 	require.ErrorContains(t, err, "check kafka.metadata_refresh")
@@ -25,7 +25,7 @@ func TestOptionsParseProtocolVersion(t *testing.T) {
 	}
 }
 
-func TestEachClientRoleGetsOwnSaramaConfig(t *testing.T) {
+func TestFetchAndCommitClientsGetDifferentClientIDs(t *testing.T) {
 	o := Options{Brokers: []string{"localhost:9092"}, ClientID: "orders", MetadataRefresh: time.Minute}
 	a, b := o.Config("fetch"), o.Config("commit")
 	require.NoError(t, a.Validate())

@@ -64,7 +64,7 @@ func TestLongPollDeliversNewRecords(t *testing.T) {
 }
 
 // A partition that has just received records must not be left out of the idle partitions' next long poll.
-func TestLongPollIsShortIfItOmitsPartitionThatJustGotRecords(t *testing.T) {
+func TestFetchMaxWaitIsShortUntilBusyPartitionIsIncluded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxWait: time.Hour}
 		n := newNode(o, o.Config("test"), "", newMetrics(nil), nil)
@@ -101,7 +101,7 @@ func TestHungBrokerDoesNotBlockOthers(t *testing.T) {
 	}
 }
 
-func TestNewStreamDoesNotWaitForLongPoll(t *testing.T) {
+func TestNewlyOpenedPartitionDoesNotWaitForLongPollOfOthers(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)
@@ -149,7 +149,7 @@ func TestSlowReaderDoesNotBlockOtherPartitions(t *testing.T) {
 	})
 }
 
-func TestUnreadBatchIsCopiedOutOfResponseBuffer(t *testing.T) {
+func TestBatchAwaitingSlowReaderReleasesFetchResponseBuffer(t *testing.T) {
 	response := []byte("kvh and all the rest of a response")
 	b := scheduler.Batch{Records: []delay.Record{
 		{Offset: 3, Key: response[0:1], Value: response[1:2], Headers: []delay.Header{{Key: response[2:3], Value: []byte{}}, {Key: response[2:3]}}},
@@ -186,7 +186,7 @@ func TestFetchReadsBatchLargerThanFetchSize(t *testing.T) {
 	})
 }
 
-func TestFetchReadsManyPartitions(t *testing.T) {
+func TestSmallFetchSizeStillReadsAllPartitionsInOrder(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		const partitions, n = 40, 25
@@ -252,7 +252,7 @@ func TestFetchDecompressesResponseInSmallSteps(t *testing.T) {
 	})
 }
 
-func TestIdleStreamYieldsOneEmptyBatchPerStatusInterval(t *testing.T) {
+func TestEmptyBatchesOfIdlePartitionAreRateLimited(t *testing.T) {
 	t.Parallel()
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	f := startFetcher(t, fake, func(o *Options) { o.MaxWait = 20 * time.Millisecond })

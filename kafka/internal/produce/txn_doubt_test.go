@@ -42,7 +42,7 @@ func TestCommitOutcomeIsUnknownIfRetryIsFenced(t *testing.T) {
 
 // A batch that waits to be resent to a throttling broker may turn out to be written. Its partition then stays
 // queued for sending into the next transaction, but must not send before it is added to that transaction.
-func TestQueuedPartitionDoesNotSendUntilAddedToNextTxn(t *testing.T) {
+func TestPartitionSendsNothingUntilAddedToNextTransaction(t *testing.T) {
 	l, c, _ := stillLoop(t, "t")
 	l.transaction = newLoopTxn("id", l.brokers)
 	id := identity{id: 7, transactional: true, generation: 1}

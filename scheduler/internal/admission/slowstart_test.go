@@ -33,12 +33,12 @@ func (f *simulation) pass(d time.Duration, joining int, overdue, most time.Durat
 	}
 }
 
-// TestSlowStartRateIsEven checks a backlog of any size that has waited for any time:
+// TestOverdueBacklogIsSentAtEvenRateWithinTimeLimit checks a backlog of any size that has waited for any time:
 //
 //  1. It is all sent within half that time, or within the configured maximum.
 //  2. No second exceeds the mean rate by more than a tenth, plus two records for rounding.
 //  3. Records that fall due meanwhile raise the rate only by their own number.
-func TestSlowStartRateIsEven(t *testing.T) {
+func TestOverdueBacklogIsSentAtEvenRateWithinTimeLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.IntRange(minBacklog, 1_000_000).Draw(t, "size")
 		overdue := time.Duration(rapid.IntRange(20, 7200).Draw(t, "overdue")) * time.Second

@@ -123,7 +123,7 @@ func TestPauseKeepsPayloadsThatCannotBeRefetched(t *testing.T) {
 }
 
 // The budget is full of payloads that are due after those of the resumed target.
-func TestResumedRecordsArePrefetched(t *testing.T) {
+func TestResumingPausedTargetRefetchesPayloadsBeforeDueTime(t *testing.T) {
 	m := newPausable(t, 1<<20, true)
 	due := m.now + 60_000
 	m.addBacklog(2*largeBacklog, due)
