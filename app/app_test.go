@@ -138,7 +138,7 @@ func TestNotReadyWithoutBroker(t *testing.T) {
 	require.NoError(t, r.ended())
 }
 
-func TestMissingDLQTopicDegradesButStaysReady(t *testing.T) {
+func TestMissingDLQTopicLeavesProcessReadyButDegraded(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 1, nil) // the dead-letter topic is missing on purpose
 	r := run(t, testConfig(t, b.Addrs()...))
@@ -183,7 +183,7 @@ func TestSecondSignalCutsShutdownShort(t *testing.T) {
 
 // The target's broker accepts produce requests but never answers. The shutdown must wait for them only
 // once and must not fail, because the next start sends those records again.
-func TestShutdownEndsAfterOneDrainTimeout(t *testing.T) {
+func TestShutdownWaitsOnlyOnceForUnansweredProduceRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

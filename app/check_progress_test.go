@@ -35,7 +35,7 @@ func scatter(t *testing.T, b testkafka.Broker) (due int) {
 }
 
 // Each step of this test does what the check command advised in the step before.
-func TestFollowingCheckAdviceChangesSourceDelayWithoutDuplicates(t *testing.T) {
+func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 	b := testkafka.Fake(t)
 	for _, topic := range []string{"a-delay", "a", "a-dlq"} {
 		b.CreateTopic(topic, 1, nil)

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestDerivedInstanceIDMakesMemberStatic(t *testing.T) {
+func TestDeriveInstanceIDSettingEnablesStaticMembership(t *testing.T) {
 	t.Parallel()
 	for _, derive := range []bool{true, false} {
 		b := testkafka.Fake(t)

@@ -31,7 +31,7 @@ func TestGeneratedRecordsHaveDocumentedSizes(t *testing.T) {
 	require.Equal(t, "key-0000999998", string(records[0].Key))
 }
 
-func TestGeneratedRecordsParse(t *testing.T) {
+func TestGeneratedRecordHasRequestedTargetAndDueTime(t *testing.T) {
 	const due = 1_700_000_012_345
 	record := asRead(recipe{target: "orders", due: at(time.UnixMilli(due))}.make(0, 1)[0])
 
@@ -45,7 +45,7 @@ func TestGeneratedRecordsParse(t *testing.T) {
 	require.Equal(t, int64(due), read)
 }
 
-func TestForwardingKeepsHeaderCount(t *testing.T) {
+func TestGeneratedRecordHasAsManyHeadersAfterForwarding(t *testing.T) {
 	original := recipe{target: "orders", due: at(time.UnixMilli(1_700_000_012_345))}.make(0, 1)[0]
 	rules := &delay.Rules{MaxDelay: time.Hour}
 	request, refusal := delay.NewParser("x-delay", rules).Parse(asRead(original))

@@ -32,7 +32,7 @@ func TestComparisonFailsOnSlowdownButNotOnNoise(t *testing.T) {
 	require.Greater(t, misses(goal{atLeast: true}, 0.5, 0.4), 950, "noise excuses no large regression")
 }
 
-func TestComparedBuildsTakeTurnsAtGoingFirst(t *testing.T) {
+func TestOldAndNewSchedulerBinariesTakeTurnsRunningFirst(t *testing.T) {
 	var order []string
 	before, now := inPairs(builds{{o: options{runs: 2, bin: "old"}}, {o: options{bin: "new"}}}, func(b *bench, _ string) string {
 		order = append(order, b.o.bin)
@@ -41,7 +41,7 @@ func TestComparedBuildsTakeTurnsAtGoingFirst(t *testing.T) {
 	require.Equal(t, [][]string{{"old", "new", "new", "old"}, {"old", "old"}, {"new", "new"}}, [][]string{order, before, now})
 }
 
-func TestGeneratedLoadInterleavesNearAndFarDueTimes(t *testing.T) {
+func TestGeneratedLoadInterleavesShortAndLongDelays(t *testing.T) {
 	next, soon := mixedDues(300, 700, time.Minute), time.Now().Add(farAhead/2).UnixMilli()
 	var far []int
 	for i := range 1000 {

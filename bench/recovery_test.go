@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/config"
 )
 
-func TestLatenessAndDuplicatesAreTracedToKills(t *testing.T) {
+func TestLatenessAndDuplicatesAreAttributedToSchedulerKills(t *testing.T) {
 	r := judgeRecovery(deliveries{
 		{number: 0, due: 1000, appended: 9000}, // late before any kill
 		{number: 1, due: 5000, appended: 4999}, // early

@@ -25,7 +25,7 @@ func example() *report {
 	return r
 }
 
-func TestReportTableShowsPassOrFail(t *testing.T) {
+func TestResultTableShowsWhetherEachRequirementIsMet(t *testing.T) {
 	r := example()
 	r.zero("early", 2)
 	var b bytes.Buffer
@@ -52,7 +52,7 @@ func trimmed(lines []string) []string {
 	return out
 }
 
-func TestNonZeroCountThatMustBeZeroFailsBenchmark(t *testing.T) {
+func TestOneEarlyDeliveryFailsBenchmark(t *testing.T) {
 	r := example()
 	require.False(t, r.missed())
 	r.zero("early", 0)
@@ -61,7 +61,7 @@ func TestNonZeroCountThatMustBeZeroFailsBenchmark(t *testing.T) {
 	require.True(t, r.missed())
 }
 
-func TestReportJSONRoundTrip(t *testing.T) {
+func TestBenchmarkResultsAreUnchangedByJSONRoundTrip(t *testing.T) {
 	var b bytes.Buffer
 	require.NoError(t, writeJSON(&b, example()))
 

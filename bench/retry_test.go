@@ -27,7 +27,7 @@ func TestGeneratedRetryRecordsAreValid(t *testing.T) {
 	require.ErrorContains(t, err, "not written by this run")
 }
 
-func TestGeneratedRetryAttemptsAreLimitedByLongestDelay(t *testing.T) {
+func TestGeneratedRetriesHaveNoBackoffAboveGivenMaximum(t *testing.T) {
 	for most, want := range map[time.Duration]int{time.Second: 1, 3 * time.Second: 1, 4 * time.Second: 2, time.Minute: 5, time.Hour: 5} {
 		require.Equal(t, want, stagesWithin(time.Second, most), "%v", most)
 	}

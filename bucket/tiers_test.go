@@ -35,7 +35,7 @@ func farIndex() *Index {
 	return x
 }
 
-func TestRecordsWithoutPayloadsTakeFewBytes(t *testing.T) {
+func TestFarTierTakesFewBytesOfHeapPerRecord(t *testing.T) {
 	for _, p := range farPatterns {
 		r := rand.New(rand.NewPCG(1, 2))
 		n := p.records

@@ -267,7 +267,7 @@ func claimedDefault(v reflect.Value, f field) string {
 	}
 }
 
-func TestRangeStructTagsAreValid(t *testing.T) {
+func TestConfigFieldRangesHaveDistinctMinAndMax(t *testing.T) {
 	t.Parallel()
 	types := []reflect.Type{configType}
 	for len(types) > 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHTTPServerWithoutTokenWarns(t *testing.T) {
+func TestHTTPListenerWithoutAuthTokenCausesWarning(t *testing.T) {
 	const payloads = "the payloads, keys, headers and error messages of dead letters"
 	for text, want := range map[string]string{
 		"http: {listen: ':8080'}":                                  "pending records; \"scheduler dlq run\" also serves " + payloads,

@@ -23,7 +23,7 @@ const namedLayout = `sources:
   - {topics: ["*-retry"], retry: {}, dead_letter_topic: all.dead}
 `
 
-func TestLayoutListsConfiguredTopics(t *testing.T) {
+func TestLayoutListsDelayRetryAndDLQTopicsOfBusinessTopic(t *testing.T) {
 	require.Equal(t, delay.DefaultLayout("orders"), Default().Layout("orders"))
 	c := load(t, namedLayout)
 	for business, want := range map[string]delay.Layout{
@@ -37,7 +37,7 @@ func TestLayoutListsConfiguredTopics(t *testing.T) {
 	}
 }
 
-func TestLocateReturnsBusinessTopicAndRole(t *testing.T) {
+func TestLocateMapsTopicToItsBusinessTopicAndStage(t *testing.T) {
 	c := load(t, namedLayout)
 	type place struct {
 		business string
@@ -61,7 +61,7 @@ func TestRetryLadderAllowsOneAttemptPerTopic(t *testing.T) {
 	require.Equal(t, 9, load(t, "sources: [{business_topic: b, topics: [a], ladder: [1s], retry: {max_attempts: 9}}]").Sources[0].Retry.Attempts())
 }
 
-func TestBadBusinessTopicOrRetryLadderIsRejected(t *testing.T) {
+func TestInvalidBusinessTopicOrLadderSettingIsRejected(t *testing.T) {
 	const ladder = "{business_topic: b, topics: [x], ladder: [1s]"
 	for sources, want := range map[string]string{
 		"{topics: [x], ladder: [1s]}":                                "a ladder needs the topic that its records return to",

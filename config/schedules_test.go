@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestScheduleTopicNeedsScheduleSuffixAndDelaySource(t *testing.T) {
+func TestScheduleTopicMustEndInScheduleAndHaveDelayTopic(t *testing.T) {
 	c := Default()
 	require.False(t, c.IsScheduleTopic("orders-schedule"))
 	c.Schedules.Topics, c.Sources[0].Topics = []string{"*"}, []string{"orders-*"}

@@ -104,7 +104,7 @@ func TestErrorsNeverContainSecrets(t *testing.T) {
 	}
 }
 
-func TestSecretIsRedactedInAllOutput(t *testing.T) {
+func TestSecretIsRedactedInPrintfJSONYAMLAndLogs(t *testing.T) {
 	secret := Secret("geheim")
 	c := Default()
 	c.Kafka.SASL.Password, c.HTTP.Token = secret, secret

@@ -14,7 +14,7 @@ import (
 )
 
 // A scan decodes only the fields that it needs. It must select the same records as Filter.Match, which sees all fields.
-func TestScanSelectsSameRecordsAsFilterMatch(t *testing.T) {
+func TestScanFiltersPartlyDecodedRecordsLikeFullyDecodedOnes(t *testing.T) {
 	seed := testseed.Get(t)
 	x := rand.New(rand.NewPCG(seed, 0))
 	now := time.UnixMilli(1_800_000_000_000)
@@ -86,7 +86,7 @@ func randomDeadLetter(x *rand.Rand, log Log, now time.Time) (delay.Record, Incid
 
 // Error messages that differ only in their numbers share a cache key. They must still get separate error groups
 // if the numbers are codes, such as an HTTP status.
-func TestScanFindsSameErrorGroupWithCacheAsWithout(t *testing.T) {
+func TestCachingErrorPatternsNeverChangesErrorGroup(t *testing.T) {
 	seed := testseed.Get(t)
 	x := rand.New(rand.NewPCG(seed, 0))
 	parts := []string{

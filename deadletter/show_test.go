@@ -15,7 +15,7 @@ func header(name, value string) delay.Header {
 	return delay.Header{Key: []byte(name), Value: []byte(value)}
 }
 
-func TestDetailViewDecodesAndMasksHeaders(t *testing.T) {
+func TestDetailViewDecodesRecordHeadersAndHidesSecrets(t *testing.T) {
 	rec := &delay.Record{Headers: []delay.Header{
 		header("trace-id", "t"),
 		{Key: []byte("null")},
@@ -45,7 +45,7 @@ func TestDetailViewDecodesAndMasksHeaders(t *testing.T) {
 	}, got.Headers)
 }
 
-func TestKeyAndValueAreMaskedAndTruncated(t *testing.T) {
+func TestDetailViewHidesSecretRecordKeyAndCutsLongValue(t *testing.T) {
 	rec := &delay.Record{Key: []byte("card=1"), Value: []byte(`["` + strings.Repeat("x", 1<<20) + `"]`)}
 	got := deadletter.NewDetailView(deadletter.Incident{}, rec, []string{"card"})
 	require.Equal(t, deadletter.Shown{Form: deadletter.FormText, Size: 6, Masked: true, Withheld: "it has a masked name and is not valid JSON"}, got.Key)
@@ -64,7 +64,7 @@ func TestErrorsDifferingOnlyInMaskedSecretShareAGroup(t *testing.T) {
 	require.Len(t, groups, 1)
 }
 
-func TestSecretsAreMaskedInErrorMessageInDetailAndInKey(t *testing.T) {
+func TestMaskHidesSecretsInErrorTextsAndRecordKey(t *testing.T) {
 	i := deadletter.Incident{Message: "card=1", Detail: "no card=2", Key: []byte(`{"card":3}`)}
 	deadletter.NewMask(nil).Apply(&i)
 	require.Equal(t, "card=1", i.Message)

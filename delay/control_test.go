@@ -31,7 +31,7 @@ func TestLargestControlRecordRoundTrips(t *testing.T) {
 	require.Equal(t, c, got)
 }
 
-func TestForgedControlRecordIsRefused(t *testing.T) {
+func TestMalformedOrMisplacedControlRecordIsRefused(t *testing.T) {
 	const here = `{"topic":"a-delay","partition":3,"offsets":`
 	for _, c := range []struct{ operation, value, want string }{
 		{"cancel2", here + `[1]}`, `the operation "cancel2" is unknown`},

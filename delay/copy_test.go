@@ -152,7 +152,7 @@ func requireSameFate(t *testing.T, rules *delay.Rules, first, copied *delay.Reco
 	return true
 }
 
-func TestDamagedCarryHeaderIsRefused(t *testing.T) {
+func TestCopyWithInvalidCarryHeaderOrChecksumIsRefused(t *testing.T) {
 	t.Parallel()
 	changed := func(change func(*delay.Record)) *delay.Record {
 		rec := carry(namedRecord())
@@ -193,7 +193,7 @@ func TestDamagedCarryHeaderIsRefused(t *testing.T) {
 	}
 }
 
-func TestForgedCarryHeaderCannotBypassMaxDelay(t *testing.T) {
+func TestFutureTimestampInCarryHeaderCannotBypassMaxDelay(t *testing.T) {
 	t.Parallel()
 	at := func(timestamp int64, hs ...string) *delay.Record {
 		return sign(record("a-retry", headers(hs...)), strings.Replace(carryText, "1790000000000", fmt.Sprint(timestamp), 1))
@@ -273,7 +273,7 @@ func TestCarryHeaderSaysWhetherRecordAwaitsOperatorDecision(t *testing.T) {
 	}
 }
 
-func TestCopyMadeFromMemoryEqualsCopyMadeFromFetchedRecord(t *testing.T) {
+func TestCarriedCopyIsIdenticalWhetherBuiltFromMemoryOrKafka(t *testing.T) {
 	appended := namedRecord()
 	appended.AppendTime = true
 	for _, rec := range []*delay.Record{namedRecord(), appended, carry(namedRecord()), carry(appended)} {

@@ -94,7 +94,7 @@ const (
 	noAnswer     = "no answer to payment-1"
 )
 
-func TestGoldenFrameworkRecordsAreParsed(t *testing.T) {
+func TestOtherFrameworksHeadersGiveTargetAttemptAndError(t *testing.T) {
 	read := map[string]bool{}
 	for _, tt := range golden {
 		file := "testdata/" + tt.file + ".json"
@@ -125,7 +125,7 @@ func TestGoldenFrameworkRecordsAreParsed(t *testing.T) {
 	require.Len(t, read, len(files), "each of %v is read", files)
 }
 
-func TestSpringDueAndFailureTimesAreParsed(t *testing.T) {
+func TestSpringRetryHeadersGiveDueTimeAndTimeOfFirstFailure(t *testing.T) {
 	for _, rec := range readGolden(t, "testdata/spring-kafka-retry-topics.json")["payments-retry"] {
 		q := accept(t, retryRules(), rec)
 		require.True(t, q.HasDue)
@@ -136,7 +136,7 @@ func TestSpringDueAndFailureTimesAreParsed(t *testing.T) {
 	}
 }
 
-func TestShareGroupRecordWithoutPayloadIsRefused(t *testing.T) {
+func TestShareGroupDeadLetterLackingOriginalValueIsRefused(t *testing.T) {
 	r := retryRules()
 	r.AcceptBare = true
 	ref := refuse(t, r, readGolden(t, "testdata/share-group.json")["dlq.copies-false"][0])

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestJitterSeedDependsOnOriginalPosition(t *testing.T) {
+func TestJitterSeedDependsOnOriginalTopicPartitionAndOffset(t *testing.T) {
 	born := headers("original-topic", "orders", "original-partition", "1", "original-offset", "99")
 	rec := record("a-retry", born)
 	elsewhere := record("b-retry", append(headers("retry-count", "4"), born...))

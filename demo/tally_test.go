@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDeliveryIsAllowedIfCancelCameTooLate(t *testing.T) {
+func TestDemoAllowsDeliveryOfRecordCancelledAfterDueTime(t *testing.T) {
 	due := time.UnixMilli(1_790_000_000_000)
 	tally := newTally()
 	for id := range 4 {

@@ -109,7 +109,7 @@ func TestIsolatedPartitionCountIsLimited(t *testing.T) {
 }
 
 // The target's own lane has nothing to send here, so only the partition's probes can end the failure.
-func TestFailingPartitionRecoversAfterTopicOutage(t *testing.T) {
+func TestIsolatedPartitionGetsAllRecordsAfterTopicOutage(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(5, 3))
 		w.cluster.set("orders", func(t *topic) { t.delay = time.Second })
@@ -186,7 +186,7 @@ func TestOrderSurvivesLeaderFailures(t *testing.T) {
 
 // After a restart, records may be queued for an isolated partition whose health this process does not
 // know yet.
-func TestIsolatedPartitionGetsOnlyTrialRecordsAfterRestart(t *testing.T) {
+func TestIsolatedPartitionGetsOnlyAFewRecordsAfterRestart(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", ledBy(12, 3))
 		w.cluster.set("orders", func(t *topic) { t.delay = 3 * time.Second }) // the producer's retries take this long

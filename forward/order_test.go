@@ -10,7 +10,7 @@ import (
 )
 
 // A descheduled goroutine may wait for its lane so long that the target fails and recovers meanwhile.
-func TestSendStalledThroughOutageCannotOvertakeFailedRecord(t *testing.T) {
+func TestOrderIsKeptIfSendingGoroutineSleepsThroughOutage(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("orders-delay", 0)
 		p.Expect("orders")

@@ -145,7 +145,7 @@ func TestRetryConsumerRetriesFailures(t *testing.T) {
 	})
 }
 
-func TestExactlyOnceConsumerWritesEachFailureOnce(t *testing.T) {
+func TestExactlyOnceConsumerWritesEachFailedRecordOnce(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)

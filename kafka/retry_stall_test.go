@@ -30,7 +30,7 @@ func (s *service) awaitStall(reason string) (detail string) {
 	return detail
 }
 
-func TestRetryConsumerReportsHangingTxn(t *testing.T) {
+func TestRetryConsumerNamesOpenTransactionThatBlocksIt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the fetcher's status interval")
 	}

@@ -33,7 +33,7 @@ func TestLaneIDIsFNVHashOfTopic(t *testing.T) {
 	}
 }
 
-func TestTopicIDStringMatchesKafka(t *testing.T) {
+func TestTopicIDPrintsAsUnpaddedBase64LikeKafka(t *testing.T) {
 	require.Equal(t, "AQIDAAAAAAAAAAAAAAAAAA", TopicID{1, 2, 3}.String())
 }
 
@@ -92,7 +92,7 @@ func TestCommitMetadataIsASCII(t *testing.T) {
 	}
 }
 
-func TestTrackerSnapshotHasOffsetAfterLastRecordRead(t *testing.T) {
+func TestReachedReturnsOffsetAfterLastRecordRead(t *testing.T) {
 	tracker := New(Options{Start: 7})
 	require.EqualValues(t, 7, tracker.Snapshot().Reached())
 	for o := range int64(5) {
@@ -156,7 +156,7 @@ func TestOffsetListIsEncodedInSmallestFormat(t *testing.T) {
 	require.Regexp(t, `^runs \d, bitset 1, sparse 1$`, info.Segments[0].Kinds)
 }
 
-func TestOffsetListTooLongForCommitIsCutBeforeEncoding(t *testing.T) {
+func TestPendingOffsetListIsShortenedIfTooLongForCommit(t *testing.T) {
 	var list []span
 	for i := range int64(1000) {
 		list = append(list, span{2 * i, 2*i + 1})

@@ -229,7 +229,7 @@ func (m *journalModel) restart() {
 	m.write, m.indexed, m.open, m.completed = nil, nil, nil, maps.Clone(m.saved)
 }
 
-func TestJournalModel(t *testing.T) {
+func TestJournalRestoresCompletedSetUnderRandomFaults(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		r := rand.New(rand.NewPCG(seed, 33))
 		m := &journalModel{t: t, r: r, limit: MinProgressLimit << r.IntN(4), tr: New(Options{}), due: map[int64]int64{}, completed: map[int64]bool{}, saved: map[int64]bool{}}
@@ -302,7 +302,7 @@ func TestLoadRejectsMissingOrAlteredProgressRecords(t *testing.T) {
 	}
 }
 
-func TestExactOffsetsAreIgnoredIfOldReleaseRecommittedThem(t *testing.T) {
+func TestExactProgressIsIgnoredIfEarlierReleaseRewroteCommit(t *testing.T) {
 	tr := partlyDone(1000, 10)
 	s := load(t, commitExactly(t, tr, new(memoryLog), 4096), nil)
 	pointer := s.pointerSegment(false)
@@ -394,7 +394,7 @@ func FuzzPointer(f *testing.F) {
 	})
 }
 
-func TestRecordIsSentOnceIfItsCancelIsTruncated(t *testing.T) {
+func TestRecordIsSentOnceIfLogTruncationRemovesItsCancel(t *testing.T) {
 	log, tr := new(memoryLog), New(Options{})
 	readBoth := func(tr *Tracker) []bool { return []bool{tr.Read(0, 900, 7, false), tr.Read(1, 800, 7, false)} }
 	readBoth(tr)

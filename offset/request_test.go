@@ -21,7 +21,7 @@ func commitOf(t *testing.T, tr *Tracker, limit int) *Set {
 	return s
 }
 
-func TestCommitsAnswerVerdictRequestUntilKafkaDeletesIt(t *testing.T) {
+func TestCommitsAcknowledgeRequestForCopyVerdictsWhileItIsInLog(t *testing.T) {
 	tr := newUnasked()
 	require.False(t, commitOf(t, tr, 4096).Answers(0))
 	require.True(t, tr.AnswerRequest(0))
@@ -47,7 +47,7 @@ func TestCommitsAnswerVerdictRequestUntilKafkaDeletesIt(t *testing.T) {
 	require.Equal(t, 1, Version(next.Encode(4096).Metadata))
 }
 
-func TestFullCommitNeverReportsAcceptedCopyAsRejected(t *testing.T) {
+func TestOverflowingCommitOmitsOldestCopyVerdictsButAltersNone(t *testing.T) {
 	tr, rejected := newUnasked(), map[int64]bool{}
 	const copies = 4000
 	for at := int64(1); at <= copies; at++ {
@@ -75,7 +75,7 @@ func TestFullCommitNeverReportsAcceptedCopyAsRejected(t *testing.T) {
 	require.True(t, s.HasRoomForCopies(1024))
 }
 
-func TestRejectedCopiesCannotOverflowMetadata(t *testing.T) {
+func TestCopyingMustWaitBeforeRejectedCopiesFillCommitMetadata(t *testing.T) {
 	tr := newUnasked()
 	tr.Read(0, 1<<40, 5, false)
 	tr.AnswerRequest(1)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCommitDecodesAfterTruncation(t *testing.T) {
+func TestCommitMetadataIsDecodableAfterLogTruncation(t *testing.T) {
 	tracker := New(Options{})
 	for _, o := range []int64{10, 20, 80, 90} {
 		tracker.Read(o, 1000, 7, false)

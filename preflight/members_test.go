@@ -36,7 +36,7 @@ func TestCheckReportsMembersWithDifferentSettings(t *testing.T) {
 	}
 }
 
-func TestFailedGroupListingIsReportedAsUnknown(t *testing.T) {
+func TestFindingIsUnknownIfConsumerGroupsCannotBeListed(t *testing.T) {
 	f := healthy()
 	f.OtherGroups, f.Security.Secured = &GroupSearch{}, true
 	require.Equal(t, Pass, only(t, Judge(f), IDOtherGroup, "groups").Severity)
@@ -46,7 +46,7 @@ func TestFailedGroupListingIsReportedAsUnknown(t *testing.T) {
 	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
 }
 
-func TestOldMemberFailsCheckOnlyIfNewFeaturesAreUsed(t *testing.T) {
+func TestMemberOnEarlierReleaseFailsCheckOnlyIfNewFeatureIsUsed(t *testing.T) {
 	rules := map[string]string{"targets.allow": "1"}
 	old := member("old", "x", rules)
 	old.Subscription.Upgraded = false

@@ -24,7 +24,7 @@ func newPolicy(t *testing.T, p retry.Policy) *retry.Policy {
 	return checked
 }
 
-func TestIntervalsGrowUpToTheCap(t *testing.T) {
+func TestRetryIntervalsDoubleUpToConfiguredMaximum(t *testing.T) {
 	p := exponential()
 	p.MaxAttempts = math.MaxInt32
 	checked := newPolicy(t, p)
@@ -110,7 +110,7 @@ func TestMaxAttemptsEndsRetries(t *testing.T) {
 	}
 }
 
-func TestMaxAgeEndsRetries(t *testing.T) {
+func TestRetryIsRefusedIfFirstFailureIsOlderThanMaxAge(t *testing.T) {
 	p := exponential()
 	p.MaxAge = time.Hour
 	aged := newPolicy(t, p)
@@ -169,7 +169,7 @@ func TestInvalidRetryPolicyErrorListsEveryProblem(t *testing.T) {
 	}
 }
 
-func TestRoundingNeverShortensInterval(t *testing.T) {
+func TestFloatRoundingNeverShortensRetryInterval(t *testing.T) {
 	initial := time.Duration(1<<53 + 1) // the smallest integer that a float64 cannot hold
 	p := newPolicy(t, retry.Policy{Initial: initial, Multiplier: 1, MaxAttempts: 1})
 	got, _ := p.Next(1, 0, base, 0)

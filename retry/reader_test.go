@@ -68,7 +68,7 @@ func TestNewRecordsAtTruncatedOffsetsReachHandler(t *testing.T) {
 	})
 }
 
-func TestPendingRecordBelowTruncationPointStaysUncommitted(t *testing.T) {
+func TestLogTruncationDoesNotMoveCommitPastUnfinishedRecord(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		s := k.startWithPending()
 		defer s.stop()
@@ -81,7 +81,7 @@ func TestPendingRecordBelowTruncationPointStaysUncommitted(t *testing.T) {
 	})
 }
 
-func TestMirroredCommitIsUsedOnlyIfOffsetWasTranslated(t *testing.T) {
+func TestCommitFromAnotherClusterIsIgnoredIfOffsetIsUntranslated(t *testing.T) {
 	g := newProgress(offset.TopicID{9}, 1, 500, nil)
 	metadata := g.encode(metadataLimit, nil).Metadata
 	for committed, want := range map[int64]int64{480: 480, 500: -1} {

@@ -68,7 +68,7 @@ func TestConsumerResumesHandlingRecordsDuringSlowRebalance(t *testing.T) {
 	})
 }
 
-func TestHandlerSurvivesRebalanceIfPartitionStays(t *testing.T) {
+func TestRebalanceDoesNotCancelHandlerOfRetainedPartition(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "slow", "next")
 		var ended atomic.Value
@@ -223,7 +223,7 @@ func TestConsumerHandlesNewRecordAtOffsetReusedAfterTruncation(t *testing.T) {
 	})
 }
 
-func TestRetryAndCommitAreAtomic(t *testing.T) {
+func TestExactlyOnceModeWritesEachFailedRecordOnceAndCommits(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		for range 20 {
 			k.append("orders", 0, "bad", "good", "dead")

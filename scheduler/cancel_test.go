@@ -63,7 +63,7 @@ func (w *harness) degradedDetail(reason string) string {
 	return ""
 }
 
-func TestCancelAndReplaceByNameRemoveRecord(t *testing.T) {
+func TestRecordCancelledOrReplacedByDelayNameIsNotSent(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.topic.cancel("unpaid") // It precedes its record, so it matches nothing.
@@ -120,7 +120,7 @@ func TestCancelWrittenDuringDowntimeStopsSend(t *testing.T) {
 	})
 }
 
-func TestCancelBehindOpenTransactionStopsSend(t *testing.T) {
+func TestRecordIsNotSentIfOpenTransactionHidesItsCancel(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.addNamed("paid", "a", time.Second)
 		unpaid := w.topic.addNamed("unpaid", "a", time.Second)
@@ -152,7 +152,7 @@ func TestReadBarrierWaitsForHighWatermark(t *testing.T) {
 	})
 }
 
-func TestReadBarrierRecoversFromLogTruncation(t *testing.T) {
+func TestRecordWaitingAtReadBarrierIsSentAfterLogTruncation(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.addNamed("n", "a", time.Second)
 		w.topic.skip(5)
@@ -165,7 +165,7 @@ func TestReadBarrierRecoversFromLogTruncation(t *testing.T) {
 	})
 }
 
-func TestReadBarrierRecoversFromClockStepBack(t *testing.T) {
+func TestReadBarrierStillBlocksSendAfterClockIsSetBack(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		first := w.topic.addNamed("first", "a", 20*time.Second)
@@ -334,7 +334,7 @@ func TestRandomCancelsKeepCommitSmall(t *testing.T) {
 	})
 }
 
-func TestMalformedNameIsDeadLettered(t *testing.T) {
+func TestMalformedDelayNameOrCancelIsDeadLettered(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		good := w.topic.addNamed("n", "a", time.Minute)
 		unnamed := w.topic.add("a", time.Minute)
@@ -357,7 +357,7 @@ func TestMalformedNameIsDeadLettered(t *testing.T) {
 	})
 }
 
-func TestUpgradeDeadLettersPendingRecordWithInvalidName(t *testing.T) {
+func TestUpgradeDeadLettersPendingRecordWithEmptyDelayName(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		// Simulate a commit by release 0.1.0, which ignores the delay-name header: add the invalid header only after the commit.
 		w.topic.add("a", time.Hour)
@@ -403,7 +403,7 @@ func TestCancelByOffsetStillAppliesAfterCrash(t *testing.T) {
 	})
 }
 
-func TestCancelByOffsetWorksWhenIndexIsFull(t *testing.T) {
+func TestRecordsCancelledByOffsetAreNotSentWhenIndexIsFull(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		const n = 64 * delay.MaxControlOffsets
 		w.limit = small
@@ -429,7 +429,7 @@ func TestCancelByOffsetWorksWhenIndexIsFull(t *testing.T) {
 	})
 }
 
-func TestCommitFormatStaysOldWhileOldReleaseRuns(t *testing.T) {
+func TestCommitUsesFormatVersion1UntilAllMembersAreUpgraded(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		var all, known bool
 		w.upgraded = func() (a, k bool) {
@@ -470,7 +470,7 @@ func TestCancelledRecordStaysUnsentAfterHoldEnds(t *testing.T) {
 	})
 }
 
-func TestCancelLostToLogTruncationDoesNotBlockSending(t *testing.T) {
+func TestOtherRecordsAreSentAfterLogTruncationRemovesCancel(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		pin := w.topic.add("a", time.Minute)
 		control := w.control(w.topic.add("a", time.Hour))

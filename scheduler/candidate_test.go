@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestTopicWithoutOurHeadersIsIgnoredAndReported(t *testing.T) {
+func TestGlobMatchedTopicOfOtherFrameworkIsIgnoredWithWarning(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		for range 3 * foreignAfter {
@@ -32,7 +32,7 @@ func TestTopicWithoutOurHeadersIsIgnoredAndReported(t *testing.T) {
 	})
 }
 
-func TestWildcardSourceIsIgnoredUntilRecordHasSchedulerHeaders(t *testing.T) {
+func TestGlobMatchedTopicIsIgnoredUntilItHasSchedulerHeaders(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.topic.put()
@@ -50,7 +50,7 @@ func TestWildcardSourceIsIgnoredUntilRecordHasSchedulerHeaders(t *testing.T) {
 	})
 }
 
-func TestFirstRecordOfLongEmptyWildcardSourceIsDelivered(t *testing.T) {
+func TestGlobMatchedTopicDeliversFirstRecordAfterHoursEmpty(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.start()
@@ -67,7 +67,7 @@ func TestFirstRecordOfLongEmptyWildcardSourceIsDelivered(t *testing.T) {
 	})
 }
 
-func TestWildcardSourceWithCommitNeedsNoSchedulerHeaders(t *testing.T) {
+func TestGlobMatchedTopicIsProcessedIfItHasCommittedOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
 		w.group.offset = 0

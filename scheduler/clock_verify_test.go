@@ -77,7 +77,7 @@ func TestClockJumpIsIgnoredIfBrokersDisagree(t *testing.T) {
 	})
 }
 
-func TestStaleBrokerTimeCannotConfirmClockJump(t *testing.T) {
+func TestFrozenBrokerTimestampCannotConfirmLocalClockJump(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		// The brokers report a stale timestamp, which happens to match this machine's clock after the jump.
 		w.addBrokerClock(0).old = time.Now().Add(3 * time.Hour)
@@ -90,7 +90,7 @@ func TestStaleBrokerTimeCannotConfirmClockJump(t *testing.T) {
 	})
 }
 
-func TestBrokerClockErrorIsReported(t *testing.T) {
+func TestFailureToReadBrokerClockShowsInHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.addBrokerClock(3 * time.Hour).fail = errors.New("not allowed")
 		w.start()

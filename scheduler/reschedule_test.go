@@ -83,7 +83,7 @@ func withChanges(t *testing.T, f func(t *testing.T, w *verifier)) {
 	})
 }
 
-func TestRescheduledRetryKeepsIdentityAndAttempt(t *testing.T) {
+func TestRescheduledRetryRecordReachesItsOriginalTopicOnce(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.rules.Retry, w.policy, w.rules.MaxLateness = true, doubling{3, 24 * time.Hour}, time.Second
 		w.put(header("original-topic", "a"), header("retry-attempt", "4"), header("retry-excused", "2"))
@@ -145,7 +145,7 @@ func TestRecordBeingProducedCannotBePostponed(t *testing.T) {
 	})
 }
 
-func TestRecordAwaitingTransactionCanBePostponed(t *testing.T) {
+func TestDueRecordCanBePostponedUntilItsTransactionStarts(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.exactlyOnce = true
 		original, other := w.add("", 2*time.Second), w.add("", 2*time.Second)
@@ -199,7 +199,7 @@ func TestCancelledOrAlreadyRescheduledOffsetCannotBeRescheduled(t *testing.T) {
 	})
 }
 
-func TestFullIndexAcceptsRescheduleOnlyOfIndexedRecord(t *testing.T) {
+func TestRescheduleIsRejectedIfRecordDidNotFitInIndex(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.overfill(time.Minute)
 		unread := w.topic.logEnd() - 1
@@ -246,7 +246,7 @@ func TestTruncationDoesNotRepeatRescheduledRecord(t *testing.T) {
 }
 
 // Kafka deletes the original while no scheduler runs, so only its due time could tell whether it was sent.
-func TestSentAndDeletedRecordCannotBePostponed(t *testing.T) {
+func TestPostponingSentRecordThatKafkaDeletedDoesNotResendIt(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.predictionOnly()
 		pin, original := w.add("", time.Hour), w.add("", 3*time.Second)

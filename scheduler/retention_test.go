@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestAtRiskRecordCountFollowsRetentionChanges(t *testing.T) {
+func TestRecordsOutlivingRetentionAreRecountedWhenItChanges(t *testing.T) {
 	const day = 24 * time.Hour
 	start := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 	var r retentionRisk
@@ -41,7 +41,7 @@ func TestAtRiskRecordCountFollowsRetentionChanges(t *testing.T) {
 	require.Zero(t, count(day, 0))
 }
 
-func TestCountOfRecordsDueAfterRetentionIsNeverTooLow(t *testing.T) {
+func TestRecordsOutlivingRetentionAreNeverUndercounted(t *testing.T) {
 	type record struct{ timestamp, due int64 }
 	for seed := range testseed.Range(t, 50) {
 		random := rand.New(rand.NewPCG(seed, 0))

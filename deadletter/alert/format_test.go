@@ -181,7 +181,7 @@ func TestWebhookFormatsEscapeTextAndLimitSize(t *testing.T) {
 	}
 }
 
-func TestJSONWebhookEscapesAlertTextButNotDataFields(t *testing.T) {
+func TestJSONWebhookEscapesMarkupInTextButNotInErrorClass(t *testing.T) {
 	m := decode[Message](t, posted(t, Options{}, groupsWith(1, hostile))[0])
 	require.Equal(t, hostile, m.Alerts[0].Group.Class)
 	requireInert(t, m.Alerts[0].Text)

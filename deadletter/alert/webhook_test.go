@@ -150,7 +150,7 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 	require.Equal(t, 1.0, b.count(outcomeRefused))
 }
 
-func TestUnresponsiveWebhookCountsAsFailed(t *testing.T) {
+func TestWebhookUnansweredAtCloseIncrementsFailureMetric(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()

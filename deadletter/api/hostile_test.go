@@ -13,7 +13,7 @@ import (
 )
 
 // One record with hostile headers must not break the listing of the others.
-func TestMalformedHeadersDoNotBreakListing(t *testing.T) {
+func TestDeadLettersWithMalformedRecordHeadersAreListed(t *testing.T) {
 	s := stocked()
 	names := []string{
 		"dlq-time", "first-failure-time", "replay-time", "original-topic", "original-partition", "original-offset", "previous-topic", "replayed-from",

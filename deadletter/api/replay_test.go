@@ -56,7 +56,7 @@ func TestCancelledReplayCanBeResumed(t *testing.T) {
 	require.Equal(t, int64(3), r.Sent)
 }
 
-func TestConcurrentReplayIsRefused(t *testing.T) {
+func TestStartingReplayWhileAnotherRunsGetsHTTP409(t *testing.T) {
 	s := slow()
 	_, base := serve(t, s, Options{Admits: admits})
 	status, _, body := send(t, "POST", base+Base+"/replays", token, `{"filter": {}, "by": "anna"}`)

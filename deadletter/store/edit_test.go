@@ -41,7 +41,7 @@ func TestEditedPayloadIsDeletedWhenReplayIsDone(t *testing.T) {
 	})
 }
 
-func TestEditStoredTwiceDuringReplayIsCountedOnce(t *testing.T) {
+func TestEditSavedTwiceRaisesCountOfEditedRecordsByOne(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, ctx := d.open(t), t.Context()
 		add(t, s, died("orders-dlq", 0), died("orders-dlq", 1))

@@ -33,7 +33,7 @@ func openError(t *testing.T, url string) error {
 	return err
 }
 
-func TestOpenRejectsUnusableFiles(t *testing.T) {
+func TestOpenRejectsCorruptOrUnrelatedDatabaseFile(t *testing.T) {
 	dir := t.TempDir()
 	text := filepath.Join(dir, "text.db")
 	require.NoError(t, os.WriteFile(text, []byte(strings.Repeat("this is no database\n", 100)), 0o600))
@@ -169,7 +169,7 @@ func TestFullDiskMakesStoreUnavailableUntilFreed(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestOpenReportsPostgresErrors(t *testing.T) {
+func TestOpenErrorSaysWhyPostgresConnectionFailed(t *testing.T) {
 	url := testpostgres.Need(t)
 	wrong := strings.Replace(url, "postgres:"+testpostgres.Password, "postgres:wrong-"+testpostgres.Password, 1)
 	if wrong != url {
@@ -212,7 +212,7 @@ func TestStoreRecoversFromPostgresRestart(t *testing.T) {
 }
 
 // The response to a commit is lost. A retry of Add must report that the page is stored.
-func TestRepeatedAddSucceedsAfterLostSQLCommitResponse(t *testing.T) {
+func TestRetryAfterLostSQLCommitResponseStoresIncidentOnce(t *testing.T) {
 	testpostgres.Need(t)
 	server, err := testpostgres.Launch()
 	require.NoError(t, err)

@@ -63,7 +63,7 @@ func TestProcessesShareStoreThroughPgBouncer(t *testing.T) {
 	})
 }
 
-func TestMigrationWorksThroughPgBouncer(t *testing.T) {
+func TestSchemaMigrationThroughPgBouncerKeepsIncidents(t *testing.T) {
 	eachPoolMode(t, func(t *testing.T, direct, pooled testDB) {
 		old := direct.open(t)
 		orders(t, old, 4)

@@ -71,7 +71,7 @@ func TestBenchSelfFlagRunsItsOwnScheduler(t *testing.T) {
 }
 
 // "bench --self" runs its own scheduler. If another scheduler read the same source, every record would be forwarded twice.
-func TestBenchSelfFlagHidesTopicsFromOtherSchedulers(t *testing.T) {
+func TestBenchSelfFlagGetsNoDuplicatesFromAnotherScheduler(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir())
 
@@ -198,7 +198,7 @@ func TestBenchProgressShowsPhaseAndTimeLeft(t *testing.T) {
 	require.Equal(t, "making topics", benchLine(measure.Progress{Phase: "making topics", Left: -1}))
 }
 
-func TestBenchRejectsBadMetricsURL(t *testing.T) {
+func TestBenchErrorForInvalidAddressNamesMetricsFlag(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, benchRunError(t.Context(), admin.ErrAddress, 0), "--metrics")
 }

@@ -223,7 +223,7 @@ func TestDevDeliversWithExactlyOnceAndCarry(t *testing.T) {
 	require.Contains(t, r.Stderr, "sources[0].carry")
 }
 
-func TestDevAppliesSetFlag(t *testing.T) {
+func TestDevSetFlagOverridesSchedulerConfig(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir(), "--set", "targets.deny=orders")
 	r := scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--delay", "0s", "--wait", "hello")

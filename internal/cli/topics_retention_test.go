@@ -172,7 +172,7 @@ func TestRetentionCommandRejectsInvalidFlags(t *testing.T) {
 	}
 }
 
-func TestTopicsCreateToleratesDifferentSegmentMs(t *testing.T) {
+func TestTopicsCreateSucceedsIfExistingSegmentMsDiffers(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, 14*oneDay)
 	create := []string{"topics", "create", "-c", a.config("carry: true"), "--topic", "orders", "--yes"}
@@ -220,7 +220,7 @@ func TestTopicIsCreatedEvenIfSegmentMsIsRefused(t *testing.T) {
 	require.NotContains(t, r.Stdout, "changed the settings")
 }
 
-func TestTopicsCommandFailsIfTopicChangesDuringConfirmation(t *testing.T) {
+func TestTopicsCommandFailsIfRetentionChangesDuringPrompt(t *testing.T) {
 	t.Parallel()
 	a := newAged(t, oneDay)
 	config := a.config("max_delay: 7d")

@@ -79,7 +79,7 @@ func (w *smallTopic) write(_ context.Context, _ int32, records []delay.Outgoing)
 	return results
 }
 
-func TestAuditHeaderIsShortenedOrOmittedIfRecordGetsTooLarge(t *testing.T) {
+func TestOperatorAndReasonAreDroppedIfRecordWouldBeTooLarge(t *testing.T) {
 	w := &smallTopic{limit: 20_000}
 	c := &changer{Change: &Change{Action: Release, By: "ann", Reason: strings.Repeat("x", 500)}, p: &Partition{}, writer: w, began: time.Now()}
 	var records []delay.Outgoing

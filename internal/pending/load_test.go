@@ -137,7 +137,7 @@ func TestProgressCacheStaysWithinSizeLimit(t *testing.T) {
 	require.Equal(t, len(cache.values)*(len(value)+cacheOverhead), cache.bytes)
 }
 
-func TestNewerCommitIsLoadedIfOldProgressRecordsAreDeleted(t *testing.T) {
+func TestLoaderUsesNewerCommitIfProgressRecordsWereDeleted(t *testing.T) {
 	m := &memoryProgress{}
 	superseded, gone := m.complete(t, hundredRead(), 1, 3, 5), m.complete(t, nil)
 	m.values = nil
@@ -152,7 +152,7 @@ func TestNewerCommitIsLoadedIfOldProgressRecordsAreDeleted(t *testing.T) {
 	require.EqualValues(t, 200, superseded.end)
 }
 
-func TestEachKindOfProgressErrorIsReportedOnce(t *testing.T) {
+func TestPartitionsWithSameProgressTopicErrorShareOneWarning(t *testing.T) {
 	m, snap := &memoryProgress{}, &snapshot{}
 	m.complete(t, hundredRead(), 1)
 	for n := range 50 {

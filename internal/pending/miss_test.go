@@ -73,7 +73,7 @@ func TestEmptySearchResultSaysWhyNothingMatched(t *testing.T) {
 	require.False(t, sum.Complete)
 }
 
-func TestExplainingEmptySearchResultReadsLimitedPartOfLog(t *testing.T) {
+func TestExplainingWhyNothingMatchedReadsOnlyNewestOffsets(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	records := []*kgo.Record{f.delayed("old", "", 0)}
@@ -104,7 +104,7 @@ func TestExplainingEmptySearchResultReadsLimitedPartOfLog(t *testing.T) {
 	require.Equal(t, MissFailed, explain(stopped, old, historyOffsets, historyBytes).Reason)
 }
 
-func TestListCountsMatchesOnAllPages(t *testing.T) {
+func TestEachListPageHasTotalNumberOfMatchingRecords(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	for i := range 40 {

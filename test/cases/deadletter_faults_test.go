@@ -56,7 +56,7 @@ func TestTwoDLQStoresDoNotReplaySameRecordTwice(t *testing.T) {
 	require.Contains(t, string(out), "another incident store")
 }
 
-func TestDLQF54DeadLetterAgeCountsFromArrival(t *testing.T) {
+func TestDLQF54DeadLetterAgeStartsOnArrivalInDLQTopic(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	const old = 40 * 24 * time.Hour
@@ -94,7 +94,7 @@ func TestDLQF54DeadLetterAgeCountsFromArrival(t *testing.T) {
 	require.Zero(t, purged)
 }
 
-func TestDLQF52ConflictingOriginHeadersAreRefused(t *testing.T) {
+func TestDLQF52ReplaySkipsRecordWithTwoOriginalTopics(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("orders", "invoices", "invoices-retry", "invoices-dlq")
@@ -121,7 +121,7 @@ func TestDLQF52ConflictingOriginHeadersAreRefused(t *testing.T) {
 	require.Zero(t, d.produce(d.record("orders", ""))[0].Offset, "nothing was written to orders")
 }
 
-func TestReplayOfExhaustedRetryFollowsTargetHeader(t *testing.T) {
+func TestReplayPrefersTargetTopicHeaderToOriginalTopic(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("orders", "billing-orders", "orders-retry", "orders-dlq")
@@ -139,7 +139,7 @@ func TestReplayOfExhaustedRetryFollowsTargetHeader(t *testing.T) {
 	require.Zero(t, d.produce(d.record("orders", ""))[0].Offset, "nothing was written to orders")
 }
 
-func TestDLQDetectsRepeatFailureByOriginalOffset(t *testing.T) {
+func TestReplayedRecordFailingAgainIsRecognisedByOffset(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t, "replay_limit: 2")
 	d.create("orders-dlq")

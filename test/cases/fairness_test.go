@@ -55,7 +55,7 @@ func undisturbed(t *testing.T, recs []*kgo.Record, from, to time.Time) {
 }
 
 // One source fills the budget with delays of days. Another source must still get the memory that it needs.
-func TestBacklogLeavesMemoryForOtherSources(t *testing.T) {
+func TestTopicWithHugeBacklogLeavesMemoryForOtherTopics(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("flood-delay", 4, testkafka.LogAppendTime())
@@ -94,7 +94,7 @@ func TestBacklogLeavesMemoryForOtherSources(t *testing.T) {
 }
 
 // A burst in one partition and for one target does not delay another partition and target.
-func TestBurstBlocksNoOtherPartition(t *testing.T) {
+func TestBurstOfDueRecordsDelaysNoOtherPartition(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createWith("delay", 2, testkafka.LogAppendTime())

@@ -223,7 +223,7 @@ func TestF11RecordDoesNotGrowWithEachRetry(t *testing.T) {
 	w.requireCount("a-dlq", 0)
 }
 
-func TestF45RetryLimitIsExact(t *testing.T) {
+func TestF45OnlyAttemptsAboveMaxAttemptsAreDeadLettered(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("a", "a-retry", "a-dlq", "zero", "zero-retry", "zero-dlq")
@@ -251,7 +251,7 @@ func TestF45RetryLimitIsExact(t *testing.T) {
 	w.requireCount("zero", 0)
 }
 
-func TestF45RetryLimitHoldsIfConsumerCopiesHeaders(t *testing.T) {
+func TestF45MaxAttemptsAppliesIfConsumerCopiesHeaders(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("a", "a-retry", "a-dlq")
@@ -303,7 +303,7 @@ func TestF45ExhaustedRetriesWaitForDLQ(t *testing.T) {
 	w.requireCount("a-dlq", 1)
 }
 
-func TestBadRetryHeadersAreDeadLettered(t *testing.T) {
+func TestRecordWithInvalidRetryHeadersIsDeadLettered(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	large := testkafka.LogAppendTime()

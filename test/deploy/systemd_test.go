@@ -12,7 +12,7 @@ import (
 )
 
 // This test only reads the unit file. The tests in test/containers install and run it.
-func TestSystemdUnitAgreesWithSchedulerConfig(t *testing.T) {
+func TestSystemdStopTimeoutAndDataDirFitPackagedConfig(t *testing.T) {
 	const packaged = "token_file: /etc/delay-scheduler/token\n"
 	unit, text := file(t, "deploy/systemd/delay-scheduler.service"), file(t, "deploy/systemd/scheduler.yaml")
 	require.Contains(t, text, packaged)

@@ -10,7 +10,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 )
 
-func TestTopicsJobGetsFlagsFromChartValues(t *testing.T) {
+func TestTopicCreationJobGetsFlagsFromHelmValues(t *testing.T) {
 	const name, common = "delay-scheduler-topics", "topics create -c /etc/delay-scheduler/scheduler.yaml --yes --allow-drift "
 	r := withValues(t, "topics")
 	r.requireRunnable(t)

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestSchedulerWorksWithTLSAndSASLAndACLs(t *testing.T) {
+func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	issuer := testkafka.NewIssuer(t, password, tokenLifetime)
 	testkafka.NeedLaunch(t)
 	var kdc *testkafka.KDC

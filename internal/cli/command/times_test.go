@@ -40,7 +40,7 @@ func TestParseTimeAcceptsEachDocumentedFormat(t *testing.T) {
 	require.Equal(t, now.Add(-time.Hour), hourAgo)
 }
 
-func TestParseDelayRoundsUp(t *testing.T) {
+func TestParseDelayRoundsUpToWholeMilliseconds(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0s": 0, "30s": 30_000, "1h30m": 5_400_000, "90d": 7_776_000_000, "1ns": 1, "1.5ms": 2, "250ms": 250, "1w": 604_800_000, "PT5M": 300_000,
 		"9223372036854775807ns": 9_223_372_036_855,

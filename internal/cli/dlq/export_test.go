@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 )
 
-func TestExportFormatFollowsFileName(t *testing.T) {
+func TestExportChoosesCSVOrJSONByFileExtension(t *testing.T) {
 	const csvHead, jsonHead, kept = "position,group,", `{"position":`, "kept"
 	for args, want := range map[string]string{
 		"x.csv": csvHead, "X.CSV": csvHead, "x.txt -o CSV": csvHead, "x.jsonl": jsonHead, "x.json": jsonHead, "x": jsonHead,

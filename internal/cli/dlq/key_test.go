@@ -48,7 +48,7 @@ func (s *surfaces) cli(args ...string) testcli.Result {
 	return testcli.RequireOK(s.t, testcli.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()})
 }
 
-func TestKeyFlagAcceptsKeyAsPrintedInOutput(t *testing.T) {
+func TestPrintedRecordKeyFindsItsDeadLetterWhenSearched(t *testing.T) {
 	s, keys := newSurfaces(t), testcli.Keys()
 	var records []*kgo.Record
 	for _, key := range keys {
@@ -81,7 +81,7 @@ func TestKeyFlagAcceptsKeyAsPrintedInOutput(t *testing.T) {
 	}
 }
 
-func TestSearchByKeyExplainsEmptyResult(t *testing.T) {
+func TestSearchByRecordKeySaysWhyNothingMatched(t *testing.T) {
 	s := newSurfaces(t)
 	for args, want := range map[string]string{
 		"list --key hex:ff --since 1d -o json":     "1 dead letter has this key, but it does not match the filter on time. The newest is c-dlq/0/0",

@@ -22,7 +22,7 @@ func textValue(name, value string) deadletter.Shown {
 	return deadletter.Shown{Name: name, Form: deadletter.FormText, Text: value, Size: len(value)}
 }
 
-func TestShowPrintsErrorHeadersAndValue(t *testing.T) {
+func TestShowPrintsErrorAndRecordContentsOfDeadLetter(t *testing.T) {
 	in := anIncident(42, 12*time.Minute)
 	in.FirstFailure, in.Detail = in.Died.Add(-time.Hour), "5 attempts failed"
 	e := deadletter.DetailView{
@@ -72,7 +72,7 @@ value, 40 bytes of json, partly masked
 `), r.Stdout)
 }
 
-func TestShowReportsADeletedRecord(t *testing.T) {
+func TestShowSaysWhyRecordIsNoLongerInKafka(t *testing.T) {
 	r := testcli.RequireOK(t, dlq(t, &fakeBackend{detail: deadletter.DetailView{Incident: anIncident(42, time.Hour), Gone: "the topic keeps records for 7 days"}}, "show", "payments-dlq/0/42"))
 
 	require.Contains(t, r.Stdout, "The record itself cannot be shown: the topic keeps records for 7 days")

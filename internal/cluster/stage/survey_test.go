@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWriteRateIsOmittedWithoutRecentSample(t *testing.T) {
+func TestTopicWriteRateIsOmittedWithoutRecentEndOffset(t *testing.T) {
 	v, now := &Survey{}, time.Now()
 	rate := func(after time.Duration, end *int64) *float64 {
 		now = now.Add(after)

@@ -53,7 +53,7 @@ func TestSubmittingReplayFormTwiceReplaysOnce(t *testing.T) {
 	require.Equal(t, []string{"order-0"}, x.replayed(1))
 }
 
-func TestReplayFormValidatesOptions(t *testing.T) {
+func TestReplayFormRejectsInvalidCountRateOrTarget(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	orphan := x.letter("orphan", "Declined", "no")
 	orphan.Headers = orphan.Headers[1:]
@@ -127,7 +127,7 @@ func TestDiscardAffectsOnlyPreviewedRecords(t *testing.T) {
 	require.Contains(t, x.Get(historyRoute).Text(), webtest.Name+" Discarded 4 dead letters in error group "+group+" of "+x.dlq+" test orders")
 }
 
-func TestCheckboxesSelectRecords(t *testing.T) {
+func TestBulkActionPreviewCountsOnlySelectedDeadLetters(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	a, b := x.fail(3, "A"), x.fail(2, "B")
 	for query, want := range map[string]string{

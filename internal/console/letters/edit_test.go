@@ -90,7 +90,7 @@ func TestEditedDeadLetterIsReplayedWithMaskedValuesIntact(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, viewer.Submit(viewer.Get(form.URL), editRoute, url.Values{"step": {stepReview}}).Status)
 }
 
-func TestEditIsEncodedWithSchema(t *testing.T) {
+func TestEditedRecordValueIsReplayedInItsAvroSchema(t *testing.T) {
 	registry := testregistry.Start(t)
 	id := registry.Add(t, "orders-value", sr.Schema{Schema: `{"type":"record","name":"P","fields":[{"name":"total","type":"int"},{"name":"card","type":"string"}]}`})
 	x := editing(t, func(c *config.Config) {
@@ -114,7 +114,7 @@ func TestHeaderOnlyEditKeepsValueBytes(t *testing.T) {
 	require.Equal(t, value, string(sent.Value))
 }
 
-func TestEditingIsOffByDefault(t *testing.T) {
+func TestDeadLettersCannotBeEditedByDefault(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	x.fail(1, "Invalid")
 	require.NotContains(t, x.Get(web.Link(recordRoute, "at", x.at(0))).Text(), "Edit")

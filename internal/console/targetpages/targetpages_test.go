@@ -135,7 +135,7 @@ func TestPauseFormCanPauseRedeliveryTopics(t *testing.T) {
 	require.Contains(t, c.Get("targets-pause?target=a-dlq").Text(), "a-dlq cannot be paused")
 }
 
-func TestPauseFormKeepsTypedReasonAfterError(t *testing.T) {
+func TestPauseFormKeepsOperatorsInputAfterError(t *testing.T) {
 	f := newFake()
 	c := webtest.Operator(t, f.routes())
 	require.Contains(t, c.Get("targets-pause?target=a*").Text(), "Name one topic")
@@ -174,7 +174,7 @@ func TestTargetListFilteredByMemberCountsOnlyItsRecords(t *testing.T) {
 	require.Contains(t, c.Get("targets-resume?target=orders&member=pod-0").Text(), "This releases 1,207 waiting records")
 }
 
-func TestMissingReportMarksTargetCountsIncomplete(t *testing.T) {
+func TestBacklogIsShownAsLowerBoundIfMemberStopsReporting(t *testing.T) {
 	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
 	f.group.Base.Members[0].State = status.Silent
 	c := webtest.Operator(t, f.routes())

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestValuesAreFormattedForDisplay(t *testing.T) {
+func TestNumbersTimesAndTextAreFormattedForDisplay(t *testing.T) {
 	for _, test := range [][2]string{
 		{Count(-123456), "-123,456"},
 		{Count(new(int64(1234567))), "1,234,567"},

@@ -80,7 +80,7 @@ func TestLoginHasNoOpenRedirect(t *testing.T) {
 	}
 }
 
-func TestSessionEndsOnExpiryOrNewToken(t *testing.T) {
+func TestLoginEndsAfter12HoursOrWhenAuthTokenChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		current := "first"
 		c := webtest.New(t, site(nil), web.Options{Guard: access.New(access.Options{Token: func() string { return current }})})
@@ -118,7 +118,7 @@ func FuzzOnlyASignedCookieLogsIn(f *testing.F) {
 	})
 }
 
-func TestOnlyTrustedViewersSeeRecordData(t *testing.T) {
+func TestOnlyLocalOrAuthenticatedUsersSeeRecordContents(t *testing.T) {
 	for name, test := range map[string]struct {
 		options      web.Options
 		address      string
@@ -176,7 +176,7 @@ func TestPostNeedsLoginAndCSRFToken(t *testing.T) {
 	require.NotContains(t, c.Get("list").Text(), "Change 1", "a notice is shown once")
 }
 
-func TestDoubleSubmitRunsOnce(t *testing.T) {
+func TestFormSubmittedTwiceRunsItsActionOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes atomic.Int64
 		release := make(chan struct{})
@@ -221,7 +221,7 @@ func TestFailedFormCanBeSentAgain(t *testing.T) {
 	require.Contains(t, c.Submit(list, "change", nil).Text(), "Change 1")
 }
 
-func TestBadRequestsGetErrorPage(t *testing.T) {
+func TestUnknownPathGets404AndMalformedRequestGets400(t *testing.T) {
 	c := webtest.Operator(t, site(nil))
 	require.Equal(t, http.StatusNotFound, c.Get("nothing").Status)
 	require.Equal(t, http.StatusNotFound, c.Get("static/nothing").Status)

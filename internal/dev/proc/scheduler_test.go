@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMetricsSumsSeriesByName(t *testing.T) {
+func TestScrapedMetricsAreSummedOverTheirLabels(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "# HELP a_total 7\na_total{class=\"x y\"} 1e+06\na_total{class=\"z\"} 2\na_total_bytes 40\nb 3\n")
 	}))

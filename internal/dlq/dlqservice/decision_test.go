@@ -137,7 +137,7 @@ func TestDiscardIsRefusedUntilReplayStops(t *testing.T) {
 }
 
 // In versions 0.1.0 and 0.2.0, discarding a dead letter did not remove it from a stopped replay.
-func TestResumeSkipsRecordsDiscardedByOldRelease(t *testing.T) {
+func TestResumedReplaySkipsDeadLettersDiscardedByEarlierRelease(t *testing.T) {
 	x := newSharedStore(t)
 	d := x.process(0, nil)
 	wait, stop := x.background(slowReplay(d))
@@ -223,7 +223,7 @@ func TestProcessCannotEndReplayThatAnotherHasResumed(t *testing.T) {
 }
 
 // A process that was suspended must not continue a replay that another has stopped.
-func TestSuspendedProcessCannotContinueStoppedReplay(t *testing.T) {
+func TestWokenProcessSendsNothingIfAnotherStoppedItsReplay(t *testing.T) {
 	x := newSharedStore(t)
 	second := x.process(time.Hour, nil)
 	suspended := x.process(0, hookedOutlets{beforeOpen: func() {

@@ -32,7 +32,7 @@ func failingGroup() status.View {
 	}
 }
 
-func TestGroupEndpointReportsHealth(t *testing.T) {
+func TestGroupEndpointReturnsHealthOfAllSchedulerProcesses(t *testing.T) {
 	f := serve(t, admits)
 	require.Equal(t, "unknown", ok[verdict.Document](f, "GET /group").Verdict)
 	*f.view = failingGroup()

@@ -35,7 +35,7 @@ func (f *fixture) commitProgress(c *config.Config) {
 	require.NoError(f.t, testkafka.Admin(f.t, f.broker).CommitAllOffsets(f.t.Context(), c.Group.ID, commits))
 }
 
-func TestDeletedProgressRecordIsReported(t *testing.T) {
+func TestDeliveryStateIsUnknownIfProgressRecordIsDeleted(t *testing.T) {
 	for _, cached := range []bool{false, true} {
 		f, c := serve(t, admits), config.Default()
 		c.Kafka.Brokers = f.broker.Addrs()

@@ -55,7 +55,7 @@ func TestTestsSkippedWithoutKafkaAreLoggedToFile(t *testing.T) {
 	}
 }
 
-func TestUniqueNameIsValidAndUnique(t *testing.T) {
+func TestUniqueNameReturnsDistinctLegalTopicNames(t *testing.T) {
 	t.Run("Größe & ünïcode/"+strings.Repeat("x", 300), func(t *testing.T) {
 		first, second := UniqueName(t), UniqueName(t)
 
@@ -64,7 +64,7 @@ func TestUniqueNameIsValidAndUnique(t *testing.T) {
 	})
 }
 
-func TestOnlyStaleWorkdirsAreRemoved(t *testing.T) {
+func TestOnlyTempDirsOfDeadProcessesAreRemoved(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	used, err := newWorkdir()
 	require.NoError(t, err)

@@ -50,7 +50,7 @@ func TestOnlyOneMemberEndsTxnsOfDepartedMembers(t *testing.T) {
 	require.Empty(t, vacated(now, before, "c"))
 }
 
-func TestNewMembersReuseOldTransactionalIDs(t *testing.T) {
+func TestNewMembersReuseTransactionalIDsOfDepartedMembers(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 2)
@@ -95,7 +95,7 @@ func TestRemovedMemberCannotCommit(t *testing.T) {
 	})
 }
 
-func TestMemberDoesNotJoinGroupUntilInitProducerIDWorks(t *testing.T) {
+func TestMemberDoesNotJoinGroupUntilInitProducerIDSucceeds(t *testing.T) {
 	t.Parallel()
 	for code, fix := range map[*kerr.Error]string{
 		kerr.TransactionalIDAuthorizationFailed: "grant Write and Describe on the transactional ids with the prefix",
@@ -117,7 +117,7 @@ func TestMemberDoesNotJoinGroupUntilInitProducerIDWorks(t *testing.T) {
 	}
 }
 
-func TestTxnTimeoutErrorNamesSetting(t *testing.T) {
+func TestTxnTimeoutAboveBrokerMaximumNamesSettingToLower(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		m := newWorld(t, b, 1).start(func(s *settings) { s.txn.Timeout = time.Hour })
@@ -150,7 +150,7 @@ func TestMissingTxnACLIsNotReportedAsTopicError(t *testing.T) {
 	w.requireVisible(w.out, "a")
 }
 
-func TestStuckTransactionalIDIsSkipped(t *testing.T) {
+func TestCommitUsesAnotherTransactionalIDIfOneStaysBusy(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 1)

@@ -15,7 +15,7 @@ func loanOf() (*interceptor, *sharedData) {
 	return t, share(&partitionData{buffer: k})
 }
 
-func TestResponseIsFreedWhenAllBatchesAreReleased(t *testing.T) {
+func TestFetchBufferIsReusableOnlyAfterAllBatchesAreReleased(t *testing.T) {
 	in, l := loanOf()
 	var s decodePool
 	first, second := l.batch(&s, new(decodeBuffer), nil), l.batch(&s, new(decodeBuffer), nil)
@@ -26,7 +26,7 @@ func TestResponseIsFreedWhenAllBatchesAreReleased(t *testing.T) {
 	require.NotNil(t, in.spare)
 }
 
-func TestBatchReleaseIsIdempotent(t *testing.T) {
+func TestReleasingBatchTwiceDoesNotFreeFetchBufferEarly(t *testing.T) {
 	in, l := loanOf()
 	var s decodePool
 	b := l.batch(&s, new(decodeBuffer), nil)

@@ -46,7 +46,7 @@ func TestDeletedTopicCausesNoRebalance(t *testing.T) {
 	})
 }
 
-func TestRecreatedTopicIsReassigned(t *testing.T) {
+func TestRecreatedTopicIsAssignedAgainWithNewTopicID(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
@@ -70,7 +70,7 @@ func TestRecreatedTopicIsReassigned(t *testing.T) {
 	})
 }
 
-func TestMemberSurvivesDisconnectDuringHeartbeat(t *testing.T) {
+func TestDisconnectDuringHeartbeatCausesNoRebalance(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 2)
@@ -213,7 +213,7 @@ func TestStopDoesNotWaitForDeadBrokers(t *testing.T) {
 	}
 }
 
-func TestStopBeforeConnectIsQuick(t *testing.T) {
+func TestStopReturnsPromptlyIfBrokerWasNeverReached(t *testing.T) {
 	o := groupOptions(testkafka.Addrs{"127.0.0.1:1"}, "g", "t")
 	o.MetadataRefresh, o.SessionTimeout, o.RebalanceTimeout = longSession, longSession, longSession
 	m := startMember(t, o)

@@ -62,7 +62,7 @@ func TestUnchangedTopicsCauseNoRebalance(t *testing.T) {
 	require.Zero(t, joins.Hits())
 }
 
-func TestStaticRejoinGetsNewPartitions(t *testing.T) {
+func TestStaticMemberGetsPartitionsAddedWhileItWasDown(t *testing.T) {
 	// The returning member gets its old assignment back, without a rebalance that would see the new
 	// partitions.
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {

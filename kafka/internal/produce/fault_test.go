@@ -154,7 +154,7 @@ func TestPermanentTopicErrorFailsOnlyThatTopicsRecords(t *testing.T) {
 	}
 }
 
-func TestUnknownTopicFailsUntilCreated(t *testing.T) {
+func TestProduceToMissingTopicFailsUntilTopicIsCreated(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "known"))
 	p, acks := testProducer(t, c, nil)
 	refusal := p.Resolve(t.Context(), "later")
@@ -232,7 +232,7 @@ func refuseRecords(req *kmsg.ProduceRequest, records ...int32) *kmsg.ProduceResp
 	return resp
 }
 
-func TestRejectedRecordsAreReportedInOrder(t *testing.T) {
+func TestOutcomesKeepSendOrderIfBrokerRejectsSomeRecords(t *testing.T) {
 	const n = 40
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "checked"))
 	c.ControlKey(produceKey, func(kreq kmsg.Request) (kmsg.Response, error, bool) {
@@ -253,7 +253,7 @@ func TestRejectedRecordsAreReportedInOrder(t *testing.T) {
 	require.Len(t, testkafka.ReadExactly(t, c, "checked", n-4), n-4)
 }
 
-func TestBadRecordFoundByBisection(t *testing.T) {
+func TestRejectedBatchIsSplitUntilOnlyInvalidRecordFails(t *testing.T) {
 	const n = 33
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "halved"))
 	c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.InvalidTimestamp, Count: -1, When: func(kreq kmsg.Request) bool {
@@ -322,7 +322,7 @@ func TestInitProducerIDIsRetried(t *testing.T) {
 	require.Equal(t, 3, h.Hits())
 }
 
-func TestRecordsFailWithoutProducerID(t *testing.T) {
+func TestRecordsFailAsUnauthorizedIfProducerIDIsDenied(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "numbered"))
 	refused := c.Fault(kfake.Fault{Keys: []kmsg.Key{22}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
 	p, acks := testProducer(t, c, nil)
@@ -334,7 +334,7 @@ func TestRecordsFailWithoutProducerID(t *testing.T) {
 	require.ErrorContains(t, got[0].Err, "producer id")
 }
 
-func TestProduceWorksAfterProducerDropsStateOfIdleTopic(t *testing.T) {
+func TestRecordsAreWrittenOnceAfterProducerForgetsIdleTopic(t *testing.T) {
 	c := testkafka.Fake(t, kfake.SeedTopics(1, "idle", "busy"))
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "idle", 0, 10, 1)

@@ -35,7 +35,7 @@ func ended(t *testing.T, b testkafka.Broker, topic string) int {
 	return total
 }
 
-func TestProducerSurvivesBrokerOutages(t *testing.T) {
+func TestProducerResumesWritingAfterBrokerAndNetworkFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

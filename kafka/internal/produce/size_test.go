@@ -80,7 +80,7 @@ func TestRequestsStayWithinSizeLimit(t *testing.T) {
 	})
 }
 
-func TestOnlyRecordAboveRequestLimitFails(t *testing.T) {
+func TestOnlyRecordLargerThanMaxRequestSizeFails(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		const limit = 100_000
