@@ -60,7 +60,7 @@ func TestConversionBetweenPublicAndAdminTypesKeepsEveryField(t *testing.T) {
 	requireLossless(t, toHealth)
 }
 
-func TestEstimateAndDoneWorkOnPublicResultTypes(t *testing.T) {
+func TestPublicAndAdminTypesEstimateSamePendingRecordCount(t *testing.T) {
 	for _, p := range []admin.PartitionOffsets{
 		{Lag: 1001, Counted: &admin.Counted{Read: 101, Pending: 51}},
 		{Lag: 10, Progress: "exact", Skippable: 4, Known: 20, LogEnd: 20},

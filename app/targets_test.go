@@ -76,7 +76,7 @@ func TestPauseSurvivesRestart(t *testing.T) {
 	})
 }
 
-func TestNothingIsSentIfPauseTopicIsMisconfigured(t *testing.T) {
+func TestNothingIsSentIfTopicStoringPausesHasTwoPartitions(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	b.CreateTopic(c.StateTopic(), 2, nil)
@@ -89,7 +89,7 @@ func TestNothingIsSentIfPauseTopicIsMisconfigured(t *testing.T) {
 	r.shutDown()
 }
 
-func TestPauseIsRefusedIfStateTopicIsUncompactedOrMemberIsTooOld(t *testing.T) {
+func TestPauseIsRefusedIfItCouldExpireOrAMemberWouldIgnoreIt(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	service := targetsOf(t, c)

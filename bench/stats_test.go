@@ -57,7 +57,7 @@ func TestEarlyAndMissingRecordsAreCounted(t *testing.T) {
 	require.Equal(t, int64(200), percentile(d.lateness(), 99))
 }
 
-func TestTransferComputesRateAndCPUPerRecord(t *testing.T) {
+func TestMeasurementGivesRecordsPerSecondAndCPUPerRecord(t *testing.T) {
 	p := transfer{records: 1000, took: 2 * time.Second, cpu: 500 * time.Millisecond}
 	require.InDelta(t, 500.0, p.rate(), 0)
 	require.InDelta(t, 500.0, p.cpuPerRecord(), 0)
@@ -85,7 +85,7 @@ func TestCPUAndMemoryUsageAreReadFromProc(t *testing.T) {
 	require.ErrorContains(t, err, "read the CPU time")
 }
 
-func TestRatioIsMedianOfPerRunRatios(t *testing.T) {
+func TestRatioOfTwoBenchmarksIsMedianOfPerRunRatios(t *testing.T) {
 	require.InDelta(t, 0.8, ratio([]float64{80, 60, 10}, []float64{100, 40, 50}), 1e-9)
 }
 

@@ -83,7 +83,7 @@ func TestPartitionUsingNoMemoryMayTakeOneRecordOfAnySize(t *testing.T) {
 	require.True(t, empty.Take(5000))
 }
 
-func TestAccountCloseIsIdempotent(t *testing.T) {
+func TestClosingPartitionsBudgetTwiceFreesItsMemoryOnce(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	a, other := b.Open(), b.Open()
@@ -166,7 +166,7 @@ func churn(t *testing.T, b *Budget, r *rand.Rand, largest int64) {
 }
 
 // One goroutine drives all accounts, so that the expected result of every step is known exactly.
-func TestBudgetGrantsMemoryOnlyWithinShareOrSharedPool(t *testing.T) {
+func TestPartitionExceedsItsMemoryShareOnlyIfPoolHasRoom(t *testing.T) {
 	t.Parallel()
 	r := newRand(t)
 	for range 50 {
@@ -291,7 +291,7 @@ func TestBudgetReportsEarliestDueTimeThatNeedsMemory(t *testing.T) {
 }
 
 // Asked never mixes the serial number of one request with the due time of another. An urgent Ask is visible to every later call.
-func TestConcurrentMemoryRequestsKeepSerialAndDueTimePaired(t *testing.T) {
+func TestConcurrentMemoryRequestsDoNotMixUpTheirDueTimes(t *testing.T) {
 	t.Parallel()
 	b := NewBudget(1000)
 	var work sync.WaitGroup

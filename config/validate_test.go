@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 )
 
-func TestValidationErrorsNameKeyValueAndFix(t *testing.T) {
+func TestInvalidSettingErrorShowsItsPathValueAndFix(t *testing.T) {
 	for text, want := range map[string]string{
 		"kafka: {brokers: []}":                                              `kafka.brokers is "[]" (scheduler.yaml:1): want at least one address, such as localhost:9092`,
 		"kafka: {brokers: [localhost]}":                                     `kafka.brokers[0] is "localhost" (scheduler.yaml:1): want host:port, such as localhost:9092`,
@@ -93,12 +93,12 @@ func TestValidationErrorsNameKeyValueAndFix(t *testing.T) {
 	}
 }
 
-func TestKeepSchedulingHeadersIsAllowedWithoutRetrySource(t *testing.T) {
+func TestKeepSchedulingHeadersSettingIsValidWithoutRetryTopics(t *testing.T) {
 	c := load(t, "sources: [{topics: ['*-delay']}]\nforward: {keep_scheduling_headers: true}\n")
 	require.True(t, c.Forward.KeepSchedulingHeaders)
 }
 
-func TestMaxAttemptsDefaultsToNumberOfSteps(t *testing.T) {
+func TestMaxAttemptsDefaultsToNumberOfListedRetryDelays(t *testing.T) {
 	attempts := func(retry string) int {
 		return load(t, "sources: [{topics: [a], retry: "+retry+"}]").Sources[0].Retry.MaxAttempts
 	}
@@ -116,7 +116,7 @@ func TestSourceMayHaveBothDelayAndRetry(t *testing.T) {
 	require.Equal(t, 3, s.Retry.Attempts())
 }
 
-func TestFirstMatchingSourceWins(t *testing.T) {
+func TestTopicGetsSettingsOfFirstSourceEntryThatMatchesIt(t *testing.T) {
 	c := load(t, `
 sources:
 - topics: [orders-delay]
@@ -136,7 +136,7 @@ sources:
 	}
 }
 
-func TestSourceTargetsOverrideGlobal(t *testing.T) {
+func TestPerSourceAllowAndDenyListsReplaceGlobalOnes(t *testing.T) {
 	c := load(t, `
 targets: {allow: [a], deny: [b]}
 sources:
@@ -166,7 +166,7 @@ func TestLongSessionTimeoutWarns(t *testing.T) {
 	require.Empty(t, load(t, "group: {session_timeout: 5m, instance_id: a}").Warnings())
 }
 
-func TestGlobThatIncludesAnotherIsDetected(t *testing.T) {
+func TestGlobCoversAnotherOnlyIfItMatchesASupersetOfTopics(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		pattern, other string
@@ -251,7 +251,7 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 	require.Equal(t, "password: \"***\"\nempty: \"\"\n", w.String())
 }
 
-func TestErrorTruncatesLongValue(t *testing.T) {
+func TestInvalidSettingErrorTruncatesLongSettingValue(t *testing.T) {
 	t.Parallel()
 	e := &FieldError{Path: "a", Value: string(make([]byte, 1000)), Want: "want b"}
 	require.Less(t, len(e.Error()), 400)

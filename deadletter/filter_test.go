@@ -69,7 +69,7 @@ func TestFilterCombinesFieldsWithAND(t *testing.T) {
 	}
 }
 
-func TestFilterMatchesLongKey(t *testing.T) {
+func TestFilterMatchesRecordKeyOf300Bytes(t *testing.T) {
 	long := strings.Repeat("k", 300)
 	i := deadletter.NewIncident(deadletter.Log{}, &delay.Record{Key: []byte(long)})
 	require.True(t, (&deadletter.Filter{Key: &long}).Match(&i))
@@ -77,7 +77,7 @@ func TestFilterMatchesLongKey(t *testing.T) {
 	require.False(t, (&deadletter.Filter{Key: new(string)}).Match(&null), "null is no empty key")
 }
 
-func TestFilterRejectsInvalidFields(t *testing.T) {
+func TestFilterValidationNamesTheInvalidCondition(t *testing.T) {
 	for want, f := range map[string]deadletter.Filter{
 		`topic "a b" cannot match`:         {Topics: []string{"a b"}},
 		`is not before until`:              {Since: noon, Until: noon},

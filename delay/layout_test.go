@@ -27,7 +27,7 @@ func TestLadderTopicAppliesItsFixedDelay(t *testing.T) {
 	}
 }
 
-func TestConflictOfOriginalAndPreviousTopicHeadersIsReported(t *testing.T) {
+func TestDeadLetterSaysOriginalAndPreviousTopicHeadersDiffer(t *testing.T) {
 	r := ladderRules()
 	require.Nil(t, accept(t, r, record("pay.retry.30s", headers("original.topic", "pay.v1", "previous.topic", "pay.v1"))).Conflict)
 

@@ -38,7 +38,7 @@ func TestForwardStripsSchedulingHeaders(t *testing.T) {
 	require.Len(t, out.Headers, len(hs)+2)
 }
 
-func TestForwardDropsProducersValuesOfSchedulerOwnedHeaders(t *testing.T) {
+func TestForwardDropsForgedIDDueHopsAndAttemptHeaders(t *testing.T) {
 	hs := headers("delay-id", "forged", "a", "1", "delay-due", "0", "delay-hops", "9", "retry-attempt", "0", "delay-id", "again")
 	for _, keep := range []bool{false, true} {
 		r := retryRules()
@@ -137,7 +137,7 @@ func TestForwardedRecordsSharingABufferKeepTheirOwnHeaders(t *testing.T) {
 	requireHeader(t, second.Headers, "delay-id", "b-delay/0/0/1790000000000")
 }
 
-func TestForwardWritesMaxIntValuesToHeaders(t *testing.T) {
+func TestForwardWritesLargestIntegersToHeadersInFull(t *testing.T) {
 	rec := &delay.Record{Timestamp: math.MaxInt64}
 	o := delay.Origin{Topic: "t", Partition: math.MaxInt32, Offset: math.MaxInt64, Due: math.MaxInt64}
 	out := delay.Pack(rec, &delay.Request{Attempt: math.MaxInt32, Hops: math.MaxInt32}, nil).Forward(delayRules(), o, "a", nil)

@@ -47,7 +47,7 @@ func TestOverdueRecordIsAcceptedWithItsDueTimeUnchanged(t *testing.T) {
 	}
 }
 
-func TestF05DelayCountsFromTimestamp(t *testing.T) {
+func TestF05DueTimeIsRecordTimestampPlusDelay(t *testing.T) {
 	rec := record("a-delay", headers("delay-ms", "30000", "target-topic", "a"))
 	rec.AppendTime = true
 	require.Equal(t, base+30000, accept(t, delayRules(), rec).Due)
@@ -174,7 +174,7 @@ func TestDelayCountsFromOriginTimeHeaderIfConfigured(t *testing.T) {
 	})
 }
 
-func TestRetryIntervalRoundsUpAndObeysMaxDelay(t *testing.T) {
+func TestBackoffIsRoundedUpToMillisAndRefusedAboveMaxDelay(t *testing.T) {
 	p := delay.NewParser("a-retry", retryRules())
 	q := delay.Request{Base: base}
 	require.Nil(t, p.After(&q, 1500*time.Microsecond))

@@ -46,20 +46,20 @@ func TestIllegalOrDeniedTargetsAreRefused(t *testing.T) {
 	require.Equal(t, "orders-eu", accept(t, r, record("a-delay", headers("delay-ms", "5", "target-topic", "orders-eu"))).Target)
 }
 
-func TestNullTargetHeaderIsRefusedIfParsedAsOldReleaseDid(t *testing.T) {
+func TestNullTargetHeaderIsRefusedUnlessNullsAreIgnored(t *testing.T) {
 	hs := append(headers("delay-ms", "5", "target-topic", "a"), delay.Header{Key: []byte("target-topic")})
 	ref := refuseKeepingNulls(t, record("a-delay", hs))
 	require.Equal(t, delay.ReasonTargetRefused, ref.Reason)
 	require.Equal(t, "target-topic null is not a legal topic name", ref.Detail)
 }
 
-func TestEmptyAllowListAllowsAll(t *testing.T) {
+func TestEmptyAllowListAllowsAnyTargetTopic(t *testing.T) {
 	r := delayRules()
 	r.Allow, r.IsSource = nil, nil
 	require.Equal(t, "b-delay", accept(t, r, record("a-delay", headers("delay-ms", "5", "target-topic", "b-delay"))).Target)
 }
 
-func TestMaxHopsStopsLoops(t *testing.T) {
+func TestRecordLoopingBetweenDelayTopicsIsRefusedAtMaxHops(t *testing.T) {
 	r := delayRules()
 	r.AllowSources, r.MaxHops = true, 3
 	for hops, want := range map[string]int32{"-": 1, "0": 1, "1": 2, "2": 3} {
@@ -88,7 +88,7 @@ func TestMaxHopsStopsLoops(t *testing.T) {
 	})
 }
 
-func TestTargetCacheIsBounded(t *testing.T) {
+func TestParserForgetsValidatedTargetsWhenItsCacheIsFull(t *testing.T) {
 	asked := map[string]int{}
 	r := delayRules()
 	r.IsSource = func(topic string) bool { asked[topic]++; return false }

@@ -21,7 +21,7 @@ func sendLate(o *owner, from, n int64, late time.Duration) {
 	synctest.Wait()
 }
 
-func TestActivityReportsRatesAndLatenessPerPeriod(t *testing.T) {
+func TestSendRateAndLatenessFiguresCoverAboutTheLastMinute(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		require.Equal(t, figures.Period{End: time.Now().UTC()}, w.f.Activity().Recent)
 		o := w.owner("a-delay", 0)
@@ -55,7 +55,7 @@ func TestActivityReportsRatesAndLatenessPerPeriod(t *testing.T) {
 	})
 }
 
-func TestLastErrorIsKeptAfterRecovery(t *testing.T) {
+func TestLaneStatusKeepsLastErrorAfterTargetRecovers(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		o := w.owner("a-delay", 0)
 		sendLate(o, 0, 1, 0)

@@ -188,7 +188,7 @@ func TestRecordThatDLQRejectsStaysPending(t *testing.T) {
 }
 
 // The dead-letter topic is itself the target that is missing.
-func TestRecordWaitsIfMissingTargetIsTheDLQ(t *testing.T) {
+func TestRecordAddressedToMissingDLQIsSentOnceTopicExists(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: 30 * time.Second}, nil, func(w *world) {
 		o := w.owner("a-delay", 0)
 		o.send("a-dlq", entry(0, 5))
@@ -233,7 +233,7 @@ func TestDLQQueueIsBounded(t *testing.T) {
 	})
 }
 
-func TestPortWithdrawReturnsRecordsQueuedForDLQ(t *testing.T) {
+func TestSourcePartitionCanTakeBackRecordsQueuedForDLQ(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		p, q := w.open("a-delay", 0), w.open("a-delay", 1)

@@ -57,7 +57,7 @@ func TestF67_PausedTimeDoesNotCountTowardsGivingUpOnTarget(t *testing.T) {
 	})
 }
 
-func TestPauseResetsTimeoutOfMissingTarget(t *testing.T) {
+func TestPauseRestartsWaitBeforeGivingUpOnMissingTarget(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		var paused atomic.Bool
 		w.f.UsePauses(func(string) bool { return paused.Load() })

@@ -42,7 +42,7 @@ func TestDelayDistributionsHaveExpectedPercentiles(t *testing.T) {
 	}
 }
 
-func TestInstantDistributionKeepsItsDueTimeAfterItHasPassed(t *testing.T) {
+func TestBurstRecordsShareOneDueTimeEvenAfterItHasPassed(t *testing.T) {
 	began := time.Unix(1_700_000_000, 0)
 	due := Instant(time.Second).Due(began, began.Add(time.Minute), nil)
 	require.Equal(t, began.Add(time.Second), due)

@@ -35,7 +35,7 @@ func TestTallyRejectsRecordNotWrittenByBenchmark(t *testing.T) {
 	require.EqualError(t, err, "t/0 at offset 7 was not written by this run")
 }
 
-func TestResultListsBrokenDeliveryGuarantees(t *testing.T) {
+func TestLoadTestListsEarlyLostDuplicateAndRefusedRecords(t *testing.T) {
 	r := run{Options: Options{Delays: Fixed(0)}, tally: newTally(0)}
 	require.NoError(t, r.tally.add([]delay.Record{came(0, 1000, -1), came(1, 1000, 1), came(1, 1000, 1)}))
 	r.result.Records, r.result.DeadLetters = 5, 1
@@ -56,7 +56,7 @@ func TestGeneratedRecordHasRequestedSize(t *testing.T) {
 	}
 }
 
-func TestLatenessSeriesLengthIsBounded(t *testing.T) {
+func TestLongLatenessTimeSeriesMergesSecondsToBoundItsSize(t *testing.T) {
 	s := newSeries(100)
 	for second := range int64(3 * maxSlots) {
 		s.add(100+second, second%7)

@@ -83,7 +83,7 @@ func liveWithTransactions(t *testing.T, seed uint64, steps int) (fitted, refused
 	return fitted, refused
 }
 
-func TestCommitsStayCorrectUnderRandomTransactions(t *testing.T) {
+func TestTransactionalCommitListsExactlyTheCompletedRecords(t *testing.T) {
 	var fitted, refused int
 	for seed := range testseed.Range(t, uint64(*worldFlag/4)) {
 		a, b := liveWithTransactions(t, seed, 150)

@@ -40,7 +40,7 @@ func TestFailingTargetPartitionKeepsCommitSmall(t *testing.T) {
 	require.NoError(t, next.verify())
 }
 
-func TestKeylessRecordMatchesNoTargetPartition(t *testing.T) {
+func TestKeylessRecordIsNotInLaneOfIsolatedPartition(t *testing.T) {
 	require.False(t, Part{Index: 0, Of: 1}.takes(NoKey))
 	require.True(t, Part{Index: 0, Of: 1}.takes(0))
 }

@@ -16,7 +16,7 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-func TestDueOrderKeySetBehavesLikeSortedSlice(t *testing.T) {
+func TestSetOfDueTimeOffsetPairsBehavesLikeSortedSlice(t *testing.T) {
 	r := seeded(t)
 	for _, space := range []int64{50, 5000, 1 << 40} {
 		var s keySet

@@ -203,7 +203,7 @@ func TestCommitKeepsLongestSkipRangesIfNotAllFit(t *testing.T) {
 	require.Empty(t, committedSet(t, tracker, 4096).skips)
 }
 
-func TestRestartSkipsCancelOnlyIfItSkipsCancelledRecordToo(t *testing.T) {
+func TestSkipRangeCoversCancelOnlyIfCancelledRecordIsCovered(t *testing.T) {
 	tracker := withPending(100_000, 0, 10, 50_000)
 	require.Equal(t, []span{{11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
 	tracker.MarkEffect(20_000)
@@ -242,7 +242,7 @@ func TestTruncationShortensSkippedOffsetRanges(t *testing.T) {
 }
 
 // Release 0.1.0 does not know skip ranges. It reads their records and must find them done without storing each one.
-func TestOldVersionReadsSkipRangeWithoutStoringEachOffset(t *testing.T) {
+func TestReleaseWithoutSkipRangesSeesTheirRecordsAsComplete(t *testing.T) {
 	const n = 2 * minSkip
 	tracker := withPending(1, 0)
 	for o := int64(1); o <= n; o++ {

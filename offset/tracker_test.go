@@ -55,7 +55,7 @@ func TestWatermarkStopsAtFirstPending(t *testing.T) {
 	require.NoError(t, tr.verify())
 }
 
-func TestEmptyCompletedSetEncodesOnlyHeader(t *testing.T) {
+func TestEmptyCompletedSetEncodesInUnder80Bytes(t *testing.T) {
 	tr := newTracker(10)
 	e := tr.Encode(4096)
 	require.Less(t, len(e.Metadata), 80)
@@ -99,7 +99,7 @@ func TestOutOfOrderCompletionsSurviveRestart(t *testing.T) {
 	require.Equal(t, 8, next.Open(), "what is overdue has left the index already")
 }
 
-func TestDeadLetteringMarksNoOtherRecordDone(t *testing.T) {
+func TestDeadLetteringOneRecordLeavesOthersPendingOnRestart(t *testing.T) {
 	tr := newTracker(0)
 	tr.Read(0, 5000, laneA, false)
 	tr.Read(1, Refused, laneB, false)
@@ -131,7 +131,7 @@ func TestRecordMadeValidByConfigChangeIsNotLost(t *testing.T) {
 	}
 }
 
-func TestConfigChangeInvalidatesProgressByDueTime(t *testing.T) {
+func TestConfigChangeReopensRecordsWhoseDueTimeDependsOnIt(t *testing.T) {
 	tr := newTracker(0)
 	tr.Read(0, 9000, laneA, false)
 	for o := int64(1); o <= 4; o++ {
@@ -151,7 +151,7 @@ func TestConfigChangeInvalidatesProgressByDueTime(t *testing.T) {
 	require.False(t, again.Read(4, 700, laneB, true))
 }
 
-func TestCompletionBeforeDueTimeSurvivesRestart(t *testing.T) {
+func TestRecordCompletedBeforeDueTimeStaysCompleteOnRestart(t *testing.T) {
 	tr := newTracker(0)
 	for o := range int64(6) {
 		tr.Read(o, 1000*(o+1), laneA, false)
@@ -179,7 +179,7 @@ func TestCompletionBeforeDueTimeSurvivesRestart(t *testing.T) {
 	check()
 }
 
-func TestTrackerToleratesWrongOffsetsAndLanes(t *testing.T) {
+func TestTrackerIgnoresUnknownOffsetsAndMismatchedDueTimes(t *testing.T) {
 	tr := newTracker(5)
 	require.True(t, tr.Read(4, 1, laneA, false), "before the start")
 	require.True(t, tr.Read(math.MaxInt64, 1, laneA, false))
@@ -250,7 +250,7 @@ func TestUncommittedCompletionsAreRestoredFromMemory(t *testing.T) {
 	}
 }
 
-func TestCommitOmitsLastOffsetRangesIfThereAreTooMany(t *testing.T) {
+func TestCommitWithTooManyCompletedRangesDropsTheHighest(t *testing.T) {
 	set := &Set{TopicID: TopicID{1}, Fingerprint: 5}
 	for i := range int64(12) {
 		set.segments = append(set.segments, segment{from: 10 * i, to: 10*i + 10, horizon: Key{500, 0}})
@@ -303,7 +303,7 @@ func TestCommitMetadataStaysWithinSizeLimit(t *testing.T) {
 
 // A change of rules may refuse a record that was pending before. The old horizon must not count it as already
 // dead-lettered.
-func TestRecordMadeInvalidByConfigStaysPending(t *testing.T) {
+func TestRecordRefusedByNewConfigIsNotAssumedDeadLettered(t *testing.T) {
 	const dues, before, after = 5, 1 << 32, 2 << 32
 	tr := New(Options{TopicID: TopicID{1}, Fingerprint: before | dues})
 	tr.Read(0, 1000, laneA, false)

@@ -287,7 +287,7 @@ func TestFindingsSortBySeverity(t *testing.T) {
 	require.Len(t, slices.Collect(maps.Keys(n)), 4)
 }
 
-func TestRecordIsAtRiskAnHourBeforeRetentionEnds(t *testing.T) {
+func TestPendingRecordIsFlaggedAnHourBeforeRetentionDeletesIt(t *testing.T) {
 	require.Equal(t, 2*time.Hour, Margin(now.Add(-22*time.Hour), day, now))
 	require.Equal(t, -time.Hour, Margin(now.Add(-25*time.Hour), day, now))
 	for timestamp, endangered := range map[time.Duration]bool{-22 * time.Hour: false, -23 * time.Hour: false, -23*time.Hour - 1: true, -25 * time.Hour: true} {

@@ -107,7 +107,7 @@ func TestTopicSetupCopiesPartitionCountFromBusinessTopic(t *testing.T) {
 	require.Equal(t, "4131072", p.Topics[3].Configs[keySize])
 }
 
-func TestTopicSetupReportsWrongConfigsAndWhichItCanFix(t *testing.T) {
+func TestTopicSetupSaysWhichDriftedTopicConfigsItCanFix(t *testing.T) {
 	p, err := PlanTopics(request())
 	require.NoError(t, err)
 	there := made(p)
@@ -156,7 +156,7 @@ func TestTopicSetupOnlyWarnsIfTopicConfigsAreUnreadable(t *testing.T) {
 	require.Contains(t, p.Notes[0], "orders-delay")
 }
 
-func TestInvalidGroupNameIsReportedInsteadOfMissingTopic(t *testing.T) {
+func TestTopicSetupReportsInvalidGroupIDBeforeMissingTopic(t *testing.T) {
 	r := request()
 	r.Redelivery = []Redelivery{{"a/b", "orders-a/b-redelivery"}}
 	r.Existing, r.Partitions, r.Replication = nil, 0, 0
@@ -165,7 +165,7 @@ func TestInvalidGroupNameIsReportedInsteadOfMissingTopic(t *testing.T) {
 	require.NotContains(t, err.Error(), "does not exist")
 }
 
-func TestTopicSetupRejectsInvalidNamesAndCounts(t *testing.T) {
+func TestTopicSetupSaysWhichArgumentIsInvalid(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(r *TopicRequest)
 		want   string

@@ -15,7 +15,7 @@ type scriptedLog chan Batch
 
 func (l scriptedLog) Open(string, int32, int64) Stream { return &fakeStream{out: l, cancel: func() {}} }
 
-func TestStalledPartitionIsReported(t *testing.T) {
+func TestUnreadablePartitionSetsStalledGaugeAndWarnsOnce(t *testing.T) {
 	for reason, batch := range map[string]Batch{
 		StallHangingTransaction: {Hanging: &Transaction{ProducerID: 7, Open: time.Minute}},
 		StallBatchTooLarge:      {Err: ErrBatchTooLarge},

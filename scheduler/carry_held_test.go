@@ -91,7 +91,7 @@ func TestCopyAppendedAfterHeldOriginalWasSentIsIgnored(t *testing.T) {
 	})
 }
 
-func TestTruncationAfterOperatorDecisionStartsNoNewHold(t *testing.T) {
+func TestLogTruncationAfterOffsetsAcceptHoldsNoRecordAgain(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.startHeld(3)
 		w.after(30 * time.Second)
@@ -121,7 +121,7 @@ func TestCarriedHeldRecordsStayHeldAfterGroupOffsetIsLost(t *testing.T) {
 	})
 }
 
-func TestCopyFromOtherClusterIsCarriedAndAwaitsOperator(t *testing.T) {
+func TestRecordCarriedOnAnotherClusterWaitsForOffsetsAccept(t *testing.T) {
 	withCarry(t, 20*time.Second, func(t *testing.T, w *verifier) {
 		w.start()
 		w.land(copied(&delay.Record{
@@ -148,7 +148,7 @@ func (l *verifier) changeRules() {
 	l.ladder(2 * time.Second)
 }
 
-func TestNewRecordsAreStillCarriedAfterRulesChange(t *testing.T) {
+func TestNewRecordsOutliveRetentionAfterDelaySettingsChange(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.predictionOnly()
 		h.in2003()
@@ -174,7 +174,7 @@ func TestNewRecordsAreStillCarriedAfterRulesChange(t *testing.T) {
 }
 
 // The original was delivered before the source's rules changed, so its copy must not be delivered.
-func TestCarryIsDegradedIfRuleChangeHidesWhatWasSent(t *testing.T) {
+func TestCarriedCopyOfPossiblySentRecordDegradesHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.predictionOnly()
 		h.in2003()

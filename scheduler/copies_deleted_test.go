@@ -112,7 +112,7 @@ func TestCopyOfCancelledDeletedRecordIsNotSent(t *testing.T) {
 }
 
 // A commit cannot list all rejected copies below its watermark. Reading the log again must not accept them.
-func TestRejectedCopiesStayUnsentAfterTruncation(t *testing.T) {
+func TestCopiesOfCancelledRecordsStayUnsentAfterLogTruncation(t *testing.T) {
 	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
 		w.metadataLimit = offset.MinProgressLimit
 		w.start()

@@ -14,7 +14,7 @@ func (p *countingPort) Withdraw()     { p.withdrawn++ }
 func (p *countingPort) InFlight() int { return p.inFlight }
 func (p *countingPort) Held() int     { return p.held }
 
-func TestOnlyStopAndRebalanceWaitForRecordsAwaitingDLQ(t *testing.T) {
+func TestDrainWaitsForQueuedDeadLettersOnlyOnStopOrRebalance(t *testing.T) {
 	for r, ignores := range map[drainReason]bool{forRebalance: false, forStop: false, forTruncation: true, forDecision: true} {
 		port := &countingPort{inFlight: 2, held: 1}
 		ds := drains{port: port, log: zap.NewNop()}
@@ -29,7 +29,7 @@ func TestOnlyStopAndRebalanceWaitForRecordsAwaitingDLQ(t *testing.T) {
 	}
 }
 
-func TestStopAndRebalanceWaitSeparatelyForRecordsInFlight(t *testing.T) {
+func TestRebalanceTimeoutDoesNotEndShutdownsWaitForAcks(t *testing.T) {
 	ds := drains{port: &countingPort{inFlight: 1}, log: zap.NewNop()}
 	var ended []string
 	ds.begin(forStop, never, func() { ended = append(ended, "stop") })

@@ -171,7 +171,7 @@ func (m *workloadModel) run() {
 	m.verify()
 }
 
-func TestWorkloadModel(t *testing.T) {
+func TestRandomWorkloadsLoseNoRecordAndBoundDuplicates(t *testing.T) {
 	for seed := range testseed.Range(t, *workloadSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {

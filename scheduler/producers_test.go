@@ -50,7 +50,7 @@ func TestBackoffCountsFromErrorTimestampHeader(t *testing.T) {
 	})
 }
 
-func TestRetryWhoseOldTimestampSkipsItsBackoffIsReported(t *testing.T) {
+func TestRetryArrivingWithBackoffAlreadyOverDegradesHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 5*time.Second)
 		w.start()
@@ -69,7 +69,7 @@ func TestRetryWhoseOldTimestampSkipsItsBackoffIsReported(t *testing.T) {
 	})
 }
 
-func TestReadingBacklogCausesNoBackoffWarning(t *testing.T) {
+func TestRetryBacklogIsNotReportedAsSkippingBackoff(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 5*time.Second)
 		for range 1200 { // several batches
@@ -86,7 +86,7 @@ func TestReadingBacklogCausesNoBackoffWarning(t *testing.T) {
 }
 
 // The process is suspended for an hour while an empty batch waits for it.
-func TestMachineSuspendCausesNoBackoffWarning(t *testing.T) {
+func TestRetriesReadAfterSuspendAreNotReportedAsSkippingBackoff(t *testing.T) {
 	sc := newScope()
 	f := newProducerFaults(sc)
 	began := sc.clock.Now().UnixMilli()
@@ -111,7 +111,7 @@ func TestMetricCountsLittleEndianDelayHeader(t *testing.T) {
 }
 
 // Commits with the extra marks for release 0.1.0 must restore the same state as other commits.
-func TestRecordsThatOldReleaseMisreadsAreSentOnce(t *testing.T) {
+func TestRetriesWithHeadersNewSinceV010AreSentOnceOverRestarts(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 10*time.Second)
 		w.failAt(0, header("delay-ms", "3600000")) // pins the watermark

@@ -50,7 +50,7 @@ func TestKeyScopedNameCancelsOrReplacesOnlyRecordWithSameKey(t *testing.T) {
 	})
 }
 
-func TestDelayNameSharedByTwoKeysIsReportedButNotRecounted(t *testing.T) {
+func TestDelayNameCollisionIsCountedOnceAcrossRestarts(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.put(delayHeaders("a", time.Hour)...)
 		w.remind("one", time.Hour)
@@ -76,7 +76,7 @@ func TestDelayNameSharedByTwoKeysIsReportedButNotRecounted(t *testing.T) {
 	})
 }
 
-func TestNameScopeChangeAffectsOnlyNewRecords(t *testing.T) {
+func TestSwitchingPerKeyDelayNamesAffectsOnlyNewRecords(t *testing.T) {
 	for name, between := range map[string]func(*harness){
 		"restarts": func(*harness) {},
 		"carried":  func(w *harness) { w.after(25 * time.Minute) },

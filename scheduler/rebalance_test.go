@@ -40,7 +40,7 @@ func TestRevokeRepeatsOnlyUnacknowledgedRecords(t *testing.T) {
 	}
 }
 
-func TestRebalanceDoesNotRereadRetainedPartition(t *testing.T) {
+func TestPartitionKeptThroughRebalanceIsNotReadAgain(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		for i := range 2000 {
 			w.topic.add("a", time.Duration(i%100)*100*time.Millisecond)

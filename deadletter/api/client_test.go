@@ -63,7 +63,7 @@ func TestClientReportsServerLossDuringReplay(t *testing.T) {
 	require.Equal(t, "r1", r.ID)
 }
 
-func TestClientExplainsNonAPIResponses(t *testing.T) {
+func TestClientErrorSuggestsCauseOfNonJSONResponse(t *testing.T) {
 	for answer, want := range map[string]struct {
 		status int
 		says   string

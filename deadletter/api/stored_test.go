@@ -89,7 +89,7 @@ func (calm) Close(context.Context) error                                        
 // random matches a replay's id, whose suffix is random.
 var random = regexp.MustCompile(`20260308-1200-[a-z0-9]{5}`)
 
-func TestClientResultsMatchDirectCallsOnRealStore(t *testing.T) {
+func TestHTTPClientGetsSameResultsAsLocalCallsOnDatabase(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -30,7 +30,7 @@ func replayOf(t *testing.T, s *Store, id string) deadletter.Replay {
 	return r
 }
 
-func TestJournalTracksReplayFromBeginToEnd(t *testing.T) {
+func TestReplayProgressAndOutcomePerIncidentAreStored(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		orders(t, s, 5)
@@ -80,7 +80,7 @@ func TestJournalTracksReplayFromBeginToEnd(t *testing.T) {
 	})
 }
 
-func TestReplaySelectsOpenIncidentsNotReplayedTooOften(t *testing.T) {
+func TestReplaySelectsUnresolvedIncidentsBelowMaxReplays(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		replays := func(n int32) func(*deadletter.Incident) {

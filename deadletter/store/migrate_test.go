@@ -52,7 +52,7 @@ func TestMigrationFromSchema2KeepsData(t *testing.T) {
 	})
 }
 
-func TestLeaderEpochIsUnknownAfterOldReleaseWrites(t *testing.T) {
+func TestLeaderEpochIsUnknownIfOffsetWasStoredWithoutOne(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s, log := d.open(t), logOf("a-dlq", 0)
 		reached := func() offset.Position {
@@ -71,7 +71,7 @@ func TestLeaderEpochIsUnknownAfterOldReleaseWrites(t *testing.T) {
 	})
 }
 
-func TestReadPositionSurvivesUpgradeToTopicIDs(t *testing.T) {
+func TestDLQOffsetStoredWithoutTopicIDIsKeptOnceIDIsKnown(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		next := func(log deadletter.Log) int64 {

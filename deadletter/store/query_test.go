@@ -167,7 +167,7 @@ func TestStatsCountByTopicReasonClassAndHour(t *testing.T) {
 	})
 }
 
-func TestOperatorActionsUpdateIncidentAndErrorGroupStates(t *testing.T) {
+func TestErrorGroupIsResolvedAndReopenedWithItsIncidents(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		add(t, s, died("orders-dlq", 1), died("orders-dlq", 2), died("orders-dlq", 3))
@@ -209,7 +209,7 @@ func TestOperatorActionsUpdateIncidentAndErrorGroupStates(t *testing.T) {
 	})
 }
 
-func TestReopenCountsEachChangedErrorGroupOnce(t *testing.T) {
+func TestReopenReturnsNumberOfDistinctErrorGroupsChanged(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		class := func(name string) func(*deadletter.Incident) { return func(i *deadletter.Incident) { i.Class = name } }
@@ -239,7 +239,7 @@ func TestErrorGroupCanBeSilencedAndUnsilenced(t *testing.T) {
 	})
 }
 
-func TestErrorGroupIsListedOnlyIfAnIncidentMatches(t *testing.T) {
+func TestErrorGroupIsListedOnlyIfFilterMatchesAnIncidentInIt(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		add(t, s, died("orders-dlq", 1, func(i *deadletter.Incident) { i.Died = start.Add(-90 * time.Minute) }))

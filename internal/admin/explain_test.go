@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestExplainReportsRetriesExemptFromLimit(t *testing.T) {
+func TestExplainSaysHowManyRetriesAreExemptFromMaxAttempts(t *testing.T) {
 	rec := &delay.Record{Topic: "pay-retry", Timestamp: 1_790_000_000_000, Headers: []delay.Header{
 		{Key: []byte(delay.HeaderRetryAttempt), Value: []byte("17")}, {Key: []byte(delay.HeaderRetryExcused), Value: []byte("14/17")},
 	}}
@@ -24,7 +24,7 @@ func TestExplainReportsRetriesExemptFromLimit(t *testing.T) {
 	require.Equal(t, "attempt 6 is above max_attempts 5, and 12 more did not count", e.Refused.Detail)
 }
 
-func TestExplainMasksRecordNames(t *testing.T) {
+func TestExplainHidesDelayNameThatContainsSensitiveField(t *testing.T) {
 	c := config.Default()
 	c.DeadLetters.Mask = []string{"card"}
 	for _, header := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel} {

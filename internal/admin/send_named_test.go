@@ -91,7 +91,7 @@ func TestSendRefusesToCancelRecordOfOtherKey(t *testing.T) {
 	s.requireSent(delay.HeaderDelayName, Routing{}, "same name but another key", homeOfK)
 }
 
-func TestSendCancelFindsRecordByKeyIfNamesArePerKey(t *testing.T) {
+func TestKeyScopedCancelIsSentToPartitionHoldingThatRecordKey(t *testing.T) {
 	s := newNamedSource(t)
 	elsewhere := (homeOfK + 1) % 4
 	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "beside k"))
@@ -118,7 +118,7 @@ func TestSendCancelFailsWithoutReadAccess(t *testing.T) {
 	s.requireSent(delay.HeaderDelayCancel, Routing{Partitioner: "crc32"}, "", crc32)
 }
 
-func TestSendCancelFailsBehindOpenTransaction(t *testing.T) {
+func TestCancelIsUncertainIfOpenTransactionHidesRecords(t *testing.T) {
 	hidden := &pending.Holders{Hidden: delay.Position{Topic: "timers", Partition: 2, Offset: 7}}
 	r, err := chooseRoute(hidden, 1, delay.Effect{Kind: delay.Cancels, Name: []byte("n")}, false)
 	require.NoError(t, err)

@@ -66,7 +66,7 @@ func TestConfigPrefersFlagThenEnvironmentThenFile(t *testing.T) {
 	require.Contains(t, r.Stdout, "  client_id: from-file\n")
 }
 
-func TestConfigShowOutputIsValid(t *testing.T) {
+func TestConfigShowOutputLoadsBackAsTheSameConfig(t *testing.T) {
 	path := testcli.File(t, "scheduler.yaml", testcli.RequireOK(t, scheduler(t, "config", "show")).Stdout)
 
 	require.Equal(t, testcli.RequireOK(t, scheduler(t, "config", "show")).Stdout, testcli.RequireOK(t, scheduler(t, "config", "show", "-c", path)).Stdout)

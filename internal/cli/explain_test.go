@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestExplainShowsNamesCancelsAndExpiry(t *testing.T) {
+func TestExplainSaysIfRecordReplacesCancelsOrExpires(t *testing.T) {
 	t.Parallel()
 	const later = "--timestamp 1790000000000 --header target-topic=a --header delay-ms=1000 "
 	for args, want := range map[string]struct{ effect, reason, text string }{
@@ -59,7 +59,7 @@ type brokerAt string
 
 func (b brokerAt) Addrs() []string { return []string{string(b)} }
 
-func TestExplainChecksTopicIDOfCancelByOffset(t *testing.T) {
+func TestExplainFailsIfCancelByOffsetHasAnotherTopicsID(t *testing.T) {
 	t.Parallel()
 	brokers := broker(t, "a-delay")
 	topics, err := testkafka.Admin(t, brokerAt(brokers)).ListTopics(t.Context(), "a-delay")
@@ -81,7 +81,7 @@ func TestExplainChecksTopicIDOfCancelByOffset(t *testing.T) {
 	require.Contains(t, r.Stdout, "it was written for another topic id")
 }
 
-func TestExplainAppliesMaxLateness(t *testing.T) {
+func TestExplainShowsRecordExpiresAtDueTimePlusMaxLateness(t *testing.T) {
 	t.Parallel()
 	path := testcli.File(t, "scheduler.yaml", "sources: [{topics: [a-delay], max_lateness: 1m}]\n")
 	explain := func(written string) admin.Explanation {

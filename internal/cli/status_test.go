@@ -91,7 +91,7 @@ func watchViews(t *testing.T, f statusFlags, views ...*status.View) (printed str
 	return printed, exit
 }
 
-func TestStatusWatchInPipePrintsChanges(t *testing.T) {
+func TestPipedStatusWatchReprintsOnlyWhenHealthChanges(t *testing.T) {
 	more := healthyGroup()
 	more.Totals.Pending++
 	printed, exit := watchViews(t, statusFlags{}, healthyGroup(), more, &status.View{Unreachable: "refused"}, healthyGroup())

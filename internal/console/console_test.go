@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/console/web"
 )
 
-func TestConsolePassesOtherPathsToNextHandler(t *testing.T) {
+func TestNonConsoleURLsArePassedToNextHTTPHandler(t *testing.T) {
 	c := config.Default()
 	get := func(path string) *httptest.ResponseRecorder {
 		next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })

@@ -43,7 +43,7 @@ func (p *process) margin() float64 {
 	return p.metric(fmt.Sprintf("delay_scheduler_retention_margin_seconds{partition=\"0\",topic=%q}", p.w.topic("delay")))
 }
 
-func TestF29ShortRetentionIsReported(t *testing.T) {
+func TestF29RetentionShorterThanDelayDegradesHealth(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	configs := testkafka.LogAppendTime()

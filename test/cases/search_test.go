@@ -63,7 +63,7 @@ func (s *searcher) says(path, want string) {
 	}, waitTimeout, 100*time.Millisecond, "%s lacks %q: %s", path, want, lazy(func() any { return string(body) }))
 }
 
-func TestSearchFindsBinaryKeysAndExplainsEmptyResult(t *testing.T) {
+func TestSearchByRecordKeySaysWhyNothingMatched(t *testing.T) {
 	t.Parallel()
 	d := newDLQEnv(t, "enabled: true")
 	w, source := d.testEnv, d.topic("delay")

@@ -29,7 +29,7 @@ type probe struct {
 	*testproc.Process
 }
 
-func TestSpringStarterWorksOnBoot3And4(t *testing.T) {
+func TestSpringStarterRetriesAndDeadLettersOnBoot3And4(t *testing.T) {
 	broker := starterBroker(t)
 	for _, starter := range []string{boot3, boot4} {
 		t.Run(starter, func(t *testing.T) {

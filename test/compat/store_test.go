@@ -168,7 +168,7 @@ func upgradeStore(t *testing.T, release version, postgres string) {
 }
 
 // A --scan replay uses no store and keeps its progress only in Kafka. The same command in the other version must resume there.
-func TestScanReplayResumesAfterUpgradeOrRollback(t *testing.T) {
+func TestReplayWithoutDatabaseResumesAfterVersionChange(t *testing.T) {
 	eachMove(t, "0.1.0", func(t *testing.T, from, to version) {
 		d := deploy(t, 2, "")
 		want := d.deadLetters("Timeout", 20)

@@ -21,7 +21,7 @@ import (
 )
 
 // The subtests share one broker, because its start takes longer than they do.
-func TestContainerImageWorksAsDocumented(t *testing.T) {
+func TestImageRunsUnprivilegedAndLosesNoRecordWhenKilled(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	for name, test := range map[string]func(t *testing.T, w *world){

@@ -51,7 +51,7 @@ func volumeOf(t *testing.T, pod corev1.PodSpec, name string) corev1.Volume {
 	return corev1.Volume{}
 }
 
-func TestReplayJobSharesDLQStore(t *testing.T) {
+func TestReplayCronJobMountsSameDatabaseAsDLQService(t *testing.T) {
 	s := all(t)
 	job := s.replay.Spec.JobTemplate.Spec.Template
 	desk, _ := schedulerOf(t, s.desk.Spec.Template.Spec)

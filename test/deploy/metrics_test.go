@@ -156,7 +156,7 @@ func wrong(name string, f *dto.MetricFamily, own map[string]bool, m *labels.Matc
 }
 
 // This proves that check finds errors, so the tests below can fail.
-func TestPromQLCheckFindsUnknownNames(t *testing.T) {
+func TestPromQLLinterReportsUnknownMetricsAndLabels(t *testing.T) {
 	for expr, problem := range map[string]string{
 		`rate(delay_scheduler_no_such_total[5m])`:                             "metric delay_scheduler_no_such_total does not exist",
 		`delay_scheduler:new_counters{counter="no_such"}`:                     "metric delay_scheduler_no_such_total does not exist",

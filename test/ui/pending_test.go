@@ -82,7 +82,7 @@ func TestConsoleReschedulesAndReleasesRecords(t *testing.T) {
 	w.awaitPending(2)
 }
 
-func TestClickOnTheChartFiltersTheList(t *testing.T) {
+func TestClickOnChartBarListsOnlyRecordsDueInItsPeriod(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
 	soon, late := time.Now().Add(3*time.Hour), time.Now().Add(10*time.Hour)

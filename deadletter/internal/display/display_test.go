@@ -40,7 +40,7 @@ func TestValueIsShownAsJSONTextOrHex(t *testing.T) {
 	require.Equal(t, display.Field{Form: display.Null}, format(nil))
 }
 
-func TestRecordNamesAreMaskedLikeKeys(t *testing.T) {
+func TestDelayNameHeadersAreDisplayedLikeRecordKeys(t *testing.T) {
 	name := []byte(strings.Repeat("\xff\x01", 10)) // binary and longer than a UUID, so other headers would be withheld
 	for _, header := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDLQName, delay.HeaderDLQCancel} {
 		key, _, headers := display.Record(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}})
@@ -49,7 +49,7 @@ func TestRecordNamesAreMaskedLikeKeys(t *testing.T) {
 	}
 }
 
-func TestLongValuesAreTruncated(t *testing.T) {
+func TestRecordValueIsTruncatedTo64KiBForDisplay(t *testing.T) {
 	for _, v := range []string{strings.Repeat("é", 1<<20), `"x` + strings.Repeat("é", 1<<20), "[" + strings.Repeat("1,", 1<<20) + "1]", strings.Repeat("\x00", 1<<20), strings.Repeat("[", 9000) + strings.Repeat("]", 9000), strings.Repeat("\x1b", 1<<20)} {
 		got := format([]byte(v))
 		if json.Valid([]byte(v)) {
@@ -66,7 +66,7 @@ func TestLongValuesAreTruncated(t *testing.T) {
 // secret is the value of the masked fields, and must never be shown.
 const secret = "4242-4242"
 
-func TestMaskedValuesAreNeverShown(t *testing.T) {
+func TestSensitiveFieldsAreHiddenAtAnyDepthOfRecordValue(t *testing.T) {
 	for name, v := range map[string]string{
 		"at the top":            `{"card":"4242-4242","a":1}`,
 		"in any case":           `{"CARD":"4242-4242"}`,

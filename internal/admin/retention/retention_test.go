@@ -64,7 +64,7 @@ func (m *model) change(ctx context.Context, to time.Duration) error {
 	return Change(ctx, m, to, time.Hour, func(string) {})
 }
 
-func TestLoweringRetentionKeepsSafetyMargin(t *testing.T) {
+func TestLoweredRetentionStaysAnHourAboveOldestRecordsAge(t *testing.T) {
 	for _, c := range []struct {
 		from, age, to time.Duration
 		steps         int
@@ -110,7 +110,7 @@ func TestOldRetentionIsRestoredIfLoweringItFails(t *testing.T) {
 	}
 }
 
-func TestErrorNamesOldRetentionIfRestoreFails(t *testing.T) {
+func TestErrorSaysWhichRetentionToSetIfRollbackFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(t, 14*day, 3*day)
 		m.onSet = func(string) error { return errors.New("no answer") }
@@ -121,7 +121,7 @@ func TestErrorNamesOldRetentionIfRestoreFails(t *testing.T) {
 	})
 }
 
-func TestLoweringRetentionStopsIfSomeoneElseChangesIt(t *testing.T) {
+func TestStepwiseLoweringStopsIfAnotherClientSetsRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(t, 14*day, 3*day)
 		m.onFacts = func(*Facts) error {
@@ -135,7 +135,7 @@ func TestLoweringRetentionStopsIfSomeoneElseChangesIt(t *testing.T) {
 	})
 }
 
-func TestRetentionChangesEvenIfSegmentMsIsRefused(t *testing.T) {
+func TestRetentionIsLoweredEvenIfBrokerRefusesSegmentMs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(t, 14*day, 0)
 		m.onSet = func(key string) error { return map[string]error{"segment.ms": kafka.ErrConfigRefused}[key] }

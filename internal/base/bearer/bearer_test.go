@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSASLExtensionsAreParsedOrRejected(t *testing.T) {
+func TestSASLExtensionsMustBeCommaSeparatedUniquePairs(t *testing.T) {
 	for _, text := range []string{
 		"logicalCluster=lkc-1,identityPoolId=pool-2",
 		" logicalCluster = lkc-1 , identityPoolId=pool-2,",

@@ -45,7 +45,7 @@ func TestMemberDrainsBeforeLeavingGroup(t *testing.T) {
 	}
 }
 
-func TestRunFailsIfGroupMembershipEndsEarly(t *testing.T) {
+func TestLeavingConsumerGroupWithoutShutdownIsAnError(t *testing.T) {
 	m := Membership{Name: "g", Group: groupFunc(func(context.Context) error { return nil })}
 	require.EqualError(t, m.Run(t.Context(), t.Context()), "group g: the membership ended unexpectedly")
 }

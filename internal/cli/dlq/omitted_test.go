@@ -38,7 +38,7 @@ func TestExportWarnsOfMaskedOrTruncatedRecords(t *testing.T) {
 	require.Empty(t, testcli.RequireOK(t, dlq(t, backendWithValue(`{"a":1}`), "export", "--records")).Stderr)
 }
 
-func TestPayloadSearchWarnsOfSkippedRecords(t *testing.T) {
+func TestPayloadFilterWarnsHowManyRecordsItCouldNotSearch(t *testing.T) {
 	var (
 		d      backendFlags
 		stderr strings.Builder

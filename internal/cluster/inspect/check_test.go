@@ -100,7 +100,7 @@ func TestCheckReportsUnknownIfRequestIsDenied(t *testing.T) {
 	require.Equal(t, preflight.Fail, about(findings, preflight.IDTargets, "targets.allow").Severity)
 }
 
-func TestCheckSurvivesClosedConnections(t *testing.T) {
+func TestCheckReportsUnknownIfBrokerClosesConnections(t *testing.T) {
 	fake := testkafka.Fake(t)
 	fake.CreateTopic("a-delay", 1, nil)
 	for _, kind := range []kmsg.Key{kmsg.DescribeConfigs, kmsg.DescribeGroups, kmsg.DescribeCluster, kmsg.ListOffsets} {

@@ -22,7 +22,7 @@ func placedBy(n int, partition func([]byte) int32) (sample []Placed) {
 	return sample
 }
 
-func TestDiagnosesTopicGrowthOrMixedPartitioners(t *testing.T) {
+func TestAddedPartitionsAreToldApartFromMixedPartitioners(t *testing.T) {
 	for want, s := range map[string]Split{
 		"the topic grew to 6 partitions":                           {rule{"murmur2", 4}, rule{"murmur2", 6}},
 		"the topic grew to 12 partitions":                          {rule{"crc32", 6}, rule{"crc32", 12}},
@@ -44,7 +44,7 @@ func TestDiagnosesTopicGrowthOrMixedPartitioners(t *testing.T) {
 	}
 }
 
-func TestTopicGrowthIsDetectedFromKeysOfOnePartition(t *testing.T) {
+func TestAddedPartitionsAreInferredFromOnePartitionsRecordKeys(t *testing.T) {
 	var pairs []Pair
 	for _, key := range keys(100) {
 		if a, b := (rule{"murmur2", 4}).partition(key), (rule{"murmur2", 6}).partition(key); a == 0 && b != 0 {
@@ -54,7 +54,7 @@ func TestTopicGrowthIsDetectedFromKeysOfOnePartition(t *testing.T) {
 	require.Equal(t, "the topic grew to 6 partitions", Cause(pairs, 6))
 }
 
-func TestTopicGrowthIsDetectedWithoutNewRecords(t *testing.T) {
+func TestAddedPartitionsAreDetectedFromEarlierRecordsAlone(t *testing.T) {
 	got, found := Detect(placedBy(20, rule{"murmur2", 4}.partition), 6)
 	require.True(t, found)
 	require.True(t, got.Grown())

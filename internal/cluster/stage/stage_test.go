@@ -25,7 +25,7 @@ func named(stages []Stage) (all []string) {
 	return all
 }
 
-func TestTopicsAreClassifiedByRole(t *testing.T) {
+func TestDelayRetryAndDLQTopicsAreListedByBusinessTopic(t *testing.T) {
 	c := config.Default()
 	c.Sources = append(c.Sources, config.Source{Topics: []string{"*.retry.*"}, Delay: time.Second})
 	sources, err := setup.NewSources(c)
@@ -48,7 +48,7 @@ func TestTopicsAreClassifiedByRole(t *testing.T) {
 	require.Equal(t, []string{"pay retry pay-retry", "pay dlq pay-dlq missing"}, named(mine), "one process for each business topic")
 }
 
-func TestCustomTopicNamesAreClassifiedByRole(t *testing.T) {
+func TestCustomNamedTopicsAreListedUnderTheirBusinessTopic(t *testing.T) {
 	c := config.Default()
 	c.Sources[0].Topics, c.Sources[0].BusinessTopic, c.Sources[0].DeadLetterTopic = []string{"pay.later"}, "pay.v1", "pay.dlq"
 	c.Sources[1].Topics, c.Sources[1].BusinessTopic, c.Sources[1].DeadLetterTopic = []string{"pay.soon", "pay.last"}, "pay.v1", "pay.dlq"

@@ -71,7 +71,7 @@ func TestDeadLetterListsAreFilteredAndPaged(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, x.Get(web.Link(recordRoute, "at", x.dlq)).Status)
 }
 
-func TestChartPutsEachHourInItsBar(t *testing.T) {
+func TestChartSumsDeadLettersIntoHourlyOrDailyBars(t *testing.T) {
 	end := time.Date(2026, 3, 8, 13, 0, 0, 0, time.UTC)
 	hours := []deadletter.Tally{
 		{Name: "2026-03-07T12:00:00Z", Count: 1},

@@ -211,7 +211,7 @@ func TestRestartSkipsRunsMissedDuringDowntime(t *testing.T) {
 	})
 }
 
-func TestAllInvalidSchedulesReachDLQDespiteBufferOverflow(t *testing.T) {
+func TestInvalidSchedulesTooManyToBufferAllReachDLQ(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 		f.broker.CreateTopic(f.name+"-delay", 1, nil)

@@ -28,7 +28,7 @@ func TestFakeBrokerCreatesInitialTopics(t *testing.T) {
 	require.Equal(t, []int32{0}, f.NodeIDs())
 }
 
-func TestFakeReturnsInjectedError(t *testing.T) {
+func TestFakeBrokerReturnsInjectedError(t *testing.T) {
 	f := Fake(t, kfake.SeedTopics(1, "orders"))
 	fault := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.IllegalGeneration})
 	offsets := make(kadm.Offsets)
@@ -40,7 +40,7 @@ func TestFakeReturnsInjectedError(t *testing.T) {
 	require.Equal(t, 1, fault.Hits())
 }
 
-func TestFakeListensOnGivenPort(t *testing.T) {
+func TestFakeBrokerListensOnGivenPort(t *testing.T) {
 	addr, err := port.Free()
 	require.NoError(t, err)
 	tcp, err := net.ResolveTCPAddr("tcp", addr)

@@ -147,7 +147,7 @@ func TestClientCanReconnectAfterProxyDrop(t *testing.T) {
 	fresh.hear("b")
 }
 
-func TestProxyDropClosesPausedConnections(t *testing.T) {
+func TestProxyCanDropConnectionsWhilePaused(t *testing.T) {
 	p := NewProxy(t, startEcho(t).addr)
 	p.Pause()
 	c := call(t, p.Addr())
@@ -221,7 +221,7 @@ func TestProxyForwardsRequestsWhileDroppingResponses(t *testing.T) {
 	idle.hear("b")
 }
 
-func TestProxyClosesIfTargetIsDown(t *testing.T) {
+func TestProxyClosesClientConnectionIfUpstreamIsDown(t *testing.T) {
 	addr, err := port.Free()
 	require.NoError(t, err)
 

@@ -17,7 +17,7 @@ func TestSeedIsFixedByDefault(t *testing.T) {
 	require.Equal(t, want, slices.Collect(Range(t, 3)))
 }
 
-func TestChangingTheSeedGivesADifferentSeedRange(t *testing.T) {
+func TestSeedEnvironmentVariableSelectsNextBlockOfSeeds(t *testing.T) {
 	t.Setenv(Env, "2")
 	require.EqualValues(t, 2, Get(t))
 	require.EqualValues(t, 3, slices.Collect(Range(t, 3))[0])

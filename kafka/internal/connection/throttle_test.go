@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/forward"
 )
 
-func TestThrottleTimeIsReported(t *testing.T) {
+func TestLongQuotaThrottlingIsReportedAsHealthProblem(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	seconds := prometheus.NewCounter(prometheus.CounterOpts{Name: "seconds_total"})
 	th := NewThrottling("app-produce", "producer_byte_rate", seconds, zap.New(core))

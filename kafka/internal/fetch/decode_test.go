@@ -173,7 +173,7 @@ func TestTruncatedBatchYieldsNoRecords(t *testing.T) {
 	}
 }
 
-func TestDecompressRejectsBatchAboveLimit(t *testing.T) {
+func TestDecompressFailsIfOutputExceedsMaxBytes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}
@@ -218,7 +218,7 @@ func TestSnappyDecompressionAllocatesNoSpareBytes(t *testing.T) {
 	require.ErrorContains(t, err, "declares a decompressed size of 268435456")
 }
 
-func TestDecodeStopsAtByteLimit(t *testing.T) {
+func TestDecodeStopsAfterMaxBytesAndResumesAtNextBatch(t *testing.T) {
 	var raw []byte
 	for first := range int64(3) {
 		raw = append(raw, written(kmsg.RecordBatch{FirstOffset: first, Attributes: codecSnappy}, kmsg.Record{Value: make([]byte, 10_000)})...)

@@ -42,7 +42,7 @@ func refetchAll(t testing.TB, s scheduler.Stream) (all []scheduler.Batch, record
 	}
 }
 
-func TestRefetchReadsOnlyItsRanges(t *testing.T) {
+func TestRefetchReturnsOnlyTheRequestedOffsets(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
@@ -97,7 +97,7 @@ func TestConcurrentRefetchesEachGetOnlyTheirOwnRecords(t *testing.T) {
 	}
 }
 
-func TestRefetchSendsOwnRequestForEachRangeMarkedExact(t *testing.T) {
+func TestRefetchCanBeForcedToFetchEachOffsetSeparately(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 100)...)
 	exact := func(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1, Exact: true} }
@@ -194,7 +194,7 @@ func TestRefetchRejectsWrongTopicID(t *testing.T) {
 	})
 }
 
-func TestRefetchPastEndIsAnError(t *testing.T) {
+func TestRefetchPastLogEndReportsErrorAndKeepsTrying(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		topic := testkafka.UniqueName(t)
@@ -260,7 +260,7 @@ func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 	}
 }
 
-func TestRefetchAdvancesThroughOffsetRangesAndSizesFetches(t *testing.T) {
+func TestRefetchSkipsOffsetRangesItHasAlreadyReadPast(t *testing.T) {
 	r := &refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
 	require.EqualValues(t, 30, r.usableEnd(1000), "an exact range is not served by what was asked for before it")
 	require.EqualValues(t, 25, r.usableEnd(25))

@@ -21,7 +21,7 @@ func testClient(t testing.TB, b testkafka.Endpoint) *saramaClient {
 	return c
 }
 
-func TestGroupClientUsesCachedMetadata(t *testing.T) {
+func TestMissingTopicHasNoPartitionsInsteadOfAnError(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("there", 3, nil)
 	c := testClient(t, b)
@@ -69,7 +69,7 @@ func TestClientGivenToSaramaConsumerGroupCannotFetchRecords(t *testing.T) {
 	require.ErrorIs(t, err, sarama.ErrNotConnected)
 }
 
-func TestInterruptEndsCoordinatorLookup(t *testing.T) {
+func TestInterruptedCoordinatorLookupFailsBeforeItsTimeout(t *testing.T) {
 	c := testClient(t, testkafka.Addrs{"127.0.0.1:1"})
 	ended := make(chan error)
 	go func() {

@@ -28,7 +28,7 @@ func encodedSize(r *delay.Outgoing, stamp int64, i int) int {
 	return len(rec.AppendTo(nil))
 }
 
-func TestRecordSizeIsTightUpperBound(t *testing.T) {
+func TestRecordSizeEstimateIsAtOrJustAboveEncodedSize(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	bytesOf := func(n int) []byte {
 		if n == 0 && rng.IntN(2) == 0 {
@@ -116,7 +116,7 @@ func TestSequencesWrapToZero(t *testing.T) {
 	require.Equal(t, int32(2), nextSequence(math.MaxInt32, 3))
 }
 
-func TestSequenceIsKeptOnResendAndCanBeRewound(t *testing.T) {
+func TestResentBatchKeepsItsProducerIDAndSequenceNumber(t *testing.T) {
 	p := &partitionState{topic: &topicState{limit: 1 << 20}, next: math.MaxInt32 - 1}
 	first := identity{id: 1, generation: 1}
 	b := newBatch(p, testTime)
@@ -136,7 +136,7 @@ func TestSequenceIsKeptOnResendAndCanBeRewound(t *testing.T) {
 	require.Equal(t, []*batch{b}, p.queue)
 }
 
-func TestEpochIsBumpedOnlyUpToMaximum(t *testing.T) {
+func TestProducerEpochIsNotBumpedPastMaxInt16(t *testing.T) {
 	i := identity{id: 9, epoch: math.MaxInt16 - 1, generation: 3}
 	next, ok := i.next()
 	require.True(t, ok)

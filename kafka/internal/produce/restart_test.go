@@ -119,7 +119,7 @@ func refusedWith(code sarama.KError) response {
 
 // A topic may reject records whose timestamps are too old. A batch that was in flight when a long outage
 // began must not fail for that.
-func TestBatchRejectedAsTooOldGetsNewTimestamp(t *testing.T) {
+func TestBatchRejectedForTimestampIsResentOnceWithCurrentTime(t *testing.T) {
 	l, c, acks := stillLoop(t, "t")
 	give(l, "t", 0, testTime)
 	l.brokers.handleResponse(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)

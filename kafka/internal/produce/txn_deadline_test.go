@@ -12,7 +12,7 @@ import (
 )
 
 // The error code must survive a timeout, because it decides which advice the operator gets.
-func TestTxnRequestTimeoutReportsCoordinatorsEarlierError(t *testing.T) {
+func TestTimedOutTransactionRequestReturnsLastBrokerError(t *testing.T) {
 	for _, code := range []sarama.KError{sarama.ErrConcurrentTransactions, sarama.ErrConsumerCoordinatorNotAvailable} {
 		x := steppedTransactor(t, testkafka.Fake(t), "id", nil)
 		require.NoError(t, x.renewIdentity(t.Context()))

@@ -152,7 +152,7 @@ func (m *model) finish() {
 	require.Zero(m.t, len(m.due.lanes.byName)+len(m.due.lanes.isolated)+len(m.due.active)+m.Refetching()+m.due.refetching.evicted)
 }
 
-func TestStoreCompletesOnceAndInOrder(t *testing.T) {
+func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestNameIndexFindsPendingRecord(t *testing.T) {
+func TestDelayNameMapsToOffsetOfItsLatestPendingRecord(t *testing.T) {
 	for seed := range testseed.Range(t, 4) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		var x nameIndex

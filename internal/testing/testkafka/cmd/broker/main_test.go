@@ -108,7 +108,7 @@ func TestBrokerExitsWithWrappedCommandsCode(t *testing.T) {
 	require.False(t, listens(addr), "the broker ends with the command")
 }
 
-func TestBrokerCommandListsSkippedTests(t *testing.T) {
+func TestBrokerWrapperPrintsTestsSkippedForLackOfJava(t *testing.T) {
 	cmd := command(t, "--", "sh", "-c", `test -z "$TEST_KAFKA_BROKERS" && echo "TestX: no Java" >> "$TEST_UNPROVEN" && echo "TestX: no Java" >> "$TEST_UNPROVEN"`)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
