@@ -64,7 +64,7 @@ func TestMembersWithDifferentConfigsAreDegraded(t *testing.T) {
 	})
 }
 
-func TestNewGroupOnUsedTopicHoldsOverdueRecords(t *testing.T) {
+func TestSecondConsumerGroupHoldsRecordsThatFirstDelivered(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs two groups")
 	}

@@ -122,7 +122,7 @@ func TestHTTPSReloadsCertificate(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, code, "plain HTTP is refused")
 }
 
-func TestCheckHealthVerifiesTLSAndSendsToken(t *testing.T) {
+func TestHealthClientVerifiesCertificateAndSendsHTTPToken(t *testing.T) {
 	authority := testkafka.NewAuthority(t)
 	cert, key := authority.Issue(t, "me", testkafka.ValidFor("orders.example")).Files(t)
 	var c *config.Config

@@ -55,7 +55,7 @@ func requireStages(t *testing.T, base string, all []Stage) {
 	require.InDelta(t, 2*time.Hour, time.Since(*all[2].Oldest), float64(10*time.Minute))
 }
 
-func TestStatusAndStagesCommandReportEachTopic(t *testing.T) {
+func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		base, c := troubled(t, b)
 		r := run(t, c)

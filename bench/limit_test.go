@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSlidingWindowFindsLowestAndHighestRate(t *testing.T) {
+func TestLowestAndHighestDeliveryRateAreComputedFromTimestamps(t *testing.T) {
 	var even []int64
 	for ms := int64(0); ms < 20_000; ms += 10 {
 		even = append(even, ms)

@@ -43,7 +43,7 @@ func TestExplicitFlagsOverrideQuickMode(t *testing.T) {
 	require.Equal(t, 2*time.Second, o.window)
 }
 
-func TestListFlagsAreSplitAtCommas(t *testing.T) {
+func TestBrokersAndOnlyFlagsTakeCommaSeparatedLists(t *testing.T) {
 	o, err := parse([]string{"-brokers", "a:1, b:2", "-only", "burst,steady"}, io.Discard)
 
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func TestAllInvalidFlagsAreReported(t *testing.T) {
 	require.Contains(t, stderr.String(), `unexpected argument "more"`)
 }
 
-func TestBaselineExpandsToItsScenariosAndMissingBinaryIsRefused(t *testing.T) {
+func TestOnlyFlagExpandsScenarioGroupNameToItsScenarios(t *testing.T) {
 	o, err := parse([]string{"-only", "baseline,pause"}, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, []string{"baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle", "pause"}, o.only)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestInvalidAccessSettingsAreRejected(t *testing.T) {
+func TestInvalidHTTPAccessControlSettingsAreRejected(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(file, []byte("same\n"), 0o600))
 	proxy := func(address string) func(*Config) { return func(c *Config) { c.Access.Proxies = []string{address} } }
@@ -45,7 +45,7 @@ func TestInvalidAccessSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestRolesOrReadTokenCountAsAuthentication(t *testing.T) {
+func TestListenerWithUserRolesOrReadTokenCountsAsProtected(t *testing.T) {
 	c := load(t, "{http: {listen: ':8080'}, access: {proxies: ['::ffff:10.0.0.0/104', 'fd00::/8', '::1']}}")
 	require.Equal(t, "[10.0.0.0/8 fd00::/8 ::1/128]", fmt.Sprint(c.Access.Networks()))
 	require.NotEmpty(t, c.Unprotected())

@@ -16,7 +16,7 @@ func TestSourceTopicIsNeverTreatedAsDLQ(t *testing.T) {
 	}
 }
 
-func TestDLQServiceReadsSourcesDeadLetterTopic(t *testing.T) {
+func TestCustomDeadLetterTopicIsRecognizedAsDLQ(t *testing.T) {
 	c := load(t, "sources: [{topics: ['*-delay'], dead_letter_topic: morgue}]\ndead_letters: {enabled: true}")
 	require.True(t, c.IsDeadLetter("morgue"))
 	require.True(t, c.IsDeadLetter("orders-dlq"))

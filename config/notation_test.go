@@ -51,7 +51,7 @@ func TestAmbiguousSizeAndDurationUnitsAreRejected(t *testing.T) {
 	}
 }
 
-func TestBrokerProtocolPrefixSetsTLS(t *testing.T) {
+func TestSSLSchemeInBrokerAddressEnablesTLS(t *testing.T) {
 	const sasl = "\nkafka.sasl: {mechanism: SCRAM_SHA_512, username: u, password: p}"
 	for text, tls := range map[string]bool{
 		"SSL://a:1": true, "SSL://a:1\nkafka.tls.server_name: a": true, "SASL_SSL://a:1" + sasl: true, "SASL_PLAINTEXT://a:1" + sasl: false, "PLAINTEXT://a:1": false,
@@ -75,7 +75,7 @@ func TestBrokerProtocolPrefixSetsTLS(t *testing.T) {
 	}
 }
 
-func TestDottedKeysMergeIntoSection(t *testing.T) {
+func TestDottedYAMLKeysAreEquivalentToNestedOnes(t *testing.T) {
 	require.Equal(t,
 		load(t, "kafka: {brokers: [a:1], client_id: x, tls: {enabled: true, server_name: a}}\nsources: [{topics: [a], retry: {steps: [1s], jitter: 0}}]"),
 		load(t, "kafka.brokers: [a:1]\nkafka: {client_id: x, tls.enabled: true}\nkafka.tls.server_name: a\nsources:\n- topics: [a]\n  retry:\n  retry.steps: [1s]\n  retry.jitter: 0"))

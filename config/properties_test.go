@@ -183,7 +183,7 @@ func TestInvalidClientPropertiesAreRejected(t *testing.T) {
 	require.EqualError(t, err, "kafka.properties_file (flag): want the path of a file, not its content")
 }
 
-func TestRelativePathFallsBackToPropertiesDir(t *testing.T) {
+func TestRelativePathIsAlsoLookedUpBesideClientPropertiesFile(t *testing.T) {
 	dir := t.TempDir()
 	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "client.properties")
 	require.NoError(t, os.WriteFile(token, []byte("abc"), 0o600))

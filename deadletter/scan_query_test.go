@@ -37,7 +37,7 @@ func TestScannerListsNewestDeadLettersFirst(t *testing.T) {
 	})
 }
 
-func TestScannerGetsDeadLetterByPosition(t *testing.T) {
+func TestScannerGetsDeadLetterByTopicPartitionAndOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := scanner(t, outage(time.Now()))
 		i, err := s.Get(t.Context(), at("users-dlq", 1, 7))
@@ -94,7 +94,7 @@ func TestScanCountsEachRecordOnce(t *testing.T) {
 	})
 }
 
-func TestScanNeverRevealsMaskedValues(t *testing.T) {
+func TestScanRedactsSensitiveFieldsInErrorMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &fixedTopics{logs: map[string][]*fixedLog{"a-dlq": {{end: 2}}}}
 		for n, card := range []string{"4111", "5222"} {
@@ -116,7 +116,7 @@ func TestScanNeverRevealsMaskedValues(t *testing.T) {
 	})
 }
 
-func TestScanMergesErrorGroupsOverLimitIntoOneGroup(t *testing.T) {
+func TestScanMergesErrorGroupsBeyondMaximumCountIntoOne(t *testing.T) {
 	c := newScanGroups(time.Now())
 	for n := range 2 * maxScanGroups {
 		c.add([]*groupDelta{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}})
@@ -128,7 +128,7 @@ func TestScanMergesErrorGroupsOverLimitIntoOneGroup(t *testing.T) {
 	require.Contains(t, all[0].Pattern, "more than 10000 groups")
 }
 
-func TestDistinctKeyEstimateIsWithinTolerance(t *testing.T) {
+func TestEstimateOfDistinctRecordKeysIsWithin25Percent(t *testing.T) {
 	for _, n := range []int{0, 1, 100, sketchSize, 5000, 10_000, 50_000, 100_000} {
 		seed := maphash.MakeSeed()
 		var d distinctSketch

@@ -63,7 +63,7 @@ func TestScanReturnsRecordsInOffsetOrder(t *testing.T) {
 	})
 }
 
-func TestScanReadsOptionalTopicsThatExist(t *testing.T) {
+func TestScanSkipsMissingOptionalTopicAndReadsTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := scanner(t, outage(time.Now()), func(o *ScanOptions) { o.Topics, o.Optional = []string{"orders-*"}, []string{"users-dlq", "missing"} })
 		require.Len(t, scanned(t, s, Filter{}), 4)
@@ -127,7 +127,7 @@ func TestScanStopsOnCallbackError(t *testing.T) {
 	})
 }
 
-func TestScanReportsProgress(t *testing.T) {
+func TestScanTellsCallbackWhatFractionItHasRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told []Progress
 		s := scanner(t, outage(time.Now()), func(o *ScanOptions) { o.Progress = func(p Progress) { told = append(told, p) } })
@@ -141,7 +141,7 @@ func TestScanReportsProgress(t *testing.T) {
 	})
 }
 
-func TestScanRejectsQueriesThatNeedAStore(t *testing.T) {
+func TestKafkaScanRejectsQueriesThatNeedTheDatabase(t *testing.T) {
 	s := scanner(t, outage(time.Now()))
 	for _, f := range []Filter{{Replay: "x"}, {DiedAgain: "x"}, {States: []State{Resolved}}} {
 		_, err := s.Count(t.Context(), f)

@@ -14,7 +14,7 @@ func fieldsOf(text string) []delay.Header {
 	return headers(strings.Fields(strings.ReplaceAll(text, "=", " "))...)
 }
 
-func TestF52ConflictingOriginHeadersAreDetected(t *testing.T) {
+func TestF52HeadersNamingTwoOriginalTopicsAreFlaggedAsConflict(t *testing.T) {
 	for _, c := range []struct {
 		business, headers string
 		conflict          bool

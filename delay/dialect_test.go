@@ -75,7 +75,7 @@ func TestOwnHeadersOverrideOtherFrameworks(t *testing.T) {
 	})
 }
 
-func TestRepeatedFailureHeadersGiveOldestTopicAndNewestError(t *testing.T) {
+func TestRecordThatFailedTwiceHasFirstTopicAndLatestError(t *testing.T) {
 	for _, tt := range []struct{ topic, class, first, last string }{
 		{"original.topic", "error.class", "birth", "newest"},
 		{"kafka_original-topic", "kafka_exception-fqcn", "birth", "newest"},
@@ -107,7 +107,7 @@ func TestRepeatedFailureHeadersGiveOldestTopicAndNewestError(t *testing.T) {
 	})
 }
 
-func TestF45SpringAttemptsParseAtAnyByteLength(t *testing.T) {
+func TestF45SpringAttemptsHeaderMayHaveOneFourOrEightBytes(t *testing.T) {
 	for value, want := range map[string]int32{
 		"\x02": 1, "\x80": 127, "\xff": 254, // older versions write one unsigned byte
 		be32(2): 1, be32(1): 1, be32(0): 1, be32(200): 199, be32(math.MaxInt32): math.MaxInt32 - 1, be64(math.MaxInt64): math.MaxInt32 - 1,
@@ -116,7 +116,7 @@ func TestF45SpringAttemptsParseAtAnyByteLength(t *testing.T) {
 	}
 }
 
-func TestMalformedFrameworkHeadersAreRefused(t *testing.T) {
+func TestMalformedRetryHeaderOfOtherFrameworkRefusesRecord(t *testing.T) {
 	for _, tt := range []struct{ name, value, detail string }{
 		{"retry_topic-attempts", "", `retry_topic-attempts "" is no big-endian integer of 1 to 8 bytes`},
 		{"retry_topic-attempts", be32(-1), "retry_topic-attempts -1 is negative"},
@@ -168,7 +168,7 @@ func TestShareGroupDeadLetterIsRetriedOnlyIfConfigAllows(t *testing.T) {
 	accept(t, r, rec)
 }
 
-func TestJitterSeedUsesAnyFrameworksOriginHeaders(t *testing.T) {
+func TestBackoffJitterIsSeededByOriginalOffsetInEveryDialect(t *testing.T) {
 	for _, names := range [][3]string{
 		{"original.topic", "original.partition", "original.offset"},
 		{"kafka_original-topic", "kafka_original-partition", "kafka_original-offset"},
@@ -220,7 +220,7 @@ func TestForwardRemovesSpringDueHeader(t *testing.T) {
 	require.Equal(t, hs, m.Forward(delayRules(), origin, "a", nil).Headers[:len(hs)], "elsewhere it is no request")
 }
 
-func TestForwardWritesOtherFrameworksRetryCount(t *testing.T) {
+func TestForwardedRetryGetsCountHeaderOfConfiguredDialect(t *testing.T) {
 	for dialect, want := range map[string][]delay.Header{
 		"":                    nil,
 		"dotted":              headers("retry.count", "3"),

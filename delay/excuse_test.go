@@ -37,7 +37,7 @@ func TestOutageAttemptsAreExemptFromRetryLimit(t *testing.T) {
 	requireHeader(t, rec.Headers, "retry-excused", "5") // replaced, not appended
 }
 
-func TestAllFailuresOfRetrySentInOutageAreExemptFromRetryLimit(t *testing.T) {
+func TestConsumersOwnAttemptsOnExcusedRetryAreExcusedToo(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "3"))
 	for i, tt := range []struct {
 		excuse         bool
@@ -56,7 +56,7 @@ func TestAllFailuresOfRetrySentInOutageAreExemptFromRetryLimit(t *testing.T) {
 	}
 }
 
-func TestRetryExcusedHeaderCannotExceedAttempts(t *testing.T) {
+func TestExcusedAttemptCountIsCappedAtEarlierAttempts(t *testing.T) {
 	for text, want := range map[string]int32{
 		"0": 0, "2": 2, "3": 3, "4": 3, "2147483648": 3, "9223372036854775808": 3, "2/3": 2, "1/2": 2, "2/1": 3, "2/9": 2, "0/1": 0,
 		"-1": 0, "x": 0, "": 0, "/": 0, "/3": 0, "1e3": 0, be64(-1): 0,
@@ -76,7 +76,7 @@ func TestAttemptsExemptFromRetryLimitAreCapped(t *testing.T) {
 	require.True(t, q.Trial)
 }
 
-func TestForwardDropsRetryExcusedHeaderOfZero(t *testing.T) {
+func TestForwardedRetryOmitsExcusedCountHeaderIfZero(t *testing.T) {
 	rec := record("a-retry", headers("retry-count", "2", "retry-attempt", "1", "retry-excused", "0"))
 	q := accept(t, retryRules(), rec)
 	out := delay.Pack(rec, &q, nil).Forward(retryRules(), origin, "a", nil)
@@ -88,7 +88,7 @@ func TestForwardDropsRetryExcusedHeaderOfZero(t *testing.T) {
 	require.False(t, second.Again, "the consumer tried it twice, we never did")
 }
 
-func TestDelaySourceDropsRetryExcusedHeader(t *testing.T) {
+func TestRecordFromDelayTopicLosesExcusedCountHeader(t *testing.T) {
 	rec := record("a-delay", headers("target-topic", "a", "delay-ms", "5", "retry-count", "9", "retry-excused", "7"))
 	q := accept(t, delayRules(), rec)
 	require.Zero(t, q.Excused)

@@ -24,7 +24,7 @@ func delayed(name, value string) *delay.Record {
 	return record("a-delay", headers(name, value, "target-topic", "a"))
 }
 
-func TestPaddedOrFloatDelayIsAccepted(t *testing.T) {
+func TestDelayHeaderMayHaveWhitespaceOrBeAFloat(t *testing.T) {
 	for v, want := range map[string]int64{
 		"500\n": 500, " 500": 500, "500 ": 500, "500\r\n": 500, "\t500\t": 500, "500\x00": 500, "3600000\n": 3_600_000,
 		"500.0": 500, "5000.000": 5000, "+500": 500, `" 500 "`: 500, "\"500\"\n": 500,
@@ -41,7 +41,7 @@ func TestPaddedOrFloatDelayIsAccepted(t *testing.T) {
 	}
 }
 
-func TestBinaryDelayIsNotMistakenForText(t *testing.T) {
+func TestBinaryDelayHeaderWithDigitBytesIsStillReadAsBinary(t *testing.T) {
 	spelled := 0
 	for seconds := range int32(2_147_483) {
 		v := be32(seconds * 1000)
@@ -53,7 +53,7 @@ func TestBinaryDelayIsNotMistakenForText(t *testing.T) {
 	require.Greater(t, spelled, 100)
 }
 
-func TestTimesAreReadInRFC3339(t *testing.T) {
+func TestDueTimeAndExpiryHeadersAcceptRFC3339(t *testing.T) {
 	at := time.Date(2026, 10, 1, 8, 0, 0, 0, time.UTC).UnixMilli()
 	for v, want := range map[string]int64{
 		"2026-10-01T08:00:00Z": at, "2026-10-01t08:00:00z": at, "2026-10-01T10:00:00+02:00": at, `"2026-10-01T08:00:00Z"`: at,
@@ -98,7 +98,7 @@ func TestErrorNamesMisspelledHeader(t *testing.T) {
 	}
 }
 
-func TestUnreadableFailureTimeIsIgnored(t *testing.T) {
+func TestRetryWithMalformedErrorTimestampHeaderIsAccepted(t *testing.T) {
 	for _, name := range []string{"first-failure-time", "error.timestamp", "delayed-retry-first-processing-timestamp", "retry_topic-original-timestamp"} {
 		for _, v := range []string{"yesterday", "", "1790000000", "9223372036854775808", be64(-1), "2026-12-25T00:25:52"} {
 			q := accept(t, retryRules(), record("a-retry", headers("retry-count", "1", name, v)))
@@ -109,7 +109,7 @@ func TestUnreadableFailureTimeIsIgnored(t *testing.T) {
 	require.Equal(t, time.Date(2026, 9, 21, 0, 25, 52, 1e8, time.UTC).UnixMilli(), q.FirstFailure)
 }
 
-func TestBackoffCountsFromFailureTime(t *testing.T) {
+func TestBackoffStartsAtErrorTimestampHeaderIfRecordIsOlder(t *testing.T) {
 	const hour = 3_600_000
 	at := func(ms int64) string { return itoa(base + ms) }
 	for name, tt := range map[string]struct {
@@ -152,7 +152,7 @@ func TestBinaryHeadersUseConfiguredByteOrder(t *testing.T) {
 	require.True(t, accept(t, delayRules(), delayed("delay-ms", be32(5))).FromRules, "another byte order gives another due time")
 }
 
-func TestByteSwappedIntegerIsReported(t *testing.T) {
+func TestLittleEndianIntegerHeaderIsFlaggedAsByteSwapped(t *testing.T) {
 	for _, ms := range []int64{1, 500, 1234, 30_000, 60_000, 3_600_000, 86_400_000} {
 		for _, v := range []string{le32(uint32(ms)), le64(ms)} {
 			_, ref, found := parse(delayRules(), delayed("delay-ms", v))
@@ -202,7 +202,7 @@ func TestKafkaStreamsErrorHeadersAreRead(t *testing.T) {
 }
 
 // The expected values are the results of release 0.1.0 for these records.
-func TestParserEmulatingFirstReleaseGivesThatReleasesResults(t *testing.T) {
+func TestCompatibilityParserReadsHeadersAsFirstVersionDid(t *testing.T) {
 	released := func(r *delay.Rules, rec *delay.Record) (delay.Request, *delay.Refusal) {
 		p := delay.NewParser(rec.Topic, r)
 		_, _ = p.Parse(rec)

@@ -62,7 +62,7 @@ func TestDemoPassesOnlyIfPaymentIsChargedAndDeadLettersReplayedOnce(t *testing.T
 	}
 }
 
-func TestTopicAndHeadersTellPaymentsRetryState(t *testing.T) {
+func TestDemoDerivesPaymentsRetryStepFromTopicAndHeaders(t *testing.T) {
 	rec := func(topic, header, value string) *delay.Record {
 		return &delay.Record{Topic: topic, Key: []byte("payment-03"), Headers: []delay.Header{{Key: []byte(header), Value: []byte(value)}}}
 	}

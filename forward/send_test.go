@@ -36,7 +36,7 @@ func TestPortAcceptsNoRecordUntilTargetMetadataArrives(t *testing.T) {
 	})
 }
 
-func TestExpectFetchesTargetMetadataBeforeFirstSend(t *testing.T) {
+func TestTargetMetadataCanBePrefetchedBeforeFirstSend(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 3)
 		p.Expect("orders")
@@ -80,7 +80,7 @@ func TestLargeSendSplitIntoChunksKeepsRecordOrder(t *testing.T) {
 	})
 }
 
-func TestPortAcceptsRecordsOnlyUpToFirstEvictedPayload(t *testing.T) {
+func TestSendStopsAtFirstRecordWhosePayloadWasEvicted(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
 		p := w.open("a-delay", 0)
 		p.Send("orders", entries(0, 1, 1))

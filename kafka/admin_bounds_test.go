@@ -43,7 +43,7 @@ func TestOffsetLookupOmitsFailingTopicAndSaysWhy(t *testing.T) {
 	require.ErrorIs(t, why["none"], ErrUnknownTopic)
 }
 
-func TestAdminReportsGroupLag(t *testing.T) {
+func TestAdminReturnsConsumerGroupLagPerTopic(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic, other, group := startAdmin(t, b), testkafka.UniqueName(t), testkafka.UniqueName(t), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 3, nil)
@@ -70,7 +70,7 @@ func TestAdminReportsGroupLag(t *testing.T) {
 	})
 }
 
-func TestOffsetLookupByTimeStartsAtFirstRecordSinceThen(t *testing.T) {
+func TestOffsetLookupFindsFirstRecordAtOrAfterTimestamp(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)

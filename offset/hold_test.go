@@ -24,7 +24,7 @@ func TestOperatorHoldCoversOnlyOverdueRecords(t *testing.T) {
 	require.False(t, h.Decided, "a decision is another hold")
 }
 
-func TestOperatorHoldSurvivesEncoding(t *testing.T) {
+func TestHeldOffsetRangeRoundTripsThroughCommitMetadata(t *testing.T) {
 	for _, h := range []*Hold{
 		{From: 5, Below: 900, Due: 1_770_000_000_000},
 		{From: 0, Below: 7, Due: Everything},
@@ -272,7 +272,7 @@ func (w *heldWorld) finish() {
 	}
 }
 
-func TestOperatorDecisionSurvivesEncoding(t *testing.T) {
+func TestDecisionOnHeldRecordsRoundTripsThroughText(t *testing.T) {
 	d := Decision{Below: 5, Due: Everything, Since: -1}
 	got, err := ParseDecision(d.String())
 	require.NoError(t, err)

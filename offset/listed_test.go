@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-func TestOffsetsListedInCommitStayCompleteAfterConfigChange(t *testing.T) {
+func TestCompletedSetOfExactOffsetsStaysValidUnderNewRules(t *testing.T) {
 	for seed := range testseed.Range(t, 50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		n := 100 + r.Int64N(7000)

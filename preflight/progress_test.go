@@ -99,7 +99,7 @@ func TestCheckReportsProgressTopicProblems(t *testing.T) {
 	}
 }
 
-func TestCheckAdvisesWithoutWarningIfRollbackWouldHoldRecords(t *testing.T) {
+func TestRecordsThatDowngradeWouldHoldGetAdviceNotWarning(t *testing.T) {
 	f := withProgress()
 	f.Sources[0].Commits = []CommitProgress{{Partition: 0, Exact: true}, {Partition: 1, Exact: true, RollbackHolds: true}}
 	require.Empty(t, problems(f))

@@ -62,7 +62,7 @@ func TestCheckReportsTransactionProblems(t *testing.T) {
 	}
 }
 
-func TestExactlyOnceNeedsDescribeConfigs(t *testing.T) {
+func TestCheckWarnsIfExactlyOnceLacksDescribeConfigsACL(t *testing.T) {
 	f := transacting()
 	f.Targets[0].Rights.Operations = []string{opWrite}
 	worst := Judge(f)[0]

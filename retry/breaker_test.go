@@ -84,7 +84,7 @@ func TestBreakerOpensOnRepeatedFailures(t *testing.T) {
 	}
 }
 
-func TestBreakerStaysClosedBelowMinimumFailures(t *testing.T) {
+func TestBreakerStaysClosedIfTooFewRetriesHaveFailed(t *testing.T) {
 	x := &traffic{guard: newBreaker(t, usual), target: "pay", fails: all}
 	require.False(t, x.pass(19, 1))
 	x.fails = none
@@ -133,7 +133,7 @@ func TestBreakerClosesWhenRetriesSucceed(t *testing.T) {
 	}
 }
 
-func TestOpenBreakerRefundsRetriesThatWereAllowedButNotSent(t *testing.T) {
+func TestUnsentRetriesDoNotUseUpQuotaOfOpenBreaker(t *testing.T) {
 	x := &traffic{guard: newBreaker(t, usual), target: "pay", fails: all}
 	require.True(t, x.pass(60, 10))
 	now := time.Duration(x.at)*time.Second + 2*time.Minute
@@ -154,7 +154,7 @@ func TestOpenBreakerClosesAfterLongTimeWithoutRetries(t *testing.T) {
 	require.Empty(t, x.guard.Outages(now+time.Hour))
 }
 
-func TestNewBreakerOpensOnRecentFailuresFromOngoingOutage(t *testing.T) {
+func TestBreakerOpensAfterRestartIfSeveralRetriesJustFailed(t *testing.T) {
 	const now = 100 * time.Hour
 	for _, tt := range []struct {
 		name    string
@@ -222,7 +222,7 @@ func TestBreakerIsSafeForConcurrentUse(t *testing.T) {
 	wg.Wait()
 }
 
-func TestBreakerRulesAreValidated(t *testing.T) {
+func TestOutOfRangeBreakerSettingsAreRejected(t *testing.T) {
 	_, err := retry.NewBreaker(retry.Rules{Share: math.NaN(), Samples: 0, Window: -1})
 	require.EqualError(t, err, "check the rules of the outage guard: share NaN is not above 0 and at most 1\nsamples 0 is below 1\nwindow -1ns is not above 0")
 	_, err = retry.NewBreaker(retry.Rules{Share: 1, Samples: 1, Window: 1})

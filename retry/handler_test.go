@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestHandlerErrorKindComesFromErrorWrapperElseFromRules(t *testing.T) {
+func TestMarkingErrorTemporaryOrPermanentOverridesMatchRules(t *testing.T) {
 	rules := []Rule{When(io.EOF, KindPermanent), {Match: func(err error) bool { return strings.Contains(err.Error(), "garbled") }, Kind: KindUndecodable}}
 	for name, tt := range map[string]struct {
 		err  error
@@ -41,7 +41,7 @@ type declined struct{}
 func (declined) Error() string { return "declined" }
 func (declined) Class() string { return "card_declined" }
 
-func TestErrorClassComesFromTypeOrClassMethod(t *testing.T) {
+func TestErrorClassIsGoTypeNameUnlessErrorSuppliesItsOwn(t *testing.T) {
 	for want, err := range map[string]error{
 		"error":         errors.New("x"),
 		"net.OpError":   Temporary(fmt.Errorf("charge: %w", &net.OpError{Op: "dial", Err: errors.New("refused")})),
@@ -62,7 +62,7 @@ func TestJSONHandlerRejectsUndecodableValues(t *testing.T) {
 	}
 }
 
-func TestSimulatedFailuresFollowRateOrKeyPattern(t *testing.T) {
+func TestFailureInjectionPicksRecordsByProbabilityOrKeyGlob(t *testing.T) {
 	calls := 0
 	h := func(context.Context, *delay.Record) error { calls++; return nil }
 	for _, bad := range []string{"30", "1.1", "-0.5", "30%", "0,3", " a", "1e9"} {
@@ -139,7 +139,7 @@ func TestHandlerContextEndsWithTheCall(t *testing.T) {
 	})
 }
 
-func TestHandlerChangesToRecordDoNotReachRetry(t *testing.T) {
+func TestRetryTopicGetsOriginalRecordEvenIfHandlerMutatesIt(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "x")
 		s := k.start(options(), func(_ context.Context, rec *delay.Record) error {

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestDeadLetterThatBrokerRejectsIsRetriedWithItsPayload(t *testing.T) {
+func TestRejectedDLQWriteIsRepeatedWithFullRecordValue(t *testing.T) {
 	for _, exactlyOnce := range []bool{false, true} {
 		bubble(t, func(t *testing.T, k *cluster) {
 			k.refuse = func(delay.Outgoing) error { return ErrRejected }

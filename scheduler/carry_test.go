@@ -157,7 +157,7 @@ func TestCarryKeepsOrderAndLimitsBatchSize(t *testing.T) {
 	})
 }
 
-func TestCarryWaitsUntilLastCopiesAreReadBack(t *testing.T) {
+func TestCarryAppendsNoMoreCopiesUntilPreviousOnesAreRead(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		for range 1000 {
 			w.add("", 80*time.Second)
@@ -230,7 +230,7 @@ func TestNoCarryWhenDisabledOrRetentionUnlimited(t *testing.T) {
 	}
 }
 
-func TestFailedCarryIsReportedAndRetried(t *testing.T) {
+func TestFailedCarryDegradesHealthUntilRetrySucceeds(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.topic.appendWith(appendOutcome{err: errors.New("grant Write on the source topic")})
 		w.add("", 2*time.Minute)
@@ -247,7 +247,7 @@ func TestFailedCarryIsReportedAndRetried(t *testing.T) {
 	})
 }
 
-func TestOversizeCopyDoesNotBlockOtherCopies(t *testing.T) {
+func TestRecordTooLargeToCarryDoesNotBlockCarryOfOthers(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.topic.appends.maxSize = 100
 		large := w.topic.putLarge(200, delayHeaders("a", 100*time.Second)...)
@@ -269,7 +269,7 @@ func TestOversizeCopyDoesNotBlockOtherCopies(t *testing.T) {
 	})
 }
 
-func TestTruncatedCopyMakesOriginalPendingAgain(t *testing.T) {
+func TestOriginalIsPendingAgainIfLogTruncationRemovesItsCopy(t *testing.T) {
 	for _, when := range []string{"running", "down", "down and grown again"} {
 		t.Run(when, func(t *testing.T) {
 			withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
@@ -303,7 +303,7 @@ func TestTruncatedCopyMakesOriginalPendingAgain(t *testing.T) {
 	}
 }
 
-func TestCopiesAtOffsetsReusedAfterTruncationAreJudgedAgain(t *testing.T) {
+func TestCopyAtTruncatedOffsetDoesNotInheritEarlierVerdict(t *testing.T) {
 	withCarry(t, time.Hour, func(_ *testing.T, w *verifier) {
 		delivered, pending := w.add("", time.Second), w.add("", time.Minute)
 		stale, fresh := w.copyOf(delivered), w.copyOf(pending)

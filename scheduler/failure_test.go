@@ -32,7 +32,7 @@ func TestFailingTargetBlocksNoOther(t *testing.T) {
 	})
 }
 
-func TestRecordsReturnedByForwarderAreSentAgain(t *testing.T) {
+func TestRecordsThatForwarderHandsBackUnsentAreResubmitted(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.out.bounce["a"] = 3
 		for range 5000 {
@@ -249,7 +249,7 @@ func TestFailedCommitsAreReportedAsDegraded(t *testing.T) {
 	})
 }
 
-func TestHangingTransactionIsReported(t *testing.T) {
+func TestHangingTransactionOnSourceTopicDegradesHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.topic.notify(Batch{Hanging: &Transaction{Offset: 7, ProducerID: 4711, Open: time.Minute}})

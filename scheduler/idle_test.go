@@ -188,7 +188,7 @@ func TestPartitionWithFailingCommitsLosesLease(t *testing.T) {
 	})
 }
 
-func TestCommitOfOtherSessionOrBeforeClockJumpRenewsNoLease(t *testing.T) {
+func TestSharedLeaseNeedsCommitInSameSessionSinceClockJump(t *testing.T) {
 	c, g := startCommitter()
 	c.shareLease(g.next(), 20*time.Second)
 	require.False(t, c.leased(21*time.Second))
@@ -200,7 +200,7 @@ func TestCommitOfOtherSessionOrBeforeClockJumpRenewsNoLease(t *testing.T) {
 	require.False(t, c.leased(32*time.Second))
 }
 
-func TestIdlePartitionsNoticeClockStep(t *testing.T) {
+func TestIdlePartitionsSendRecordsMadeDueByClockJump(t *testing.T) {
 	for name, change := range map[string]func(*fakeClock){
 		"jump":       func(c *fakeClock) { c.stepBy(time.Hour) },
 		"small step": func(c *fakeClock) { c.stepBy(30 * time.Second) },
@@ -232,7 +232,7 @@ func TestFencedIdlePartitionSendsNothingAfterVMPause(t *testing.T) {
 	}
 }
 
-func TestIdlePartitionNoticesDeletedTopic(t *testing.T) {
+func TestDeletedTopicDegradesHealthEvenIfPartitionIsIdle(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		b.fail(40, ErrGone)
 		b.logs[40].notify(Batch{Err: ErrGone})
@@ -244,7 +244,7 @@ func TestIdlePartitionNoticesDeletedTopic(t *testing.T) {
 	})
 }
 
-func TestIdlePartitionsSeeRetentionChange(t *testing.T) {
+func TestShortenedRetentionMarksIdlePartitionsRecordsAtRisk(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		b.retention.Store(int64(time.Minute))
 		b.after(time.Second + statusEvery)

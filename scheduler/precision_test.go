@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRecordIsSentAtNextMultipleOfPrecision(t *testing.T) {
+func TestSendTimeIsDueTimeRoundedUpToConfiguredPrecision(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		const step = 20
 		w.precision = step * time.Millisecond

@@ -87,7 +87,7 @@ func TestRetryMetricLimitsAttemptLabelValues(t *testing.T) {
 }
 
 // Records that are read again after a restart were counted by the first owner, even those above the committed offset.
-func TestRetriesAreNotCountedAgainAfterRestart(t *testing.T) {
+func TestRetryMetricSkipsRecordsReadAgainAfterRestart(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, time.Hour)
 		w.start()
@@ -106,7 +106,7 @@ func TestRetriesAreNotCountedAgainAfterRestart(t *testing.T) {
 	})
 }
 
-func TestOldestRetryAgeCountsFromFirstFailure(t *testing.T) {
+func TestOldestRetryMetricIsTimeSinceRecordFirstFailed(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 10*time.Minute)
 		w.start()
@@ -130,7 +130,7 @@ func TestOldestRetryAgeCountsFromFirstFailure(t *testing.T) {
 	})
 }
 
-func TestOldestRetryAgeIncludesOverdueRetries(t *testing.T) {
+func TestOldestRetryMetricIncludesDueButUnsentRetries(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, time.Second)
 		w.start()
@@ -155,7 +155,7 @@ func TestDelaySourceHasNoRetryMetrics(t *testing.T) {
 	})
 }
 
-func TestCountingRetryDoesNotAllocate(t *testing.T) {
+func TestUpdatingRetryMetricsDoesNotAllocate(t *testing.T) {
 	m := newMetrics(&Scheduler{}, nil)
 	r := newRetries(m, "a-retry", Source{Rules: &delay.Rules{}, Policy: fixedBackoff{3, 0}, Attempts: 3})
 	rec, req := &delay.Record{Timestamp: 1}, &delay.Request{Attempt: 2, Due: 10_000}
@@ -167,7 +167,7 @@ func TestCountingRetryDoesNotAllocate(t *testing.T) {
 }
 
 // A pending retry counts as the oldest until it is due, and at most a quarter of its wait longer.
-func TestRetryLeavesOldestRetryMetricSoonAfterItsDueTime(t *testing.T) {
+func TestOldestRetryMetricForgetsRecordSoonAfterItIsDue(t *testing.T) {
 	const now = 1_700_000_000_123
 	var r retries
 	oldest := func(at int64) int64 {

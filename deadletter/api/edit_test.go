@@ -92,7 +92,7 @@ func (x *editable) requireEditSent(id string) {
 	require.Equal(x.t, id, string(delay.Find(x.sent[0].Headers, delay.HeaderReplayEdited)))
 }
 
-func TestDeadLetterEditedThroughAPIIsPreviewedSentAndRecorded(t *testing.T) {
+func TestReplaySendsPreviewedEditAndKeepsItInReplayHistory(t *testing.T) {
 	x := newEditable(t)
 	desk := remote(t, x.process(0, true, "amount"))
 	want := []deadletter.Difference{{Field: "value.currency", Change: "added", After: `"EUR"`}, {Field: "header type", Change: "added", After: "v2"}}
@@ -173,7 +173,7 @@ func answers(lines ...string) string {
 	return fmt.Sprintf(`for a in '%s'; do read -r line; printf '%%s\n' "$a"; done`, strings.Join(lines, "' '"))
 }
 
-func TestUsersReplayCheckScriptCanEditRecords(t *testing.T) {
+func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	x := newEditable(t)
 	r := deadletter.Request{By: "anna", Precheck: answers(
 		`{"ok":true,"value":"echoed","edit":{"value":"{}"}}`, `{"edit":{"headers":{"replay-count":"0"}}}`,
@@ -199,7 +199,7 @@ func TestUsersReplayCheckScriptCanEditRecords(t *testing.T) {
 	require.Contains(t, skipped.Note, "header replay-count: it belongs to the scheduler")
 }
 
-func TestOutputOfUsersReplayCheckScriptIsMasked(t *testing.T) {
+func TestSensitiveFieldsAreRedactedInValidationScriptOutput(t *testing.T) {
 	for _, command := range []string{
 		"cat", answers("amount=1290"), `echo 'bad amount: 1290' >&2; exit 1`, answers(`{"ok":false,"reason":"amount=1290"}`, `{"ok":true}`, `{"ok":true}`),
 	} {
@@ -214,7 +214,7 @@ func TestOutputOfUsersReplayCheckScriptIsMasked(t *testing.T) {
 	}
 }
 
-func TestReplaySplitsBatchIfUsersScriptMakesRecordsLarge(t *testing.T) {
+func TestReplaySplitsBatchIfValidationScriptEnlargesRecords(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
 	}

@@ -20,7 +20,7 @@ func checkIngest(t *testing.T, base string) deadletter.IngestStatus {
 	return c.(deadletter.IngestChecker).CheckIngest(t.Context())
 }
 
-func TestResponsesWarnWhenIngestionIsFailing(t *testing.T) {
+func TestResponsesHaveWarningHeaderWhileDLQIngestFails(t *testing.T) {
 	status := deadletter.IngestStatus{State: deadletter.IngestFailing, Unread: 7, Detail: "no room\r\nin /données " + strings.Repeat("😀", 5000)}
 	s, base := serve(t, stocked(), Options{Admits: admits, Ingest: func(context.Context) deadletter.IngestStatus { return status }})
 
@@ -37,7 +37,7 @@ func TestResponsesWarnWhenIngestionIsFailing(t *testing.T) {
 	require.Equal(t, status, checkIngest(t, base))
 }
 
-func TestIngestStatusIsUnknownOnOldServer(t *testing.T) {
+func TestIngestStatusIsUnknownIfServerLacksTheEndpoint(t *testing.T) {
 	old := httptest.NewServer(http.NotFoundHandler())
 	defer old.Close()
 

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestDropAllKeepsHeldRecordsNotYetDue(t *testing.T) {
+func TestDroppingOverdueHeldRecordsSparesThoseNotYetDue(t *testing.T) {
 	now := time.UnixMilli(1_790_000_000_000)
 	past, future := now.UnixMilli()-5000, now.UnixMilli()+5000
 	for due, want := range map[int64]offset.Fate{0: offset.Released, past: offset.Released, time.Now().AddDate(10, 0, 0).UnixMilli(): offset.Released, offset.Everything: offset.Dropped} {

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-func TestParsePositionRejectsMalformedParts(t *testing.T) {
+func TestMalformedTopicPartitionOrOffsetIsRejected(t *testing.T) {
 	at, err := parsePosition([]string{"orders-delay", "3", "42"})
 	require.NoError(t, err)
 	require.Equal(t, position{"orders-delay", 3, 42}, at)
@@ -88,7 +88,7 @@ func delivered(offset int64, late time.Duration) delivery {
 	}
 }
 
-func TestSendCountsDeliverySeenBeforeWriteAck(t *testing.T) {
+func TestSendCommandCountsRecordDeliveredBeforeProduceAck(t *testing.T) {
 	s := newTestSender(t)
 
 	s.arrived(delivered(7, 5*time.Millisecond))
@@ -101,7 +101,7 @@ func TestSendCountsDeliverySeenBeforeWriteAck(t *testing.T) {
 	require.Equal(t, 5*time.Millisecond, r.Max)
 }
 
-func TestSendCountsEarlyAndDuplicateDeliveries(t *testing.T) {
+func TestSendCommandCountsEarlyAndDuplicateDeliveries(t *testing.T) {
 	s := newTestSender(t)
 	s.wrote(kafka.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
 
@@ -116,7 +116,7 @@ func TestSendCountsEarlyAndDuplicateDeliveries(t *testing.T) {
 	require.Equal(t, 1, r.Duplicates)
 }
 
-func TestSendCommandDoesNotRetainOtherProducersDeliveries(t *testing.T) {
+func TestSendCommandKeepsNoRecordsOfOtherProducersInMemory(t *testing.T) {
 	s := newTestSender(t)
 	for o := range int64(3 * maxUnclaimed) {
 		s.arrived(delivered(o, 0))

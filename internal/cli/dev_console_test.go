@@ -45,7 +45,7 @@ func errorGroups(t *testing.T, file string) []deadletter.Group {
 	return testcli.Parse[[]deadletter.Group](t, testcli.RequireOK(t, scheduler(t, "dlq", "groups", "--all", "-c", file, "-o", "json")))
 }
 
-func TestDevStateSurvivesRestart(t *testing.T) {
+func TestDevCommandKeepsLoginTokenAndDeadLettersOnRestart(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "my ${data}")
 	d, brokers, url := dev(t, data)
@@ -93,7 +93,7 @@ func TestDevNeitherPrintsNorStoresConfiguredHTTPToken(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(data, "console-token"))
 }
 
-func TestDevOmitsDisabledConsoleAndDLQService(t *testing.T) {
+func TestDevCommandStartsNoConsoleOrDLQServiceIfDisabled(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	d, _, url := dev(t, data, "--set", "console.enabled=false", "--set", "dead_letters.enabled=false")
@@ -104,7 +104,7 @@ func TestDevOmitsDisabledConsoleAndDLQService(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(data, "dead-letters.db"))
 }
 
-func TestDevWorksWithCorruptDLQStore(t *testing.T) {
+func TestDevCommandStillDeliversIfDLQDatabaseIsCorrupt(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(data, "dead-letters.db"), []byte(strings.Repeat("not a database ", 100)), 0o600))

@@ -25,7 +25,7 @@ func scheduleFindings(t *testing.T, brokers, subject string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestTopicsCreatesScheduleTopic(t *testing.T) {
+func TestTopicsCommandCreatesTopicForRecurringSchedules(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t)
 	create := []string{"topics", "create", brokers, "--topic=orders", "--partitions=3", "--replication=1", "--yes"}
@@ -49,7 +49,7 @@ func TestCheckReportsMisconfiguredScheduleTopic(t *testing.T) {
 	require.Contains(t, found, "warn: the schedule topic has 2 partitions")
 }
 
-func TestACLsCoverSchedules(t *testing.T) {
+func TestPrintedACLsIncludeThoseForRecurringSchedules(t *testing.T) {
 	t.Parallel()
 	acls := func(args ...string) string {
 		return testcli.RequireOK(t, scheduler(t, slices.Concat([]string{"topics", "acls", "--principal=User:a", "--topic=orders"}, args)...)).Stdout

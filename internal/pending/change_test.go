@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestCancelWorksWithoutRunningScheduler(t *testing.T) {
+func TestRecordsCanBeCancelledWhileNoSchedulerRuns(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
 		core, logs := observer.New(zap.InfoLevel)
@@ -101,7 +101,7 @@ func TestCancelOfDueRecordIsUnconfirmedIfPartitionOwnerChanges(t *testing.T) {
 	}
 }
 
-func TestRescheduleByReplacementRefusesUnnamedNearDueOrExpiring(t *testing.T) {
+func TestReschedulingByReplacementNeedsDelayNameAndDistantDueTime(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, testkafka.LogAppendTime())
 		in := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
@@ -135,7 +135,7 @@ func TestRescheduleRefusesTimeBeyondRetention(t *testing.T) {
 	})
 }
 
-func TestConcurrentChangeByProducerOverridesReschedule(t *testing.T) {
+func TestRescheduleLosesToConcurrentCancelOrReplacement(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rivals func(*fixture) []*kgo.Record
 		want   []string

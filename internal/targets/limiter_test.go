@@ -21,7 +21,7 @@ func limiter(rate int) *Limiter {
 	return l
 }
 
-func TestSlidingWindowMatchesConfiguredRate(t *testing.T) {
+func TestRateLimitWindowAllowsNearlyButNeverOverConfiguredRate(t *testing.T) {
 	require.Equal(t, window{500, time.Second}, windowOf(limitOf(t, "500/s")))
 	require.Equal(t, window{1, 2 * time.Second}, windowOf(limitOf(t, "30/m")))
 	for _, per := range []time.Duration{time.Second, 7 * time.Second, time.Minute, time.Hour, 24 * time.Hour} {

@@ -81,7 +81,7 @@ func TestF55CancelSentDuringDowntimeApplies(t *testing.T) {
 	p.awaitMetric("unmatched_cancels_total", "", 1)
 }
 
-func TestF55CancelBehindOpenTransactionApplies(t *testing.T) {
+func TestF55CancelBehindOpenTransactionStopsDelivery(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "b", "dlq")
@@ -130,7 +130,7 @@ func TestF56MalformedCancelIsDeadLettered(t *testing.T) {
 	w.requireDead("MALFORMED_HEADER", want)
 }
 
-func TestF56AbortedCancelHasNoEffect(t *testing.T) {
+func TestF56CancelInAbortedTransactionCancelsNothing(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
@@ -209,7 +209,7 @@ func TestF57ExpiredRecordsAreDeadLettered(t *testing.T) {
 	require.EqualValues(t, 2, p.metric(`delay_scheduler_dead_letters_total{reason="EXPIRED"}`))
 }
 
-func TestF58ReplayDoesNotReplaceRecordOfSameName(t *testing.T) {
+func TestF58ReplayKeepsPendingRecordWithSameDelayName(t *testing.T) {
 	t.Parallel()
 	a := newDLQEnv(t)
 	a.create("delay", "a", "dlq")

@@ -51,7 +51,7 @@ func (w *testEnv) inherit(to string, delivered *kgo.Record, more ...kgo.RecordHe
 	return &kgo.Record{Topic: w.topic(to), Key: delivered.Key, Value: delivered.Value, Headers: slices.Concat(delivered.Headers, more)}
 }
 
-func TestF71OnlyRetriesInheritExpiryDeadline(t *testing.T) {
+func TestF71InheritedDeadlineHeaderExpiresOnlyRetries(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "retry", "a", "a-billing-redelivery", "b", "dlq")
@@ -92,7 +92,7 @@ func TestF71OnlyRetriesInheritExpiryDeadline(t *testing.T) {
 	require.Len(t, w.all("dlq"), 1)
 }
 
-func TestF71RecordDueAfterDeadlineIsReportedEarly(t *testing.T) {
+func TestF71CommandsWarnIfRecordExpiresBeforeItIsDue(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")

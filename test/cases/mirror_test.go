@@ -18,7 +18,7 @@ import (
 )
 
 // The steps are those of docs/operate/failover.md.
-func TestMirrorFailoverResendsNothing(t *testing.T) {
+func TestFailoverToMirroredClusterResendsNothing(t *testing.T) {
 	t.Parallel()
 	a := newTestEnv(t, testkafka.Need(t))
 	testproc.Exclusive(t)

@@ -52,7 +52,7 @@ func TestChaosKilledReplaySendsEachRecordOnce(t *testing.T) {
 	require.EqualValues(t, n, replayed)
 }
 
-func TestConcurrentReplaysDoNotOverlap(t *testing.T) {
+func TestSecondReplayIsRefusedWhileFirstIsRunning(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("pay", "pay-dlq")
@@ -123,7 +123,7 @@ func (w *testEnv) broken(topic string) {
 	}, topic)
 }
 
-func TestF47ReplayLoopStopsAtLimit(t *testing.T) {
+func TestF47ReplaySkipsRecordsReplayedTooManyTimes(t *testing.T) {
 	t.Parallel()
 	const n = 10_000
 	d := newDLQCLI(t, "replay_limit: 2")

@@ -118,7 +118,7 @@ func (r *rescheduler) list() []pending.Record {
 	return l.Records
 }
 
-func TestF72RetriesAreReleasedInPreviewOrder(t *testing.T) {
+func TestF72ReleasedRetriesArriveInOrderOfPendingList(t *testing.T) {
 	t.Parallel()
 	const n = 12
 	w := newTestEnv(t, testkafka.Need(t))
@@ -154,7 +154,7 @@ func (r *rescheduler) awaitListed(n int) {
 	require.Eventually(r.t, func() bool { return len(r.list()) == n }, waitTimeout, 100*time.Millisecond)
 }
 
-func TestF73PausedAndNearlyDueRecordsArePostponed(t *testing.T) {
+func TestF73PausedOrNearlyDueRecordsCanBeRescheduled(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "orders", "mails", "dlq")

@@ -148,7 +148,7 @@ func TestCommitPastLogEndNeedsOperatorDecision(t *testing.T) {
 	require.Contains(t, w.cli("offsets", "accept", "--yes", "--overdue", "send"), "holds nothing")
 }
 
-func TestManualOffsetResetIsObeyed(t *testing.T) {
+func TestSchedulerResumesFromManuallyResetGroupOffset(t *testing.T) {
 	t.Parallel()
 	for name, metadata := range map[string]string{"by Kafka's tool": "", "by another consumer": "2026-01-01T00:00:00Z"} {
 		t.Run(name, func(t *testing.T) {
@@ -203,7 +203,7 @@ func TestLeaveCommandFreesPartitionsOfKilledMember(t *testing.T) {
 	w.arrived("a", 1, waitTimeout)
 }
 
-func TestSpringRetryTopicIsIgnoredUnlessListed(t *testing.T) {
+func TestSpringRetryTopicIsIgnoredUnlessNamedInConfig(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "retry", "a", "dlq")

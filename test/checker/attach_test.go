@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAttachFlagAllowsDuplicatesOnlyAtKillsReadFromStdin(t *testing.T) {
+func TestCheckerOfExternalSchedulerReadsKillTimesFromStdin(t *testing.T) {
 	o, err := parse(strings.Fields("-attach orders -group g -rate 10 -parts 5"))
 	require.NoError(t, err)
 	r := &run{o: o}

@@ -14,7 +14,7 @@ import (
 )
 
 // A busy process answers slowly, and keeps sending meanwhile.
-func TestCheckerRecordsKillTimeAfterScrapingProcessMetrics(t *testing.T) {
+func TestKillIsTimestampedAfterFinalMetricsScrape(t *testing.T) {
 	answered := make(chan time.Time, 1)
 	metrics := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { answered <- time.Now() }))
 	defer metrics.Close()
@@ -27,7 +27,7 @@ func TestCheckerRecordsKillTimeAfterScrapingProcessMetrics(t *testing.T) {
 	require.False(t, r.kills[0].Before(<-answered))
 }
 
-func TestKillReportsProcessThatAlreadyCrashed(t *testing.T) {
+func TestKillReturnsFalseIfProcessHadAlreadyCrashed(t *testing.T) {
 	crashed := &process{child: testproc.Run(t, exec.Command("false"))}
 	<-crashed.child.Done()
 	require.False(t, crashed.end(syscall.SIGKILL))

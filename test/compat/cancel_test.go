@@ -77,7 +77,7 @@ func TestRollbackAfterCancelsResendsNothing(t *testing.T) {
 
 // Version 0.1.0 keeps a record with a delay-name but no key pending. Later versions must dead-letter it, even though the
 // commit from 0.1.0 marks the dead-lettered records around it as complete.
-func TestUpgradeDeadLettersNamedRecordWithoutKey(t *testing.T) {
+func TestUpgradeMovesKeylessRecordWithDelayNameToDLQ(t *testing.T) {
 	t.Parallel()
 	d := deploy(t, 1, "")
 	keyless := named(d.delayed(0, "keyless", time.Hour), "order-1")

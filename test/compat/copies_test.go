@@ -16,7 +16,7 @@ import (
 
 // Partition 0 loses its original record, as if to retention, and partition 1 keeps its own. Each carried copy is in the
 // log twice, and only the commit says that the second was rejected.
-func TestCopiedRecordsSurviveUpgradeAndRollback(t *testing.T) {
+func TestCarriedRecordsArriveOnceAfterUpgradeOrRollback(t *testing.T) {
 	eachCommit(t, "0.2.0", func(t *testing.T, from, to version) {
 		d := deploy(t, 2, "").withBothGuarantees()
 		paused, source := d.name+"-paused", d.name+"-delay"
@@ -108,7 +108,7 @@ func header(r *kgo.Record, name string) string {
 }
 
 // In a group of two versions, neither may turn a feature off because it thinks the other lacks it or has different rules.
-func TestGroupOfTwoVersionsTurnsNoFeatureOff(t *testing.T) {
+func TestMixedVersionGroupKeepsCarryAndExactlyOnceOn(t *testing.T) {
 	eachMove(t, "0.2.0", func(t *testing.T, from, to version) {
 		const partitions = 4
 		d := deploy(t, partitions, "").withBothGuarantees()

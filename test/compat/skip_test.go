@@ -15,7 +15,7 @@ import (
 )
 
 // A restart does not read the skip ranges, so afterwards only those ranges record that their offsets were delivered.
-func TestDeliveredOffsetRangesSurviveVersionChange(t *testing.T) {
+func TestUpgradeOrRollbackResendsNothingInSkipRanges(t *testing.T) {
 	eachRelease(t, "0.1.0", func(t *testing.T, release version) {
 		for name, checkout := range map[string]version{"exact": current, "predicted": predicting} {
 			t.Run(name+" rollback", func(t *testing.T) { t.Parallel(); moveSkipRanges(t, checkout, release) })

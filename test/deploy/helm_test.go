@@ -175,7 +175,7 @@ func TestChartGeneratesDifferentHTTPTokenForEachInstall(t *testing.T) {
 	require.Len(t, b.pods(), 2, "a long name keeps its suffix")
 }
 
-func TestChartRendersStaticMembersAndSQLite(t *testing.T) {
+func TestChartWithSQLiteUsesStatefulSetsAndGroupInstanceIDs(t *testing.T) {
 	r := withValues(t, "sqlite")
 	r.requireRunnable(t)
 	require.Len(t, objects[appsv1.StatefulSet](r), 2)
@@ -199,7 +199,7 @@ func TestChartRendersPostgreSQLAndAutoscaling(t *testing.T) {
 		"another configuration restarts the pods")
 }
 
-func TestChartRendersTLSAndPrivateMetrics(t *testing.T) {
+func TestSecuredChartProbesOverHTTPSAndScrapesWithToken(t *testing.T) {
 	r := withValues(t, "secured")
 	r.requireRunnable(t)
 	require.Empty(t, objects[corev1.Secret](r))
@@ -215,7 +215,7 @@ func TestChartRendersTLSAndPrivateMetrics(t *testing.T) {
 	require.Equal(t, "https own-token", endpoint.Scheme+" "+endpoint.Authorization.Credentials.Name)
 }
 
-func TestChartGivesEveryPodTheCloudIdentity(t *testing.T) {
+func TestChartGivesEveryPodTheServiceAccountWithIAMRole(t *testing.T) {
 	r := withValues(t, "cloud")
 	r.requireRunnable(t)
 	account := objects[corev1.ServiceAccount](r)[0]
@@ -229,7 +229,7 @@ func TestChartGivesEveryPodTheCloudIdentity(t *testing.T) {
 	}
 }
 
-func TestChartDoesNotReinterpretStringValues(t *testing.T) {
+func TestChartKeepsStringsThatLookLikeYAMLOrTemplatesVerbatim(t *testing.T) {
 	const note = "a: b\n---\n{{ fail }} # c"
 	r := withValues(t, "text")
 	r.requireRunnable(t)
@@ -263,7 +263,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 	}
 }
 
-func TestDocumentedHelmValuesWork(t *testing.T) {
+func TestHelmValuesInReadmeRenderRunnableManifests(t *testing.T) {
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(file(t, manifests+"/README.md"), -1)
 	require.NotEmpty(t, examples)
 	for _, example := range examples {

@@ -86,7 +86,7 @@ var makers = []maker{
 	},
 }
 
-func TestMakeGoldenFiles(t *testing.T) {
+func TestCaptureRealFrameworksRecordsAsGoldenFiles(t *testing.T) {
 	for _, m := range makers {
 		t.Run(m.file, func(t *testing.T) {
 			broker := testkafka.Start(t, testkafka.WithVersion("4.4.0"), testkafka.WithProperty("share.coordinator.state.topic.replication.factor", "1"),

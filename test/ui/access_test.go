@@ -68,7 +68,7 @@ func TestLoginReturnsToRequestedPage(t *testing.T) {
 }
 
 // Any browser request outside the proxy's path prefix fails the test.
-func TestConsoleWorksBehindProxyWithPathPrefix(t *testing.T) {
+func TestConsoleLinksAndRequestsKeepProxysPathPrefix(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
 	w.produceGroup("GatewayTimeout", 2)

@@ -13,7 +13,7 @@ import (
 )
 
 // The other tests pass if the browser reports no error. This test proves that errors are reported.
-func TestBrowserErrorsAreReported(t *testing.T) {
+func TestHarnessCatchesScriptNetworkAndLayoutErrors(t *testing.T) {
 	t.Parallel()
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(other.Close)

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBareDurationMeansPastAsAgeAndFutureAsDelay(t *testing.T) {
+func TestAgeIsSubtractedFromNowAndDelayIsAddedToNow(t *testing.T) {
 	now := inBerlin(t, "2026-07-01T12:00:00Z")
 	for text, want := range map[string]struct{ age, delay time.Duration }{
 		"1w": {-7 * day, 7 * day}, "+1h": {-time.Hour, time.Hour}, "-1h": {-time.Hour, -time.Hour}, " in 2 hours ": {2 * time.Hour, 2 * time.Hour},

@@ -76,7 +76,7 @@ func TestIntegerParsingRejectsAmbiguousInput(t *testing.T) {
 	}
 }
 
-func TestEnumValueMatchesInAnyCaseAndBySynonym(t *testing.T) {
+func TestEnumSettingIgnoresLetterCaseAndAcceptsSynonyms(t *testing.T) {
 	for text, want := range map[string]string{
 		"SCRAM-SHA-512": "scram-sha-512", "scram_sha_512": "scram-sha-512", "Info\r": "info", "WARNING": "warn", "Loud": "Loud", "": "",
 	} {

@@ -23,7 +23,7 @@ func TestInvalidTraceLinkTemplateIsRejected(t *testing.T) {
 	}
 }
 
-func TestLinkRequiresValidTraceparent(t *testing.T) {
+func TestTraceURLIsBuiltOnlyFromValidTraceparentHeader(t *testing.T) {
 	want := &Link{ID: trace, URL: "https://traces.example/" + trace + "?span=" + span}
 	require.Equal(t, want, For(template, "traceparent", valid))
 	require.Equal(t, want, For(template, "traceparent", "01"+valid[2:]+"-more"))

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-func TestSleepHonoursContext(t *testing.T) {
+func TestSleepReturnsEarlyWhenContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -24,7 +24,7 @@ func TestSleepHonoursContext(t *testing.T) {
 	})
 }
 
-func TestResetToZeroFiresAtOnceWithoutUsingTimer(t *testing.T) {
+func TestTimerResetToZeroReturnsChannelThatIsAlreadyReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, timer := time.Now(), time.NewTimer(time.Hour)
 		<-wait.Reset(timer, time.Second)

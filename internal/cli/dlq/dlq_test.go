@@ -47,7 +47,7 @@ func argumentAfter(t *testing.T, in, text string) string {
 	return strings.Fields(rest)[0]
 }
 
-func TestGroupsSummaryCountsOnlyOpenErrorGroups(t *testing.T) {
+func TestSummaryLineLeavesOutResolvedErrorGroups(t *testing.T) {
 	groups := someGroups(time.Now())
 	groups[1].State, groups[1].Open, groups[1].Reason = deadletter.GroupResolved, 0, ""
 
@@ -57,7 +57,7 @@ func TestGroupsSummaryCountsOnlyOpenErrorGroups(t *testing.T) {
 	require.Contains(t, r.Stdout, "  delay-ms is <text>: want digits\n", "other frameworks give no reason")
 }
 
-func TestEmptyResultSuggestsListingGroups(t *testing.T) {
+func TestCommandMatchingNoDeadLetterSuggestsListingErrorGroups(t *testing.T) {
 	const help = "scheduler dlq groups --all --brokers a:1 lists all error groups"
 	for _, args := range []string{"list payments", "replay payments --yes", "replay payments --dry-run", "resolve payments --yes"} {
 		require.Contains(t, testcli.RequireOK(t, dlq(t, &fakeBackend{}, append(strings.Fields(args), "--brokers", "a:1")...)).Stdout, help, args)
@@ -66,7 +66,7 @@ func TestEmptyResultSuggestsListingGroups(t *testing.T) {
 	require.NotContains(t, testcli.RequireOK(t, dlq(t, closed, "replay", "payments-dlq", "--yes")).Stdout, "lists all error groups")
 }
 
-func TestGroupsTableFitsOneHundredColumns(t *testing.T) {
+func TestErrorGroupTableIsAtMost100CharactersWide(t *testing.T) {
 	groups := someGroups(time.Now())
 	groups[0].Pattern = strings.Repeat("a message that goes on and on ", 100)
 	groups[1].Pattern = strings.Repeat("x", 5000)
@@ -167,7 +167,7 @@ func TestAllCommandsShareFilterFlags(t *testing.T) {
 	}
 }
 
-func TestArgumentsSelectErrorGroupsRecordsOrTopics(t *testing.T) {
+func TestArgumentsAreParsedAsErrorGroupIDsOffsetsOrTopics(t *testing.T) {
 	for args, want := range map[string]deadletter.Filter{
 		"3F2A 9b1c07de":           {Groups: []deadletter.GroupID{"3f2a", "9b1c07de"}},
 		"a-dlq/0/1 a-dlq/1/2":     {Positions: []delay.Position{{Topic: "a-dlq", Offset: 1}, {Topic: "a-dlq", Partition: 1, Offset: 2}}},

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/offset"
 )
 
-func TestCopyFromOtherTopicDoesNotReplaceRecord(t *testing.T) {
+func TestCarriedCopyWithOtherTopicIDLeavesOriginalPending(t *testing.T) {
 	id := offset.TopicID{1}
 	for writtenTo, want := range map[offset.TopicID][]int64{id: nil, {2}: {4}} {
 		var u uncancelled[bool]

@@ -65,7 +65,7 @@ func TestRetentionCachePicksUpChangedRetention(t *testing.T) {
 	})
 }
 
-func TestUnreadableRetentionDegradesHealthWithCarry(t *testing.T) {
+func TestFailedRetentionLookupDegradesHealthIfCarryIsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, reported := carrying(t, scheduler.PartitionStatus{})
 		degraded := func(detail string) {

@@ -147,7 +147,7 @@ var changes = map[string]struct {
 	"sources, no member": {all(lose(status.Silent), nobody), Bad, "No scheduler is running", ""},
 }
 
-func TestHealthHeadlineForEachGroupState(t *testing.T) {
+func TestAllMembersDeriveSameHealthTitleAndSeverity(t *testing.T) {
 	for name, tc := range changes {
 		t.Run(name, func(t *testing.T) {
 			v := healthy()
@@ -226,7 +226,7 @@ func TestFetchErrorIsListedAsEffectOfKafkaOutage(t *testing.T) {
 	require.Equal(t, scheduler.DegradedFetch, got.Consequences[0].Reason)
 }
 
-func TestHealthProblemNamesAllAffectedMembersButLimitsDetails(t *testing.T) {
+func TestHealthProblemListsAllMembersButCapsItsDetailLines(t *testing.T) {
 	v := healthy()
 	for i := range 1000 {
 		v.Troubles = append(v.Troubles, status.Trouble{Member: []string{"a", "b"}[i/999], Reason: scheduler.DegradedFetch})
@@ -237,7 +237,7 @@ func TestHealthProblemNamesAllAffectedMembersButLimitsDetails(t *testing.T) {
 	require.Len(t, p.Parts, maxParts)
 }
 
-func TestUntrustedClientSeesNoPauseReasonOrError(t *testing.T) {
+func TestStatusHidesPauseReasonAndErrorsFromUntrustedCaller(t *testing.T) {
 	v := healthy()
 	pause(v)
 	for _, trusted := range []bool{false, true} {
@@ -270,7 +270,7 @@ func TestStatusTotalsCoverOnlyReportingMembers(t *testing.T) {
 	require.Nil(t, d.Totals)
 }
 
-func TestDescribeSelectsOneMemberByName(t *testing.T) {
+func TestStatusCanBeNarrowedToOneGroupMemberByName(t *testing.T) {
 	v := healthy()
 	d, err := Describe(v, "dlq", Observer{})
 	require.NoError(t, err)

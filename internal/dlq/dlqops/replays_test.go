@@ -12,7 +12,7 @@ import (
 
 // Most of this package is tested through HTTP, in deadletter/api and internal/console.
 
-func TestReplayErrorCacheIsBounded(t *testing.T) {
+func TestErrorsOfFailedReplaysTakeBoundedMemory(t *testing.T) {
 	var all replays
 	for n := range 3 * maxFailed {
 		s, err := all.perform(t.Context(), func(_ context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {

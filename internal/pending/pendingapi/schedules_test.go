@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestScheduleAPIReturnsExpectedStatusAndBodyForEachRequest(t *testing.T) {
+func TestScheduleEndpointsAnswerAsOpenAPISpecDescribes(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("orders-schedule", 1, spec.TopicSettings())
 	b.CreateTopic("orders-delay", 1, nil)

@@ -118,7 +118,7 @@ func TestAbortInterruptsTLSHandshake(t *testing.T) {
 	})
 }
 
-func TestTLSCloseNotifyIsDetected(t *testing.T) {
+func TestConnectionCountsAsClosedAfterTLSCloseNotify(t *testing.T) {
 	authority := testkafka.NewAuthority(t)
 	issued := authority.Issue(t, "broker")
 	pair, err := tls.X509KeyPair(issued.Cert, issued.Key)

@@ -105,7 +105,7 @@ func TestIdleFetchReportsHighWatermarkIfTransactionIsOpen(t *testing.T) {
 	require.False(t, p.unchanged(w, part, nil, now))
 }
 
-func TestFetchOptionsRejectTooShortIdleInterval(t *testing.T) {
+func TestIdlePollIntervalBelowThreeSecondsIsRejected(t *testing.T) {
 	o := Options{Options: connection.Options{Brokers: []string{"localhost:9092"}}, IdleInterval: time.Second}
 	require.ErrorContains(t, o.withDefaults().validate(), "IdleInterval is 1s, must be at least 3s")
 }

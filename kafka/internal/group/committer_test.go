@@ -367,7 +367,7 @@ func TestCommitRequestsKeepOrderAndNeverMixGenerations(t *testing.T) {
 	require.Empty(t, next())
 }
 
-func TestCommitErrorCodesAreClassified(t *testing.T) {
+func TestCommitErrorCodesMapToRetryFencedDeniedOrTooLarge(t *testing.T) {
 	want := map[sarama.KError]connection.CommitResult{
 		0: connection.CommitStored, 3: connection.CommitGone, 12: connection.CommitTooLarge, 22: connection.CommitFenced, 25: connection.CommitFenced, 27: connection.CommitFenced,
 		28: connection.CommitSplit, 29: connection.CommitDenied, 30: connection.CommitDenied, 82: connection.CommitFenced, 24: connection.CommitDenied,

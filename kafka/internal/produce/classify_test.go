@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/forward"
 )
 
-func TestProduceErrorsAreClassified(t *testing.T) {
+func TestProduceErrorDecidesIfBatchIsResentSplitOrFailed(t *testing.T) {
 	written := outcome{action: actionAck}
 	unsure := outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
 	election := outcome{action: actionResend, class: forward.Transient, stale: true}
@@ -78,7 +78,7 @@ func TestProduceErrorsAreClassified(t *testing.T) {
 }
 
 // A batch that may be written must never fail, so no error may be both final and ambiguous.
-func TestBatchThatMayBeWrittenIsNeverFailedOrSplit(t *testing.T) {
+func TestBatchThatBrokerMayHaveStoredIsNeverFailedOrSplit(t *testing.T) {
 	for code := sarama.KError(-1); code < 200; code++ {
 		v := classify(code)
 		if v.action == actionFail || v.action == actionSplit {

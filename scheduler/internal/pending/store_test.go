@@ -37,7 +37,7 @@ func TestRecordDeletedByKafkaDoesNotBlockLaterRecords(t *testing.T) {
 	require.Equal(t, map[int64]Reason{0: Lost, 1: Lost, 2: Delivered, 3: Delivered}, m.completed)
 }
 
-func TestRefetchedRecordWithOtherTargetOrDueTimeIsRejected(t *testing.T) {
+func TestRefetchIsRejectedIfTargetOrDueTimeDiffersFromIndex(t *testing.T) {
 	m := newModel(t, 1<<20)
 	m.KeepPayloadsUntil(0)
 	m.add("a", 250, 10)
@@ -49,7 +49,7 @@ func TestRefetchedRecordWithOtherTargetOrDueTimeIsRejected(t *testing.T) {
 	require.Equal(t, OK, m.Restore(w, rec, &m.requests[0], nil))
 }
 
-func TestStoreResetFreesAllMemory(t *testing.T) {
+func TestResettingPendingStoreReturnsAllMemoryToBudget(t *testing.T) {
 	m := newModel(t, 128<<10)
 	for i := range int64(1000) {
 		m.add("a", 10*i, 500)
