@@ -111,7 +111,7 @@ func TestMetricCountsLittleEndianDelayHeader(t *testing.T) {
 }
 
 // Commits with the extra marks for release 0.1.0 must restore the same state as other commits.
-func TestRetriesWithHeadersNewSinceV010AreSentOnceOverRestarts(t *testing.T) {
+func TestRetryHeadersThatFirstReleaseMisreadsCauseNoDuplicates(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 10*time.Second)
 		w.failAt(0, header("delay-ms", "3600000")) // pins the watermark
