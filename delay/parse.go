@@ -289,10 +289,10 @@ func (f *fields) collect(headers []Header, keepsNulls bool) {
 			continue // delay-hops neither requests a delay nor reports a failure, so it does not set f.native
 		case HeaderRetryExcused:
 			f.excused = h
-			continue // does not set f.native: only the scheduler writes this header
+			continue // The scheduler adds this header, so it does not show that a producer asked for a delay or retry.
 		case HeaderDelayDeadline:
 			f.deadline = h
-			continue // does not set f.native: only the scheduler writes this header
+			continue // The scheduler adds this header, so it does not show that a producer asked for a delay or retry.
 		case HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
 			HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 		default:

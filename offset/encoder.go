@@ -10,7 +10,7 @@ type Encoded struct {
 	Offset   int64 // the watermark
 	Metadata string
 	// Dropped is an upper bound on the completed records that did not fit in Metadata, and would be sent again after a restart.
-	// It can be too high, because it also counts offsets without a record and unread offsets that may be pending.
+	// It can be too high, because it counts whole ranges of offsets, in which some have no record or were not read yet.
 	Dropped int64
 	// Crowded is true if so many lanes lag behind that the commit cannot store a separate due-time cutoff for each. It then
 	// lists the pending records of the remaining lanes by offset, which takes more space.

@@ -19,7 +19,7 @@ import (
 
 const (
 	readingsTag     = 0x72656164 // must be even, because the lowest bit says whether names are per-key
-	readingsVersion = 0x81       // must differ from every pointerVersion, which starts a segment that links to the progress topic
+	readingsVersion = 0x81       // first byte of this part of the metadata; the link to the progress topic starts with another (pointerVersion)
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// transactorInTrouble runs the transaction cases of TestProducerSurvivesBrokerOutages, on that test's cluster.
+// transactorInTrouble runs the transaction cases of TestProducerResumesWritingAfterBrokerAndNetworkFaults, on that test's cluster.
 func transactorInTrouble(t *testing.T, b proxied) {
 	t.Run("an answer that is lost after the commit", func(t *testing.T) { commitUnanswered(t, b) })
 	t.Run("a transaction that took too long", func(t *testing.T) { tookTooLong(t, b) })
