@@ -94,8 +94,8 @@ func (w *world) startKafka(image string) testcontainers.Container {
 			NetworkAliases: map[string][]string{w.network: {"kafka"}},
 			ExposedPorts:   []string{"9092/tcp"},
 			HostConfigModifier: func(h *container.HostConfig) {
-				// Other tests build images meanwhile, and an fsync behind their writes stalls the broker for seconds.
-				h.Tmpfs = map[string]string{"/var/lib/kafka/data": "mode=1777"}
+				// Other tests build images meanwhile, and an fsync behind their writes can stall the broker for seconds.
+				h.Tmpfs = map[string]string{"/var/lib/kafka/data": "uid=1000"}
 				h.PortBindings = dockernet.PortMap{dockernet.MustParsePort("9092/tcp"): []dockernet.PortBinding{{HostPort: port}}}
 			},
 			Env: map[string]string{
