@@ -242,7 +242,7 @@ func TestScheduleListTakesLastRunTimeFromOffsetCommit(t *testing.T) {
 
 const sampleFile = "topic: orders-schedule\nschedules:\n  - name: 007\n    cron: \"*/5 * * * *\"\n    start: 2030-01-01\n    value: |\n      grüß\n"
 
-func TestScheduleFileMayHaveBOMOrBeUTF16(t *testing.T) {
+func TestScheduleFileMayHaveByteOrderMark(t *testing.T) {
 	wide := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune(sampleFile)) {
 		wide = append(wide, byte(u), byte(u>>8))
