@@ -197,9 +197,18 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	}
 	if !p.out.silent {
 		flying := p.flying
-		time.AfterFunc(wait, func() { p.end(flying, entries, outcome) })
+		afterFunc(wait, func() { p.end(flying, entries, outcome) })
 	}
 	return len(entries)
+}
+
+// afterFunc is time.AfterFunc, but arms no timer with zero, which can crash the race detector (see wait.Reset).
+func afterFunc(d time.Duration, f func()) {
+	if d <= 0 {
+		go f()
+		return
+	}
+	time.AfterFunc(d, f)
 }
 
 // delivered is called under the lock of out.

@@ -102,7 +102,7 @@ func (m *workloadModel) restart(clean bool) {
 func (m *workloadModel) failProgressTopic() {
 	m.progress.change(func() { m.progress.lands = m.r.IntN(2) == 0 })
 	m.progress.fail([]error{nil, errNoLeader}[m.r.IntN(2)], errNoLeader)
-	time.AfterFunc(m.millis(8000), func() { m.progress.fail(nil, nil) })
+	afterFunc(m.millis(8000), func() { m.progress.fail(nil, nil) })
 }
 
 func (m *workloadModel) disturb() {

@@ -82,7 +82,7 @@ func (p *provider) arrive(target string, e bucket.Entry) {
 		p.tally.paid[string(out.Headers[0].Value)]++
 		return
 	}
-	time.AfterFunc(p.answers, func() { p.w.topic.put(out.Headers...) })
+	afterFunc(p.answers, func() { p.w.topic.put(out.Headers...) })
 }
 
 // pay generates traffic for d: two payments a second, which fail while the provider is down, and one mail a second,
