@@ -248,6 +248,7 @@ func TestFailingTargetDoesNotRecoverIfProbeFails(t *testing.T) {
 				w.f.Acks([]Ack{ack})
 				w.answer(trial[1:], errAborted)
 				pass(time.Second)
+				synctest.Wait() // Lane maintenance runs at this instant too, and may end the isolation between Apart and Send.
 				require.Equal(t, "half-open", w.lane("orders").State)
 				for _, o := range drain(p) {
 					require.Equal(t, delay.Returned, o)
