@@ -26,20 +26,22 @@ final class DecodingConsumer implements InvocationHandler {
     private final Subscription subscription;
     private final Deserializer<Object> keys;
     private final Deserializer<Object> values;
+    private final PollBudget budget;
 
-    private DecodingConsumer(
-            Consumer<Object, Object> raw, Subscription subscription, Deserializer<Object> keys, Deserializer<Object> values) {
+    private DecodingConsumer(Consumer<Object, Object> raw, Subscription subscription,
+            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget) {
         this.raw = raw;
         this.subscription = subscription;
         this.keys = keys;
         this.values = values;
+        this.budget = budget;
     }
 
     @SuppressWarnings("unchecked")
-    static Consumer<Object, Object> wrap(
-            Consumer<Object, Object> raw, Subscription subscription, Deserializer<Object> keys, Deserializer<Object> values) {
-        return (Consumer<Object, Object>) Proxy.newProxyInstance(
-                Consumer.class.getClassLoader(), new Class<?>[] {Consumer.class}, new DecodingConsumer(raw, subscription, keys, values));
+    static Consumer<Object, Object> wrap(Consumer<Object, Object> raw, Subscription subscription,
+            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget) {
+        return (Consumer<Object, Object>) Proxy.newProxyInstance(Consumer.class.getClassLoader(), new Class<?>[] {Consumer.class},
+                new DecodingConsumer(raw, subscription, keys, values, budget));
     }
 
     @Override
@@ -67,11 +69,12 @@ final class DecodingConsumer implements InvocationHandler {
     }
 
     private ConsumerRecords<?, ?> decode(ConsumerRecords<byte[], byte[]> records) {
-        // The container polls while it is paused on a record that is not yet republished, and that record must be kept.
+        Polled polled = Polled.current();
+        polled.restart(budget);
+        // The container polls while it is paused on a record that is deferred or not yet republished, and that record must be kept.
         if (records.isEmpty()) {
             return records;
         }
-        Polled polled = Polled.current();
         polled.clear();
         List<ConsumerRecord<?, ?>> decoded = new ArrayList<>(records.count());
         records.forEach(record -> decoded.add(decode(polled.add(record))));

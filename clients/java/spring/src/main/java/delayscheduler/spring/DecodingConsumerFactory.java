@@ -47,8 +47,8 @@ final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
         var raw = new DefaultKafkaConsumerFactory<Object, Object>(settings, bytes(), bytes());
         raw.setBeanName("scheduledRetry");
         original.getListeners().forEach(raw::addListener);
-        Consumer<Object, Object> consumer =
-                DecodingConsumer.wrap(raw.createConsumer(group, clientIdPrefix, clientIdSuffix), subscription, keys, values);
+        Consumer<Object, Object> consumer = DecodingConsumer.wrap(raw.createConsumer(group, clientIdPrefix, clientIdSuffix),
+                subscription, keys, values, new PollBudget(settings, System::nanoTime));
         for (ConsumerPostProcessor<Object, Object> processor : original.getPostProcessors()) {
             consumer = processor.apply(consumer);
         }

@@ -8,6 +8,7 @@ final class Delivery {
     private FailedWrite write;
     private Verdict verdict;
     private boolean done;
+    private boolean isolated;
 
     Delivery(ConsumerRecord<byte[], byte[]> original) {
         this.original = original;
@@ -23,6 +24,15 @@ final class Delivery {
 
     boolean isFailed() {
         return !done && verdict != null;
+    }
+
+    /** Records that its batch failed as a whole. It is then tried alone, also after a poll, so a slow batch is not repeated. */
+    void isolate() {
+        isolated = true;
+    }
+
+    boolean isIsolated() {
+        return isolated;
     }
 
     /** Records that the listener succeeded, or that Kafka acknowledged the retry or dead letter. */

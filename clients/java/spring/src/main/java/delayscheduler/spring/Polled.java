@@ -28,6 +28,8 @@ final class Polled {
     private final Map<Position, Delivery> deliveries = new HashMap<>();
     private final QuickRetry quickRetry = new QuickRetry(System.nanoTime());
     private Iterable<Header> handling = List.of();
+    private List<Delivery> deferred = List.of();
+    private PollBudget budget;
     private boolean listenerThrew;
 
     static Polled current() {
@@ -59,6 +61,25 @@ final class Polled {
 
     void clear() {
         deliveries.clear();
+        deferred = List.of();
+    }
+
+    void restart(PollBudget budget) {
+        this.budget = budget;
+        budget.restart();
+    }
+
+    PollBudget budget() {
+        return budget;
+    }
+
+    /** Sets the records that wait for the next poll. Other new records were dropped by an interceptor, and may be committed. */
+    void defer(List<? extends ConsumerRecord<?, ?>> records) {
+        deferred = records.stream().map(this::get).toList();
+    }
+
+    boolean isDeferred(Delivery delivery) {
+        return delivery.isNew() && deferred.contains(delivery);
     }
 
     Delivery add(ConsumerRecord<byte[], byte[]> record) {

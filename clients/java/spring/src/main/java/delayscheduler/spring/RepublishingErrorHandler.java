@@ -14,7 +14,7 @@ import org.springframework.kafka.listener.MessageListenerContainer;
 
 /**
  * Republishes failed records. It hands a record that Kafka has not acknowledged back to the container, which then commits
- * nothing from that record on, polls to stay in the group, and presents the record again.
+ * nothing from that record on, polls to stay in the group, and presents the record again. It does the same with a deferred record.
  */
 record RepublishingErrorHandler(Classifier classifier, Republisher republisher) implements CommonErrorHandler {
     private static final LogAccessor LOG = new LogAccessor(RepublishingErrorHandler.class);
@@ -41,7 +41,11 @@ record RepublishingErrorHandler(Classifier classifier, Republisher republisher) 
                 judge(error, records.stream().map(polled::get).toList());
             }
             long deadline = Republisher.deadline();
-            while (next < records.size() && republisher.finish(polled.get(records.get(next)), deadline)) {
+            while (next < records.size()) {
+                Delivery delivery = polled.get(records.get(next));
+                if (polled.isDeferred(delivery) || !republisher.finish(delivery, deadline)) {
+                    break;
+                }
                 next++;
             }
         } catch (RuntimeException e) {

@@ -1,6 +1,7 @@
 package delayscheduler.spring;
 
 import delayscheduler.Failure;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.kafka.clients.consumer.Consumer;
@@ -9,11 +10,12 @@ import org.apache.kafka.common.header.Header;
 import org.springframework.kafka.listener.BatchAcknowledgingConsumerAwareMessageListener;
 import org.springframework.kafka.listener.BatchListenerFailedException;
 import org.springframework.kafka.listener.BatchMessageListener;
+import org.springframework.kafka.listener.ListenerExecutionFailedException;
 import org.springframework.kafka.listener.adapter.FilteringBatchMessageListenerAdapter;
 import org.springframework.kafka.support.Acknowledgment;
 import org.springframework.kafka.support.KafkaUtils;
 
-/** Calls a batch listener until each record is done or failed, and throws if any must be republished. */
+/** Calls a batch listener until each record is done or failed, or a poll is due. It throws unless all are done. */
 final class RetryingBatchListener extends RetryingListener implements BatchAcknowledgingConsumerAwareMessageListener<Object, Object> {
     private final BatchMessageListener<Object, Object> delegate;
 
@@ -31,7 +33,11 @@ final class RetryingBatchListener extends RetryingListener implements BatchAckno
         List<ConsumerRecord<Object, Object>> rest = fresh;
         while (!rest.isEmpty()) {
             rest = rest.subList(handle(rest, consumer), rest.size());
+            if (!polled.budget().allowsCallAfter(Duration.ZERO)) { // Checked after the call, so that each poll makes progress.
+                break;
+            }
         }
+        polled.defer(rest);
         // A batch converter gives the listener null for a record that it cannot convert, and only leaves a header.
         for (int i = 0; i < fresh.size(); i++) {
             ConsumerRecord<Object, Object> record = fresh.get(i);
@@ -44,15 +50,19 @@ final class RetryingBatchListener extends RetryingListener implements BatchAckno
         if (failed != null) {
             throw report(failed);
         }
+        if (!rest.isEmpty()) { // The container would commit them if this returned.
+            polled.listenerThrows();
+            throw new ListenerExecutionFailedException(rest.size() + " records of a failed batch wait for the next poll");
+        }
     }
 
     private static Header errorHeader(ConsumerRecord<?, ?> record) {
         return record.headers().lastHeader(KafkaUtils.VALUE_DESERIALIZER_EXCEPTION_HEADER);
     }
 
-    /** Returns how many records at the start of the batch are now done or failed, at least one. */
+    /** Returns how many records at the start of the batch are now done or failed. If none is, all are now isolated. */
     private int handle(List<ConsumerRecord<Object, Object>> batch, Consumer<?, ?> consumer) {
-        if (batch.size() == 1) {
+        if (batch.size() == 1 || Polled.current().get(batch.get(0)).isIsolated()) {
             alone(batch.get(0), null, consumer);
             return 1;
         }
@@ -65,8 +75,8 @@ final class RetryingBatchListener extends RetryingListener implements BatchAckno
             // The position of a failure says nothing about the other records if the batch was filtered or reordered.
             int index = given.equals(batch) && !(delegate instanceof FilteringBatchMessageListenerAdapter) ? failedIndex(e, batch) : -1;
             if (index < 0) {
-                batch.forEach(record -> alone(record, null, consumer));
-                return batch.size();
+                batch.forEach(record -> Polled.current().get(record).isolate());
+                return 0;
             }
             finish(batch.subList(0, index));
             alone(batch.get(index), e, consumer);

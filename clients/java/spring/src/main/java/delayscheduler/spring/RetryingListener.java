@@ -27,7 +27,7 @@ abstract class RetryingListener implements ConsumerSeekAware {
         RuntimeException error = earlier == null ? run(delivery, call) : earlier;
         for (int calls = 1; error != null; calls++) {
             Verdict verdict = classifier.classify(error);
-            if (!verdict.isTemporary() || expiresInPause(delivery)
+            if (!verdict.isTemporary() || expiresInPause(delivery) || !polled.budget().allowsCallAfter(policy.pause())
                     || !polled.quickRetry().allows(policy, calls, System.nanoTime()) || !pause()) {
                 delivery.fail(verdict);
                 return;
