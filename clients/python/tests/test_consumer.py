@@ -114,6 +114,30 @@ def test_stop_republishes_waiting_record(kafka):
     assert (kafka.stored, kafka.outcomes()) == ({0: 2}, [(b"a", RETRY, None)])
 
 
+@pytest.mark.parametrize("end", ["stop", "revoke"])
+@pytest.mark.parametrize(
+    ("values", "stored", "written"),
+    [([b"1", b"2"], {}, []), ([b"1", b"x", b"2"], {0: 2}, [b"x", b"1"])],
+    ids=["none finished", "before a dead letter"],
+)
+def test_untried_records_keep_their_retries(kafka, end, values, stored, written):
+    def handle(records):
+        if len(records) == 1:
+            return
+        if end == "stop":
+            kafka.stop()
+        else:
+            kafka.sleep(1)  # The next poll is due.
+            kafka.script.append(kafka.revoke)
+        raise TimeoutError
+
+    kafka.add(b"3", partition=1)
+    kafka.add(*values)
+    kafka.run(consumer(value_deserializer=lambda data, _: int(data)), handle, size=10)
+    assert [record["value"] for record in kafka.written] == written
+    assert kafka.stored == stored | ({1: 1} if end == "revoke" else {})
+
+
 def test_too_large_becomes_pointer(kafka):
     kafka.refuse = lambda record: KafkaError.MSG_SIZE_TOO_LARGE if record["value"] else None
     kafka.add(b"down")

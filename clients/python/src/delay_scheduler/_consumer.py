@@ -185,7 +185,8 @@ class RetryConsumer(Generic[K, V]):
 
     def _drain(self) -> None:
         # A record that waits for its retry in place would keep the finished ones behind it from being committed.
-        for task in self._reader.waiting():
+        # Other waiting records stay uncommitted, and use up no retry.
+        for task in self._reader.blocking():
             self._republish(task)
         self._outbox.wait(self._drain_timeout)
         self._reader.store()

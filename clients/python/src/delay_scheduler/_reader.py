@@ -61,6 +61,11 @@ class Reader:
         """Return the records that need an attempt, in order."""
         return [task for task in self._tasks if not task.succeeded and task.write is None]
 
+    def blocking(self) -> list[Task]:
+        """Return the waiting records that come before a handled or republished record of their partition."""
+        last = {task.partition: task.raw.offset for task in self._tasks if task.succeeded or task.write}
+        return [task for task in self.waiting() if task.raw.offset < last.get(task.partition, -1)]
+
     def poll(self, size: int) -> None:
         """Read up to size records. While earlier ones are unfinished, poll only to stay in the group."""
         if not self._tasks:
