@@ -73,8 +73,14 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 	}
 	t, parser, omitted := &topic{name: info.Name}, &spec.Parser{}, 0
 	for i := range int32(len(bounds)) {
-		p := &partition{versions: map[string]*version{}, end: bounds[i].Stable, quota: spec.Quota{MaxCount: s.limits.MaxCount, MaxBytes: int64(s.limits.MaxBytes)}}
-		t.partitions = append(t.partitions, p)
+		t.partitions = append(t.partitions, &partition{versions: map[string]*version{}, end: bounds[i].Stable})
+	}
+	s.readSettings(ctx, t)
+	s.readProgress(ctx, t, info.ID.String())
+	for i := range int32(len(bounds)) {
+		p := t.partitions[i]
+		p.quota = spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.Progress{}).Refusals)
+		p.quota.Truncate(p.end)
 		err := s.read(ctx, t.name, i, bounds[i].Start, p.end, func(rec *delay.Record) {
 			name := string(rec.Key)
 			switch v := p.apply(parser, i, rec); {
@@ -93,8 +99,6 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 	if omitted > 0 {
 		t.warnf("%d more invalid records are not listed: see its dead letters", omitted)
 	}
-	s.readSettings(ctx, t)
-	s.readProgress(ctx, t, info.ID.String())
 	return t, context.Cause(ctx)
 }
 
@@ -115,7 +119,7 @@ func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *
 	v := &version{partition: index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods}
 	v.Definition, v.timing, v.problem = parser.Parse(rec)
 	if v.size = v.Size(); v.problem == nil {
-		v.problem = p.quota.Admit(v.size)
+		v.problem = p.quota.Admit(rec.Offset, v.size)
 	}
 	if v.Value, v.Headers = nil, nil; v.problem != nil {
 		v.timing = nil

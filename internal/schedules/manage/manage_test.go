@@ -217,7 +217,7 @@ func TestScheduleListIsPagedFilteredAndMasked(t *testing.T) {
 
 func TestPausedScheduleShowsItsLastRunBeforeThePause(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
-	p := &partition{versions: map[string]*version{}, quota: spec.Quota{MaxCount: 1, MaxBytes: 100}}
+	p := &partition{versions: map[string]*version{}, quota: spec.NewQuota(1, 100, spec.Refusals{})}
 	d := spec.Definition{Name: "a", Target: "orders", Every: time.Hour}
 	var v *version
 	for _, at := range []int64{hour / 2, 6*hour + 1} {

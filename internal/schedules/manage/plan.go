@@ -196,7 +196,7 @@ func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Ou
 		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
 	}
 	rec := recordOf(out)
-	rec.Timestamp = p.now
+	rec.Timestamp, rec.Offset = p.now, p.topic.partitions[old.partition].end
 	v := p.topic.partitions[old.partition].apply(&p.parser, old.partition, rec)
 	if v.problem != nil {
 		return v.problem

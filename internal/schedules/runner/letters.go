@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/schedules/spec"
 )
 
 const (
@@ -28,8 +29,8 @@ type letter struct {
 	message delay.Message
 	why     delay.Refusal
 	offset  int64 // the offset of the schedule's record in the schedule topic
-	run     bool
-	pointer bool // write only the position of the schedule's record, without the payload
+	run     bool  // message is the finished dead letter of a run
+	pointer bool  // write only the position of the schedule's record, without the payload
 }
 
 // letters queues a partition's dead letters separately from its runs, so that a failing dead-letter topic stops no schedule.
@@ -41,6 +42,16 @@ type letters struct {
 	// queue is empty, the log is read again to find the records that were left out.
 	overflow int64
 	retryAt  time.Time
+	// refusedBefore lists the records that the partition's previous owner found over a limit. It is set only during
+	// the first read of the log.
+	refusedBefore *spec.Refusals
+}
+
+// written reports whether a refused schedule record has been dead-lettered before. An old record has not if it is over a
+// limit for the first time, as after the limit was lowered.
+func (l *letters) written(offset int64, why *delay.Refusal) bool {
+	newlyOver := why.Reason == delay.ReasonScheduleLimit && l.refusedBefore != nil && !l.refusedBefore.Contains(offset)
+	return offset < l.from && !newlyOver
 }
 
 func (l *letters) add(rec *delay.Record, one letter) {
@@ -59,19 +70,54 @@ func (l *letters) doneBelow(position int64) int64 {
 	if i := slices.IndexFunc(l.waiting, func(one letter) bool { return !one.run }); i >= 0 {
 		return l.waiting[i].offset
 	}
-	return max(l.from, min(position, l.overflow))
+	return min(max(l.from, position), l.overflow)
 }
 
-// rejectRun dead-letters a run that the source topic has rejected permanently. The dead letter has the position of the
+// deadLetterRejected returns the records to write after an attempt to write runs has failed. It replaces each rejected run with its
+// dead letter, so that the commit never passes a run that is in neither topic. While the dead-letter topic fails, the dead letters
+// are queued instead.
+func (p *partition) deadLetterRejected(ctx context.Context, again, rejected []delay.Outgoing) (next []delay.Outgoing) {
+	usable := len(rejected) > 0 && !time.Now().Before(p.letters.retryAt) && p.resolveDeadLetters(ctx) == nil
+	for _, r := range slices.Concat(again, rejected) {
+		t, queue := r.Tag.(*ticket), false
+		switch {
+		case r.Topic != p.source:
+			queue = t.err.Class != forward.Aborted
+		case isPermanent(t.err):
+			r, queue = p.runLetter(&r), !usable
+		}
+		if queue {
+			p.letters.add(&delay.Record{Key: r.Key, Headers: r.Headers}, letter{offset: t.offset, run: true, pointer: true})
+		} else {
+			next = append(next, r)
+		}
+	}
+	return next
+}
+
+// runLetter returns the dead letter of a run that the source topic has rejected permanently. It has the position of the
 // schedule's record but no value. With a value, a dead-letter replay would write the run into the schedule topic.
-func (p *partition) rejectRun(run *delay.Outgoing) {
+func (p *partition) runLetter(run *delay.Outgoing) delay.Outgoing {
 	t := run.Tag.(*ticket)
 	why := delay.Refusal{Reason: delay.ReasonTargetRefused, Detail: p.source + " rejects the run: " + t.err.Error()}
 	if t.err.Class == forward.TooLarge {
 		why.Reason = delay.ReasonRecordTooLarge
 	}
 	p.log.Error("the source rejects a run", zap.Int64("version_offset", t.offset), zap.Int64("due", t.due), zap.Error(t.err))
-	p.letters.add(&delay.Record{Key: run.Key, Value: run.Value, Headers: run.Headers}, letter{why: why, offset: t.offset, run: true, pointer: true})
+	message := delay.Pack(&delay.Record{Key: run.Key, Value: run.Value, Headers: run.Headers}, nil, nil)
+	out := message.Pointer(delay.Origin{Topic: p.topic, Partition: p.id, Offset: t.offset}, p.rules.DeadLetter(p.source), why, p.now())
+	out.Tag = &ticket{offset: t.offset}
+	return out
+}
+
+// resolveDeadLetters returns why the dead-letter topic cannot be written, or nil.
+func (p *partition) resolveDeadLetters(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	if err := p.producer.Resolve(ctx, p.rules.DeadLetter(p.source)); err != nil {
+		return err
+	}
+	return nil
 }
 
 // sendLetters tries to write the waiting dead letters. It returns an error only if the consumer group's generation
@@ -82,12 +128,7 @@ func (p *partition) sendLetters(ctx context.Context) error {
 		return nil
 	}
 	topic := p.rules.DeadLetter(p.source)
-	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	var err error
-	if refused := p.producer.Resolve(resolving, topic); refused != nil {
-		err = refused
-	}
+	err := p.resolveDeadLetters(ctx)
 	for err == nil && len(l.waiting) > 0 {
 		err = p.attemptLetters(ctx, topic)
 	}
@@ -109,14 +150,18 @@ func (p *partition) attemptLetters(ctx context.Context, topic string) error {
 	records := make([]delay.Outgoing, len(l.waiting))
 	for i, one := range l.waiting {
 		at := delay.Origin{Topic: p.topic, Partition: p.id, Offset: one.offset}
-		if one.pointer {
+		switch {
+		case one.run:
+			rec := one.message.Record()
+			records[i] = delay.Outgoing{Topic: topic, Key: rec.Key, Headers: rec.Headers}
+		case one.pointer:
 			records[i] = one.message.Pointer(at, topic, one.why, p.now())
-		} else {
+		default:
 			records[i] = one.message.DeadLetter(p.rules, at, topic, one.why, p.now(), nil)
 		}
 		records[i].Tag = &ticket{}
 	}
-	_, rejected, err := p.send(ctx, topic, records, (&letters{from: l.from, overflow: l.overflow}).doneBelow(p.position))
+	_, rejected, err := p.send(ctx, records, (&letters{from: l.from, overflow: l.overflow}).doneBelow(p.position))
 	if err != nil && ended(ctx, err) {
 		return err
 	}

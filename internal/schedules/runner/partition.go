@@ -56,7 +56,7 @@ type partition struct {
 // continues reports whether a new assignment of the partition can reuse the schedules in memory. It can if the assignment's
 // commit matches the progress in memory.
 func (p *partition) continues(c scheduler.Claim) bool {
-	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.table.progress.Encode()
+	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.table.checkpoint().Encode()
 }
 
 // run reads the partition's schedules and writes their runs, until stop is closed or the consumer group's generation ends.
@@ -67,7 +67,7 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 		err = p.loop(ctx)
 		p.stream.Close()
 		if errors.Is(err, errReload) {
-			p.reset(p.table.progress, p.letters.doneBelow(p.position))
+			p.reset(*p.table.checkpoint(), p.letters.doneBelow(p.position))
 			err = nil
 		}
 	}
@@ -90,6 +90,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 	if progress != nil {
 		p.committed = c.Committed
 		p.reset(*progress, c.Committed)
+		p.letters.refusedBefore = new(p.table.quota.Refusals())
 		return nil
 	}
 	now, level := p.now(), zap.WarnLevel
@@ -157,7 +158,7 @@ func (p *partition) round(ctx context.Context) error {
 		p.status.fail(err)
 		return nil
 	}
-	p.letters.from = min(p.letters.from, end) // The log may have been truncated below the commit.
+	p.truncate(max(end, p.position)) // The log may have been truncated below the commit.
 	for p.position < end {
 		if _, err := p.read(ctx, nil); err != nil {
 			return err
@@ -172,10 +173,21 @@ func (p *partition) round(ctx context.Context) error {
 	if p.letters.overflow != never && len(p.letters.waiting) == 0 {
 		return errReload
 	}
+	if written := p.table.progress.Time; written-lead-now > p.config.Clock.MaxSkew.Milliseconds() {
+		p.status.fail(fmt.Errorf("runs are committed up to %s, which is ahead of this machine's clock: set the clock, or, if it is right, stop all members and delete the group %s",
+			time.UnixMilli(written).UTC().Format(time.RFC3339), p.config.ScheduleGroup()))
+		return nil
+	}
 	p.status.update(func(s *state) {
 		s.busySince, s.err, s.next = time.Time{}, nil, p.table.next()
 	})
 	return nil
+}
+
+// truncate forgets which records from the offset end on were refused or dead-lettered.
+func (p *partition) truncate(end int64) {
+	p.letters.from = min(p.letters.from, end)
+	p.table.quota.Truncate(end)
 }
 
 func (p *partition) logEnd(ctx context.Context) (int64, error) {
@@ -219,7 +231,8 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 	switch {
 	case b.Truncated:
 		p.log.Warn("the log was truncated: reading it again", zap.Int64("offset", b.Next))
-		p.position, p.letters.from = b.Next, min(p.letters.from, b.Next)
+		p.position = b.Next
+		p.truncate(b.Next)
 		return errReload
 	case b.Err != nil:
 		p.status.fail(fmt.Errorf("read the schedules: %w", b.Err))
@@ -232,7 +245,7 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 	for i := range b.Records {
 		rec := &b.Records[i]
 		from = min(rec.Timestamp, now+lead) // Cap the timestamp, so that a fast broker clock cannot delay a change or deletion.
-		if why := p.table.apply(rec, from); why != nil && rec.Offset >= p.letters.from {
+		if why := p.table.apply(rec, from); why != nil && !p.letters.written(rec.Offset, why) {
 			p.metrics.invalid.Inc()
 			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(why))
 			p.letters.add(rec, letter{why: *why, offset: rec.Offset})

@@ -32,6 +32,7 @@ type fixture struct {
 	name   string
 	config *config.Config
 	runner *Runner
+	skew   time.Duration // how far the clock of the next runner is ahead
 }
 
 func eachDelivery(t *testing.T, test func(*fixture)) {
@@ -54,7 +55,8 @@ func (f *fixture) start() (stop func()) {
 	sources, err := setup.NewSources(f.config)
 	require.NoError(f, err)
 	log, closers := zaptest.NewLogger(f, zaptest.Level(zap.WarnLevel)), &lifecycle.Closers{}
-	f.runner, err = New(f.config, setup.Cluster(f.config, log), sources, time.Now, closers, log)
+	skew := f.skew
+	f.runner, err = New(f.config, setup.Cluster(f.config, log), sources, func() time.Time { return time.Now().Add(skew) }, closers, log)
 	require.NoError(f, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -226,5 +228,21 @@ func TestInvalidSchedulesTooManyToBufferAllReachDLQ(t *testing.T) {
 		f.broker.CreateTopic(f.name+"-dlq", 1, nil)
 		require.Len(f, f.await("-dlq", keyIs(strconv.Itoa(n-1))), n)
 		f.awaitRun("good")
+	})
+}
+
+func TestCommitAheadOfTheClockIsReportedAsDegraded(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		f.broker.CreateTopic(f.name+"-delay", 1, nil)
+		f.set(0, "tick", "", "1s")
+		f.skew = 24 * time.Hour
+		stop := f.start()
+		f.awaitRun("tick")
+		stop()
+
+		f.skew = 0
+		f.start()
+		f.awaitTrouble(ReasonRunner, "ahead of this machine's clock")
 	})
 }

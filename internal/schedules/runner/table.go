@@ -78,9 +78,16 @@ type counts struct{ valid, paused, invalid, overLimit int }
 func newTable(limits config.Schedules, source string, progress spec.Progress) *table {
 	return &table{
 		limits: limits, source: source, progress: progress,
-		quota:   spec.Quota{MaxCount: limits.MaxCount, MaxBytes: int64(limits.MaxBytes)},
+		quota:   spec.NewQuota(limits.MaxCount, int64(limits.MaxBytes), progress.Refusals),
 		entries: map[string]*entry{}, replaced: map[*entry][]segment{}, refused: map[uint64]bool{},
 	}
+}
+
+// checkpoint returns the progress to commit.
+func (t *table) checkpoint() *spec.Progress {
+	p := t.progress
+	p.Refusals = t.quota.Refusals()
+	return &p
 }
 
 // apply updates the table with the next record of the schedule topic's partition. The record affects only runs scheduled after the
@@ -127,7 +134,7 @@ func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 	d, timing, err := t.parser.Parse(rec)
 	valid, reason := err == nil, delay.ReasonMalformedHeader
 	if valid {
-		err, reason = t.quota.Admit(d.Size()), delay.ReasonScheduleLimit
+		err, reason = t.quota.Admit(rec.Offset, d.Size()), delay.ReasonScheduleLimit
 	}
 	if err != nil {
 		if len(rec.Key) > 0 && len(t.refused) < t.limits.MaxCount {

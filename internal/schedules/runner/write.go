@@ -49,9 +49,9 @@ func acknowledge(all []forward.Ack) {
 	}
 }
 
-// send makes one attempt to write records to a topic and to commit. The commit has the given offset of the schedule topic, and says
+// send makes one attempt to write records and to commit. The commit has the given offset of the schedule topic, and says
 // which runs are written. After an error, send returns the unwritten records: those to try again, and those rejected for good.
-func (p *partition) send(ctx context.Context, topic string, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
+func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset int64) (again, rejected []delay.Outgoing, err error) {
 	waiting := &acks{done: make(chan struct{})}
 	waiting.pending.Store(int64(len(records)))
 	for i := range records {
@@ -60,14 +60,14 @@ func (p *partition) send(ctx context.Context, topic string, records []delay.Outg
 	}
 	result := make(chan error, 1)
 	commit := scheduler.Commit{
-		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.table.progress.Encode(),
+		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.table.checkpoint().Encode(),
 		Done: func(err error) { result <- err },
 	}
 	if transactor, ok := p.session.(scheduler.Transactor); ok {
 		transactor.Transact(commit, records)
 	} else {
 		if len(records) > 0 {
-			p.producer.Produce(topic, records)
+			p.produce(records)
 			select {
 			case <-waiting.done:
 			case <-ctx.Done():
@@ -90,6 +90,18 @@ func (p *partition) send(ctx context.Context, topic string, records []delay.Outg
 	}
 	again, rejected, _ = failures(records)
 	return again, rejected, err
+}
+
+// produce passes records to the producer, with one call for consecutive records of the same topic.
+func (p *partition) produce(records []delay.Outgoing) {
+	for len(records) > 0 {
+		n := 1
+		for n < len(records) && records[n].Topic == records[0].Topic {
+			n++
+		}
+		p.producer.Produce(records[0].Topic, records[:n])
+		records = records[n:]
+	}
 }
 
 // failures returns the records that were not written, and the first one's error.
@@ -121,17 +133,14 @@ func ended(ctx context.Context, err error) bool {
 func (p *partition) write(ctx context.Context, b batch) error {
 	records := b.runs
 	for backoff := minBackoff; ; {
-		again, rejected, err := p.send(ctx, p.source, records, p.letters.doneBelow(p.position))
+		again, rejected, err := p.send(ctx, records, p.letters.doneBelow(p.position))
 		if err != nil && ended(ctx, err) {
 			return err
-		}
-		for i := range rejected {
-			p.rejectRun(&rejected[i])
 		}
 		if err == nil {
 			break
 		}
-		if records = again; len(rejected) > 0 {
+		if records = p.deadLetterRejected(ctx, again, rejected); len(rejected) > 0 || len(records) < len(again) {
 			continue
 		}
 		p.status.fail(fmt.Errorf("write runs to %s and commit them: %w", p.source, err))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -31,6 +30,8 @@ type Progress struct {
 	Step *Step `json:"step,omitempty"`
 	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
+	// Refusals lists the schedule records that were over a limit.
+	Refusals Refusals `json:"refused,omitzero"`
 
 	counter *Counter // a cache for History, shared by copies of this Progress
 }
@@ -87,28 +88,3 @@ func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, sk
 	}
 	return last, skipped
 }
-
-// Quota applies schedules.max_count and schedules.max_bytes to the schedules of one partition. Process the records
-// in log order. For each, first call Release if the schedule's previous record was admitted, and then Admit if the
-// new one is valid.
-type Quota struct {
-	MaxCount     int
-	MaxBytes     int64
-	count, bytes int64
-}
-
-// Admit counts a schedule of the given Definition.Size against the limits. If it would exceed one, Admit returns
-// an error instead.
-func (q *Quota) Admit(size int) error {
-	switch {
-	case q.count >= int64(q.MaxCount):
-		return fmt.Errorf("the partition already has schedules.max_count (%d) schedules: raise it, or delete some and write this one again", q.MaxCount)
-	case q.bytes+int64(size) > q.MaxBytes:
-		return fmt.Errorf("the partition's schedules would exceed schedules.max_bytes (%d): raise it, or delete some and write this one again", q.MaxBytes)
-	}
-	q.count, q.bytes = q.count+1, q.bytes+int64(size)
-	return nil
-}
-
-// Release undoes Admit.
-func (q *Quota) Release(size int) { q.count, q.bytes = q.count-1, q.bytes-int64(size) }
