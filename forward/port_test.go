@@ -71,7 +71,7 @@ func TestInterruptedSendReleasesReservedInFlightCapacity(t *testing.T) {
 	})
 }
 
-func TestWithdrawingAndResumingPortKeepsRecordOrder(t *testing.T) {
+func TestRecordOrderIsKeptWhenSendingStopsAndResumes(t *testing.T) {
 	inBubble(t, Options{MaxInFlight: 1 << 16}, []string{"orders"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.delay = 10 * time.Millisecond })
 		o := w.owner("a-delay", 0)

@@ -59,7 +59,7 @@ type window struct {
 	// size is how many records may wait to be sent out of due order. It halves each time the partition is read again, and grows by
 	// one with each transaction. It is at least 1, because a single record needs no commit metadata.
 	size       int
-	exceptions int           // how many records were out of due order at the last count
+	exceptions int           // the last value of offset.Tracker.Exceptions: the offsets that the commit must list
 	changedAt  time.Duration // when the field exceptions last changed, or reading was last allowed
 }
 

@@ -70,8 +70,8 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 func (w window) needsReports() bool { return w.length > startWait }
 
 // maxInFlight returns the most unacknowledged records that this process may have for a target: the rate limit divided by the
-// number of members. A slow broker can delay both this member's records and its reports. Without reports, the other members
-// leave only that much of the limit for the delayed records.
+// number of members. If a slow broker holds up this member's reports, the other members reserve only that share for it. More
+// unacknowledged records could then exceed the limit when the broker appends them.
 func (l *Limiter) maxInFlight(lim *limit) int {
 	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
 }

@@ -136,7 +136,7 @@ func (l *Limiter) survey(now time.Duration) {
 		}
 	}
 	for _, b := range l.buckets {
-		b.inherited = never // Recomputed below: a process that seemed to have stopped may have reported again.
+		b.inherited = never // Count stopped processes' sends anew below, because one of them may have reported again.
 	}
 	maps.DeleteFunc(l.demanded, func(_ string, at time.Duration) bool { return now-at > silentAfter })
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
