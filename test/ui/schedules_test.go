@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestScheduleIsPausedAndDeleted(t *testing.T) {
+func TestSchedulesAreManagedInTheConsole(t *testing.T) {
 	t.Parallel()
 	b := openSample(t)
 	b.follow(link("^Schedules$"))
@@ -31,4 +31,50 @@ func TestScheduleIsPausedAndDeleted(t *testing.T) {
 	b.audit("schedule-change")
 	b.follow(button("^Delete schedule$"))
 	b.see("sales-report is deleted", "active (2)")
+
+	createAndEditSchedule(b)
+	applySchedules(b)
+}
+
+func createAndEditSchedule(b *tab) {
+	const payload = "\n</textarea><b>two\nlines"
+	b.errors.expect("status of 400 .*/schedule-set")
+	b.follow(link("^New schedule$"))
+	b.fill(field("^Name$"), "digest")
+	b.fill(field("^Target$"), "orders")
+	b.fill(field("^Cron$"), "30 2 * * *")
+	b.fill(field("^Zone$"), "Asia/Nowhere")
+	b.fill(field("^Value$"), payload)
+	b.fill(field("^Headers$"), "team=finance\narea=north")
+	b.follow(button("^Preview$"))
+	b.see("Nothing was written", "Asia/Nowhere")
+	b.audit("schedule-set")
+	b.fill(field("^Zone$"), "Asia/Tokyo")
+	b.follow(button("^Preview$"))
+	b.see("02:30:00 JST", "17:30:00 UTC")
+	b.follow(button("^Edit again$"))
+	require.Equal(b.t, payload, value[string](b, "document.getElementById('value').value"))
+	b.follow(button("^Preview$"))
+	b.follow(button("^Save$"))
+	b.see("digest is saved", "Payload 24 B") // CRLF would make it 26.
+
+	b.follow(link("^Edit$"))
+	b.fill(field("^Cron$"), "45 2 * * *")
+	b.follow(button("^Preview$"))
+	b.see("Changes cron State")
+	b.follow(button("^Save$"))
+	b.see("digest is saved", "02:45:00 JST")
+}
+
+func applySchedules(b *tab) {
+	b.follow(link("^Schedules$"))
+	b.follow(link("^Apply YAML$"))
+	b.fill(field("^YAML$"), "schedules:\n- {name: digest, target: orders, every: 1h}\n- {name: tick, target: orders, every: 5m}\n")
+	b.click(field("^Prune$"))
+	b.audit("schedules-apply")
+	b.follow(button("^Preview$"))
+	b.see("1 to create, 1 to change, 3 to delete")
+	b.audit("schedules-preview")
+	b.follow(button("^Save and delete 3 schedules$"))
+	b.see("1 created, 1 changed, 3 deleted", "active (2)", "paused (0)")
 }

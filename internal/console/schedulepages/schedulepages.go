@@ -40,7 +40,7 @@ type pages struct{ service Service }
 // Routes returns the pages.
 func Routes(service Service) []web.Route {
 	p := pages{service}
-	return []web.Route{{Name: listRoute, Get: p.list}, {Name: detailRoute, Get: p.detail}, {Name: "schedule-change", Get: p.ask, Post: p.apply}}
+	return append([]web.Route{{Name: listRoute, Get: p.list}, {Name: detailRoute, Get: p.detail}, {Name: "schedule-change", Get: p.ask, Post: p.apply}}, editorRoutes(service)...)
 }
 
 func caller(r *web.Request) pendingservice.Caller {

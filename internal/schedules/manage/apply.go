@@ -22,6 +22,9 @@ const (
 
 // Apply makes the changes of a plan. It writes nothing if one of its schedules has changed since Plan.
 func (s *Service) Apply(ctx context.Context, p *Plan) error {
+	if p.request.Confirmed != "" && p.request.Confirmed != p.Digest() {
+		return conflictf("the changes are no longer those of the preview, so nothing was written: try again")
+	}
 	if len(p.writes) == 0 {
 		return nil
 	}

@@ -43,6 +43,9 @@ type Form struct {
 	Headers map[string]string `json:"headers,omitempty" yaml:"headers"`
 	// RawHeaders are further headers for the runs. Unlike Headers, they may be repeated, binary or null.
 	RawHeaders []delay.Header `json:"-" yaml:"-"`
+	// KeepValue and KeepHeaders take the value or the headers from the current schedule instead of from the form.
+	KeepValue   bool `json:"-" yaml:"-"`
+	KeepHeaders bool `json:"-" yaml:"-"`
 }
 
 // definition converts the form to a spec.Definition, with the same validation as the scheduler applies.

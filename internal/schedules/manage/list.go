@@ -150,6 +150,8 @@ func (s *Service) printed(v *version) string {
 type Detail struct {
 	Schedule Schedule `json:"schedule"`
 	Warnings []string `json:"warnings,omitempty"`
+
+	draft Form
 }
 
 // Show returns one schedule. printed is its name as List shows it.
@@ -167,7 +169,7 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	if found == nil {
 		return nil, notFound(t, printed)
 	}
-	d := &Detail{s.describe(t, found, time.Now().UnixMilli(), shownRuns), t.warnings}
+	d := &Detail{s.describe(t, found, time.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
 	rec := *found[0].record
 	d.Schedule.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
 	_, value, headers := s.mask.Show(&rec)

@@ -39,6 +39,8 @@ type Request struct {
 	// Prune makes Set delete the topic's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
 	Prune, AllowEmpty bool
 	By, Reason        string
+	// Confirmed, if set, is the Plan.Digest of the preview that the user confirmed. Apply refuses any other plan.
+	Confirmed string
 }
 
 // Change is what happens to one schedule.
@@ -145,8 +147,9 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 	var problems []error
 	for i := range definitions {
 		d := &definitions[i]
-		if found := p.topic.find(d.Name); found != nil && p.request.Forms[i].Paused == nil {
-			d.Paused = found[0].Paused
+		if err := p.request.Forms[i].inherit(d, p.topic.find(d.Name), &p.parser); err != nil {
+			problems = append(problems, p.request.problem(i, err))
+			continue
 		}
 		if !exists[d.Target] {
 			exists[d.Target] = true // Warn once.
