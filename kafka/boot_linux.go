@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"delay-scheduler/internal/base/rawsys"
 )
 
 var (
@@ -22,11 +22,11 @@ func BootTime() time.Duration {
 
 // kernelBootTime returns CLOCK_BOOTTIME, and the monotonic time just after it.
 func kernelBootTime() (boot, monotonic time.Duration) {
-	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
+	boot, ok := rawsys.BootTime()
+	if !ok {
 		return 0, 0
 	}
-	return time.Duration(ts.Nano()), time.Since(processStart)
+	return boot, time.Since(processStart)
 }
 
 const (

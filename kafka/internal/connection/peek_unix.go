@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"syscall"
+
+	"delay-scheduler/internal/base/rawsys"
 )
 
 // peerClosed peeks at an idle socket and reports whether the broker has closed it. Without this check, a request written to a closed
@@ -27,8 +29,7 @@ func peerClosed(conn net.Conn) bool {
 	gone := false
 	// Use Control, because raw.Read obeys the read deadline, which has passed on an idle connection.
 	err = raw.Control(func(fd uintptr) {
-		var b [1]byte
-		n, _, err := syscall.Recvfrom(int(fd), b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
+		n, err := rawsys.Peek(fd)
 		busy := errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR)
 		gone = !busy && (err != nil || n == 0 || isTLS)
 	})

@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/credential"
 	"delay-scheduler/internal/auth/kerberos"
+	"delay-scheduler/internal/base/rawsys"
 )
 
 // SecurityOptions mirrors kafka.SecurityOptions, which documents the fields.
@@ -169,7 +170,8 @@ type contextDialer interface {
 
 func dialWith(ctx context.Context, d Dialer, network, address string) (net.Conn, error) {
 	if c, ok := d.(contextDialer); ok {
-		return c.DialContext(ctx, network, address)
+		conn, err := c.DialContext(ctx, network, address)
+		return rawsys.Conn(conn), err
 	}
 	return d.Dial(network, address)
 }
