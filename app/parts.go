@@ -236,7 +236,7 @@ func (p *parts) ready() (bool, string) {
 	return false, "joining the group"
 }
 
-// pollInterval returns the least time between two fetches from a broker. It equals forward.precision, because records are sent no
+// pollInterval returns the time between two fetches from a broker. It equals forward.precision, because records are sent no
 // more often than that. At the default precision of 1 ms it is 0, so that short delays stay exact.
 func pollInterval(precision time.Duration) time.Duration {
 	if precision <= time.Millisecond {

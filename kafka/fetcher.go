@@ -31,7 +31,7 @@ type FetchOptions struct {
 	// IdleInterval is how often a stream without new records delivers an empty batch. The batch may come up
 	// to MaxWait later. Default and minimum: 3 s.
 	IdleInterval time.Duration
-	// PollInterval is the shortest time between two long polls of a broker. A longer interval saves CPU time, but delays new
+	// PollInterval allows one long poll of a broker in each such interval of the clock. A longer one saves CPU time, but delays new
 	// records by up to that long. It does not apply to partitions that are catching up, and a call of HighWatermark starts the
 	// next poll at once. Default: none.
 	PollInterval time.Duration

@@ -71,8 +71,9 @@ func (p *poller) run(ctx context.Context) {
 		watchdog.Stop()
 		resp.onRelease(release)
 		p.distribute(requests, resp, err, time.Now())
-		if left := p.node.opts.PollInterval - time.Since(began); p.tail && left > 0 {
-			p.pause(ctx, left)
+		if interval := p.node.opts.PollInterval; p.tail && interval > 0 {
+			// Due records are also sent at multiples of the interval, so the process wakes once for both.
+			p.pause(ctx, interval-time.Duration(began.UnixNano())%interval-time.Since(began))
 		}
 	}
 }
