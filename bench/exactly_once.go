@@ -14,7 +14,8 @@ import (
 func (b *bench) exactBurst(ctx context.Context) {
 	b = b.withHalfLead()
 	kind := burstKind{settings: settings{exactlyOnce: true}, visible: true}
-	b.warmUpWith(ctx, "exactly-once", kind) // Warm up again, because the initial warm-up used no transactions.
+	b.warmUpTransactions(ctx)
+	b.warmUpWith(ctx, "exactly-once", kind)
 	plain, exact := b.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	const name = "exactly-once burst"
 	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)).spread())

@@ -53,7 +53,7 @@ func (o *options) shortRuns() int {
 }
 
 // pairedRuns returns the number of runs for a measurement that has two parts of about a minute each.
-func (o *options) pairedRuns() int { return min(o.shortRuns(), 3) }
+func (o *options) pairedRuns() int { return max(o.runs, min(o.shortRuns(), 3)) }
 
 // buildPairs returns how many pairs of runs compare two builds. The default is even, so that each build goes first equally often.
 func (o *options) buildPairs() int {

@@ -44,6 +44,7 @@ type settings struct {
 	backlog int    // how many records stay pending after the traffic is delivered
 
 	schedules string        // the schedule topic; "": none
+	interval  time.Duration // transaction.interval; 0: the default
 	precision time.Duration // forward.precision; 0: the default
 
 	defaultGroup bool // leave group.instance_id unset
@@ -133,6 +134,9 @@ http:
 `, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.source, instance, p.source, source, cmp.Or(p.budget, largeBudget), p.Addr)
 	if p.exactlyOnce {
 		text += "delivery: exactly-once\n"
+	}
+	if p.interval > 0 {
+		text += fmt.Sprintf("transaction: {interval: %v}\n", p.interval)
 	}
 	if p.limits != "" {
 		text += "targets:\n  limits: " + p.limits + "\n"

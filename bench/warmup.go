@@ -22,6 +22,16 @@ func (b *bench) warmUp(ctx context.Context) {
 	b.cluster.appendAt(ctx, f.source, randomInstants(time.Now(), b.o.probe, b.o.rate))
 }
 
+// warmUpTransactions runs thousands of small transactions. A burst has only about 50, too few for the JVM to compile the broker's
+// code for them. It would then compile during the measured runs, on the same cores.
+func (b *bench) warmUpTransactions(ctx context.Context) {
+	b.say("warm-up of the broker's transactions")
+	f := b.fixture(ctx)
+	defer f.close()
+	p := f.start(ctx, settings{exactlyOnce: true, interval: time.Millisecond})
+	b.brief(b.o.length).usualTraffic(ctx, p, "transactions-warm-up", f.target)
+}
+
 // probeIdle measures how long an append to the idle broker takes. That is a lower bound on lateness.
 func (b *bench) probeIdle(ctx context.Context) {
 	f := &fixture{b: b}
