@@ -195,7 +195,7 @@ test-clients: ## Run the examples of the documents as printed: kcat, Python, Jav
 	test/clients/install.sh
 	test/clients/maven.sh
 	test/clients/python.sh
-	$(GO) test -tags clients -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./test/clients
+	$(GO) test -tags clients -count=1 -timeout 20m -run '$(RUN)' $(FLAGS) ./test/clients
 
 .PHONY: test-api
 test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -24,7 +23,7 @@ type compose struct {
 }
 
 func (c compose) do(args ...string) (string, error) {
-	cmd := exec.Command("docker-compose", append([]string{"--ansi", "never", "-f", os.Getenv("CLONE") + "/deploy/compose.yaml", "-p", "delay-scheduler-test"}, args...)...)
+	cmd := limited(c.t, "docker-compose", append([]string{"--ansi", "never", "-f", os.Getenv("CLONE") + "/deploy/compose.yaml", "-p", "delay-scheduler-test"}, args...)...)
 	cmd.Env = append(os.Environ(), c.env...)
 	var out, progress bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &progress
@@ -41,8 +40,8 @@ func (c compose) must(args ...string) string {
 	return out
 }
 
+// Not parallel: this broker's log is on disk, where an fsync would wait behind the other tests' image builds.
 func TestComposeDeliversRecord(t *testing.T) {
-	t.Parallel()
 	images(t)
 	httpPort := freePort(t)
 	// No image has this name, so Compose has to build it.
@@ -56,7 +55,7 @@ func TestComposeDeliversRecord(t *testing.T) {
 			t.Log(out)
 		}
 		c.must(down...)
-		_ = exec.Command("docker", "rmi", "--no-prune", image).Run()
+		_ = limited(t, "docker", "rmi", "--no-prune", image).Run()
 	})
 	c.must("up", "-d")
 	await(t, timeout, "ready and not degraded", func(ctx context.Context) error {
@@ -77,22 +76,26 @@ func TestComposeDeliversRecord(t *testing.T) {
 	require.Contains(t, groups, "No open error groups", "the incident store is on a volume that the image's user may write")
 
 	// A record that is pending during a crash must still be delivered, which `scheduler send --wait` confirms.
+	// Its target is paused until after the crash, so it is pending however slow the machine is.
+	c.must("exec", "-T", "scheduler", "scheduler", "targets", "pause", "orders", "--wait", timeout.String())
 	waited := make(chan error, 1)
 	go func() {
 		_, err := c.do("run", "--rm", "-T", "sender", "send", "--brokers", inside, "--topic", "orders-delay", "--target", "orders",
-			"--delay", "8s", "--wait", "--timeout", timeout.String(), "pending")
+			"--delay", "1s", "--wait", "--timeout", (3 * timeout).String(), "pending")
 		waited <- err
 	}()
 	c.awaitPending(httpPort, 1)
 	c.must("kill", "-s", "KILL", "scheduler")
 	c.must("up", "-d", "scheduler")
+	c.awaitPending(httpPort, 1)
+	c.must("exec", "-T", "scheduler", "scheduler", "targets", "resume", "orders", "--wait", timeout.String())
 	require.NoError(t, <-waited)
 	c.awaitPending(httpPort, 0) // A restart keeps the token.
 
 	// The scheduler must stop within its grace period. Otherwise Docker kills it, with exit code 137.
 	id := strings.TrimSpace(c.must("ps", "-q", "scheduler"))
 	c.must("stop", "scheduler")
-	code, err := exec.Command("docker", "inspect", "--format", "{{.State.ExitCode}}", id).Output()
+	code, err := limited(t, "docker", "inspect", "--format", "{{.State.ExitCode}}", id).Output()
 	require.NoError(t, err)
 	require.Equal(t, "0", strings.TrimSpace(string(code)))
 }

@@ -16,7 +16,7 @@ import (
 // command runs a program on this machine and returns what it printed.
 func command(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
+	out, err := limited(t, name, args...).CombinedOutput()
 	require.NoError(t, err, "%s %s:\n%s", name, strings.Join(args, " "), out)
 	return strings.TrimSpace(string(out))
 }
@@ -55,7 +55,7 @@ type machine struct {
 // newMachine starts a container, passing args to docker run.
 func newMachine(t *testing.T, args ...string) machine {
 	t.Helper()
-	id, err := exec.Command("docker", append([]string{"run", "--detach"}, args...)...).Output()
+	id, err := limited(t, "docker", append([]string{"run", "--detach"}, args...)...).Output()
 	require.NoError(t, err, "docker run %v", args)
 	m := machine{t: t, id: strings.TrimSpace(string(id))}
 	t.Cleanup(func() {
@@ -85,7 +85,9 @@ func (m machine) copy(from, to string) {
 }
 
 func (m machine) try(script string) (string, error) {
-	out, err := m.shell(context.Background(), script).CombinedOutput()
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	out, err := m.shell(ctx, script).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 

@@ -183,4 +183,5 @@ say "tests on $KAFKA_IMAGE"
 export TESTCONTAINERS_HOST_OVERRIDE=127.0.0.1 TESTCONTAINERS_RYUK_DISABLED=true
 cd "$here"
 # The tests mostly wait, so more of them run at once than there are processors.
-go test -count=1 -timeout 10m -parallel 8 "$@" ./...
+# Each wait and command has its own limit. Together they can take over 10 minutes on a busy machine.
+go test -count=1 -timeout 30m -parallel 8 "$@" ./...

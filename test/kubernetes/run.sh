@@ -82,7 +82,7 @@ go test -c -vet=off -o "$work/bin/tests" .
 libs=$("$work/bin/tests" -kafka.libs)
 
 # A test binary knows the flags of go test with a prefix. The tests mostly wait, so all run at once.
-flags=(-test.timeout 10m -test.parallel 8)
+flags=(-test.timeout 20m -test.parallel 8)
 for flag; do
 	[[ $flag != -* ]] || flag=-test.${flag#-}
 	flags+=("$flag")
