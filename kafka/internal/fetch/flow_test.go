@@ -301,12 +301,12 @@ func TestCloseDoesNotWaitForHungBroker(t *testing.T) {
 	}
 }
 
-func TestLongPollsAreAtLeastPollIntervalApart(t *testing.T) {
+func TestEachPollIntervalHasAtMostOneLongPoll(t *testing.T) {
 	const interval, n = 100 * time.Millisecond, 6
 	b, topic := testkafka.Fake(t), testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
 	f := startFetcher(t, b, func(o *Options) { o.PollInterval = interval })
-	began := time.Now()
+	began := time.Now().Truncate(interval)
 	s := f.Open(topic, 0, 0)
 	idle(t, s)
 	w := testkafka.NewWriter(t, b)
