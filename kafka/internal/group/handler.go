@@ -189,7 +189,7 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g.log.Info("generation ended", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
 	if g.stopping {
 		// An unresponsive broker must not delay the shutdown.
-		g.leaveTimer = time.AfterFunc(g.leaveTimeout, g.client.interrupt)
+		g.leaveTimer = time.AfterFunc(lastHeartbeatTimeout, g.client.interrupt)
 	}
 	return nil
 }

@@ -11,9 +11,13 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
-// defaultLeaveTimeout bounds leaving the group. It can be short, because the session timeout removes the member
-// anyway.
-const defaultLeaveTimeout = 500 * time.Millisecond
+const (
+	// defaultLeaveTimeout bounds leaving the group, which may need a new connection and a login.
+	// If it passes, the member's partitions stall until the session timeout.
+	defaultLeaveTimeout = 4 * time.Second
+	// lastHeartbeatTimeout is how long a stopping member waits for a heartbeat in flight before it closes the connection.
+	lastHeartbeatTimeout = 500 * time.Millisecond
+)
 
 // interrupt begins the shutdown. During a join it also aborts the coordinator connection, because sarama's join ignores a
 // cancelled context.

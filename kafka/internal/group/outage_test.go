@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -211,6 +212,20 @@ func TestStopDoesNotWaitForDeadBrokers(t *testing.T) {
 			require.NoError(t, m.err)
 		})
 	}
+}
+
+func TestStopWaitsForSlowLeaveGroup(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	m, _, _ := joinedMember(t, b, 2)
+	var handled atomic.Bool
+	b.ControlKey(keyLeaveGroup.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.SleepControl(func() { time.Sleep(time.Second) }) // the broker's latency
+		handled.Store(true)
+		return nil, nil, false
+	})
+	m.stop()
+	require.True(t, handled.Load(), "the member gave up, so its partitions wait for the session timeout")
 }
 
 func TestStopReturnsPromptlyIfBrokerWasNeverReached(t *testing.T) {
