@@ -149,7 +149,10 @@ func (s *headerSlab) alloc(n int) []delay.Header {
 }
 
 func (s *headerSlab) reset() {
-	for _, piece := range s.chunks[:s.used] {
+	for i, piece := range s.chunks[:s.used] {
+		if i == s.used-1 { // Steady traffic uses only the start of one chunk.
+			piece = piece[:slabHeaders-len(s.left)]
+		}
 		clear(piece)
 	}
 	s.used, s.left = 0, nil

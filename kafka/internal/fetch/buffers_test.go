@@ -51,3 +51,17 @@ func TestDecodeBufferIsClearedWhenReturnedToPool(t *testing.T) {
 	require.Same(t, &headers[0], &again[0], "its memory is used again")
 	require.Len(t, used.headers.chunks, 1)
 }
+
+func TestResetClearsEveryUsedHeader(t *testing.T) {
+	var slab headerSlab
+	for _, records := range []int{1, slabHeaders, 2} {
+		for range records {
+			headers := slab.alloc(3)
+			headers[0].Key, headers[2].Key = []byte("first"), []byte("last")
+		}
+		slab.reset()
+		for _, chunk := range slab.chunks {
+			require.Equal(t, make([]delay.Header, slabHeaders), chunk)
+		}
+	}
+}
