@@ -123,14 +123,17 @@ func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	var back []*delivery
 	p.mu.Lock()
 	b := &p.batch
-	sealed := slices.DeleteFunc(b.records[:b.offered], func(o delay.Outgoing) bool {
-		s := o.Tag.(*delivery)
-		after := last.Less(s.entry.Key())
-		if after {
-			back = append(back, s)
-		}
-		return after
-	})
+	sealed := b.records[:b.offered]
+	if last != bucket.Endless {
+		sealed = slices.DeleteFunc(sealed, func(o delay.Outgoing) bool {
+			s := o.Tag.(*delivery)
+			after := last.Less(s.entry.Key())
+			if after {
+				back = append(back, s)
+			}
+			return after
+		})
+	}
 	*b = batch{records: append([]delay.Outgoing(nil), b.records[b.offered:]...), sealed: len(sealed)}
 	p.mu.Unlock()
 	for rest := sealed; len(rest) > 0; {

@@ -53,6 +53,9 @@ const radixBits = 11
 // sort returns the offsets in ascending order, in the same slice or in the buffer s.other. It is a radix sort, ten times as fast
 // as a comparison sort for the hundreds of thousands of overdue offsets that several failing targets can cause.
 func (s *sorter) sort(offsets []int64) []int64 {
+	if slices.IsSorted(offsets) { // as in a burst
+		return offsets
+	}
 	if len(offsets) < 512 {
 		slices.Sort(offsets)
 		return offsets
