@@ -188,7 +188,7 @@ test-cpu: ## Run the packages without a client on 1, 2 and 4 processors
 
 .PHONY: test-security
 test-security: ## Run the product against a secured Apache Kafka (a part of make test-integration)
-	$(GO) test -count=1 -timeout 5m -run '$(RUN)' $(FLAGS) ./test/security
+	$(GO) test -count=1 -timeout 10m -run '$(RUN)' $(FLAGS) ./test/security
 
 .PHONY: test-clients
 test-clients: ## Run the examples of the documents as printed: kcat, Python, Java, Go, Node.js

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 	"github.com/testcontainers/testcontainers-go/exec"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -32,6 +33,7 @@ func TestImageRunsUnprivilegedAndLosesNoRecordWhenKilled(t *testing.T) {
 		"it runs with variables and no file":                    variablesOnly,
 		"it knows the version of the clone":                     knowsVersion,
 		"the Debian package runs as a service":                  debianPackage,
+		"a schedule with a time zone runs":                      scheduleRuns,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -158,6 +160,29 @@ func timeOfDay(t *testing.T, w *world) {
 	due, err := time.Parse(time.RFC3339, m[1])
 	require.NoError(t, err)
 	require.Equal(t, at, due.In(tokyo).Format("15:04:05"))
+}
+
+func scheduleRuns(t *testing.T, w *world) {
+	c := w.start("schedules: {topics: [" + w.topic("schedule") + "]}")
+	run := func(command ...string) {
+		code, out, err := c.Exec(t.Context(), command, exec.Multiplexed())
+		require.NoError(t, err)
+		text, err := io.ReadAll(out)
+		require.NoError(t, err)
+		require.Zero(t, code, "%s", text)
+	}
+	run("scheduler", "topics", "create", "--topic", w.name, "--partitions", "2", "--replication", "1", "--allow-drift", "--yes")
+	await(t, timeout, "the broker to know the schedule topic", func(ctx context.Context) error {
+		ends, err := kadm.NewClient(w.client).ListEndOffsets(ctx, w.topic("schedule"))
+		return errors.Join(err, ends.Error())
+	})
+	run("scheduler", "schedules", "set", "tick", "hello", "--target", w.topic("target"), "--cron", "* * * * * *", "--zone", "Europe/Berlin", "--yes")
+	for _, r := range w.read("target", func(all []*kgo.Record) bool { return len(all) >= 2 }) {
+		require.Equal(t, "hello", string(r.Value))
+		at, err := strconv.ParseInt(header(t, r, "schedule-time"), 10, 64)
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, r.Timestamp.UnixMilli(), at, "early")
+	}
 }
 
 func withoutFile(t *testing.T, w *world) {

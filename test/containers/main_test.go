@@ -168,13 +168,13 @@ func (w *world) create(suffixes ...string) {
 }
 
 // start runs the image as docs/operate/operations.md recommends: with its default command, a mounted
-// configuration, a read-only root and no capabilities.
-func (w *world) start() testcontainers.Container {
+// configuration, a read-only root and no capabilities. It adds the lines in more to the configuration.
+func (w *world) start(more ...string) testcontainers.Container {
 	w.t.Helper()
 	dir := w.t.TempDir()
 	require.NoError(w.t, os.Chmod(dir, 0o755)) // The container's user has to reach it.
 	path := filepath.Join(dir, "scheduler.yaml")
-	require.NoError(w.t, os.WriteFile(path, []byte(w.config()), 0o644))
+	require.NoError(w.t, os.WriteFile(path, []byte(w.config()+strings.Join(more, "\n")), 0o644))
 	require.NoError(w.t, os.Chmod(filepath.Dir(dir), 0o755))
 	c, err := testcontainers.GenericContainer(w.t.Context(), testcontainers.GenericContainerRequest{
 		Started: true,

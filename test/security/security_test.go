@@ -53,6 +53,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("a missing permission is said and can be granted", func(t *testing.T) { permissions(t, b) })
 	t.Run("a pause is confirmed only with access to the state topic", func(t *testing.T) { pauseAccess(t, b) })
 	t.Run("the printed access suffices for the progress topic", func(t *testing.T) { progressAccess(t, b) })
+	t.Run("the printed access suffices for schedules", func(t *testing.T) { scheduleAccess(t, b) })
 }
 
 func deliversByMutualTLS(t *testing.T, b *testkafka.Cluster) {

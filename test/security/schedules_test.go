@@ -1,0 +1,38 @@
+package security
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/app"
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+// scheduleAccess runs a schedule under exactly-once, which needs the most ACLs.
+func scheduleAccess(t *testing.T, b *testkafka.Cluster) {
+	w := newWorld(t, b, user)
+	topic := w.name + "-schedule"
+	b.CreateTopic(topic, 1, map[string]string{
+		"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime", "min.compaction.lag.ms": "604800000",
+	})
+	c := w.settings(logins)
+	c.Delivery, c.Schedules.Topics, c.Targets.Allow = "exactly-once", []string{topic}, []string{w.target()}
+	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{})
+	require.NoError(t, err)
+	var printed []testkafka.Access
+	for _, r := range rules {
+		printed = append(printed, access(t, r))
+	}
+	b.Grant(printed...)
+	require.Empty(t, failed(t, c))
+
+	testkafka.Produce(t, b, &kgo.Record{Topic: topic, Key: []byte("tick"), Value: []byte("v"), Headers: []kgo.RecordHeader{
+		{Key: "target-topic", Value: []byte(w.target())}, {Key: "schedule-every", Value: []byte("1s")},
+	}})
+	w.run(c)
+	runs := testkafka.ReadOn(t, b, w.target(), 1, patience, 0, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	require.NotEmpty(t, runs)
+	require.Equal(t, "tick", string(runs[0].Key))
+}
