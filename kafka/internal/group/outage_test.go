@@ -220,7 +220,7 @@ func TestStopWaitsForSlowLeaveGroup(t *testing.T) {
 	m, _, _ := joinedMember(t, b, 2)
 	var handled atomic.Bool
 	b.ControlKey(keyLeaveGroup.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
-		b.SleepControl(func() { time.Sleep(time.Second) }) // the broker's latency
+		b.SleepControl(func() { time.Sleep(time.Second) }) //nolint:forbidigo // simulates the broker's latency
 		handled.Store(true)
 		return nil, nil, false
 	})
