@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -218,14 +217,13 @@ func TestStopWaitsForSlowLeaveGroup(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	m, _, _ := joinedMember(t, b, 2)
-	var handled atomic.Bool
 	b.ControlKey(keyLeaveGroup.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
-		b.SleepControl(func() { time.Sleep(time.Second) }) //nolint:forbidigo // simulates the broker's latency
-		handled.Store(true)
-		return nil, nil, false
+		b.KeepControl()
+		return nil, nil, true // no response
 	})
-	m.stop()
-	require.True(t, handled.Load(), "the member gave up, so its partitions wait for the session timeout")
+	began := time.Now()
+	testkafka.RequireReturns(t, m.stop)
+	require.Greater(t, time.Since(began), 3*time.Second, "if the member gives up, its partitions wait for the session timeout")
 }
 
 func TestStopReturnsPromptlyIfBrokerWasNeverReached(t *testing.T) {
