@@ -46,6 +46,10 @@ type batch struct {
 // nextBatch returns the first record batch in raw, and the bytes after it.
 // The batch is nil if raw is empty, ends in the middle of the batch, or has the format from before Kafka 0.11.
 func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
+	return parseBatch(new(batch), raw) // This function is inlined, so the batch can stay on the caller's stack.
+}
+
+func parseBatch(b *batch, raw []byte) (_ *batch, rest []byte, err error) {
 	if len(raw) <= magicAt || raw[magicAt] < batchMagic {
 		return nil, nil, nil
 	}
@@ -59,7 +63,7 @@ func nextBatch(raw []byte) (b *batch, rest []byte, err error) {
 		return nil, nil, nil
 	}
 	be := binary.BigEndian
-	b = &batch{
+	*b = batch{
 		raw: raw[:size], first: int64(be.Uint64(raw)), epoch: int32(be.Uint32(raw[epochAt:])),
 		attributes: be.Uint16(raw[coveredFrom:]),
 		firstTime:  int64(be.Uint64(raw[27:])), maxTime: int64(be.Uint64(raw[35:])),

@@ -274,11 +274,14 @@ func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	b.Next, b.LogStart, b.LogEnd, b.Reached = s.next, s.start, s.end, s.validation.reached
 	b.Hanging, b.HangingSince = s.openTxn.transaction(s.fetcher.opts.HangingAfter, time.Now()), s.openTxn.timestamp
-	timer := time.NewTimer(copyAfter)
-	defer timer.Stop()
-	if offer(ctx, s.out, b, timer.C) {
-		s.lastDelivery = time.Now()
+	select {
+	case s.out <- b: // The reader usually waits already, and then no timer is needed.
+	default:
+		if !offer(ctx, s.out, b, time.After(copyAfter)) {
+			return
+		}
 	}
+	s.lastDelivery = time.Now()
 }
 
 // offer sends a batch on out, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
