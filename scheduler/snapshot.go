@@ -7,7 +7,8 @@ import (
 
 const (
 	statusEvery  = 250 * time.Millisecond
-	overdueGrace = 1000 // ms after which a due record that is not in flight is reported
+	statusSlack  = statusEvery / 10 // how much earlier a loop that is awake anyway publishes, which saves it a wake-up
+	overdueGrace = 1000             // ms after which a due record that is not in flight is reported
 )
 
 // publisher holds a loop's latest snapshot for other goroutines. Times are on the boot clock.
@@ -18,7 +19,7 @@ type publisher struct {
 
 // due reports whether to publish a status snapshot now. If not, it sets wakeAt to the time for the next snapshot.
 func (p *publisher) due(boot time.Duration) bool {
-	if boot < p.nextAt {
+	if boot < p.nextAt-statusSlack {
 		p.wakeAt = p.nextAt
 		return false
 	}
