@@ -2,7 +2,8 @@
 //
 // Under steady traffic, many goroutines wake every millisecond for microseconds of work. With several processors, each
 // wake-up also wakes a thread, and the producer sends before the other partitions have added their records.
-// One processor does the same work in about a quarter less CPU time.
+// One processor does the same work in about a quarter less CPU time. The garbage collector then shares that processor, so
+// it is made to run less often (gc.go).
 package maxprocs
 
 import (
@@ -32,7 +33,17 @@ func Adapt(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	process{cpuTime: cpuTime, limit: func() { runtime.GOMAXPROCS(1) }, restore: runtime.SetDefaultGOMAXPROCS}.adapt(ctx)
+	process{cpuTime: cpuTime, limit: limit, restore: restore}.adapt(ctx)
+}
+
+func limit() {
+	runtime.GOMAXPROCS(1)
+	setGCPercent(gcPercentFor(liveHeap()))
+}
+
+func restore() {
+	runtime.SetDefaultGOMAXPROCS()
+	setGCPercent(defaultGCPercent)
 }
 
 // process has the functions that read the CPU time and change GOMAXPROCS. Tests replace them.
@@ -46,7 +57,7 @@ func (p process) adapt(ctx context.Context) {
 		if use, _ := p.measure(ctx, period); use >= minUse && use <= maxUse {
 			p.limit()
 			for p.sufficed(ctx) {
-				continue
+				p.limit() // The live heap may have changed.
 			}
 			p.restore()
 		}

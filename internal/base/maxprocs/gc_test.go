@@ -1,0 +1,25 @@
+package maxprocs
+
+import (
+	"runtime/debug"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnlySmallHeapsGetMoreHeadroom(t *testing.T) {
+	for live, want := range map[uint64]int{0: 400, 1 << 20: 400, 16 << 20: 300, 48 << 20: 100, 1 << 40: 100} {
+		require.Equal(t, want, gcPercentFor(live), "%d bytes", live)
+	}
+}
+
+func TestGCPercentIsRaisedAndRestoredUnlessGOGCIsSet(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(50))
+	for env, want := range map[string][2]int{"": {maxGCPercent, defaultGCPercent}, "50": {50, 50}} {
+		t.Setenv("GOGC", env)
+		limit()
+		limited := debug.SetGCPercent(50)
+		restore()
+		require.Equal(t, want, [2]int{limited, debug.SetGCPercent(50)}, "GOGC=%s", env)
+	}
+}
