@@ -202,11 +202,9 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 				t.count = 0 // Make the topic's records wait for new metadata.
 			}
 		}
+		loop.acceptCalls(calls, time.Now())
 	})
-	var queueing sync.WaitGroup
-	queueing.Go(func() { s.queue(calls) })
 	err := s.awaitAcks(ctx, done, offsets)
-	queueing.Wait()
 	if err != nil {
 		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
 		<-done
@@ -219,15 +217,16 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 	return err
 }
 
-// queue passes the records of each Call to the producer. Consecutive records for the same topic go in one Produce call.
-func (s *slot) queue(calls []*Call) {
+// acceptCalls puts the records of each Call into batches. Doing that in one step of the event loop lets one
+// AddPartitionsToTxn request name all their partitions.
+func (l *eventLoop) acceptCalls(calls []*Call, now time.Time) {
 	for _, c := range calls {
 		for rest := c.Records; len(rest) > 0; {
 			run := 1
-			for run < min(len(rest), turnRecords) && rest[run].Topic == rest[0].Topic {
+			for run < len(rest) && rest[run].Topic == rest[0].Topic {
 				run++
 			}
-			s.producer.Produce(rest[0].Topic, rest[:run])
+			l.accept(rest[0].Topic, rest[:run], now.UnixMilli(), now)
 			rest = rest[run:]
 		}
 	}
