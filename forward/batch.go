@@ -57,8 +57,8 @@ func (l *lane) requestFlush() {
 func (p *Port) addToBatch(records []delay.Outgoing) {
 	p.mu.Lock()
 	b := &p.batch
-	if len(b.records)+len(records) > cap(b.records) { // Grow ahead, as append would copy a large batch many times.
-		b.records = slices.Grow(b.records, max(len(records), len(b.records), b.sealed))
+	if n := len(b.records) + len(records); n > cap(b.records) {
+		b.records = growRecords(b.records, max(n, b.sealed))
 	}
 	b.records = append(b.records, records...)
 	p.mu.Unlock()
@@ -134,7 +134,9 @@ func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 			return after
 		})
 	}
-	*b = batch{records: append([]delay.Outgoing(nil), b.records[b.offered:]...), sealed: len(sealed)}
+	later := b.records[b.offered:]
+	*b = batch{records: append([]delay.Outgoing(nil), later...), sealed: len(sealed)}
+	clear(later) // Recycle clears only the sealed records.
 	p.mu.Unlock()
 	for rest := sealed; len(rest) > 0; {
 		l, n, bytes := rest[0].Tag.(*delivery).lane, 0, int64(0)

@@ -22,6 +22,8 @@ type ExactlyOnceOptions struct {
 	IDPrefix string
 	// Timeout is how long a transaction may stay open before the brokers abort it. Default: 30 s.
 	Timeout time.Duration
+	// Recycle, if set, receives the records of each Transact call once they are no longer used. See forward.Recycle.
+	Recycle func([]delay.Outgoing)
 }
 
 // ExactlyOnce runs the Kafka transactions of one Group (see GroupOptions.ExactlyOnce).
@@ -33,7 +35,7 @@ var _ forward.Producer = (*ExactlyOnce)(nil)
 // NewExactlyOnce returns a transactional producer, even if the cluster is down. It registers the metrics of a
 // Producer and a Transactor.
 func NewExactlyOnce(o ExactlyOnceOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*ExactlyOnce, error) {
-	p, err := exactlyonce.New(produce.TransactorOptions{Options: o.forProducer(), ID: o.IDPrefix, Timeout: o.Timeout}, sink, log, reg)
+	p, err := exactlyonce.New(produce.TransactorOptions{Options: o.forProducer(), ID: o.IDPrefix, Timeout: o.Timeout}, sink, o.Recycle, log, reg)
 	return (*ExactlyOnce)(p), err
 }
 

@@ -78,8 +78,9 @@ func (w *world) leaveOpen(id string) {
 }
 
 type settings struct {
-	group group.Options
-	txn   produce.TransactorOptions
+	recycle func([]delay.Outgoing)
+	group   group.Options
+	txn     produce.TransactorOptions
 }
 
 // member is a running group member. It handles the group's assignments and receives the producer's acknowledgements.
@@ -114,7 +115,7 @@ func (w *world) start(change ...func(*settings)) *member {
 	m := &member{world: w, registry: prometheus.NewRegistry()}
 	log := zaptest.NewLogger(w.t, zaptest.Level(zap.DebugLevel))
 	var err error
-	m.producer, err = New(s.txn, m.sink, log, m.registry)
+	m.producer, err = New(s.txn, m.sink, s.recycle, log, m.registry)
 	require.NoError(w.t, err)
 	s.group.ExactlyOnce = m.producer
 	m.group, err = group.New(s.group, m, log, m.registry)

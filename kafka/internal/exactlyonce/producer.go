@@ -27,9 +27,10 @@ var (
 
 // Producer implements kafka.ExactlyOnce.
 type Producer struct {
-	client *produce.PoolClient
-	sink   forward.Sink
-	log    *zap.Logger
+	client  *produce.PoolClient
+	sink    forward.Sink
+	recycle func([]delay.Outgoing) // may be nil
+	log     *zap.Logger
 
 	// members are the group's member ids in the previous generation. The next session uses them to find the transactional ids
 	// that have no owner since the group shrank. Sessions run one after another, so no lock is needed.
@@ -48,13 +49,13 @@ type Producer struct {
 var _ group.Transactions = (*Producer)(nil)
 
 // New returns a producer without waiting for a broker. o.ID is the prefix of all transactional ids.
-func New(o produce.TransactorOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+func New(o produce.TransactorOptions, sink forward.Sink, recycle func([]delay.Outgoing), log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	log = log.Named("transactions")
 	client, err := produce.NewPoolClient(o, log, reg)
 	if err != nil {
 		return nil, err
 	}
-	p := &Producer{client: client, sink: sink, log: log, wake: make(chan struct{}, 1)}
+	p := &Producer{client: client, sink: sink, recycle: recycle, log: log, wake: make(chan struct{}, 1)}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.wg.Go(p.runProbes)
 	return p, nil

@@ -23,14 +23,16 @@ import (
 const (
 	// linger is how long a transaction waits for more Transact calls, so that source partitions that are due together share it.
 	linger = time.Millisecond
-	// maxOpen is how many transactions run at once. With two, one writes records while the other waits for
-	// its coordinator.
-	maxOpen = 2
+	// usualOpen is how many transactions run at once. With two, one writes records while the other waits for its coordinator.
+	// Only a burst uses maxOpen, because a failing partition blocks the id of each transaction that writes to it.
+	usualOpen, maxOpen = 2, 3
 	// Once the running transactions hold largeTxn records, the next transaction waits to collect more records. It starts when it
 	// has as many as the running ones, or enoughRecords. Small transactions are wasteful, because each costs a batch and a commit
 	// marker in every target partition.
 	largeTxn      = 2048
-	enoughRecords = 14_000
+	enoughRecords = 4096
+	// splitRecords is the size from which a transaction leaves calls to the next one; see share.
+	splitRecords = 12_000
 	// endGrace is how long End waits for the transactions in progress. It then cancels them, which leaves the outcome of a
 	// requested commit unknown.
 	endGrace   = 500 * time.Millisecond
@@ -58,9 +60,9 @@ type session struct {
 	mu    sync.Mutex // guards the fields below
 	queue []*call
 	// taken holds the source partitions that are part of a running transaction. Their later Transact calls must wait.
-	taken map[connection.TopicPartition]bool
-	// writing counts the records in running transactions.
-	writing int
+	taken   map[connection.TopicPartition]bool
+	open    int // running transactions
+	writing int // records in running transactions
 	ended   bool
 }
 
@@ -139,16 +141,13 @@ func (s *session) End() {
 // run begins a transaction whenever calls of Transact are waiting, and commits each transaction on its own goroutine.
 func (s *session) run() {
 	defer close(s.done)
-	room := make(chan struct{}, maxOpen)
 	for backoff := time.Duration(0); ; {
-		room <- struct{}{}
 		oldest, ok := s.awaitCall()
 		if !ok {
 			return
 		}
 		txn, err := s.begin(oldest)
 		if err != nil {
-			<-room
 			s.failQueued(err)
 			if backoff = min(max(2*backoff, minBackoff), maxBackoff); !s.member.Lost() {
 				wait.Sleep(s.ctx, backoff)
@@ -160,10 +159,7 @@ func (s *session) run() {
 			wait.Sleep(s.ctx, left)
 		}
 		calls := s.take()
-		s.wg.Go(func() {
-			s.settle(calls, s.commit(txn, calls))
-			<-room
-		})
+		s.wg.Go(func() { s.settle(calls, s.commit(txn, calls)) })
 	}
 }
 
@@ -173,7 +169,7 @@ func (s *session) awaitCall() (since time.Time, ok bool) {
 	for {
 		s.mu.Lock()
 		since, ok = s.due()
-		over := s.ended && len(s.taken) == 0
+		over := s.ended && s.open == 0
 		s.mu.Unlock()
 		if ok || over {
 			return since, ok
@@ -193,7 +189,10 @@ func (s *session) due() (since time.Time, ok bool) {
 			since = c.since
 		}
 	}
-	return since, !since.IsZero() && (s.writing < largeTxn || records >= min(s.writing, enoughRecords))
+	if records >= enoughRecords {
+		return since, s.open < maxOpen
+	}
+	return since, !since.IsZero() && s.open < usualOpen && (s.writing < largeTxn || records >= s.writing)
 }
 
 func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
@@ -213,11 +212,13 @@ func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 func (s *session) take() (calls []*call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.open++
 	if s.member.Lost() {
 		return nil // The session is over, perhaps because a transaction's outcome is unknown, so commit nothing more.
 	}
+	limit := s.writing + s.share()
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
-		if s.taken[c.partition()] {
+		if s.taken[c.partition()] || s.writing >= limit {
 			return false
 		}
 		s.taken[c.partition()], calls = true, append(calls, c)
@@ -225,6 +226,16 @@ func (s *session) take() (calls []*call) {
 		return true
 	})
 	return calls
+}
+
+// share returns the number of records at which a transaction takes no more calls. Records keep their in-flight capacity until
+// the commit, so if one transaction took them all, no partition could prepare the next meanwhile. The caller holds mu.
+func (s *session) share() int {
+	records := s.writing
+	for _, c := range s.queue {
+		records += len(c.Records)
+	}
+	return max(records/maxOpen, splitRecords)
 }
 
 func (s *session) commit(txn *produce.Txn, calls []*call) error {
@@ -271,6 +282,7 @@ func (s *session) settle(calls []*call, result error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.open--
 	s.queue, s.writing = append(again, s.queue...), s.writing-records
 	for _, c := range calls {
 		delete(s.taken, c.partition())
@@ -347,6 +359,9 @@ func (s *session) finish(c *call, result error) {
 	}
 	if len(c.Records) > 0 {
 		s.producer.report(c.Records, c.Refusals, rest)
+		if s.producer.recycle != nil {
+			s.producer.recycle(c.Records)
+		}
 	}
 	c.Done(result)
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -321,6 +322,46 @@ func TestSmallTxnWaitsWhileLargeTxnIsRunning(t *testing.T) {
 		_, due := s.due()
 		require.Equal(t, c.due, due, "%+v", c)
 	}
+}
+
+func TestOnlyBurstOpensThirdTransaction(t *testing.T) {
+	for _, c := range []struct {
+		open, waiting int
+		due           bool
+	}{{1, 1, true}, {2, enoughRecords - 1, false}, {2, enoughRecords, true}, {3, enoughRecords, false}} {
+		s := session{open: c.open, queue: []*call{{since: time.Now()}}}
+		s.queue[0].Records = make([]delay.Outgoing, c.waiting)
+		_, due := s.due()
+		require.Equal(t, c.due, due, "%+v", c)
+	}
+}
+
+func TestBurstIsDividedAmongTransactions(t *testing.T) {
+	t.Parallel()
+	const partitions = 6
+	b := testkafka.Fake(t)
+	w := newWorld(t, b, partitions)
+	var recycled atomic.Int64
+	m := w.join(func(s *settings) {
+		s.recycle = func(records []delay.Outgoing) { recycled.Add(int64(len(records))) }
+	})
+	busy := b.Fault(kfake.Fault{Keys: keys(kmsg.AddOffsetsToTxn), Err: kerr.CoordinatorLoadInProgress, Count: -1})
+	var calls []func() result
+	for p := range int32(partitions) {
+		records := make([]delay.Outgoing, splitRecords/2)
+		for i := range records {
+			records[i] = record(w.out, "x")
+		}
+		calls = append(calls, m.call(scheduler.Commit{Partition: p, Offset: 1}, records...))
+	}
+	busy.Remove()
+	for _, call := range calls {
+		got := call()
+		require.NoError(t, got.err)
+		require.Len(t, got.acks, splitRecords/2)
+	}
+	require.EqualValues(t, maxOpen, m.metric("transactions_total", "committed"))
+	require.EqualValues(t, partitions*splitRecords/2, recycled.Load())
 }
 
 func TestTransactionsOfOneSourcePartitionCommitInOrder(t *testing.T) {
