@@ -133,7 +133,7 @@ func (p *partition) turn() time.Duration {
 	p.advancePhase(boot)
 	idleUntil := p.idleUntil(wall.UnixMilli())
 	p.idle = idleUntil > wall.UnixMilli()
-	if p.committer.due(p.commitMode(), p.transactions.batchDue(p.progress, p.store, boot), boot) {
+	if p.committer.due(p.commitMode(), p.transactions.batchDue(p.progress, p.store, wall.UnixMilli(), boot), boot) {
 		p.commit(boot)
 		p.idle = false
 	}

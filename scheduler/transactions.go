@@ -21,6 +21,7 @@ type transactions struct {
 	interval time.Duration
 	sealAt   time.Duration // when to commit the current batch; never: there is no batch
 	cut      bool          // only part of the last batch fitted in its commit's metadata
+	burst    bool          // a batch was full since the partition last had nothing to send
 }
 
 type fit uint8
@@ -49,15 +50,20 @@ func newTransactions(port Port, interval time.Duration) *transactions {
 func (x *transactions) lastBatchCut() bool { return x != nil && x.cut }
 
 // batchDue returns when to begin the next transaction: normally at a multiple of the transaction interval, so that all partitions
-// share one transaction. It returns the current time if further due records wait for the batch's capacity or memory.
-func (x *transactions) batchDue(r recorder, store *pending.Store, boot time.Duration) time.Duration {
+// share one transaction. It returns the current time if further due records wait for the batch's capacity or memory, or if
+// the batch is the end of a burst.
+func (x *transactions) batchDue(r recorder, store *pending.Store, now int64, boot time.Duration) time.Duration {
 	if x == nil {
 		return never
 	}
-	switch n, full := x.port.Batched(); {
+	n, full := x.port.Batched()
+	full = full || n >= r.maxInFlight()/2
+	burstOver := x.burst && store.NextWork(0) > now
+	x.burst = x.burst || full
+	switch {
 	case n == 0:
-		x.sealAt = never
-	case r.commitsEarly(full || n >= r.maxInFlight()/2 || store.Full() && store.Refetching() > 0):
+		x.sealAt, x.burst = never, x.burst && !burstOver
+	case r.commitsEarly(full || burstOver || store.Full() && store.Refetching() > 0):
 		return boot
 	case x.sealAt == never:
 		x.sealAt = (boot/x.interval + 1) * x.interval

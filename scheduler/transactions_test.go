@@ -57,6 +57,23 @@ func TestTransactionCommitsRecordsAndOffset(t *testing.T) {
 	})
 }
 
+func TestEndOfBurstDoesNotWaitForTransactionInterval(t *testing.T) {
+	withTransactions(t, func(t *testing.T, w *harness) {
+		const burst = inFlightCeiling + 10
+		for range burst {
+			w.topic.add("a", time.Second)
+		}
+		w.topic.add("a", time.Minute)
+		w.start()
+		w.after(time.Second + transactionInterval - time.Millisecond)
+		require.Len(t, w.offsets(), burst)
+		w.after(59 * time.Second)
+		require.NotContains(t, w.offsets(), int64(burst), "a later record waits for the interval again")
+		w.after(time.Second)
+		w.once(burst + 1)
+	})
+}
+
 func TestRecordsOfAbortedTransactionAreResentInOrder(t *testing.T) {
 	for _, err := range []error{ErrAborted, ErrUnavailable} {
 		withTransactions(t, func(t *testing.T, w *harness) {
