@@ -173,7 +173,7 @@ func (p *parts) newProducer(c *config.Config, cluster kafka.Options, closers *li
 	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression, Linger: c.Forward.Linger}
 	if c.ExactlyOnce() {
 		exact, err := kafka.NewExactlyOnce(kafka.ExactlyOnceOptions{
-			ProducerOptions: o, IDPrefix: c.TransactionalIDPrefix(), Timeout: c.Transaction.Timeout,
+			ProducerOptions: o, IDPrefix: c.TransactionalIDPrefix(), Timeout: c.Transaction.Timeout, Recycle: forward.Recycle,
 		}, p.forwarder.Acks, log, reg)
 		if err != nil {
 			return nil, err
@@ -236,11 +236,11 @@ func (p *parts) ready() (bool, string) {
 	return false, "joining the group"
 }
 
-// pollInterval returns the time between two fetches from a broker. It equals forward.precision, because records are sent no
-// more often than that. At the default precision of 1 ms it is 0, so that short delays stay exact.
+// pollInterval returns the time between two fetches from a broker. Twice forward.precision is the longest that fetches a
+// record in time if its delay is at least the precision. At the default precision of 1 ms it is 0, so that short delays stay exact.
 func pollInterval(precision time.Duration) time.Duration {
 	if precision <= time.Millisecond {
 		return 0
 	}
-	return precision
+	return 2 * precision
 }

@@ -1,10 +1,13 @@
 package scheduler
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
 )
 
 func TestSendTimeIsDueTimeRoundedUpToConfiguredPrecision(t *testing.T) {
@@ -24,6 +27,30 @@ func TestSendTimeIsDueTimeRoundedUpToConfiguredPrecision(t *testing.T) {
 		require.Len(t, w.out.all(), 308)
 		for _, s := range w.out.all() {
 			require.Equal(t, (s.due+step-1)/step*step, s.at.UnixMilli(), "offset %d", s.offset)
+		}
+	})
+}
+
+func TestFetchingAtEverySecondMultipleKeepsLatenessBound(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		const step = 20
+		w.precision = step * time.Millisecond
+		w.start()
+		w.after(time.Until(time.Now().Add(time.Second).Truncate(2 * w.precision)))
+		fetched := time.Now().UnixMilli()
+		w.after(time.Millisecond) // The response arrives after the multiple.
+		var limits []int64
+		for written := fetched - 2*step + 1; written <= fetched; written++ {
+			for ms, limit := range map[int64]int64{0: 2 * step, step - 1: 2 * step, step: step, 3 * step: step} {
+				w.topic.putAt(written, header(delay.HeaderTargetTopic, "a"), header(delay.HeaderDelayMS, strconv.FormatInt(ms, 10)))
+				limits = append(limits, limit)
+			}
+		}
+		w.after(time.Second)
+		require.Len(t, w.out.all(), len(limits))
+		for _, s := range w.out.all() {
+			require.GreaterOrEqual(t, s.at.UnixMilli(), s.due, "offset %d", s.offset)
+			require.LessOrEqual(t, s.at.UnixMilli()-s.due, limits[s.offset], "offset %d", s.offset)
 		}
 	})
 }
