@@ -2,6 +2,7 @@ package forward
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"delay-scheduler/delay"
@@ -69,6 +70,7 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 	got := success{lane: head.lane, second: head.second}
 	forwarded := 0
 	p.mu.Lock()
+	p.deliveries.results = slices.Grow(p.deliveries.results, len(acks))
 	for i := range acks {
 		s := acks[i].Tag.(*delivery)
 		if s.answered {
