@@ -337,6 +337,8 @@ func (ps *partitionScheduler) appendRecord(p *partitionState, r *delay.Outgoing,
 	impossible := size > int(sarama.MaxRequestSize)-requestOverhead
 	if impossible || p.full(size, &ps.opts) {
 		p.closeBatch()
+	} else if ps.transaction != nil {
+		ps.transaction.limitFirstBatch(p, size)
 	}
 	if p.open == nil {
 		p.open = newBatch(p, now)

@@ -13,6 +13,10 @@ import (
 	"delay-scheduler/kafka/internal/connection"
 )
 
+// firstBatchBytes limits a partition's first batch in a transaction. A broker asks the coordinator to verify each request that
+// has such a batch, so these batches should share few requests.
+const firstBatchBytes = 64 << 10
+
 // loopTxn is the state of the current transaction that the producer's event loop owns.
 // The goroutine that runs the transaction changes it only by asking the loop to run beginTxn, handleAdded or discardTxn.
 type loopTxn struct {
@@ -72,6 +76,16 @@ func (x *loopTxn) admit(p *partitionState, now time.Time) error {
 	return cmp.Or(n.dialErr, errNotConnected)
 }
 
+// limitFirstBatch closes a partition's first batch of the transaction if size more bytes would exceed firstBatchBytes.
+func (x *loopTxn) limitFirstBatch(p *partitionState, size int) {
+	if len(p.queue) > 0 || p.addedIn == x.number || p.open == nil || p.open.bytes+size <= firstBatchBytes {
+		return
+	}
+	sticky, hint := p.topic.sticky, p.hint
+	p.closeBatch()
+	p.topic.sticky, p.hint = sticky, hint // Records without a key stay here, because each further partition costs a marker.
+}
+
 func (x *loopTxn) begin() {
 	x.number++
 	x.wanted = nil
@@ -106,6 +120,7 @@ func (l *eventLoop) handleAdded(parts []*partitionState, codes map[connection.To
 		switch code, answered := codes[connection.TopicPartition{Topic: p.topic.name, Partition: p.index}]; {
 		case answered && code == sarama.ErrNoError:
 			p.addedIn = l.transaction.number
+			p.closeBatch() // A transaction's records arrive together, so the last batch need not wait for more.
 			l.partitions.schedule(p, now)
 		case code == sarama.ErrTopicAuthorizationFailed:
 			l.partitions.failAll(p, partitionError(p, forward.NotAuthorized, code), now)
