@@ -31,7 +31,7 @@ const (
 	// marker in every target partition.
 	largeTxn      = 2048
 	enoughRecords = 4096
-	// splitRecords is the size from which a transaction leaves calls to the next one; see share.
+	// splitRecords is the size from which a transaction leaves calls to the next one (see share), and may exceed usualOpen.
 	splitRecords = 12_000
 	// endGrace is how long End waits for the transactions in progress. It then cancels them, which leaves the outcome of a
 	// requested commit unknown.
@@ -189,10 +189,10 @@ func (s *session) due() (since time.Time, ok bool) {
 			since = c.since
 		}
 	}
-	if records >= enoughRecords {
+	if records >= splitRecords {
 		return since, s.open < maxOpen
 	}
-	return since, !since.IsZero() && s.open < usualOpen && (s.writing < largeTxn || records >= s.writing)
+	return since, !since.IsZero() && s.open < usualOpen && (s.writing < largeTxn || records >= min(s.writing, enoughRecords))
 }
 
 func (s *session) begin(oldest time.Time) (*produce.Txn, error) {

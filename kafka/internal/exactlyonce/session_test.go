@@ -328,7 +328,7 @@ func TestOnlyBurstOpensThirdTransaction(t *testing.T) {
 	for _, c := range []struct {
 		open, waiting int
 		due           bool
-	}{{1, 1, true}, {2, enoughRecords - 1, false}, {2, enoughRecords, true}, {3, enoughRecords, false}} {
+	}{{1, 1, true}, {2, splitRecords - 1, false}, {2, splitRecords, true}, {3, splitRecords, false}} {
 		s := session{open: c.open, queue: []*call{{since: time.Now()}}}
 		s.queue[0].Records = make([]delay.Outgoing, c.waiting)
 		_, due := s.due()
