@@ -11,19 +11,29 @@ import (
 	"delay-scheduler/kafka"
 )
 
+// compilingPairs is how many pairs of bursts a new broker runs while its JVM still compiles the code for large transactions.
+// The compiler takes up to a tenth of two cores, so these pairs are reported apart.
+const compilingPairs = 11
+
 func (b *bench) exactBurst(ctx context.Context) {
 	b = b.withHalfLead()
 	kind := burstKind{settings: settings{exactlyOnce: true}, visible: true}
 	b.warmUpTransactions(ctx)
 	b.warmUpWith(ctx, "exactly-once", kind)
+	first := *b
+	if !b.o.quick {
+		first.o.runs = compilingPairs
+	}
+	firstPlain, firstExact := first.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	plain, exact := b.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	const name = "exactly-once burst"
 	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)).spread())
+	b.report.add(ratioFigure(name+": the same on a broker that has just started", perSecond, per(firstExact, burstRun.rate), per(firstPlain, burstRun.rate)).spread())
 	cpu := medianFigure(name+": CPU per record", microseconds, per(exact, burstRun.cpuPerRecord))
 	cpu.Baseline = per(plain, burstRun.cpuPerRecord)
 	b.report.add(cpu.detail("at-least-once: %.2f us", median(cpu.Baseline)))
-	b.report.zero(name+": duplicates", sum(per(exact, func(r burstRun) int { return r.duplicates })))
-	reportFaults(b.report, name, slices.Concat(plain, exact)...)
+	b.report.zero(name+": duplicates", sum(per(slices.Concat(firstExact, exact), func(r burstRun) int { return r.duplicates })))
+	reportFaults(b.report, name, slices.Concat(firstPlain, firstExact, plain, exact)...)
 }
 
 // visibleRun is the result of steady traffic, as a read_committed consumer sees it.
