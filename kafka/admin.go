@@ -15,11 +15,14 @@ import (
 	"delay-scheduler/kafka/internal/fetch"
 )
 
-const (
-	adminBackoff = 100 * time.Millisecond
-	// adminTries limits the attempts of an admin request. It is enough to outlast a new topic's leader election, a second or two.
-	adminTries = 50
-)
+// adminTries limits the attempts of an admin request. It is enough to outlast a new topic's leader election, a second or two.
+const adminTries = 60
+
+// adminBackoff returns the pause after attempt n, counted from 1. The first pauses are short, because a new topic usually has its
+// leaders within milliseconds, and a new group sends nothing until its progress topic has them.
+func adminBackoff(n int) time.Duration {
+	return min(time.Duration(n)*5*time.Millisecond, 100*time.Millisecond)
+}
 
 var (
 	// ErrUnknownTopic means that a topic does not exist.
@@ -105,7 +108,7 @@ func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadat
 func retryTransient(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()
-		if err == nil || !isTransient(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
+		if err == nil || !isTransient(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff(n)) {
 			return err
 		}
 	}
@@ -139,7 +142,7 @@ func (a *Admin) withCoordinator(ctx context.Context, group string, try func(*con
 	for n := 1; ; n++ {
 		err := try(c)
 		again := connection.CoordinatorMoved(err) || connection.CoordinatorLoading(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
-		if !again || n == adminTries || !wait.Sleep(ctx, adminBackoff) {
+		if !again || n == adminTries || !wait.Sleep(ctx, adminBackoff(n)) {
 			return err
 		}
 	}

@@ -53,7 +53,7 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 	if err == nil {
 		// Wait for the brokers, which learn of the topic later than the controller.
 		_, err = a.Bounds(ctx, name)
-		for n := 0; errors.Is(err, ErrUnknownTopic) && n < adminTries && wait.Sleep(ctx, adminBackoff); n++ {
+		for n := 1; errors.Is(err, ErrUnknownTopic) && n < adminTries && wait.Sleep(ctx, adminBackoff(n)); n++ {
 			_, err = a.Bounds(ctx, name)
 		}
 	}

@@ -22,7 +22,7 @@ func (a *Admin) ProbeTransactions(ctx context.Context, id string, timeout time.D
 	defer c.Close()
 	req := &sarama.InitProducerIDRequest{Version: 3, TransactionalID: &id, TransactionTimeout: timeout, ProducerID: -1, ProducerEpoch: -1}
 	var last error
-	for {
+	for n := 1; ; n++ {
 		var resp *sarama.InitProducerIDResponse
 		_, err := c.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).InitProducerID, req, &resp))
 		if err == nil {
@@ -39,7 +39,7 @@ func (a *Admin) ProbeTransactions(ctx context.Context, id string, timeout time.D
 			err = last
 		case connection.CoordinatorMoved(err), connection.CoordinatorLoading(err), errors.Is(err, sarama.ErrConcurrentTransactions):
 			c.Invalidate()
-			if last = err; wait.Sleep(ctx, adminBackoff) {
+			if last = err; wait.Sleep(ctx, adminBackoff(n)) {
 				continue
 			}
 		}
