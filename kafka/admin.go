@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -74,12 +75,17 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 	}
 	info := ClusterInfo{ID: m.ClusterID, Controller: m.Controller}
 	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
-		b := BrokerInfo{ID: id, Addr: m.Brokers[id]}
-		conn := connection.Conn{Config: a.conf, Addr: b.Addr}
-		b.Err = conn.Open(ctx)
-		conn.Close()
-		info.Brokers = append(info.Brokers, b)
+		info.Brokers = append(info.Brokers, BrokerInfo{ID: id, Addr: m.Brokers[id]})
 	}
+	var dials sync.WaitGroup
+	for i, b := range info.Brokers {
+		dials.Go(func() {
+			conn := connection.Conn{Config: a.conf, Addr: b.Addr}
+			defer conn.Close()
+			info.Brokers[i].Err = conn.Open(ctx)
+		})
+	}
+	dials.Wait()
 	return info, nil
 }
 
