@@ -114,7 +114,7 @@ func (b *barrier) accept(store *pending.Store, w watermark) {
 }
 
 // advance unblocks due records once the partition is read far enough to have seen their cancels. Call it before sending. If a full
-// index has stopped the main reader, advance starts a second reader to look for cancels, and for copies if carrying is true.
+// index or commit has stopped the main reader, advance starts a second reader to look for cancels, and for copies if carrying is true.
 func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now int64) {
 	s, position := &b.scan, store.Offsets().Next()
 	if s.outdated(position) {
@@ -131,7 +131,7 @@ func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now in
 		b.waiting, b.blockedSince = false, never
 	}
 	switch {
-	case b.waiting && r.halted(), carrying && r.stalled:
+	case r.halted() && (b.waiting || carrying):
 		if s.stream == nil {
 			s.open(r, position, uncovered)
 		}

@@ -62,11 +62,13 @@ type carrier struct {
 	deadline  int64 // about when Kafka deletes the next record to carry, in epoch ms; 0: unknown
 
 	writing   bool
+	failing   bool  // the last attempt to append failed or was not allowed; unlike err, it outlasts a rebuild
 	readTo    int64 // the reader must reach this offset to accept or reject the last batch of copies
 	judged    int64 // as of the last loop iteration, every copy below this offset was accepted or rejected
 	notBefore time.Duration
 	movedAt   time.Duration // when the pass last made progress
 
+	commitFull   bool
 	err          error
 	blocked      string
 	blockedSince time.Duration
@@ -77,6 +79,7 @@ type round struct {
 	next, end int64 // the offsets in [next, end) are still to be copied
 	againAt   int64 // when the next round is due, in epoch ms
 	young     bool  // the round ended at a record too young to need carrying
+	urgent    bool  // the last batch was copied at full speed
 	wrote     bool
 	refused   bool
 }
@@ -105,6 +108,25 @@ func (c *carrier) channels() (<-chan Batch, <-chan appended) {
 
 // active reports whether copies of old records are being written, or are written but not yet read back from the log.
 func (c *carrier) active() bool { return c != nil && (c.round != nil || c.judged < c.readTo) }
+
+// wanted returns how many of the first records are old enough to be carried, or 0 while carrying fails.
+func (c *carrier) wanted(records []delay.Record) (n int) {
+	if c == nil || c.failing || c.retention == 0 {
+		return 0
+	}
+	for until := c.clock.Now().UnixMilli() - c.retention/2; n < len(records) && records[n].Timestamp <= until; {
+		n++
+	}
+	return n
+}
+
+// urgent reports whether a round is so late that it copies at full speed.
+func (c *carrier) urgent() bool {
+	return c != nil && !c.failing && c.round != nil && c.round.urgent
+}
+
+// observeCommit notes whether the commit metadata is full. Due records are then not about to be sent, so they are carried like others.
+func (c *carrier) observeCommit(full bool) { c.commitFull = full }
 
 // reset abandons the current round of carrying, and ignores the result of any running append.
 func (c *carrier) reset() {
@@ -149,6 +171,7 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 	case at > now:
 		return boot + time.Duration(min(at-now, maxSleep.Milliseconds()))*time.Millisecond
 	case blocked != "":
+		c.failing = c.failing || blocked != cannotCommit
 		c.endPass()
 		return never
 	case (c.stream != nil || c.asked && waiting) && boot-c.movedAt >= carryTimeout:
@@ -194,7 +217,7 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	if len(c.unread) > 0 {
 		gap = c.pace(now - c.unread[0].Timestamp)
 	}
-	if gap == 0 {
+	if r.urgent = gap == 0; r.urgent {
 		most *= urgentBatches
 	}
 	cautious := offsets.Rejections() > limit/charactersPerRejection
@@ -243,7 +266,7 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ d
 	req, ref := c.source.Judge(c.parser, rec)
 	half := rec.Timestamp + c.retention/2
 	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
-	late, write := now >= half+c.retention/4, delay.CopyOf
+	late, write := now >= half+c.retention/4 || now >= half && c.commitFull, delay.CopyOf
 	switch {
 	case held:
 		write = delay.HeldCopyOf
@@ -278,7 +301,7 @@ func (c *carrier) write(records []delay.Outgoing) {
 
 // finish handles the result of appending a batch of copies. Those not written are retried in the next round of carrying.
 func (c *carrier) finish(a appended) {
-	c.writing, c.readTo = false, a.end
+	c.writing, c.failing, c.readTo = false, a.err != nil, a.end
 	if a.err == nil {
 		return
 	}

@@ -34,6 +34,9 @@ func (p *partition) commit(boot time.Duration) {
 	}
 }
 
+// cannotCommit is the reason for not carrying that every rebuild and rebalance has for a moment.
+const cannotCommit = "the partition cannot commit at the moment"
+
 // carry does the next step of copying old pending records before retention deletes them, and returns when to call it again. It
 // copies only while the partition can commit, because only the commit tells the next owner which copies were accepted.
 func (p *partition) carry(now int64, boot time.Duration) time.Duration {
@@ -48,7 +51,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 	case p.format() == offset.DS1:
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.phase.sends(), !c.leased(boot), p.drains.resetting(), !p.progress.mayCarry(p.store.Offsets()):
-		blocked = "the partition cannot commit at the moment"
+		blocked = cannotCommit
 	case !p.intake.rebuild.judged(p.store.Offsets()): // Copy nothing yet: the unread part of the log may already have copies of the pending records.
 		return never
 	case offset.Version(c.previous().metadata) < 3:
@@ -57,6 +60,7 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 			c.markDirty()
 		}
 	}
+	p.carrier.observeCommit(p.progress.full())
 	return p.carrier.advance(p.store, blocked, max(p.store.Offsets().Next(), p.barrier.scan.judged), c.limit, now, boot)
 }
 

@@ -41,6 +41,8 @@ func (r *exact) mayCarry(*offset.Tracker) bool { return true }
 
 func (r *exact) keepsCommit() bool { return false }
 
+func (r *exact) full() bool { return false }
+
 func (r *exact) maxInFlight() int { return inFlightCeiling }
 
 func (r *exact) commitsEarly(crowded bool) bool { return crowded }

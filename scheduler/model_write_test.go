@@ -17,8 +17,9 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("write.seed", 0, "the first seed of the models of transactions and carrying")
-	writeRuns = flag.Uint64("write.runs", 2, "runs of each of those models; one with -short")
+	firstSeed  = flag.Uint64("write.seed", 0, "the first seed of the models of transactions and carrying")
+	writeRuns  = flag.Uint64("write.runs", 2, "runs of each of those models; one with -short")
+	fixedLimit = flag.Int("write.limit", 0, "the commit metadata limit in those models; 0: random")
 )
 
 func writeSeeds() (seeds []uint64) {
@@ -382,7 +383,7 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel
 		sparse: []int{2, 2, 5, 20}[r.IntN(4)],
 		names:  map[string]*producedRecord{}, controls: map[int64][]*producedRecord{},
 	}
-	w.exactlyOnce, w.metadataLimit = exactlyOnce, 256<<r.IntN(5)
+	w.exactlyOnce, w.metadataLimit = exactlyOnce, cmp.Or(*fixedLimit, 256<<r.IntN(5))
 	if w.progress.use {
 		w.metadataLimit = max(w.metadataLimit, offset.MinProgressLimit)
 		m.exact, m.toggles = seed%2 == 0, seed%2 == 1
@@ -469,7 +470,9 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 			})
 		}
 	}
-	require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
+	if *fixedLimit == 0 { // A small limit rules out changes.
+		require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
+	}
 }
 
 // A backlog in random due order is the worst case for the completed set: any prefix of the log

@@ -88,7 +88,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.canceller.copies.takeBack = p.takeBack
 	p.carrier = newCarrier(sc, s, p.canceller.copies, p.sleeper.signal)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markRead)
-	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions}, s)
+	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),

@@ -119,7 +119,14 @@ func (r *predicted) amendsCommit(offsets *offset.Tracker) bool {
 	return r.unsure && r.verified && !r.rebuilt && offsets.SureOfVerdicts()
 }
 
+// readLimit lets old records be read even if the commit is full. An unread record is not carried, so Kafka would delete it.
 func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
+	limit, unread := r.windowLimit(offsets, boot), r.intake.reader.unread
+	return max(limit, r.carrier.wanted(unread[:min(len(unread), readChunk)]))
+}
+
+// windowLimit returns how many more records may be read without filling the commit.
+func (r *predicted) windowLimit(offsets *offset.Tracker, boot time.Duration) int {
 	if offsets.Merging() && !offsets.Restoring() {
 		return 0
 	}
@@ -139,6 +146,8 @@ func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
 	}
 	return max(free, 0)
 }
+
+func (r *predicted) full() bool { return r.fullSince != never || r.window.active }
 
 func (r *predicted) maxInFlight() int { return r.inFlight }
 
@@ -228,6 +237,9 @@ func (r *predicted) seal(store *pending.Store, boot time.Duration) (d draft) {
 // rebuildFrom asks for the partition to be read again once the commit metadata has been full for rebuildDelay. Records are then
 // sent in due order again, so the commit has fewer offsets to list.
 func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) func(*offset.Tracker) *offset.Set {
+	if r.carrier.urgent() { // Nothing is carried during a rebuild.
+		return nil
+	}
 	if offsets.Merging() {
 		return r.endMerge(offsets, boot)
 	}
@@ -266,7 +278,7 @@ func (r *predicted) describe(st *PartitionStatus) {
 	st.Progress, st.rulesChanged = "predicted", r.unsure
 	if r.overflow {
 		st.commitFull = commitOverflow
-	} else if r.fullSince != never || r.window.active {
+	} else if r.full() {
 		st.commitFull = fmt.Sprintf("too many records are sent out of due order for commit metadata of %d characters, so they are sent more slowly: "+
 			"if this lasts, use the progress topic, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", r.committer.limit)
 	}

@@ -25,6 +25,8 @@ type recorder interface {
 	mayCarry(offsets *offset.Tracker) bool
 	// keepsCommit reports whether the group's stored commit must not be overwritten for now.
 	keepsCommit() bool
+	// full reports whether due records wait for space in the commit metadata.
+	full() bool
 	// maxInFlight bounds the records in flight to one target.
 	maxInFlight() int
 	// maxRefetching bounds the due records that wait for their payloads.
@@ -58,6 +60,7 @@ type commitParts struct {
 	intake       *intake
 	committer    *committer
 	transactions *transactions // nil: delivery is at least once
+	carrier      *carrier      // nil: carry is off
 }
 
 // progress holds the encoder of a partition's commits, and switches between two kinds. With the progress topic, commits describe
