@@ -68,9 +68,8 @@ func TestF29MicrosecondTimestampIsLoggedAsInTheFuture(t *testing.T) {
 	w.createWith("delay", 1, map[string]string{"message.timestamp.after.max.ms": strconv.FormatInt(math.MaxInt64, 10)})
 	w.create("a", "dlq")
 	p := w.start()
-	r := w.later("a", 1000)
-	r.Timestamp = time.UnixMilli(time.Now().UnixMicro())
-	w.produce(r, w.later("a", 0))
+	testkafka.ProduceWithTimestamp(t, w.broker, w.later("a", 1000), time.Now().UnixMicro())
+	w.produce(w.later("a", 0))
 	w.exactly("a", 1, waitTimeout, time.Second)
 	p.awaitPending(1, waitTimeout)
 	w.awaitCommittedPending(1) // offsets show must cope with a due time that far away.

@@ -67,6 +67,9 @@ func ProduceTo(t testing.TB, e Endpoint, records ...*kgo.Record) []*kgo.Record {
 
 func produce(t testing.TB, e Endpoint, records []*kgo.Record, opts ...kgo.Opt) []*kgo.Record {
 	t.Helper()
+	for _, r := range records {
+		require.Less(t, r.Timestamp.Year(), 2262, "the client cannot encode this timestamp: use ProduceWithTimestamp")
+	}
 	client := Client(t, e, opts...)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
