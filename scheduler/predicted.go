@@ -122,6 +122,9 @@ func (r *predicted) amendsCommit(offsets *offset.Tracker) bool {
 // readLimit lets old records be read even if the commit is full. An unread record is not carried, so Kafka would delete it.
 func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
 	limit, unread := r.windowLimit(offsets, boot), r.intake.reader.unread
+	if limit == readChunk {
+		return limit
+	}
 	return max(limit, r.carrier.wanted(unread[:min(len(unread), readChunk)]))
 }
 
