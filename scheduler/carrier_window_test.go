@@ -59,6 +59,19 @@ func TestFullCommitDoesNotStopCarry(t *testing.T) {
 	t.Run("within the budget", func(t *testing.T) {
 		withSlowBacklog(t, 12_000, func(w *harness) { w.carrying(time.Minute) })
 	})
+	t.Run("after a failed append", func(t *testing.T) {
+		appends := 0
+		withSlowBacklog(t, 12_000, func(w *harness) {
+			w.carrying(time.Minute)
+			w.topic.appends.script = func() appendOutcome {
+				if appends++; appends == 2 {
+					return appendOutcome{err: errAppendTimeout}
+				}
+				return appendOutcome{lands: 20 * time.Millisecond}
+			}
+		})
+		require.Greater(t, appends, 2)
+	})
 	t.Run("beyond the budget", func(t *testing.T) {
 		withSlowBacklog(t, 6000, func(w *harness) {
 			w.limit = small / 2

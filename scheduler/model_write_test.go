@@ -470,7 +470,7 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 			})
 		}
 	}
-	if *fixedLimit == 0 { // A small limit rules out changes.
+	if *fixedLimit == 0 || *fixedLimit >= offset.MinProgressLimit { // Changes need the progress topic.
 		require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
 	}
 }
