@@ -34,7 +34,7 @@ func (p *partition) commit(boot time.Duration) {
 	}
 }
 
-// cannotCommit is the reason for not carrying that every rebuild and rebalance has for a moment.
+// cannotCommit blocks carrying briefly in every rebuild and rebalance, so it does not count as a failure.
 const cannotCommit = "the partition cannot commit at the moment"
 
 // carry does the next step of copying old pending records before retention deletes them, and returns when to call it again. It
