@@ -56,6 +56,7 @@ func share(p *partitionData) *sharedData {
 func (l *sharedData) release() {
 	if l.refs.Add(-1) == 0 {
 		l.part.release()
+		l.part.records, l.part.buffer = nil, nil // A blocked stream may still point to l.part.
 	}
 }
 

@@ -156,7 +156,7 @@ func TestBatchAwaitingSlowReaderReleasesFetchResponseBuffer(t *testing.T) {
 		{Offset: 4, Key: []byte{}, Headers: nil},
 	}}
 	out, waited := make(chan scheduler.Batch), make(chan time.Time)
-	go offer(t.Context(), out, b, waited)
+	go (&stream{out: out}).offer(t.Context(), b, waited)
 	waited <- time.Time{}
 	got := <-out
 	require.Equal(t, b, got)

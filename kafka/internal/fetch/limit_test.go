@@ -1,12 +1,14 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/scheduler"
@@ -30,6 +32,14 @@ func TestResponseMemoryIsFreedOnReleaseOrTimeout(t *testing.T) {
 	})
 }
 
+func used(l *responseLimit) bool {
+	if !l.free.TryAcquire(l.bytes) {
+		return true
+	}
+	l.free.Release(l.bytes)
+	return false
+}
+
 // A response that nobody releases would hold up other streams until it expires.
 func TestStreamsDoNotLeakResponseMemory(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
@@ -38,13 +48,6 @@ func TestStreamsDoNotLeakResponseMemory(t *testing.T) {
 		testkafka.NewWriter(t, b).Write(testkafka.Numbered(topic, 0, 0, 10)...)
 		f := startFetcher(t, b, func(o *Options) { o.BufferBytes = 8 << 20 })
 		f.quickLimit.expiry, f.refetchLimit.expiry = time.Hour, time.Hour
-		used := func(l *responseLimit) bool {
-			if !l.free.TryAcquire(l.bytes) {
-				return true
-			}
-			l.free.Release(l.bytes)
-			return false
-		}
 
 		lagging := f.Open(topic, 0, 0)
 		batch := batchUntil(t, lagging, nil, func(b scheduler.Batch) bool { return len(b.Records) > 0 })
@@ -58,5 +61,37 @@ func TestStreamsDoNotLeakResponseMemory(t *testing.T) {
 			require.NoError(t, batch.Err)
 		}
 		require.Eventually(t, func() bool { return !used(f.quickLimit) && !used(f.refetchLimit) }, testkafka.Timeout, time.Millisecond)
+	})
+}
+
+// The limit fits one response, so each stream can fetch only after the one before has given up its response.
+func TestUnreadStreamsGiveUpTheirResponses(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		const partitionBytes, n = 20_000, 12
+		for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.SnappyCompression()} {
+			topic := testkafka.UniqueName(t)
+			b.CreateTopic(topic, 1, nil)
+			client := testkafka.Client(t, b, kgo.ProducerBatchCompression(codec))
+			value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 9_000) }
+			for i := range n {
+				require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: value(i)}).FirstErr())
+			}
+			f := startFetcher(t, b, func(o *Options) { o.PartitionBytes, o.BufferBytes = partitionBytes, partitionBytes })
+			f.quickLimit.expiry = time.Hour
+			unread := f.Open(topic, 0, 0)
+			require.Eventually(t, func() bool { return used(f.quickLimit) }, testkafka.Timeout, time.Millisecond)
+
+			for _, s := range []scheduler.Stream{f.Open(topic, 0, 0), unread} {
+				next := 0
+				batchUntil(t, s, nil, func(b scheduler.Batch) bool {
+					for _, r := range b.Records {
+						require.Equal(t, value(next), r.Value)
+						next++
+					}
+					b.GiveBack()
+					return next == n
+				})
+			}
+		}
 	})
 }

@@ -49,6 +49,7 @@ type stream struct {
 	beyond       bool // the log ended below our position at the last check; if the next check agrees, the log was truncated
 
 	validation validation
+	data       *sharedData // the fetched bytes that are being delivered, or nil
 
 	refetch *refetch // nil unless the stream reads offset ranges again
 }
@@ -203,8 +204,8 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	}
 	s.start, s.end = part.LogStartOffset, stableEnd(part)
 	s.beyond, s.earliest = false, false
-	l := share(part)
-	defer l.release()
+	s.data = share(part)
+	defer s.releaseData()
 	buf := s.fetcher.buffers.get()
 	p := s.decodeNext(buf, part)
 	s.watchTransactions(ctx, part)
@@ -218,12 +219,20 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 		s.handleEmpty(ctx, part)
 		return
 	}
-	s.advance(ctx, p, l.batch(&s.fetcher.buffers, buf, p.records))
-	for p.more && ctx.Err() == nil {
+	s.advance(ctx, p, s.data.batch(&s.fetcher.buffers, buf, p.records))
+	for p.more && s.data != nil && ctx.Err() == nil {
 		buf = s.fetcher.buffers.get()
 		if p = s.decodeNext(buf, part); p.next > s.next {
-			s.advance(ctx, p, l.batch(&s.fetcher.buffers, buf, p.records))
+			s.advance(ctx, p, s.data.batch(&s.fetcher.buffers, buf, p.records))
 		}
+	}
+}
+
+// releaseData gives up the stream's share of the fetch response. Records that were not decoded yet are fetched again.
+func (s *stream) releaseData() {
+	if s.data != nil {
+		s.data.release()
+		s.data = nil
 	}
 }
 
@@ -277,23 +286,24 @@ func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 	select {
 	case s.out <- b: // The reader usually waits already, and then no timer is needed.
 	default:
-		if !offer(ctx, s.out, b, time.After(copyAfter)) {
+		if !s.offer(ctx, b, time.After(copyAfter)) {
 			return
 		}
 	}
 	s.lastDelivery = time.Now()
 }
 
-// offer sends a batch on out, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
+// offer sends a batch to the reader, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
 // copies the records, so that they no longer keep the whole fetch response in memory.
-func offer(ctx context.Context, out chan<- scheduler.Batch, b scheduler.Batch, waited <-chan time.Time) bool {
+func (s *stream) offer(ctx context.Context, b scheduler.Batch, waited <-chan time.Time) bool {
 	for {
 		select {
-		case out <- b:
+		case s.out <- b:
 			return true
 		case <-waited:
 			b.Records = CopyRecords(b.Records)
 			b.GiveBack()
+			s.releaseData()
 		case <-ctx.Done():
 			b.GiveBack()
 			return false
