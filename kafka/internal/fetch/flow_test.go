@@ -331,3 +331,15 @@ func TestHighWatermarkCallTriggersImmediatePoll(t *testing.T) {
 		require.Equal(t, []int64{high - 1}, offsetsOf(readN(t, s, 1)))
 	}
 }
+
+func TestSmallCompressedResponseIsDeliveredInSeveralBatches(t *testing.T) {
+	t.Parallel()
+	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
+	client := testkafka.Client(t, fake, kgo.ProducerBatchCompression(kgo.SnappyCompression()))
+	for range 4 {
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders-delay", Value: make([]byte, minStepBytes/2)}).FirstErr())
+	}
+	s := startFetcher(t, fake).Open("orders-delay", 0, 0)
+	require.Equal(t, []int64{0, 1}, offsetsOf(readN(t, s, 2)))
+	require.Equal(t, []int64{2, 3}, offsetsOf(readN(t, s, 2)))
+}

@@ -16,6 +16,8 @@ import (
 const (
 	// maxBatchBytes caps the fetch size, which a stream raises to read a large batch. It is below sarama's limit on response size.
 	maxBatchBytes = 64 << 20
+	// minStepBytes keeps a small response from being split into many batches.
+	minStepBytes = 64 << 10
 	// idleCheck is how long a stream may go without a fetch response before it looks up its topic again, in case the topic was
 	// recreated meanwhile.
 	idleCheck = 5 * time.Second
@@ -195,7 +197,7 @@ func (s *stream) leaderChanged(ctx context.Context) bool {
 	return true
 }
 
-// handleData decodes and delivers a partition's fetched data in steps of about Options.PartitionBytes. Decoding it all at once
+// handleData decodes and delivers a partition's fetched data in steps of up to Options.PartitionBytes. Decoding it all at once
 // could use too much memory, because the data of every partition may grow many times larger when decompressed.
 func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	if !s.validate(ctx, part) {
@@ -236,9 +238,12 @@ func (s *stream) releaseData() {
 	}
 }
 
+// decodeNext decodes about as many bytes as were fetched. Compressed data thus takes several steps, which reuse their buffers,
+// and the reader can send the first due records meanwhile.
 func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) (p page) {
+	step := pageLimit(min(max(len(part.records), minStepBytes), int(s.fetcher.opts.PartitionBytes)))
 	s.fetcher.decoders.run(part, func() {
-		p = decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, pageLimit(s.fetcher.opts.PartitionBytes))
+		p = decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, step)
 	})
 	return p
 }
