@@ -2,6 +2,7 @@ package maxprocs
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 )
@@ -12,6 +13,8 @@ const (
 	defaultGCPercent = 100
 	// maxGCPercent is needed because the runtime also scales its minimum heap size by GOGC.
 	maxGCPercent = 400
+	// minHeap is that minimum at the default GOGC.
+	minHeap = 4 << 20
 )
 
 // gcPercentFor returns the GOGC that lets a live heap of this size grow by gcHeadroom, or by Go's default if that is more.
@@ -27,8 +30,18 @@ func setGCPercent(percent int) {
 }
 
 // liveHeap returns the bytes that the last collection found in use.
-func liveHeap() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+func liveHeap() uint64 { return readMetric("/gc/heap/live:bytes") }
+
+func readMetric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
+}
+
+// postponeGC lets the heap grow to about gcHeadroom before the next collection. Otherwise a new process collects several times
+// while it loads the pending records, and the due ones wait.
+func postponeGC() {
+	setGCPercent(int(max(100*gcHeadroom/max(liveHeap(), minHeap), defaultGCPercent)))
+	// The next collection frees this object. It has a pointer, so that the runtime allocates it by itself.
+	runtime.AddCleanup(new(*byte), setGCPercent, defaultGCPercent)
 }

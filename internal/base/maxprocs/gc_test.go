@@ -1,8 +1,10 @@
 package maxprocs
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -22,4 +24,14 @@ func TestGCPercentIsRaisedAndRestoredUnlessGOGCIsSet(t *testing.T) {
 		restore()
 		require.Equal(t, want, [2]int{limited, debug.SetGCPercent(50)}, "GOGC=%s", env)
 	}
+}
+
+func TestOnlyTheNextCollectionIsPostponed(t *testing.T) {
+	t.Setenv("GOGC", "")
+	defer debug.SetGCPercent(debug.SetGCPercent(defaultGCPercent))
+	runtime.GC()
+	postponeGC()
+	require.InEpsilon(t, gcHeadroom, readMetric("/gc/heap/goal:bytes"), 0.25)
+	runtime.GC()
+	require.Eventually(t, func() bool { return readMetric("/gc/gogc:percent") == defaultGCPercent }, time.Minute, time.Millisecond)
 }

@@ -28,11 +28,13 @@ const (
 	maxLate = 20 * time.Millisecond
 )
 
-// Adapt adjusts GOMAXPROCS until ctx ends, and then restores the default. It does nothing if the variable GOMAXPROCS is set.
+// Adapt postpones the next garbage collection, adjusts GOMAXPROCS until ctx ends, and then restores the default.
+// It does nothing if the variable GOMAXPROCS is set.
 func Adapt(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
+	postponeGC()
 	process{cpuTime: cpuTime, limit: limit, restore: restore}.adapt(ctx)
 }
 
