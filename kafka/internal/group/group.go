@@ -54,7 +54,7 @@ type Group struct {
 	// transacting is the session with transactions that the handler was given. It is used only under exactly-once delivery.
 	transacting TransactionalSession
 
-	// Only Run, and the sarama callbacks that Run waits for, use the fields below, so they need no lock.
+	// Only Run, and the goroutines and sarama callbacks that Run waits for, use the fields below, so they need no lock.
 	group           sarama.ConsumerGroup // nil before the first join and after leaving
 	errorsDone      chan struct{}
 	derived         *instance.Lock // the instance id that this process chose for itself, or nil if none is in use
@@ -134,10 +134,12 @@ func (g *Group) loop(ctx context.Context) error {
 		if err != nil {
 			return nil //nolint:nilerr // ctx has ended, which is a planned stop
 		}
-		if err := g.announce(ctx); err != nil || ctx.Err() != nil {
+		var deriving sync.WaitGroup // Both steps wait for brokers before the first join, and share no field.
+		deriving.Go(func() { g.deriveID(ctx) })
+		err = g.announce(ctx)
+		if deriving.Wait(); err != nil || ctx.Err() != nil {
 			return err
 		}
-		g.deriveID(ctx)
 		err = g.runGeneration(ctx, view)
 		if g.abandonID(err) {
 			continue

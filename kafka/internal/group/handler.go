@@ -105,7 +105,9 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	if err != nil {
 		return nil, err
 	}
-	kept := g.offsetsRetention(ctx, found)
+	// Read the retention during the search for other groups, because all partitions wait for both.
+	retention := make(chan time.Duration, 1)
+	go func() { retention <- g.offsetsRetention(ctx, found) }()
 	claims := make([]scheduler.Claim, 0, len(keys))
 	for _, p := range keys {
 		state, ok := states[p.Topic]
@@ -115,12 +117,15 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 		}
 		at := found[p]
 		c := scheduler.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
-		if at.Offset < 0 {
-			c.KeptFor = kept
-		}
 		claims = append(claims, c)
 	}
 	g.markOtherGroups(ctx, claims)
+	kept := <-retention
+	for i := range claims {
+		if claims[i].Committed < 0 {
+			claims[i].KeptFor = kept
+		}
+	}
 	return claims, nil
 }
 
