@@ -107,6 +107,7 @@ linters:
             - $gostd
             - go.uber.org/zap
             - github.com/prometheus/client_golang
+            - delay-scheduler/internal/base/clone$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$

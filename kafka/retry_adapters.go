@@ -8,7 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/fetch"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/offset"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
@@ -82,7 +82,7 @@ func (s *retryStream) run(ctx context.Context) {
 
 func retryBatch(b *scheduler.Batch) retry.Batch {
 	out := retry.Batch{
-		Records: fetch.CopyRecords(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err,
+		Records: clone.Records(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err,
 		Hanging: (*retry.Transaction)(b.Hanging), Reached: b.Reached,
 	}
 	if errors.Is(b.Err, scheduler.ErrBatchTooLarge) {

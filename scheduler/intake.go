@@ -80,7 +80,7 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 		r.open(offsets.Next())
 		in.log.Info("reading resumed", zap.Int64("next", offsets.Next()))
 	}
-	if r.paused = limit == 0 && len(r.unread) > 0; !r.busy || r.paused {
+	if r.setPaused(limit == 0 && len(r.unread) > 0); !r.busy || r.paused {
 		return false
 	}
 	if len(r.unread) == len(r.batch.Records) {

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/offset"
 )
 
@@ -87,6 +88,15 @@ func (r *reader) stall() {
 	r.log.Warn("memory.budget is used up by the index alone: reading pauses until pending records are sent", zap.Int64("next", r.unread[0].Offset))
 	r.cursor.close()
 	r.stalled = true
+}
+
+// setPaused pauses or resumes reading. A pause copies the batch, which would otherwise pin a whole fetch response.
+func (r *reader) setPaused(paused bool) {
+	if r.paused = paused; paused && r.batch.Release != nil {
+		r.batch.Records = clone.Records(r.batch.Records)
+		r.unread = r.batch.Records[len(r.batch.Records)-len(r.unread):]
+		r.batch.GiveBack()
+	}
 }
 
 // halted reports whether reading has stopped until sent records free memory or commit metadata.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -137,7 +138,7 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	s.fetcher.decoders.run(part, func() {
 		p = decodePage(s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), r.filter(), refetchBytes)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
-		p.records = CopyRecords(p.records)
+		p.records = clone.Records(p.records)
 	})
 	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))

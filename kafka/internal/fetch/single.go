@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -35,7 +36,7 @@ func (c *Conn) RecordAt(ctx context.Context, topic string, partition int32, offs
 	}
 	page := decodePage(topic, partition, offset, part.withLimit(limit), nil, 1)
 	if len(page.records) > 0 && page.records[0].Offset == offset {
-		return CopyRecords(page.records[:1])[0], nil
+		return clone.Records(page.records[:1])[0], nil
 	}
 	if page.next == offset && page.err != nil {
 		return delay.Record{}, page.err
@@ -80,7 +81,7 @@ func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, f
 		}
 		page := decodePage(topic, partition, from, part.withLimit(limit), nil, 1) // A limit of 1 byte decodes only one batch.
 		if len(page.records) > 0 {
-			return CopyRecords(page.records[:1])[0], true, nil
+			return clone.Records(page.records[:1])[0], true, nil
 		}
 		if page.next == from || page.next >= stableEnd(part) {
 			return delay.Record{}, false, page.err // The error is nil at the end of the log.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -306,7 +307,7 @@ func (s *stream) offer(ctx context.Context, b scheduler.Batch, waited <-chan tim
 		case s.out <- b:
 			return true
 		case <-waited:
-			b.Records = CopyRecords(b.Records)
+			b.Records = clone.Records(b.Records)
 			b.GiveBack()
 			s.releaseData()
 		case <-ctx.Done():
