@@ -315,6 +315,27 @@ func TestStopRewritesLostProgressRecords(t *testing.T) {
 	})
 }
 
+func TestStopFinishesTheSwitchToTheProgressTopic(t *testing.T) {
+	for latency, finishes := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
+		withChain(t, func(t *testing.T, w *harness) {
+			w.progress.allow(false)
+			w.after(30 * time.Second)
+			require.Nil(t, w.progressInfo())
+			w.progress.change(func() { w.progress.use, w.progress.latency = true, latency })
+			began := time.Now()
+			w.stopCleanly()
+			require.LessOrEqual(t, time.Since(began), time.Second+progressTimeout)
+			require.Equal(t, finishes, w.progressInfo() != nil)
+			if finishes {
+				w.source.Fingerprint++
+			}
+			w.start()
+			w.after(2 * time.Hour)
+			w.once(scattered)
+		})
+	}
+}
+
 func TestHungProgressTopicBlocksNoRebalanceOrStop(t *testing.T) {
 	withChain(t, func(t *testing.T, w *harness) {
 		w.progress.change(func() { w.progress.latency = time.Hour })

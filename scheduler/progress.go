@@ -74,6 +74,8 @@ type progress struct {
 	allowed func() (use, known bool)
 	wasUsed bool          // whether the group uses the progress topic, as last known
 	tryAt   time.Duration // when to try again to stop using the progress topic
+	// switchBy is how long a rebalance or stop waits for the first snapshot, without which commits cannot use the progress topic.
+	switchBy time.Duration
 }
 
 func newProgress(parts *commitParts, s *Scheduler) *progress {
@@ -194,11 +196,16 @@ func (g *progress) release(r drainReason, boot time.Duration) {
 	}
 	if _, ok := g.recorder.(*exact); ok {
 		g.writer.checkNow(boot + timeout)
+	} else {
+		g.switchBy = boot + timeout
 	}
 }
 
-// checking reports whether a rebalance or a stop still waits for the check that the progress records exist.
-func (g *progress) checking(boot time.Duration) bool { return boot < g.writer.awaitedUntil }
+// checking reports whether a rebalance or a stop still waits for the check that the progress records exist, or for
+// the first snapshot.
+func (g *progress) checking(boot time.Duration) bool {
+	return boot < g.writer.awaitedUntil || boot < g.switchBy && g.writer.running
+}
 
 // idle reports whether there is no running or failed write to the progress topic, and no pending switch away from it.
 func (g *progress) idle() bool {
