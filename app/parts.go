@@ -128,7 +128,8 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	}
 	p.monitors = monitor.New(monitor.Options{
 		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
-		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c), ProgressWarned: p.progress.Warned,
+		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c),
+		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking,
 	}, log, reg)
 	return p, p.addSchedules(c, cluster, clock, closers, log, reg)
 }

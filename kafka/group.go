@@ -38,7 +38,8 @@ type GroupOptions struct {
 	Announce map[string]string
 	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
 	// It may block until ctx ends. Closing the channel that it returns makes the member join again.
-	Announcer func(ctx context.Context) (pairs map[string]string, changed <-chan struct{})
+	// newGroup is true in the first call if the group has neither members nor commits.
+	Announcer func(ctx context.Context, newGroup bool) (pairs map[string]string, changed <-chan struct{})
 	// Joining, if set, is called with the member id before each assignment. It must not block.
 	Joining func(member string)
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.

@@ -59,7 +59,9 @@ type Options struct {
 	AnyPaused  func() bool
 	// ProgressWarned reports whether the process has already warned that it has no progress topic.
 	ProgressWarned func() bool
-	DecisionGroup  string
+	// ProgressChecking reports whether the process may still be creating that topic. It may be nil.
+	ProgressChecking func() bool
+	DecisionGroup    string
 }
 
 // Set holds all monitors of one scheduler process.
@@ -81,9 +83,10 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 		o: o, log: log,
 		preflight: &preflightMonitor{
 			log: log.Named("preflight"), wake: make(chan struct{}, 1), retryInterval: max(c.Kafka.MetadataRefresh, time.Second),
-			progressWarned: o.ProgressWarned,
-			joined:         func() bool { return o.Membership().Joined },
-			rebuilt:        func() bool { return rebuilt(o.Membership().Claims, partitions()) },
+			progressWarned:   o.ProgressWarned,
+			progressChecking: o.ProgressChecking,
+			joined:           func() bool { return o.Membership().Joined },
+			rebuilt:          func() bool { return rebuilt(o.Membership().Claims, partitions()) },
 			check: func(ctx context.Context, joined bool) ([]preflight.Finding, error) {
 				return inspect.CheckRunning(ctx, c, joined)
 			},

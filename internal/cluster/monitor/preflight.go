@@ -37,13 +37,14 @@ type Check struct {
 
 // preflightMonitor repeats the preflight check in a running scheduler.
 type preflightMonitor struct {
-	log            *zap.Logger
-	retryInterval  time.Duration // the interval between checks while a finding has the severity Fail
-	joined         func() bool
-	rebuilt        func() bool
-	progressWarned func() bool // reports whether a missing progress topic is already logged; may be nil
-	check          func(ctx context.Context, joined bool) ([]preflight.Finding, error)
-	wake           chan struct{} // a check was requested
+	log              *zap.Logger
+	retryInterval    time.Duration // the interval between checks while a finding has the severity Fail
+	joined           func() bool
+	rebuilt          func() bool
+	progressWarned   func() bool // reports whether a missing progress topic is already logged; may be nil
+	progressChecking func() bool // reports whether the process may still be creating that topic; may be nil
+	check            func(ctx context.Context, joined bool) ([]preflight.Finding, error)
+	wake             chan struct{} // a check was requested
 
 	mu       sync.Mutex // guards what follows
 	latest   Check
@@ -55,6 +56,7 @@ type preflightMonitor struct {
 // for the process to join its group and load its pending records.
 func (m *preflightMonitor) run(ctx context.Context) {
 	await(ctx, joinTimeout, m.joined)
+	await(ctx, joinTimeout, func() bool { return m.progressChecking == nil || !m.progressChecking() }) // Or the topic would be reported as missing.
 	await(ctx, rebuildTimeout, m.rebuilt)
 	logged := map[preflight.Finding]bool{}
 	for ctx.Err() == nil {

@@ -47,7 +47,7 @@ type Group interface {
 }
 
 // Member finds out whether this process can use the progress topic, and tells the consumer group in its JoinGroup metadata. Run
-// checks the topic in the background. No method except Announcement waits for a check.
+// checks the topic in the background. No method except Announcement and AwaitCheck waits for a check.
 type Member struct {
 	config *config.Config
 	group  Group
@@ -56,14 +56,14 @@ type Member struct {
 	log    *zap.Logger
 
 	joining chan struct{} // signaled before each join of the group
-	decided chan struct{} // closed when the progress topic no longer delays the first join of the group
+	decided chan struct{} // closed once it is known whether the member starts with the progress topic
 	failed  chan struct{} // signaled when the brokers refuse a read or a write of the topic
 
 	capable   atomic.Bool // the member can use the topic; written under mu
 	retention atomic.Int64
 
 	mu        sync.Mutex    // guards what follows
-	announced bool          // the JoinGroup metadata says that this member can use the topic; may lag behind capable
+	announced bool          // the JoinGroup metadata says that this member can use the topic; may differ from capable
 	changed   chan struct{} // closed and replaced when announced changes
 	problem   error         // the error of the last check
 	since     time.Time     // when the checks began to fail
@@ -86,14 +86,20 @@ func NewMember(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, 
 // Announcement returns this member's JoinGroup metadata, which includes whether it can use the progress topic. Changing that
 // later costs a rebalance, so the first call waits until the topic has been checked. With progress.enabled: true, it waits until
 // the topic can be used. It implements kafka.GroupOptions.Announcer.
-func (m *Member) Announcement(ctx context.Context) (pairs map[string]string, changed <-chan struct{}) {
+//
+// A new group has no commit that needs the topic, and no member that a rebalance would disturb. So unless the topic is required,
+// its first member assumes that it can use the topic, and joins while the topic is being created.
+func (m *Member) Announcement(ctx context.Context, newGroup bool) (pairs map[string]string, changed <-chan struct{}) {
 	wait.Signal(m.joining)
-	select {
-	case <-m.decided:
-	case <-ctx.Done():
+	assume := newGroup && !m.config.RequiresProgressTopic()
+	if !assume {
+		m.awaitDecision(ctx)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if assume && !m.isDecided() {
+		m.announce(true)
+	}
 	if pairs = setup.Announcement(m.config); m.announced {
 		pairs = setup.WithProgress(pairs)
 	}
@@ -111,6 +117,30 @@ func (m *Member) Exact() (use, known bool) {
 
 // Retention returns the progress topic's retention. It implements scheduler.Options.ProgressRetention.
 func (m *Member) Retention() time.Duration { return time.Duration(m.retention.Load()) }
+
+func (m *Member) awaitDecision(ctx context.Context) {
+	select {
+	case <-m.decided:
+	case <-ctx.Done():
+	}
+}
+
+// Checking reports whether the member has joined a new group without waiting for the progress topic, and still checks it.
+func (m *Member) Checking() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.announced && !m.isDecided()
+}
+
+// AwaitCheck waits while Checking is true, for at most timeout. Call it before a shutdown, so that the last commits can use the
+// progress topic.
+func (m *Member) AwaitCheck(ctx context.Context, timeout time.Duration) {
+	if m.Checking() {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		m.awaitDecision(ctx)
+	}
+}
 
 func (m *Member) isDecided() bool {
 	select {
@@ -206,6 +236,8 @@ func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 		if capable {
 			m.lost = now
 			m.capable.Store(false)
+		} else {
+			m.announce(false) // The first member of a new group has assumed otherwise.
 		}
 	case now.Sub(m.lost) >= grace:
 		// Tell the group that this member can no longer use the progress topic, which starts a rebalance. This waits for a grace
@@ -233,12 +265,14 @@ func (m *Member) Warned() bool {
 	return m.config.UsesProgressTopic() && m.isDecided() && !m.capable.Load()
 }
 
-// Ready returns false while the process waits for the progress topic before joining its group, or
+// Ready returns false while the process waits for the progress topic at its start, or
 // while that topic is required and cannot be used.
 func (m *Member) Ready() (ok bool, why string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
+	case m.problem == nil && m.announced && !m.isDecided():
+		return false, "checking the progress topic"
 	case m.problem == nil:
 	case m.config.RequiresProgressTopic():
 		return false, "progress.enabled is true, and the progress topic cannot be used: " + m.problem.Error()

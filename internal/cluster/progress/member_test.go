@@ -40,6 +40,10 @@ type world struct {
 }
 
 func newWorld(t *testing.T, enabled string, err error) *world {
+	return startWorld(t, enabled, err, false)
+}
+
+func startWorld(t *testing.T, enabled string, err error, newGroup bool) *world {
 	c := config.Default()
 	c.Progress.Enabled = enabled
 	core, logs := observer.New(zap.WarnLevel)
@@ -55,8 +59,8 @@ func newWorld(t *testing.T, enabled string, err error) *world {
 	}
 	go w.Run(t.Context())
 	go func() {
-		for {
-			pairs, changed := w.Announcement(t.Context())
+		for ; ; newGroup = false {
+			pairs, changed := w.Announcement(t.Context(), newGroup)
 			w.set(func() { w.joins = append(w.joins, setup.UsesProgress(pairs)) })
 			select {
 			case <-changed:
@@ -131,6 +135,42 @@ func TestProgressTopicIsUsedOnceACLIsGranted(t *testing.T) {
 		w.after(30*time.Second, nil)
 		w.require(state{joins: []bool{false, true}, exact: true, ready: true})
 	})
+}
+
+func TestNewGroupJoinsWhileProgressTopicIsChecked(t *testing.T) {
+	for result, want := range map[error]state{
+		nil:       {joins: []bool{true}, exact: true, ready: true},
+		errDenied: {joins: []bool{true, false}, ready: true},
+		errOutage: {joins: []bool{true, false}, ready: true, degraded: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := startWorld(t, "", errOutage, true)
+			w.require(state{joins: []bool{true}})
+			require.True(t, w.Checking())
+			w.after(time.Minute, result)
+			w.require(want)
+			require.False(t, w.Checking())
+		})
+	}
+}
+
+func TestNewGroupWaitsForRequiredProgressTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWorld(t, "true", errOutage, true)
+		w.require(state{})
+		w.after(time.Minute, nil)
+		w.require(state{joins: []bool{true}, exact: true, ready: true})
+	})
+}
+
+func TestShutdownWaitsForCheckOnlyInNewGroup(t *testing.T) {
+	for newGroup, want := range map[bool]time.Duration{true: time.Second, false: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			startWorld(t, "", errOutage, newGroup).AwaitCheck(t.Context(), time.Second)
+			require.Equal(t, want, time.Since(began))
+		})
+	}
 }
 
 func TestProgressTopicOutageDelaysFirstGroupJoin(t *testing.T) {

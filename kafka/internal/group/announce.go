@@ -39,10 +39,10 @@ func newAnnouncement(pairs map[string]string) (announcement, error) {
 }
 
 // announce asks Options.Announcer for the key-value pairs that this member will publish to the group when it next joins.
-func (g *Group) announce(ctx context.Context) (err error) {
+func (g *Group) announce(ctx context.Context, newGroup bool) (err error) {
 	if g.opts.Announcer != nil {
 		var pairs map[string]string
-		pairs, g.reannounce = g.opts.Announcer(ctx)
+		pairs, g.reannounce = g.opts.Announcer(ctx, newGroup)
 		g.client.strategy.announced, err = newAnnouncement(pairs)
 	}
 	return err

@@ -54,11 +54,11 @@ type Group struct {
 	// transacting is the session with transactions that the handler was given. It is used only under exactly-once delivery.
 	transacting TransactionalSession
 
-	// Only Run, and the goroutines and sarama callbacks that Run waits for, use the fields below, so they need no lock.
+	// Only Run, and the sarama callbacks that Run waits for, use the fields below, so they need no lock.
 	group           sarama.ConsumerGroup // nil before the first join and after leaving
 	errorsDone      chan struct{}
-	derived         *instance.Lock // the instance id that this process chose for itself, or nil if none is in use
-	deriveTried     bool
+	derived         *instance.Lock  // the instance id that this process chose for itself, or nil if none is in use
+	prepared        bool            // prepareFirstJoin has run
 	member          string          // our member id; "" during a join, which may change it
 	subscribed      subscription    // the topics of the current join
 	reannounce      <-chan struct{} // closed when the key-value pairs that this member sent on joining have changed
@@ -134,10 +134,7 @@ func (g *Group) loop(ctx context.Context) error {
 		if err != nil {
 			return nil //nolint:nilerr // ctx has ended, which is a planned stop
 		}
-		var deriving sync.WaitGroup // Both steps wait for brokers before the first join, and share no field.
-		deriving.Go(func() { g.deriveID(ctx) })
-		err = g.announce(ctx)
-		if deriving.Wait(); err != nil || ctx.Err() != nil {
+		if err := g.announce(ctx, g.prepareFirstJoin(ctx)); err != nil || ctx.Err() != nil {
 			return err
 		}
 		err = g.runGeneration(ctx, view)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,6 +64,39 @@ func TestAssignmentHasTopicIDAndCommittedOffset(t *testing.T) {
 		again.awaitClaims(2)
 		require.Equal(t, scheduler.Claim{Topic: topic, Partition: 1, TopicID: claim.TopicID, Committed: 42, Metadata: "what is done"}, again.held()[connection.TopicPartition{Topic: topic, Partition: 1}])
 		require.Equal(t, int64(-1), again.held()[connection.TopicPartition{Topic: topic, Partition: 0}].Committed)
+	})
+}
+
+func TestGroupIsNewOnlyWithoutMembersAndCommits(t *testing.T) {
+	t.Parallel()
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		o := groupOptions(b, topic, topic)
+		isNew := func() bool {
+			var result bool
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			asking := o
+			asking.Announcer = func(_ context.Context, newGroup bool) (map[string]string, <-chan struct{}) {
+				result = newGroup
+				cancel()
+				return nil, nil
+			}
+			g, err := New(asking, nil, zap.NewNop(), prometheus.NewRegistry())
+			require.NoError(t, err)
+			require.NoError(t, g.Run(ctx))
+			return result
+		}
+		require.Eventually(t, isNew, testkafka.Timeout, 10*time.Millisecond) // A slow coordinator gives false.
+
+		m := startMember(t, o)
+		m.awaitClaims(1)
+		require.False(t, isNew())
+		s, _ := m.generation()
+		require.NoError(t, commitOne(t, s, topic, 0, 42, ""))
+		m.stop()
+		require.False(t, isNew())
 	})
 }
 

@@ -23,41 +23,47 @@ func (g *Group) instanceID() string {
 	return g.opts.InstanceID
 }
 
-// deriveID chooses a group.instance.id for this process before the first join, if none is configured. Later calls do nothing.
+// prepareFirstJoin derives an instance id if none is configured. It reports whether the group is known to have neither members
+// nor commits. Later calls do nothing and return false.
+func (g *Group) prepareFirstJoin(ctx context.Context) (newGroup bool) {
+	derive := g.opts.DeriveInstanceID && g.opts.InstanceID == ""
+	if g.prepared || !derive && g.opts.Announcer == nil {
+		return false
+	}
+	g.prepared = true
+	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	defer cancel()
+	group, err := g.describe(ctx)
+	if err != nil {
+		g.log.Debug("the group could not be described", zap.Error(err))
+		group = &sarama.GroupDescription{}
+	}
+	if derive {
+		g.deriveID(group.Members)
+	}
+	return group.State == "Dead" // Kafka's state for a group that does not exist
+}
+
+// deriveID chooses a group.instance.id for this process, given the group's members.
 //
 // Offset commits do not carry that id, because the member may have to give it up and rejoin as a dynamic member.
 // The broker still rejects a previous process's commits, because each process gets a new member id.
-func (g *Group) deriveID(ctx context.Context) {
-	if !g.opts.DeriveInstanceID || g.opts.InstanceID != "" || g.deriveTried {
-		return
+func (g *Group) deriveID(members map[string]*sarama.GroupMemberDescription) {
+	var ids []string
+	for _, m := range members {
+		if m.GroupInstanceId != nil {
+			ids = append(ids, *m.GroupInstanceId)
+		}
 	}
-	g.deriveTried = true
 	host, err := instance.ThisHost()
 	if err == nil {
-		g.derived, err = host.Acquire(g.opts.ID, g.memberInstances(ctx))
+		g.derived, err = host.Acquire(g.opts.ID, ids)
 	}
 	if err != nil {
 		g.log.Info("joining as a dynamic member, so a restart after a crash waits for group.session_timeout: set group.instance_id to avoid that", zap.Error(err))
 		return
 	}
 	g.log.Info("derived an instance id", zap.String("instance", g.derived.ID))
-}
-
-// memberInstances returns the instance ids in the group, or none if it cannot be described.
-func (g *Group) memberInstances(ctx context.Context) (ids []string) {
-	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
-	defer cancel()
-	group, err := g.describe(ctx)
-	if err != nil {
-		g.log.Debug("the group could not be described", zap.Error(err))
-		return nil
-	}
-	for _, m := range group.Members {
-		if m.GroupInstanceId != nil {
-			ids = append(ids, *m.GroupInstanceId)
-		}
-	}
-	return ids
 }
 
 // abandonID falls back to dynamic membership if err shows that the automatically chosen instance id is unusable,

@@ -34,7 +34,7 @@ type Options struct {
 	RebalanceDrain   time.Duration
 	Match            func(topic string) bool
 	Announce         map[string]string
-	Announcer        func(context.Context) (map[string]string, <-chan struct{})
+	Announcer        func(context.Context, bool) (map[string]string, <-chan struct{})
 	Joining          func(member string)
 	Joined           func()
 	FindOtherGroups  bool
