@@ -26,7 +26,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		7, true,
 		[]string{"a"},
 		&net.Dialer{}, &Security{}, &ExactlyOnce{}, func(string) bool { return true },
-		func() {}, func(string) {}, func(context.Context) (map[string]string, <-chan struct{}) { return nil, nil },
+		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
 		map[string]string{"a": "b"},
 		map[string]map[int32]Committed{"a": {}},
 	}
