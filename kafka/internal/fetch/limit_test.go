@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -79,7 +80,10 @@ func TestUnreadStreamsGiveUpTheirResponses(t *testing.T) {
 			f := startFetcher(t, b, func(o *Options) { o.PartitionBytes, o.BufferBytes = partitionBytes, partitionBytes })
 			f.quickLimit.expiry = time.Hour
 			unread := f.Open(topic, 0, 0)
-			require.Eventually(t, func() bool { return used(f.quickLimit) }, testkafka.Timeout, time.Millisecond)
+			require.Eventually(t, func() bool {
+				var fetched dto.Metric
+				return f.metrics.records.Write(&fetched) == nil && fetched.GetCounter().GetValue() > 0
+			}, testkafka.Timeout, time.Millisecond)
 
 			for _, s := range []scheduler.Stream{f.Open(topic, 0, 0), unread} {
 				next := 0
