@@ -238,7 +238,6 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	if c.movedAt = boot; r.next >= r.end {
 		c.endPass()
 	} else if len(c.unread) == 0 {
-		c.batch.GiveBack()
 		c.endBatch()
 	}
 	if len(out) == 0 {

@@ -48,6 +48,7 @@ func (s *fakeRecall) feed(f *fakeTopic, ranges []Range, wait time.Duration, err 
 			}
 			time.Sleep(wait) //nolint:forbidigo // synctest time passes at once
 			b := f.recallBatch(from, r)
+			b.Records, b.Release = lent(b.Records)
 			from = b.Next
 			if !s.give(b) {
 				return

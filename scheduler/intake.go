@@ -59,6 +59,7 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 		}
 		in.rebuild.estimate(store.Offsets(), b)
 		if in.candidate.undecided && !in.examine(b) {
+			b.GiveBack()
 			return false
 		}
 	}
@@ -126,7 +127,6 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 	in.producers.endBatch(b, now)
 	in.liftEmptyHold(offsets)
 	in.retries.flush(b.Records)
-	b.GiveBack()
 	if in.reader.endBatch(); reopen {
 		in.reader.open(offsets.Next())
 	}

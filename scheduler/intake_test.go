@@ -9,40 +9,74 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
+func newTestIntake() (*intake, *pending.Store) {
+	sc := newScope()
+	store := newStore(sc, func(*pending.Lane) {})
+	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch), quit: make(chan struct{})}}}
+	in := newIntake(sc, start{from: -1}, r, newCanceller(sc, nil, nil), &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
+	return in, store
+}
+
 func TestLargeFetchIsProcessedInChunks(t *testing.T) {
 	const n = readChunk + 1
-	sc, released := newScope(), 0
-	store := newStore(sc, func(*pending.Lane) {})
-	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch)}}}
-	in := newIntake(sc, start{from: -1}, r, newCanceller(sc, nil, nil), &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
+	in, store := newTestIntake()
+	r, released := in.reader, 0
 	require.False(t, in.accept(store, &Batch{Records: recordsDueAt2s(n), Next: n, LogEnd: n, Release: func() { released++ }}))
 	require.False(t, in.hasProgress(store))
 
-	require.False(t, in.advance(store, readChunk, sc.clock.Now(), 0))
+	require.False(t, in.advance(store, readChunk, in.clock.Now(), 0))
 	require.Equal(t, readChunk, store.Offsets().Pending())
 	require.Nil(t, r.batches())
 	require.Zero(t, released)
 	require.True(t, in.hasProgress(store))
 
-	require.True(t, in.advance(store, readChunk, sc.clock.Now(), 0))
+	require.True(t, in.advance(store, readChunk, in.clock.Now(), 0))
 	require.Equal(t, n, store.Offsets().Pending())
 	require.NotNil(t, r.batches())
 	require.Equal(t, 1, released)
 }
 
 func TestPausedReaderGivesUpTheFetchResponse(t *testing.T) {
-	sc, records, released := newScope(), recordsDueAt2s(3), 0
-	store := newStore(sc, func(*pending.Lane) {})
-	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch)}}}
-	in := newIntake(sc, start{from: -1}, r, newCanceller(sc, nil, nil), &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
+	in, store := newTestIntake()
+	r, records, released := in.reader, recordsDueAt2s(3), 0
 	in.accept(store, &Batch{Records: records, Next: 3, LogEnd: 3, Release: func() { released++; clear(records) }})
-	in.advance(store, 1, sc.clock.Now(), 0)
+	in.advance(store, 1, in.clock.Now(), 0)
 
-	require.False(t, in.advance(store, 0, sc.clock.Now(), 0))
+	require.False(t, in.advance(store, 0, in.clock.Now(), 0))
 	require.Equal(t, 1, released)
 	require.Equal(t, recordsDueAt2s(3)[1:], r.unread)
 
-	require.True(t, in.advance(store, readChunk, sc.clock.Now(), 0))
+	require.True(t, in.advance(store, readChunk, in.clock.Now(), 0))
 	require.Equal(t, 3, store.Offsets().Pending())
 	require.Equal(t, 1, released)
+}
+
+// A batch that is not released counts against the fetch limit, which delays the other partitions.
+func TestAbandonedBatchIsReleased(t *testing.T) {
+	for name, abandon := range map[string]func(*intake, *pending.Store, Batch){
+		"the reader closes": func(in *intake, store *pending.Store, b Batch) {
+			in.accept(store, &b)
+			in.reader.close()
+		},
+		"the reader stalls": func(in *intake, store *pending.Store, b Batch) {
+			in.accept(store, &b)
+			in.reader.stall()
+		},
+		"the scan ends": func(in *intake, store *pending.Store, b Batch) {
+			var s scan
+			s.accept(store, b, in.reader)
+			s.reset(0)
+		},
+		"no record has scheduler headers": func(in *intake, store *pending.Store, b Batch) {
+			in.candidate.undecided, b.Records[0].Headers = true, nil
+			in.accept(store, &b)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in, store := newTestIntake()
+			released := 0
+			abandon(in, store, Batch{Records: recordsDueAt2s(1), Next: 1, LogEnd: 1, Release: func() { released++ }})
+			require.Equal(t, 1, released)
+		})
+	}
 }

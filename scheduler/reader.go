@@ -37,13 +37,18 @@ func (c *cursor) take(n int) (records []delay.Record) {
 	return records
 }
 
-func (c *cursor) endBatch() { *c = cursor{stream: c.stream} }
+// endBatch releases the batch, whose records must not be used afterwards.
+func (c *cursor) endBatch() {
+	c.batch.GiveBack()
+	*c = cursor{stream: c.stream}
+}
 
 func (c *cursor) close() {
 	if c.stream != nil {
 		c.stream.Close()
+		c.stream = nil
 	}
-	*c = cursor{}
+	c.endBatch()
 }
 
 // reader owns the stream of a partition's new records, and the last known state of its log.

@@ -176,7 +176,6 @@ func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
 	}
 	if len(s.unread) == 0 {
 		s.next = max(s.next, s.batch.Next)
-		s.batch.GiveBack()
 		s.endBatch()
 	}
 	if !s.blocked {
