@@ -29,9 +29,11 @@ const (
 	maxCopies         = 256
 	urgentBatches     = 4 // multiplies the batch size when Kafka will soon delete the records
 	// A commit must list the offset of each rejected copy, and should have at most one per charactersPerRejection characters of its
-	// size limit. With more, records that are due soon are not copied: they would probably be sent first, so their copies would
-	// be rejected too.
+	// size limit. With more, the carrier is cautious with due records, whose copies are rejected if they are sent first. It copies
+	// them only after a grace period, and sending then waits for the verdicts.
 	charactersPerRejection = 32
+	// graceDivisor gives that grace period as a part of the retention. It shortens the outage that such a record survives.
+	graceDivisor = 32
 
 	carryPause    = 25 * time.Millisecond // wait between two reads of the log for records to copy
 	carryTimeout  = 2 * time.Second       // a partition whose copying is stuck this long loses its turn or is reported
@@ -67,6 +69,7 @@ type carrier struct {
 	judged    int64 // as of the last loop iteration, every copy below this offset was accepted or rejected
 	notBefore time.Duration
 	movedAt   time.Duration // when the pass last made progress
+	holdUntil time.Duration // sending waits for the verdicts on the last batch until this boot time at most
 
 	commitFull   bool
 	err          error
@@ -123,6 +126,11 @@ func (c *carrier) wanted(records []delay.Record) (n int) {
 // urgent reports whether a round is so late that it copies at full speed.
 func (c *carrier) urgent() bool {
 	return c != nil && !c.failing && c.round != nil && c.round.urgent
+}
+
+// holdsSending reports whether sending must wait for the verdicts on copies of due records. Every copy below judged has one.
+func (c *carrier) holdsSending(judged int64, boot time.Duration) bool {
+	return c != nil && boot < c.holdUntil && !c.failing && (c.writing || judged < c.readTo)
 }
 
 // observeCommit notes whether the commit metadata is full. Due records are then not about to be sent, so they are carried like others.
@@ -222,6 +230,7 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	}
 	cautious := offsets.Rejections() > limit/charactersPerRejection
 	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
+	c.holdUntil = 0
 	for n, bytes := 0, 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
 		if c.deadline = rec.Timestamp + c.retention; rec.Timestamp > now-c.retention/16*7 {
@@ -229,7 +238,7 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 			break
 		}
 		if rec.Offset >= r.next && c.knownPending(offsets, rec.Offset) {
-			if cp, ok := c.copyOf(rec, offsets.IsKept(rec.Offset), cautious, now); ok {
+			if cp, ok := c.copyOf(rec, offsets.IsKept(rec.Offset), cautious, now, boot); ok {
 				out, bytes = append(out, cp), bytes+len(cp.Key)+len(cp.Value)+headerBytes(cp.Headers)
 			}
 		}
@@ -261,19 +270,21 @@ func (c *carrier) pace(age int64) time.Duration {
 }
 
 // copyOf returns a pending record's copy, unless the record is about to be sent or cannot be copied.
-func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64) (_ delay.Outgoing, ok bool) {
+func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64, boot time.Duration) (_ delay.Outgoing, ok bool) {
 	req, ref := c.source.Judge(c.parser, rec)
 	half := rec.Timestamp + c.retention/2
 	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
-	late, write := now >= half+c.retention/4 || now >= half && c.commitFull, delay.CopyOf
+	late, write := now >= half+c.retention/graceDivisor || now >= half && c.commitFull, delay.CopyOf
 	switch {
 	case held:
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
-		late && !c.copies.free(rec.Offset): // Deletion is near, so take the record back: failing transactions could keep it in flight.
+		late && !c.copies.free(rec.Offset): // Take the record back: failing transactions could keep it in flight.
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
+	case cautious && dueSoon:
+		c.holdUntil = boot + carryTimeout
 	}
 	cp := write(rec, c.claim.TopicID)
 	// A malformed cancel that waits to be dead-lettered cannot be carried, because its copy would be invalid.

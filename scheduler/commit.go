@@ -61,8 +61,11 @@ func (p *partition) carry(now int64, boot time.Duration) time.Duration {
 		}
 	}
 	p.carrier.observeCommit(p.progress.full())
-	return p.carrier.advance(p.store, blocked, max(p.store.Offsets().Next(), p.barrier.scan.judged), c.limit, now, boot)
+	return p.carrier.advance(p.store, blocked, p.judged(), c.limit, now, boot)
 }
+
+// judged returns the offset below which the reader or the scan has given every copy a verdict.
+func (p *partition) judged() int64 { return max(p.store.Offsets().Next(), p.barrier.scan.judged) }
 
 // format returns the metadata format for the next commit. Under exactly-once, or once a target was paused or rate-limited, it
 // prefers the format with separate progress for each lagging target, so that a crash does not repeat records already sent.

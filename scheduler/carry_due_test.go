@@ -1,0 +1,109 @@
+package scheduler
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/offset"
+)
+
+// addRejectedCopies appends enough copies of cancelled records to make the carrier cautious.
+func (l *verifier) addRejectedCopies() {
+	l.metadataLimit = offset.MinProgressLimit
+	for range 2 * l.metadataLimit / charactersPerRejection {
+		original := l.add("order", time.Hour)
+		l.cancel("order", original)
+		l.topic.land([]delay.Record{l.copyOf(original)})
+	}
+}
+
+// The carrier passes over a record that seems about to be sent. That must not use up the time for an outage.
+func TestUnsentDueRecordSurvivesLongOutage(t *testing.T) {
+	const retention = 100 * time.Second
+	for name, block := range map[string]func(*verifier, *fakeLimiter){
+		"failing transactions": func(w *verifier, _ *fakeLimiter) {
+			w.group.transact(func(records int) (f txnOutcome) {
+				if records > 0 {
+					f.err = ErrUnavailable
+				}
+				return f
+			})
+		},
+		"paused target and many rejected copies": func(w *verifier, limits *fakeLimiter) {
+			limits.set("a", Limit{Paused: true})
+			w.addRejectedCopies()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCarry(t, retention, func(_ *testing.T, w *verifier) {
+				limits := w.limits()
+				w.add("", time.Second)
+				block(w, limits)
+				w.start()
+				w.after(retention * 57 / 100)
+				w.crash()
+				w.after(retention * 45 / 100)
+				limits.set("a", Limit{})
+				w.group.transact(nil)
+				w.start()
+				w.finish(time.Minute)
+			})
+		})
+	}
+}
+
+// A copy is rejected if its original is sent first, and every commit must list the rejected copies.
+func TestCarryingADrainingBacklogLeavesRoomInCommits(t *testing.T) {
+	withCarry(t, 10*time.Minute, func(t *testing.T, w *verifier) {
+		r := rand.New(rand.NewPCG(1, 2))
+		w.metadataLimit = offset.MinProgressLimit
+		w.limits().set("a", Limit{Rate: 3000})
+		w.topic.appendWith(appendOutcome{lands: 30 * time.Millisecond})
+		if w.exactlyOnce { // Long enough for a transaction to commit first.
+			w.topic.appendWith(appendOutcome{lands: 200 * time.Millisecond})
+		}
+		w.add("", 11*time.Minute) // Its copy keeps the watermark below the others.
+		for range 20_000 {
+			w.add("", time.Duration(r.IntN(60_000))*time.Millisecond)
+		}
+		w.after(8 * time.Minute)
+		w.start()
+		w.after(time.Minute)
+		require.Empty(t, w.s.Troubles())
+		w.crashAndRestart(0)
+		w.finish(3 * time.Minute)
+	})
+}
+
+func TestSendingWaitsBrieflyForCopiesOfDueRecords(t *testing.T) {
+	for name, c := range map[string]struct{ append, late time.Duration }{
+		"quick appends": {50 * time.Millisecond, 50 * time.Millisecond},
+		"slow appends":  {8 * time.Second, carryTimeout + maxSleep},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+				w.limits().set("a", Limit{Paused: true})
+				w.topic.appendWith(appendOutcome{lands: c.append})
+				for range 2000 {
+					w.add("", time.Second)
+				}
+				w.addRejectedCopies()
+				w.after(40 * time.Minute)
+				for i := range 500 {
+					w.put(delayHeaders("b", time.Duration(1+i)*20*time.Millisecond)...)
+				}
+				w.start()
+				w.after(time.Minute)
+				require.Greater(t, w.topic.appended().copies, 2000)
+				require.Len(t, w.lateness(), 500)
+				for _, late := range w.lateness() {
+					require.LessOrEqual(t, late, (c.late + transactionInterval).Milliseconds())
+				}
+			})
+		})
+	}
+}
