@@ -69,7 +69,7 @@ type carrier struct {
 	judged    int64 // as of the last loop iteration, every copy below this offset was accepted or rejected
 	notBefore time.Duration
 	movedAt   time.Duration // when the pass last made progress
-	holdUntil time.Duration // sending waits for the verdicts on the last batch until this boot time at most
+	sendAfter time.Duration // sending waits for the verdicts on the last batch until this boot time at most
 
 	commitFull   bool
 	err          error
@@ -128,9 +128,9 @@ func (c *carrier) urgent() bool {
 	return c != nil && !c.failing && c.round != nil && c.round.urgent
 }
 
-// holdsSending reports whether sending must wait for the verdicts on copies of due records. Every copy below judged has one.
-func (c *carrier) holdsSending(judged int64, boot time.Duration) bool {
-	return c != nil && boot < c.holdUntil && !c.failing && (c.writing || judged < c.readTo)
+// blocksSending reports whether sending must wait for the verdicts on copies of due records. Every copy below judged has one.
+func (c *carrier) blocksSending(judged int64, boot time.Duration) bool {
+	return c != nil && boot < c.sendAfter && !c.failing && (c.writing || judged < c.readTo)
 }
 
 // observeCommit notes whether the commit metadata is full. Due records are then not about to be sent, so they are carried like others.
@@ -230,7 +230,7 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	}
 	cautious := offsets.Rejections() > limit/charactersPerRejection
 	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
-	c.holdUntil = 0
+	c.sendAfter = 0
 	for n, bytes := 0, 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
 		if c.deadline = rec.Timestamp + c.retention; rec.Timestamp > now-c.retention/16*7 {
@@ -284,7 +284,7 @@ func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64, boot
 		c.round.againAt = min(c.round.againAt, half)
 		return delay.Outgoing{}, false
 	case cautious && dueSoon:
-		c.holdUntil = boot + carryTimeout
+		c.sendAfter = boot + carryTimeout
 	}
 	cp := write(rec, c.claim.TopicID)
 	// A malformed cancel that waits to be dead-lettered cannot be carried, because its copy would be invalid.

@@ -184,7 +184,7 @@ func (p *partition) readAhead(now int64) {
 }
 
 func (p *partition) maySend(boot time.Duration) bool {
-	if !p.committer.leased(boot) || p.drains.resetting() || !p.progress.maySend() || p.carrier.holdsSending(p.judged(), boot) {
+	if !p.committer.leased(boot) || p.drains.resetting() || !p.progress.maySend() || p.carrier.blocksSending(p.judged(), boot) {
 		return false
 	}
 	// During a slow rebalance, commit each chunk of records before sending the next, so that a new owner repeats at most one chunk.
