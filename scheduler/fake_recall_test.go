@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"testing"
 	"time"
 
 	"delay-scheduler/delay"
@@ -48,7 +49,9 @@ func (s *fakeRecall) feed(f *fakeTopic, ranges []Range, wait time.Duration, err 
 			}
 			time.Sleep(wait) //nolint:forbidigo // synctest time passes at once
 			b := f.recallBatch(from, r)
-			b.Records, b.Release = lent(b.Records)
+			if !testing.Short() { // Copying every refetch is slow under the race detector.
+				b.Records, b.Release = lent(b.Records)
+			}
 			from = b.Next
 			if !s.give(b) {
 				return
