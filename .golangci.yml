@@ -74,6 +74,14 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
+        evidence:
+          list-mode: strict
+          files:
+            - "**/internal/evidence/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - delay-scheduler/offset$
         preflight:
           list-mode: strict
           files:
@@ -114,6 +122,7 @@ linters:
             - delay-scheduler/bucket$
             - delay-scheduler/offset$
             - delay-scheduler/scheduler/internal/
+            - delay-scheduler/internal/evidence$
             - delay-scheduler/internal/figures$
             - github.com/prometheus/client_model/go$
         deadletter:

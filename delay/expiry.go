@@ -41,6 +41,19 @@ func (m Message) Expired(r *Rules, due int64) Message {
 // DueTooLate reports whether the record is due after it expires, so that it can never be sent.
 func (q *Request) DueTooLate() bool { return q.Expires > 0 && q.Due > q.Expires }
 
+// HeldBy returns the time, in epoch ms, from which a scheduler may have completed a record: its due time, or its timestamp if it is
+// dead-lettered as soon as it is read. deadLetter says which. req and ref are the results of parsing rec. exact says whether the
+// group uses the progress topic, without which a record that is due after its deadline waits for its due time.
+func HeldBy(rec *Record, req *Request, ref *Refusal, exact bool) (at int64, deadLetter bool) {
+	switch {
+	case ref != nil:
+		return rec.Timestamp, true
+	case exact && req.DueTooLate():
+		return min(rec.Timestamp, req.Due), true
+	}
+	return req.Due, false
+}
+
 // Expired returns the dead-letter reason and detail for a record that was not sent by q.Expires.
 func (q *Request) Expired() *Refusal {
 	detail := "not sent before " + HeaderDelayExpiresAt + " " + utc(q.Expires)

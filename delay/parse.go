@@ -3,6 +3,7 @@ package delay
 import (
 	"bytes"
 	"math"
+	"slices"
 	"time"
 
 	"delay-scheduler/delay/internal/dialect"
@@ -416,6 +417,19 @@ func ceilMilliseconds(d time.Duration) int64 {
 		ms++
 	}
 	return ms
+}
+
+// OfOtherFramework reports whether a record is a retry of Spring Kafka or SmallRye, and r.Dialect does not name that framework.
+func (r *Rules) OfOtherFramework(headers []Header) bool {
+	return slices.ContainsFunc(headers, func(h Header) bool {
+		switch string(h.Key) {
+		case dialect.SpringAttempts:
+			return h.Value != nil && r.Dialect != SpringKafka
+		case dialect.SmallRyeCount:
+			return h.Value != nil && r.Dialect != SmallRye
+		}
+		return false
+	})
 }
 
 // MeantForUs reports whether a record's headers show that it was written for the scheduler. It is used for topics that match a

@@ -108,6 +108,9 @@ func (t *Tracker) Discard(offset, due int64, lane uint64) {
 // offset after the last request to cancel by offset, or the last accepted copy, that any owner has read.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }
 
+// RaiseFloor tells the tracker that another owner has answered every request to cancel by offset below floor.
+func (t *Tracker) RaiseFloor(floor int64) { t.cancels.floor = max(t.cancels.floor, floor) }
+
 // LowerFloor tells the tracker that the log was truncated at end. Sending then no longer waits for offsets beyond end to be read
 // (see Floor). The tracker also forgets all results of cancel requests, and which copies from end on were accepted.
 func (t *Tracker) LowerFloor(end int64) {

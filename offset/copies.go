@@ -155,6 +155,7 @@ func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 func (c *copies) observeLog(start, end int64) {
 	if c.doubtUntil == math.MaxInt64 {
 		c.doubtUntil = end
+		c.doubtBelow = max(c.doubtBelow, start) // Without a commit, no offset says how far an earlier owner had read.
 	}
 	if c.requestEnd <= start {
 		c.requestEnd = 0

@@ -111,6 +111,21 @@ type holds struct {
 // SetHold sets the partition's hold, or replaces it after the decision. Call it before reading the records that it covers.
 func (t *Tracker) SetHold(h *Hold) { t.holds.current = h }
 
+// WidenHold replaces the partition's hold, if any, by an undecided one that also covers the records of h. A hold on the whole log
+// stays as it is, because its records lie below the watermark.
+func (t *Tracker) WidenHold(h Hold) {
+	current := t.hold()
+	if current != nil && current.Due == Everything {
+		return
+	}
+	t.holds.current = h.including(current)
+	// A record that the decision releases moves to HeldLane, where a restored due-time cutoff must not count it as done.
+	t.restored.keepHeldPending()
+	if t.exact != nil {
+		t.exact.predictable = false
+	}
+}
+
 // Hold returns the description of the records that wait for an operator's decision. It is nil if there is no hold or it has
 // ended.
 func (t *Tracker) Hold() *Hold { return t.hold() }

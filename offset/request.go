@@ -30,6 +30,17 @@ func (t *Tracker) AnswerRequest(offset int64) bool {
 // VerdictLost reports whether an earlier owner may have accepted the copy at an offset, although no commit says so.
 func (t *Tracker) VerdictLost(offset, original int64) bool { return t.copies.doubts(offset, original) }
 
+// AdoptUnread reports whether the copy at an offset is to replace its original, which is not read yet. That is so for the
+// first copy of a record if the verdicts are lost, because an earlier owner has probably accepted it.
+func (t *Tracker) AdoptUnread(offset, original int64) bool {
+	c := &t.copies
+	if _, adopted := c.adopted[original]; adopted || offset >= c.doubtUntil {
+		return false
+	}
+	c.adopt(original)
+	return true
+}
+
 // Answers reports whether the commit answers a client's question about which copies were accepted. request is the offset of the
 // record that asked. If true, every copy below that offset has been accepted or rejected. s may be nil.
 func (s *Set) Answers(request int64) bool {
@@ -49,6 +60,24 @@ func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 	// Commits merge the oldest ranges of rejected copies to save space, so such a range may include accepted copies too. For an
 	// offset below the watermark in a range that may have been merged, the answer is therefore unknown. See appendVerdicts.
 	return CopyRejected, offset >= s.Offset || rejected[0].from > s.copies.knownFrom
+}
+
+// EarlierVerdictOn is like VerdictOn, for an owner that reads the log from below this commit's watermark. The first range of
+// rejected copies there is never trusted: it may have been merged before Kafka deleted its beginning. s may be nil.
+func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
+	verdict, known := s.VerdictOn(offset)
+	if !known || verdict == CopyAccepted || offset >= s.Offset {
+		return verdict, known
+	}
+	return verdict, offset >= s.copies.rejected[0].to
+}
+
+// SkipVerdicts notes that reading starts at an offset without a commit that has the verdicts below it. Commits then list the lower
+// offsets as one merged range, so that they do not count as accepted copies. Call it before the first Read.
+func (t *Tracker) SkipVerdicts(below int64) {
+	if below > 0 && t.copies.judged == 0 {
+		t.copies.judged, t.copies.rejected = below, []span{{0, below}}
+	}
 }
 
 // HasRoomForCopies reports whether a client may append more copies of pending records. A commit must list every rejected

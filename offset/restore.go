@@ -163,6 +163,17 @@ func (r *restoredSets) distrustRefusals() {
 	r.original = nil
 }
 
+// keepHeldPending makes the restored offset ranges say that no record of HeldLane is done by its due time.
+func (r *restoredSets) keepHeldPending() {
+	for i := range r.unread {
+		seg := &r.unread[i]
+		others := slices.DeleteFunc(slices.Clone(seg.lanes), func(l laneHorizon) bool { return l.id == HeldLane })
+		seg.lanes = append(others, laneHorizon{id: HeldLane, done: noKey})
+		slices.SortFunc(seg.lanes, func(a, b laneHorizon) int { return cmp.Compare(a.id, b.id) })
+	}
+	r.original = nil
+}
+
 // reusable returns the restored offset ranges that a new commit can repeat unchanged: those that end above low, the watermark.
 // It returns nil if any of them was written under other settings for due times or for refusing records.
 func (r *restoredSets) reusable(low int64) []segment {

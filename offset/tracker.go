@@ -186,6 +186,15 @@ func (t *Tracker) recordEnd(offset int64) {
 	t.journal.add(offset)
 }
 
+// UnreadFrom returns how many offsets in [from, to) are not read yet and may be pending.
+func (t *Tracker) UnreadFrom(from, to int64) int64 {
+	from = max(from, t.next)
+	if x := t.exact; x.restoring() && from < x.end {
+		return x.restored.countFrom(from) + max(to-x.end, 0)
+	}
+	return max(to-from, 0)
+}
+
 // Open counts the records that have fallen due and are not completed.
 func (t *Tracker) Open() int {
 	if !t.prediction.enabled {

@@ -53,6 +53,7 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 		return true
 	}
 	name := store.NameOf(rec, e)
+	c.copies.doubted.remove(name)
 	if e.Name != nil && store.Offsets().HasDeleted() {
 		c.copies.names.add(name, rec.Offset)
 	}
@@ -87,6 +88,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 		return
 	}
 	s.noteName(name)
+	c.copies.doubted.remove(name)
 	switch e.Kind {
 	case delay.Replaces:
 		c.countEnded(c.byReplacement, store.CancelName(name, rec.Offset), name, rec.Offset)

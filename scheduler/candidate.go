@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"slices"
 
 	"go.uber.org/zap"
 
@@ -20,6 +19,9 @@ type candidate struct {
 	from      int64 // offset of the first record, or the next offset to read if there is none yet; -1: nothing was read
 	skipped   int   // records skipped because they have no scheduler headers
 	examined  bool  // the partition was read to its end at assignment, or for foreignAfter records: enough to tell whose it is
+
+	sawFramework   bool  // a record before the first of ours is another framework's retry
+	frameworkBelow int64 // if so, the offset of that first record
 }
 
 func (c *candidate) foreign() bool { return c.undecided && c.examined }
@@ -38,11 +40,28 @@ func (c *candidate) skip(b *Batch, end int64) {
 	c.examined = c.examined || c.skipped >= foreignAfter || b.Next >= min(end, b.LogEnd)
 }
 
+// findOurs reports whether a record has scheduler headers, and notes whether another framework's retries come before it.
+func (c *candidate) findOurs(records []delay.Record, rules *delay.Rules) bool {
+	for i := range records {
+		r := &records[i]
+		if !rules.MeantForUs(r.Headers) {
+			c.sawFramework = c.sawFramework || rules.OfOtherFramework(r.Headers)
+			continue
+		}
+		if c.sawFramework {
+			c.frameworkBelow = r.Offset
+		}
+		return true
+	}
+	return false
+}
+
 // examine looks for scheduler headers in a batch of a partition that may belong to another program. It reports whether the batch's
 // records may be scheduled.
 func (in *intake) examine(b *Batch) bool {
 	c := &in.candidate
-	if !slices.ContainsFunc(b.Records, func(r delay.Record) bool { return in.source.Rules.MeantForUs(r.Headers) }) {
+	ours := c.findOurs(b.Records, in.source.Rules)
+	if !ours {
 		if c.skip(b, in.rebuild.target); c.skipped >= foreignAfter {
 			in.reader.close()
 			in.log.Warn("ignoring the topic: none of its first records has scheduler headers; list it by name in sources to read it", zap.Int("records", c.skipped))

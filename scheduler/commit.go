@@ -75,7 +75,7 @@ func (p *partition) format() offset.Format {
 
 func (p *partition) commitMode() commitMode {
 	switch {
-	case !p.phase.sends() && p.phase != draining, !p.intake.hasProgress(p.store):
+	case !p.phase.sends() && p.phase != draining, !p.intake.hasProgress():
 		return commitNever
 	case p.drains.active(forTruncation): // A commit now would mark new records at the truncated offsets as done.
 		return commitNever

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -59,6 +60,7 @@ type committer struct {
 	inFlight       bool // a commit is unanswered; only one is sent at a time
 	postponed      bool // the next commit waits for a write to the progress topic
 	sent, accepted sentCommit
+	stored         atomic.Pointer[sentCommit] // accepted, for other goroutines
 	results        chan commitResult
 	wakeAt         time.Duration
 	failures       int // consecutive failed commits
@@ -272,6 +274,7 @@ func (c *committer) finish(r commitResult) error {
 	current := r.commit.session == c.session
 	if r.err == nil {
 		c.accepted, c.failures = r.commit, 0
+		c.stored.Store(&r.commit)
 		if current && r.commit.at >= c.jumpedAt {
 			c.renewLease(r.commit.at)
 		}

@@ -26,12 +26,23 @@ type copies struct {
 	listed   bool
 	warned   bool
 	names    recentNames // recently cancelled or replaced names; kept only after Kafka has deleted pending records
+	doubted  doubtedNames
+	// earlier is another commit of the partition, from a checkpoint or another group. If ours is lost or outdated, it gives the
+	// verdicts that ours lacks. It may be nil.
+	earlier *offset.Set
 
 	carried, rejected prometheus.Counter
 }
 
 // forgetInFlight clears the cached offsets in flight. Call it after any send or outcome.
 func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, false, false }
+
+// forgetEarlierFrom drops the earlier verdicts on offsets that a truncation at end has freed.
+func (c *copies) forgetEarlierFrom(end int64) {
+	if c.earlier != nil {
+		c.earlier = c.earlier.Below(end)
+	}
+}
 
 // read parses the headers of a record's copy. own is false if the copy was mirrored or moved here, so that the offsets in its
 // headers refer to another log.
@@ -51,13 +62,25 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 		offsets.MarkEffect(at)
 		added = add()
 	}
-	if !ok || !added && verdict == offset.OriginalPending { // The original and its copy must not both be pending.
+	// A complete copy must not end a pending original. If the verdicts are lost it may be complete because it was rejected, and
+	// must not keep a later copy from taking the original's place.
+	mayBeNeeded := verdict == offset.OriginalPending || verdict == offset.OriginalUnknown && offsets.VerdictLost(at, cp.Of)
+	if !ok || !added && mayBeNeeded {
 		c.reject(offsets, at, cp.Of, verdict)
 		offsets.Advance(at + 1)
 		return
 	}
 	c.accept(store, at, cp.Of, verdict)
-	if added && name.Name != nil { // Only a pending copy gets the delay-name. A completed one would take it from a pending record.
+	if name.Name == nil {
+		return
+	}
+	takesName := added // A completed copy would take the delay-name from a pending record.
+	if verdict == offset.OriginalUnknown {
+		_, ordered := c.doubted.first(name)
+		takesName = added && (ordered || !store.HasName(name))
+		c.doubted.add(name, cp.First)
+	}
+	if takesName {
 		store.Name(name, at)
 	}
 }
@@ -79,32 +102,65 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	used, answered := s.nameUsed(name)
 	switch {
 	case verdict == offset.CopyRejected:
+	case verdict == offset.CopyAccepted && s.blocked && at >= offsets.Judged(): // Verdicts are stored in log order.
 	case verdict == offset.CopyAccepted:
 		if c.accept(store, at, cp.Of, verdict); cp.Of >= offsets.Next() {
 			s.noteMove(cp.Of)
 		}
 		s.noteName(name)
+		endOlderHolder(store, name, at)
 	case needsName && (s.blocked || !answered):
 		s.ask(at, name, nil)
 	case s.blocked:
 	case verdict == offset.OriginalEnded && cp.Of >= max(offsets.Next(), store.LogStart()):
-		// Reject the copy, because its original is not read yet; the original stays pending and is copied later. Waiting for the
-		// main reader could deadlock, because that reader may need index space that only later copies free.
-		c.reject(offsets, at, cp.Of, verdict)
+		c.judgeUnread(store, at, cp.Of, name, s)
 	case cp.Of >= s.below:
 		s.block(cp.Of)
 	case !(needsName && used) && c.acceptable(store, verdict, at, cp, name):
 		c.accept(store, at, cp.Of, verdict)
-		s.noteName(name)
+		if needsName {
+			c.doubted.add(name, cp.First)
+			endOlderHolder(store, name, at)
+		} else {
+			s.noteName(name)
+		}
 	default:
 		c.reject(offsets, at, cp.Of, verdict)
 	}
 	return true
 }
 
+// endOlderHolder cancels the record from which the accepted copy at an offset will take its name. After a loss of the verdicts,
+// that can be an older record's copy. If it were carried before the reader gets to at, it would take the name back.
+func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
+	if name.Name != nil {
+		store.CancelName(name, at)
+	}
+}
+
+// judgeUnread decides about a copy whose original is not read yet. Waiting for the main reader could deadlock, because that reader
+// may need index space that only later copies free. Normally the copy is rejected: the original stays pending and is copied later.
+func (c *copies) judgeUnread(store *pending.Store, at, original int64, name pending.Name, s *scan) {
+	offsets := store.Offsets()
+	_, rejectedEarlier := c.earlier.EarlierVerdictOn(at)
+	mayEndReplacement := name.Name != nil // An unread record may have replaced the original, and would lose its name to the copy.
+	if rejectedEarlier || mayEndReplacement || !offsets.AdoptUnread(at, original) {
+		c.reject(offsets, at, original, offset.OriginalEnded)
+		return
+	}
+	c.accept(store, at, original, offset.CopyAccepted)
+	s.noteMove(original)
+}
+
 // verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still
 // pending. If Kafka has deleted the original, the record's due time decides whether the original may have been sent.
 func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Copy) offset.Verdict {
+	if earlier, known := c.earlier.EarlierVerdictOn(rec.Offset); known && rec.Offset >= offsets.Judged() {
+		if earlier == offset.CopyRejected {
+			return offset.OriginalEnded // Unlike CopyRejected, this gets the rejection into our commit.
+		}
+		return offset.CopyAccepted
+	}
 	verdict := offsets.Verdict(rec.Offset, cp.Of)
 	if verdict != offset.OriginalUnknown {
 		return verdict
@@ -131,11 +187,22 @@ func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at int
 		return true
 	case offset.OriginalPending:
 		return offsets.Hold().Passes(offsets.IsKept(cp.Of), at, cp.Held) && !c.isInFlight(cp.Of)
-	case offset.OriginalUnknown: // Reject the copy if a later record with its name has replaced or cancelled the original.
-		return name.Name == nil || !store.HasName(name) && !c.names.usedAfter(name, cp.Of)
+	case offset.OriginalUnknown:
+		return name.Name == nil || !c.superseded(store, cp, name)
 	case offset.CopyRejected, offset.OriginalEnded:
 	}
 	return false
+}
+
+// superseded reports whether a later record with its name is known to have replaced or cancelled a copy's original.
+func (c *copies) superseded(store *pending.Store, cp delay.Copy, name pending.Name) bool {
+	if c.names.usedAfter(name, cp.Of) {
+		return true
+	}
+	if first, known := c.doubted.first(name); known {
+		return first > cp.First
+	}
+	return store.HasName(name) && !c.doubted.full() // If it is full, the holder may be an older record's copy. Both stay pending.
 }
 
 func (c *copies) accept(store *pending.Store, at, original int64, verdict offset.Verdict) {

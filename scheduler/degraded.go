@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -45,17 +46,20 @@ const (
 	DegradedProgress      = "progress"
 	DegradedNameCollision = "name_collision"
 	DegradedDropped       = "commit_dropped"
+	DegradedResent        = "offset_reset"
+	DegradedUnaccounted   = "unaccounted"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
 func DegradedReasons() []string {
-	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped}
+	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted}
 }
 
 // Troubles returns the current degraded reasons.
 func (s *Scheduler) Troubles() []Trouble {
 	boot := s.parts.Clock.Boot()
 	out := append(s.parts.Clock.degradations(), s.losses.degradations(boot)...)
+	out = append(out, s.warnings.degradations(boot)...)
 	for _, p := range s.all() {
 		if d := p.sleeper.stuckFor(boot); d > stuckAfter {
 			out = append(out, Trouble{DegradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
@@ -84,7 +88,7 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 		out = append(out, Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; check the group coordinator"})
 	}
 	if st.Held != nil {
-		out = append(out, Trouble{DegradedHeld, subject, st.Held.describe()})
+		out = append(out, Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
 	}
 	if st.foreign != "" {
 		out = append(out, Trouble{DegradedForeign, subject, st.foreign})
@@ -134,8 +138,11 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 	return out
 }
 
-func (h *Held) describe() string {
-	what := fmt.Sprintf("%d overdue records that may have been delivered before (expired or unusable commits, lost progress records, a rollback, another group or a mirror failover)", h.Records)
+// heldCauses stands in for the cause of a hold that an earlier owner began, because commits do not store it.
+const heldCauses = "a lost, reset or unusable commit, lost progress records, a rollback, another group or retry framework, or a mirror failover"
+
+func (h *Held) describe(cause string) string {
+	what := fmt.Sprintf("%d overdue records that may have been delivered before (%s)", h.Records, cmp.Or(cause, heldCauses))
 	if h.Due == offset.Everything {
 		what = fmt.Sprintf("offsets %d to %d of a log that ended before the committed offset", h.From, h.Below-1)
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
@@ -55,6 +56,7 @@ type fakeGroup struct {
 	failAfter  time.Duration // how long a failing commit takes
 	log        []int64
 	keptFor    time.Duration
+	traces     *evidence.Traces
 	stamped    time.Time // time of the last accepted commit
 	txn        fakeTransactions
 	// stored, if set, is called under the lock for each accepted commit.
@@ -79,7 +81,7 @@ func (g *fakeGroup) committed() (int64, string, int) {
 func (g *fakeGroup) claim() Claim {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor}
+	return Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor, Traces: g.traces}
 }
 
 // refuse makes every commit fail with err; nil ends that.

@@ -1,49 +1,52 @@
 package scheduler
 
 import (
-	"fmt"
-	"time"
-
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
-// holdIfUncertain makes overdue records wait for an operator's decision if they may have been delivered before and no usable commit
-// says so. It needs the log's first record, so it ignores an empty batch. Records written since the assignment never wait.
-func (in *intake) holdIfUncertain(offsets *offset.Tracker, b *Batch, wall time.Time) {
-	if in.sawRecord || in.claim.Committed >= 0 && !in.start.unreadable || len(b.Records) == 0 || offsets.Hold() != nil {
-		return
-	}
-	first := &b.Records[0]
-	cause := in.holdCause(wall.Sub(time.UnixMilli(first.Timestamp)))
-	if cause == "" || first.Offset >= in.rebuild.target {
-		return
-	}
-	offsets.SetHold(&offset.Hold{From: first.Offset, Below: b.LogEnd, Due: wall.UnixMilli()})
+// hold makes the records of h wait for an operator's decision, beside those that are held already.
+func (in *intake) hold(offsets *offset.Tracker, h offset.Hold, why string) {
+	offsets.WidenHold(h)
+	in.heldBecause = why
 	in.advanced()
 	in.log.Error("overdue records may have been delivered before: they are held until you run scheduler offsets accept",
-		zap.String("cause", cause), zap.Int64("from", first.Offset), zap.Int64("below", b.LogEnd))
-	if in.start.copied && first.AppendTime {
-		in.log.Warn("the topic uses LogAppendTime: delays of mirrored records count from the time of copying, " +
-			"so a record that was delivered may look pending and be sent again; use CreateTime on mirror topics")
-	}
+		zap.String("cause", why), zap.Int64("from", h.From), zap.Int64("below", h.Below))
 }
 
-// holdCause returns why records in a log of the given age may have been delivered before, or "" if there is no reason.
-func (in *intake) holdCause(age time.Duration) string {
-	switch c := &in.claim; {
-	case in.start.unreadable:
-		return "the commit metadata is unusable, and delivery is exactly-once"
-	case in.start.copied:
-		return "the commit was written for another topic id: a mirror copied it, or the topic was recreated"
-	case c.OtherGroup != "":
-		return fmt.Sprintf("this group has no commit, and scheduler group %q has read the partition", c.OtherGroup)
-	case c.KeptFor > 0 && age > c.KeptFor:
-		return fmt.Sprintf("this group has no commit, the first record is %v old, and commits expire after %v", age.Round(time.Second), c.KeptFor)
+// holdIfDoneElsewhere widens the hold over an overdue record that another scheduler group has completed. A commit has no due times
+// for the records below its offset or for dead letters, so only the record can show that the hold is too narrow. due is the time
+// by which the record is held.
+func (in *intake) holdIfDoneElsewhere(offsets *offset.Tracker, at, due int64, deadLetter bool, now int64) {
+	others := in.start.elsewhere
+	if in.start.stage != reading || at >= others.RefusedBelow {
+		return
 	}
-	return ""
+	// Under a predicted commit, a record that we cancelled ourselves looks pending until its cancel is read.
+	predicted := offsets.Restoring() && !offsets.IsExact()
+	sent := at < others.Below && !predicted && in.mayBeExact(offsets)
+	if !sent && !deadLetter {
+		return
+	}
+	h := offsets.Hold()
+	if h == nil || due > now || h.Fate(at, due) != offset.Free {
+		return
+	}
+	in.hold(offsets, offset.Hold{From: at, Below: min(others.RefusedBelow, in.reader.logEnd), Due: now},
+		"another scheduler group has continued since this group's commit")
+	in.start.stage, in.start.elsewhere = rereading, evidence.Elsewhere{}
+}
+
+// mayBeExact reports whether the group uses the progress topic, or that is not known yet.
+func (in *intake) mayBeExact(offsets *offset.Tracker) bool {
+	if offsets.IsExact() {
+		return true
+	}
+	use, known := in.exact()
+	return use || !known
 }
 
 // fateOf applies the partition's hold (records that may have been delivered before) to a copy of a pending record. It returns
@@ -77,6 +80,7 @@ func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 		return
 	}
 	offsets.SetHold(nil)
+	in.heldBecause = ""
 	in.advanced()
 	in.log.Info("no record was overdue: nothing is held")
 }

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -17,11 +18,14 @@ type intake struct {
 	reader    *reader
 	canceller *canceller
 	advanced  func() // tells the committer that reading has made progress
+	warnings  *startWarnings
+	exact     func() (use, known bool) // Options.ExactProgress
 
-	start     start
-	started   bool // reading has begun, so the position is known
-	sawRecord bool // a record was read; the first one decides whether overdue records wait for an operator
-	lifecycle bool // a record had a name, cancel, expiry or control header, which old releases ignore
+	start       start
+	heldBecause string // why this owner began the hold; empty if it has not
+	started     bool   // reading has begun, so the position is known
+	sawRecord   bool   // a record was read
+	lifecycle   bool   // a record had a name, cancel, expiry or control header, which old releases ignore
 
 	candidate candidate
 	rebuild   rebuild
@@ -30,11 +34,11 @@ type intake struct {
 	producers producerFaults
 }
 
-func newIntake(sc *scope, start start, r *reader, c *canceller, load *rebuildLoad, advanced func()) *intake {
+func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, advanced func()) *intake {
 	return &intake{
-		scope: sc, reader: r, canceller: c, advanced: advanced, start: start,
-		candidate: candidate{undecided: sc.source.Candidate && sc.claim.Committed < 0 && !start.copied, from: -1},
-		rebuild:   newRebuild(sc, load),
+		scope: sc, reader: r, canceller: c, advanced: advanced, warnings: &s.warnings, exact: s.opts.exactProgress, start: start,
+		candidate: candidate{undecided: sc.source.Candidate && sc.claim.Committed < 0 && start.commit != evidence.Mirrored, from: -1},
+		rebuild:   newRebuild(sc, &s.rebuilds),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
 		producers: newProducerFaults(sc),
 	}
@@ -43,6 +47,10 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, load *rebuildLoa
 func (in *intake) reset() {
 	in.started, in.sawRecord, in.canceller.repeating = true, true, true
 	in.canceller.copies.names = recentNames{}
+	in.canceller.copies.doubted = doubtedNames{}
+	if in.start.stage == rereading {
+		in.start.stage = reading
+	}
 	in.risk.reset()
 	in.rebuild.release()
 	in.rebuild = newRebuild(in.scope, in.rebuild.load)
@@ -85,7 +93,7 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 		return false
 	}
 	if len(r.unread) == len(r.batch.Records) {
-		in.holdIfUncertain(offsets, &r.batch, wall)
+		in.decideStart(offsets, &r.batch, wall)
 	}
 	// Allow commits from now on, because the batch's first records may be sent before its last ones are indexed.
 	if len(r.unread) > 0 {
@@ -122,6 +130,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 		}
 		if rebuilt = in.rebuild.advance(offsets, n, boot); rebuilt {
 			in.canceller.repeating = false
+			in.canceller.copies.doubted = doubtedNames{}
 		}
 	}
 	in.producers.endBatch(b, now)
@@ -171,14 +180,18 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		rec.Headers = rec.Headers[:n-1]
 	}
 	due := req.Due
-	if ref != nil { // A record for the DLQ has no due time, so its timestamp decides whether it is held.
+	if ref != nil {
 		due = rec.Timestamp
 	}
-	fate := store.Offsets().Hold().Fate(rec.Offset, due)
+	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, req.DueTooLate() && in.mayBeExact(store.Offsets()))
+	in.holdIfDoneElsewhere(store.Offsets(), rec.Offset, heldBy, deadLetter, now)
+	fate := store.Offsets().Hold().Fate(rec.Offset, heldBy)
 	if effect.Copy {
-		fate = in.fateOf(store.Offsets(), rec, due, ref != nil, req.FromRules || ref != nil && ref.FromRules)
+		fate = in.fateOf(store.Offsets(), rec, heldBy, deadLetter, req.FromRules || ref != nil && ref.FromRules)
 	}
-	if ref != nil && ref.FromRules && (fate == offset.Kept || fate == offset.Released) {
+	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
+	heldByOtherTime := ref != nil && ref.FromRules || ref == nil && deadLetter
+	if heldByOtherTime && (fate == offset.Kept || fate == offset.Released) {
 		store.Offsets().MarkHeldRefusal(rec.Offset)
 	}
 	switch {
@@ -214,10 +227,9 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	return true
 }
 
-// hasProgress reports whether there is anything to commit. A group's first commit waits until the partition's first record is
-// read. That record's age decides whether overdue records must wait for an operator, and an owner that finds a commit skips the
-// check.
-func (in *intake) hasProgress(store *pending.Store) bool {
-	read := in.started && (in.sawRecord || store.Offsets().Next() >= in.rebuild.target)
-	return read || in.claim.Committed >= 0 || in.candidate.foreign()
+// hasProgress reports whether there is anything to commit. Without a trusted commit, the first one waits for the end of the
+// start, because an owner that finds a commit skips the decision about the overdue records.
+func (in *intake) hasProgress() bool {
+	hasPosition := in.started || in.claim.Committed >= 0
+	return in.start.done() && hasPosition || in.candidate.foreign()
 }

@@ -13,7 +13,8 @@ func newTestIntake() (*intake, *pending.Store) {
 	sc := newScope()
 	store := newStore(sc, func(*pending.Lane) {})
 	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch), quit: make(chan struct{})}}}
-	in := newIntake(sc, start{from: -1}, r, newCanceller(sc, nil, nil), &rebuildLoad{budget: bucket.NewBudget(64 << 20)}, func() {})
+	_, first := startOf(Claim{Committed: -1}, false)
+	in := newIntake(sc, first, r, newCanceller(sc, nil, nil), &Scheduler{rebuilds: rebuildLoad{budget: bucket.NewBudget(64 << 20)}}, func() {})
 	return in, store
 }
 
@@ -22,13 +23,13 @@ func TestLargeFetchIsProcessedInChunks(t *testing.T) {
 	in, store := newTestIntake()
 	r, released := in.reader, 0
 	require.False(t, in.accept(store, &Batch{Records: recordsDueAt2s(n), Next: n, LogEnd: n, Release: func() { released++ }}))
-	require.False(t, in.hasProgress(store))
+	require.False(t, in.hasProgress())
 
 	require.False(t, in.advance(store, readChunk, in.clock.Now(), 0))
 	require.Equal(t, readChunk, store.Offsets().Pending())
 	require.Nil(t, r.batches())
 	require.Zero(t, released)
-	require.True(t, in.hasProgress(store))
+	require.True(t, in.hasProgress())
 
 	require.True(t, in.advance(store, readChunk, in.clock.Now(), 0))
 	require.Equal(t, n, store.Offsets().Pending())

@@ -93,7 +93,11 @@ func (p *partition) accept(b Batch) {
 		p.sleeper.awake(p.clock.Boot())
 	}
 	p.losses.addUnread(b.Lost, b.LogStart)
-	if truncated := p.intake.accept(p.store, &b); truncated {
+	truncated := p.intake.accept(p.store, &b)
+	if b.Err == nil {
+		p.intake.reportGap(&b, &p.losses)
+	}
+	if truncated {
 		p.logTruncated(b)
 	}
 }
@@ -180,10 +184,14 @@ func (p *partition) readAhead(now int64) {
 	if p.barrier.scan.apply(p.store, p.canceller, p.reader); p.store.Offsets().Judged() > before {
 		p.committer.markRead()
 	}
+	p.intake.start.observe(max(p.store.Offsets().Next(), p.barrier.scan.next))
 	p.barrier.advance(p.store, p.reader, p.carrier.active(), now)
 }
 
 func (p *partition) maySend(boot time.Duration) bool {
+	if !p.intake.start.done() {
+		return false
+	}
 	if !p.committer.leased(boot) || p.drains.resetting() || !p.progress.maySend() || p.carrier.blocksSending(p.judged(), boot) {
 		return false
 	}

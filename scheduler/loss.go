@@ -47,6 +47,16 @@ func (l *losses) addUnread(offsets, logStart int64) {
 	}
 }
 
+// addTruncated counts offsets that a truncation removed before this owner had read them. An earlier owner had left them pending, or
+// may have. If one was a copy, its original may not come back either.
+func (l *losses) addTruncated(offsets, end int64) {
+	if offsets > 0 {
+		l.metrics.lost.Add(float64(offsets))
+		l.recent.add(l.claim, loss{unread: offsets, last: l.clock.Boot()})
+		l.log.Error("a truncation removed offsets that may have been pending", zap.Int64("offsets", offsets), zap.Int64("log_end", end))
+	}
+}
+
 func (l *losses) count(records int64) {
 	l.metrics.gone.Add(float64(records))
 	l.records += records

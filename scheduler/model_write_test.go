@@ -76,6 +76,9 @@ type writeModel struct {
 	zombies  []*Scheduler
 	unsaved  bool  // commits of this process have failed
 	decideAt int64 // when an operator begins to release held records
+
+	losesCommits bool
+	counted      map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
 }
 
 func (m *writeModel) millis(below int) time.Duration {
@@ -132,6 +135,7 @@ func (m *writeModel) cancelByPosition() {
 			if rec := m.records[firstOffset(r.Value)]; rec != nil && m.r.IntN(40) == 0 {
 				offsets, records = append(offsets, r.Offset), append(records, rec)
 				rec.byPosition++
+				rec.cancelAsked = true
 			}
 		}
 	})
@@ -157,6 +161,8 @@ func (m *writeModel) readReceipts() {
 
 // ending records which duplicates at-least-once allows if the process ends or loses the partition now.
 func (m *writeModel) ending(crash bool) {
+	m.noteLosses()
+	m.noteDroppedVerdicts()
 	dropped := m.count(m.s.metrics.dropped)
 	switch {
 	case m.exactlyOnce:
@@ -167,6 +173,14 @@ func (m *writeModel) ending(crash bool) {
 		m.forgot = nowMilli()
 	case crash:
 		m.crashes = append(m.crashes, nowMilli())
+	}
+}
+
+func (m *writeModel) noteLosses() {
+	for _, s := range append([]*Scheduler{m.s}, m.zombies...) {
+		if n := m.count(s.metrics.lost) + m.count(s.metrics.gone); n > m.counted[s] {
+			m.counted[s], m.lossReportedAt = n, nowMilli()
+		}
 	}
 }
 
@@ -286,6 +300,7 @@ func (m *writeModel) cutOffCopies() {
 				return
 			}
 			end = r.Offset
+			m.records[c.First].exposedAt = nowMilli()
 		}
 	})
 	if end < m.topic.logEnd() {
@@ -311,6 +326,10 @@ func (m *writeModel) disturb() {
 	}
 	if m.r.IntN(5) == 0 && m.metadataLimit >= offset.MinProgressLimit { // The commands need the progress topic.
 		m.beginChange()
+	}
+	if m.losesCommits && rough && m.r.IntN(25) == 0 {
+		m.loseCommit()
+		return
 	}
 	m.advanceChanges() // Copies are written just before a fault, so that they race it.
 	switch event := m.r.IntN(50); {
@@ -365,6 +384,7 @@ func (m *writeModel) pass(d time.Duration) {
 		m.regain()
 	}
 	m.readReceipts()
+	m.noteLosses()
 	if h := m.status().Held; h != nil && nowMilli() >= m.decideAt {
 		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due})
 	}
@@ -388,7 +408,7 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel
 	m := &writeModel{
 		verifier: newVerifier(w), r: r, limits: w.limits(), switches: exactlyOnce && r.IntN(4) == 0, gaps: r.IntN(2) == 0, began: time.Now(),
 		sparse: []int{2, 2, 5, 20}[r.IntN(4)],
-		names:  map[string]*producedRecord{}, controls: map[int64][]*producedRecord{},
+		names:  map[string]*producedRecord{}, controls: map[int64][]*producedRecord{}, counted: map[*Scheduler]float64{},
 	}
 	w.exactlyOnce, w.metadataLimit = exactlyOnce, cmp.Or(*fixedLimit, 256<<r.IntN(5))
 	if w.progress.use {

@@ -63,8 +63,7 @@ type partition struct {
 type command func(p *partition)
 
 func newPartition(s *Scheduler, c Claim, src Source) *partition {
-	c, start := startOf(c)
-	start.strict = s.opts.TransactionInterval > 0
+	c, start := startOf(c, s.opts.TransactionInterval > 0)
 	sc := &scope{
 		claim: c, source: src, parser: delay.NewParser(c.Topic, src.Rules), clock: s.parts.Clock, metrics: s.metrics,
 		log: s.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
@@ -87,7 +86,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.canceller.copies.takeBack = p.takeBack
 	p.carrier = newCarrier(sc, s, p.canceller.copies, p.sleeper.signal)
-	p.intake = newIntake(sc, start, p.reader, p.canceller, &s.rebuilds, p.committer.markRead)
+	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching,

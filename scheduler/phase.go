@@ -109,7 +109,7 @@ func (p *partition) released(r drainReason, boot time.Duration) bool {
 		return true
 	case c.inFlight:
 		return false
-	case p.phase == gone, !p.intake.hasProgress(p.store):
+	case p.phase == gone, !p.intake.hasProgress():
 		return true
 	case c.settled() && c.accepted.session == c.session:
 		return !p.progress.checking(boot) || c.fenced || p.commitMode() == commitNever

@@ -157,7 +157,7 @@ func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot
 // to overwrite. During the first write to the topic, the partition keeps its lease by sending that commit again.
 func (g *progress) mayReplace(r *predicted) bool {
 	in := g.parts.intake
-	return !r.unsure && (r.verified || !in.start.unreadable) && !in.candidate.undecided && g.parts.committer.hasPrevious()
+	return !r.unsure && in.start.done() && !in.candidate.undecided && g.parts.committer.hasPrevious()
 }
 
 // leaveExact stops using the progress topic once the commit metadata alone can describe all completed records. Under

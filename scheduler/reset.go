@@ -66,6 +66,9 @@ func (p *partition) rebuildIfAsked(boot time.Duration) {
 		p.log.Info("reading the partition again, to dead-letter the records that are due after they expire")
 		done = (*offset.Tracker).Snapshot
 	}
+	if done == nil && p.intake.start.stage == rereading {
+		done = (*offset.Tracker).Snapshot
+	}
 	if done != nil {
 		p.drains.begin(forRecorder, boot+drainTimeout, func() { p.reset(done(p.store.Offsets()), p.store.Offsets().Low()) })
 	}
@@ -76,14 +79,18 @@ func (p *partition) rebuildIfAsked(boot time.Duration) {
 func (p *partition) truncate(at int64, reset func()) {
 	p.s.forgetFrom(topicPartition{p.claim.Topic, p.claim.Partition}, at)
 	p.truncatedAt = at
+	p.intake.start.readTo = min(p.intake.start.readTo, at)
+	p.canceller.copies.forgetEarlierFrom(at)
 	p.reader.setReached(p.reader.reached.Below(at))
 	p.drains.begin(forTruncation, p.clock.Boot()+drainTimeout, reset)
 }
 
 func (p *partition) logTruncated(b Batch) {
+	reached := p.reader.reached.Next
 	p.truncate(b.Next, func() {
 		offsets := p.store.Offsets()
 		hold := p.intake.truncated(&b)
+		p.losses.addTruncated(offsets.UnreadFrom(b.Next, reached), b.Next)
 		p.losses.add(offsets.PendingFrom(b.Next), "the source log was truncated")
 		if hold == nil {
 			p.resetBelow(b.Next, min(offsets.Low(), b.Next), true)
@@ -91,6 +98,7 @@ func (p *partition) logTruncated(b Batch) {
 		}
 		p.reset(offsets.Snapshot().Below(b.Next), min(offsets.Low(), b.Next))
 		p.store.Offsets().SetHold(hold)
+		p.intake.start.stage = started
 	})
 }
 
@@ -128,7 +136,8 @@ func (s *Scheduler) Decide(topic string, number int32, d offset.Decision) bool {
 
 func (p *partition) decide(d offset.Decision) bool {
 	hold := p.store.Offsets().Hold()
-	if !d.About(hold) || p.phase != running || p.drains.active(forDecision) {
+	ready := p.phase == running && p.intake.start.done() && !p.drains.active(forDecision)
+	if !d.About(hold) || !ready {
 		return false
 	}
 	if now := p.clock.Now().UnixMilli(); hold.Due > now && hold.Due != offset.Everything {

@@ -135,6 +135,7 @@ type Scheduler struct {
 	passes     *passLimits
 	lease      sharedLease
 	losses     recentLosses
+	warnings   startWarnings
 	rebuilds   rebuildLoad
 	carrying   carryTurns
 	forecasts  chan forecast // holds the cached forecast, and serves as its lock

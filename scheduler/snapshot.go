@@ -49,9 +49,10 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	}
 	if h := offsets.Hold(); h != nil && !h.Decided {
 		st.Held = &Held{Records: int64(offsets.Kept()), From: h.From, Below: h.Below, Due: h.Due}
+		st.heldBecause = in.heldBecause
 	}
 	p.committer.describe(st, boot)
-	st.leaseOver = st.leaseOver && p.phase == running
+	st.leaseOver = st.leaseOver && p.phase == running && in.start.stage != reading
 	p.progress.describe(st)
 	p.carrier.describe(st, boot)
 	p.reader.describe(st)

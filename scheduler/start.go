@@ -2,31 +2,141 @@ package scheduler
 
 import (
 	"slices"
+	"time"
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
+// start is where the reading of a newly assigned partition starts, and the evidence from which to decide about its overdue records.
 type start struct {
-	from int64 // the offset at which reading starts; -1: the log's start
-	// copied says that the group's commit was written for another topic id, as after mirroring. Overdue records may then
-	// have been delivered from that other topic.
-	copied bool
-	// strict is true under exactly-once delivery. unreadable is true if strict is, and the commit's metadata cannot be used.
-	// Overdue records may then have been delivered already, so they wait for an operator's decision.
-	strict, unreadable bool
+	from   int64 // -1: the log's start
+	commit evidence.Commit
+	facts  evidence.Facts // the log's part is added as it is read
+
+	stage     startStage
+	readTo    int64 // in stage reading: the log's end at the decision
+	elsewhere evidence.Elsewhere
+	gap       *evidence.Gap // nil until the log's bounds are known
+}
+
+// startStage is how far a partition's start has got. Before the last stage nothing is sent, and nothing is committed either,
+// because a commit would erase the evidence that the next owner needs.
+type startStage uint8
+
+const (
+	deciding  startStage = iota // the decision waits for the first record
+	reading                     // the log is read to its end, because no commit says where its last cancel or copy is
+	rereading                   // a record has widened the hold, so those before it must be read again
+	started
+)
+
+func (s *start) done() bool { return s.stage == started }
+
+// observe ends the stage reading once the reader or the scan has reached the offset position.
+func (s *start) observe(position int64) {
+	if s.stage == reading && position >= s.readTo {
+		s.stage = started
+	}
 }
 
 // startOf decides where reading of a newly assigned partition starts. It removes the commit from the returned claim in two cases:
 // the commit is for another topic id, or it is only the marker for a topic that is not scheduled yet (offset.Candidate).
-func startOf(c Claim) (Claim, start) {
-	from, copied := offset.Copied(c.Metadata, c.TopicID, c.Committed)
-	if !copied && c.Metadata != offset.Candidate {
-		return c, start{from: c.Committed}
+func startOf(c Claim, exactlyOnce bool) (Claim, start) {
+	s := start{from: c.Committed, commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), facts: c.facts(exactlyOnce)}
+	switch s.commit {
+	case evidence.Mirrored:
+		s.from, _ = offset.Copied(c.Metadata, c.TopicID, c.Committed)
+	case evidence.Unstarted:
+		s.from = -1
+	default:
+		if s.commit == evidence.Own && len(s.facts.Others) == 0 {
+			s.stage = started
+		}
+		return c, s
 	}
 	c.Committed, c.Metadata, c.Epoch = -1, "", offset.Epoch{}
-	return c, start{from: from, copied: copied}
+	return c, s
+}
+
+func (c Claim) facts(exactlyOnce bool) evidence.Facts {
+	f := evidence.Facts{TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, ExactlyOnce: exactlyOnce, KeptFor: c.KeptFor}
+	if c.Traces != nil {
+		f.Traces = *c.Traces
+	}
+	if c.OtherGroup != "" && len(f.Others) == 0 {
+		f.Others = []evidence.OtherCommit{{Group: c.OtherGroup, Offset: -1}}
+	}
+	return f
+}
+
+// reportGap reports, once, the offsets below the first read that no commit calls complete. A topic that may be another
+// program's gets no warning until a record shows that it is ours, unless it is empty.
+func (in *intake) reportGap(b *Batch, losses *losses) {
+	if in.start.gap == nil {
+		facts := in.start.facts
+		facts.LogStart, facts.LogEnd = b.LogStart, b.LogEnd
+		in.start.gap = new(evidence.FindGap(facts))
+		losses.addUnread(in.start.gap.Lost, b.LogStart)
+	}
+	gap := in.start.gap
+	mayBeForeign := in.candidate.undecided && b.LogStart < b.LogEnd
+	switch {
+	case gap.Unaccounted == "":
+	case !mayBeForeign:
+		in.warn(DegradedUnaccounted, gap.Unaccounted)
+		gap.Unaccounted = ""
+	case in.candidate.foreign():
+		gap.Unaccounted = ""
+	}
+}
+
+// decideStart applies the decision about the overdue records. The decision needs the first record, so it waits while a batch has
+// none and more is to be read.
+func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time) {
+	awaitsRecord := len(b.Records) == 0 && b.Next < in.rebuild.target
+	if in.start.stage != deciding || b.Err != nil || awaitsRecord {
+		return
+	}
+	in.start.stage = started
+	facts := in.start.facts
+	facts.LogStart, facts.LogEnd = b.LogStart, b.LogEnd
+	facts.Now = wall
+	facts.FrameworkBelow = in.candidate.frameworkBelow
+	hasOldRecord := len(b.Records) > 0 && b.Records[0].Offset < in.rebuild.target
+	if hasOldRecord {
+		facts.FirstWritten = time.UnixMilli(b.Records[0].Timestamp)
+	}
+	d := evidence.Decide(facts)
+	in.start.elsewhere = d.Elsewhere
+	if d.ReadFirst {
+		in.start.stage, in.start.readTo = reading, b.LogEnd
+	}
+	if in.start.commit != evidence.Own && in.start.from > b.LogStart {
+		offsets.SkipVerdicts(min(in.start.from, offsets.Next()))
+	}
+	if d.Verdicts != nil {
+		in.canceller.copies.earlier = d.Verdicts
+		offsets.RaiseFloor(min(d.Verdicts.Floor, b.LogEnd))
+	}
+	switch d.Action {
+	case evidence.Hold:
+		in.hold(offsets, *d.Hold, d.Why)
+	case evidence.SendAndWarn:
+		in.warn(DegradedResent, d.Why+": "+evidence.SentAnyway)
+	case evidence.Send:
+	}
+	if in.start.commit == evidence.Mirrored && hasOldRecord && b.Records[0].AppendTime {
+		in.log.Warn("the topic uses LogAppendTime: delays of mirrored records count from the time of copying, " +
+			"so a record that was delivered may look pending and be sent again; use CreateTime on mirror topics")
+	}
+}
+
+func (in *intake) warn(reason, detail string) {
+	in.log.Warn(detail)
+	in.warnings.add(in.claim, reason, detail, in.clock.Boot())
 }
 
 // restore loads the completed set from the commit and from this process's uncommitted completions,
@@ -54,7 +164,6 @@ func (in *intake) decode() (_ *offset.Set, usable bool) {
 	if err != nil && in.claim.Committed >= 0 {
 		if in.claim.Metadata != "" {
 			in.metrics.metadataRefused.Inc()
-			in.start.unreadable = in.start.strict
 			in.log.Warn("commit metadata is not used: it is unknown which records above the committed offset were sent", zap.Error(err))
 		}
 		return nil, false

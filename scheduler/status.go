@@ -74,6 +74,7 @@ type PartitionStatus struct {
 	barrier           string // detail text of DegradedBarrier
 	commitFull, carry string // detail texts of DegradedCommitFull and DegradedCarry
 	collision         string // detail text of DegradedNameCollision
+	heldBecause       string // why the records are held, if this owner knows
 	rulesChanged      bool
 	retries           bool // the topic is a retry source
 	stalled           bool

@@ -24,7 +24,12 @@ type producedRecord struct {
 	byPosition   int   // control records that may have cancelled it
 	confirmedAt  int64 // when a receipt called it cancelled
 	heldUntil    int64
-	changes      []*change // in log order
+	cancelAsked  bool // a control record names it or a copy, whatever the receipt said
+	unjudged     bool // a lost commit had the only verdict on a copy of it
+	// exposedAt is when Kafka may have removed the version that counts: by a truncation, or by retention after the verdicts
+	// were lost. The record may then be lost, but not in silence. 0: never.
+	exposedAt int64
+	changes   []*change // in log order
 }
 
 // verifier checks the deliveries against the produced records. It knows nothing of carried copies.
@@ -36,6 +41,9 @@ type verifier struct {
 	crashes []int64
 	forgot  int64               // records sent until then may be repeated
 	fenced  map[*fakePort]int64 // when each port's process became a zombie
+
+	lostCommits    []lostCommit
+	lossReportedAt int64 // when a process last reported lost records
 }
 
 func newVerifier(w *harness) *verifier {
@@ -126,7 +134,7 @@ func (l *verifier) byZombie(s sent) bool {
 func (l *verifier) mayRepeat(first, second sent) bool {
 	at, window := first.at.UnixMilli(), (2*time.Second + l.out.ack).Milliseconds()
 	crashed := slices.ContainsFunc(l.crashes, func(crash int64) bool { return at <= crash && crash <= at+window })
-	return at <= l.forgot || first.port.room == 0 && crashed || l.byZombie(first) || l.byZombie(second)
+	return at <= l.forgot || first.port.room == 0 && crashed || l.byZombie(first) || l.byZombie(second) || l.repeatsAfterLostCommit(first, second)
 }
 
 // fault describes the guarantee that a delivery violates, or returns "".
@@ -177,13 +185,19 @@ func (l *verifier) verify() {
 		if previous, ok := last[first]; ok && !l.mayRepeat(previous, s) {
 			fault = fmt.Sprintf("it was already sent from offset %d at %d", previous.offset, previous.at.UnixMilli())
 		}
+		if rec.unjudged && s.at.UnixMilli() >= s.due {
+			fault = ""
+		}
 		if last[first] = s; fault != "" {
 			l.t.Fatalf("record %d went from offset %d to %s at %d, but %s: %v", first, s.offset, s.target, s.at.UnixMilli(), fault, rec)
 		}
 	}
 	for _, first := range slices.Sorted(maps.Keys(l.records)) {
-		if _, ok := last[first]; !ok && l.records[first].byNameAt == notEver && l.records[first].byPosition == 0 {
-			l.t.Fatalf("record %d is lost: %v", first, l.records[first])
+		rec := l.records[first]
+		cancelled := rec.byNameAt != notEver || rec.byPosition > 0 || rec.cancelAsked && rec.unjudged
+		reported := rec.exposedAt > 0 && l.lossReportedAt >= rec.exposedAt
+		if _, ok := last[first]; !ok && !cancelled && !reported {
+			l.t.Fatalf("record %d is lost: %v", first, rec)
 		}
 	}
 	require.False(l.t, l.group.transactions().overlapped, "a partition had two transactions in flight")

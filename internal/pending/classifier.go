@@ -94,7 +94,8 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	}
 	c.commit.Extended = c.commit.Extended || ref != nil && effect.Extended
 	lane, heldRefusal := offset.LaneOf(target), false
-	switch c.p.fate(rec.Offset, e.due, ref != nil, effect) {
+	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, !c.p.predicted)
+	switch c.p.fate(rec.Offset, heldBy, deadLetter, effect) {
 	case offset.Kept:
 		if e.flags |= held; c.skips(rec) {
 			e.flags |= done

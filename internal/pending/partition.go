@@ -51,6 +51,7 @@ type Partition struct {
 	from, end int64        // the offset range that a restarted scheduler would read
 	set       *offset.Set  // the records that the commit marks as complete, above the offset in the field from; nil if none
 	hold      *offset.Hold // the records that wait for "scheduler offsets accept"; may be nil
+	predicted bool         // the commit describes the completed records by due time
 	candidate bool         // only a wildcard selects the topic, and detectForeign has not yet checked for scheduling headers
 	foreign   bool         // no record has scheduling headers, so the scheduler ignores the topic
 	note      string       // a warning about the commit, for Basis.Notes
@@ -121,9 +122,11 @@ func (p *Partition) interpret(commit kafka.Committed, now time.Time) {
 		return
 	}
 	p.set, p.hold = set, set.Hold
+	info, _ := offset.Inspect(commit.Metadata)
+	p.predicted = KindOf(&info) == Predicted
 	if p.hasOtherRules() {
 		wrong := "due times"
-		if info, _ := offset.Inspect(commit.Metadata); KindOf(&info) == Predicted {
+		if p.predicted {
 			wrong = "due times and states"
 		}
 		p.note = "the scheduler has another delay, base or retry policy than this configuration: " + wrong + " may be wrong; use its configuration file"

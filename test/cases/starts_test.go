@@ -170,7 +170,7 @@ func TestSchedulerResumesFromManuallyResetGroupOffset(t *testing.T) {
 	}
 }
 
-func TestRestartUsesCommittedOffsetIfMetadataIsCorrupt(t *testing.T) {
+func TestCorruptMetadataHoldsOverdueRecords(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("delay", "a", "dlq")
@@ -182,7 +182,8 @@ func TestRestartUsesCommittedOffsetIfMetadataIsCorrupt(t *testing.T) {
 	require.EqualValues(t, 1, was.At)
 	w.commit(was.At, was.Metadata[:10]+strings.Repeat("A", len(was.Metadata)-10))
 	p = w.start()
-	w.exactly("a", 3, waitTimeout, time.Second)
+	p.awaitHeld()
+	w.exactly("a", 2, waitTimeout, time.Second)
 	require.EqualValues(t, 1, p.metric("delay_scheduler_commit_metadata_refused_total"))
 }
 

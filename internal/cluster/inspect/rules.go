@@ -65,10 +65,11 @@ func (s *ruleScan) unsure(rec *delay.Record) bool {
 	s.commit.Extended = s.commit.Extended || ref != nil && effect.Extended
 	tracker := s.commit.Tracker(rec.Offset)
 	s.source.MarkReread(tracker, s.set.Hold, s.parser, rec, &req, ref)
-	due, heldBy, fromRules := req.Due, req.Due, req.FromRules
+	due, fromRules := req.Due, req.FromRules
 	if ref != nil {
-		due, heldBy, fromRules = offset.Refused, rec.Timestamp, fromRules || ref.FromRules
+		due, fromRules = offset.Refused, fromRules || ref.FromRules
 	}
+	heldBy, _ := delay.HeldBy(rec, &req, ref, false)
 	if fate := s.set.Hold.Fate(rec.Offset, heldBy); fate == offset.Kept || fate == offset.Dropped {
 		return false
 	}

@@ -108,6 +108,10 @@ var explanations = map[string]explanation{
 		Bad, "Sending is suspended, because no recent commit succeeded",
 		"Check the group coordinator and the network. Sending resumes when a commit succeeds or the partition moves.", toPartitions,
 	},
+	"offset_reset": {
+		Warn, "A partition started without a commit that says what was sent, so records may be repeated",
+		"If the offset was set by hand to send records again, do nothing. Otherwise look for duplicates in the targets. The warning ends after an hour.", toPartitions,
+	},
 	"old_member": {
 		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
 		"Finish the upgrade, or stop that member.", toMembers,
@@ -199,5 +203,9 @@ var explanations = map[string]explanation{
 	"topic_deleted": {
 		Bad, "A source topic was deleted with records pending",
 		"Have the producers send the records again. The log gives their number.", toPartitions,
+	},
+	"unaccounted": {
+		Warn, "Offsets were deleted or skipped, and it is unknown whether their records were sent",
+		"Compare the offsets in the detail with the targets, and have the producers send missing records again. The warning ends after an hour.", toPartitions,
 	},
 }

@@ -1,0 +1,118 @@
+package evidence
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"delay-scheduler/offset"
+)
+
+// Checkpoint is the little that is kept of an accepted commit in the progress topic. A reset leaves no metadata, so only a
+// checkpoint tells in which direction the offset was moved. It may lag behind the commit.
+type Checkpoint struct {
+	Topic     string
+	Partition int32
+	TopicID   offset.TopicID
+	Offset    int64 // the watermark
+	Held      bool  // records waited for an operator's decision
+	// Metadata is the commit's, if it has verdicts on copies, which cannot be derived from the log.
+	Metadata string
+}
+
+// CheckpointOf returns the checkpoint of a commit, unless no scheduler wrote that commit for this log.
+func CheckpointOf(topic string, partition int32, id offset.TopicID, committed int64, metadata string) (Checkpoint, bool) {
+	set, err := offset.Decode(metadata, id, committed)
+	if err != nil {
+		return Checkpoint{}, false
+	}
+	c := Checkpoint{Topic: topic, Partition: partition, TopicID: id, Offset: committed, Held: undecided(set.Hold)}
+	if set.Judged() > 0 {
+		c.Metadata = metadata
+	}
+	return c, true
+}
+
+// A checkpoint record has the checkpoints of one member's partitions. No commit leads to it, so older releases ignore it. Its
+// value is "dsc1" and then JSON:
+//
+//	{"group":"billing","topics":[{"name":"orders-delay","id":"BASE64","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.…"}}]}
+const (
+	checkpointPrefix = "dsc1"
+	// A record is full at recordBytes, which leaves room below offset.MaxProgressRecord for one more checkpoint of any size.
+	// A checkpoint takes at most checkpointBytes beside its topic's name and its metadata.
+	recordBytes, checkpointBytes = offset.MaxProgressRecord / 2, 160
+)
+
+type checkpointRecord struct {
+	Group  string            `json:"group"`
+	Topics []checkpointTopic `json:"topics"`
+}
+
+type checkpointTopic struct {
+	Name     string           `json:"name"`
+	ID       []byte           `json:"id"`
+	Offsets  map[int32]int64  `json:"offsets"`
+	Held     []int32          `json:"held,omitempty"`
+	Metadata map[int32]string `json:"metadata,omitempty"`
+}
+
+func (t *checkpointTopic) has(c Checkpoint) bool {
+	return t.Name == c.Topic && bytes.Equal(t.ID, c.TopicID[:])
+}
+
+// EncodeCheckpoints returns the values of the records that store a group's checkpoints. They are shortest if all is sorted by topic.
+func EncodeCheckpoints(group string, all []Checkpoint) (values [][]byte) {
+	for len(all) > 0 {
+		record := checkpointRecord{Group: group}
+		for size := 0; len(all) > 0 && size < recordBytes; all = all[1:] {
+			record.add(all[0])
+			size += checkpointBytes + len(all[0].Topic) + len(all[0].Metadata)
+		}
+		text, _ := json.Marshal(record) // These types cannot fail.
+		values = append(values, append([]byte(checkpointPrefix), text...))
+	}
+	return values
+}
+
+func (r *checkpointRecord) add(c Checkpoint) {
+	if n := len(r.Topics); n == 0 || !r.Topics[n-1].has(c) {
+		r.Topics = append(r.Topics, checkpointTopic{Name: c.Topic, ID: c.TopicID[:], Offsets: map[int32]int64{}, Metadata: map[int32]string{}})
+	}
+	topic := &r.Topics[len(r.Topics)-1]
+	topic.Offsets[c.Partition] = c.Offset
+	if c.Metadata != "" {
+		topic.Metadata[c.Partition] = c.Metadata
+	}
+	if c.Held {
+		topic.Held = append(topic.Held, c.Partition)
+	}
+}
+
+// DecodeCheckpoints returns the checkpoints in a record of the progress topic. It returns none for any other kind of
+// record, a damaged one, or another group's.
+func DecodeCheckpoints(group string, value []byte) (all []Checkpoint) {
+	text, ok := bytes.CutPrefix(value, []byte(checkpointPrefix))
+	if !ok {
+		return nil
+	}
+	var record checkpointRecord
+	if err := json.Unmarshal(text, &record); err != nil || record.Group != group {
+		return nil
+	}
+	for _, topic := range record.Topics {
+		if len(topic.ID) != len(offset.TopicID{}) {
+			return nil
+		}
+		for partition, at := range topic.Offsets {
+			if at < 0 {
+				return nil
+			}
+			all = append(all, Checkpoint{
+				Topic: topic.Name, Partition: partition, TopicID: offset.TopicID(topic.ID),
+				Offset: at, Held: slices.Contains(topic.Held, partition), Metadata: topic.Metadata[partition],
+			})
+		}
+	}
+	return all
+}

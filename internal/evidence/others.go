@@ -1,0 +1,108 @@
+package evidence
+
+import "delay-scheduler/offset"
+
+// other is another scheduler group's decoded commit.
+type other struct {
+	offset.Info
+
+	group string
+}
+
+func decodeOthers(f Facts) (others []other) {
+	for _, c := range f.Others {
+		if Classify(f.TopicID, c.Offset, c.Metadata) != Own {
+			continue
+		}
+		info, _ := offset.Inspect(c.Metadata) // Classify has decoded it.
+		others = append(others, other{Info: info, group: c.Group})
+	}
+	return others
+}
+
+// horizon returns the latest due time, in epoch ms, of the records that a commit counts as done above its offset. It is 0
+// if the commit does not say.
+func horizon(info offset.Info) (due int64) {
+	if p := info.Progress; p != nil && p.Horizon != nil {
+		due = max(due, p.Horizon.Due)
+	}
+	for _, segment := range info.Segments {
+		if segment.Horizon != nil {
+			due = max(due, segment.Horizon.Due)
+		}
+		for _, lane := range segment.Lanes {
+			due = max(due, lane.Horizon.Due)
+		}
+	}
+	return due
+}
+
+// aheadOf reports whether o may have completed records that the commit own counts as pending and does not hold.
+func (o other) aheadOf(own offset.Info) bool {
+	if o.Reached <= own.Offset {
+		return false
+	}
+	if o.coveredBy(own.Hold) {
+		return false
+	}
+	return o.Offset > own.Offset || o.Reached > own.Reached || horizon(o.Info) > horizon(own)
+}
+
+// coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o
+// has then taken over from us.
+func (o other) coveredBy(h *offset.Hold) bool {
+	if h == nil {
+		return false
+	}
+	inherited := o.Hold != nil && o.Hold.Below == h.Below && o.Hold.Due == h.Due
+	return !inherited && h.Below >= o.Reached && h.Due >= horizon(o.Info)
+}
+
+// sentUntil returns the latest due time of a record that o may have sent and that the commit own counts as pending.
+func (o other) sentUntil(own offset.Info, now int64) int64 {
+	sameDueTimes := uint32(o.Fingerprint) == uint32(own.Fingerprint)
+	if due := horizon(o.Info); due > 0 && sameDueTimes && o.Offset <= own.Offset {
+		return due
+	}
+	return now
+}
+
+// ahead returns the other groups that have continued since our own commit.
+func (s *situation) ahead() (ahead []other) {
+	if s.commit != Own {
+		return nil
+	}
+	for _, o := range s.others {
+		if o.aheadOf(s.own) {
+			ahead = append(ahead, o)
+		}
+	}
+	return ahead
+}
+
+// leadingGroup returns a group whose progress ours lacks, or "".
+func (s *situation) leadingGroup() string {
+	candidates := s.others
+	if s.commit == Own {
+		candidates = s.ahead()
+	}
+	if len(candidates) == 0 {
+		return ""
+	}
+	return candidates[0].group
+}
+
+// Elsewhere says which records other scheduler groups have completed, whatever their due times.
+type Elsewhere struct {
+	Below int64 // every record below this offset
+	// RefusedBelow: the records below this offset that are dead-lettered as soon as they are read.
+	RefusedBelow int64
+}
+
+func (s *situation) elsewhere() (e Elsewhere) {
+	for _, o := range s.others {
+		e.Below = max(e.Below, o.Offset)
+		e.RefusedBelow = max(e.RefusedBelow, o.Reached)
+	}
+	return e
+}

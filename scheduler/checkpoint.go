@@ -1,0 +1,22 @@
+package scheduler
+
+import "delay-scheduler/internal/evidence"
+
+// Checkpoints summarises the last accepted commit of each assigned partition that has one, sorted by topic and partition. The
+// caller stores them, and gives them back in Claim.Traces when a commit is missing or was set by hand.
+func (s *Scheduler) Checkpoints() (all []evidence.Checkpoint) {
+	for _, p := range s.all() {
+		stored := p.committer.stored.Load()
+		if stored == nil {
+			continue
+		}
+		if c, ok := stored.checkpoint(p.claim); ok {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func (c *sentCommit) checkpoint(of Claim) (evidence.Checkpoint, bool) {
+	return evidence.CheckpointOf(of.Topic, of.Partition, of.TopicID, c.offset, c.metadata)
+}

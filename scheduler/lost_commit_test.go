@@ -1,0 +1,454 @@
+package scheduler
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
+	"delay-scheduler/offset"
+)
+
+// storedCommit is a commit as the coordinator has it.
+type storedCommit struct {
+	offset   int64
+	metadata string
+	epoch    offset.Epoch
+}
+
+func (g *fakeGroup) save() storedCommit {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return storedCommit{g.offset, g.metadata, g.epoch}
+}
+
+// replace stores a commit without a member, and sets the traces that later claims get.
+func (g *fakeGroup) replace(c storedCommit, traces *evidence.Traces) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.offset, g.metadata, g.epoch, g.traces = c.offset, c.metadata, c.epoch, traces
+}
+
+func (c storedCommit) ofOtherGroup() *evidence.Traces {
+	return &evidence.Traces{Others: []evidence.OtherCommit{{Group: "other", Offset: c.offset, Metadata: c.metadata}}}
+}
+
+// stopWithCheckpoint stops cleanly, and returns the traces that the stop leaves in the progress topic.
+func (w *harness) stopWithCheckpoint() *evidence.Traces {
+	<-w.stopping(time.Minute)
+	all := w.s.Checkpoints()
+	require.Len(w.t, all, 1)
+	w.crash()
+	return &evidence.Traces{Checkpoint: &all[0]}
+}
+
+func (w *harness) trouble(reason string) string {
+	for _, t := range w.s.Troubles() {
+		if t.Reason == reason {
+			return t.Detail
+		}
+	}
+	return ""
+}
+
+var noCommit = storedCommit{offset: -1}
+
+// waysToLoseCommit replace the commit of a stopped group. early is an older commit of the same partition.
+var waysToLoseCommit = map[string]func(w *harness, early storedCommit, checkpoint *evidence.Traces){
+	"deleted or expired": func(w *harness, _ storedCommit, checkpoint *evidence.Traces) {
+		w.group.replace(noCommit, checkpoint)
+	},
+	"renamed": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		w.group.replace(noCommit, w.group.save().ofOtherGroup())
+	},
+	"renamed and back": func(w *harness, early storedCommit, _ *evidence.Traces) {
+		w.group.replace(early, w.group.save().ofOtherGroup())
+	},
+	"renamed, with the offset copied by hand": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		w.group.replace(storedCommit{offset: w.group.save().offset}, w.group.save().ofOtherGroup())
+	},
+	"reset to the same offset": func(w *harness, _ storedCommit, checkpoint *evidence.Traces) {
+		w.group.replace(storedCommit{offset: w.group.save().offset}, checkpoint)
+	},
+	"shifted by one": func(w *harness, _ storedCommit, checkpoint *evidence.Traces) {
+		w.group.replace(storedCommit{offset: w.group.save().offset + 1}, checkpoint)
+	},
+	"shifted by one, with the metadata kept": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		c := w.group.save()
+		c.offset++
+		w.group.replace(c, nil)
+	},
+	"shifted by one after release 0.3.0": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		w.group.replace(storedCommit{offset: w.group.save().offset + 1}, &evidence.Traces{HasProgress: true})
+	},
+	"deleted while the progress topic is down": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+	},
+	"damaged": func(w *harness, _ storedCommit, _ *evidence.Traces) {
+		w.setMetadata(func(m string) string { return m[:len(m)-3] })
+	},
+}
+
+// everyKind runs a scheduler on every kind of record, and stops it. The first record keeps the watermark at 0, and is never
+// due. Each fetch has one record and takes 100 ms, so that a record is read long before its cancel or copy.
+func everyKind(w *verifier) (early storedCommit, checkpoint *evidence.Traces) {
+	w.add("", 80*24*time.Hour)
+	delete(w.records, 0)
+	w.start()
+	w.after(2 * time.Second)
+	w.stopWithCheckpoint()
+	early = w.group.save()
+
+	w.add("", time.Second)                // delivered
+	w.put(header("target-topic", "a"))    // malformed
+	w.add("", 10*time.Minute)             // pending
+	carried := w.add("", 10*time.Minute)  // pending as a copy
+	released := w.add("", 10*time.Minute) // delivered as a copy
+	const dueAtRestart = 20 * time.Second
+	byName, byOffset, postponed := w.add("order", dueAtRestart), w.add("", dueAtRestart), w.add("", dueAtRestart)
+	deadline := strconv.FormatInt(nowMilli()+time.Minute.Milliseconds(), 10)
+	if w.progress.use { // Only then is it dead-lettered before its due time.
+		w.put(append(delayHeaders("a", 10*time.Minute), header("delay-expires-at", deadline))...)
+	}
+	restart := time.Now().Add(dueAtRestart - 1200*time.Millisecond)
+	w.start()
+	w.after(2 * time.Second)
+	for range 30 {
+		w.add("", 0)
+	}
+	w.cancel("order", byName)
+	w.control(byOffset)
+	w.records[byOffset].byPosition, w.records[byOffset].confirmedAt = 1, nowMilli()
+	require.True(w.t, w.reschedule(postponed, 10*time.Minute))
+	require.True(w.t, w.reschedule(released, 0))
+	w.land(w.copyOf(carried))
+	w.put(header("target-topic", "a")) // malformed, and newer than every due time so far
+	w.after(2 * time.Second)
+	checkpoint = w.stopWithCheckpoint()
+	w.topic.change(func() { w.topic.fetchSize, w.topic.fetchTime = 1, 100*time.Millisecond })
+	w.after(time.Until(restart))
+	return early, checkpoint
+}
+
+func TestLostCommitRepeatsAndLosesNoKindOfRecord(t *testing.T) {
+	for way, lose := range waysToLoseCommit {
+		for _, crash := range []time.Duration{0, 50 * time.Millisecond, 1100 * time.Millisecond} {
+			t.Run(way+", crash after "+crash.String(), func(t *testing.T) {
+				withChanges(t, func(t *testing.T, w *verifier) {
+					early, checkpoint := everyKind(w)
+					lose(w.harness, early, checkpoint)
+					w.start()
+					if crash > 0 {
+						w.after(crash)
+						w.crashAndRestart(0)
+					}
+					w.after(30 * time.Second)
+					require.Contains(t, w.trouble(DegradedHeld), "scheduler offsets accept")
+					require.True(t, w.decide(offset.Everything))
+					w.after(11 * time.Minute)
+					w.verify()
+				})
+			})
+		}
+	}
+}
+
+func TestHoldNamesItsCause(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		early, checkpoint := everyKind(w)
+		waysToLoseCommit["shifted by one"](w.harness, early, checkpoint)
+		w.start()
+		w.after(30 * time.Second)
+		require.Contains(t, w.trouble(DegradedHeld), "the offset was set to 1 by hand")
+		require.Contains(t, w.trouble(DegradedUnaccounted), "past offsets 0 to 0")
+	})
+}
+
+func TestOffsetThatWasSetBackRepeatsOnlyDeliveredRecords(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		_, checkpoint := everyKind(w)
+		checkpoint.Checkpoint.Offset = 2
+		w.group.replace(storedCommit{offset: 1}, checkpoint)
+		w.after(time.Minute) // The cancelled and the postponed records are overdue now.
+		w.forgot = nowMilli()
+		before := len(w.out.all())
+		w.start()
+		w.after(30 * time.Second)
+		require.Nil(t, w.held())
+		require.Len(t, w.out.all(), 2*before)
+		require.Contains(t, w.trouble(DegradedResent), "set back from at least 2 to 1")
+		w.after(time.Hour)
+		require.Empty(t, w.s.Troubles())
+		w.verify()
+	})
+}
+
+func TestOffsetSetByHandWithoutEvidenceSendsAndWarns(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.add("", 0)
+		w.add("", 0)
+		w.group.replace(storedCommit{offset: 1}, &evidence.Traces{})
+		w.start()
+		w.after(time.Second)
+		require.Equal(t, []int64{1}, w.offsets())
+		require.Contains(t, w.trouble(DegradedResent), "set to 1 by hand")
+	})
+}
+
+func TestPostponedRecordsSurviveRenameAfterTheirOriginalsAreDeleted(t *testing.T) {
+	for _, way := range []string{"renamed", "renamed and back", "deleted without a trace"} {
+		t.Run(way, func(t *testing.T) {
+			withChanges(t, func(t *testing.T, w *verifier) {
+				for range 20 {
+					w.add("", time.Minute)
+				}
+				w.start()
+				w.after(2 * time.Second)
+				w.ask()
+				early := w.group.save()
+				for at := range int64(20) {
+					require.True(t, w.reschedule(at, 10*time.Minute))
+				}
+				checkpoint := w.stopWithCheckpoint()
+				w.topic.cut(20)
+				if lose := waysToLoseCommit[way]; lose != nil {
+					lose(w.harness, early, checkpoint)
+				} else {
+					w.group.replace(noCommit, nil)
+				}
+				w.start()
+				w.after(5 * time.Second)
+				w.crashAndRestart(11 * time.Minute)
+				w.verify()
+			})
+		})
+	}
+}
+
+func TestRejectedCopiesStayRejectedAfterLostCommit(t *testing.T) {
+	for _, way := range []string{"deleted or expired", "renamed", "shifted by one"} {
+		t.Run(way, func(t *testing.T) {
+			withChanges(t, func(t *testing.T, w *verifier) {
+				w.add("", 80*24*time.Hour)
+				delete(w.records, 0)
+				sent := w.add("", 0)
+				w.start()
+				w.after(2 * time.Second)
+				require.False(t, w.reschedule(sent, time.Minute))
+				waysToLoseCommit[way](w.harness, noCommit, w.stopWithCheckpoint())
+				w.start()
+				w.after(2 * time.Minute)
+				w.verify()
+			})
+		})
+	}
+}
+
+func TestPostponementBeyondFullIndexSurvivesLostVerdicts(t *testing.T) {
+	slow(t)
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.overfill(2 * time.Minute)
+		w.crash()
+		original := w.add("", 2*time.Minute)
+		w.writeChange(w.recordAt(original), 5*time.Minute).acceptedAt = nowMilli()
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.finish(10 * time.Minute)
+	})
+}
+
+// The older record was replaced while it was copied. Only the copies are left, in either order.
+func TestCopyOfReplacedRecordDoesNotEndItsReplacement(t *testing.T) {
+	for _, olderFirst := range []bool{true, false} {
+		withChanges(t, func(t *testing.T, w *verifier) {
+			older := w.copyOf(w.add("order", time.Minute))
+			replacement := w.add("order", time.Minute)
+			if newer := w.copyOf(replacement); olderFirst {
+				w.land(older, newer)
+			} else {
+				w.land(newer, older)
+			}
+			w.topic.cut(replacement + 1)
+			w.start()
+			w.after(2 * time.Minute)
+			require.Equal(t, []int64{replacement}, w.firstOffsets("a"))
+		})
+	}
+}
+
+func TestStopBeyondCommitsAndRetentionIsReported(t *testing.T) {
+	for name, tt := range map[string]struct {
+		traced, candidate bool
+		lost              int
+		reason            string
+	}{
+		"with a checkpoint":            {traced: true, lost: 100, reason: DegradedGoneRecords},
+		"with a checkpoint, a pattern": {traced: true, candidate: true, lost: 100, reason: DegradedGoneRecords},
+		"without a trace":              {reason: DegradedUnaccounted},
+		"without a trace, a pattern":   {candidate: true, reason: DegradedUnaccounted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+				w.candidate = tt.candidate
+				w.add("", 0)
+				for range 100 {
+					w.add("", week)
+				}
+				w.start()
+				w.after(2 * time.Second)
+				traces := w.stopWithCheckpoint()
+				if !tt.traced {
+					traces = nil
+				}
+				w.group.replace(noCommit, traces)
+				w.after(2 * time.Hour)
+				w.start()
+				w.after(5 * time.Second)
+				require.Equal(t, tt.lost, w.valueOf(w.s.metrics.lost))
+				require.Len(t, w.s.Troubles(), 1)
+				require.True(t, w.degraded(tt.reason))
+				w.crashAndRestart(5 * time.Second)
+				require.Empty(t, w.s.Troubles(), "it is reported once")
+			})
+		})
+	}
+}
+
+func TestDeletedStartOfDeliveredRecordsIsNoLoss(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		w.add("", 0)
+		w.start()
+		w.after(2 * time.Second)
+		w.group.replace(noCommit, w.stopWithCheckpoint())
+		w.after(2 * time.Hour)
+		w.start()
+		w.after(5 * time.Second)
+		require.Empty(t, w.s.Troubles())
+	})
+}
+
+func TestOldGroupsCommitCausesNoSecondHold(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		early, checkpoint := everyKind(w)
+		waysToLoseCommit["renamed"](w.harness, early, checkpoint)
+		w.start()
+		w.after(30 * time.Second)
+		require.True(t, w.decide(offset.Everything))
+		w.after(30 * time.Second)
+		w.stopWithCheckpoint()
+		w.after(11 * time.Minute) // The pending records fall due meanwhile.
+		w.start()
+		w.after(30 * time.Second)
+		require.Nil(t, w.held())
+		w.verify()
+	})
+}
+
+func TestCopiedCommitCausesNoHold(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.add("", time.Minute)
+		w.add("", 0)
+		w.add("", 5*time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		w.stopWithCheckpoint()
+		w.group.replace(w.group.save(), w.group.save().ofOtherGroup())
+		for range 2 { // After the first round, our commit is only an offset, and the other group has read further.
+			w.after(3 * time.Minute)
+			w.start()
+			w.after(5 * time.Second)
+			require.Empty(t, w.s.Troubles())
+			w.stopWithCheckpoint()
+		}
+		w.verify()
+	})
+}
+
+// The other group's commit is only an offset, and our hold covers that offset.
+func TestHoldGrowsIfOtherGroupSentMoreMeanwhile(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		w.topic.add("a", 0)
+		w.topic.add("a", time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		w.stopWithCheckpoint()
+		a := w.group.save()
+		w.group.replace(noCommit, a.ofOtherGroup())
+		w.start()
+		w.after(2 * time.Second)
+		w.stopWithCheckpoint()
+		b := w.group.save()
+		w.group.replace(a, b.ofOtherGroup())
+		w.start()
+		w.after(2 * time.Minute)
+		w.stopWithCheckpoint()
+		w.group.replace(b, w.group.save().ofOtherGroup())
+		w.start()
+		w.after(2 * time.Second)
+		require.Equal(t, []int64{0, 1}, w.offsets())
+		require.EqualValues(t, 2, w.held().Records)
+	})
+}
+
+func TestTruncatedCopyThatNextOwnerNeverReadIsReportedAsLost(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		original := w.add("", time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		end := w.land(w.copyOf(original))
+		w.add("", 0)
+		w.after(2 * time.Second)
+		w.crash()
+		w.topic.truncate(end)
+		w.after(2 * time.Minute) // The original is overdue, so it looks delivered.
+		w.start()
+		w.after(5 * time.Second)
+		require.NotContains(t, w.firstOffsets("a"), original)
+		require.Positive(t, w.valueOf(w.s.metrics.lost))
+		require.True(t, w.degraded(DegradedGoneRecords))
+	})
+}
+
+func TestEarlierRetriesOfSpringAreHeld(t *testing.T) {
+	for name, tt := range map[string]struct {
+		runsBefore, listed bool
+		dialect            delay.Dialect
+		held               bool
+	}{
+		"a pattern":                   {held: true},
+		"a pattern, started earlier":  {held: true, runsBefore: true},
+		"listed":                      {listed: true},
+		"a pattern, with the dialect": {dialect: delay.SpringKafka},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.candidate, w.rules.Dialect = !tt.listed, tt.dialect
+				if tt.runsBefore {
+					w.start()
+					w.after(time.Minute)
+				}
+				for range 3 {
+					w.topic.put(append(delayHeaders("a", 0), header("retry_topic-attempts", "\x00\x00\x00\x02"))...)
+				}
+				w.after(time.Minute)
+				ours := w.topic.add("a", 0)
+				if !tt.runsBefore {
+					w.start()
+				}
+				w.after(5 * time.Second)
+				if tt.held {
+					require.Contains(t, w.trouble(DegradedHeld), "Spring Kafka")
+					w.crashAndRestart(5 * time.Second)
+					require.Equal(t, []int64{ours}, w.offsets())
+					require.EqualValues(t, 3, w.held().Records)
+					require.True(t, w.decide(0))
+					w.after(5 * time.Second)
+				}
+				w.once(4)
+			})
+		})
+	}
+}

@@ -1,0 +1,114 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
+	"delay-scheduler/offset"
+)
+
+// lostCommit is a loss of the group's commit. What was sent before may be repeated only once the operator decides so.
+type lostCommit struct {
+	at, decideAt int64
+	toggles      bool // the progress topic may be switched off afterwards
+}
+
+// loseCommit ends the process and takes its commit away in one of the ways that leave a trace. It moves no offset forward, because
+// that skips records on purpose.
+func (m *writeModel) loseCommit() {
+	m.stopZombies()
+	m.calm()
+	m.after(2 * time.Second)
+	checkpoints := m.s.Checkpoints() // After a crash they lag behind the last commit.
+	if len(checkpoints) == 0 || m.status().Held != nil {
+		return
+	}
+	earlier := m.group.save()
+	m.produce(m.r.IntN(200))
+	m.after(m.millis(2000))
+	crash := m.r.IntN(3) == 0
+	if !crash {
+		<-m.stopping(3 * time.Second)
+		checkpoints = m.s.Checkpoints()
+	}
+	m.ending(crash)
+	m.crash()
+	clear(m.controls) // Their clients time out.
+	m.commands = nil
+
+	ways := slices.DeleteFunc(slices.Sorted(maps.Keys(waysToLoseCommit)), func(way string) bool { return way[:5] == "shift" })
+	way := ways[m.r.IntN(len(ways))]
+	m.t.Logf("%d: the commit is %s", nowMilli(), way)
+	waysToLoseCommit[way](m.harness, earlier, &evidence.Traces{Checkpoint: &checkpoints[0]})
+	m.markUnjudgedCopies()
+	m.decideAt = nowMilli() + m.millis(20_000).Milliseconds()
+	m.lostCommits = append(m.lostCommits, lostCommit{at: nowMilli(), decideAt: m.decideAt, toggles: m.toggles})
+	m.after(time.Millisecond + m.millis(3000))
+	m.begin()
+}
+
+// markUnjudgedCopies marks the records with a copy of which no trace says whether it was accepted. Such a copy stays pending
+// if in doubt, even if it had raced a delivery, a cancel or another copy.
+func (m *writeModel) markUnjudgedCopies() {
+	facts := m.group.claim().facts(m.exactlyOnce)
+	facts.FirstWritten = time.Now()
+	m.markCopiesWithout(evidence.Decide(facts).Verdicts)
+}
+
+// noteDroppedVerdicts looks for a commit without verdicts. An owner with a full index writes one before it has judged every copy.
+func (m *writeModel) noteDroppedVerdicts() {
+	c := m.group.claim()
+	if len(m.lostCommits) > 0 && evidence.Classify(c.TopicID, c.Committed, c.Metadata) == evidence.Own && offset.Version(c.Metadata) < 3 {
+		m.markCopiesWithout(nil)
+	}
+}
+
+func (m *writeModel) markCopiesWithout(verdicts *offset.Set) {
+	m.topic.change(func() {
+		for i := range m.topic.records {
+			c, err := delay.ReadCopy(&m.topic.records[i])
+			if _, known := verdicts.EarlierVerdictOn(m.topic.records[i].Offset); err == nil && !known {
+				m.markUnjudged(m.records[c.First])
+			}
+		}
+	})
+}
+
+func (m *writeModel) markUnjudged(rec *producedRecord) {
+	// With a full index, an old version of a named record takes the place of its unread copy, and retention can then delete it.
+	if m.byAge && rec.original.Named() && !rec.unjudged {
+		rec.exposedAt = nowMilli()
+	}
+	rec.unjudged = true
+}
+
+// repeatsAfterLostCommit reports whether a lost commit explains a duplicate.
+func (l *verifier) repeatsAfterLostCommit(first, second sent) bool {
+	return slices.ContainsFunc(l.lostCommits, func(lost lostCommit) bool {
+		// Without the progress topic, a record that is due after its deadline is not overdue before its due time.
+		expiredEarly := lost.toggles && first.target == "dlq" && first.at.UnixMilli() < second.due
+		return first.at.UnixMilli() <= lost.at && (second.at.UnixMilli() >= lost.decideAt || expiredEarly)
+	})
+}
+
+func TestLostCommitsSurviveRandomFaults(t *testing.T) {
+	slow(t)
+	for _, seed := range writeSeeds(t) {
+		exactlyOnce, carry := seed%4 >= 2, seed%8 < 4
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			withHarness(t, func(_ *testing.T, w *harness) {
+				m := newWriteModel(w, seed, exactlyOnce, carry)
+				m.losesCommits = true
+				if exactlyOnce && !w.progress.use { // A small predicted commit cannot list a released backlog, and says commit_full.
+					w.metadataLimit = max(w.metadataLimit, 2048)
+				}
+				m.run()
+			})
+		})
+	}
+}
