@@ -126,6 +126,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	draining, drained := context.WithCancel(context.WithoutCancel(ctx)) // Outlives ctx: the last commits may need the progress topic.
 	defer drained()
 	background.Go(func() { p.progress.Run(draining) })
+	background.Go(func() { p.checkpoints.Run(ctx) })
 	background.Go(func() { p.monitors.Run(ctx, a.skipPreflight) })
 	if p.schedules != nil {
 		background.Go(func() {
@@ -144,6 +145,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 			a.health.set("stopping")
 			p.progress.AwaitCheck(ctx, a.config.Shutdown.DrainTimeout/4)
 			p.scheduler.Drain(ctx)
+			p.checkpoints.Flush(ctx)
 		},
 	}
 	return m.Run(ctx, hurry)

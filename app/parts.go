@@ -39,6 +39,8 @@ type parts struct {
 	directory *targets.Directory
 	schedules *runner.Runner // nil without schedules.topics
 	joined    atomic.Bool    // the process has joined the group at least once
+
+	checkpoints *progress.Checkpoints
 }
 
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
@@ -116,12 +118,13 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		return nil, err
 	}
 	closers.AddFunc("scheduler", p.scheduler.Stop)
+	p.checkpoints = progress.NewCheckpoints(p.progress, p.scheduler.Checkpoints)
 	p.group, err = kafka.NewGroup(kafka.GroupOptions{
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
-		FindOtherGroups: true, ExactlyOnce: p.exact,
+		FindOtherGroups: true, FindCheckpoints: p.progress.FindCheckpoints, ExactlyOnce: p.exact,
 	}, p.scheduler, log, reg)
 	if err != nil {
 		return nil, err

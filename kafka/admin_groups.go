@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/group"
 )
@@ -156,6 +157,11 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 
 // SchedulerGroup is a consumer group with commits that a scheduler wrote.
 type SchedulerGroup = group.SchedulerGroup
+
+// OtherCommits returns the commits that the groups from Admin.SchedulerGroups have for a partition.
+func OtherCommits(groups []SchedulerGroup, topic string, partition int32) []evidence.OtherCommit {
+	return group.CommitsOf(groups, topic, partition)
+}
 
 // SchedulerGroups finds other schedulers' consumer groups that have commits for any of the partitions; own is the caller's group.
 // It also returns how many groups it searched. With an error the result is partial.

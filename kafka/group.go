@@ -44,9 +44,12 @@ type GroupOptions struct {
 	Joining func(member string)
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.
 	Joined func()
-	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition that has no commit.
+	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition.
 	// If so, Claim.OtherGroup names that group.
 	FindOtherGroups bool
+	// FindCheckpoints, if set, is called before each assignment to add what the progress topic knows to each Claim.Traces. All
+	// partitions wait for it.
+	FindCheckpoints func(ctx context.Context, claims []scheduler.Claim)
 	// ExactlyOnce, if set, makes every offset commit a transaction. The Group's sessions then implement scheduler.Transactor.
 	ExactlyOnce *ExactlyOnce
 }
@@ -56,6 +59,7 @@ func (o GroupOptions) forGroup() group.Options {
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
 		Match: o.Match, Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
+		FindCheckpoints: o.FindCheckpoints,
 	}
 	if o.ExactlyOnce != nil {
 		options.ExactlyOnce = (*exactlyonce.Producer)(o.ExactlyOnce)

@@ -52,6 +52,7 @@ type Member struct {
 	config *config.Config
 	group  Group
 	client offset.ProgressLog
+	topic  *topic
 	check  func(context.Context, request) (retention time.Duration, err error)
 	log    *zap.Logger
 
@@ -73,8 +74,9 @@ type Member struct {
 // NewMember returns a Member that checks nothing until Run is called.
 func NewMember(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, group Group, log *zap.Logger) *Member {
 	log = log.Named("progress").With(zap.String("topic", c.ProgressTopic()))
+	t := newTopic(c, admin, client, log)
 	m := &Member{
-		config: c, group: group, client: client, log: log, check: newTopic(c, admin, client, log).check,
+		config: c, group: group, client: client, log: log, topic: t, check: t.check,
 		joining: make(chan struct{}, 1), decided: make(chan struct{}), failed: make(chan struct{}, 1), changed: make(chan struct{}),
 	}
 	if !c.UsesProgressTopic() {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -42,6 +43,8 @@ type topic struct {
 	client offset.ProgressLog
 	log    *zap.Logger
 	probes int32 // the number of probe records written so far
+
+	isNew atomic.Bool // a check has found the topic missing
 }
 
 func newTopic(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, log *zap.Logger) *topic {
@@ -64,6 +67,7 @@ func (t *topic) check(ctx context.Context, r request) (retention time.Duration, 
 	case errors.Is(state.Err, kafka.ErrForbidden):
 		return 0, refusal{fmt.Errorf("access to topic %s is denied; grant Read and Write on it, and Create if it does not exist (scheduler topics acls prints the command)", name)}
 	case errors.Is(state.Err, kafka.ErrUnknownTopic):
+		t.isNew.Store(true)
 		// The topic may exist although one broker's stale metadata lacks it. So if creating it fails and r.confirm is set,
 		// try a write, which asks every broker, before reporting the topic as missing.
 		if err := t.create(ctx); err != nil && (!r.confirm || errors.Is(t.probe(ctx), kafka.ErrUnknownTopic)) {

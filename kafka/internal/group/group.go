@@ -70,9 +70,9 @@ type Group struct {
 	leaveTimer      *time.Timer // limits the wait for brokers during shutdown
 	cause           error       // why the last session ended
 	began           time.Time
-	// unshared holds the assigned partitions that were searched for other scheduler groups' commits, and had none.
+	// unshared is true for the topics that were searched for other scheduler groups' commits, and had none.
 	// It lets the next rebalance skip that search.
-	unshared map[connection.TopicPartition]bool
+	unshared map[string]bool
 }
 
 // New returns a group member. It does not connect yet.

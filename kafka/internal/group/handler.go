@@ -119,7 +119,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 		c := scheduler.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
 		claims = append(claims, c)
 	}
-	g.markOtherGroups(ctx, claims)
+	g.addTraces(ctx, claims)
 	kept := <-retention
 	for i := range claims {
 		if claims[i].Committed < 0 {

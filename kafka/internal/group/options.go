@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/scheduler"
 )
 
 const (
@@ -38,6 +39,7 @@ type Options struct {
 	Joining          func(member string)
 	Joined           func()
 	FindOtherGroups  bool
+	FindCheckpoints  func(context.Context, []scheduler.Claim)
 	ExactlyOnce      Transactions
 }
 

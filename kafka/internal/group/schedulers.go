@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -22,39 +23,72 @@ import (
 // otherGroupsTimeout bounds the search for other scheduler groups. All assigned partitions wait for that search.
 const otherGroupsTimeout = 5 * time.Second
 
-// markOtherGroups checks the assigned partitions on which our group has committed no progress yet. If another scheduler group has
-// commits there, and so may have delivered the records already, its id is stored in Claim.OtherGroup.
-func (g *Group) markOtherGroups(ctx context.Context, claims []scheduler.Claim) {
-	if !g.opts.FindOtherGroups {
+// addTraces adds to the claims what says, beside our commit, which records may have been delivered: other scheduler groups'
+// commits, and our checkpoints. Package evidence decides what follows.
+func (g *Group) addTraces(ctx context.Context, claims []scheduler.Claim) {
+	if !g.opts.FindOtherGroups && g.opts.FindCheckpoints == nil {
 		return
 	}
-	wanted, unshared := map[string][]int32{}, map[connection.TopicPartition]bool{}
-	var uncommitted []*scheduler.Claim
 	for i := range claims {
-		c := &claims[i]
-		switch at, candidate := (connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}), c.Metadata == offset.Candidate; {
-		case candidate && g.unshared[at]:
-			// Skip the partition: our group has committed no real progress here, but an earlier search found no other scheduler
-			// group.
-			// Otherwise a partition that stays empty would cause a search at every rebalance.
-			unshared[at] = true
-		case candidate || c.Committed < 0:
+		claims[i].Traces = &evidence.Traces{}
+	}
+	var searching sync.WaitGroup
+	if g.opts.FindCheckpoints != nil {
+		searching.Go(func() { g.opts.FindCheckpoints(ctx, claims) })
+	}
+	if g.opts.FindOtherGroups {
+		g.addOtherGroups(ctx, claims)
+	}
+	searching.Wait()
+}
+
+// needsSearch reports whether to search for other scheduler groups on a claim's partition. Another group may have continued
+// while ours was stopped, so a topic is searched once even if it has commits. It is searched again only while such a group exists.
+func (g *Group) needsSearch(c *scheduler.Claim) bool {
+	kind := evidence.Classify(c.TopicID, c.Committed, c.Metadata)
+	trusted := kind == evidence.Own || kind == evidence.Unstarted
+	return !trusted || !g.unshared[c.Topic]
+}
+
+func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
+	wanted := map[string][]int32{}
+	var searched []*scheduler.Claim
+	for i := range claims {
+		if c := &claims[i]; g.needsSearch(c) {
 			wanted[c.Topic] = append(wanted[c.Topic], c.Partition)
-			uncommitted = append(uncommitted, c)
+			searched = append(searched, c)
 		}
 	}
 	others, err := g.otherGroups(ctx, wanted)
 	if err != nil && ctx.Err() == nil {
 		g.log.Warn("the search for other scheduler groups is incomplete: records that one of them delivered may be delivered again", zap.Error(err))
 	}
-	for _, c := range uncommitted {
-		if i := slices.IndexFunc(others, func(o SchedulerGroup) bool { return slices.Contains(o.Topics[c.Topic], c.Partition) }); i >= 0 {
-			c.OtherGroup = others[i].ID
-		} else if err == nil || errors.Is(err, connection.ErrForbidden) {
-			unshared[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = true
+	finished := err == nil || errors.Is(err, connection.ErrForbidden) // Another search would find no more.
+	for _, c := range searched {
+		if c.Traces.Others = CommitsOf(others, c.Topic, c.Partition); len(c.Traces.Others) > 0 {
+			c.OtherGroup = c.Traces.Others[0].Group
+		}
+		if !finished {
+			c.Traces.OthersErr = err.Error()
 		}
 	}
-	g.unshared = unshared
+	if g.unshared == nil {
+		g.unshared = map[string]bool{}
+	}
+	for topic := range wanted {
+		shared := slices.ContainsFunc(others, func(o SchedulerGroup) bool { return len(o.Topics[topic]) > 0 })
+		g.unshared[topic] = finished && !shared
+	}
+}
+
+// CommitsOf returns the commits that the groups have for a partition.
+func CommitsOf(groups []SchedulerGroup, topic string, partition int32) (commits []evidence.OtherCommit) {
+	for _, o := range groups {
+		if c, ok := o.commits[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
+			commits = append(commits, c)
+		}
+	}
+	return commits
 }
 
 // otherGroups searches for other scheduler groups with commits for the partitions, and returns all that it found, even on an error.
@@ -90,6 +124,8 @@ type SchedulerGroup struct {
 	// Topics lists, by topic, the partitions from which the group may have delivered records.
 	// A list is empty if the group has commits for the topic, but they show that nothing was delivered yet.
 	Topics map[string][]int32
+
+	commits map[connection.TopicPartition]evidence.OtherCommit // of the partitions in Topics
 }
 
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
@@ -190,6 +226,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 		return
 	}
 	topics := map[string][]int32{}
+	commits := map[connection.TopicPartition]evidence.OtherCommit{}
 	for topic, blocks := range g.Blocks {
 		var adopted []int32
 		candidate := false
@@ -200,6 +237,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 				candidate = true
 			case writtenByScheduler(b.Metadata):
 				adopted = append(adopted, p)
+				commits[connection.TopicPartition{Topic: topic, Partition: p}] = evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata}
 			}
 		}
 		if candidate || len(adopted) > 0 {
@@ -207,7 +245,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 		}
 	}
 	if len(topics) > 0 {
-		s.found = append(s.found, SchedulerGroup{ID: g.GroupId, Topics: topics})
+		s.found = append(s.found, SchedulerGroup{ID: g.GroupId, Topics: topics, commits: commits})
 	}
 }
 

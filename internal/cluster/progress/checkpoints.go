@@ -1,0 +1,142 @@
+package progress
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/evidence"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// checkpointPoll is how soon a checkpoint is written that a reset must not miss: a partition's first, one with a lower
+	// offset, and one in which a hold has begun or ended.
+	checkpointPoll = time.Second
+	// checkpointEvery is how often other changes are written. A checkpoint that lags only makes a reset hold
+	// records that it could have sent.
+	checkpointEvery = 10 * time.Minute
+	// checkpointRenewal is how often unchanged checkpoints are written, so that the topic's retention leaves one.
+	checkpointRenewal = 24 * time.Hour
+	checkpointTimeout = 2 * time.Second
+	// searchTimeout limits the search for checkpoints. All assigned partitions wait for it.
+	searchTimeout = 5 * time.Second
+)
+
+// Checkpoints writes the checkpoints of this member's partitions to the progress topic, and finds them again.
+type Checkpoints struct {
+	member  *Member
+	current func() []evidence.Checkpoint
+
+	mu        sync.Mutex // guards what follows, and is held during a write, so that checkpoints are written in order
+	written   map[Source]evidence.Checkpoint
+	writtenAt time.Time
+	failing   bool
+}
+
+// NewCheckpoints returns the member's Checkpoints. current is scheduler.Scheduler.Checkpoints.
+func NewCheckpoints(m *Member, current func() []evidence.Checkpoint) *Checkpoints {
+	return &Checkpoints{member: m, current: current}
+}
+
+// Run writes checkpoints until ctx ends.
+func (c *Checkpoints) Run(ctx context.Context) {
+	for wait.Sleep(ctx, checkpointPoll) {
+		c.write(ctx, false)
+	}
+}
+
+// Flush writes the checkpoints at once. Call it after the last commits of a stop.
+func (c *Checkpoints) Flush(ctx context.Context) { c.write(ctx, true) }
+
+func (c *Checkpoints) write(ctx context.Context, always bool) {
+	if !c.member.capable.Load() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.current()
+	if len(all) < len(c.written) { // Another owner may write the checkpoints of a partition that has moved.
+		c.written = keep(c.written, all)
+	}
+	if !always && !c.due(all) {
+		return
+	}
+	err := c.append(ctx, all)
+	if err != nil && !c.failing && ctx.Err() == nil {
+		c.member.log.Warn("checkpoints cannot be written: after a reset of offsets, more records may be held", zap.Error(err))
+	}
+	if c.failing = err != nil; c.failing {
+		return
+	}
+	c.written = make(map[Source]evidence.Checkpoint, len(all))
+	for _, one := range all {
+		c.written[sourceOf(one)] = one
+	}
+	c.writtenAt = time.Now()
+}
+
+func sourceOf(c evidence.Checkpoint) Source { return Source{c.Topic, c.Partition} }
+
+// keep returns the entries of written for the partitions in all.
+func keep(written map[Source]evidence.Checkpoint, all []evidence.Checkpoint) map[Source]evidence.Checkpoint {
+	kept := make(map[Source]evidence.Checkpoint, len(all))
+	for _, one := range all {
+		if before, ok := written[sourceOf(one)]; ok {
+			kept[sourceOf(one)] = before
+		}
+	}
+	return kept
+}
+
+func (c *Checkpoints) due(all []evidence.Checkpoint) bool {
+	interval := checkpointRenewal
+	if retention := c.member.Retention(); retention > 0 {
+		interval = min(interval, retention/4)
+	}
+	for _, now := range all {
+		before, ok := c.written[sourceOf(now)]
+		sameLog := ok && now.TopicID == before.TopicID
+		if !sameLog || now.Offset < before.Offset || now.Held != before.Held {
+			return true
+		}
+		if now != before {
+			interval = min(interval, checkpointEvery)
+		}
+	}
+	return time.Since(c.writtenAt) >= interval
+}
+
+func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
+	defer cancel()
+	for _, value := range evidence.EncodeCheckpoints(c.member.config.Group.ID, all) {
+		// Without a source's name, the record goes to the first partition while that works. The search begins there.
+		if _, err := c.member.AppendProgress(ctx, "", 0, []byte("checkpoint-"+rand.Text()), value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FindCheckpoints adds what the progress topic knows to the claims whose commit is missing or was set by hand. It implements
+// kafka.GroupOptions.FindCheckpoints.
+func (m *Member) FindCheckpoints(ctx context.Context, claims []scheduler.Claim) {
+	if m.topic.isNew.Load() && !m.isDecided() { // A new group does not wait for the topic that is being created.
+		return
+	}
+	wanted := map[Source]*evidence.Traces{}
+	for i := range claims {
+		c := &claims[i]
+		if evidence.Classify(c.TopicID, c.Committed, c.Metadata).NeedsCheckpoint() {
+			wanted[Source{c.Topic, c.Partition}] = c.Traces
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	FindTraces(ctx, m.config, m.topic.admin, wanted)
+}
