@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -13,6 +14,8 @@ const (
 	// leastCarryRetention is the shortest retention.ms that passes without a warning on a source with carry: true. Pending records
 	// are appended again after half of the retention, so the scheduler may be down for an hour (minMargin) without a loss.
 	leastCarryRetention = 2 * minMargin
+	// leastCarryLimit is the smallest commit.metadata_limit with which carry keeps its promise.
+	leastCarryLimit = 512
 	// carryOverhead is the most bytes that the delay-carry header adds to a record.
 	carryOverhead = 200
 	// producerLimit is the default size limit of a record in the common Kafka producers.
@@ -68,4 +71,16 @@ func (j *judge) carryBehind(s *Source, kept time.Duration) (failed bool) {
 		}
 	}
 	return failed
+}
+
+// carryLimit fails carry with a commit that is too small for the progress topic. Such a commit can fill up with the verdicts
+// on copies, and the partition then stops carrying.
+func (j *judge) carryLimit() {
+	limit := j.Settings.MetadataLimit
+	carries := slices.ContainsFunc(j.Sources, func(s Source) bool { return s.Carry })
+	if carries && limit > 0 && limit < leastCarryLimit {
+		j.add(IDCarry, Fail, "commit.metadata_limit",
+			fmt.Sprintf("the limit is %d, too small to store which carried copies count: carrying can stop, and Kafka then deletes pending records", limit),
+			fmt.Sprintf("raise commit.metadata_limit to at least %d; the default is 4096", leastCarryLimit))
+	}
 }

@@ -47,6 +47,7 @@ type Settings struct {
 	Budget         int64    // memory.budget, bytes
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // the most memory that the process uses with these settings, in bytes
+	MetadataLimit  int      // commit.metadata_limit; 0: unknown
 	// Listen is the setting http.listen. Unprotected describes the data that other machines can read there without a token.
 	Listen, Unprotected string
 	// Joined means that the process running the checks is a member of the group.
@@ -168,6 +169,8 @@ type Source struct {
 	OtherTopic []int32
 	// Held lists the partitions with records that may have been delivered before, and wait for an operator to send or drop them.
 	Held []int32
+	// Starts has an entry for each partition whose commit does not say what was delivered.
+	Starts []Start
 	// Risks counts, for each partition that was scanned, the pending records that Kafka may delete before they are due.
 	Risks []Risk
 	// Commits has an entry for each examined partition that has records above its committed offset.

@@ -43,6 +43,8 @@ func Judge(f Facts) []Finding {
 	j.keyedNames()
 	j.changedRules()
 	j.startPositions()
+	j.starts()
+	j.carryLimit()
 	j.memory()
 	return sorted(j.findings)
 }

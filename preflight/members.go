@@ -139,9 +139,12 @@ func (j *judge) otherGroups() {
 		case len(g.Reading) > 0:
 			j.add(IDOtherGroup, Fail, g.ID, fmt.Sprintf("scheduler group %q also reads %s: with group %q, every record is delivered twice", g.ID, listNames(g.Reading), j.Settings.Group),
 				"stop one of the groups, or give them sources that do not overlap")
+		case j.continues(g.ID):
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: this group lacks its progress and holds the overdue records, and running both delivers records twice", g.ID, listNames(g.Topics)),
+				continueGroup(g.ID))
 		default:
-			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: a new group holds the overdue records, and running both delivers records twice", g.ID, listNames(g.Topics)),
-				"set group.id to that group to continue its work, or delete it after this group has taken over")
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: running both delivers records twice", g.ID, listNames(g.Topics)),
+				"keep this group.id, and delete that group's commits for these topics once no record is held. To go back to it, use scheduler offsets copy")
 		}
 	}
 	const grant = "grant DESCRIBE on the cluster and on all groups (scheduler topics acls --checks)"

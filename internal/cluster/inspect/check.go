@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -34,6 +36,7 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 	}
 	defer admin.Close()
 	g.admin, g.commits = admin, map[string][]ownCommit{}
+	g.starts = map[progress.Source]*evidence.Facts{}
 	g.facts.Settings = Settings(g.config)
 	g.facts.Settings.Joined = joined
 	if g.full { // Only "scheduler check" warns of an unprotected HTTP listener. A running scheduler has already logged that warning.
@@ -54,7 +57,7 @@ func Settings(c *config.Config) preflight.Settings {
 	s := preflight.Settings{
 		ClientID: c.Kafka.ClientID, Group: c.Group.ID, InstanceID: c.Group.InstanceID, SessionTimeout: c.Group.SessionTimeout,
 		MaxSkew: c.Clock.MaxSkew, Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), MemoryNeed: setup.MemoryNeed(c),
-		Business: c.BusinessTopics(), Rules: setup.AnnouncedRules(setup.Announcement(c)),
+		MetadataLimit: c.Commit.MetadataLimit, Business: c.BusinessTopics(), Rules: setup.AnnouncedRules(setup.Announcement(c)),
 	}
 	if len(c.Sources) == 0 {
 		s.Allow = c.Targets.Allow
@@ -95,6 +98,7 @@ type gatherer struct {
 	facts   preflight.Facts
 	states  map[string]kafka.TopicState
 	commits map[string][]ownCommit // the scheduler group's decoded commits, by source topic
+	starts  map[progress.Source]*evidence.Facts
 	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.
 	// Only "scheduler check" sets it; a running scheduler notices the same problems during its normal work.
 	full bool
@@ -144,7 +148,9 @@ func (g *gatherer) gather(ctx context.Context) error {
 		if err := g.examineCommits(ctx); err != nil {
 			return err
 		}
-		g.otherGroups(ctx)
+		if err := g.examineStarts(ctx, g.otherGroups(ctx)); err != nil {
+			return err
+		}
 		if err := g.samplePlacement(ctx); err != nil {
 			return err
 		}

@@ -37,6 +37,11 @@ func groupOf(state kafka.GroupState, err error) preflight.Group {
 
 // SearchGroups looks for other scheduler groups that have committed offsets for the given partitions.
 func SearchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) *preflight.GroupSearch {
+	search, _ := searchGroups(ctx, admin, own, partitions)
+	return search
+}
+
+func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) (*preflight.GroupSearch, []kafka.SchedulerGroup) {
 	found, searched, err := admin.SchedulerGroups(ctx, own, partitions)
 	search := &preflight.GroupSearch{Searched: searched, Err: ErrText(err), Forbidden: errors.Is(err, kafka.ErrForbidden)}
 	for _, g := range found {
@@ -54,10 +59,10 @@ func SearchGroups(ctx context.Context, admin *kafka.Admin, own string, partition
 		}
 		search.Found = append(search.Found, other)
 	}
-	return search
+	return search, found
 }
 
-func (g *gatherer) otherGroups(ctx context.Context) {
+func (g *gatherer) otherGroups(ctx context.Context) (found []kafka.SchedulerGroup) {
 	partitions := map[string][]int32{}
 	for _, s := range g.facts.Sources {
 		for _, p := range s.Partitions {
@@ -66,5 +71,6 @@ func (g *gatherer) otherGroups(ctx context.Context) {
 	}
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
-	g.facts.OtherGroups = SearchGroups(ctx, g.admin, g.config.Group.ID, partitions)
+	g.facts.OtherGroups, found = searchGroups(ctx, g.admin, g.config.Group.ID, partitions)
+	return found
 }

@@ -126,6 +126,13 @@ func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
 		}
 	}
 	records, err := g.admin.FirstRecords(ctx, s.Name, oldest)
+	for p, b := range bounds {
+		var first *delay.Record
+		if rec, ok := records[p]; ok {
+			first = &rec
+		}
+		g.keepStart(s.Name, p, committed[s.Name][p], b, first)
+	}
 	for _, p := range slices.Sorted(maps.Keys(records)) {
 		rec := records[p]
 		if delay.EffectOf(&rec).Extended {

@@ -1,0 +1,133 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/progress"
+	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/evidence"
+	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
+	"delay-scheduler/preflight"
+)
+
+const (
+	// defaultKeptFor is Kafka's default offsets.retention.minutes, which the scheduler assumes if it may not read the setting.
+	defaultKeptFor = 7 * 24 * time.Hour
+	// foreignAfter is how many records the scheduler reads to find out whether a topic that only a pattern matches is its own.
+	foreignAfter = 1000
+)
+
+// keepStart saves what is known so far of how a scheduler would start a partition. first is its first record to read, or nil.
+func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds, first *delay.Record) {
+	f := &evidence.Facts{
+		TopicID: g.states[topic].ID, Committed: c.Offset, Metadata: c.Metadata, ExactlyOnce: g.config.ExactlyOnce(),
+		LogStart: b.Start, LogEnd: b.Stable, Now: time.Now(), KeptFor: g.keptFor(),
+	}
+	if first != nil {
+		f.FirstWritten = time.UnixMilli(first.Timestamp)
+	}
+	g.starts[progress.Source{Topic: topic, Partition: partition}] = f
+}
+
+func (g *gatherer) keptFor() time.Duration {
+	for _, b := range g.facts.Brokers {
+		if minutes, err := strconv.ParseInt(b.Configs["offsets.retention.minutes"], 10, 32); err == nil {
+			return time.Duration(min(minutes, 100*365*24*60)) * time.Minute
+		}
+	}
+	return defaultKeptFor
+}
+
+// examineStarts decides for each source partition what a scheduler would decide if it started now.
+func (g *gatherer) examineStarts(ctx context.Context, others []kafka.SchedulerGroup) error {
+	ctx, cancel := searchContext(ctx)
+	defer cancel()
+	wanted := map[progress.Source]*evidence.Traces{}
+	for at, f := range g.starts {
+		f.Others = kafka.OtherCommits(others, at.Topic, at.Partition)
+		if evidence.Classify(f.TopicID, f.Committed, f.Metadata).NeedsCheckpoint() {
+			wanted[at] = &f.Traces
+		}
+	}
+	progress.FindTraces(ctx, g.config, g.admin, wanted)
+	fetcher, err := setup.Fetcher(g.config)
+	if err != nil {
+		return err
+	}
+	defer fetcher.Close()
+	for _, at := range slices.SortedFunc(maps.Keys(g.starts), compareSources) {
+		i := slices.IndexFunc(g.facts.Sources, func(s preflight.Source) bool { return s.Name == at.Topic })
+		source := &g.facts.Sources[i]
+		if start := g.examineStart(ctx, fetcher, at); start != (preflight.Start{Partition: at.Partition}) {
+			source.Starts = append(source.Starts, start)
+		}
+	}
+	return nil
+}
+
+func compareSources(a, b progress.Source) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+func (g *gatherer) examineStart(ctx context.Context, fetcher *kafka.Fetcher, at progress.Source) preflight.Start {
+	f := g.starts[at]
+	start := preflight.Start{Partition: at.Partition}
+	kind := evidence.Classify(f.TopicID, f.Committed, f.Metadata)
+	if kind == evidence.Mirrored { // It has a finding of its own.
+		return start
+	}
+	// The scheduler looks at whose records a topic has only without a commit. A hold from then is explained here too.
+	uncommitted := kind == evidence.NoCommit || kind == evidence.Unstarted
+	candidate := g.sources.Of(at.Topic).Candidate && f.LogStart < f.LogEnd
+	var head logHead
+	if candidate && (uncommitted || holds(f)) {
+		head = g.readHead(ctx, fetcher, at, f.LogStart)
+	}
+	start.FrameworkRetries = head.framework
+	if candidate && uncommitted && head.firstOurs == nil {
+		return start // The scheduler ignores the partition so far.
+	}
+	if head.framework && uncommitted {
+		f.FrameworkBelow = *head.firstOurs
+	}
+	gap := evidence.FindGap(*f)
+	start.Lost, start.Unaccounted = gap.Lost, gap.Unaccounted
+	d := evidence.Decide(*f)
+	start.Holds, start.Why = d.Action == evidence.Hold, d.Why
+	start.OtherGroup = d.OtherGroup
+	return start
+}
+
+func holds(f *evidence.Facts) bool {
+	info, err := offset.Inspect(f.Metadata)
+	return err == nil && info.Hold != nil && !info.Hold.Decided
+}
+
+// logHead says whose records a partition begins with.
+type logHead struct {
+	firstOurs *int64 // the offset of the first record with scheduler headers; nil if none was found
+	framework bool   // another framework's retries come before it
+}
+
+func (g *gatherer) readHead(ctx context.Context, fetcher *kafka.Fetcher, at progress.Source, from int64) (head logHead) {
+	rules := g.sources.Of(at.Topic).Rules
+	read := 0
+	// A partition that cannot be read has a finding of its own.
+	_ = readStream(ctx, fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
+		if rules.MeantForUs(rec.Headers) {
+			head.firstOurs = new(rec.Offset)
+			return false
+		}
+		head.framework = head.framework || rules.OfOtherFramework(rec.Headers)
+		read++
+		return read < foreignAfter
+	})
+	return head
+}

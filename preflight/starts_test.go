@@ -1,0 +1,43 @@
+package preflight
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func findingOf(t *testing.T, f Facts, id string) Finding {
+	t.Helper()
+	all := Judge(f)
+	i := slices.IndexFunc(all, func(f Finding) bool { return f.ID == id })
+	require.GreaterOrEqual(t, i, 0, "no finding %s", id)
+	return all[i]
+}
+
+func TestStartsAreReportedOnceForEachTopic(t *testing.T) {
+	f := Facts{Sources: []Source{{Topic: Topic{Name: "a-delay"}, Starts: []Start{
+		{Partition: 1, Holds: true, Why: "no commit", OtherGroup: "old"},
+		{Partition: 2, Holds: true, Why: "no commit", Lost: 7},
+	}}}}
+	start := findingOf(t, f, IDStart)
+	require.Contains(t, start.Found, "partitions 1, 2 will hold")
+	require.Contains(t, start.Do, `offsets copy --from-group "old"`)
+	require.Equal(t, Fail, findingOf(t, f, IDUnaccounted).Severity)
+}
+
+func TestOnlyAGroupWithMoreProgressIsOfferedForCopying(t *testing.T) {
+	f := Facts{OtherGroups: &GroupSearch{Found: []OtherGroup{{ID: "old", Topics: []string{"a-delay"}}}}}
+	require.Contains(t, findingOf(t, f, IDOtherGroup).Do, "keep this group.id")
+	f.Sources = []Source{{Starts: []Start{{Holds: true, OtherGroup: "old"}}}}
+	require.Contains(t, findingOf(t, f, IDOtherGroup).Do, `--from-group "old"`)
+}
+
+func TestCarryNeedsRoomInTheCommit(t *testing.T) {
+	fails := func(limit int) bool {
+		f := Facts{Settings: Settings{MetadataLimit: limit}, Sources: []Source{{Carry: true}}}
+		return slices.ContainsFunc(Judge(f), func(f Finding) bool { return f.Subject == "commit.metadata_limit" && f.Severity == Fail })
+	}
+	require.True(t, fails(256))
+	require.False(t, fails(512))
+}
