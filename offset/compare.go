@@ -1,0 +1,157 @@
+package offset
+
+import (
+	"cmp"
+	"iter"
+	"reflect"
+	"slices"
+)
+
+// Order says how one set of a partition's completed records relates to another.
+type Order uint8
+
+// The results of Set.Compare.
+const (
+	Same     Order = 0
+	Ahead    Order = 1              // the set has all the other's progress, and more
+	Behind   Order = 2              // the other has all the set's progress, and more
+	Diverged       = Ahead | Behind // each has progress that the other lacks, or that cannot be ruled out
+)
+
+// orderOf converts the result of a comparison such as cmp.Compare.
+func orderOf(c int) Order {
+	switch {
+	case c > 0:
+		return Ahead
+	case c < 0:
+		return Behind
+	}
+	return Same
+}
+
+// Compare compares two decoded commits of one partition, such as those of two groups. Load both first.
+//
+// If both list their completed offsets, the lists decide, and how far each has read only breaks a tie. Otherwise the watermarks,
+// the reading positions and the due-time cutoffs must agree on the order.
+func (s *Set) Compare(other *Set) Order {
+	ours, oursListed := s.listedPending()
+	theirs, theirsListed := other.listedPending()
+	switch {
+	case oursListed && theirsListed:
+		var order Order
+		if hasMore(s.completedSpans(ours), other.completedSpans(theirs)) {
+			order |= Ahead
+		}
+		if hasMore(other.completedSpans(theirs), s.completedSpans(ours)) {
+			order |= Behind
+		}
+		return cmp.Or(order, s.comparePositions(other))
+	case s.completedBelow() >= other.Reached() && s.completedBelow() > other.completedBelow():
+		return Ahead
+	case other.completedBelow() >= s.Reached() && other.completedBelow() > s.completedBelow():
+		return Behind
+	}
+	return cmp.Or(s.comparePositions(other), s.compareSummaries(other))
+}
+
+// completedBelow returns the watermark, or the start of a hold on records below it.
+func (s *Set) completedBelow() int64 {
+	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided {
+		return min(h.From, s.Offset)
+	}
+	return s.Offset
+}
+
+func (s *Set) comparePositions(other *Set) Order {
+	watermarks := orderOf(cmp.Compare(s.completedBelow(), other.completedBelow()))
+	positions := orderOf(cmp.Compare(s.Reached(), other.Reached()))
+	cutoffs := orderOf(s.latestCutoff().Compare(other.latestCutoff()))
+	return watermarks | positions | cutoffs
+}
+
+// latestCutoff returns the latest record that the set's writer has seen fall due, or noKey.
+func (s *Set) latestCutoff() Key {
+	if s.exact != nil {
+		return s.exact.lastDue
+	}
+	latest := noKey
+	for i := range s.segments {
+		latest = later(latest, s.segments[i].greatest())
+	}
+	return latest
+}
+
+// compareSummaries orders two sets with equal positions by their lagging lanes and their exceptions.
+func (s *Set) compareSummaries(other *Set) Order {
+	if reflect.DeepEqual(s.segments, other.segments) {
+		return Same
+	}
+	if len(s.segments) != 1 || len(other.segments) != 1 {
+		return Diverged
+	}
+	ours, theirs := &s.segments[0], &other.segments[0]
+	if !slices.Equal(ours.parts, theirs.parts) {
+		return Diverged
+	}
+	var order Order
+	for _, l := range slices.Concat(ours.horizons(), theirs.horizons()) {
+		order |= orderOf(ours.bound(l.id).Compare(theirs.bound(l.id)))
+	}
+	if len(subtract(theirs.pending, ours.pending))+len(subtract(ours.done, theirs.done)) > 0 {
+		order |= Ahead
+	}
+	if len(subtract(ours.pending, theirs.pending))+len(subtract(theirs.done, ours.done)) > 0 {
+		order |= Behind
+	}
+	return order
+}
+
+// listedPending returns the pending offsets between the watermark and the reading position. ok is false if the set describes
+// records by due time, or its progress records are not loaded.
+func (s *Set) listedPending() (_ *offsetSet, ok bool) {
+	switch x := s.exact; {
+	case x == nil:
+		return &offsetSet{}, len(s.segments)+len(s.skips) == 0
+	case s.NeedsLoad():
+		return nil, false
+	case x.pending == nil:
+		return pendingOf(nil, x.tail, s.Offset, x.end)
+	default:
+		return x.pending, true
+	}
+}
+
+// completedSpans yields all the offsets that the set calls completed, in ascending order. pending is from listedPending.
+func (s *Set) completedSpans(pending *offsetSet) iter.Seq[span] {
+	return func(yield func(span) bool) {
+		if below := s.completedBelow(); below > 0 && !yield(span{0, below}) {
+			return
+		}
+		if s.exact != nil {
+			pending.gaps(s.Offset, s.exact.end)(yield)
+		}
+	}
+}
+
+// hasMore reports whether a has an offset that b lacks. Both must ascend.
+func hasMore(a, b iter.Seq[span]) bool {
+	next, stop := iter.Pull(b)
+	defer stop()
+	var cover span
+	for sp := range a {
+		for sp.from < sp.to {
+			switch {
+			case cover.to <= sp.from:
+				var more bool
+				if cover, more = next(); !more {
+					return true
+				}
+			case cover.from > sp.from:
+				return true
+			default:
+				sp.from = cover.to
+			}
+		}
+	}
+	return false
+}

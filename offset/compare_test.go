@@ -1,0 +1,98 @@
+package offset
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testseed"
+)
+
+// trackerOf has a record for each letter, due in offset order: d is done, p is pending and not due, and w is due and waits in
+// another lane.
+func trackerOf(records string) *Tracker {
+	tr := New(Options{})
+	for i, state := range records {
+		at := int64(i)
+		switch state {
+		case 'p':
+			tr.Read(at, 9000, 7, false)
+		case 'w':
+			tr.Read(at, at, 8, false)
+			tr.Due(at, at, 8)
+		default:
+			tr.Read(at, at, 7, false)
+			tr.Due(at, at, 7)
+			tr.Complete(at, at, 7)
+		}
+	}
+	return tr
+}
+
+func listedSet(t *testing.T, records string) *Set {
+	log := new(memoryLog)
+	return load(t, commitExactly(t, trackerOf(records), log, MinProgressLimit), log)
+}
+
+func predictedSet(t *testing.T, records string) *Set {
+	return load(t, trackerOf(records).Encode(4096), nil)
+}
+
+func TestCompareOrdersCommitsOfEitherForm(t *testing.T) {
+	reversed := map[Order]Order{Ahead: Behind, Behind: Ahead, Diverged: Diverged}
+	for _, c := range []struct {
+		name, ours, theirs string
+		want               Order
+	}{
+		{"equal", "pdpd", "pdpd", Same},
+		{"nothing done", "", "", Same},
+		{"a later record is done", "pdpd", "pdpp", Ahead},
+		{"the watermark has passed everything", "dddd", "pdpd", Ahead},
+		{"a lagging target has caught up", "pddd", "pdwd", Ahead},
+		{"each has sent other records", "ddpp", "pdpd", Diverged},
+	} {
+		for form, set := range map[string]func(*testing.T, string) *Set{"listed": listedSet, "predicted": predictedSet} {
+			ours, theirs := set(t, c.ours), set(t, c.theirs)
+			require.Equal(t, c.want, ours.Compare(theirs), "%s, %s", c.name, form)
+			require.Equal(t, reversed[c.want], theirs.Compare(ours), "%s, %s", c.name, form)
+		}
+	}
+	require.Equal(t, Ahead, listedSet(t, "pdpd").Compare(predictedSet(t, "pdpp")))
+	require.Equal(t, Ahead, listedSet(t, "pdpp").Compare(listedSet(t, "pd")), "reading on breaks a tie")
+	require.Equal(t, Ahead, listedSet(t, "pdd").Compare(listedSet(t, "pdppp")), "reading on does not outweigh a delivery")
+}
+
+func TestCompareCountsHeldRecordsBelowTheWatermarkAsPending(t *testing.T) {
+	held := listedSet(t, "dddd")
+	held.Hold = &Hold{Below: 4, Due: Everything}
+	require.Equal(t, Behind, held.Compare(listedSet(t, "dppp")))
+}
+
+func TestCompareOfListedSetsMatchesModel(t *testing.T) {
+	r := rand.New(rand.NewPCG(testseed.Get(t), 52))
+	random := func() []byte {
+		records := make([]byte, r.IntN(7))
+		for i := range records {
+			records[i] = "dp"[r.IntN(2)]
+		}
+		return records
+	}
+	sentMore := func(a, b []byte) bool {
+		for i := range a {
+			if a[i] == 'd' && (i >= len(b) || b[i] != 'd') {
+				return true
+			}
+		}
+		return false
+	}
+	for range 2000 {
+		a, b := random(), random()
+		got := listedSet(t, string(a)).Compare(listedSet(t, string(b)))
+		if sentMore(a, b) || sentMore(b, a) {
+			require.Equal(t, []bool{sentMore(a, b), sentMore(b, a)}, []bool{got&Ahead != 0, got&Behind != 0}, "%s and %s", a, b)
+		} else {
+			require.NotEqual(t, Diverged, got, "%s and %s", a, b)
+		}
+	}
+}
