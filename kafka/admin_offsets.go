@@ -8,12 +8,14 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 )
 
 // Committed is a group's committed offset for a partition.
 type Committed struct {
 	Offset   int64 // -1 if there is no commit
 	Metadata string
+	Epoch    offset.Epoch // the leader epoch, with which a reader detects a truncation of the log
 }
 
 // Committed reads a group's offsets for all partitions of the topics. An unknown group has no offsets;
@@ -44,7 +46,7 @@ func (a *Admin) committed(ctx context.Context, group string, topics []string, re
 	}
 	found, err := a.committedAt(ctx, group, keys, read)
 	if err != nil {
-		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
 	}
 	all := make(map[string]map[int32]Committed, len(topics))
 	for _, p := range keys {
@@ -55,7 +57,7 @@ func (a *Admin) committed(ctx context.Context, group string, topics []string, re
 		if !ok {
 			c.Offset = -1
 		}
-		all[p.Topic][p.Partition] = Committed{Offset: c.Offset, Metadata: c.Metadata}
+		all[p.Topic][p.Partition] = Committed{Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}
 	}
 	return all, nil
 }
@@ -76,7 +78,7 @@ func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map
 	req := &sarama.OffsetCommitRequest{Version: 7, ConsumerGroup: group, ConsumerGroupGeneration: sarama.GroupGenerationUndefined}
 	for topic, partitions := range commits {
 		for p, c := range partitions {
-			req.AddBlockWithLeaderEpoch(topic, p, c.Offset, -1, 0, c.Metadata)
+			req.AddBlockWithLeaderEpoch(topic, p, c.Offset, c.Epoch.Number(), 0, c.Metadata)
 		}
 	}
 	var resp *sarama.OffsetCommitResponse
@@ -98,7 +100,7 @@ func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("commit to group %s: %w", group, err)
+		return fmt.Errorf("commit to group %s: %w", group, connection.WrapForbidden(err))
 	}
 	return nil
 }

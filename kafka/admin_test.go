@@ -158,11 +158,11 @@ func TestAdminCommitFailsIfGroupHasMembers(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		a, topic := startAdmin(t, b), testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)
-		commits := map[string]map[int32]Committed{topic: {1: {Offset: 7, Metadata: "decided"}}}
+		commits := map[string]map[int32]Committed{topic: {1: {Offset: 7, Metadata: "decided", Epoch: offset.EpochOf(0)}}}
 		require.NoError(t, a.Commit(t.Context(), topic+"-accepted", commits))
 		some, err := a.Committed(t.Context(), topic+"-accepted", topic)
 		require.NoError(t, err)
-		require.Equal(t, map[int32]Committed{0: {Offset: -1}, 1: {Offset: 7, Metadata: "decided"}}, some[topic])
+		require.Equal(t, map[int32]Committed{0: {Offset: -1}, 1: {Offset: 7, Metadata: "decided", Epoch: offset.EpochOf(0)}}, some[topic])
 
 		m := startMember(t, groupOptions(b, topic, topic))
 		m.awaitClaims(2)
