@@ -176,6 +176,10 @@ var explanations = map[string]explanation{
 		Bad, "A schedule is in two partitions, so it runs twice or its deletion has no effect",
 		"Give all producers one partitioner. Write a tombstone to each partition that has the name, and then the schedule again.", toChecks,
 	},
+	"schedule_gap": {
+		Bad, "Runs of schedules may be missing, because their commit was lost",
+		"See what the targets got in the period that the detail names. Send a run that is still needed with `scheduler schedules trigger`. This clears after an hour.", toChecks,
+	},
 	"schedule_limit": {
 		Bad, "Schedules are over a limit and have no runs",
 		"Raise `schedules.max_count` or `schedules.max_bytes` and restart. Or delete schedules, and write the refused ones again.", toChecks,

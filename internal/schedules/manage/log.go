@@ -27,6 +27,8 @@ const (
 	// idleAfter is how old the schedule runner's last commit may be before the runner is reported as stopped. A working runner
 	// commits every 5 s.
 	idleAfter = 30 * time.Second
+	// gapShown is how long a listing warns of runs that may be missing after a start without a commit.
+	gapShown = 7 * 24 * time.Hour
 )
 
 // version is a schedule as its latest record in one partition defines it.
@@ -195,6 +197,9 @@ func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
 	for i, p := range t.partitions {
 		if err == nil {
 			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, id)
+		}
+		if p.progress != nil && p.progress.Gap != nil && time.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
+			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())
 		}
 		oldest = min(oldest, cmp.Or(p.progress, &spec.Progress{}).Time)
 	}

@@ -240,6 +240,20 @@ func TestScheduleListTakesLastRunTimeFromOffsetCommit(t *testing.T) {
 	require.Eventually(t, func() bool { return !f.list(Query{}).Schedules[0].LastRun.IsZero() }, time.Minute, 200*time.Millisecond)
 }
 
+func TestScheduleListCountsAndWarnsOfRunsThatALostCommitLeftOut(t *testing.T) {
+	f := setUp(t, 1)
+	f.produce(record("a", "", "schedule-every=1s"))
+	info, _, err := f.oneTopic(t.Context(), "")
+	require.NoError(t, err)
+	from := time.Now().UnixMilli()
+	progress := spec.Progress{TopicID: info.ID.String(), Began: from + 60_000, Time: from + 60_000, Gap: &spec.Gap{From: from, To: from + 60_000}}
+	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]kafka.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
+	require.Contains(t, f.list(Query{}).Warnings[0], "may be missing")
+	loaded, err := f.load(t.Context(), info, func(string) bool { return false })
+	require.NoError(t, err)
+	require.EqualValues(t, 60, f.describe(loaded, loaded.find("a"), from+70_000, 0).Skipped)
+}
+
 const sampleFile = "topic: orders-schedule\nschedules:\n  - name: 007\n    cron: \"*/5 * * * *\"\n    start: 2030-01-01\n    value: |\n      grüß\n"
 
 func TestScheduleFileMayHaveByteOrderMark(t *testing.T) {

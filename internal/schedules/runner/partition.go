@@ -77,35 +77,10 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 	}
 }
 
-// start restores the progress from the partition's commit. If there is no commit, it commits the current time before writing
-// any run. Otherwise, after a crash, the next owner would start at its own later time and miss the runs in between.
-func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
-	if err := p.awaitTopic(ctx); err != nil || p.table != nil {
-		return err
-	}
-	progress, err := spec.ReadProgress(c.Metadata, p.topicID.String())
-	if err != nil {
-		return err
-	}
-	if progress != nil {
-		p.committed = c.Committed
-		p.reset(*progress, c.Committed)
-		p.letters.refusedBefore = new(p.table.quota.Refusals())
-		return nil
-	}
-	now, level := p.now(), zap.WarnLevel
-	if end, err := p.logEnd(ctx); err == nil && end == 0 {
-		level = zap.InfoLevel // The partition is empty, so no earlier runs can have been missed.
-	}
-	p.log.Log(level, "the partition has no commit, so its schedules start now and have no earlier runs", zap.Bool("foreign_commit", c.Committed >= 0))
-	p.reset(spec.Progress{TopicID: p.topicID.String(), Began: now, Time: now}, 0)
-	return p.write(ctx, batch{})
-}
-
 func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
 	p.table, p.letters = newTable(p.limits, p.source, progress), letters{from: lettersFrom, overflow: never}
 	p.position, p.reached = 0, offset.Position{}
-	p.status.update(func(s *state) { s.next, s.counts = progress.Time, counts{} })
+	p.status.update(func(s *state) { s.next, s.counts, s.gap = progress.Time, counts{}, progress.Gap })
 }
 
 // awaitTopic waits until a check has found the schedule topic's settings usable.

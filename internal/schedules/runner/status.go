@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/scheduler"
 )
 
@@ -17,16 +18,21 @@ const (
 	ReasonLimit     = "schedule_limit"
 	ReasonDuplicate = "schedule_duplicate"
 	ReasonLetters   = "schedule_dead_letters"
+	ReasonGap       = "schedule_gap"
 )
 
 // DegradedReasons lists every reason for which the runner can report the process as degraded.
 func DegradedReasons() []string {
-	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters}
+	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters, ReasonGap}
 }
 
 // stalledAfter is how long a partition may fail to read its log and write its due runs before the process reports
 // itself degraded.
 const stalledAfter = 10 * time.Second
+
+// gapReported is how long after a start without a commit the process is degraded by the runs that may be missing. It gives an
+// alert time to fire and somebody time to look. The list of schedules warns for longer.
+const gapReported = time.Hour
 
 // state is a partition's health, for Runner.Troubles and the metrics.
 type state struct {
@@ -39,6 +45,7 @@ type state struct {
 	busySince time.Time
 	err       error // the latest error in checking the topic, reading it or writing runs; cleared when partition.round succeeds
 	counts    counts
+	gap       *spec.Gap
 	next      int64 // the scheduled time of the earliest run that may be unwritten; 0 if unknown
 }
 
@@ -102,6 +109,9 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 		add(!s.stopped && !s.busySince.IsZero() && time.Since(s.busySince) > stalledAfter, ReasonRunner, subject, "runs are waiting: "+why)
 		add(s.settings != "", ReasonTopic, p.topic, s.settings)
 		add(s.letters != "", ReasonLetters, subject, s.letters)
+		if s.gap != nil {
+			add(r.now()-s.gap.To < gapReported.Milliseconds(), ReasonGap, subject, s.gap.Describe())
+		}
 		add(s.counts.overLimit > 0, ReasonLimit, subject,
 			fmt.Sprintf("%d schedules are over schedules.max_count or schedules.max_bytes, and have no runs", s.counts.overLimit))
 		add(s.twice > 0, ReasonDuplicate, p.topic,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 )
 
 const (
@@ -30,6 +31,8 @@ type Progress struct {
 	Step *Step `json:"step,omitempty"`
 	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
+	// Gap is set if the runner began without a commit, although runs may have been written before. Release 0.3.0 drops it.
+	Gap *Gap `json:"gap,omitempty"`
 	// Refusals lists the schedule records that were over a limit.
 	Refusals Refusals `json:"refused,omitzero"`
 
@@ -52,10 +55,33 @@ type Downtime struct {
 	To   int64 `json:"to"`
 }
 
+// Gap is a period (From, To] whose runs may be missing, because no commit said which were written. From is the last run that is
+// known to be written, or 0 if none is.
+type Gap struct {
+	From int64 `json:"from,omitempty"`
+	To   int64 `json:"to"`
+}
+
+// Describe says what happened and what to do, for the operator.
+func (g *Gap) Describe() string {
+	period := "up to " + time.UnixMilli(g.To).UTC().Format(time.RFC3339)
+	if g.From > 0 {
+		period = "after " + time.UnixMilli(g.From).UTC().Format(time.RFC3339) + " and " + period
+	}
+	return "runs " + period + " may be missing, because the group had no usable commit, and schedule-missed does not apply to them: " +
+		"see what the targets got, and send a run that is still needed with scheduler schedules trigger"
+}
+
 // Encode returns the commit metadata.
 func (p *Progress) Encode() string {
 	text, _ := json.Marshal(p) // Marshalling strings and numbers cannot fail.
 	return progressPrefix + string(text)
+}
+
+// Compare returns a positive number if p has written more of the partition's runs than other, and a negative one if fewer.
+func (p *Progress) Compare(other *Progress) int {
+	ours, theirs := cmp.Or(p.Step, &Step{}), cmp.Or(other.Step, &Step{})
+	return cmp.Or(cmp.Compare(p.Time, other.Time), cmp.Compare(ours.Until, theirs.Until), cmp.Compare(ours.Hash, theirs.Hash))
 }
 
 // ReadProgress parses commit metadata. It returns nil if a runner did not write it for the topic with this id.
@@ -75,10 +101,13 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 }
 
 // History returns the scheduled time of a schedule's last run up to now (0 if there is none), and how many runs were skipped in
-// p.Downtimes. It ignores runs before the argument since, which is when the timing t took effect.
+// p.Downtimes and p.Gap. It ignores runs before the argument since, which is when the timing t took effect.
 func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
-	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
 	counter := cmp.Or(p.counter, &Counter{})
+	if g := p.Gap; g != nil && g.From > 0 {
+		skipped = counter.Between(t, max(since, g.From), min(g.To, now), 0).Total
+	}
+	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
 	last, _ = t.Last(since, min(p.Time, now))
 	for _, d := range slices.Backward(p.Downtimes) {
 		skipped += max(counter.Between(t, max(since, d.From), d.To, 0).Total-keep, 0)
