@@ -23,10 +23,10 @@ import (
 func newOffsets() *cobra.Command {
 	c := command.Group(&cobra.Command{
 		Use:     "offsets",
-		Short:   "Inspect committed offsets and release held records",
+		Short:   "Inspect and copy committed offsets, and release held records",
 		Example: "  scheduler offsets show -c scheduler.yaml",
 	})
-	c.AddCommand(newOffsetsShow(), newOffsetsAccept())
+	c.AddCommand(newOffsetsShow(), newOffsetsAccept(), newOffsetsCopy())
 	return c
 }
 

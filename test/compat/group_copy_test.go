@@ -1,0 +1,91 @@
+//go:build compat
+
+package compat
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+// A release runs as one group, the current version continues it under another id, and the release takes the first id back.
+func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
+	eachDelivery(t, since("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
+		d = d.withSchedules()
+		renamed := d.with("group: {id: "+d.name, "group: {id: "+d.name+"-new")
+		paused := d.name + "-paused"
+		d.broker.CreateTopic(paused, 1, nil)
+		d.cli(release, "targets", "pause", paused)
+		ticks := d.setTick(release, "all")
+		want, waiting := d.scatter(paused)
+		run := func(group *deployment, v version, wave string) {
+			s := group.start(v, "run")
+			want = d.deliver(want, wave, 1)
+			d.requireEveryTick(ticks)
+			require.NotContains(t, s.degraded(), "held")
+			s.requireMetadataAccepted()
+			s.stop()
+			d.requireDelivered(paused, nil)
+		}
+
+		run(d, release, "before")
+		d.awaitRecords(1)
+		renamed.cli(current, "offsets", "copy", "--from-group", d.name, "--yes")
+		run(renamed, current, "renamed")
+		d.cli(current, "offsets", "copy", "--from-group", d.name+"-new", "--yes")
+		run(d, release, "back")
+
+		d.cli(release, "targets", "resume", paused)
+		s := d.start(release, "run")
+		d.requireDelivered(paused, waiting)
+		s.stop()
+	})
+}
+
+// Releases before 0.3.0 describe the sent records by due time, in the commit alone.
+func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
+	eachDelivery(t, before("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
+		renamed := d.with("group: {id: "+d.name, "group: {id: "+d.name+"-new")
+		d.produce(d.delayed(0, "pending", time.Hour))
+		s := d.start(release, "run")
+		want := d.deliver(nil, "before", 1)
+		s.stop()
+
+		renamed.cli(current, "offsets", "copy", "--from-group", d.name, "--yes")
+		s = renamed.start(current, "run")
+		d.deliver(want, "renamed", 1)
+		s.awaitUnheld(1)
+		s.stop()
+	})
+}
+
+func TestReleaseContinuesFromAScheduleCommitWithAGap(t *testing.T) {
+	t.Parallel()
+	release := needRelease(t, "0.3.0")
+	d := deploy(t, 1, "").withSchedules()
+	ticks := d.setTick(release, "all")
+	s := d.start(release, "run")
+	d.requireEveryTick(ticks)
+	s.stop()
+	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
+	_, err := testkafka.Admin(t, d.broker).DeleteGroup(t.Context(), d.name+"-schedules")
+	require.NoError(t, err)
+	await(t, "a run is missed", true, func() bool { return time.Since(written) > time.Second })
+
+	s = d.start(current, "run")
+	await(t, "the gap is reported", true, func() bool { return slices.Contains(s.degraded(), "schedule_gap") })
+	after := d.setTick(current, "latest")
+	d.requireEveryTick(after)
+	s.stop()
+	was := d.scheduleCommit()
+	require.NotEmpty(t, was["gap"])
+
+	s = d.start(release, "run")
+	d.requireEveryTick(after)
+	s.stop()
+	require.Equal(t, was["began"], d.scheduleCommit()["began"])
+}
