@@ -110,6 +110,34 @@ func TestCopiedGroupLosesHoldsAndRepeatsNothingThereAndBack(t *testing.T) {
 	})
 }
 
+func TestGroupWithoutProgressTopicIsCopiedThereAndBack(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, l *verifier) {
+		l.createWith("delay", 2, nil)
+		l.targets("b")
+		const predicted = "progress: {enabled: false}"
+		a, b := []string{l.groupNamed(""), predicted}, []string{l.groupNamed("-b"), predicted}
+		l.cliWith(a, "targets", "pause", l.topic("b"))
+		run := func(group []string) {
+			p := l.member(group...)
+			l.sendAround(200)
+			require.False(t, p.degraded("held"))
+			p.stop()
+		}
+
+		run(a)
+		l.copyGroup("", b...)
+		run(b)
+		require.Contains(t, l.copyGroup("", b...), "Nothing to copy.")
+		l.cliWith(b, "targets", "resume", l.topic("b"))
+		require.Contains(t, l.copyGroup("-b", a...), "resume "+l.topic("b"))
+		p := l.member(a...)
+		l.awaitAll("b")
+		l.finish(0, p)
+		require.Empty(t, l.duplicates())
+	})
+}
+
 func TestCopyEndsTheHoldOfAGroupThatWasStartedWithoutIt(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {
