@@ -40,6 +40,9 @@ type Subscription struct {
 	Announced map[string]string
 	// Assigned lists the member's partitions by topic. It is empty until the group is stable.
 	Assigned map[string][]int32
+	// Partitions is how many partitions each topic had when the member joined. It is nil for other programs and for releases
+	// up to 0.3.0.
+	Partitions map[string]int
 }
 
 // DescribeGroup describes a group.
@@ -78,7 +81,7 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 			member.InstanceID = *m.GroupInstanceId
 		}
 		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
-			member.Subscription = &Subscription{Topics: meta.Topics, Announced: group.ParseAnnouncement(meta.UserData)}
+			member.Subscription = &Subscription{Topics: meta.Topics, Announced: group.ParseAnnouncement(meta.UserData), Partitions: group.AnnouncedPartitions(meta)}
 			if assigned, err := m.GetMemberAssignment(); err == nil && assigned != nil {
 				member.Subscription.Assigned = assigned.Topics
 			}

@@ -241,6 +241,10 @@ type Subscription struct {
 	Progress bool
 	// Partitions is the number of partitions assigned to the member.
 	Partitions int
+	// Assigned is that number for each topic.
+	Assigned map[string]int
+	// Seen is how many partitions each of Topics had when the member joined. It is nil for releases up to 0.3.0.
+	Seen map[string]int
 }
 
 // GroupSearch is the result of a search for other scheduler groups on the sources.

@@ -55,6 +55,7 @@ const (
 	IDCommits          = "group_commits"
 	IDRules            = "group_rules"
 	IDOldMembers       = "group_old_members"
+	IDUnassigned       = "group_unassigned"
 	IDOtherGroup       = "other_group"
 	IDCommitTopic      = "commit_topic_id"
 	IDHeld             = "held_records"

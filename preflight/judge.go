@@ -37,6 +37,7 @@ func Judge(f Facts) []Finding {
 	j.allowed()
 	j.clock()
 	j.group()
+	j.findings = append(j.findings, f.Group.Unassigned()...)
 	j.otherGroups()
 	j.commits()
 	j.progressCommits()

@@ -54,6 +54,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("a pause is confirmed only with access to the state topic", func(t *testing.T) { pauseAccess(t, b) })
 	t.Run("the printed access suffices for the progress topic", func(t *testing.T) { progressAccess(t, b) })
 	t.Run("the printed access suffices for schedules", func(t *testing.T) { scheduleAccess(t, b) })
+	t.Run("services with access to their own topics deliver in one group", func(t *testing.T) { sharedGroup(t, b) })
 }
 
 func deliversByMutualTLS(t *testing.T, b *testkafka.Cluster) {

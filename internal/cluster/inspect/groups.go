@@ -25,8 +25,10 @@ func groupOf(state kafka.GroupState, err error) preflight.Group {
 		if s := m.Subscription; s != nil {
 			member.Subscription = &preflight.Subscription{
 				Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced), Upgraded: setup.Upgraded(s.Announced), Progress: setup.UsesProgress(s.Announced),
+				Assigned: map[string]int{}, Seen: s.Partitions,
 			}
-			for _, partitions := range s.Assigned {
+			for topic, partitions := range s.Assigned {
+				member.Subscription.Assigned[topic] = len(partitions)
 				member.Subscription.Partitions += len(partitions)
 			}
 		}

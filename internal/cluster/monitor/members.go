@@ -24,6 +24,7 @@ type Members struct {
 	size       atomic.Int64
 	partitions atomic.Int64
 	verdict    atomic.Pointer[verdict]
+	unassigned unassignedMonitor
 }
 
 // verdict records which features all members of the consumer group support. It is valid for only one group generation, because a
@@ -123,6 +124,7 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 		return
 	}
 	m.size.Store(int64(len(group.Members)))
+	m.unassigned.observe(group, time.Now())
 	if st.Joined && group.MembersKnown() {
 		v := &verdict{member: st.Member, generation: st.Generation, upgraded: group.OldMembers() == nil}
 		v.seats, v.seat = inspect.Seats(group, st.Member)

@@ -71,3 +71,39 @@ func TestMemberOnOlderReleaseDegradesHealthIfCancelsAreUsed(t *testing.T) {
 	m.observeMembers(*groupWith(true, true))
 	require.Empty(t, m.troubles())
 }
+
+func TestPartitionsWithoutOwnerDegradeHealth(t *testing.T) {
+	type counts = map[string]int
+	group := func(state string, seen, assigned counts) preflight.Group {
+		return preflight.Group{State: state, Members: []preflight.Member{
+			{ID: "leader", Subscription: &preflight.Subscription{Topics: []string{"a"}, Assigned: counts{"a": 1}}},
+			{ID: "second", Subscription: &preflight.Subscription{Topics: []string{"a", "b"}, Seen: seen, Assigned: assigned}},
+		}}
+	}
+	for name, c := range map[string]struct {
+		group preflight.Group
+		want  string
+	}{
+		"none assigned":            {group("Stable", counts{"a": 1, "b": 3}, nil), `member "second" at  subscribes to b, but no member owns 3 of its 3 partitions`},
+		"some assigned":            {group("Stable", counts{"a": 1, "b": 3}, counts{"b": 2}), "no member owns 1 of its 3 partitions"},
+		"an old member's topic":    {group("Stable", nil, nil), "no member owns any of its partitions"},
+		"all assigned":             {group("Stable", counts{"a": 2, "b": 3}, counts{"a": 1, "b": 3}), ""},
+		"an old member's assigned": {group("Stable", nil, counts{"b": 1}), ""},
+		"not assigned yet":         {group("CompletingRebalance", counts{"a": 1, "b": 3}, nil), ""},
+	} {
+		var m unassignedMonitor
+		now := time.Now()
+		m.observe(c.group, now)
+		require.Empty(t, m.troubles(), "%s: a restarted static member is about to rejoin", name)
+		m.observe(c.group, now.Add(unassignedGrace))
+		m.observe(preflight.Group{State: "PreparingRebalance", Members: make([]preflight.Member, 2)}, now.Add(time.Minute))
+		if c.want == "" {
+			require.Empty(t, m.troubles(), name)
+			continue
+		}
+		require.Len(t, m.troubles(), 1, name)
+		require.Contains(t, m.troubles()[0].Detail, c.want)
+		m.observe(group("Stable", nil, counts{"b": 3}), now.Add(time.Hour))
+		require.Empty(t, m.troubles(), name)
+	}
+}

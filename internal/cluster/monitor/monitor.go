@@ -30,6 +30,7 @@ const (
 	reasonOldMember  = "old_member"
 
 	reasonMissedCancel = "missed_cancel"
+	reasonUnassigned   = "unassigned"
 )
 
 // LateAfter is how overdue a record must be to count as late, as in the alert DelaySchedulerLate.
@@ -37,7 +38,7 @@ const LateAfter = 5 * time.Second
 
 // TroubleReasons lists every reason for which the monitors can report the process as degraded.
 func TroubleReasons() []string {
-	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel}
+	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel, reasonUnassigned}
 }
 
 // Scheduler is the monitored scheduler.
@@ -145,5 +146,5 @@ func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (mar
 
 // Troubles lists why the process is degraded.
 func (s *Set) Troubles() []scheduler.Trouble {
-	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(), s.missed.troubles())
+	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(), s.missed.troubles(), s.o.Members.unassigned.troubles())
 }

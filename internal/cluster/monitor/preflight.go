@@ -166,11 +166,13 @@ func (m *preflightMonitor) current() []preflight.Finding {
 	return m.findings
 }
 
-// troubles returns the failed checks as reasons why the process is degraded. It omits the checks of retention and of the group's
-// members, because other monitors report those problems.
+// monitoredElsewhere lists the checks whose failures other monitors report.
+var monitoredElsewhere = []string{preflight.IDPending, preflight.IDRules, preflight.IDOldMembers, preflight.IDUnassigned}
+
+// troubles returns the failed checks as reasons why the process is degraded.
 func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
 	for _, f := range m.current() {
-		if f.Severity != preflight.Fail || f.ID == preflight.IDPending || f.ID == preflight.IDRules || f.ID == preflight.IDOldMembers {
+		if f.Severity != preflight.Fail || slices.Contains(monitoredElsewhere, f.ID) {
 			continue
 		}
 		detail := f.ID + ": " + f.Found

@@ -212,4 +212,8 @@ var explanations = map[string]explanation{
 		Warn, "Offsets were deleted or skipped, and it is unknown whether their records were sent",
 		"Compare the offsets in the detail with the targets, and have the producers send missing records again. The warning ends after an hour.", toPartitions,
 	},
+	"unassigned": {
+		Bad, "Source partitions have no owner, so their records are not sent",
+		"The group's leader cannot see their topic. Give each service its own `group.id`, or upgrade every member, or grant all members Describe on the topic and restart one.", toMembers,
+	},
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 	"net/url"
 	"strings"
@@ -38,12 +39,20 @@ func newAnnouncement(pairs map[string]string) (announcement, error) {
 	return announcement(name), nil
 }
 
-// announce asks Options.Announcer for the key-value pairs that this member will publish to the group when it next joins.
-func (g *Group) announce(ctx context.Context, newGroup bool) (err error) {
+// announce prepares what this member will publish to the group when it next joins: the key-value pairs from the options, and the
+// partition counts of the topics in view.
+func (g *Group) announce(ctx context.Context, view subscription, newGroup bool) (err error) {
+	pairs := g.opts.Announce
 	if g.opts.Announcer != nil {
-		var pairs map[string]string
 		pairs, g.reannounce = g.opts.Announcer(ctx, newGroup)
-		g.client.strategy.announced, err = newAnnouncement(pairs)
+	}
+	withCounts := map[string]string{partitionsKey: view.counts()}
+	maps.Copy(withCounts, pairs)
+	s := g.client.strategy
+	s.subscribed = view
+	if s.announced, err = newAnnouncement(withCounts); err != nil {
+		// The counts of thousands of topics may not fit. The leader then assigns only the topics that it can describe.
+		s.announced, err = newAnnouncement(pairs)
 	}
 	return err
 }
@@ -64,7 +73,17 @@ func (a announcement) addTo(sticky []byte) []byte {
 }
 
 // ParseAnnouncement returns the key-value pairs that a member published in its subscription's user data, or nil if there are none.
+// It leaves out the partition counts, which AnnouncedPartitions returns.
 func ParseAnnouncement(data []byte) map[string]string {
+	pairs := parsePairs(data)
+	delete(pairs, partitionsKey)
+	if len(pairs) == 0 {
+		return nil
+	}
+	return pairs
+}
+
+func parsePairs(data []byte) map[string]string {
 	const header = 4 + 2 // number of topics, length of the first name
 	if len(data) < header {
 		return nil

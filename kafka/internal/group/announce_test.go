@@ -34,11 +34,20 @@ func TestExtraJoinGroupUserDataKeepsStickyAssignment(t *testing.T) {
 func FuzzAnnouncement(f *testing.F) {
 	f.Add([]byte(noAssignment), "rule.sources[].retry", "a&b=c;%")
 	f.Add(announcement(announcePrefix+"a=%zz").addTo(nil), "", "")
+	for _, counts := range []string{"3.12", "3", "-1.2", "1.9223372036854775807"} {
+		f.Add([]byte(noAssignment), "", counts)
+	}
 	f.Fuzz(func(t *testing.T, data []byte, key, value string) {
 		ParseAnnouncement(data) // Any program may join a group, so no input may panic.
 		pairs := map[string]string{key: value}
 		if a, err := newAnnouncement(pairs); err == nil {
-			require.Equal(t, pairs, ParseAnnouncement(a.addTo(data)))
+			require.Equal(t, pairs, parsePairs(a.addTo(data)))
+		}
+		if a, err := newAnnouncement(map[string]string{partitionsKey: value}); err == nil {
+			require.Nil(t, ParseAnnouncement(a.addTo(data)))
+			counts := AnnouncedPartitions(&sarama.ConsumerGroupMemberMetadata{Topics: []string{"a", "b"}, UserData: a.addTo(data)})
+			require.GreaterOrEqual(t, min(counts["a"], counts["b"]), 0)
+			require.LessOrEqual(t, counts["a"]+counts["b"], maxAnnouncedPartitions)
 		}
 	})
 }

@@ -262,10 +262,11 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 // strategy wraps sarama's assignor to observe the progress of a join.
 type strategy struct {
 	sarama.BalanceStrategy
-	client    *saramaClient
-	announced announcement
-	assigned  []byte             // the assignor's user data from the last assignment
-	claims    map[string][]int32 // partitions assigned in the current join, by topic
+	client     *saramaClient
+	announced  announcement
+	subscribed subscription       // the topics of the current join
+	assigned   []byte             // the assignor's user data from the last assignment
+	claims     map[string][]int32 // partitions assigned in the current join, by topic
 }
 
 // SubscriptionUserData implements sarama.SubscriptionUserDataBalanceStrategy.
@@ -276,6 +277,7 @@ func (s *strategy) SubscriptionUserData([]string) ([]byte, error) {
 // Plan computes the assignment. It runs only on the group leader, before any member has its assignment.
 func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, topics map[string][]int32) (sarama.BalanceStrategyPlan, error) {
 	s.client.onNewGeneration()
+	addAnnounced(topics, members, s.subscribed)
 	s.client.setPlanned(topics)
 	return s.BalanceStrategy.Plan(members, topics)
 }

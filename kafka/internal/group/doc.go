@@ -16,6 +16,9 @@
 //   - The assignor hides the assigned partitions from sarama, which therefore fetches nothing.
 //   - Coordinator lookups are retried, so a lost connection does not end the session.
 //
+// Members may have different topics and ACLs. Each announces its topics' partition counts, so that the leader can
+// assign topics that it may not describe (partitions.go).
+//
 // A member without a configured instance id can choose one itself (identity.go). It is then a static member,
 // but still leaves the group when it stops.
 //

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -82,15 +80,14 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	}
 	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newMetrics(reg)}
 	g.status.session, g.leaveTimeout = o.SessionTimeout, defaultLeaveTimeout
-	announced, err := newAnnouncement(o.Announce)
-	if err != nil {
+	if _, err := newAnnouncement(o.Announce); err != nil {
 		return nil, fmt.Errorf("configure group %s: %w", o.ID, err)
 	}
 	client, err := newSaramaClient(o.Options, o.saramaConfig(), o.ID, g.reportBrokerError, g.onNewGeneration)
 	if err != nil {
 		return nil, fmt.Errorf("configure the group's client: %w", err)
 	}
-	g.client, client.strategy.announced = client, announced
+	g.client = client
 	g.status.lastResponse = client.coordinator.LastResponse
 	conf := o.Config("commit")
 	g.committer = &committer{
@@ -134,7 +131,7 @@ func (g *Group) loop(ctx context.Context) error {
 		if err != nil {
 			return nil //nolint:nilerr // ctx has ended, which is a planned stop
 		}
-		if err := g.announce(ctx, g.prepareFirstJoin(ctx)); err != nil || ctx.Err() != nil {
+		if err := g.announce(ctx, view, g.prepareFirstJoin(ctx)); err != nil || ctx.Err() != nil {
 			return err
 		}
 		err = g.runGeneration(ctx, view)
@@ -177,7 +174,7 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 		defer close(probed)
 		g.client.probeCoordinator(probing, g.logSlowJoin())
 	}()
-	err := g.group.Consume(ctx, slices.Sorted(maps.Keys(view)), (*saramaHandler)(g))
+	err := g.group.Consume(ctx, view.topics(), (*saramaHandler)(g))
 	stop()
 	<-probed
 	if g.leaveTimer != nil {

@@ -191,20 +191,15 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 // checkCoverage waits until the group is stable, and reports whether every partition has an owner. It also returns false if
 // DescribeGroups keeps failing.
 // A restarted static member needs this check. It gets its old assignment back without a rebalance, so partitions added
-// meanwhile may have no owner.
+// meanwhile may have no owner. So may those of other members, if its previous process was the leader and could not see them.
 func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
 	failures := 0
 	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
-		counts, settled, err := g.assigned(ctx)
+		covered, settled, err := g.covered(ctx, base)
 		switch {
 		case err == nil && settled:
 			g.coverageChecked = true
-			for name, b := range base {
-				if counts[name] < b.count {
-					return false
-				}
-			}
-			return true
+			return covered
 		case err != nil:
 			g.log.Debug("the group could not be described", zap.Error(err))
 			if failures++; failures == describeTries {
@@ -231,25 +226,39 @@ func (g *Group) describe(ctx context.Context) (*sarama.GroupDescription, error) 
 	return resp.Groups[0], connection.CodeError(resp.Groups[0].Err)
 }
 
-// assigned asks the coordinator how many partitions of each topic have an owner.
-func (g *Group) assigned(ctx context.Context) (counts map[string]int, settled bool, err error) {
+// covered asks the coordinator whether every partition in base, and every one that a member has announced, has an owner.
+func (g *Group) covered(ctx context.Context, base map[string]topicBaseline) (covered, settled bool, err error) {
 	// Ignore cancellation: it would abort the coordinator connection, on which the session's final commits are sent.
 	group, err := g.describe(context.WithoutCancel(ctx))
 	if err != nil {
-		return nil, false, err
+		return false, false, err
 	}
-	counts = map[string]int{}
+	settled = group.State == "Stable"
+	assigned, wanted := map[string]int{}, map[string]int{}
 	for _, m := range group.Members {
+		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
+			for topic, count := range AnnouncedPartitions(meta) {
+				wanted[topic] = max(wanted[topic], count)
+			}
+		}
 		a, err := m.GetMemberAssignment()
 		if err != nil {
-			return nil, false, fmt.Errorf("read the assignment of member %s: %w", m.MemberId, err)
+			return false, false, fmt.Errorf("read the assignment of member %s: %w", m.MemberId, err)
 		}
 		if a == nil {
 			continue
 		}
 		for topic, partitions := range a.Topics {
-			counts[topic] += len(partitions)
+			assigned[topic] += len(partitions)
 		}
 	}
-	return counts, group.State == "Stable", nil
+	for topic, b := range base {
+		wanted[topic] = b.count
+	}
+	for topic, count := range wanted {
+		if assigned[topic] < count {
+			return false, settled, nil
+		}
+	}
+	return true, settled, nil
 }
