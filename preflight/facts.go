@@ -245,6 +245,9 @@ type Subscription struct {
 	Assigned map[string]int
 	// Seen is how many partitions each of Topics had when the member joined. It is nil for releases up to 0.3.0.
 	Seen map[string]int
+	// Limited has the patterns of the member's targets.limits, if LimitedKnown is true.
+	Limited      []string
+	LimitedKnown bool
 }
 
 // GroupSearch is the result of a search for other scheduler groups on the sources.

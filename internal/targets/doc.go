@@ -8,7 +8,7 @@
 // target's log, whatever the latency. Each process keeps its own records within its share of n (its allowance),
 // and the shares add up to at most n:
 //
-//   - By default, the members divide n equally (seats.go).
+//   - By default, the members divide n equally (seats.go). Members whose limits cannot cover the same targets do not count.
 //   - Members that can use the state topic instead write a request (claim) for the share that they need (claims.go).
 //     A member gets its share when it reads its own request back, as far as the earlier requests leave room. The
 //     default share of a member that writes no requests (a silent member) stays reserved for it.

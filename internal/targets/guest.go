@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -27,8 +28,9 @@ type Guest struct {
 
 // guestGroup implements Group for a Guest, which is not a member of the consumer group and can only list its members.
 type guestGroup struct {
-	id    string
-	seats atomic.Pointer[[]string]
+	id      string
+	limited []string // the patterns of the rate limits
+	seats   atomic.Pointer[[]string]
 }
 
 func (g *guestGroup) MemberID() string { return g.id }
@@ -45,7 +47,7 @@ func (g *guestGroup) Seats() (names []string, own int, known bool) {
 func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID string) {
 	for {
 		if group, err := inspect.StableGroup(ctx, admin, groupID); err == nil || g.seats.Load() == nil {
-			names, _ := inspect.Seats(group, g.id)
+			names, _ := inspect.Seats(group, g.id, g.limited)
 			g.seats.Store(&names)
 		}
 		if !wait.Sleep(ctx, pollInterval) {
@@ -58,7 +60,7 @@ func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID stri
 // state topic until it is closed. Close it before the Service.
 func (s *Service) Join() *Guest {
 	ctx, stop := context.WithCancel(context.Background())
-	group := &guestGroup{id: "guest-" + rand.Text()}
+	group := &guestGroup{id: "guest-" + rand.Text(), limited: setup.LimitedPatterns(s.config)}
 	g := &Guest{member: NewMember(s.config, s.topic.Cluster, s.topic.Admin, group, s.log), stop: stop}
 	g.running.Go(func() { g.member.Run(ctx) })
 	if len(s.config.Targets.Limits) > 0 {

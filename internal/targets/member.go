@@ -35,8 +35,8 @@ const (
 // Group is what a Member needs to know of its consumer group. No method may block.
 type Group interface {
 	MemberID() string // empty before the first join
-	// Seats returns the sorted names of the group's members, and this member's index among them. known is false until they
-	// are known for the current group generation.
+	// Seats returns the sorted names of the members that share the rate limits, and this member's index among them. known is
+	// false until they are known for the current group generation.
 	Seats() (names []string, own int, known bool)
 }
 

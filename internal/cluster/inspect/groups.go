@@ -27,6 +27,7 @@ func groupOf(state kafka.GroupState, err error) preflight.Group {
 				Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced), Upgraded: setup.Upgraded(s.Announced), Progress: setup.UsesProgress(s.Announced),
 				Assigned: map[string]int{}, Seen: s.Partitions,
 			}
+			member.Subscription.Limited, member.Subscription.LimitedKnown = setup.AnnouncedLimits(s.Announced)
 			for topic, partitions := range s.Assigned {
 				member.Subscription.Assigned[topic] = len(partitions)
 				member.Subscription.Partitions += len(partitions)

@@ -9,17 +9,25 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
-// describeGap is the shortest time between two DescribeGroups requests.
-const describeGap = 50 * time.Millisecond
+const (
+	// describeGap is the shortest time between two DescribeGroups requests.
+	describeGap = 50 * time.Millisecond
+	// seatsInterval is the time between them while the members' rate limits differ. A static member that restarts with other
+	// limits or as another release changes who shares them, without a rebalance. The others must notice that within the 250 ms
+	// that it waits beyond the limit's window.
+	seatsInterval = 200 * time.Millisecond
+)
 
 // Members tracks the size of the consumer group and which features its members support. No exported method blocks.
 type Members struct {
 	membership func() kafka.Status
-	pinned     bool // commit.format is set to the old format ds1, so the group is always treated as not upgraded
+	pinned     bool     // commit.format is set to the old format ds1, so the group is always treated as not upgraded
+	limited    []string // the patterns of this process's rate limits
 	wake       chan struct{}
 	size       atomic.Int64
 	partitions atomic.Int64
@@ -34,13 +42,14 @@ type verdict struct {
 	generation      int32
 	upgraded        bool
 	withoutProgress []string // the members that cannot use the progress topic
-	seats           []string // the sorted names of all members; seat is this process's index among them, or -1
+	seats           []string // the sorted names of the members that share our rate limits; seat is this process's index, or -1
 	seat            int
+	limitsDiffer    bool // this process has rate limits, and some member announces other patterns or none
 }
 
 // NewMembers returns an empty Members. Pass it in Options.Members, and Set.Run keeps it up to date.
 func NewMembers(c *config.Config, membership func() kafka.Status) *Members {
-	return &Members{membership: membership, pinned: c.Commit.Format == "ds1", wake: make(chan struct{}, 1)}
+	return &Members{membership: membership, pinned: c.Commit.Format == "ds1", limited: setup.LimitedPatterns(c), wake: make(chan struct{}, 1)}
 }
 
 // MemberID returns this process's id in the group, or "".
@@ -49,8 +58,8 @@ func (m *Members) MemberID() string { return m.membership().Member }
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
 
-// Seats returns the sorted names of the group's members, and this process's index among them. After a rebalance, known is false
-// until DescribeGroups has returned the new members.
+// Seats returns the sorted names of the members that share this process's rate limits, and its index among them. After a
+// rebalance, known is false until DescribeGroups has returned the new members.
 func (m *Members) Seats() (names []string, own int, known bool) {
 	if v := m.current(); v != nil && v.seat >= 0 {
 		return v.seats, v.seat, true
@@ -99,10 +108,14 @@ func (m *Members) verdictFor(st kafka.Status) *verdict {
 	return nil
 }
 
-// run sends a DescribeGroups request after each rebalance, which Refresh announces. It also sends one at every interval,
+// run sends a DescribeGroups request after each rebalance, which Refresh announces. It also sends one at the usual interval,
 // because a static member can restart without a rebalance.
-func (m *Members) run(ctx context.Context, interval time.Duration, describe func(context.Context) preflight.Group) {
+func (m *Members) run(ctx context.Context, usual time.Duration, describe func(context.Context) preflight.Group) {
 	for last := time.Now(); ctx.Err() == nil; {
+		interval := usual
+		if v := m.verdict.Load(); v != nil && v.limitsDiffer {
+			interval = min(usual, seatsInterval)
+		}
 		if st := m.membership(); st.Joined && m.verdictFor(st) == nil || time.Since(last) >= interval {
 			m.observe(st, describe(ctx))
 			last = time.Now()
@@ -127,7 +140,10 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 	m.unassigned.observe(group, time.Now())
 	if st.Joined && group.MembersKnown() {
 		v := &verdict{member: st.Member, generation: st.Generation, upgraded: group.OldMembers() == nil}
-		v.seats, v.seat = inspect.Seats(group, st.Member)
+		v.seats, v.seat = inspect.Seats(group, st.Member, m.limited)
+		v.limitsDiffer = len(m.limited) > 0 && slices.ContainsFunc(group.Members, func(other preflight.Member) bool {
+			return !slices.Equal(other.Subscription.Limited, m.limited)
+		})
 		partitions := 0
 		for _, member := range group.Members {
 			partitions += member.Subscription.Partitions

@@ -107,3 +107,27 @@ func TestPartitionsWithoutOwnerDegradeHealth(t *testing.T) {
 		require.Empty(t, m.troubles(), name)
 	}
 }
+
+func TestStaticMemberThatRestartsWithOtherLimitsIsNoticedBeforeItSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := config.Default()
+		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"sms"}, Rate: 100}}
+		m := NewMembers(c, func() kafka.Status { return kafka.Status{Joined: true, Member: "a"} })
+		var other atomic.Pointer[preflight.Subscription]
+		other.Store(&preflight.Subscription{}) // of release 0.3.0, with limits
+		own := &preflight.Subscription{Limited: []string{"sms"}, LimitedKnown: true}
+		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group {
+			return preflight.Group{Members: []preflight.Member{{ID: "a", Subscription: own}, {ID: "b", Subscription: other.Load()}}}
+		})
+		seats := func() []string {
+			wait.Sleep(t.Context(), seatsInterval+time.Millisecond)
+			names, _, _ := m.Seats()
+			return names
+		}
+		require.Equal(t, []string{"a", "b"}, seats())
+		other.Store(&preflight.Subscription{Limited: []string{"mail"}, LimitedKnown: true})
+		require.Equal(t, []string{"a"}, seats())
+		other.Store(own)
+		require.Equal(t, []string{"a", "b"}, seats())
+	})
+}

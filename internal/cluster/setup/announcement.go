@@ -14,7 +14,7 @@ import (
 )
 
 // rulePrefix marks the keys in a member's JoinGroup metadata that hold the hash of a setting. The hashes must be equal
-// on all members. The other keys name the features that the member supports.
+// on all members. The other keys name the features that the member supports, and the targets that it limits.
 const rulePrefix = "rule."
 
 // These keys in a member's JoinGroup metadata say which features the member supports.
@@ -26,6 +26,44 @@ const (
 	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
 	canStatus   = "can.status"   // the member's version writes reports to the status topic
 )
+
+const (
+	// limitedKey is the key in a member's JoinGroup metadata that lists the patterns of its rate limits, if it has any.
+	limitedKey = "limited"
+	// maxLimitedBytes keeps that list well within the size of the metadata, also when it is escaped.
+	maxLimitedBytes = 4 << 10
+	limitsSetting   = "targets.limits"
+)
+
+// LimitedPatterns returns the patterns of all rate limits as a member announces them. A list that is too long becomes *.
+func LimitedPatterns(c *config.Config) (patterns []string) {
+	for _, limit := range c.Targets.Limits {
+		patterns = append(patterns, limit.Topics...)
+	}
+	slices.Sort(patterns)
+	patterns = slices.Compact(patterns)
+	if len(strings.Join(patterns, " ")) > maxLimitedBytes {
+		return []string{"*"}
+	}
+	return patterns
+}
+
+// AnnouncedLimits returns the patterns of a member's rate limits. Of a release up to 0.3.0 they are known only if it has none.
+func AnnouncedLimits(pairs map[string]string) (patterns []string, known bool) {
+	if list := pairs[limitedKey]; list != "" {
+		return strings.Fields(list), true
+	}
+	return nil, pairs[rulePrefix+limitsSetting] == noLimitsHash
+}
+
+// noLimitsHash is the hash of an empty targets.limits.
+var noLimitsHash = hashValues([]string{"[]"})
+
+func hashValues(values []string) string {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%q", values)
+	return strconv.FormatUint(h.Sum64(), 36)
+}
 
 // WritesStatus reports whether a member is of a version that writes status reports.
 func WritesStatus(pairs map[string]string) bool { return pairs[canStatus] != "" }
@@ -64,7 +102,7 @@ func Announcement(c *config.Config) map[string]string {
 			limits = append(limits, limit.Per)
 		}
 	}
-	add("targets.limits", limits)
+	add(limitsSetting, limits)
 	add("forward.timestamp", c.Forward.Timestamp)
 	add("forward.keep_scheduling_headers", c.Forward.KeepSchedulingHeaders)
 	add("forward.partitioner", cmp.Or(c.Forward.Partitioner, "murmur2"))
@@ -97,9 +135,10 @@ func Announcement(c *config.Config) map[string]string {
 		if len(set(list)) == 1 {
 			list = list[:1]
 		}
-		h := fnv.New64a()
-		fmt.Fprintf(h, "%q", list)
-		pairs[rulePrefix+key] = strconv.FormatUint(h.Sum64(), 36)
+		pairs[rulePrefix+key] = hashValues(list)
+	}
+	if patterns := LimitedPatterns(c); len(patterns) > 0 {
+		pairs[limitedKey] = strings.Join(patterns, " ")
 	}
 	return pairs
 }
