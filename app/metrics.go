@@ -51,8 +51,8 @@ func (g *healthGauges) Collect(ch chan<- prometheus.Metric) {
 		ready = 1
 	}
 	ch <- prometheus.MustNewConstMetric(g.ready, prometheus.GaugeValue, ready)
-	counts := map[string]float64{targets.ReasonState: 0}
-	for _, reason := range slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons()) {
+	counts := map[string]float64{}
+	for _, reason := range slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons(), targets.DegradedReasons()) {
 		counts[reason] = 0
 	}
 	for _, t := range now.Degraded {

@@ -108,7 +108,7 @@ func TestRateLimitedMemberSendsSoonAfterItWasSuspended(t *testing.T) {
 	s := newSimulation(t, 1, "1/h", true)
 	s.group(0, 0)
 	p := s.processes[0]
-	for p.lanes[0].waiting = 1; p.writing == nil || p.writing.Report.Limits.Claims["slow"].Count == 0; {
+	for p.lanes[0].waiting = 1; p.writing == nil || p.writing[0].Report.Limits.Claims["slow"].Count == 0; {
 		s.run(s.step)
 	}
 	p.stalledUntil = s.now + 10*time.Second

@@ -57,6 +57,9 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 		return 0
 	case reporting:
 		return b.at(now)
+	case lent && l.paged:
+		// Some pages may have been stored. The others then still hear this member, while its claims on the other pages expire.
+		return 0
 	case lent:
 		return min(b.at(now), l.ownPart(lim, now))
 	default:
@@ -76,10 +79,10 @@ func (l *Limiter) maxInFlight(lim *limit) int {
 	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
 }
 
-// claims returns the shares of the rate limits that this member requests in its next report to the state topic, or nil if it
+// claims returns the pages of this member's next report, with the shares of the rate limits that it requests, or nil if it
 // cannot make requests now. If the member requests less than it has, its share is lowered at once. busy is true if another report
 // is needed within reportInterval.
-func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
+func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.limits) == 0 {
@@ -88,18 +91,15 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 	if l.observe(now); !l.seats.known || now-l.unread < readBackTimeout {
 		return nil, len(l.buckets) > 0
 	}
-	if slices.ContainsFunc(l.overflow, func(b *bucket) bool { return !b.idle(now) }) {
-		return nil, false // There are more targets than fit in a report, so use the default share for each.
+	if slices.ContainsFunc(l.overflow, func(b *bucket) bool { return b.used(now) > 0 }) {
+		return nil, false // No report can mention these records, so keep the default shares, within which they were sent.
 	}
 	l.survey(now)
 	for i := range l.limits {
 		l.noteSharing(&l.limits[i], now)
 	}
 	l.sequence++
-	r = &state.Limits{Process: l.process, Sequence: l.sequence, Claims: map[string]state.Claim{}}
-	if l.seats.own >= 0 {
-		r.Seat = l.seats.names[l.seats.own]
-	}
+	pages = l.newPages()
 	for target, b := range l.buckets {
 		c, soon := l.claim(target, b, now)
 		b.claimed, b.granted, b.announced = c.Count, min(l.allowance(b, now), c.Count), c.Need > 0
@@ -108,11 +108,13 @@ func (l *Limiter) claims(now time.Duration) (r *state.Limits, busy bool) {
 		}
 		c = b.addUsed(c, now)
 		if busy = busy || soon || b.taken > 0; c != (state.Claim{}) {
-			r.Claims[target] = c
+			pages[b.page].Claims[target] = c
 		}
 	}
+	l.addRelayed(pages[0], now)
+	l.paged = len(pages) > 1
 	l.unread, l.lentUntil = now, now+writeTimeout+lendTime
-	return r, busy
+	return pages, busy
 }
 
 // written notes that this member has finished writing its request for shares of the rate limits. The other members may then use

@@ -46,7 +46,7 @@ func NewDirectory(m *Member, sources *setup.Sources) *Directory {
 		if ready, why := m.Ready(); !ready {
 			return nil, nil, errors.New(why)
 		}
-		for _, t := range m.Troubles() {
+		for _, t := range m.stateTroubles() {
 			warnings = append(warnings, t.Detail)
 		}
 		return m.Pauses(), warnings, nil

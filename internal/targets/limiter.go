@@ -19,9 +19,9 @@ const (
 	// idleAfter is how long a target's bucket may go unused before it is deleted. It stays while its records count
 	// against the limit.
 	idleAfter = 5 * time.Second
-	// maxBuckets is the most targets that get their own token bucket. Further targets share one bucket for each rate limit. This
-	// bounds memory, because producers can name any number of targets.
-	maxBuckets = state.MaxDemands
+	// maxBuckets is the most targets that get their own token bucket. It bounds memory, because producers can name any number of
+	// targets. Further targets share one bucket for each rate limit, for which a report has no room to request a share.
+	maxBuckets = maxPages * state.MaxDemands
 	// never is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
 	never = time.Duration(math.MinInt64 / 4)
 )
@@ -42,17 +42,20 @@ type Limiter struct {
 	limits   []limit    // one for each entry of targets.limits
 	buckets  map[string]*bucket
 	overflow []*bucket // one shared bucket for each limit, for targets beyond maxBuckets
+	pages    pageSizes
 	seats    seats
 
 	peers    map[string]*peer         // the last report of each other process, by process id
 	silent   []int                    // the indexes in seats.names of the members with no recent rate-limit report
 	demanded map[string]time.Duration // by target: when a member that requests no shares (0.2.0) last reported sending to it
+	relayed  map[string]time.Duration // by target without a limit here: until when a stopped process's record counts against its limit
 	offset   int64                    // the state topic offset of the last report read
 
 	sequence   int64         // the sequence number of this process's last report with share requests
 	unread     time.Duration // when this process began to write a report that it has not read back yet; if none, the constant never
 	readBack   time.Duration // when this process began to write the last report that it has read back
 	lentUntil  time.Duration // until when other members may use this member's equal part of each rate limit
+	paged      bool          // this process's last report had several pages
 	fallback   bool          // this member cannot write its reports
 	unreported bool          // this member cannot write to the existing state topic, so after a restart it would not know what it had sent
 }
@@ -61,7 +64,8 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 	l := &Limiter{
 		targets: targets, group: group, wall: time.Now, boot: kafka.BootTime, process: rand.Text(), wake: make(chan struct{}, 1),
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
-		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, unread: never, readBack: never, lentUntil: never,
+		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
+		unread: never, readBack: never, lentUntil: never,
 	}
 	for i := range l.limits {
 		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: never, sharedAt: never}
@@ -156,6 +160,7 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 		return shared
 	}
 	b = newBucket(lim, now)
+	b.page = l.pages.add()
 	b.sends, l.buckets[target] = shared.sends, b // Copy the shared bucket's recent sends: some may have gone to this target.
 	b.sends.entries = slices.Clone(b.sends.entries)
 	return b
@@ -188,7 +193,8 @@ func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active b
 		switch used := b.used(now); {
 		case b.idle(now):
 			delete(l.buckets, target)
-		case len(l.buckets) > maxBuckets/2: // With this many targets, a report has room only for the share requests, not for the rates too.
+			l.pages[b.page]--
+		case len(l.buckets) > state.MaxDemands/2: // With this many targets, a report has room only for the share requests, not for the rates too.
 		case b.queue.waiting(1, now) > 0:
 			demand[target] = state.Backlog
 		case used > 0 && now-b.asked < idleAfter:
@@ -219,6 +225,18 @@ func (l *Limiter) awaitingReports() (targets []string) {
 	}
 	slices.Sort(targets)
 	return targets
+}
+
+// overflowing returns the patterns of the rate limits with targets that have recently found no bucket of their own.
+func (l *Limiter) overflowing() (patterns []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, b := range l.overflow {
+		if l.boot()-b.asked <= idleAfter {
+			patterns = append(patterns, l.targets.Limits[i].Topics...)
+		}
+	}
+	return patterns
 }
 
 // shares returns, for each entry of targets.limits, the total rate at which this process may send to the entry's active targets.

@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -18,6 +19,12 @@ import (
 // ReasonState is the code with which a member reports itself degraded when it cannot read the state topic, or
 // withholds records because it cannot write to it.
 const ReasonState = "target_state"
+
+// reasonCount is the code for more active rate-limited targets than a process can limit separately.
+const reasonCount = "limited_targets"
+
+// DegradedReasons lists every reason for which a Member can report the process as degraded.
+func DegradedReasons() []string { return []string{ReasonState, reasonCount} }
 
 const (
 	// pollInterval is how often a member looks for a missing state topic, and retries after a failure.
@@ -213,6 +220,16 @@ func (m *Member) Ready() (bool, string) {
 
 // Troubles lists why the process is degraded.
 func (m *Member) Troubles() []scheduler.Trouble {
+	troubles := m.stateTroubles()
+	if patterns := m.Limiter.overflowing(); patterns != nil {
+		troubles = append(troubles, scheduler.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
+			"more than %d rate-limited targets are active in this process, so further ones under %s do not get their rates: "+
+				"limit fewer targets, or spread them over more members or groups", maxBuckets, Names(patterns))})
+	}
+	return troubles
+}
+
+func (m *Member) stateTroubles() []scheduler.Trouble {
 	waiting := m.Limiter.awaitingReports()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -45,8 +45,9 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	switch {
 	case r == nil:
 		l.noteDemand(e.Report, read)
-	case r.Process == l.process:
+	case r.Process == l.process: // The first page is written last.
 		l.grant(r.Sequence, now)
+	case l.isFurtherPage(r.Process):
 	default:
 		l.notePeer(&peer{Limits: r, read: read, heard: heard, sending: read + grantTime}, now)
 	}
@@ -156,7 +157,11 @@ func (l *Limiter) survey(now time.Duration) {
 func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 	for target, c := range p.Claims {
 		lim := l.limitOf(target)
-		if lim == nil || lim.length < longWindow {
+		if lim == nil {
+			l.relay(target, p, c, now)
+			continue
+		}
+		if lim.length < longWindow {
 			continue
 		}
 		until := p.overUntil(c, lim)
@@ -169,6 +174,32 @@ func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 		}
 	}
 	return found
+}
+
+// relay remembers a stopped process's record for a target that this member does not limit, and that another service of the group
+// does. This member's reports displace that process's last one, so they must tell its successor.
+func (l *Limiter) relay(target string, p *peer, c state.Claim, now time.Duration) {
+	until := p.read + time.Duration(c.OverMillis)*time.Millisecond
+	earlier, known := l.relayed[target]
+	switch {
+	case c.Over == 0 || until <= now:
+	case known:
+		l.relayed[target] = max(earlier, until)
+	case len(l.relayed) < state.MaxDemands:
+		l.relayed[target] = until
+	}
+}
+
+// addRelayed adds the relayed records that still count against their limits to a page, as far as it has room.
+func (l *Limiter) addRelayed(page *state.Limits, now time.Duration) {
+	for target, until := range l.relayed {
+		switch {
+		case until <= now:
+			delete(l.relayed, target)
+		case len(page.Claims) < state.MaxDemands:
+			page.Claims[target] = state.Claim{Over: 1, OverMillis: (until - now + time.Millisecond - 1).Milliseconds()}
+		}
+	}
 }
 
 // overUntil returns when the records that the process sent beyond its requested share (c.Over) stop counting

@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -85,21 +86,20 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 		// The last write failed. Retry with a report that requests no shares of the rate limits, because a request gives up the
 		// member's default shares, which it may be using now.
 		if r.now() >= r.retryAt && (confirm || len(r.config.Targets.Limits) > 0) {
-			r.send(ctx, next)
+			r.send(ctx, next, nil)
 		}
 	default:
-		if next.Limits, busy = r.Limiter.claims(r.now()); next.Limits != nil || confirm {
-			r.send(ctx, next)
+		var pages []*state.Limits
+		if pages, busy = r.Limiter.claims(r.now()); pages != nil || confirm {
+			r.send(ctx, next, pages)
 		}
 	}
 	return busy
 }
 
-func (r *reporter) send(ctx context.Context, next state.Report) {
-	limited, cancel := context.WithTimeout(ctx, writeTimeout)
-	_, err := r.write(limited, state.Entry{Report: &next})
-	cancel()
-	if next.Limits != nil {
+func (r *reporter) send(ctx context.Context, next state.Report, pages []*state.Limits) {
+	err := r.writePages(ctx, next, pages)
+	if pages != nil {
 		r.Limiter.written(err != nil, r.now())
 	}
 	switch {
@@ -113,6 +113,24 @@ func (r *reporter) send(ctx context.Context, next state.Report) {
 	if ctx.Err() == nil {
 		r.note(err)
 	}
+}
+
+// writePages writes a report once for each page of claims, or once without claims. The first page goes last, because the member
+// takes its shares when it reads that one back.
+func (r *reporter) writePages(ctx context.Context, report state.Report, pages []*state.Limits) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	if pages == nil {
+		pages = []*state.Limits{nil}
+	}
+	for _, limits := range slices.Backward(pages) {
+		page := report
+		page.Limits = limits
+		if _, err := r.write(ctx, state.Entry{Report: &page}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *reporter) note(err error) {

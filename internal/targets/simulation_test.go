@@ -55,8 +55,9 @@ type simulation struct {
 }
 
 type batch struct {
-	at time.Duration
-	n  int
+	at     time.Duration
+	n      int
+	target string
 }
 
 type process struct {
@@ -71,14 +72,16 @@ type process struct {
 	blockedUntil         time.Duration // the broker appends none of the process's records and reports before this time
 	inFlight, answered   []batch       // the first have the time at which they are appended
 	cannotWrite          bool
+	writesOneRecord      bool // the further records of a report fail
 	position             int
 	readAt               time.Duration
-	writing              *state.Entry
+	writing              []state.Entry // the parts of one report
 	writtenAt            time.Duration
 	reportedAt, reportAt time.Duration
 }
 
 type lane struct {
+	target   string
 	pace     scheduler.Pace
 	arrivals float64 // records that become due each second
 	refuses  bool    // the forwarder accepts nothing
@@ -108,13 +111,17 @@ func (s *simulation) start(name string, arrivals ...float64) *process {
 		p.receive(false)
 	}
 	for _, rate := range arrivals {
-		p.lanes = append(p.lanes, &lane{pace: m.Limiter.Pace("slow"), arrivals: rate, askAt: s.now + s.upTo(maxRetry)})
+		p.addLane("slow", rate)
 	}
 	if name != "" && !slices.Contains(s.seats, name) {
 		s.rebalance(append(slices.Clone(s.seats), name))
 	}
 	s.processes = append(s.processes, p)
 	return p
+}
+
+func (p *process) addLane(target string, arrivals float64) {
+	p.lanes = append(p.lanes, &lane{target: target, pace: p.reporter.Limiter.Pace(target), arrivals: arrivals, askAt: p.s.now + p.s.upTo(maxRetry)})
 }
 
 func (s *simulation) rebalance(seats []string) {
@@ -147,11 +154,11 @@ func (p *process) Seats() ([]string, int, bool) {
 }
 
 func (p *process) write(_ context.Context, e state.Entry) (int64, error) {
-	if p.cannotWrite {
+	if p.cannotWrite || p.writesOneRecord && p.writing != nil {
 		return 0, io.EOF
 	}
 	e.Timestamp = epoch.Add(p.s.now).UnixMilli()
-	p.writing, p.writtenAt = &e, p.s.now+p.s.upTo(p.s.latency)
+	p.writing, p.writtenAt = append(p.writing, e), p.s.now+p.s.upTo(p.s.latency)
 	return 0, nil
 }
 
@@ -185,12 +192,15 @@ func (s *simulation) run(d time.Duration) {
 func (p *process) appendWrites() {
 	s := p.s
 	if p.writing != nil && s.now >= p.writtenAt {
-		p.writing.Offset = int64(len(s.log))
-		s.log, p.writing = append(s.log, *p.writing), nil
+		for _, e := range p.writing {
+			e.Offset = int64(len(s.log))
+			s.log = append(s.log, e)
+		}
+		p.writing = nil
 	}
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(b batch) bool {
 		if s.now >= b.at {
-			s.sent, p.answered = append(s.sent, batch{s.now, b.n}), append(p.answered, b)
+			s.sent, p.answered = append(s.sent, batch{s.now, b.n, b.target}), append(p.answered, b)
 		}
 		return s.now >= b.at
 	})
@@ -207,7 +217,7 @@ func (p *process) turn() {
 		p.appendWrites()
 	}
 	for _, b := range p.answered {
-		p.reporter.Limiter.Meter("slow").End(b.n, true)
+		p.reporter.Limiter.Meter(b.target).End(b.n, true)
 	}
 	p.answered = p.answered[:0]
 	if s.now >= p.readAt {
@@ -240,10 +250,10 @@ func (l *lane) ask(p *process) {
 		l.pace.Sent(0, s.now)
 		l.askAt = s.now + maxRetry
 	default:
-		p.reporter.Limiter.Meter("slow").Begin(may)
+		p.reporter.Limiter.Meter(l.target).Begin(may)
 		l.pace.Sent(may, s.now)
 		l.waiting, l.sent = l.waiting-float64(may), l.sent+may
-		p.inFlight = append(p.inFlight, batch{s.now + s.upTo(s.produce+1), may})
+		p.inFlight = append(p.inFlight, batch{s.now + s.upTo(s.produce+1), may, l.target})
 	}
 }
 
@@ -269,13 +279,19 @@ func (s *simulation) measure(d time.Duration) int {
 }
 
 func (s *simulation) requireCeiling() {
-	limit, n, first := s.config.Targets.Limits[0], 0, 0
+	byTarget := map[string][]batch{}
 	for _, h := range s.sent {
-		for n += h.n; s.sent[first].at < h.at-limit.Period(); first++ {
-			n -= s.sent[first].n
-		}
-		if n > limit.Rate {
-			require.Failf(s.t, "the limit is exceeded", "%d records from %v to %v under a limit of %v", n, s.sent[first].at, h.at, limit)
+		byTarget[h.target] = append(byTarget[h.target], h)
+	}
+	for target, sent := range byTarget {
+		limit, n, first := s.config.Targets.Limits[0], 0, 0
+		for _, h := range sent {
+			for n += h.n; sent[first].at < h.at-limit.Period(); first++ {
+				n -= sent[first].n
+			}
+			if n > limit.Rate {
+				require.Failf(s.t, "the limit is exceeded", "%d records for %s from %v to %v under a limit of %v", n, target, sent[first].at, h.at, limit)
+			}
 		}
 	}
 }

@@ -112,6 +112,10 @@ var explanations = map[string]explanation{
 		Warn, "A partition started without a commit that says what was sent, so records may be repeated",
 		"If the offset was set by hand to send records again, do nothing. Otherwise look for duplicates in the targets. The warning ends after an hour.", toPartitions,
 	},
+	"limited_targets": {
+		Bad, "Too many rate-limited targets are active, so some do not get their rates",
+		"Match fewer targets in `targets.limits`, or spread the targets over more members or groups.", toTargets,
+	},
 	"old_member": {
 		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
 		"Finish the upgrade, or stop that member.", toMembers,

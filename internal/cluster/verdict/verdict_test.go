@@ -190,7 +190,7 @@ func TestMissingMemberReportsNeverMakeGroupLookHealthier(t *testing.T) {
 }
 
 func TestEveryDegradedReasonIsExplained(t *testing.T) {
-	reasons := slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons(), []string{targets.ReasonState})
+	reasons := slices.Concat(scheduler.DegradedReasons(), forward.DegradedReasons(), deadletter.DegradedReasons(), monitor.TroubleReasons(), runner.DegradedReasons(), targets.DegradedReasons())
 	require.ElementsMatch(t, reasons, slices.Collect(maps.Keys(explanations)))
 	docs, err := os.ReadFile("../../../docs/alerts.md")
 	require.NoError(t, err)
