@@ -95,8 +95,8 @@ type Group struct {
 	// is slow. It must be below rebalance_timeout.
 	// Default: 5s.
 	RebalanceDrain time.Duration `mapstructure:"rebalance_drain" range:"0s..1h"`
-	// CreateTopics lets a member create the progress topic and the status topic, and no other. With
-	// false, run scheduler topics create.
+	// CreateTopics lets a member create the progress topic and the status topic, and no other. It also
+	// lets it set segment.ms on a state topic that has none. With false, run scheduler topics create.
 	// Default: true.
 	CreateTopics bool `mapstructure:"create_topics"`
 }

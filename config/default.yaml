@@ -159,8 +159,8 @@ group:
   # is slow. It must be below rebalance_timeout.
   # Range: 0s to 1h.
   rebalance_drain: 5s
-  # create_topics lets a member create the progress topic and the status topic, and no other. With
-  # false, run scheduler topics create.
+  # create_topics lets a member create the progress topic and the status topic, and no other. It also
+  # lets it set segment.ms on a state topic that has none. With false, run scheduler topics create.
   create_topics: true
 
 # sources lists the delay and retry topics to read. The first matching source applies. A topic

@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -23,10 +24,12 @@ type PausedTarget struct {
 
 const (
 	stateReplication = 3
-	// stateSegment is the state topic's segment.ms. It is short because members write to the topic often,
+	// StateSegment is the state topic's segment.ms. It is short because members write to the topic often,
 	// and compaction skips the active segment.
-	stateSegment = 10 * time.Minute
-	keySegment   = "segment.ms"
+	StateSegment = 10 * time.Minute
+	// longestStateSegment leaves room for clusters that enforce a higher segment.ms than StateSegment.
+	longestStateSegment = 4 * time.Hour
+	keySegment          = "segment.ms"
 
 	grantState = "grant READ and WRITE on it (scheduler topics acls --pause)"
 	evenSplit  = "each member sends at most its equal part of a rate limit, even if the others are idle, and waits one window of the limit after each start (an hour at 1/h)"
@@ -35,10 +38,10 @@ const (
 // PlanStateTopic plans the topic that stores pauses and rate limits. Pass nil for existing if the topic is missing.
 func PlanStateTopic(name string, brokers int, existing *ExistingTopic) PlannedTopic {
 	p := planner{TopicRequest{Partitions: 1, Replication: int16(min(max(brokers, 1), stateReplication))}}
-	configs := map[string]string{keyCleanup: "compact", keySegment: millis(stateSegment)}
+	configs := map[string]string{keyCleanup: "compact", keySegment: millis(StateSegment)}
 	if existing != nil {
 		p.Existing = map[string]ExistingTopic{name: *existing}
-		delete(configs, keySegment) // keep the topic's segment.ms: some clusters enforce a higher one, which is harmless
+		delete(configs, keySegment) // keep the topic's segment.ms: some clusters enforce a higher one. The check warns of a long one
 	}
 	t := p.topic(name, "target state", configs)
 	for i := range t.Drift {
@@ -47,6 +50,12 @@ func PlanStateTopic(name string, brokers int, existing *ExistingTopic) PlannedTo
 		}
 	}
 	return t
+}
+
+// StateSegmentTooLong reports whether a value of segment.ms lets the members' reports pile up in the state topic.
+func StateSegmentTooLong(value string) bool {
+	ms, err := strconv.ParseInt(value, 10, 64)
+	return err == nil && ms > longestStateSegment.Milliseconds()
 }
 
 // stateTopic checks the state topic. It adds no finding if neither pauses nor limits are in use.
@@ -78,6 +87,9 @@ func (j *judge) existingState(s *StateTopic) {
 		j.add(IDState, Fail, s.Name, fmt.Sprintf("%s is %s: retention would end pauses", keyCleanup, orUnset(policy)), alter(s.Name, keyCleanup, "compact"))
 	case s.Rights.Known && !s.Rights.Has(opWrite):
 		j.add(IDState, Warn, s.Name, "WRITE is not allowed: members cannot confirm pauses, and "+evenSplit, grantState)
+	case s.Limits && StateSegmentTooLong(s.Configs[keySegment]):
+		found := fmt.Sprintf("%s is %s: the members' reports are not compacted for that long, and add 20 MB or more a day for each member", keySegment, s.Configs[keySegment])
+		j.add(IDState, Warn, s.Name, found, alter(s.Name, keySegment, millis(StateSegment)))
 	case s.Configs == nil:
 		j.add(IDState, Unknown, s.Name, "the state topic is readable, but its "+keyCleanup+" is unknown: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic, or make sure that it is compact")
 	default:

@@ -2,6 +2,7 @@ package targets
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,8 +36,6 @@ const (
 	// deletedAfter is how long the state topic must be missing before it counts as deleted. Otherwise one
 	// broker's stale metadata could resume every target.
 	deletedAfter = 10 * time.Second
-	// loadTimeout limits the loading of the state topic, which an open transaction could block forever.
-	loadTimeout = time.Minute
 )
 
 // Group is what a Member needs to know of its consumer group. No method may block.
@@ -63,13 +62,14 @@ type Member struct {
 	exists  bool      // the state topic was seen, and is not known to be deleted
 	missing time.Time // when the topic went missing after it had been seen
 
-	mu       sync.Mutex // guards what follows
-	reading  bool       // the state topic is loaded, and new records are being read
-	id       string     // the member id that Joining was last called with
-	position int64      // the state topic's offset after the last record read
-	applied  int64      // the state topic's offset after the last applied pause or resume
-	failure  error      // why the pauses may be out of date
-	degraded bool       // failure makes the process degraded, because the state topic exists or is required
+	mu         sync.Mutex      // guards what follows
+	reading    bool            // the state topic is loaded, and new records are being read
+	id         string          // the member id that Joining was last called with
+	position   int64           // the state topic's offset after the last record read
+	applied    int64           // the state topic's offset after the last applied pause or resume
+	checkpoint json.RawMessage // what the next report should carry, so that later starts need not read the whole topic
+	failure    error           // why the pauses may be out of date
+	degraded   bool            // failure makes the process degraded, because the state topic exists or is required
 }
 
 // NewMember returns a Member that connects when Run is called. The admin client must stay open until Run has
@@ -103,8 +103,8 @@ func (m *Member) Run(ctx context.Context) {
 	}
 }
 
-// follow loads the pauses from the state topic, and then applies new records until an error occurs. Every call rereads
-// the topic from its start: a reader that continued at its old offset could miss a tombstone that compaction has removed.
+// follow loads the pauses from the state topic, and then applies new records until an error occurs. Every call loads
+// the topic anew: a reader that continued at its old offset could miss a tombstone that compaction has removed.
 func (m *Member) follow(ctx context.Context) error {
 	reader, err := m.topic.Open(ctx)
 	if err != nil {
@@ -114,6 +114,7 @@ func (m *Member) follow(ctx context.Context) error {
 	m.exists, m.missing = true, time.Time{}
 	m.mu.Lock()
 	m.position = 0
+	m.checkpoint = nil
 	m.mu.Unlock()
 	pauses, applied, loaded := state.Pauses{}, int64(0), false
 	apply := func(e state.Entry) {
@@ -124,16 +125,16 @@ func (m *Member) follow(ctx context.Context) error {
 			m.Limiter.receive(e, loaded, kafka.BootTime())
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, loadTimeout)
-	err = reader.Load(limited, apply)
-	cancel()
+	err = reader.Load(ctx, apply)
 	for published := int64(-1); err == nil; err = reader.Next(ctx, apply) {
 		if loaded = true; applied != published {
 			published = applied
 			m.publish(maps.Clone(pauses), applied, true)
 		}
+		checkpoint := reader.Checkpoint()
 		m.mu.Lock()
 		m.position = reader.Position
+		m.checkpoint = checkpoint
 		m.mu.Unlock()
 	}
 	return err

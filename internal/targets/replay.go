@@ -17,6 +17,9 @@ import (
 // keeps sending until it notices.
 const recheckAfter = 100 * time.Millisecond
 
+// loadTimeout is how long a replay waits for the state topic to be loaded.
+const loadTimeout = time.Minute
+
 // starvedAfter is how long a replay may get no share of a rate limit before it warns about the members that do not
 // share theirs.
 const starvedAfter = 5 * time.Second

@@ -1,7 +1,9 @@
 package targets
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -27,15 +29,16 @@ const (
 
 var errNotReading = errors.New("the topic is missing or cannot be read")
 
-// reporter writes a member's reports to the state topic: its requests for shares of the rate limits, and its confirmations
-// of pauses. It writes nothing while no rate limit is configured and there is no pause to confirm.
+// reporter writes a member's reports to the state topic: its requests for shares of the rate limits, its confirmations
+// of pauses, and checkpoints. Without a rate limit in its configuration, it writes only when one of the other two is due.
 type reporter struct {
 	*Member
-	write   func(context.Context, state.Entry) (int64, error)
-	now     func() time.Duration
-	last    state.Report // the last report that was written
-	failing bool
-	retryAt time.Duration
+	write          func(context.Context, state.Entry) (int64, error)
+	now            func() time.Duration
+	last           state.Report // the last report that was written
+	lastCheckpoint json.RawMessage
+	failing        bool
+	retryAt        time.Duration
 }
 
 func (m *Member) report(ctx context.Context) {
@@ -70,6 +73,9 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 	r.mu.Lock()
 	reading := r.reading
 	next := state.Report{Member: r.group.MemberID(), Applied: r.applied}
+	if !bytes.Equal(r.checkpoint, r.lastCheckpoint) {
+		next.Checkpoint = r.checkpoint
+	}
 	r.mu.Unlock()
 	next.Demand, busy = r.Limiter.demand(r.now())
 	if !reading {
@@ -90,7 +96,7 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 		}
 	default:
 		var pages []*state.Limits
-		if pages, busy = r.Limiter.claims(r.now()); pages != nil || confirm {
+		if pages, busy = r.Limiter.claims(r.now()); pages != nil || confirm || next.Checkpoint != nil {
 			r.send(ctx, next, pages)
 		}
 	}
@@ -105,6 +111,9 @@ func (r *reporter) send(ctx context.Context, next state.Report, pages []*state.L
 	switch {
 	case err == nil:
 		r.last = next
+		if next.Checkpoint != nil {
+			r.lastCheckpoint = next.Checkpoint
+		}
 	case r.failing:
 		r.retryAt = r.now() + failingRetry
 	default:
@@ -129,6 +138,7 @@ func (r *reporter) writePages(ctx context.Context, report state.Report, pages []
 		if _, err := r.write(ctx, state.Entry{Report: &page}); err != nil {
 			return err
 		}
+		report.Checkpoint = nil // One page is enough.
 	}
 	return nil
 }

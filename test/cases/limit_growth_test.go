@@ -15,7 +15,7 @@ import (
 // One partition has the records of all targets, so one of the two members needs the whole limit of each.
 func TestEachOfManyTargetsGetsItsRate(t *testing.T) {
 	t.Parallel()
-	const targets, each = 1100, 3
+	const targets, backlog, each = 1100, 20, 3 // No backlog drains before the test times out.
 	testproc.Exclusive(t)
 	w := newTestEnv(t, testkafka.Start(t))
 	w.createWith("delay", 2, nil)
@@ -26,7 +26,7 @@ func TestEachOfManyTargetsGetsItsRate(t *testing.T) {
 	for i := range targets {
 		suffix := fmt.Sprint("tenant-", i)
 		names = append(names, w.topic(suffix))
-		for range each {
+		for range backlog {
 			records = append(records, w.later(suffix, 0))
 		}
 	}
@@ -37,18 +37,20 @@ func TestEachOfManyTargetsGetsItsRate(t *testing.T) {
 	one, two := w.start(limits), w.start(limits)
 	testkafka.ProduceTo(t, w.broker, records...)
 
-	times, arrived := map[string][]int64{}, 0
+	times, served := map[string][]int64{}, 0
 	reader := testkafka.Client(t, w.broker, kgo.ConsumeTopics(names...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.Eventually(t, func() bool {
 		reader.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) {
 			times[r.Topic] = append(times[r.Topic], ms(r))
-			arrived++
+			if len(times[r.Topic]) == each {
+				served++
+			}
 		})
-		return arrived == targets*each
+		return served == targets
 	}, waitTimeout, 100*time.Millisecond, "a target starves")
 	var longest int64
 	for target, at := range times {
-		for i := range each - 1 {
+		for i := range len(at) - 1 {
 			require.GreaterOrEqual(t, at[i+1]-at[i], int64(9950), target)
 			longest = max(longest, at[i+1]-at[i])
 		}

@@ -3,13 +3,16 @@ package state
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -28,14 +31,20 @@ type Topic struct {
 	Log     *zap.Logger // gets warnings about invalid records
 }
 
-// Reader reads the state topic from its start. It is not safe for concurrent use.
+// Reader loads the state topic and then follows it. Call Load first. It is not safe for concurrent use.
 type Reader struct {
 	topic   Topic
+	id      offset.TopicID // zero if the brokers report none; checkpoints are then not used
+	bounds  kafka.Bounds   // when the reader was opened
 	fetcher *kafka.Fetcher
 	stream  scheduler.Stream
-	end     int64 // the log end offset when the reader was opened
 	// Position is the offset after the last record read.
 	Position int64
+
+	changes      changes
+	checkpointed int64           // the offset up to which the topic's last checkpoint reaches
+	offered      json.RawMessage // the last result of Checkpoint
+	offeredAt    int64           // the Position at which it was made
 }
 
 // Bounds returns the topic's start and end offsets, and checks that it has one partition. The error wraps
@@ -51,43 +60,73 @@ func (t Topic) Bounds(ctx context.Context) (kafka.Bounds, error) {
 	return bounds[0], err
 }
 
-// Open returns a Reader at the log start. It fails as Bounds does.
+// Open returns a Reader. It fails as Bounds does.
 func (t Topic) Open(ctx context.Context) (*Reader, error) {
 	bounds, err := t.Bounds(ctx)
 	if err != nil {
 		return nil, err
 	}
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: t.Cluster}, zap.NewNop(), nil)
+	states, err := t.Admin.DescribeTopics(ctx, t.Name)
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{topic: t, fetcher: fetcher, stream: fetcher.Open(t.Name, 0, bounds.Start), end: bounds.End}, nil
+	return &Reader{topic: t, id: states[t.Name].ID, bounds: bounds}, nil
 }
 
-// Pauses reads the whole topic and returns the paused targets. Its errors include those of Bounds.
+// Pauses returns the paused targets. Its errors include those of Bounds.
 func (t Topic) Pauses(ctx context.Context) (Pauses, error) {
+	pauses, _, err := t.Decisions(ctx)
+	return pauses, err
+}
+
+// Decisions is like Pauses, but also returns when targets were resumed.
+func (t Topic) Decisions(ctx context.Context) (Pauses, map[string]Resume, error) {
 	r, err := t.Open(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer r.Close()
 	pauses := Pauses{}
-	return pauses, r.Load(ctx, func(e Entry) { pauses.Apply(e) })
+	err = r.load(ctx, 0, func(e Entry) { pauses.Apply(e) })
+	return pauses, r.Resumes(), err
 }
 
-// Load reads up to the end offset that the log had when the reader was opened. It fetches even from
-// an empty topic, so that a missing READ ACL causes an error.
-func (r *Reader) Load(ctx context.Context, each func(Entry)) error {
-	for {
-		if err := r.Next(ctx, each); err != nil || r.Position >= r.end {
-			return err
-		}
+// seek starts reading at an offset. It uses a new connection, because the previous one may be in a long poll.
+func (r *Reader) seek(from int64) (err error) {
+	r.Close()
+	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: r.topic.Cluster}, zap.NewNop(), nil); err != nil {
+		return err
 	}
+	r.stream = r.fetcher.Open(r.topic.Name, 0, from)
+	r.Position = from
+	return nil
 }
 
-// Next waits for one batch, which may be empty, and calls the function each for every entry in it.
+// Next waits for one batch, which may be empty, and calls the function each for every pause, resume and report in it.
 // After an error the reader may have missed records, so the caller must load the topic again.
 func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
+	var bad *badRecord // Warn once per batch, so that a topic full of invalid records does not flood the log.
+	err := r.nextBatch(ctx, func(rec *delay.Record) {
+		e, err := Parse(rec)
+		switch {
+		case err != nil:
+			bad = cmp.Or(bad, &badRecord{rec.Offset, err})
+			return
+		case e.Report == nil:
+			r.changes.add(rec, e)
+		case e.Report.Checkpoint != nil:
+			below, _, _ := parseCheckpoint(e, r.id)
+			r.checkpointed = max(r.checkpointed, below)
+		}
+		if e.Resumed.IsZero() {
+			each(e)
+		}
+	})
+	r.warn(bad)
+	return err
+}
+
+func (r *Reader) nextBatch(ctx context.Context, each func(*delay.Record)) error {
 	b, err := logread.Next(ctx, r.stream, nil)
 	defer b.GiveBack()
 	if err = cmp.Or(err, b.Err); err == nil && (b.Truncated || b.Lost > 0) {
@@ -96,22 +135,29 @@ func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
 	if err != nil {
 		return fmt.Errorf("read the state topic %s: %w", r.topic.Name, err)
 	}
-	logged := false // Warn once per batch, so that a topic full of invalid records does not flood the log.
 	for i := range b.Records {
-		switch e, err := Parse(&b.Records[i]); {
-		case err == nil:
-			each(e)
-		case !logged:
-			logged = true
-			r.topic.Log.Warn("ignoring a bad record in the state topic", zap.String("topic", r.topic.Name), zap.Int64("offset", e.Offset), zap.Error(err))
-		}
+		each(&b.Records[i])
 	}
 	r.Position = b.Next
 	return nil
 }
 
+type badRecord struct {
+	offset int64
+	err    error
+}
+
+func (r *Reader) warn(bad *badRecord) {
+	if bad != nil {
+		r.topic.Log.Warn("ignoring a bad record in the state topic", zap.String("topic", r.topic.Name), zap.Int64("offset", bad.offset), zap.Error(bad.err))
+	}
+}
+
 // Close ends the reader's connections.
 func (r *Reader) Close() {
-	r.stream.Close()
-	r.fetcher.Close()
+	if r.stream != nil {
+		r.stream.Close()
+		r.fetcher.Close()
+		r.stream = nil
+	}
 }

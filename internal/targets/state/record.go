@@ -19,6 +19,9 @@ const (
 	// pausePrefix, followed by the target's name, is the record key of a pause. A null value resumes the
 	// target.
 	pausePrefix = "pause/"
+	// resumedPrefix, followed by the target's name, is the record key of Entry.Resumed. Releases up to 0.3.0 log such a record
+	// as invalid and ignore it.
+	resumedPrefix = "resumed/"
 	// reportKey is the record key of all members' reports. Only the newest reports matter, and with a single
 	// key, compaction removes the reports of members that have left.
 	reportKey = "report"
@@ -57,16 +60,26 @@ type Report struct {
 	// to divide the limits; later ones use Limits.
 	Demand map[string]float64 `json:"demand,omitempty"`
 	Limits *Limits            `json:"limits,omitempty"`
+	// Checkpoint repeats all pauses now and then; see Reader.Checkpoint.
+	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
 }
 
 // Entry is a parsed record of the state topic. It is a report if Report is set, a pause if Pause is set, and
-// otherwise a resume of Target.
+// otherwise a resume of Target, unless Resumed is set.
 type Entry struct {
 	Offset    int64
 	Timestamp int64 // epoch ms
 	Report    *Report
 	Target    string
 	Pause     *Pause
+	// Resumed records when Target was resumed, for longer than the resume's tombstone lasts. It changes no pause, and a Reader
+	// returns it only from Resumes.
+	Resumed time.Time
+}
+
+type resumedValue struct {
+	Version int   `json:"v"`
+	At      int64 `json:"at_ms"`
 }
 
 type pauseValue struct {
@@ -91,6 +104,9 @@ func (e Entry) Record() delay.Outgoing {
 	case e.Report != nil:
 		r.Key = []byte(reportKey)
 		r.Value, _ = json.Marshal(reportValue{version, *e.Report})
+	case !e.Resumed.IsZero():
+		r.Key = []byte(resumedPrefix + e.Target)
+		r.Value, _ = json.Marshal(resumedValue{version, e.Resumed.UnixMilli()})
 	case e.Pause != nil:
 		r.Value, _ = json.Marshal(pauseValue{version, e.Pause.Since.UnixMilli(), e.Pause.Reason, e.Pause.By, e.Pause.Redelivery, e.Pause.Except})
 	}
@@ -101,11 +117,15 @@ func (e Entry) Record() delay.Outgoing {
 func Parse(rec *delay.Record) (e Entry, err error) {
 	e = Entry{Offset: rec.Offset, Timestamp: rec.Timestamp}
 	target, pause := strings.CutPrefix(string(rec.Key), pausePrefix)
+	resumed, kept := strings.CutPrefix(string(rec.Key), resumedPrefix)
 	switch {
 	case len(rec.Value) > maxValue:
 		err = fmt.Errorf("the value has %d bytes, and the limit is %d", len(rec.Value), maxValue)
 	case string(rec.Key) == reportKey:
 		e.Report, err = parseReport(rec.Value)
+	case kept && delay.ValidTopic(resumed):
+		e.Target = resumed
+		e.Resumed, err = parseResumed(rec.Value)
 	case !pause || !delay.ValidTopic(target):
 		err = errors.New("the key is neither " + pausePrefix + "TOPIC nor " + reportKey)
 	case rec.Value == nil:
@@ -126,6 +146,17 @@ func parsePause(value []byte) (*Pause, error) {
 		return nil, errors.New("the pause's time or text is out of range")
 	}
 	return &Pause{Since: time.UnixMilli(v.Since).UTC(), Reason: v.Reason, By: v.By, Redelivery: v.Redelivery, Except: v.Except}, nil
+}
+
+func parseResumed(value []byte) (time.Time, error) {
+	var v resumedValue
+	if err := decode(value, &v, &v.Version); err != nil {
+		return time.Time{}, err
+	}
+	if v.At < 0 || v.At > maxMillis {
+		return time.Time{}, errors.New("the resume's time is out of range")
+	}
+	return time.UnixMilli(v.At).UTC(), nil
 }
 
 func parseReport(value []byte) (*Report, error) {

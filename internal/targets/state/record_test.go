@@ -21,7 +21,9 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	}{
 		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{Since: time.UnixMilli(5).UTC(), Reason: "r", By: "b"}}},
 		{"pause/a", nil, Entry{Target: "a"}},
-		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{"m", 7, map[string]float64{"a": Backlog, "b": 2.5}, nil}}},
+		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{Member: "m", Applied: 7, Demand: map[string]float64{"a": Backlog, "b": 2.5}}}},
+		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
+		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
 		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}}}}},
 	} {
 		got, err := parse([]byte(c.key), c.value)
@@ -38,6 +40,8 @@ var badRecords = [][2]string{
 	{"pause/a", `null`},
 	{"pause/a", `{"v":2}`},
 	{"pause/a", `{"v":1,"since_ms":9000000000000000}`},
+	{"resumed/a", ``},
+	{"resumed/a", `{"v":1,"at_ms":-1}`},
 	{"report", `{"v":1}`},
 	{"report", `{"v":1,"member":"m","demand":{"a":-2}}`},
 }
@@ -57,6 +61,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("pause/a"), []byte(`{"v":1,"since_ms":5,"redelivery":true,"except":["a-b"]}`))
 	f.Add([]byte("report"), []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1}}`))
 	f.Add([]byte("report"), []byte(claimsReport))
+	f.Add([]byte("resumed/a"), []byte(`{"v":1,"at_ms":5}`))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		e, err := parse(key, value)
 		if err != nil {
