@@ -124,6 +124,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
 	background.Go(func() { p.targets.Run(ctx) })
 	background.Go(func() { p.targets.ShortenSegments(ctx) })
+	background.Go(func() { p.targets.WatchPrevious(ctx, p.sources) })
 	draining, drained := context.WithCancel(context.WithoutCancel(ctx)) // Outlives ctx: the last commits may need the progress topic.
 	defer drained()
 	background.Go(func() { p.progress.Run(draining) })

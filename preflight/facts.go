@@ -33,6 +33,9 @@ type Facts struct {
 	Schedules   *Schedules      // nil if schedules.topics is empty
 
 	Transactions *Transactions // nil under at-least-once delivery
+
+	Previous    []PreviousState // previous groups' pauses on which no operator has decided in this group
+	PreviousErr string
 }
 
 // Settings are the configuration values that the checks need.

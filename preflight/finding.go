@@ -75,6 +75,7 @@ const (
 	IDRollbackNames    = "rollback_names"
 	IDChangedRules     = "changed_rules"
 	IDPaused           = "paused_target"
+	IDPreviousPause    = "previous_pause"
 	IDTransactions     = "transactions"
 	IDTransactionLog   = "transaction_log"
 	IDIsolation        = "isolation_level"

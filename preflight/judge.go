@@ -28,6 +28,7 @@ func Judge(f Facts) []Finding {
 	j.deadLetters()
 	j.targets()
 	j.stateTopic()
+	j.previousPauses()
 	j.progressTopic()
 	j.statusTopic()
 	j.schedules()

@@ -84,7 +84,7 @@ groups:
           runbook_url: docs/alerts.md#delayschedulercancelsunmatched
 
       - alert: DelaySchedulerHeld
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason=~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause"}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -93,7 +93,7 @@ groups:
           runbook_url: docs/alerts.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|carry|progress"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause|carry|progress"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -98,13 +98,16 @@ func (s *Service) checkMembers(ctx context.Context, timeout time.Duration) error
 	return err
 }
 
-// Resume ends a pause.
+// Resume ends a pause. It also ends the warning about a previous group's pause of the target.
 func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
 	if err := r.validate(); err != nil {
 		return Change{}, err
 	}
 	var c Change
 	exists, err := existingTopics(ctx, s.topic.Admin)
+	if err == nil {
+		err = s.prepareResume(ctx, r.Target, exists)
+	}
 	if err == nil {
 		c, err = s.change(ctx, r, nil, exists)
 	}

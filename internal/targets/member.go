@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
 
@@ -21,11 +22,15 @@ import (
 // withholds records because it cannot write to it.
 const ReasonState = "target_state"
 
-// reasonCount is the code for more active rate-limited targets than a process can limit separately.
-const reasonCount = "limited_targets"
+const (
+	// reasonCount is the code for more active rate-limited targets than a process can limit separately.
+	reasonCount = "limited_targets"
+	// reasonPrevious is the code for a previous group's pause on which no operator has decided.
+	reasonPrevious = "previous_pause"
+)
 
 // DegradedReasons lists every reason for which a Member can report the process as degraded.
-func DegradedReasons() []string { return []string{ReasonState, reasonCount} }
+func DegradedReasons() []string { return []string{ReasonState, reasonCount, reasonPrevious} }
 
 const (
 	// pollInterval is how often a member looks for a missing state topic, and retries after a failure.
@@ -70,6 +75,9 @@ type Member struct {
 	checkpoint json.RawMessage // what the next report should carry, so that later starts need not read the whole topic
 	failure    error           // why the pauses may be out of date
 	degraded   bool            // failure makes the process degraded, because the state topic exists or is required
+
+	resumes  map[string]state.Resume   // replaced, never changed
+	previous []preflight.PreviousState // the pauses of previous groups
 }
 
 // NewMember returns a Member that connects when Run is called. The admin client must stay open until Run has
@@ -127,6 +135,9 @@ func (m *Member) follow(ctx context.Context) error {
 	}
 	err = reader.Load(ctx, apply)
 	for published := int64(-1); err == nil; err = reader.Next(ctx, apply) {
+		m.mu.Lock()
+		m.resumes = reader.Resumes() // Before the pauses, or a resumed target would look undecided for a moment.
+		m.mu.Unlock()
 		if loaded = true; applied != published {
 			published = applied
 			m.publish(maps.Clone(pauses), applied, true)
@@ -187,6 +198,9 @@ func (m *Member) publish(pauses state.Pauses, applied int64, reading bool) {
 	}
 	m.mu.Lock()
 	m.reading, m.applied, m.failure, m.degraded = reading, applied, nil, false
+	if !reading {
+		m.resumes = nil
+	}
 	m.mu.Unlock()
 	if reading {
 		m.Limiter.signal()
@@ -221,7 +235,7 @@ func (m *Member) Ready() (bool, string) {
 
 // Troubles lists why the process is degraded.
 func (m *Member) Troubles() []scheduler.Trouble {
-	troubles := m.stateTroubles()
+	troubles := append(m.stateTroubles(), m.previousTroubles()...)
 	if patterns := m.Limiter.overflowing(); patterns != nil {
 		troubles = append(troubles, scheduler.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
 			"more than %d rate-limited targets are active in this process, so further ones under %s do not get their rates: "+

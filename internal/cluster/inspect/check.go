@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -99,6 +100,8 @@ type gatherer struct {
 	states  map[string]kafka.TopicState
 	commits map[string][]ownCommit // the scheduler group's decoded commits, by source topic
 	starts  map[progress.Source]*evidence.Facts
+	pauses  state.Pauses
+	resumes map[string]state.Resume
 	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.
 	// Only "scheduler check" sets it; a running scheduler notices the same problems during its normal work.
 	full bool
@@ -151,6 +154,8 @@ func (g *gatherer) gather(ctx context.Context) error {
 		if err := g.examineStarts(ctx, g.otherGroups(ctx)); err != nil {
 			return err
 		}
+		g.otherGroups(ctx)
+		g.previousPauses(ctx)
 		if err := g.samplePlacement(ctx); err != nil {
 			return err
 		}

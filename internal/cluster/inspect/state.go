@@ -30,11 +30,30 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	g.facts.State = s
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
-	pauses, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Pauses(ctx)
+	pauses, resumes, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Decisions(ctx)
 	s.Hidden, s.Missing, s.ReadErr = errors.Is(err, state.ErrHidden), errors.Is(err, kafka.ErrUnknownTopic), ErrText(err)
-	for _, target := range slices.Sorted(maps.Keys(pauses)) {
-		s.Paused = append(s.Paused, preflight.PausedTarget{Name: target, Reason: pauses[target].Reason, Since: pauses[target].Since})
+	g.pauses, g.resumes = pauses, resumes
+	if s.Paused = pausedTargets(pauses); s.Paused != nil {
 		g.facts.Settings.Use(preflight.FeaturePause)
 	}
 	return nil
+}
+
+func pausedTargets(pauses state.Pauses) (targets []preflight.PausedTarget) {
+	for _, target := range slices.Sorted(maps.Keys(pauses)) {
+		targets = append(targets, preflight.PausedTarget{Name: target, Reason: pauses[target].Reason, Since: pauses[target].Since})
+	}
+	return targets
+}
+
+// previousPauses must run after stateTopic and otherGroups.
+func (g *gatherer) previousPauses(ctx context.Context) {
+	var groups []string
+	for _, other := range g.facts.OtherGroups.Found {
+		groups = append(groups, other.ID)
+	}
+	ctx, cancel := searchContext(ctx)
+	defer cancel()
+	previous, err := PreviousStates(ctx, g.admin, g.config, g.sources, groups...)
+	g.facts.Previous, g.facts.PreviousErr = Undecided(previous, g.pauses, g.resumes), ErrText(err)
 }

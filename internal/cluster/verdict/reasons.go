@@ -144,6 +144,10 @@ var explanations = map[string]explanation{
 		Warn, "The cluster check failed",
 		"Apply the fix in the finding, then check again.", toChecks,
 	},
+	"previous_pause": {
+		Bad, "A previous group has paused a target, and this group sends to it",
+		"Keep the pause with `scheduler targets pause`, or end it with `scheduler targets resume`. A pause does not follow a change of `group.id`, except through `scheduler offsets copy`.", toTargets,
+	},
 	"producer": {
 		Bad, "The producer has a fatal error, so nothing is sent",
 		"Fix the error and restart. Usually an ACL is missing, such as IdempotentWrite on old brokers.", toChecks,

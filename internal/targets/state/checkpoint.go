@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
@@ -98,30 +97,4 @@ func (r *Reader) Checkpoint() json.RawMessage {
 		r.offeredAt = r.Position
 	}
 	return r.offered
-}
-
-// Resume says when a target was last resumed.
-type Resume struct {
-	At time.Time
-	// Kept is the last such time that Entry.Resumed has stored. A later one is forgotten when compaction removes its tombstone.
-	Kept time.Time
-}
-
-// Resumes returns the resumes that the reader has seen, by target.
-func (r *Reader) Resumes() map[string]Resume {
-	resumes := map[string]Resume{}
-	for _, c := range r.changes {
-		if c.Pause != nil {
-			continue
-		}
-		resume := resumes[c.Target]
-		if !c.Resumed.IsZero() {
-			resume.Kept = c.Resumed
-		}
-		if at := cmp.Or(c.Resumed, time.UnixMilli(c.Timestamp).UTC()); at.After(resume.At) {
-			resume.At = at
-		}
-		resumes[c.Target] = resume
-	}
-	return resumes
 }

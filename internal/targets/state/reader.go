@@ -42,9 +42,10 @@ type Reader struct {
 	Position int64
 
 	changes      changes
-	checkpointed int64           // the offset up to which the topic's last checkpoint reaches
-	offered      json.RawMessage // the last result of Checkpoint
-	offeredAt    int64           // the Position at which it was made
+	resumes      map[string]Resume // derived from changes; nil if it is out of date
+	checkpointed int64             // the offset up to which the topic's last checkpoint reaches
+	offered      json.RawMessage   // the last result of Checkpoint
+	offeredAt    int64             // the Position at which it was made
 }
 
 // Bounds returns the topic's start and end offsets, and checks that it has one partition. The error wraps
@@ -114,6 +115,7 @@ func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
 			return
 		case e.Report == nil:
 			r.changes.add(rec, e)
+			r.resumes = nil
 		case e.Report.Checkpoint != nil:
 			below, _, _ := parseCheckpoint(e, r.id)
 			r.checkpointed = max(r.checkpointed, below)

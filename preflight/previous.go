@@ -1,0 +1,45 @@
+package preflight
+
+import "fmt"
+
+// PreviousState is the state topic of a group that may have come before the configured one.
+type PreviousState struct {
+	Group, Topic string
+	// HasCommits means that the group has commits for our sources, and is not the configured group.
+	HasCommits bool
+	Paused     []PausedTarget // the pauses that concern our targets
+	Err        string         // why the pauses are unknown
+}
+
+// Findings returns a warning for each of the pauses, or a finding that says that they are unknown.
+func (s PreviousState) Findings() (findings []Finding) {
+	if s.Err != "" {
+		return []Finding{{
+			ID: IDPreviousPause, Severity: Unknown, Subject: s.Topic,
+			Found: fmt.Sprintf("whether group %q has paused targets is unknown, and its pauses do not stop this scheduler: %s", s.Group, s.Err),
+			Do:    "run scheduler targets list with that group.id and its credentials, or grant READ on the topic",
+		}}
+	}
+	for _, p := range s.Paused {
+		keep := "scheduler targets pause " + p.Name
+		if s.HasCommits {
+			keep += ", or with both groups stopped, scheduler offsets copy --from-group " + quoted(s.Group)
+		}
+		findings = append(findings, Finding{
+			ID: IDPreviousPause, Severity: Warn, Subject: p.Name,
+			// The text leaves out the pause's reason, because it becomes a health detail, which needs no login.
+			Found: fmt.Sprintf("group %q has paused the target since %s in %s, and that pause does not stop this scheduler", s.Group, stamp(p.Since), s.Topic),
+			Do:    fmt.Sprintf("keep the pause (%s) or end it (scheduler targets resume %s)", keep, p.Name),
+		})
+	}
+	return findings
+}
+
+func (j *judge) previousPauses() {
+	if j.PreviousErr != "" {
+		j.add(IDPreviousPause, Unknown, "groups", "the search for the pauses of previous groups is incomplete: "+j.PreviousErr, "check again")
+	}
+	for _, s := range j.Previous {
+		j.findings = append(j.findings, s.Findings()...)
+	}
+}
