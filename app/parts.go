@@ -50,8 +50,9 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	cluster := setup.Cluster(c, log) // shared, so that a credential reload is logged once
 	clock := newClock(&c.Clock)
 	p.forwarder = forward.New(forward.Options{
-		MaxInFlight: int64(c.Memory.MaxInFlight), MaxLanes: c.Forward.MaxLanes, GiveUpAfter: c.Forward.GiveUpAfter,
-		Transactional: c.ExactlyOnce(),
+		MaxInFlight: int64(c.Memory.MaxInFlight), GiveUpAfter: c.Forward.GiveUpAfter, Transactional: c.ExactlyOnce(),
+		// Rate-limited targets all send in turn for a long time, so they would keep evicting each other's lanes.
+		MaxLanes: c.Forward.MaxLanes + targets.MostLimited(&c.Targets),
 	}, nil, clock.Now, clock.Boot, log, reg)
 	closers.AddFunc("forwarder", p.forwarder.Close)
 	producer, err := p.newProducer(c, cluster, closers, log, reg)

@@ -405,7 +405,8 @@ forward:
   # Range: 0s to 365d.
   give_up_after: 10m
   # max_lanes limits the number of lanes, the send queues for target topics. Records for
-  # further targets wait until a lane is idle. Each lane uses a few kilobytes.
+  # further targets wait until a lane is idle. Each lane uses a few kilobytes. The limit is raised
+  # by one for each name in targets.limits, or by 4096 if they have a pattern.
   # Range: 1 to 100000.
   max_lanes: 1000
   # compression is the codec for batches sent to targets.

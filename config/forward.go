@@ -27,7 +27,8 @@ type Forward struct {
 	// Default: 10m.
 	GiveUpAfter time.Duration `mapstructure:"give_up_after" range:"0s..365d"`
 	// MaxLanes limits the number of lanes, the send queues for target topics. Records for
-	// further targets wait until a lane is idle. Each lane uses a few kilobytes.
+	// further targets wait until a lane is idle. Each lane uses a few kilobytes. The limit is raised
+	// by one for each name in targets.limits, or by 4096 if they have a pattern.
 	// Default: 1000.
 	MaxLanes int `mapstructure:"max_lanes" range:"1..100000"`
 	// Compression is the codec for batches sent to targets.

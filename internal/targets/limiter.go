@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
@@ -72,6 +73,19 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 		l.overflow = append(l.overflow, newBucket(&l.limits[i], never))
 	}
 	return l
+}
+
+// MostLimited returns how many rate-limited targets can be active in a process at once.
+func MostLimited(targets *config.Targets) (n int) {
+	for _, limit := range targets.Limits {
+		for _, pattern := range limit.Topics {
+			if !delay.ValidTopic(pattern) {
+				return maxBuckets
+			}
+			n++
+		}
+	}
+	return min(n, maxBuckets)
 }
 
 var _ scheduler.Pauser = (*Limiter)(nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/targets/state"
 )
@@ -106,4 +107,11 @@ func TestTargetsBeyondTheLimitSlowNoOthers(t *testing.T) {
 	}
 	s.run(warmUp)
 	require.GreaterOrEqual(t, s.measure(4*time.Second), 3*maxBuckets)
+}
+
+func TestPatternCanMatchAsManyTargetsAsAProcessLimits(t *testing.T) {
+	most := func(topics ...string) int {
+		return MostLimited(&config.Targets{Limits: []config.TargetLimit{{Topics: topics}}})
+	}
+	require.Equal(t, []int{0, 2, maxBuckets}, []int{most(), most("a", "b"), most("a", "b-*")})
 }
