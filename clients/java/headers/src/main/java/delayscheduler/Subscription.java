@@ -6,6 +6,7 @@ import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -20,6 +21,10 @@ public final class Subscription {
     public static final String NON_RETRYABLE = "NON_RETRYABLE";
     /** The dead-letter reason for a key or value that cannot be decoded. */
     public static final String DESERIALIZE_FAILED = "DESERIALIZE_FAILED";
+    /** The default name of the retry topic. */
+    public static final String RETRY_TOPIC = "{topic}-retry";
+    /** The default name of the dead-letter topic. */
+    public static final String DEAD_LETTER_TOPIC = "{topic}-dlq";
 
     /** Headers of an earlier failure, and requests that the scheduler would act on again. */
     private static final Set<String> REPLACED = Set.of(
@@ -33,11 +38,20 @@ public final class Subscription {
     private static final int MAX_POINTER_HEADERS = 4096;
 
     private final String group;
+    private final String retryTopic;
+    private final String deadLetterTopic;
     private final Map<String, String> businessTopics = new LinkedHashMap<>();
 
     /** Throws IllegalArgumentException if the group or a topic cannot be part of a topic name. */
     public Subscription(Collection<String> topics, String group) {
+        this(topics, group, RETRY_TOPIC, DEAD_LETTER_TOPIC);
+    }
+
+    /** Also names the retry and dead-letter topics. In these names, "{topic}" stands for the business topic. */
+    public Subscription(Collection<String> topics, String group, String retryTopic, String deadLetterTopic) {
         this.group = Checks.name("group", group);
+        this.retryTopic = Objects.requireNonNull(retryTopic, "retryTopic");
+        this.deadLetterTopic = Objects.requireNonNull(deadLetterTopic, "deadLetterTopic");
         Checks.require(!topics.isEmpty(), "the subscription has no topic: name at least one");
         for (String topic : topics) {
             businessTopics.put(Checks.topic(topic), topic);
@@ -47,7 +61,13 @@ public final class Subscription {
             Checks.require(!topics.contains(redelivery(topic)), "the topic " + redelivery(topic) + " is added for you: remove it");
         }
         for (String topic : writes()) {
-            Checks.require(!topics.contains(topic), "the topic " + topic + " receives this consumer's failures: do not subscribe to it");
+            Checks.require(!businessTopics.containsKey(Checks.topic(topic)),
+                    "the topic " + topic + " receives this consumer's failures: do not subscribe to it");
+        }
+        for (String topic : topics) {
+            String dead = named(deadLetterTopic, topic);
+            Checks.require(topics.stream().noneMatch(other -> named(retryTopic, other).equals(dead)),
+                    "the topic " + dead + " would get both retries and dead letters: give them different names");
         }
     }
 
@@ -58,7 +78,13 @@ public final class Subscription {
 
     /** Returns the retry and dead-letter topics. */
     public List<String> writes() {
-        return businessTopics.values().stream().distinct().flatMap(topic -> Stream.of(topic + "-retry", topic + "-dlq")).toList();
+        return businessTopics.values().stream()
+                .flatMap(topic -> Stream.of(named(retryTopic, topic), named(deadLetterTopic, topic))).distinct().toList();
+    }
+
+    /** Says whether a topic is one of this group's redelivery topics. */
+    public boolean isRedelivery(String topic) {
+        return !businessTopics.getOrDefault(topic, topic).equals(topic);
     }
 
     /** Returns the business topic for one of {@link #reads()}. */
@@ -104,6 +130,10 @@ public final class Subscription {
         return bytes == null ? 0 : bytes.length;
     }
 
+    private static String named(String pattern, String topic) {
+        return pattern.replace("{topic}", topic);
+    }
+
     private String redelivery(String topic) {
         return topic + "-" + group + "-redelivery";
     }
@@ -138,7 +168,8 @@ public final class Subscription {
         if (!business.equals(EventHeaders.text(headers, "original-topic"))) {
             EventHeaders.add(headers, "target-topic", redelivery(business));
         }
-        return new ProducerRecord<>(business + (reason == null ? "-retry" : "-dlq"), null, record.key(), record.value(), headers);
+        String topic = named(reason == null ? retryTopic : deadLetterTopic, business);
+        return new ProducerRecord<>(topic, null, record.key(), record.value(), headers);
     }
 
     private static void addReason(Headers headers, String reason, String detail, Failure failure) {

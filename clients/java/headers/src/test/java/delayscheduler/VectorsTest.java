@@ -95,6 +95,19 @@ class VectorsTest {
         return refused("bad_subscription", v -> new Subscription(texts(v.get("topics")), text(v.get("group"))));
     }
 
+    @Test
+    void namedFailureTopics() {
+        Subscription named = new Subscription(List.of("a", "b"), "billing", "{topic}.retries", "dead");
+        assertEquals(List.of("a.retries", "dead", "b.retries"), named.writes());
+        var record = new ConsumerRecord<byte[], byte[]>("b-billing-redelivery", 0, 0, null, null);
+        Failure failure = Failure.of(new IllegalStateException());
+        assertEquals("b.retries", named.retry(record, failure).topic());
+        assertEquals("dead", named.pointer(record, failure, Subscription.NON_RETRYABLE).topic());
+        for (String retry : List.of("", "{topic}", "{topic}-billing-redelivery", "{group}-retry", "dead")) {
+            assertThrows(IllegalArgumentException.class, () -> new Subscription(List.of("a"), "billing", retry, "dead"), retry);
+        }
+    }
+
     @TestFactory
     Stream<DynamicTest> handled() {
         return each("handled", v ->

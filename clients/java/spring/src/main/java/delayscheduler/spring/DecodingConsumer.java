@@ -5,6 +5,8 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.kafka.clients.consumer.Consumer;
@@ -27,6 +29,7 @@ final class DecodingConsumer implements InvocationHandler {
     private final Deserializer<Object> keys;
     private final Deserializer<Object> values;
     private final PollBudget budget;
+    private final OffsetGuard guard;
 
     private DecodingConsumer(Consumer<Object, Object> raw, Subscription subscription,
             Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget) {
@@ -35,6 +38,7 @@ final class DecodingConsumer implements InvocationHandler {
         this.keys = keys;
         this.values = values;
         this.budget = budget;
+        this.guard = new OffsetGuard(raw, subscription);
     }
 
     @SuppressWarnings("unchecked")
@@ -54,6 +58,15 @@ final class DecodingConsumer implements InvocationHandler {
         if ("subscribe".equals(name) && args[args.length - 1] instanceof ConsumerRebalanceListener listener) {
             args[args.length - 1] = new RedeliveryStart(raw, subscription, listener);
         }
+        if ("poll".equals(name) && Polled.current().rereading() != null) {
+            return Polled.group(Polled.current().rereading().stream().map(this::decode).toList());
+        }
+        if ("poll".equals(name) && Polled.current().takeRepeatIsDue()) {
+            args[0] = Duration.ZERO;
+        }
+        if (!guard.allows(name, args)) {
+            return null;
+        }
         try {
             Object result = method.invoke(raw, args);
             return "poll".equals(name) ? decode((ConsumerRecords<byte[], byte[]>) result) : result;
@@ -70,14 +83,18 @@ final class DecodingConsumer implements InvocationHandler {
 
     private ConsumerRecords<?, ?> decode(ConsumerRecords<byte[], byte[]> records) {
         Polled polled = Polled.current();
-        polled.restart(budget);
-        // The container polls while it is paused on a record that is deferred or not yet republished, and that record must be kept.
+        polled.restart(raw, budget);
+        // The container polls while it is paused on a record that is waiting or not yet republished, and that record must be kept.
         if (records.isEmpty()) {
             return records;
         }
         polled.clear();
         List<ConsumerRecord<?, ?>> decoded = new ArrayList<>(records.count());
-        records.forEach(record -> decoded.add(decode(polled.add(record))));
+        for (ConsumerRecord<byte[], byte[]> record : records) {
+            Delivery delivery = new Delivery(record, subscription.isRedelivery(record.topic()));
+            polled.add(delivery);
+            decoded.add(decode(delivery));
+        }
         return Polled.group(decoded);
     }
 
@@ -89,8 +106,8 @@ final class DecodingConsumer implements InvocationHandler {
         record.headers().forEach(header -> headers.add(header.key(), header.value() == null ? null : header.value().clone()));
         Throwable error;
         try {
-            Object key = record.key() == null ? null : keys.deserialize(topic, headers, record.key().clone());
-            Object value = record.value() == null ? null : values.deserialize(topic, headers, record.value().clone());
+            Object key = record.key() == null ? null : keys.deserialize(topic, headers, ByteBuffer.wrap(record.key().clone()));
+            Object value = record.value() == null ? null : values.deserialize(topic, headers, ByteBuffer.wrap(record.value().clone()));
             ConsumerRecord<Object, Object> decoded = copy(record, key, value, headers);
             error = Classifier.recordedError(decoded, key == null, value == null);
             if (error == null) {

@@ -18,10 +18,16 @@ import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
 final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
     private final ConsumerFactory<Object, Object> original;
     private final Subscription subscription;
+    private volatile Runnable check = () -> { };
 
     DecodingConsumerFactory(ConsumerFactory<Object, Object> original, Subscription subscription) {
         this.original = original;
         this.subscription = subscription;
+    }
+
+    /** Sets a check that runs whenever the container starts a consumer. */
+    void beforeEachConsumer(Runnable check) {
+        this.check = check;
     }
 
     /** Returns the factory's settings with a listener's overrides. */
@@ -36,6 +42,7 @@ final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
 
     @Override
     public Consumer<Object, Object> createConsumer(String group, String clientIdPrefix, String clientIdSuffix, Properties overrides) {
+        check.run();
         Map<String, Object> settings = settings(overrides);
         settings.put(ConsumerConfig.GROUP_ID_CONFIG, group);
         // Replays and exactly-once retries are written in transactions, which may abort.
@@ -45,7 +52,7 @@ final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
         Deserializer<Object> values = deserializer(original.getValueDeserializer(), settings, false);
 
         var raw = new DefaultKafkaConsumerFactory<Object, Object>(settings, bytes(), bytes());
-        raw.setBeanName("scheduledRetry");
+        raw.setBeanName((String) field("beanName")); // It is a tag of the consumer's metrics.
         original.getListeners().forEach(raw::addListener);
         Consumer<Object, Object> consumer = DecodingConsumer.wrap(raw.createConsumer(group, clientIdPrefix, clientIdSuffix),
                 subscription, keys, values, new PollBudget(settings, System::nanoTime));
@@ -64,16 +71,16 @@ final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
     private Deserializer<Object> deserializer(Deserializer<Object> given, Map<String, Object> settings, boolean isKey) {
         String name = isKey ? ConsumerConfig.KEY_DESERIALIZER_CLASS_CONFIG : ConsumerConfig.VALUE_DESERIALIZER_CLASS_CONFIG;
         Deserializer<Object> deserializer = given != null ? given : Clients.instantiate(settings, name, Deserializer.class);
-        if (given == null || configuresDeserializers()) {
+        if (given == null || Boolean.TRUE.equals(field("configureDeserializers"))) {
             deserializer.configure(settings, isKey);
         }
         return deserializer;
     }
 
-    /** Spring has a setter for this, but no getter. */
-    private boolean configuresDeserializers() {
+    /** Reads a property of the application's factory for which Spring has a setter, but no getter. */
+    private Object field(String name) {
         Object target = AopProxyUtils.getSingletonTarget(original);
-        return Boolean.TRUE.equals(new DirectFieldAccessor(target == null ? original : target).getPropertyValue("configureDeserializers"));
+        return new DirectFieldAccessor(target == null ? original : target).getPropertyValue(name);
     }
 
     @Override

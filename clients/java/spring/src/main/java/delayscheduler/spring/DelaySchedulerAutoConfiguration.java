@@ -11,7 +11,7 @@ import org.springframework.kafka.config.KafkaListenerConfigUtils;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.ProducerFactory;
 
-/** Enables {@link ScheduledRetry} and provides the {@link DelayTemplate}. */
+/** Enables {@link ScheduledRetry} and provides the {@link DelayTemplate} and {@link BusinessTopics}. */
 @AutoConfiguration(afterName = {
     "org.springframework.boot.autoconfigure.kafka.KafkaAutoConfiguration",
     "org.springframework.boot.kafka.autoconfigure.KafkaAutoConfiguration"})
@@ -31,6 +31,11 @@ public class DelaySchedulerAutoConfiguration {
             }
             registry.setBeanClassName(RetryRegistry.class.getName());
         };
+    }
+
+    @Bean
+    static BusinessTopics delaySchedulerBusinessTopics() {
+        return new BusinessTopics();
     }
 
     /** It is lazy, so that an application that sends nothing needs no working serializers. */

@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import delayscheduler.Failure;
 import delayscheduler.Subscription;
+import java.util.List;
 import java.util.concurrent.Future;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.Producer;
@@ -12,6 +13,11 @@ import org.apache.kafka.common.errors.RecordTooLargeException;
 
 /** The write of one failed record to its retry or dead-letter topic, which may take several tries. */
 final class FailedWrite {
+    private static final String TOO_LARGE = "RECORD_TOO_LARGE";
+    private static final String REFUSED = "TARGET_REFUSED";
+    /** Every reason that the starter gives a dead letter. */
+    static final List<String> REASONS = List.of(Subscription.NON_RETRYABLE, Subscription.DESERIALIZE_FAILED, TOO_LARGE, REFUSED);
+
     private final ConsumerRecord<byte[], byte[]> original;
     private Failure failure;
     private String reason;
@@ -47,7 +53,7 @@ final class FailedWrite {
             return true;
         }
         if (reason == null && (large || error instanceof InvalidRecordException)) {
-            reason = large ? "RECORD_TOO_LARGE" : "TARGET_REFUSED";
+            reason = large ? TOO_LARGE : REFUSED;
             failure = new Failure(failure.type(), topic + " does not take it; it failed with: " + failure.message(),
                     failure.stack(), failure.time());
             return true;
@@ -57,6 +63,11 @@ final class FailedWrite {
             return true;
         }
         return false;
+    }
+
+    /** Returns the dead-letter reason, or null for a retry. */
+    String reason() {
+        return reason;
     }
 
     /** Names the record, the topic and the error's class. It leaves out the error's message, which may quote the payload. */

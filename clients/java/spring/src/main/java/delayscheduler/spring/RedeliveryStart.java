@@ -23,7 +23,7 @@ record RedeliveryStart(Consumer<?, ?> consumer, Subscription subscription, Consu
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
         Set<TopicPartition> redelivery = new HashSet<>(partitions);
-        redelivery.removeIf(partition -> subscription.businessTopic(partition.topic()).equals(partition.topic()));
+        redelivery.removeIf(partition -> !subscription.isRedelivery(partition.topic()));
         boolean woken = false;
         while (!redelivery.isEmpty()) {
             try {

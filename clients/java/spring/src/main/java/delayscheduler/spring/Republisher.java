@@ -21,11 +21,13 @@ final class Republisher {
 
     private final Subscription subscription;
     private final Supplier<Map<String, Object>> settings;
+    private final FailureCounters counters;
     private Producer<byte[], byte[]> producer; // guarded by this
 
-    Republisher(Subscription subscription, Supplier<Map<String, Object>> settings) {
+    Republisher(Subscription subscription, Supplier<Map<String, Object>> settings, FailureCounters counters) {
         this.subscription = subscription;
         this.settings = settings;
+        this.counters = counters;
     }
 
     /** Returns the time, by System.nanoTime, until which the writes of one batch may wait. */
@@ -41,7 +43,7 @@ final class Republisher {
                     return false;
                 }
             }
-            return true;
+            return delivery.isDone();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return false;
@@ -55,11 +57,9 @@ final class Republisher {
         try {
             used = producer();
             write.send(subscription, used).get(deadline - System.nanoTime(), TimeUnit.NANOSECONDS);
-            delivery.finish();
-            LOG.warn("republished the failed record " + write);
-            return true;
         } catch (TimeoutException e) {
             LOG.warn("the write of the failed record " + write + " is not yet acknowledged; the consumer waits");
+            return false;
         } catch (ExecutionException | RuntimeException e) {
             Throwable error = e instanceof ExecutionException ? e.getCause() : e;
             if (write.rejected(error)) {
@@ -71,8 +71,13 @@ final class Republisher {
                 discard(used); // After some errors, a producer rejects every record.
             }
             Thread.sleep(BACKOFF.toMillis());
+            return false;
         }
-        return false;
+        delivery.finish();
+        counters.count(subscription.businessTopic(delivery.original().topic()), write.reason());
+        Throwable error = delivery.verdict().error();
+        LOG.warn(LOG.isDebugEnabled() ? error : RedactedError.of(error), "republished the failed record " + write);
+        return true;
     }
 
     private synchronized Producer<byte[], byte[]> producer() {

@@ -1,5 +1,6 @@
 package delayscheduler.spring;
 
+import delayscheduler.Subscription;
 import java.lang.annotation.Documented;
 import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
@@ -24,4 +25,16 @@ public @interface ScheduledRetry {
 
     /** The pause between those attempts, in milliseconds. It blocks the consumer. */
     long quickPauseMs() default 300;
+
+    /** The topic for retries. "{topic}" stands for the business topic, and "${...}" for a property. */
+    String retryTopic() default Subscription.RETRY_TOPIC;
+
+    /** The topic for dead letters, named in the same way. */
+    String deadLetterTopic() default Subscription.DEAD_LETTER_TOPIC;
+
+    /**
+     * Whether the RECEIVED_TOPIC header of a retry names the business topic instead of the redelivery topic. Its partition and
+     * offset, and every ConsumerRecord, keep the real position: see {@link BusinessTopics}.
+     */
+    boolean businessTopicHeader() default false;
 }

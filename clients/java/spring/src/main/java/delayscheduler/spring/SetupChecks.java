@@ -13,6 +13,7 @@ import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.env.Environment;
 import org.springframework.kafka.annotation.RetryableTopic;
 import org.springframework.kafka.config.ConcurrentKafkaListenerContainerFactory;
 import org.springframework.kafka.config.KafkaListenerContainerFactory;
@@ -58,9 +59,7 @@ final class SetupChecks {
         refuseIf(endpoint.getTopics().isEmpty(),
                 "a topicPattern or topicPartitions has no redelivery topic: list the names in @KafkaListener(topics)");
         Class<?> type = AopUtils.getTargetClass(endpoint.getBean());
-        List<Method> methods = endpoint instanceof MultiMethodKafkaListenerEndpoint<?, ?> multi
-                ? multi.getMethods() : List.of(endpoint.getMethod());
-        methods.forEach(method -> method(AopUtils.getMostSpecificMethod(method, type), type));
+        methods(endpoint).forEach(method -> method(method, type));
         if (!(factory instanceof ConcurrentKafkaListenerContainerFactory<?, ?> concurrent)) {
             throw new Refusal("the container factory is a " + factory.getClass().getName()
                     + ": use a ConcurrentKafkaListenerContainerFactory, and exclude the topics from any RetryTopicConfiguration");
@@ -68,6 +67,14 @@ final class SetupChecks {
         Object consumers = concurrent.getConsumerFactory();
         refuseIf(consumers == null || AopUtils.getTargetClass(consumers) != DefaultKafkaConsumerFactory.class,
                 "the original bytes cannot be read through a custom consumer factory: use a DefaultKafkaConsumerFactory");
+    }
+
+    /** Returns the listener's method, or the handlers of a class-level listener. */
+    static List<Method> methods(MethodKafkaListenerEndpoint<?, ?> endpoint) {
+        Class<?> type = AopUtils.getTargetClass(endpoint.getBean());
+        List<Method> methods = endpoint instanceof MultiMethodKafkaListenerEndpoint<?, ?> multi
+                ? multi.getMethods() : List.of(endpoint.getMethod());
+        return methods.stream().map(method -> AopUtils.getMostSpecificMethod(method, type)).toList();
     }
 
     private static void method(Method method, Class<?> type) {
@@ -94,11 +101,25 @@ final class SetupChecks {
         throw new Refusal("the listener has no group: set @KafkaListener(groupId) or spring.kafka.consumer.group-id");
     }
 
-    static Subscription subscription(MethodKafkaListenerEndpoint<?, ?> endpoint, String group) {
+    static Subscription subscription(
+            MethodKafkaListenerEndpoint<?, ?> endpoint, String group, ScheduledRetry retry, Environment properties) {
         try {
-            return new Subscription(endpoint.getTopics(), group);
+            return new Subscription(endpoint.getTopics(), group, properties.resolveRequiredPlaceholders(retry.retryTopic()),
+                    properties.resolveRequiredPlaceholders(retry.deadLetterTopic()));
         } catch (IllegalArgumentException e) {
             throw new Refusal(e.getMessage());
+        }
+    }
+
+    /** Refuses failure topics that a {@code @RetryableTopic} listener in this application reads as its own. */
+    static void failureTopics(Subscription subscription, MessageListenerContainer other) {
+        String[] topics = other.getContainerProperties().getTopics();
+        if (other.getMainListenerId() == null || topics == null) {
+            return;
+        }
+        for (String topic : topics) {
+            refuseIf(subscription.writes().contains(topic), "@RetryableTopic in the group " + other.getGroupId() + " also uses " + topic
+                    + ", so each would get the other's failures: set retryTopic or deadLetterTopic to another name");
         }
     }
 

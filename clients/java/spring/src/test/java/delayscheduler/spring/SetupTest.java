@@ -7,26 +7,40 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.lang.reflect.Method;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerInterceptor;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.Test;
+import org.springframework.context.ApplicationContextException;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.annotation.EnableKafka;
 import org.springframework.kafka.annotation.KafkaHandler;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.annotation.RetryableTopic;
 import org.springframework.kafka.config.ConcurrentKafkaListenerContainerFactory;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.CommonErrorHandler;
 import org.springframework.kafka.listener.ConcurrentMessageListenerContainer;
 import org.springframework.kafka.listener.ContainerProperties.AckMode;
+import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.support.Acknowledgment;
+import org.springframework.kafka.support.KafkaHeaders;
 import org.springframework.kafka.transaction.KafkaTransactionManager;
+import org.springframework.messaging.handler.annotation.Header;
+import org.springframework.scheduling.TaskScheduler;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ReflectionUtils;
 
 /** Starts application contexts without a broker. test/clients has the tests that need one. */
 class SetupTest {
@@ -94,6 +108,51 @@ class SetupTest {
         void on(String value) { }
     }
 
+    static class Named {
+        @ScheduledRetry(retryTopic = "{topic}-${stage:scheduled}", deadLetterTopic = "{topic}-scheduled")
+        @KafkaListener(topics = "payments", groupId = "billing")
+        void on(String value) { }
+    }
+
+    static class BesideRetryableTopic {
+        @Bean
+        KafkaTemplate<Object, Object> defaultRetryTopicKafkaTemplate() {
+            return new KafkaTemplate<>(new DefaultKafkaProducerFactory<>(Map.of()));
+        }
+
+        @Bean
+        static TaskScheduler scheduler() {
+            return new ThreadPoolTaskScheduler();
+        }
+
+        @ScheduledRetry
+        @KafkaListener(topics = "payments", groupId = "billing")
+        void billing(String value) { }
+
+        @RetryableTopic(autoCreateTopics = "false", autoStartDltHandler = "false")
+        @KafkaListener(topics = "payments", groupId = "receipts")
+        void receipts(String value) { }
+    }
+
+    static class Warned {
+        @ScheduledRetry
+        void header(String value, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) { }
+
+        @ScheduledRetry(businessTopicHeader = true)
+        void option(String value, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) { }
+
+        @ScheduledRetry
+        void records(List<ConsumerRecord<String, String>> records) { }
+
+        @ScheduledRetry
+        void values(List<String> values) { }
+
+        @ScheduledRetry
+        Object result(String value) {
+            return value;
+        }
+    }
+
     interface Typed extends ConsumerInterceptor<String, String> { }
 
     @Test
@@ -135,6 +194,30 @@ class SetupTest {
     }
 
     @Test
+    void unsafeTopicNamesAreRefused() {
+        refused(Named.class, "payments-scheduled would get both retries and dead letters", factory -> { });
+        refused(BesideRetryableTopic.class, "also uses payments-retry", factory -> { });
+    }
+
+    @Test
+    void uncertainSetupsGetWarnings() {
+        assertTrue(warnings("header", 1, null).contains("businessTopicHeader = true"));
+        assertTrue(warnings("records", 2, null).contains("BusinessTopics.of"));
+        assertTrue(warnings("result", 1, null).contains("declare the result's type"));
+        assertTrue(warnings("values", 1, new DefaultErrorHandler()).contains("DefaultErrorHandler does not apply"));
+        assertEquals("", warnings("option", 2, null) + warnings("records", 1, null) + warnings("values", 2, null));
+    }
+
+    @Test
+    void hookReplacedAfterStartupIsRefused() {
+        try (var context = start(Plain.class, factory -> { })) {
+            container(context, "retried").setRecordInterceptor((record, consumer) -> record);
+            String message = assertThrows(IllegalStateException.class, container(context, "retried")::start).getMessage();
+            assertTrue(message.contains("in a ContainerCustomizer"), message);
+        }
+    }
+
+    @Test
     void templateRefusesKafkaTransaction() {
         var producers = new DefaultKafkaProducerFactory<>(Map.of(), new StringSerializer(), new StringSerializer());
         DelayTemplate delays = new DelayTemplate(producers);
@@ -157,8 +240,14 @@ class SetupTest {
         assertNull(settings.get("group.id"));
     }
 
+    private static String warnings(String name, int topics, CommonErrorHandler replaced) {
+        Method method = ReflectionUtils.findMethod(Warned.class, name, (Class<?>[]) null);
+        return String.join("\n", SetupWarnings.of(List.of(method), topics, method.getAnnotation(ScheduledRetry.class), replaced));
+    }
+
     private static void refused(Class<?> listener, String fix, Consumer<ConcurrentKafkaListenerContainerFactory<Object, Object>> change) {
-        String message = assertThrows(IllegalStateException.class, () -> start(listener, change).close()).getMessage();
+        Throwable error = assertThrows(RuntimeException.class, () -> start(listener, change).close());
+        String message = (error instanceof ApplicationContextException ? error.getCause() : error).getMessage();
         assertTrue(message.contains(listener.getName()) && message.contains(fix), message);
     }
 

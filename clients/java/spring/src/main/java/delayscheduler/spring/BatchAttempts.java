@@ -1,0 +1,173 @@
+package delayscheduler.spring;
+
+import delayscheduler.Failure;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.springframework.kafka.listener.BatchInterceptor;
+import org.springframework.kafka.listener.BatchListenerFailedException;
+
+/**
+ * Follows the calls of a batch listener, as the container's outermost interceptor and advice. After a failure, it has the container
+ * call the listener with parts of the batch, so each call passes the application's interceptor, filter, advice and observation.
+ *
+ * @param next the application's interceptor
+ * @param transactional whether a transaction encloses the whole listener
+ */
+record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, boolean transactional)
+        implements BatchInterceptor<Object, Object>, MethodInterceptor {
+    @Override
+    public ConsumerRecords<Object, Object> intercept(ConsumerRecords<Object, Object> records, Consumer<Object, Object> consumer) {
+        Polled polled = Polled.current();
+        boolean whole = polled.batchCall() == null;
+        if (whole) {
+            List<ConsumerRecord<Object, Object>> all = Polled.list(records);
+            if (!all.stream().map(polled::get).allMatch(delivery -> delivery.isOpen() && !delivery.isIsolated())) {
+                all.forEach(Polled::removeContainerHeaders);
+                throw new UnfinishedRecordsException();
+            }
+            polled.batchCall(new BatchCall(all));
+        }
+        BatchCall call = polled.batchCall();
+        List<ConsumerRecord<Object, Object>> given = polled.beginCall(call.chosen(), consumer);
+        ConsumerRecords<Object, Object> kept = given.isEmpty() ? null : next.intercept(whole ? records : Polled.group(given), consumer);
+        if (kept == null) {
+            call.pass(List.of());
+            succeed(call);
+        }
+        return kept;
+    }
+
+    @Override
+    @SuppressWarnings("unchecked")
+    public Object invoke(MethodInvocation invocation) throws Throwable {
+        BatchCall call = "onMessage".equals(invocation.getMethod().getName()) ? Polled.current().batchCall() : null;
+        if (call == null) {
+            return invocation.proceed();
+        }
+        var records = (Iterable<ConsumerRecord<Object, Object>>) invocation.getArguments()[0];
+        call.pass(records instanceof List<ConsumerRecord<Object, Object>> list ? list : Polled.list(records));
+        Object result = invocation.proceed();
+        succeed(call);
+        if (call.deliveries().stream().anyMatch(Delivery::isFailed)) {
+            throw new UnfinishedRecordsException();
+        }
+        return result;
+    }
+
+    /** Applies an error that the container has passed to its error handler. Returns false if it is not that of a record. */
+    boolean settle(Exception error) {
+        BatchCall call = Polled.current().batchCall();
+        if (call == null) {
+            return isSignal(error);
+        }
+        fail(call, error);
+        return true;
+    }
+
+    /** Has the container call the listener until each record is done or failed, or a poll is due. */
+    void resume(List<ConsumerRecord<Object, Object>> records, Runnable listener, boolean called) {
+        Polled polled = Polled.current();
+        records.stream().map(polled::get).filter(Delivery::isOpen).forEach(Delivery::await);
+        boolean mayCall = !called || polled.budget().allowsCallAfter(Duration.ZERO); // Each poll makes progress.
+        for (var part = nextPart(records); mayCall && !part.isEmpty(); part = nextPart(records)) {
+            polled.batchCall(new BatchCall(part));
+            try {
+                listener.run();
+            } catch (RuntimeException e) {
+                settle(e);
+            }
+            mayCall = polled.budget().allowsCallAfter(Duration.ZERO);
+        }
+    }
+
+    /** Returns the first waiting record if it is isolated, and otherwise the waiting records before the first that is. */
+    private static List<ConsumerRecord<Object, Object>> nextPart(List<ConsumerRecord<Object, Object>> records) {
+        List<ConsumerRecord<Object, Object>> part = new ArrayList<>();
+        for (ConsumerRecord<Object, Object> record : records) {
+            Delivery delivery = Polled.current().get(record);
+            if (delivery.isWaiting() && delivery.isIsolated()) {
+                return part.isEmpty() ? List.of(record) : part;
+            }
+            if (delivery.isWaiting()) {
+                part.add(record);
+            }
+        }
+        return part;
+    }
+
+    private void succeed(BatchCall call) {
+        end(call).stream().filter(Delivery::isOpen).forEach(outcomes::succeeded);
+    }
+
+    private void fail(BatchCall call, Exception error) {
+        List<Delivery> given = end(call);
+        BatchListenerFailedException naming = BatchCall.naming(error);
+        boolean alone = given.stream().distinct().count() == 1;
+        int index = alone ? 0 : call.failedIndex(naming);
+        boolean earlierAreDone = index > 0 && !Transactions.rolledBack(call, naming, transactional);
+        // An interceptor may have made several records of one, which is done only if all of them are.
+        Set<Delivery> undone = new HashSet<>(earlierAreDone ? given.subList(index, given.size()) : given);
+        for (Delivery delivery : given.stream().distinct().filter(Delivery::isOpen).toList()) {
+            if (!undone.contains(delivery)) {
+                outcomes.succeeded(delivery);
+            } else if (index < 0) {
+                delivery.isolate();
+                delivery.doubt(error);
+            } else if (delivery == given.get(index)) {
+                delivery.isolate();
+                outcomes.failed(delivery, error);
+            } else {
+                delivery.doubt(error);
+            }
+        }
+    }
+
+    /** Ends a call, and settles the records that the listener did not get. Returns the others. */
+    private List<Delivery> end(BatchCall call) {
+        Polled.current().batchCall(null);
+        call.failUnconverted();
+        List<Delivery> given = call.given();
+        if (given == null) {
+            return call.deliveries();
+        }
+        Set<Delivery> reached = new HashSet<>(given);
+        call.deliveries().stream().filter(delivery -> delivery.isOpen() && !reached.contains(delivery)).forEach(outcomes::skipped);
+        return given;
+    }
+
+    static boolean isSignal(Exception error) {
+        return Failure.causes(error).stream().anyMatch(UnfinishedRecordsException.class::isInstance);
+    }
+
+    @Override
+    public void success(ConsumerRecords<Object, Object> records, Consumer<Object, Object> consumer) {
+        next.success(records, consumer);
+    }
+
+    @Override
+    public void failure(ConsumerRecords<Object, Object> records, Exception error, Consumer<Object, Object> consumer) {
+        if (isSignal(error)) { // The listener has returned normally.
+            next.success(records, consumer);
+        } else {
+            next.failure(records, error, consumer);
+        }
+    }
+
+    @Override
+    public void setupThreadState(Consumer<?, ?> consumer) {
+        next.setupThreadState(consumer);
+    }
+
+    @Override
+    public void clearThreadState(Consumer<?, ?> consumer) {
+        next.clearThreadState(consumer);
+    }
+}
