@@ -11,6 +11,7 @@ import org.aopalliance.intercept.MethodInvocation;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.springframework.core.log.LogAccessor;
 import org.springframework.kafka.listener.BatchInterceptor;
 import org.springframework.kafka.listener.BatchListenerFailedException;
 
@@ -23,6 +24,8 @@ import org.springframework.kafka.listener.BatchListenerFailedException;
  */
 record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, boolean transactional)
         implements BatchInterceptor<Object, Object>, MethodInterceptor {
+    private static final LogAccessor LOG = new LogAccessor(BatchAttempts.class);
+
     @Override
     public ConsumerRecords<Object, Object> intercept(ConsumerRecords<Object, Object> records, Consumer<Object, Object> consumer) {
         Polled polled = Polled.current();
@@ -112,6 +115,9 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         BatchListenerFailedException naming = BatchCall.naming(error);
         boolean alone = given.stream().distinct().count() == 1;
         int index = alone ? 0 : call.failedIndex(naming);
+        if (index < 0) {
+            LOG.warn(RedactedError.forLog(error, LOG), "a batch of " + given.size() + " records failed; each is tried alone");
+        }
         boolean earlierAreDone = index > 0 && !Transactions.rolledBack(call, naming, transactional);
         // An interceptor may have made several records of one, which is done only if all of them are.
         Set<Delivery> undone = new HashSet<>(earlierAreDone ? given.subList(index, given.size()) : given);
@@ -143,7 +149,7 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         return given;
     }
 
-    static boolean isSignal(Exception error) {
+    private static boolean isSignal(Exception error) {
         return Failure.causes(error).stream().anyMatch(UnfinishedRecordsException.class::isInstance);
     }
 

@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import delayscheduler.Failure;
 import java.util.List;
+import org.springframework.core.log.LogAccessor;
 
 /** An error's classes and stack frames for the log, without its messages, which may quote the payload. */
 final class RedactedError extends Throwable {
@@ -12,7 +13,11 @@ final class RedactedError extends Throwable {
         setStackTrace(error.getStackTrace());
     }
 
-    static Throwable of(Throwable error) {
+    /** Returns the error itself if the log is at the level DEBUG. */
+    static Throwable forLog(Throwable error, LogAccessor log) {
+        if (log.isDebugEnabled()) {
+            return error;
+        }
         List<Throwable> causes = Failure.causes(error);
         Throwable redacted = null;
         for (int i = causes.size() - 1; i >= 0; i--) {

@@ -75,8 +75,7 @@ final class Republisher {
         }
         delivery.finish();
         counters.count(subscription.businessTopic(delivery.original().topic()), write.reason());
-        Throwable error = delivery.verdict().error();
-        LOG.warn(LOG.isDebugEnabled() ? error : RedactedError.of(error), "republished the failed record " + write);
+        LOG.warn(RedactedError.forLog(delivery.verdict().error(), LOG), "republished the failed record " + write);
         return true;
     }
 

@@ -82,11 +82,12 @@ record RepublishingErrorHandler(RecordAttempts records, BatchAttempts batches, R
         }
     }
 
-    /** The container calls this only after the commit of a finished batch failed. */
+    /** The container calls this only after a commit failed: its own after a finished batch, or that of an interceptor. */
     @Override
     public void handleBatch(
             Exception error, ConsumerRecords<?, ?> batch, Consumer<?, ?> consumer, MessageListenerContainer container, Runnable listener) {
         LOG.error(error, AFTER_SUCCESS);
+        batches.settle(error);
     }
 
     @Override
