@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,11 +29,30 @@ func TestAPIOfJavaHasNoIncompatibleChange(t *testing.T) {
 
 	is := current.compileJava(t, classpath)
 	for _, release := range needReleases(t, since("0.3.0")) {
-		_, err := output("", "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(japicmp, "libs", "*"), "japicmp.JApiCmp",
+		args := []string{
+			"-XX:TieredStopAtLevel=1", "-cp", filepath.Join(japicmp, "libs", "*"), "japicmp.JApiCmp",
 			"--old", release.compileJava(t, classpath), "--old-classpath", classpath, "--new", is, "--new-classpath", classpath,
-			"--only-modified", "--error-on-binary-incompatibility", "--error-on-source-incompatibility")
+			"--only-modified", "--error-on-binary-incompatibility", "--error-on-source-incompatibility",
+		}
+		if added := addedOptionalAttributes(t, release); len(added) > 0 {
+			args = append(args, "--exclude", strings.Join(added, ";"))
+		}
+		_, err := output("", "java", args...)
 		require.NoError(t, err, "since %s", release.name)
 	}
+}
+
+// addedOptionalAttributes lists the attributes with a default that @ScheduledRetry has gained since a release.
+// They break no caller, but japicmp takes them for new abstract methods.
+func addedOptionalAttributes(t *testing.T, release version) []string {
+	t.Helper()
+	const (
+		source = "clients/java/spring/src/main/java/delayscheduler/spring/ScheduledRetry.java"
+		prefix = "delayscheduler.spring.ScheduledRetry#"
+	)
+	released := submatches(`(\w+\(\))`, release.file(t, source), prefix)
+	optional := submatches(`(\w+\(\)) default `, current.file(t, source), prefix)
+	return slices.DeleteFunc(optional, func(attribute string) bool { return slices.Contains(released, attribute) })
 }
 
 // javaSources lists the source files of the header library and the starter, relative to the version's directory.
