@@ -39,7 +39,10 @@ func pythonExample(t *testing.T, name string) snippet {
 }
 
 func TestPythonGuideMatchesExampleFiles(t *testing.T) {
-	want := []snippet{pythonExample(t, "orders.py"), pythonExample(t, "reports.py"), pythonExample(t, "receipts.py")}
+	var want []snippet
+	for _, name := range []string{"orders.py", "reports.py", "receipts.py", "reminders.py"} {
+		want = append(want, pythonExample(t, name))
+	}
 	require.Equal(t, want, blocks(t, pythonGuide))
 }
 
@@ -80,8 +83,13 @@ func (w workers) start(t *testing.T, group string, env ...string) (*testproc.Pro
 	}
 }
 
-func (w workers) committed(t *testing.T, group string) (n int64) {
-	for _, c := range testkafka.Committed(t, w, group, w.topic) {
+func (w workers) committed(t *testing.T, group string) int64 {
+	return committedRecords(t, w, group, w.topic)
+}
+
+// committedRecords returns the sum of a group's offsets in a topic.
+func committedRecords(t *testing.T, e testkafka.Endpoint, group, topic string) (n int64) {
+	for _, c := range testkafka.Committed(t, e, group, topic) {
 		n += c.Offset
 	}
 	return n

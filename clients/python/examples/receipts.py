@@ -10,7 +10,7 @@ def send_receipt(payment: Record[str, int]) -> None:  # example: the key selects
 
 
 RetryConsumer(
-    {"bootstrap.servers": "localhost:9092", "group.id": "receipts"},
+    {"bootstrap.servers": "localhost:9092", "group.id": "receipts", "auto.offset.reset": "earliest"},
     ["payments"],
     key_deserializer=lambda data, _: data.decode(),
     value_deserializer=lambda data, _: int(data),

@@ -1,5 +1,6 @@
 """Stand-ins for librdkafka's clients and for the clock. test/clients runs the package against real brokers."""
 
+import asyncio
 import time
 
 import confluent_kafka
@@ -20,6 +21,10 @@ class Kafka:
     def sleep(self, seconds):
         self.now += seconds
 
+    def monotonic(self):
+        self.now += 1e-6  # multiprocessing waits for the clock to pass its deadlines.
+        return self.now
+
     def add(self, *values, topic="payments", partition=0, headers=None):
         for value in values:
             offset = sum(isinstance(m, Message) and m.partition() == partition for m in self.script)
@@ -27,6 +32,14 @@ class Kafka:
 
     def revoke(self, partition=0):
         self.on_revoke(FakeConsumer(self), [TopicPartition("payments", partition)])
+
+    def lose(self, partition=0):
+        self.on_lost(FakeConsumer(self), [TopicPartition("payments", partition)])
+
+    def run_async(self, consumer, handler, size=None):
+        self.stop = consumer.stop
+        asyncio.run(consumer.run_async(handler) if size is None else consumer.run_batches_async(handler, size=size))
+        assert self.closed
 
     def run(self, consumer, handler, size=None):
         self.stop = consumer.stop
@@ -61,8 +74,11 @@ class FakeConsumer:
     def __init__(self, kafka):
         self.kafka = kafka
 
-    def subscribe(self, topics, on_revoke, on_lost):
-        self.kafka.topics, self.kafka.on_revoke = topics, on_revoke
+    def subscribe(self, topics, on_assign, on_revoke, on_lost):
+        self.kafka.topics = topics
+        self.kafka.on_assign = on_assign
+        self.kafka.on_revoke = on_revoke
+        self.kafka.on_lost = on_lost
 
     def poll(self, timeout):
         script = self.kafka.script
@@ -97,6 +113,6 @@ def kafka(monkeypatch):
     monkeypatch.setattr(confluent_kafka, "Producer", lambda _: FakeProducer(kafka))
     monkeypatch.setattr(confluent_kafka, "Consumer", lambda _: FakeConsumer(kafka))
     monkeypatch.setattr(time, "time", lambda: kafka.now)
-    monkeypatch.setattr(time, "monotonic", lambda: kafka.now)
+    monkeypatch.setattr(time, "monotonic", kafka.monotonic)
     monkeypatch.setattr(time, "sleep", kafka.sleep)
     return kafka

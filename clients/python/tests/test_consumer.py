@@ -1,6 +1,8 @@
+import json
+
 import httpx
 import pytest
-from confluent_kafka import KafkaError
+from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
 from confluent_kafka.schema_registry.error import SchemaRegistryError
 
 from delay_scheduler import BatchError, PermanentError, RetryConsumer
@@ -146,12 +148,67 @@ def test_too_large_becomes_pointer(kafka):
     assert dict(kafka.written[0]["headers"])["dlq-pointer"] == b"payments/0/0"
 
 
-@pytest.mark.filterwarnings("ignore:coroutine")
-def test_async_handler_is_refused(kafka):
-    async def handle(_):
-        pass
+def test_stack_trace_is_logged(kafka, caplog):
+    caplog.set_level("DEBUG", "delay_scheduler")
+    kafka.add(b"refused")
+    kafka.run(consumer(), Handler())
+    assert 'raise PermanentError from KeyError("card")' in caplog.text
 
+
+def test_each_attempt_gets_a_fresh_payload(kafka):
+    charged = []
+
+    def charge(records):
+        records[0].value["cents"] += 50
+        charged.append(records.pop().value["cents"])
+        raise TimeoutError
+
+    kafka.add(b'{"cents": 1000}')
+    kafka.run(consumer(value_deserializer=lambda data, _: json.loads(data)), charge, size=10)
+    assert charged == [1050, 1050]
+    assert kafka.outcomes() == [(b'{"cents": 1000}', RETRY, None)]
+
+
+@pytest.mark.parametrize("learns_by", ["lose", "revoke"])
+def test_call_that_outlasts_max_poll_interval_writes_no_retry(kafka, caplog, learns_by):
+    def handle(record):
+        calls.append(record.offset)
+        kafka.sleep(301)
+        again = Message("payments", 0, 0, b"key", b"a", timestamp=(1, 1))
+        kafka.script += [getattr(kafka, learns_by), again]
+        raise PermanentError
+
+    calls = []
     kafka.add(b"a")
-    with pytest.raises(TypeError, match="async"):
+    with pytest.raises(KafkaException, match=r"payments/0/0 took 301.0 s.* max.poll.interval.ms=300000"):
         kafka.run(consumer(), handle)
+    assert (calls, kafka.written, kafka.stored) == ([0, 0], [], {})
+    assert "max.poll.interval.ms=300000" in caplog.text
+
+
+def test_slow_calls_on_different_records_do_not_stop_the_consumer(kafka):
+    kafka.add(b"a", b"b", b"c")
+    kafka.run(consumer(), lambda _: kafka.sleep(301))
+    assert kafka.stored == {0: 3}
+
+
+def test_rebalance_callbacks(kafka):
+    def note(name):
+        return lambda partitions: events.append((name, partitions, dict(kafka.stored), len(kafka.written)))
+
+    events = []
+    payments = [TopicPartition("payments", 0)]
+    config = {"group.id": "billing", "auto.offset.reset": "earliest"}
+    kafka.script.append(lambda: kafka.on_assign(None, payments))
+    kafka.add(b"refused")
+    kafka.script += [kafka.revoke, kafka.lose]
+    kafka.run(RetryConsumer(config, ["payments"], on_assign=note("assign"), on_revoke=note("revoke")), Handler())
+    assert events == [("assign", payments, {}, 0), ("revoke", payments, {0: 1}, 1), ("revoke", payments, {0: 1}, 1)]
+
+
+def test_failing_rebalance_callback_stops_the_consumer(kafka):
+    kafka.script.append(kafka.lose)
+    kafka.add(b"a")
+    with pytest.raises(ZeroDivisionError):
+        kafka.run(consumer(on_revoke=pytest.fail, on_lost=lambda _: 1 / 0), pytest.fail)
     assert (kafka.stored, kafka.closed) == ({}, True)

@@ -1,3 +1,5 @@
+import asyncio
+import json
 from datetime import datetime, timedelta
 
 import pytest
@@ -35,7 +37,10 @@ def test_serializer_gets_target(kafka):
         (lambda p: p.put_schedule(Schedule("a", "b", cron="@daily", zone="Berlin")), "IANA"),
         (lambda p: p.put_schedule(Schedule("a", "b", cron="@daily", headers={"origin-time": "1"})), "use start"),
         (lambda _: DelayProducer({"acks": 1}), "can lose"),
-        (lambda _: RetryConsumer({"group.id": "g", "auto.offset.reset": "latest"}, ["a"]), "skip retries"),
+        (lambda _: RetryConsumer({"group.id": "g", "auto.offset.reset": "error"}, ["a"]), "set 'earliest' or"),
+        (lambda _: RetryConsumer({"group.id": "g"}, ["a"], value_deserializer=json.loads), r"takes \(data, context"),
+        (lambda _: RetryConsumer({"group.id": "g"}, ["a"], on_assign=lambda consumer, partitions: 0), r"\(partitions"),
+        (lambda _: DelayProducer({}, value_serializer=asyncio.sleep), "use AsyncDelayProducer"),
         (lambda _: RetryConsumer({"group.id": "g"}, "payments"), "pass a list"),
         (lambda _: RetryConsumer({"group.id": "g"}, ["a", "a-dlq"]), "which this consumer reads"),
     ],

@@ -1,5 +1,6 @@
 """Delayed records, retries and dead letters for confluent-kafka, through the Delay Scheduler."""
 
+from ._async_producer import AsyncDelayProducer
 from ._consumer import RetryConsumer
 from ._errors import BatchError, PermanentError, TemporaryError, UndecodableError
 from ._headers import new_event_headers
@@ -8,6 +9,7 @@ from ._record import Record
 from ._schedule import Schedule
 
 __all__ = [
+    "AsyncDelayProducer",
     "BatchError",
     "DelayProducer",
     "PermanentError",

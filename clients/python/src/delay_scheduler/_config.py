@@ -24,7 +24,12 @@ _CONSUMER_ONLY = (
     "partition.assignment.",
     "queued.",
     "session.",
+    "topic.auto.offset.",
 )
+_RESETS = {
+    **dict.fromkeys(("earliest", "smallest", "beginning"), "earliest"),
+    **dict.fromkeys(("latest", "largest", "end"), "latest"),
+}
 
 
 def for_producer(config: Config) -> dict[str, Any]:
@@ -40,24 +45,41 @@ def for_failures(consumer_config: Config, overrides: Config) -> dict[str, Any]:
     shared = {key: value for key, value in consumer_config.items() if not key.startswith(_CONSUMER_ONLY)}
     if "transactional.id" in {**shared, **overrides}:
         raise ValueError("failed records are not written in transactions: remove transactional.id")
+    if "stats_cb" not in overrides:  # The consumer's callback expects a consumer's reports.
+        shared.pop("statistics.interval.ms", None)
     # Only the broker knows a topic's size limit, and a record may have met it only because it was compressed.
     sizes = {"message.max.bytes": 100 << 20, "compression.type": "gzip"}
     # The broker rejects a whole batch, so one oversized record would take its neighbours with it.
     return for_producer({**shared, **sizes, **overrides, "batch.num.messages": 1})
 
 
+def offset_reset(config: Config) -> str | None:
+    """Return "earliest" or "latest", or None if the application has not chosen."""
+    older = config.get("topic.auto.offset.reset", config.get("default.topic.config", {}).get("auto.offset.reset"))
+    reset = config.get("auto.offset.reset", older)
+    if reset is not None and str(reset).lower() not in _RESETS:
+        raise ValueError(f"auto.offset.reset={reset} would leave a partition unread: set 'earliest' or 'latest'")
+    return None if reset is None else _RESETS[str(reset).lower()]
+
+
+def assigns_incrementally(config: Config) -> bool:
+    strategy = str(config.get("partition.assignment.strategy", ""))
+    return str(config.get("group.protocol", "")).lower() == "consumer" or "cooperative" in strategy
+
+
+def max_poll_interval(config: Config) -> float:
+    """Return the longest time between two polls, in seconds."""
+    return int(config.get("max.poll.interval.ms", 300_000)) / 1000
+
+
 def for_consumer(config: Config) -> dict[str, Any]:
-    reset = config.get("auto.offset.reset", "earliest")
-    if reset not in ("earliest", "smallest", "beginning"):
-        raise ValueError(
-            f"auto.offset.reset={reset} would skip retries in a redelivery partition that has no commit yet: "
-            "remove it, and set the group's offsets if it must skip old records"
-        )
     defaults = {
-        "auto.offset.reset": "earliest",
         "isolation.level": "read_committed",
         "auto.commit.interval.ms": 1000,
         "topic.metadata.refresh.interval.ms": 30_000,  # finds a redelivery topic that is created later
     }
     # librdkafka commits only the offsets that the loop has stored: periodically, at a rebalance and on close.
-    return {**defaults, **config, "enable.auto.commit": True, "enable.auto.offset.store": False}
+    commits = {"enable.auto.commit": True, "enable.auto.offset.store": False}
+    # StartPositions applies the application's reset, to business topics only.
+    own = {key: value for key, value in config.items() if key != "topic.auto.offset.reset"}
+    return {**defaults, **own, **commits, "auto.offset.reset": "earliest"}

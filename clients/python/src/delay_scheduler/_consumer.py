@@ -1,32 +1,45 @@
 """The consumer loop: handle, retry in place, write to the retry or dead-letter topic, commit."""
 
+import asyncio
 import contextlib
 import dataclasses
-import inspect
 import logging
-import signal
-import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import timedelta
 from typing import Any, Generic
 
 import confluent_kafka
+from confluent_kafka import TopicPartition
 from confluent_kafka.serialization import MessageField, SerializationContext
 
-from ._config import Config, for_consumer, for_failures
+from ._calls import (
+    Calls,
+    UnfinishedError,
+    UnusableError,
+    check_callable,
+    check_not_async,
+    check_not_generator,
+    in_thread,
+    warn_if_loop_runs,
+)
+from ._config import Config, for_consumer, for_failures, max_poll_interval
 from ._errors import BatchError, deserializer_reason, handler_reason
 from ._failure import Failure, redelivery_topic
 from ._headers import check_name, duration_ms
 from ._outbox import Outbox, Write
 from ._quick import QuickRetries
-from ._reader import Reader, Task
+from ._reader import Reader, Rebalance, Task
 from ._record import K, Record, V
+from ._signals import on_signals
+from ._start import StartPositions
 
 log = logging.getLogger("delay_scheduler")
 
 # The loop returns to poll after about this many seconds of decoding or of waiting for acknowledgements.
 _TURN = 1.0
+
+OnRebalance = Callable[[list[TopicPartition]], object]
 
 
 def _raw(data: bytes | None, _: SerializationContext) -> Any:
@@ -41,7 +54,10 @@ class RetryConsumer(Generic[K, V]):
     config is for confluent_kafka.Consumer, and needs group.id. The producer of failed records uses it too, with
     producer_config on top. Errors of the types in permanent are dead-lettered at once. quick_attempts counts the
     attempts in place, including the first. drain_timeout is how long a stop or a rebalance waits for Kafka to
-    acknowledge failed records; after that they stay uncommitted.
+    acknowledge failed records; after that they stay uncommitted. A stop waits as long for a coroutine or a future.
+
+    on_assign, on_revoke and on_lost get the partitions, including those of redelivery topics. They never run during
+    a handler call. Without on_lost, on_revoke also gets the partitions that another member may already own.
     """
 
     def __init__(
@@ -49,8 +65,10 @@ class RetryConsumer(Generic[K, V]):
         config: Config,
         topics: Sequence[str],
         *,
-        key_deserializer: Callable[[Any, SerializationContext], K] = _raw,
-        value_deserializer: Callable[[Any, SerializationContext], V] = _raw,
+        key_deserializer: Callable[[Any, SerializationContext], Awaitable[K]]
+        | Callable[[Any, SerializationContext], K] = _raw,
+        value_deserializer: Callable[[Any, SerializationContext], Awaitable[V]]
+        | Callable[[Any, SerializationContext], V] = _raw,
         permanent: Sequence[type[Exception]] = (),
         quick_attempts: int = 2,
         quick_pause: timedelta = timedelta(milliseconds=300),
@@ -58,6 +76,9 @@ class RetryConsumer(Generic[K, V]):
         dead_letter_topic: str = "{topic}-dlq",
         drain_timeout: timedelta = timedelta(seconds=10),
         producer_config: Config | None = None,
+        on_assign: OnRebalance | None = None,
+        on_revoke: OnRebalance | None = None,
+        on_lost: OnRebalance | None = None,
     ) -> None:
         self._group = check_name("group.id", config.get("group.id", ""))
         if isinstance(topics, str) or not topics:
@@ -75,8 +96,16 @@ class RetryConsumer(Generic[K, V]):
             raise ValueError(f"failed records go to {min(loop)!r}, which this consumer reads: remove it from topics")
         self._consumer_config = for_consumer(config)
         self._producer_config = for_failures(config, producer_config or {})
-        self._key_deserializer = key_deserializer
-        self._value_deserializer = value_deserializer
+        self._start = StartPositions(config, list(topics), self._is_stopping)
+        self._max_poll = max_poll_interval(config)
+        self._deserializers = {"key_deserializer": key_deserializer, "value_deserializer": value_deserializer}
+        for name, deserializer in self._deserializers.items():
+            check_callable(name, deserializer, "data", "context")
+        callbacks = {"on_assign": on_assign, "on_revoke": on_revoke, "on_lost": on_lost or on_revoke}
+        self._callbacks = {name: callback for name, callback in callbacks.items() if callback is not None}
+        for name, callback in self._callbacks.items():
+            check_callable(name, callback, "partitions")
+            check_not_generator(name, callback)
         self._permanent = tuple(permanent)
         if not all(isinstance(kind, type) and issubclass(kind, Exception) for kind in self._permanent):
             raise TypeError(f"permanent is {permanent!r}: pass exception classes, such as [ValueError]")
@@ -86,7 +115,11 @@ class RetryConsumer(Generic[K, V]):
         self._started = False
 
     def run(self, handler: Callable[[Record[K, V]], object]) -> None:
-        """Call handler for each record, until stop, SIGTERM or SIGINT. An exception fails the record."""
+        """Call handler for each record, until stop, SIGTERM or SIGINT. An exception fails the record.
+
+        If the handler returns a future, or a list of them, their results count.
+        """
+        self._check_blocking(handler, "record")
         self.run_batches(lambda records: handler(records[0]), size=1)
 
     def run_batches(self, handler: Callable[[list[Record[K, V]]], object], *, size: int = 100) -> None:
@@ -95,24 +128,71 @@ class RetryConsumer(Generic[K, V]):
         Raise BatchError to say which records failed. After any other exception, each record is tried again in a
         batch of its own, so that one bad record does not fail the others.
         """
+        self._check_blocking(handler, "records")
+        self._begin(size, None)
+        warn_if_loop_runs()
+        with on_signals(self.stop):
+            self._consume(handler, size)
+
+    async def run_async(self, handler: Callable[[Record[K, V]], Awaitable[object]]) -> None:
+        """Like run, but handler and the rebalance callbacks run on this event loop, which Kafka never blocks.
+
+        It handles no signal. At stop, or when its task is cancelled, it waits for the current call and commits.
+        """
+        _check_handler(handler, "record")
+        await self.run_batches_async(lambda records: handler(records[0]), size=1)
+
+    async def run_batches_async(
+        self, handler: Callable[[list[Record[K, V]]], Awaitable[object]], *, size: int = 100
+    ) -> None:
+        """Like run_async, with the batches of run_batches."""
+        _check_handler(handler, "records")
+        self._begin(size, asyncio.get_running_loop())
+        await in_thread(lambda: self._consume(handler, size), self.stop)
+
+    def stop(self) -> None:
+        """Make run commit and return after the current handler call. Any thread or signal handler may call this."""
+        self._stopping = True
+
+    def _is_stopping(self) -> bool:
+        return self._stopping
+
+    def _check_blocking(self, handler: object, argument: str) -> None:
+        _check_handler(handler, argument)
+        for name, function in {"the handler": handler, **self._deserializers, **self._callbacks}.items():
+            check_not_async(name, function)
+
+    def _begin(self, size: int, loop: asyncio.AbstractEventLoop | None) -> None:
         if size < 1:
             raise ValueError(f"the batch size {size} is below 1: pass the most records that a call may get")
         if self._started:
             raise RuntimeError("this consumer has been run already: create one for each thread and each run")
         self._started = True
+        self._calls = Calls(loop, self._is_stopping, self._drain_timeout, self._max_poll)
+
+    def _consume(self, handler: Callable[[list[Record[K, V]]], object], size: int) -> None:
         self._outbox = Outbox(confluent_kafka.Producer(self._producer_config))
-        self._reader = Reader(confluent_kafka.Consumer(self._consumer_config), self._outbox, self._reads, self._drain)
-        with _on_signals(self.stop), contextlib.closing(self._reader):
+        kafka = confluent_kafka.Consumer(self._consumer_config)
+        rebalance = Rebalance(self._start.assigned, self._drain, self._notify)
+        self._reader = Reader(kafka, self._outbox, self._reads, rebalance, self._max_poll)
+        with contextlib.closing(self._reader):
             while not self._stopping:
                 self._reader.poll(size)
                 if not self._outbox.writes:
-                    self._attempt(handler, size)
+                    try:
+                        self._attempt(handler, size)
+                    except UnfinishedError as error:
+                        log.warning("%s: its records stay uncommitted", error)
+                    self._reader.check_interval()
                 self._outbox.wait(_TURN)
                 self._reader.store()
 
-    def stop(self) -> None:
-        """Make run commit and return after the current handler call. Any thread or signal handler may call this."""
-        self._stopping = True
+    def _notify(self, name: str, partitions: list[TopicPartition]) -> None:
+        if callback := self._callbacks.get(name):
+            try:
+                self._calls.call(name, callback, partitions)
+            except UnfinishedError as error:
+                log.warning("%s", error)
 
     def _attempt(self, handler: Callable[[list[Record[K, V]]], object], size: int) -> None:
         batch: dict[Record[K, V], Task] = {}
@@ -122,6 +202,8 @@ class RetryConsumer(Generic[K, V]):
             task.attempts += 1
             try:
                 batch[self._decode(task)] = task
+            except (UnfinishedError, UnusableError):
+                raise
             except Exception as error:
                 failed.append(self._note(task, error, deserializer_reason(error)))
             if task.alone or time.monotonic() > deadline:
@@ -141,7 +223,9 @@ class RetryConsumer(Generic[K, V]):
         """Call the handler, and add its failures to failed. Return whether the records must be tried one by one."""
         errors: dict[Record[K, V], Exception] = {}
         try:
-            result = handler(list(batch))
+            self._calls.call("the handler", handler, list(batch))
+        except (UnfinishedError, UnusableError):
+            raise
         except Exception as error:
             if isinstance(error, BatchError) and error.failures.keys() <= batch.keys():
                 errors = error.failures
@@ -151,9 +235,6 @@ class RetryConsumer(Generic[K, V]):
                 for task in batch.values():
                     self._note(task, error, None).alone = True
                 return True
-        else:
-            if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
-                raise TypeError("the handler returned before doing its work: pass a function without async or yield")
         for record, task in batch.items():
             if record in errors:
                 failed.append(self._note(task, errors[record], handler_reason(errors[record], self._permanent)))
@@ -166,12 +247,17 @@ class RetryConsumer(Generic[K, V]):
         if task.unreadable:
             raise task.unreadable
         raw: Record[Any, Any] = task.raw
-        # A schema's subject is named after the business topic, also for a retry.
-        key = self._key_deserializer(raw.key, SerializationContext(raw.topic, MessageField.KEY, [*raw.headers]))
-        value = self._value_deserializer(raw.value, SerializationContext(raw.topic, MessageField.VALUE, [*raw.headers]))
+        key = self._deserialize("key_deserializer", raw.key, MessageField.KEY, raw)
+        value = self._deserialize("value_deserializer", raw.value, MessageField.VALUE, raw)
         return dataclasses.replace(raw, key=key, value=value)
 
+    def _deserialize(self, name: str, data: bytes | None, field: MessageField, raw: Record) -> Any:
+        # A schema's subject is named after the business topic, also for a retry.
+        context = SerializationContext(raw.topic, field, [*raw.headers])
+        return self._calls.decoded(name, self._deserializers[name](data, context))
+
     def _note(self, task: Task, error: Exception, reason: str | None) -> Task:
+        log.debug("attempt %d at %s failed", task.attempts, task.position, exc_info=error)
         task.failure = Failure.of(error, self._group, int(time.time() * 1000), reason)
         return task
 
@@ -180,8 +266,7 @@ class RetryConsumer(Generic[K, V]):
             task.write = Write(task.raw, failure, *self._writes[task.raw.topic])
             self._outbox.writes.append(task.write)
             level = logging.WARNING if failure.reason else logging.INFO
-            position = f"{task.raw.read_from}/{task.raw.partition}/{task.raw.offset}"
-            log.log(level, "%s failed with %s, and goes to %s", position, failure.error_class, task.write.topic)
+            log.log(level, "%s failed with %s, and goes to %s", task.position, failure.error_class, task.write.topic)
 
     def _drain(self) -> None:
         # A record that waits for its retry in place would keep the finished ones behind it from being committed.
@@ -194,24 +279,6 @@ class RetryConsumer(Generic[K, V]):
             log.warning("%d failed records are not acknowledged, and stay uncommitted", len(self._outbox.writes))
 
 
-@contextlib.contextmanager
-def _on_signals(stop: Callable[[], None]) -> Iterator[None]:
-    """Call stop at the first SIGTERM or SIGINT, unless the application handles it. A second one ends the process."""
-    previous: dict[int, Any] = {}
-
-    def restore() -> None:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
-
-    def on_signal(*_: object) -> None:
-        restore()
-        stop()
-
-    if threading.current_thread() is threading.main_thread():
-        for number in (signal.SIGTERM, signal.SIGINT):
-            if signal.getsignal(number) in (signal.SIG_DFL, signal.default_int_handler):
-                previous[number] = signal.signal(number, on_signal)
-    try:
-        yield
-    finally:
-        restore()
+def _check_handler(handler: object, argument: str) -> None:
+    check_callable("the handler", handler, argument)
+    check_not_generator("the handler", handler)

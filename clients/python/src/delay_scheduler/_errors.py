@@ -1,9 +1,22 @@
 """The errors that a handler raises, and how errors are classified."""
 
 from collections.abc import Iterator, Mapping
+from concurrent.futures import CancelledError
 from typing import Any
 
+from confluent_kafka import KafkaError
+
 from ._record import Record
+
+# Waiting does not fix these. After a batch that it cannot read, librdkafka would go on with the next.
+_STOPPING_ERRORS = (
+    KafkaError._FATAL,
+    KafkaError._BAD_COMPRESSION,
+    KafkaError._BAD_MSG,
+    KafkaError._NOT_IMPLEMENTED,
+    KafkaError.GROUP_AUTHORIZATION_FAILED,
+    KafkaError.TOPIC_AUTHORIZATION_FAILED,
+)
 
 
 class TemporaryError(Exception):
@@ -26,13 +39,22 @@ class BatchError(Exception):
         self.failures = dict(failures)
 
 
+def stops_consumer(error: KafkaError) -> bool:
+    return error.fatal() or error.code() in _STOPPING_ERRORS
+
+
 def handler_reason(error: Exception, permanent: tuple[type[Exception], ...]) -> str | None:
     """Return the dead-letter reason for a handler's error, or None if the record is retried."""
     if isinstance(error, TemporaryError):
         return None
     if isinstance(error, UndecodableError):
         return "DESERIALIZE_FAILED"
-    return "NON_RETRYABLE" if isinstance(error, (PermanentError, *permanent)) else None
+    if isinstance(error, (PermanentError, *permanent)):
+        return "NON_RETRYABLE"
+    if isinstance(error, ExceptionGroup):  # asyncio.TaskGroup wraps even a single error.
+        reasons = [handler_reason(part, permanent) for part in error.exceptions]
+        return reasons[0] if all(reasons) else None
+    return None
 
 
 def deserializer_reason(error: Exception) -> str | None:
@@ -40,7 +62,7 @@ def deserializer_reason(error: Exception) -> str | None:
     for cause in _causes(error):
         if isinstance(cause, PermanentError):
             break
-        if isinstance(cause, TemporaryError | OSError | MemoryError) or _is_registry_outage(cause):
+        if isinstance(cause, TemporaryError | OSError | MemoryError | CancelledError) or _is_registry_outage(cause):
             return None
     return "DESERIALIZE_FAILED"
 

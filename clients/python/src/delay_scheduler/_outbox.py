@@ -9,6 +9,7 @@ from functools import partial
 from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
 from ._failure import Failure, cut
+from ._process import ForkGuard
 from ._record import Record
 
 log = logging.getLogger("delay_scheduler")
@@ -59,10 +60,13 @@ class Outbox:
 
     def __init__(self, producer: Producer) -> None:
         self._producer = producer
+        self._guard = ForkGuard(producer)
         self.writes: list[Write] = []
 
     def wait(self, seconds: float) -> None:
         """Send what may be sent, until everything is acknowledged or the time is over."""
+        if not self.writes:
+            self._producer.poll(0)  # Statistics, logs and errors are queued until a poll.
         deadline = time.monotonic() + seconds
         while self.writes and (now := time.monotonic()) < deadline:
             for write in self.writes:

@@ -7,24 +7,17 @@ from dataclasses import dataclass
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
+from ._errors import stops_consumer
 from ._failure import Failure
 from ._headers import normalize
 from ._outbox import Outbox, Write
+from ._process import ForkGuard
 from ._record import Record
 
 log = logging.getLogger("delay_scheduler")
 
 _IDLE_POLL = 0.2  # seconds
 _BUSY_POLL_INTERVAL = 1.0  # seconds
-# Waiting does not fix these. After a batch that it cannot read, librdkafka would go on with the next.
-_STOPPING_ERRORS = (
-    KafkaError._FATAL,
-    KafkaError._BAD_COMPRESSION,
-    KafkaError._BAD_MSG,
-    KafkaError._NOT_IMPLEMENTED,
-    KafkaError.GROUP_AUTHORIZATION_FAILED,
-    KafkaError.TOPIC_AUTHORIZATION_FAILED,
-)
 
 
 @dataclass(eq=False)
@@ -44,18 +37,37 @@ class Task:
     def partition(self) -> tuple[str, int]:
         return self.raw.read_from, self.raw.partition
 
+    @property
+    def position(self) -> str:
+        return f"{self.raw.read_from}/{self.raw.partition}/{self.raw.offset}"
+
+
+@dataclass(frozen=True)
+class Rebalance:
+    """What the reader calls during a rebalance."""
+
+    position: Callable[[Consumer, list[TopicPartition]], None]  # chooses where assigned partitions start
+    drain: Callable[[], None]  # finishes what it can before partitions are revoked
+    notify: Callable[[str, list[TopicPartition]], None]  # calls the application's callback of that name
+
 
 class Reader:
-    def __init__(self, kafka: Consumer, outbox: Outbox, reads: Mapping[str, str], drain: Callable[[], None]) -> None:
-        """reads maps each topic to its business topic. drain finishes what it can before partitions are revoked."""
+    def __init__(
+        self, kafka: Consumer, outbox: Outbox, reads: Mapping[str, str], rebalance: Rebalance, max_poll: float
+    ) -> None:
+        """reads maps each topic to its business topic. max_poll is max.poll.interval.ms in seconds."""
         self._kafka = kafka
+        self._guard = ForkGuard(kafka)
         self._outbox = outbox
         self._reads = reads
-        self._drain = drain
+        self._rebalance = rebalance
+        self._max_poll = max_poll
         self._tasks: list[Task] = []
         self._paused: set[tuple[str, int]] = set()
         self._polled = 0.0
-        kafka.subscribe(list(reads), on_revoke=self._revoked, on_lost=self._forget)
+        self._overdue = False  # the current poll comes after max_poll
+        self._too_slow: dict[tuple[str, int], int] = {}  # the first offset of each partition's last overdue attempt
+        kafka.subscribe(list(reads), on_assign=self._assigned, on_revoke=self._revoked, on_lost=self._lost)
 
     def waiting(self) -> list[Task]:
         """Return the records that need an attempt, in order."""
@@ -75,9 +87,34 @@ class Reader:
             while len(self._tasks) < size and self._poll(timeout):
                 timeout = 0
         elif time.monotonic() - self._polled >= _BUSY_POLL_INTERVAL:
-            while task := self._poll(0):
-                self._kafka.pause([TopicPartition(*task.partition)])
-                self._paused.add(task.partition)
+            self._poll_paused()
+
+    def check_interval(self) -> None:
+        """After an attempt that outlasted max.poll.interval.ms, drop the records that the group will hand out again.
+
+        Raise if the same record did so before, because it would never be committed.
+        """
+        elapsed = time.monotonic() - self._polled
+        if elapsed <= self._max_poll:
+            return
+        attempted = [task for task in self._tasks if task.attempts]
+        firsts = {task.partition: task.raw.offset for task in reversed(attempted)}
+        repeated = firsts.items() & self._too_slow.items()
+        self._too_slow |= firsts
+        self._overdue = True
+        try:
+            self._poll_paused()
+        finally:
+            self._overdue = False
+        positions = ", ".join(f"{topic}/{partition}/{offset}" for (topic, partition), offset in sorted(firsts.items()))
+        problem = (
+            f"handling {positions or 'records'} took {elapsed:.1f} s, which is more than "
+            f"max.poll.interval.ms={self._max_poll * 1000:.0f}"
+        )
+        fix = "raise that setting, or make the handler faster or its batches smaller"
+        if repeated:
+            raise KafkaException(KafkaError(KafkaError._MAX_POLL_EXCEEDED, f"{problem}, for the second time: {fix}"))
+        log.error("%s, so the group may handle it again: %s", problem, fix)
 
     def store(self) -> None:
         unfinished: list[Task] = []
@@ -98,22 +135,35 @@ class Reader:
                     raise
 
     def close(self) -> None:
+        if self._guard.inherited:  # A process that a handler forked is exiting.
+            return
         try:
-            self._drain()
+            self._rebalance.drain()
         finally:
-            self._forget(self._kafka, [TopicPartition(*task.partition) for task in self._tasks])
+            self._forget([TopicPartition(*task.partition) for task in self._tasks])
             self._kafka.close()
 
-    def _poll(self, timeout: float) -> Task | None:
-        message = self._kafka.poll(timeout)
-        self._polled = time.monotonic()
-        if message is None:
-            return None
-        if (error := message.error()) is not None:
-            if error.fatal() or error.code() in _STOPPING_ERRORS:
+    def _poll_paused(self) -> None:
+        while task := self._poll(0):
+            self._kafka.pause([TopicPartition(*task.partition)])
+            self._paused.add(task.partition)
+
+    def _next_message(self, timeout: float) -> Message | None:
+        # An error may be followed by the rebalance that it causes, so only an empty queue ends this.
+        while True:
+            message = self._kafka.poll(timeout)
+            self._polled = time.monotonic()
+            if message is None or (error := message.error()) is None:
+                return message
+            if stops_consumer(error):
                 raise KafkaException(error)
             if error.code() != KafkaError._PARTITION_EOF:
                 log.warning("cannot read: %s", error.str())
+            timeout = 0
+
+    def _poll(self, timeout: float) -> Task | None:
+        message = self._next_message(timeout)
+        if message is None:
             return None
         headers, unreadable = [], None
         try:
@@ -128,11 +178,23 @@ class Reader:
         self._tasks.append(Task(message, raw, unreadable))
         return self._tasks[-1]
 
-    def _revoked(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
-        self._drain()
-        self._forget(kafka, partitions)
+    def _assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
+        self._rebalance.position(kafka, partitions)
+        self._rebalance.notify("on_assign", partitions)
 
-    def _forget(self, _: Consumer, partitions: list[TopicPartition]) -> None:
+    def _revoked(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
+        if self._overdue:  # The rebalance began during the attempt, and has gone on without this member.
+            self._lost(kafka, partitions)
+            return
+        self._rebalance.drain()
+        self._forget(partitions)
+        self._rebalance.notify("on_revoke", partitions)
+
+    def _lost(self, _: Consumer, partitions: list[TopicPartition]) -> None:
+        self._forget(partitions)
+        self._rebalance.notify("on_lost", partitions)
+
+    def _forget(self, partitions: list[TopicPartition]) -> None:
         gone = {(p.topic, p.partition) for p in partitions}
         self._outbox.abandon({task.write for task in self._tasks if task.write and task.partition in gone})
         self._tasks = [task for task in self._tasks if task.partition not in gone]

@@ -1,0 +1,89 @@
+//go:build clients
+
+package clients
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/port"
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testproc"
+)
+
+// TestPythonRunsInExistingServices runs the scenarios of testdata/services.py, which has the assertions.
+func TestPythonRunsInExistingServices(t *testing.T) {
+	broker := starterBroker(t)
+	for _, scenario := range []string{
+		"coroutine_threadsafe", "async_handler", "producer_before_fork", "consumer_and_forks", "statistics",
+		"max_poll_interval", "latest", "latest_cooperative", "latest_consumer_protocol", "latest_with_pending_retry", "unset_reset",
+	} {
+		t.Run(scenario, func(t *testing.T) {
+			t.Parallel()
+			topic := "py" + strings.ToLower(rand.Text()[:10])
+			createBusinessTopics(broker, topic, topic)
+			ended := make(chan outcome, 1)
+			launch(t, scenario, ".", python(t, "testdata/services.py", scenario, broker.Addrs()[0], topic), ended)
+			o := <-ended
+			require.NoError(t, o.err, o.output)
+		})
+	}
+}
+
+func createBusinessTopics(broker *testkafka.Cluster, topic, group string) {
+	for _, suffix := range []string{"", "-delay", "-retry", "-dlq", "-" + group + "-redelivery"} {
+		broker.CreateTopic(topic+suffix, 2, testkafka.LogAppendTime())
+	}
+}
+
+func TestPythonFastAPIExample(t *testing.T) {
+	broker := starterBroker(t)
+	createBusinessTopics(broker, "reminders", "mailer")
+	config := fmt.Sprintf("kafka: {brokers: [%q]}\ngroup: {id: reminders}\nsources: [{topics: [reminders-delay]}]", broker.Addrs()[0])
+	start(t, "run", "-c", write(t, t.TempDir(), "scheduler.yaml", config))
+
+	addr, err := port.Free()
+	require.NoError(t, err)
+	host, number, err := net.SplitHostPort(addr)
+	require.NoError(t, err)
+	cmd := python(t, "-B", "-m", "uvicorn", "--app-dir", root+"/clients/python/examples", "--host", host, "--port", number, "reminders:app")
+	cmd.Env = append(cmd.Env, "BROKERS="+broker.Addrs()[0])
+	service := testproc.Run(t, cmd)
+	status := func(method, target string) int {
+		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+target, http.NoBody)
+		if err != nil {
+			return 0
+		}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return 0
+		}
+		defer response.Body.Close()
+		return response.StatusCode
+	}
+	await := func(condition func() bool) {
+		t.Helper()
+		require.Eventually(t, func() bool { return condition() || !service.Running() }, patience, 100*time.Millisecond)
+		require.True(t, service.Running(), service.Output())
+	}
+
+	await(func() bool { return status(http.MethodGet, "/health") == http.StatusOK })
+	require.Equal(t, http.StatusAccepted, status(http.MethodPut, "/reminders/user-1?seconds=3600"))
+	require.Equal(t, http.StatusAccepted, status(http.MethodDelete, "/reminders/user-1"))
+	require.Equal(t, http.StatusAccepted, status(http.MethodPut, "/reminders/user-2?seconds=1"))
+	await(func() bool { return strings.Contains(service.Output(), "reminded b'user-2'") })
+	// The scheduler's commit passes the first reminder only if it is cancelled.
+	await(func() bool { return committedRecords(t, broker, "reminders", "reminders-delay") == 3 })
+
+	_ = service.Stop(syscall.SIGTERM, patience) // uvicorn raises the signal again after its shutdown.
+	require.Contains(t, service.Output(), "Application shutdown complete")
+	require.EqualValues(t, 1, committedRecords(t, broker, "mailer", "reminders"))
+}
