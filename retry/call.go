@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// call holds the context and the record for one handler call. The record is a copy, so a handler that
-// changes the record's fields does not affect the retry.
+// call holds the context and the record for one handler call. The record is a deep copy, so a handler that
+// changes it affects neither the next attempt nor the retry.
 type call struct {
 	callContext
 	rec delay.Record
@@ -118,7 +118,7 @@ func hangFault(after time.Duration) *fault {
 // handle calls the handler, and returns nil or the classified failure. It recovers panics in the handler,
 // in a Rule, and in the methods of the returned error, which may be a typed nil pointer.
 func handle(parent context.Context, o *ConsumerOptions, h Handler, rec *delay.Record, deadline time.Time) (failed *fault) {
-	c := &call{callContext: callContext{parent: parent, deadline: deadline}, rec: *rec}
+	c := &call{callContext: callContext{parent: parent, deadline: deadline}, rec: copyRecord(rec)}
 	defer func() {
 		c.finish()
 		if v := recover(); v != nil {

@@ -90,6 +90,13 @@ func NewConsumer(o ConsumerOptions, parts Parts, h Handler, log *zap.Logger, reg
 		routes: routes(&o), backoff: backoff, nonce: binary.BigEndian.Uint64(seed[:]), clock: leaseClock{start: time.Now(), boot: parts.Boot},
 		failed: make(chan error, 1), assigned: map[topicPartition]*partition{}, all: map[*partition]struct{}{},
 	}
+	if o.BusinessTopicInRecord {
+		c.handler = withBusinessTopic(h)
+	}
+	if o.mayMisleadHandler() {
+		c.log.Warn("a retry has its redelivery topic in Record.Topic, so a handler that selects its work by that field misses it: "+
+			"set BusinessTopicInRecord, or call retry.BusinessTopic", zap.Strings("topics", o.Topics))
+	}
 	if parts.Boot != nil {
 		c.clock.startBoot = parts.Boot()
 	}

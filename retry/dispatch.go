@@ -1,6 +1,10 @@
 package retry
 
-import "time"
+import (
+	"time"
+
+	"go.uber.org/zap"
+)
 
 const (
 	// lookahead is how many records of a partition may be queued for the workers. It is large, so that one key with many
@@ -110,6 +114,7 @@ func (p *partition) handlerFailed(q *keyQueue, t *task, f *fault) {
 	p.metrics.failures[f.cause].Inc()
 	t.calls++
 	s := p.retrier.decide(t, f, p.now, p.queues.single || p.starved)
+	p.logFailure(t, f, s)
 	switch s.action {
 	case retryQuickly:
 		p.queues.sleep(q, p.now.Add(s.wait))
@@ -124,6 +129,27 @@ func (p *partition) handlerFailed(q *keyQueue, t *task, f *fault) {
 		p.waiting.charge(t)
 		p.outbox.add(p.retrier.failedRecord(t, f, s, p.now))
 	}
+}
+
+// logFailure logs a failed call. The more final the decision, the higher the level.
+func (p *partition) logFailure(t *task, f *fault, s decision) {
+	level, text := zap.DebugLevel, "the handler failed; the record is retried in place"
+	switch s.action {
+	case toRetryTopic:
+		level, text = zap.InfoLevel, "the handler failed; the record goes to the retry topic"
+	case toDLQ:
+		level, text = zap.WarnLevel, "the handler failed; the record goes to the dead-letter topic"
+	case retryQuickly, retryInPlace:
+	}
+	entry := p.log.Check(level, text)
+	if entry == nil {
+		return
+	}
+	fields := []zap.Field{zap.Int64("offset", t.offset), zap.String("class", f.class), zap.String("error", f.message)}
+	if f.stack != "" {
+		fields = append(fields, zap.String("stack", f.stack))
+	}
+	entry.Write(fields...)
 }
 
 // settle marks the records that a worker has handled, j.tasks[:done], as complete. It skips those that are already marked.

@@ -15,7 +15,8 @@ import (
 // A record may be delivered more than once: after a crash, or when the handler's success was not
 // committed. The handler must therefore deduplicate by its own business key.
 //
-// The context ends after HandlerTimeout. The handler may keep the record, but must not change it.
+// The context ends after HandlerTimeout. Each call gets its own copy of the record, which it may keep or change.
+// The Topic of a retry is the group's redelivery topic: see BusinessTopic.
 type Handler func(ctx context.Context, rec *delay.Record) error
 
 // Kind classifies a handler's error.

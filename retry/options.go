@@ -38,6 +38,9 @@ type ConsumerOptions struct {
 	// NoRedelivery makes retries and replays return to the business topic, where every group reads them again.
 	// Set it only if no other group reads the topic, or if every group deduplicates records.
 	NoRedelivery bool
+	// BusinessTopicInRecord gives the handler a retry with the business topic in Record.Topic, in place of the
+	// redelivery topic. Partition and Offset still refer to the topic that ReadFrom returns.
+	BusinessTopicInRecord bool
 	// Workers is how many records of a partition are handled concurrently. With 0 or 1, all records are handled
 	// in order. With more workers, order is kept only among records with the same key.
 	Workers int
@@ -79,6 +82,7 @@ type ConsumerOptions struct {
 
 	// StartAtEnd starts at the end of a partition for which the group has no commit, like
 	// auto.offset.reset=latest. The first records of a newly added partition may then be skipped too.
+	// A redelivery topic is always read from its start.
 	StartAtEnd bool
 	// CommitInterval is the time between commits, and so how much work a crash may repeat.
 	CommitInterval time.Duration

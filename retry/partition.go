@@ -83,7 +83,8 @@ func newPartition(c *Consumer, claim Claim) *partition {
 		lease:    lease{clock: &c.clock, duration: c.parts.Lease},
 	}
 	p.ownerCtx, p.revoke = context.WithCancelCause(context.Background())
-	p.handlerCtx, p.cancelHandlers = context.WithCancelCause(p.ownerCtx)
+	topics := handlerTopics{business: route.business, read: claim.Topic}
+	p.handlerCtx, p.cancelHandlers = context.WithCancelCause(context.WithValue(p.ownerCtx, handlerTopicsKey{}, topics))
 	p.reader = reader{source: c.parts.Log, claim: &p.claim, progress: &p.progress, commits: &p.commits, log: log, metrics: m, reached: reached}
 	p.queues = newKeyQueues(c.opts.Workers == 1 && !c.opts.KeepOrder, &p.waiting)
 	p.workers = workerPool{
@@ -112,12 +113,25 @@ func (p *partition) run() {
 		select {
 		case b := <-batches:
 			p.now = time.Now()
+			p.warnOfHistory(&b)
 			p.reader.accept(b)
 		case <-p.box.wake:
 		case <-wait.Reset(timer, idle):
 		}
 	}
 	p.close()
+}
+
+// warnOfHistory logs once that a business partition without a commit begins with records from before the consumer's start.
+func (p *partition) warnOfHistory(b *Batch) {
+	business := p.claim.Topic == p.retrier.route.business
+	if !business || p.reader.positioned() || len(b.Records) == 0 {
+		return
+	}
+	if oldest := time.UnixMilli(b.Records[0].Timestamp); oldest.Before(p.c.clock.start.Truncate(time.Millisecond)) {
+		p.log.Warn("the group has no commit here, and handles the partition from its start: set StartAtEnd to skip old records",
+			zap.Time("oldest", oldest))
+	}
 }
 
 // close releases the partition's resources. When it is called, every worker is idle or has been abandoned as hung.

@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,11 +42,21 @@ const taskBytes = 512
 
 // cloneRecord returns a deep copy of a record, and its size in memory.
 func cloneRecord(rec *delay.Record) (*delay.Record, int64) {
+	c := copyRecord(rec)
+	return &c, int64(payloadSize(rec)) + taskBytes + int64(len(rec.Headers))*48
+}
+
+func payloadSize(rec *delay.Record) int {
 	size := len(rec.Key) + len(rec.Value)
 	for i := range rec.Headers {
 		size += len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
 	}
-	buffer := make([]byte, 0, size)
+	return size
+}
+
+// copyRecord returns a record that shares no memory with rec.
+func copyRecord(rec *delay.Record) delay.Record {
+	buffer := make([]byte, 0, payloadSize(rec))
 	take := func(b []byte) []byte {
 		if b == nil {
 			return nil
@@ -55,10 +66,11 @@ func cloneRecord(rec *delay.Record) (*delay.Record, int64) {
 		return buffer[from:len(buffer):len(buffer)]
 	}
 	c := *rec
-	c.Key, c.Value = take(rec.Key), take(rec.Value)
-	c.Headers = make([]delay.Header, len(rec.Headers))
+	c.Key = take(rec.Key)
+	c.Value = take(rec.Value)
+	c.Headers = slices.Clone(rec.Headers)
 	for i, h := range rec.Headers {
 		c.Headers[i] = delay.Header{Key: take(h.Key), Value: take(h.Value)}
 	}
-	return &c, int64(size) + taskBytes + int64(len(rec.Headers))*48
+	return c
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
@@ -35,10 +36,16 @@ func options() ConsumerOptions {
 // start creates a consumer with handler h. A nil h always succeeds.
 func (k *cluster) start(o ConsumerOptions, h Handler) *service {
 	k.t.Helper()
+	return k.startLogging(o, h, zaptest.NewLogger(k.t, zaptest.Level(zap.InfoLevel)))
+}
+
+// startLogging is like start, with a logger of the test's choice.
+func (k *cluster) startLogging(o ConsumerOptions, h Handler, log *zap.Logger) *service {
+	k.t.Helper()
 	s := &service{t: k.t, x: &process{cluster: k}, handler: h}
 	start := time.Now()
 	boot := func() time.Duration { return time.Since(start) + time.Duration(k.asleep.Load()) }
-	c, err := NewConsumer(o, Parts{Log: s.x, Outlet: s.x, Transactor: s.x, Lease: 7 * time.Second, Boot: boot}, s.handle, zaptest.NewLogger(k.t), nil)
+	c, err := NewConsumer(o, Parts{Log: s.x, Outlet: s.x, Transactor: s.x, Lease: 7 * time.Second, Boot: boot}, s.handle, log, nil)
 	require.NoError(k.t, err)
 	s.c = c
 	return s
@@ -58,7 +65,7 @@ func (s *service) handle(ctx context.Context, rec *delay.Record) error {
 	if s.x.dead {
 		return errCut
 	}
-	s.x.finishedLocked(topicPartition{rec.Topic, rec.Partition}, rec.Offset)
+	s.x.finishedLocked(topicPartition{ReadFrom(ctx, rec), rec.Partition}, rec.Offset)
 	return nil
 }
 
