@@ -36,6 +36,7 @@ type Facts struct {
 
 	Previous    []PreviousState // previous groups' pauses on which no operator has decided in this group
 	PreviousErr string
+	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
 }
 
 // Settings are the configuration values that the checks need.

@@ -21,6 +21,7 @@ func Judge(f Facts) []Finding {
 	j.topicIDs()
 	j.patterns()
 	j.mirrors()
+	j.retryReaders()
 	for i := range j.Sources {
 		j.source(&j.Sources[i])
 		j.placement(&j.Sources[i])

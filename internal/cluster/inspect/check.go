@@ -162,6 +162,7 @@ func (g *gatherer) gather(ctx context.Context) error {
 		if err := g.scanPending(ctx); err != nil {
 			return err
 		}
+		g.retryReaders(ctx)
 	}
 	return context.Cause(ctx)
 }
