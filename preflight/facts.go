@@ -34,8 +34,8 @@ type Facts struct {
 
 	Transactions *Transactions // nil under at-least-once delivery
 
-	Previous    []PreviousState // previous groups' pauses on which no operator has decided in this group
-	PreviousErr string
+	Previous     []PreviousState // previous groups' pauses on which no operator has decided in this group
+	PreviousErr  string
 	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
 }
 

@@ -30,7 +30,7 @@ type Decision struct {
 	// OtherGroup, if Action is Hold, names a scheduler group that has more progress than ours.
 	OtherGroup string
 	// Elsewhere is set only for our own commit. Otherwise the hold covers every overdue record.
-	Elsewhere  Elsewhere
+	Elsewhere Elsewhere
 }
 
 // SentAnyway tells the operator what follows from SendAndWarn.

@@ -154,7 +154,6 @@ func (g *gatherer) gather(ctx context.Context) error {
 		if err := g.examineStarts(ctx, g.otherGroups(ctx)); err != nil {
 			return err
 		}
-		g.otherGroups(ctx)
 		g.previousPauses(ctx)
 		if err := g.samplePlacement(ctx); err != nil {
 			return err
