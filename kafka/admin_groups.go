@@ -9,7 +9,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/group"
 )
@@ -161,16 +160,20 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 // SchedulerGroup is a consumer group with commits that a scheduler wrote.
 type SchedulerGroup = group.SchedulerGroup
 
-// OtherCommits returns the commits that the groups from Admin.SchedulerGroups have for a partition.
-func OtherCommits(groups []SchedulerGroup, topic string, partition int32) []evidence.OtherCommit {
-	return group.CommitsOf(groups, topic, partition)
-}
-
 // SchedulerGroups finds other schedulers' consumer groups that have commits for any of the partitions; own is the caller's group.
 // It also returns how many groups it searched. With an error the result is partial.
 //
 // The search may miss groups without an error: brokers do not list a group that the caller may not describe. A caller that may
 // describe the cluster sees all groups, and gets ErrForbidden for those whose offsets it may not read.
 func (a *Admin) SchedulerGroups(ctx context.Context, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
+	search, err := a.SearchSchedulers(ctx, own, partitions)
+	return search.Groups, search.Searched, err
+}
+
+// SchedulerSearch is the result of Admin.SearchSchedulers.
+type SchedulerSearch = group.SchedulerSearch
+
+// SearchSchedulers is like SchedulerGroups, and also returns the groups' commits. The result is never nil.
+func (a *Admin) SearchSchedulers(ctx context.Context, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
 	return group.FindSchedulers(ctx, a.conf, a.lookup, own, partitions)
 }

@@ -45,7 +45,7 @@ type GroupOptions struct {
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.
 	Joined func()
 	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition.
-	// If so, Claim.OtherGroup names that group.
+	// Claim.Traces has those groups' commits. If the partition has no commit, Claim.OtherGroup names one of them.
 	FindOtherGroups bool
 	// FindCheckpoints, if set, is called before each assignment to add what the progress topic knows to each Claim.Traces. All
 	// partitions wait for it.

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/scheduler"
 )
 
 // Public option structs are copied field by field into internal ones, and the compiler would not notice a forgotten field.
@@ -27,6 +29,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		[]string{"a"},
 		&net.Dialer{}, &Security{}, &ExactlyOnce{}, func(string) bool { return true },
 		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
+		func(context.Context, []scheduler.Claim) {},
 		map[string]string{"a": "b"},
 		map[string]map[int32]Committed{"a": {}},
 	}

@@ -44,10 +44,10 @@ func SearchGroups(ctx context.Context, admin *kafka.Admin, own string, partition
 	return search
 }
 
-func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) (*preflight.GroupSearch, []kafka.SchedulerGroup) {
-	found, searched, err := admin.SchedulerGroups(ctx, own, partitions)
-	search := &preflight.GroupSearch{Searched: searched, Err: ErrText(err), Forbidden: errors.Is(err, kafka.ErrForbidden)}
-	for _, g := range found {
+func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) (*preflight.GroupSearch, *kafka.SchedulerSearch) {
+	found, err := admin.SearchSchedulers(ctx, own, partitions)
+	search := &preflight.GroupSearch{Searched: found.Searched, Err: ErrText(err), Forbidden: errors.Is(err, kafka.ErrForbidden)}
+	for _, g := range found.Groups {
 		state := Group(ctx, admin, g.ID)
 		other := preflight.OtherGroup{ID: g.ID, Err: state.Err}
 		for _, topic := range slices.Sorted(maps.Keys(g.Topics)) {
@@ -65,7 +65,7 @@ func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partition
 	return search, found
 }
 
-func (g *gatherer) otherGroups(ctx context.Context) (found []kafka.SchedulerGroup) {
+func (g *gatherer) otherGroups(ctx context.Context) (found *kafka.SchedulerSearch) {
 	partitions := map[string][]int32{}
 	for _, s := range g.facts.Sources {
 		for _, p := range s.Partitions {

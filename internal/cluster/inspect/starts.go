@@ -46,12 +46,12 @@ func (g *gatherer) keptFor() time.Duration {
 }
 
 // examineStarts decides for each source partition what a scheduler would decide if it started now.
-func (g *gatherer) examineStarts(ctx context.Context, others []kafka.SchedulerGroup) error {
+func (g *gatherer) examineStarts(ctx context.Context, others *kafka.SchedulerSearch) error {
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	wanted := map[progress.Source]*evidence.Traces{}
 	for at, f := range g.starts {
-		f.Others = kafka.OtherCommits(others, at.Topic, at.Partition)
+		f.Others = others.CommitsOf(at.Topic, at.Partition)
 		if evidence.Classify(f.TopicID, f.Committed, f.Metadata).NeedsCheckpoint() {
 			wanted[at] = &f.Traces
 		}

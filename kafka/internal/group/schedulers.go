@@ -65,7 +65,9 @@ func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 	}
 	finished := err == nil || errors.Is(err, connection.ErrForbidden) // Another search would find no more.
 	for _, c := range searched {
-		if c.Traces.Others = CommitsOf(others, c.Topic, c.Partition); len(c.Traces.Others) > 0 {
+		c.Traces.Others = others.CommitsOf(c.Topic, c.Partition)
+		uncommitted := c.Committed < 0 || c.Metadata == offset.Candidate
+		if uncommitted && len(c.Traces.Others) > 0 {
 			c.OtherGroup = c.Traces.Others[0].Group
 		}
 		if !finished {
@@ -76,31 +78,21 @@ func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 		g.unshared = map[string]bool{}
 	}
 	for topic := range wanted {
-		shared := slices.ContainsFunc(others, func(o SchedulerGroup) bool { return len(o.Topics[topic]) > 0 })
+		shared := slices.ContainsFunc(others.Groups, func(o SchedulerGroup) bool { return len(o.Topics[topic]) > 0 })
 		g.unshared[topic] = finished && !shared
 	}
 }
 
-// CommitsOf returns the commits that the groups have for a partition.
-func CommitsOf(groups []SchedulerGroup, topic string, partition int32) (commits []evidence.OtherCommit) {
-	for _, o := range groups {
-		if c, ok := o.commits[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
-			commits = append(commits, c)
-		}
-	}
-	return commits
-}
-
 // otherGroups searches for other scheduler groups with commits for the partitions, and returns all that it found, even on an error.
 // It retries until a timeout while a coordinator is loading or moving. After other errors it makes at most three attempts.
-func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) ([]SchedulerGroup, error) {
+func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) (*SchedulerSearch, error) {
 	ctx, cancel := context.WithTimeout(ctx, otherGroupsTimeout)
 	defer cancel()
 	conf := g.opts.Config("admin")
-	var all []SchedulerGroup
+	all := &SchedulerSearch{}
 	for n := 1; ; n++ {
-		found, _, err := FindSchedulers(ctx, conf, g.client.lookup, g.opts.ID, partitions)
-		all = append(all, found...)
+		found, err := FindSchedulers(ctx, conf, g.client.lookup, g.opts.ID, partitions)
+		all.add(found)
 		again := n < 3 || connection.CoordinatorLoading(err) || connection.CoordinatorMoved(err)
 		if err == nil || errors.Is(err, connection.ErrForbidden) || !again || !wait.Sleep(ctx, searchBackoff) {
 			return all, err
@@ -124,19 +116,46 @@ type SchedulerGroup struct {
 	// Topics lists, by topic, the partitions from which the group may have delivered records.
 	// A list is empty if the group has commits for the topic, but they show that nothing was delivered yet.
 	Topics map[string][]int32
+}
 
-	commits map[connection.TopicPartition]evidence.OtherCommit // of the partitions in Topics
+// SchedulerSearch is the result of a search for other scheduler groups.
+type SchedulerSearch struct {
+	Groups   []SchedulerGroup
+	Searched int // the number of groups examined
+
+	commits map[connection.TopicPartition][]evidence.OtherCommit
+}
+
+// CommitsOf returns the commits that the groups have for a partition.
+func (s *SchedulerSearch) CommitsOf(topic string, partition int32) []evidence.OtherCommit {
+	return s.commits[connection.TopicPartition{Topic: topic, Partition: partition}]
+}
+
+func (s *SchedulerSearch) addCommits(at connection.TopicPartition, commits ...evidence.OtherCommit) {
+	if s.commits == nil {
+		s.commits = map[connection.TopicPartition][]evidence.OtherCommit{}
+	}
+	s.commits[at] = append(s.commits[at], commits...)
+}
+
+func (s *SchedulerSearch) add(other *SchedulerSearch) {
+	s.Groups = append(s.Groups, other.Groups...)
+	s.Searched += other.Searched
+	for at, commits := range other.commits {
+		s.addCommits(at, commits...)
+	}
 }
 
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
 // See kafka.Admin.SchedulerGroups.
-func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (found []SchedulerGroup, searched int, err error) {
+func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
+	all := &SchedulerSearch{}
 	if len(partitions) == 0 {
-		return nil, 0, nil
+		return all, nil
 	}
 	m, err := l.Cluster(ctx)
 	if err != nil {
-		return nil, 0, fmt.Errorf("list groups: %w", err)
+		return all, fmt.Errorf("list groups: %w", err)
 	}
 	var searches []*groupSearch
 	var wg sync.WaitGroup
@@ -147,10 +166,11 @@ func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Look
 	}
 	wg.Wait()
 	for _, s := range searches {
-		found, searched, err = append(found, s.found...), searched+s.searched, cmp.Or(err, s.err)
+		all.add(&s.found)
+		err = cmp.Or(err, s.err)
 	}
-	slices.SortFunc(found, func(a, b SchedulerGroup) int { return cmp.Compare(a.ID, b.ID) })
-	return found, searched, err
+	slices.SortFunc(all.Groups, func(a, b SchedulerGroup) int { return cmp.Compare(a.ID, b.ID) })
+	return all, err
 }
 
 // groupSearch searches the groups that one broker coordinates, over one connection.
@@ -159,9 +179,8 @@ type groupSearch struct {
 	own        string
 	partitions map[string][]int32
 
-	found    []SchedulerGroup
-	searched int
-	err      error // the first error
+	found SchedulerSearch
+	err   error // the first error
 }
 
 func (s *groupSearch) run(ctx context.Context) {
@@ -174,7 +193,7 @@ func (s *groupSearch) run(ctx context.Context) {
 	// Keep consumer groups, and also groups without a protocol type, whose commits were written by a tool such as MirrorMaker.
 	maps.DeleteFunc(types, func(id, kind string) bool { return id == s.own || kind != "consumer" && kind != "" })
 	groups := slices.Sorted(maps.Keys(types))
-	s.searched = len(groups)
+	s.found.Searched = len(groups)
 	for size := groupsPerFetch; len(groups) > 0; {
 		batch := groups[:min(size, len(groups))]
 		var unsupported sarama.PacketEncodingError
@@ -226,7 +245,6 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 		return
 	}
 	topics := map[string][]int32{}
-	commits := map[connection.TopicPartition]evidence.OtherCommit{}
 	for topic, blocks := range g.Blocks {
 		var adopted []int32
 		candidate := false
@@ -237,7 +255,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 				candidate = true
 			case writtenByScheduler(b.Metadata):
 				adopted = append(adopted, p)
-				commits[connection.TopicPartition{Topic: topic, Partition: p}] = evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata}
+				s.found.addCommits(connection.TopicPartition{Topic: topic, Partition: p}, evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata})
 			}
 		}
 		if candidate || len(adopted) > 0 {
@@ -245,7 +263,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 		}
 	}
 	if len(topics) > 0 {
-		s.found = append(s.found, SchedulerGroup{ID: g.GroupId, Topics: topics, commits: commits})
+		s.found.Groups = append(s.found.Groups, SchedulerGroup{ID: g.GroupId, Topics: topics})
 	}
 }
 
