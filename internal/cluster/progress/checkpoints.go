@@ -70,7 +70,8 @@ func (c *Checkpoints) write(ctx context.Context, always bool) {
 	if err != nil && !c.failing && ctx.Err() == nil {
 		c.member.log.Warn("checkpoints cannot be written: after a reset of offsets, more records may be held", zap.Error(err))
 	}
-	if c.failing = err != nil; c.failing {
+	c.failing = err != nil
+	if c.failing {
 		return
 	}
 	c.written = make(map[Source]evidence.Checkpoint, len(all))

@@ -145,7 +145,8 @@ func readWindow(ctx context.Context, stream scheduler.Stream, group string) (*wi
 		if err != nil {
 			return nil, errors.Join(err, failure)
 		}
-		if failure = b.Err; kafka.Refused(failure) {
+		failure = b.Err
+		if kafka.Refused(failure) {
 			return nil, failure
 		}
 		for i := range b.Records {
