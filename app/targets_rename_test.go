@@ -65,6 +65,9 @@ func TestPauseOfPreviousGroupIsReportedUntilOperatorDecides(t *testing.T) {
 }
 
 func TestCheckNamesOnlyPausesThatConcernTheSources(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: run make test-integration")
+	}
 	t.Parallel()
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)

@@ -134,8 +134,12 @@ func everyKind(w *verifier) (early storedCommit, checkpoint *evidence.Traces) {
 }
 
 func TestLostCommitRepeatsAndLosesNoKindOfRecord(t *testing.T) {
+	crashes := []time.Duration{0, 50 * time.Millisecond, 1100 * time.Millisecond}
+	if testing.Short() {
+		crashes = crashes[:1]
+	}
 	for way, lose := range waysToLoseCommit {
-		for _, crash := range []time.Duration{0, 50 * time.Millisecond, 1100 * time.Millisecond} {
+		for _, crash := range crashes {
 			t.Run(way+", crash after "+crash.String(), func(t *testing.T) {
 				withChanges(t, func(t *testing.T, w *verifier) {
 					early, checkpoint := everyKind(w)
