@@ -371,6 +371,32 @@ func TestCopiedCommitCausesNoHold(t *testing.T) {
 	})
 }
 
+// No record arrives or falls due while the other group runs.
+func TestBacklogThatOtherGroupSentIsHeld(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		limits := w.limits()
+		limits.set("a", Limit{Paused: true})
+		w.add("", time.Hour)
+		delete(w.records, 0)
+		for range 20 {
+			w.add("", 0)
+		}
+		w.put(delayHeaders("b", time.Second)...)
+		w.start()
+		w.after(5 * time.Second)
+		w.stopWithCheckpoint()
+		early := w.group.save()
+		limits.set("a", Limit{})
+		w.start()
+		w.after(5 * time.Second)
+		waysToLoseCommit["renamed and back"](w.harness, early, w.stopWithCheckpoint())
+		w.start()
+		w.after(5 * time.Second)
+		w.verify()
+		require.NotNil(t, w.held())
+	})
+}
+
 // The other group's commit is only an offset, and our hold covers that offset.
 func TestHoldGrowsIfOtherGroupSentMoreMeanwhile(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {

@@ -80,8 +80,8 @@ func (m *writeModel) markCopiesWithout(verdicts *offset.Set) {
 }
 
 func (m *writeModel) markUnjudged(rec *producedRecord) {
-	// With a full index, an old version of a named record takes the place of its unread copy, and retention can then delete it.
-	if m.byAge && rec.original.Named() && !rec.unjudged {
+	// An old version can take the place of a later copy, and retention can then delete it before it is carried again.
+	if m.byAge && !rec.unjudged {
 		rec.exposedAt = nowMilli()
 	}
 	rec.unjudged = true

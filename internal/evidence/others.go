@@ -7,15 +7,17 @@ type other struct {
 	offset.Info
 
 	group string
+	set   *offset.Set
 }
 
 func decodeOthers(f Facts) (others []other) {
 	for _, c := range f.Others {
-		if Classify(f.TopicID, c.Offset, c.Metadata) != Own {
+		set, err := offset.Decode(c.Metadata, f.TopicID, c.Offset)
+		if err != nil {
 			continue
 		}
-		info, _ := offset.Inspect(c.Metadata) // Classify has decoded it.
-		others = append(others, other{Info: info, group: c.Group})
+		info, _ := offset.Inspect(c.Metadata) // It was decoded above.
+		others = append(others, other{Info: info, group: c.Group, set: set})
 	}
 	return others
 }
@@ -38,14 +40,19 @@ func horizon(info offset.Info) (due int64) {
 }
 
 // aheadOf reports whether o may have completed records that the commit own counts as pending and does not hold.
-func (o other) aheadOf(own offset.Info) bool {
+func (o other) aheadOf(own offset.Info, ownSet *offset.Set) bool {
 	if o.Reached <= own.Offset {
 		return false
 	}
 	if o.coveredBy(own.Hold) {
 		return false
 	}
-	return o.Offset > own.Offset || o.Reached > own.Reached || horizon(o.Info) > horizon(own)
+	if o.Offset > own.Offset || o.Reached > own.Reached || horizon(o.Info) > horizon(own) {
+		return true
+	}
+	// It may have sent only a part of a backlog. Two predictions that cannot be ordered leave that open.
+	order := o.set.Compare(ownSet)
+	return order == offset.Ahead || order == offset.Diverged && !ownSet.IsExact()
 }
 
 // coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o
@@ -72,8 +79,9 @@ func (s *situation) ahead() (ahead []other) {
 	if s.commit != Own {
 		return nil
 	}
+	ownSet, _ := offset.Decode(s.Metadata, s.TopicID, s.Committed) // Classify has decoded it.
 	for _, o := range s.others {
-		if o.aheadOf(s.own) {
+		if o.aheadOf(s.own, ownSet) {
 			ahead = append(ahead, o)
 		}
 	}
