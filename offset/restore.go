@@ -60,6 +60,15 @@ func (t *Tracker) Restoring() bool { return t.restoring() }
 
 func (s *state) restoring() bool { return s.restored.active() || s.exact.restoring() }
 
+// ListedAsDone reports whether a restored commit lists an unread offset as complete, whatever its record's due time.
+func (t *Tracker) ListedAsDone(offset int64) bool {
+	if x := t.exact; x.skips() && offset < x.end {
+		return !x.restored.has(offset)
+	}
+	listed := func(seg segment) bool { return contains(seg.done, offset) }
+	return contains(t.skips.restored, offset) || slices.ContainsFunc(t.restored.unread, listed)
+}
+
 // unpinIfRestored frees the lanes without pending records, once all offsets of the restored commit have been read again. Until
 // then such lanes are kept, because each remembers the latest record that it completed.
 func (s *state) unpinIfRestored() {

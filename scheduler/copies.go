@@ -112,6 +112,8 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	case needsName && (s.blocked || !answered):
 		s.ask(at, name, nil)
 	case s.blocked:
+	case offsets.ListedAsDone(at): // A commit without verdicts lists the rejected copies in this way.
+		c.reject(offsets, at, cp.Of, verdict)
 	case verdict == offset.OriginalEnded && cp.Of >= max(offsets.Next(), store.LogStart()):
 		c.judgeUnread(store, at, cp.Of, name, s)
 	case cp.Of >= s.below:

@@ -264,6 +264,24 @@ func TestPostponementBeyondFullIndexSurvivesLostVerdicts(t *testing.T) {
 	})
 }
 
+// A commit without verdicts lists its rejected copies as complete. The scan must not let one of them end its original.
+func TestCompleteCopyBeyondFullIndexDoesNotEndItsOriginal(t *testing.T) {
+	slow(t)
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.predictionOnly()
+		w.limit = small / 4
+		original := w.add("", 2*time.Minute)
+		w.addNamed(4000, 2*time.Minute)
+		rejected := w.land(w.copyOf(original))
+		earlier := offset.New(offset.Options{TopicID: w.group.topicID})
+		earlier.Read(original, w.records[original].due, offset.LaneOf("a"), false)
+		earlier.RejectCopyAhead(rejected)
+		w.group.replace(storedCommit{metadata: earlier.Encode(4096).Metadata}, nil)
+		w.start()
+		w.finish(10 * time.Minute)
+	})
+}
+
 // The older record was replaced while it was copied. Only the copies are left, in either order.
 func TestCopyOfReplacedRecordDoesNotEndItsReplacement(t *testing.T) {
 	for _, olderFirst := range []bool{true, false} {
