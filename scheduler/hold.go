@@ -76,7 +76,11 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 // liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.
 func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 	h := offsets.Hold()
-	if h == nil || h.Decided || h.Due == offset.Everything || offsets.Kept() > 0 || !offsets.HoldRead() {
+	if h == nil || h.Decided || h.Due == offset.Everything {
+		return
+	}
+	counted := offsets.HoldRead() && in.start.stage != rereading // A widened hold has not met its earlier records yet.
+	if !counted || offsets.Kept() > 0 {
 		return
 	}
 	offsets.SetHold(nil)

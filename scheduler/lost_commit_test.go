@@ -369,6 +369,34 @@ func TestOldGroupsCommitCausesNoSecondHold(t *testing.T) {
 	})
 }
 
+// A cancelled record that has fallen due looks like one that the other group has sent, until its cancel is read.
+func TestDecidedHoldDoesNotGrow(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		limits := w.limits()
+		w.topic.add("a", 0)
+		w.topic.add("b", 0)
+		w.topic.add("c", time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		w.control(2)
+		w.after(2 * time.Second)
+		waysToLoseCommit["renamed"](w, noCommit, w.stopWithCheckpoint())
+		limits.set("a", Limit{Paused: true}) // The released record keeps the hold in the commit.
+		w.start()
+		w.after(2 * time.Second)
+		require.True(t, w.decide(0))
+		w.after(2 * time.Second)
+		w.stopWithCheckpoint()
+		w.after(2 * time.Minute)
+		c := w.group.save()
+		c.epoch = offset.Epoch{} // The next owner reads the cancelled record again.
+		w.group.replace(c, w.group.traces)
+		w.start()
+		w.after(5 * time.Second)
+		require.Nil(t, w.held())
+	})
+}
+
 func TestCopiedCommitCausesNoHold(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.add("", time.Minute)

@@ -88,7 +88,9 @@ func (r row) decide(s *situation) Decision {
 		d.Elsewhere = s.elsewhere()
 	}
 	if r.action == Send {
-		d.ReadFirst = s.own.Hold != nil && d.Elsewhere.RefusedBelow > s.Committed // A record may show that the hold is too narrow.
+		// A record may show that the hold is too narrow. An operator decides only after the whole log was checked for that.
+		undecided := s.own.Hold != nil && !s.own.Hold.Decided
+		d.ReadFirst = undecided && d.Elsewhere.RefusedBelow > s.Committed
 		return d
 	}
 	d.Why = r.why(s)
