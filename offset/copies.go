@@ -274,6 +274,17 @@ func (v verdicts) below(end int64) verdicts {
 // Judged returns the offset after the last copy that was accepted or rejected, or 0.
 func (s *Set) Judged() int64 { return s.copies.judged }
 
+// WouldReject reports whether the owner that made this commit would reject a copy that it had not read yet, because the
+// original had ended. s may be nil.
+func (s *Set) WouldReject(offset, original int64) bool {
+	if s == nil || !s.judgedAll {
+		return false
+	}
+	deletedWhilePending := original < s.copies.knownFrom && !contains(s.copies.rejected, original)
+	ended := original < s.Offset && !deletedWhilePending
+	return offset >= s.copies.judged && ended
+}
+
 // NeedsReopening reports whether truncating the log at end may remove a record that cancelled or replaced an earlier one. The
 // earlier record is then pending again, and may lie below the watermark, so the whole log must be read again. See Reopened.
 func (s *Set) NeedsReopening(end int64) bool {

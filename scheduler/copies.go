@@ -167,6 +167,9 @@ func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Co
 	if verdict != offset.OriginalUnknown {
 		return verdict
 	}
+	if c.earlier.WouldReject(rec.Offset, cp.Of) {
+		return offset.OriginalEnded
+	}
 	// A client has rescheduled the record, and it is unknown whether the original was sent. The original's due time could tell, but
 	// the copy has a new one. So assume that the original was sent.
 	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {

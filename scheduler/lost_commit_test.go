@@ -251,6 +251,29 @@ func TestRejectedCopiesStayRejectedAfterLostCommit(t *testing.T) {
 	}
 }
 
+// The copy was on its way while its original was sent, and no commit has a verdict on it.
+func TestLateCopyOfSentRecordIsRejectedAfterLostCommit(t *testing.T) {
+	for _, way := range []string{"deleted or expired", "renamed", "reset to the same offset"} {
+		t.Run(way, func(t *testing.T) {
+			withChanges(t, func(t *testing.T, w *verifier) {
+				sent := w.add("", time.Second)
+				late := w.copyOf(sent)
+				postponed := w.add("", time.Minute)
+				w.start()
+				w.after(2 * time.Second)
+				require.True(t, w.reschedule(postponed, 2*time.Minute))
+				waysToLoseCommit[way](w.harness, noCommit, w.stopWithCheckpoint())
+				w.topic.cut(sent + 1)
+				w.start()
+				w.after(2 * time.Second)
+				w.land(late)
+				w.after(3 * time.Minute)
+				w.verify()
+			})
+		})
+	}
+}
+
 func TestPostponementBeyondFullIndexSurvivesLostVerdicts(t *testing.T) {
 	slow(t)
 	withChanges(t, func(t *testing.T, w *verifier) {
