@@ -96,6 +96,15 @@ func (l *verifier) repeatsAfterLostCommit(first, second sent) bool {
 	})
 }
 
+// repeatsAfterTruncation reports whether a truncation explains a second dead letter. Without the progress topic nothing says
+// whether a record that is not due yet was dead-lettered early or had a truncated copy, so it is pending again.
+func (l *verifier) repeatsAfterTruncation(first, second sent) bool {
+	expiredEarly := first.target == "dlq" && second.target == "dlq" && first.at.UnixMilli() < second.due
+	return expiredEarly && slices.ContainsFunc(l.togglingTruncations, func(at int64) bool {
+		return first.at.UnixMilli() <= at && at < second.due
+	})
+}
+
 func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
 	for _, seed := range writeSeeds(t) {

@@ -303,8 +303,12 @@ func (m *writeModel) cutOffCopies() {
 			m.records[c.First].exposedAt = nowMilli()
 		}
 	})
-	if end < m.topic.logEnd() {
-		m.topic.truncate(end)
+	if end == m.topic.logEnd() {
+		return
+	}
+	m.topic.truncate(end)
+	if m.toggles {
+		m.togglingTruncations = append(m.togglingTruncations, nowMilli())
 	}
 }
 

@@ -42,6 +42,8 @@ type verifier struct {
 	forgot  int64               // records sent until then may be repeated
 	fenced  map[*fakePort]int64 // when each port's process became a zombie
 
+	togglingTruncations []int64 // when the log was truncated, in a run that switches the progress topic off and on
+
 	lostCommits    []lostCommit
 	lossReportedAt int64 // when a process last reported lost records
 }
@@ -134,7 +136,9 @@ func (l *verifier) byZombie(s sent) bool {
 func (l *verifier) mayRepeat(first, second sent) bool {
 	at, window := first.at.UnixMilli(), (2*time.Second + l.out.ack).Milliseconds()
 	crashed := slices.ContainsFunc(l.crashes, func(crash int64) bool { return at <= crash && crash <= at+window })
-	return at <= l.forgot || first.port.room == 0 && crashed || l.byZombie(first) || l.byZombie(second) || l.repeatsAfterLostCommit(first, second)
+	uncommitted := at <= l.forgot || first.port.room == 0 && crashed
+	zombie := l.byZombie(first) || l.byZombie(second)
+	return uncommitted || zombie || l.repeatsAfterLostCommit(first, second) || l.repeatsAfterTruncation(first, second)
 }
 
 // fault describes the guarantee that a delivery violates, or returns "".
