@@ -48,14 +48,14 @@ func TestFailedCommitIsRetriedSoonButFencedCommitNever(t *testing.T) {
 func TestCommitSentBeforeClockJumpDoesNotRenewLease(t *testing.T) {
 	c, _ := startCommitter()
 	c.commit(offset.Encoded{}, offset.Epoch{}, nil, time.Second)
-	c.observeJumps(1, 2*time.Second)
+	c.lease.observeJumps(1, 2*time.Second)
 	require.NoError(t, c.finish(<-c.results))
-	require.False(t, c.leased(2*time.Second))
+	require.False(t, c.lease.holds(2*time.Second))
 	require.True(t, c.due(commitPeriodic, never, 2*time.Second))
 
 	require.NoError(t, commitAt(c, 2*time.Second, 1))
-	require.True(t, c.leased(22*time.Second))
-	require.False(t, c.leased(23*time.Second))
+	require.True(t, c.lease.holds(22*time.Second))
+	require.False(t, c.lease.holds(23*time.Second))
 }
 
 func TestFencedCommitOfOldGenerationDoesNotEndNewGeneration(t *testing.T) {

@@ -68,7 +68,12 @@ func (ds *drains) any() bool { return ds.all != [drainReasons]*drain{} }
 
 // resetting reports whether the partition's state will be reset once its records in flight have finished.
 func (ds *drains) resetting() bool {
-	return ds.active(forTruncation) || ds.active(forDecision) || ds.active(forRecorder)
+	for r := forTruncation; r < drainReasons; r++ {
+		if ds.active(r) {
+			return true
+		}
+	}
+	return false
 }
 
 func (ds *drains) expire(r drainReason, boot time.Duration) {
@@ -91,7 +96,8 @@ func (ds *drains) drained(r drainReason, boot time.Duration) bool {
 	if r.resets() { // Do not wait for records that await the DLQ, which may be down indefinitely.
 		n -= ds.port.Held()
 	}
-	if d.drained = n <= 0 || boot >= d.deadline; d.drained && n > 0 {
+	d.drained = n <= 0 || boot >= d.deadline
+	if d.drained && n > 0 {
 		ds.log.Warn("sends are still unanswered", zap.Int("records", n))
 	}
 	return d.drained
@@ -99,8 +105,10 @@ func (ds *drains) drained(r drainReason, boot time.Duration) bool {
 
 // awaitsCommit reports whether a rebalance or a stop has finished draining and needs only its final commit.
 func (ds *drains) awaitsCommit() bool {
-	return ds.active(forRebalance) && ds.all[forRebalance].drained || ds.active(forStop) && ds.all[forStop].drained
+	return ds.wasDrained(forRebalance) || ds.wasDrained(forStop)
 }
+
+func (ds *drains) wasDrained(r drainReason) bool { return ds.active(r) && ds.all[r].drained }
 
 // commitDeadline returns when a drain stops waiting for its commit.
 func (ds *drains) commitDeadline(r drainReason) time.Duration {

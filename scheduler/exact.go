@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"math"
 	"sort"
 	"time"
 
@@ -18,85 +17,88 @@ const maxWaits = 3
 // be read and sent in any order. A list that does not fit in the commit is written to the progress topic first.
 type exact struct {
 	*commitParts
+	unrestricted
 
 	writer   *progressWriter
 	overflow bool        // the last commit was too large, and writing to the progress topic cannot shrink it
 	waits    int         // how often the next commit has waited for a write to the progress topic
 	written  *bucket.Key // the next transaction's last record whose offset went to the progress topic; nil: none
-	// leaving is true while the partition is switching to commits that do not use the progress topic.
-	leaving bool
 }
-
-func (r *exact) reset() {}
-
-func (r *exact) observe(*offset.Tracker) {}
-
-func (r *exact) readLimit(*offset.Tracker, time.Duration) int { return readChunk }
-
-func (r *exact) maxRefetching() int { return math.MaxInt }
-
-func (r *exact) maySend() bool { return true }
-
-func (r *exact) mayCarry(*offset.Tracker) bool { return true }
 
 func (r *exact) keepsCommit() bool { return false }
 
-func (r *exact) full() bool { return false }
-
-func (r *exact) maxInFlight() int { return inFlightCeiling }
-
-func (r *exact) commitsEarly(crowded bool) bool { return crowded }
-
-func (r *exact) encode(store *pending.Store, final bool, boot time.Duration) (d draft) {
-	j, limit, now := store.Offsets().Journal(), r.committer.limit, r.clock.Now().UnixMilli()
-	fits := noBatch
-	if r.transactions != nil {
-		if d, fits = r.seal(j, limit, now); fits == fitsLater {
-			return draft{waits: true}
-		}
+func (r *exact) encode(store *pending.Store, final bool, boot time.Duration) draft {
+	j := store.Offsets().Journal()
+	limit := r.committer.limit
+	now := r.clock.Now().UnixMilli()
+	d, fits := r.seal(j, limit, now)
+	if fits == fitsLater {
+		return draft{state: draftWaits}
 	}
-	if d.ok = fits >= fitsPart; !d.ok {
-		d.Encoded, d.ok = j.Encode(limit, nil, now)
+	if d.state == noDraft {
+		d = draftIf(j.Encode(limit, nil, now))
 	}
-	// The last commit before a rebalance or stop should use at most half of the metadata limit. The partition's next owner needs the
-	// other half if it cannot use the progress topic.
-	overHalf := final && len(d.Metadata) > limit/2 && len(d.records) == 0 && r.writer.err == nil && r.waits == 0
-	needsSpace := !d.ok || fits == fitsNone || overHalf
-	if r.overflow = (!d.ok || fits == fitsNone) && !j.Unwritten(); needsSpace && j.Unwritten() {
-		if enc, ok := j.Checkpoint(limit, now); ok && !d.ok {
-			return draft{Encoded: enc, ok: true, outdated: true}
-		}
-		r.waits++
-		r.writer.writeNow(j, limit, now, boot)
-		return draft{waits: true}
+
+	tooLarge := d.state == noDraft || fits == fitsNone
+	r.overflow = tooLarge && !j.Unwritten()
+	needsSpace := tooLarge || final && r.shouldShrink(d)
+	if needsSpace && j.Unwritten() {
+		return r.makeSpace(j, d, now, boot)
 	}
-	if r.waits = 0; d.ok {
+	r.waits = 0
+	if d.state == draftReady {
 		j.Committing()
 	}
 	return d
 }
 
+// shouldShrink reports whether the last commit before a rebalance or stop should wait for one write to the progress topic. It should
+// use at most half of the metadata limit, because the next owner needs the other half if it cannot use that topic.
+func (r *exact) shouldShrink(d draft) bool {
+	overHalf := len(d.Metadata) > r.committer.limit/2
+	mayWait := len(d.records) == 0 && r.waits == 0
+	return overHalf && mayWait && r.writer.err == nil
+}
+
+// makeSpace moves completed offsets to the progress topic. If d did not fit at all, it first commits what that topic has already.
+func (r *exact) makeSpace(j *offset.Journal, d draft, now int64, boot time.Duration) draft {
+	enc, fits := j.Checkpoint(r.committer.limit, now)
+	if fits && d.state == noDraft {
+		return draft{state: draftOutdated, Encoded: enc}
+	}
+	r.waits++
+	r.writer.writeNow(j, r.committer.limit, now, boot)
+	return draft{state: draftWaits}
+}
+
 // seal prepares the next transaction's records and commit. If the records' offsets do not fit in the commit, it first writes those
 // offsets to the progress topic.
-func (r *exact) seal(j *offset.Journal, limit int, now int64) (d draft, fits fit) {
+func (r *exact) seal(j *offset.Journal, limit int, now int64) (draft, fit) {
+	if r.transactions == nil {
+		return draft{}, noBatch
+	}
 	encode := func(batch []bucket.Entry) (offset.Encoded, bool) { return j.Encode(limit, batchOffsets(batch), now) }
-	d.Encoded, d.records, fits = r.transactions.sealOrWait(encode, func(batch []bucket.Entry) int {
-		switch w := r.writer; {
-		case r.written != nil: // Send only the part of the batch whose offsets are already in the progress topic.
-			return sort.Search(len(batch), func(i int) bool { return r.written.Less(batch[i].Key()) })
-		case w.err != nil, r.waits >= maxWaits:
-			return len(batch) / 2
-		case !w.running:
-			r.written = new(batch[len(batch)-1].Key())
-			w.start(j, j.WriteBatch(batchOffsets(batch), now))
-		}
-		r.waits++
-		return -1
-	})
+	shorten := func(batch []bucket.Entry) int { return r.shorten(j, batch, now) }
+	d, fits := r.transactions.sealOrWait(encode, shorten)
 	if fits != fitsLater {
 		r.written = nil
 	}
 	return d, fits
+}
+
+// shorten returns how many records to send of a batch that does not fit in the commit, or waitForWrite.
+func (r *exact) shorten(j *offset.Journal, batch []bucket.Entry, now int64) int {
+	switch {
+	case r.written != nil: // Send only the part of the batch whose offsets are already in the progress topic.
+		return sort.Search(len(batch), func(i int) bool { return r.written.Less(batch[i].Key()) })
+	case r.writer.err != nil, r.waits >= maxWaits:
+		return len(batch) / 2
+	case !r.writer.busy():
+		r.written = new(batch[len(batch)-1].Key())
+		r.writer.start(j, j.WriteBatch(batchOffsets(batch), now))
+	}
+	r.waits++
+	return waitForWrite
 }
 
 func batchOffsets(batch []bucket.Entry) []int64 {
@@ -107,18 +109,9 @@ func batchOffsets(batch []bucket.Entry) []int64 {
 	return offsets
 }
 
-// rebuildFrom asks for a rebuild when the partition stops using the progress topic. Commits without that topic describe completed
-// records by due time instead of by offset, so the records must be read again to learn their due times.
-func (r *exact) rebuildFrom(offsets *offset.Tracker, _ time.Duration) func(*offset.Tracker) *offset.Set {
-	if !r.leaving || offsets.Ordered() {
-		return nil
-	}
-	r.log.Info("the progress topic is no longer to be used: reading the partition again")
-	return func(t *offset.Tracker) *offset.Set { return t.ForPrediction(r.clock.Now().UnixMilli()) }
-}
-
 func (r *exact) describe(st *PartitionStatus) {
-	if st.Progress = "exact"; r.overflow {
+	st.Progress = "exact"
+	if r.overflow {
 		st.commitFull = commitOverflow
 	}
 }

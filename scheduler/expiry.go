@@ -14,7 +14,8 @@ const dlqTimeout = time.Second
 // before a send, so a record does not expire while its send is unanswered.
 func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
 	rules := s.source.Rules
-	if l.DLQ || rules.MaxLateness == 0 && !store.HasExpiry() {
+	mayExpire := rules.MaxLateness != 0 || store.HasExpiry()
+	if l.DLQ || !mayExpire {
 		return batch, false
 	}
 	for i := range batch {
@@ -39,7 +40,8 @@ func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []buc
 		s.dlqRefusedAt = never
 		return n
 	}
-	if s.dlqRefusedAt = min(s.dlqRefusedAt, boot); boot-s.dlqRefusedAt < dlqTimeout {
+	s.dlqRefusedAt = min(s.dlqRefusedAt, boot)
+	if boot-s.dlqRefusedAt < dlqTimeout {
 		return 0
 	}
 	// The DLQ is unavailable, and the expired records block their target's queue. Pass them to Port.Send, which does not deliver

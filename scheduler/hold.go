@@ -32,12 +32,14 @@ func (in *intake) holdIfDoneElsewhere(offsets *offset.Tracker, at, due int64, de
 		return
 	}
 	h := offsets.Hold()
-	if h == nil || due > now || h.Fate(at, due) != offset.Free {
+	escapesHold := due <= now && h.Fate(at, due) == offset.Free
+	if h == nil || !escapesHold {
 		return
 	}
 	in.hold(offsets, offset.Hold{From: at, Below: min(others.RefusedBelow, in.reader.logEnd), Due: now},
 		"another scheduler group has continued since this group's commit")
-	in.start.stage, in.start.elsewhere = rereading, evidence.Elsewhere{}
+	in.start.stage = rereading
+	in.start.elsewhere = evidence.Elsewhere{}
 }
 
 // mayBeExact reports whether the group uses the progress topic, or that is not known yet.
@@ -67,7 +69,8 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 		in.log.Error("the partition has copies of held records, and no commit has a decision about them: "+
 			"they are held until you run scheduler offsets accept", zap.Int64("from", rec.Offset))
 	}
-	if offsets.MarkHeldCopy(rec.Offset); refused {
+	offsets.MarkHeldCopy(rec.Offset)
+	if refused {
 		due = cp.Timestamp
 	}
 	return offsets.Hold().FateOfHeldCopy(due)
@@ -76,7 +79,8 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 // liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.
 func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 	h := offsets.Hold()
-	if h == nil || h.Decided || h.Due == offset.Everything {
+	undecided := h != nil && !h.Decided
+	if !undecided || h.Due == offset.Everything {
 		return
 	}
 	counted := offsets.HoldRead() && in.start.stage != rereading // A widened hold has not met its earlier records yet.
@@ -95,7 +99,10 @@ func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 func (in *intake) truncated(b *Batch) *offset.Hold {
 	in.reader.setReached(b.Reached)
 	in.retries.truncate(b.Next)
-	if in.started || b.Next >= in.start.from || b.Reached.Epoch.Known() || b.LogStart >= b.Next {
+	endsBelowCommit := in.seen == seenNothing && b.Next < in.start.from
+	hasRecords := b.LogStart < b.Next
+	mayBeBackup := endsBelowCommit && hasRecords
+	if !mayBeBackup || b.Reached.Epoch.Known() {
 		return nil
 	}
 	in.log.Error("the log ends before the committed offset: its records are held until you run scheduler offsets accept",

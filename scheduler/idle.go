@@ -45,17 +45,34 @@ func (s *sleeper) stuckFor(boot time.Duration) time.Duration {
 // idleUntil returns the time, in epoch ms, until which the partition is idle. It returns now if the partition has work,
 // or any state that could change without waking the loop.
 func (p *partition) idleUntil(now int64) int64 {
-	r, b := p.reader, p.barrier
-	switch {
-	case p.phase != running, !p.committer.saved(), p.committer.fenced, p.port.InFlight() > 0, p.drains.any():
-	case r.busy, r.stalled, r.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
-	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
-	case p.refetcher.stream != nil, len(p.refetcher.unconfirmed) > 0, b.asking, b.waiting, b.scan.stream != nil:
-	case p.store.Offsets().Merging(): // The log is being read only to shorten the commit; a normal rebuild must follow.
-	case p.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
-	case p.format() != p.sentFormat, !p.progress.idle(): // Commit again, in a format that every member can read.
-	default:
-		return min(p.store.NextWork(maxLead), p.carrier.nextWork(p.store))
+	if !p.commitsAreIdle() || !p.readingIsIdle() {
+		return now
 	}
-	return now
+	return min(p.store.NextWork(maxLead), p.carrier.nextWork(p.store))
+}
+
+func (p *partition) commitsAreIdle() bool {
+	switch {
+	case p.phase != running, p.drains.any(), p.port.InFlight() > 0:
+	case !p.committer.saved(), p.committer.fenced(), !p.progress.idle():
+	case p.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
+	case p.format() != p.sentFormat: // Commit again, in a format that every member can read.
+	default:
+		return true
+	}
+	return false
+}
+
+func (p *partition) readingIsIdle() bool {
+	switch {
+	case p.reader.busy, p.reader.stalled:
+	case p.reader.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
+	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
+	case p.refetcher.reading(), len(p.refetcher.unconfirmed) > 0:
+	case p.barrier.asking, p.barrier.waiting, p.barrier.scan.stream != nil:
+	case p.store.Offsets().Merging(): // The log is being read only to shorten the commit; a normal rebuild must follow.
+	default:
+		return true
+	}
+	return false
 }

@@ -191,13 +191,13 @@ func TestPartitionWithFailingCommitsLosesLease(t *testing.T) {
 func TestSharedLeaseNeedsCommitInSameSessionSinceClockJump(t *testing.T) {
 	c, g := startCommitter()
 	c.shareLease(g.next(), 20*time.Second)
-	require.False(t, c.leased(21*time.Second))
-	c.observeJumps(1, 10*time.Second)
+	require.False(t, c.lease.holds(21*time.Second))
+	c.lease.observeJumps(1, 10*time.Second)
 	c.shareLease(c.session, 9*time.Second)
-	require.False(t, c.leased(10*time.Second))
+	require.False(t, c.lease.holds(10*time.Second))
 	c.shareLease(c.session, 11*time.Second)
-	require.True(t, c.leased(31*time.Second))
-	require.False(t, c.leased(32*time.Second))
+	require.True(t, c.lease.holds(31*time.Second))
+	require.False(t, c.lease.holds(32*time.Second))
 }
 
 func TestIdlePartitionsSendRecordsMadeDueByClockJump(t *testing.T) {

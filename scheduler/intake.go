@@ -11,6 +11,15 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
+// seen is how much of the log a partition's owner has seen. It only rises.
+type seen uint8
+
+const (
+	seenNothing  seen = iota
+	seenPosition      // a fetch has succeeded, so the reading position is known
+	seenRecord
+)
+
 // intake parses fetched records and adds them to the partition's pending records, unless they are held for an operator.
 type intake struct {
 	*scope
@@ -23,9 +32,8 @@ type intake struct {
 
 	start       start
 	heldBecause string // why this owner began the hold; empty if it has not
-	started     bool   // reading has begun, so the position is known
-	sawRecord   bool   // a record was read
-	lifecycle   bool   // a record had a name, cancel, expiry or control header, which old releases ignore
+	seen        seen
+	lifecycle   bool // a record had a name, cancel, expiry or control header, which old releases ignore
 
 	candidate candidate
 	rebuild   rebuild
@@ -45,7 +53,8 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, ad
 }
 
 func (in *intake) reset() {
-	in.started, in.sawRecord, in.canceller.repeating = true, true, true
+	in.seen = seenRecord
+	in.canceller.repeating = true
 	in.canceller.copies.names = recentNames{}
 	in.canceller.copies.doubted = doubtedNames{}
 	if in.start.stage == rereading {
@@ -84,12 +93,14 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 // advance adds up to limit records of the fetched batch to the store. It returns true only when this call completes the catch-up
 // after an assignment or reset.
 func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
-	r, offsets := in.reader, store.Offsets()
+	r := in.reader
+	offsets := store.Offsets()
 	if r.stalled && store.Resume() {
 		r.open(offsets.Next())
 		in.log.Info("reading resumed", zap.Int64("next", offsets.Next()))
 	}
-	if r.setPaused(limit == 0 && len(r.unread) > 0); !r.busy || r.paused {
+	r.setPaused(limit == 0 && len(r.unread) > 0)
+	if !r.busy || r.paused {
 		return false
 	}
 	if len(r.unread) == len(r.batch.Records) {
@@ -97,7 +108,7 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 	}
 	// Allow commits from now on, because the batch's first records may be sent before its last ones are indexed.
 	if len(r.unread) > 0 {
-		in.started, in.sawRecord = true, true
+		in.seen = seenRecord
 	}
 	if store.Full() && len(r.unread) > 0 {
 		offsets.Advance(r.unread[0].Offset)
@@ -105,41 +116,63 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 		return false
 	}
 	store.KeepPayloadsUntil(in.rebuild.payloadLimit())
-	records, now := r.take(limit), wall.UnixMilli()
+	records := r.take(limit)
+	now := wall.UnixMilli()
 	for i := range records {
 		in.add(store, &records[i], now, boot)
 	}
-	return len(r.unread) == 0 && in.endBatch(offsets, now, boot)
+	if len(r.unread) > 0 {
+		return false
+	}
+	return in.endBatch(offsets, now, boot)
 }
 
 func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duration) (rebuilt bool) {
-	b, reopen := &in.reader.batch, false
-	if n := len(b.Records); b.Err == nil {
-		in.started = true
-		next := b.Next
-		// Skipping a range without pending records costs a new fetch, so skip only if that saves more than one batch.
-		if to := offsets.SkipTo(next); to-next > int64(n) {
-			next, reopen = to, true
-		}
-		if next > offsets.Next() {
-			offsets.Advance(next)
-			in.advanced()
-		}
-		if n > 0 && b.Next >= b.LogEnd && b.Records[n-1].AppendTime {
-			in.clock.observeBroker(time.UnixMilli(b.Records[n-1].Timestamp), anyAge)
-		}
-		if rebuilt = in.rebuild.advance(offsets, n, boot); rebuilt {
-			in.canceller.repeating = false
-			in.canceller.copies.doubted = doubtedNames{}
-		}
+	b := &in.reader.batch
+	skipped := false
+	if b.Err == nil {
+		skipped = in.advancePast(offsets, b)
+		in.observeBrokerTime(b)
+		rebuilt = in.rebuild.advance(offsets, len(b.Records), boot)
+	}
+	if rebuilt {
+		in.canceller.repeating = false
+		in.canceller.copies.doubted = doubtedNames{}
 	}
 	in.producers.endBatch(b, now)
 	in.liftEmptyHold(offsets)
 	in.retries.flush(b.Records)
-	if in.reader.endBatch(); reopen {
+	in.reader.endBatch()
+	if skipped {
 		in.reader.open(offsets.Next())
 	}
 	return rebuilt
+}
+
+// advancePast moves the reading position past a batch. It reports whether it also skipped a range without pending records.
+func (in *intake) advancePast(offsets *offset.Tracker, b *Batch) (skipped bool) {
+	in.seen = max(in.seen, seenPosition)
+	next := b.Next
+	// Skipping costs a new fetch, so skip only if that saves more than one batch.
+	if to := offsets.SkipTo(next); to-next > int64(len(b.Records)) {
+		next = to
+		skipped = true
+	}
+	if next > offsets.Next() {
+		offsets.Advance(next)
+		in.advanced()
+	}
+	return skipped
+}
+
+// observeBrokerTime gives the clock the broker's timestamp of the log's last record, if b has it.
+func (in *intake) observeBrokerTime(b *Batch) {
+	if len(b.Records) == 0 || b.Next < b.LogEnd {
+		return
+	}
+	if last := &b.Records[len(b.Records)-1]; last.AppendTime {
+		in.clock.observeBroker(time.UnixMilli(last.Timestamp), anyAge)
+	}
 }
 
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
@@ -191,7 +224,8 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	}
 	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
 	heldByOtherTime := ref != nil && ref.FromRules || ref == nil && deadLetter
-	if heldByOtherTime && (fate == offset.Kept || fate == offset.Released) {
+	underHold := fate == offset.Kept || fate == offset.Released
+	if heldByOtherTime && underHold {
 		store.Offsets().MarkHeldRefusal(rec.Offset)
 	}
 	switch {
@@ -221,7 +255,8 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	in.producers.check(rec, &req, ref, now, boot)
 	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only the breaker's own trial
 	// retries. The previous owner sent the others, so their failures would inflate this process's failure rate.
-	if in.source.Guard != nil && req.Again && (in.rebuild.done || req.Trial) {
+	ownFailure := req.Again && (in.rebuild.done || req.Trial)
+	if in.source.Guard != nil && ownFailure {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
 	return true
@@ -230,6 +265,9 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 // hasProgress reports whether there is anything to commit. Without a trusted commit, the first one waits for the end of the
 // start, because an owner that finds a commit skips the decision about the overdue records.
 func (in *intake) hasProgress() bool {
-	hasPosition := in.started || in.claim.Committed >= 0
-	return in.start.done() && hasPosition || in.candidate.foreign()
+	if in.candidate.foreign() {
+		return true
+	}
+	hasPosition := in.seen != seenNothing || in.claim.Committed >= 0
+	return in.start.done() && hasPosition
 }

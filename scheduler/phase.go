@@ -38,10 +38,13 @@ func (p phase) String() string {
 
 func (p phase) sends() bool { return p == running || p == lingering }
 
+func (p phase) commits() bool { return p.sends() || p == draining }
+
 func (p *partition) setPhase(to phase) {
 	if p.phase != gone && p.phase != to {
 		p.log.Debug("phase", zap.Stringer("from", p.phase), zap.Stringer("to", to))
-		p.phase, p.phaseSince = to, p.clock.Boot()
+		p.phase = to
+		p.phaseSince = p.clock.Boot()
 	}
 }
 
@@ -65,7 +68,8 @@ func (p *partition) keep(s Session, c Claim) bool {
 	if !c.TopicID.Matches(p.claim.TopicID) {
 		p.topicDeleted()
 	}
-	if p.phase == gone || c.TopicID != p.claim.TopicID || !p.committer.owns(c) {
+	sameLog := p.phase != gone && c.TopicID == p.claim.TopicID
+	if !sameLog || !p.committer.owns(c) {
 		return false
 	}
 	p.beginSession(s)
@@ -78,7 +82,7 @@ func (p *partition) release(r drainReason, done func()) {
 	p.drains.begin(r, never, done)
 	p.lingerFrom = never
 	p.progress.release(r, p.clock.Boot())
-	if p.committer.read {
+	if p.committer.unsaved == unsavedPosition {
 		p.committer.markDirty()
 	}
 	if r == forStop {
@@ -102,20 +106,20 @@ func (p *partition) release(r drainReason, done func()) {
 // released reports whether the partition is ready for the rebalance or shutdown to go ahead. If the final commit is impossible
 // under this group generation, a shutdown waits to commit under the next one, while a rebalance goes ahead without it.
 func (p *partition) released(r drainReason, boot time.Duration) bool {
-	switch c := p.committer; {
+	switch {
 	case !p.drains.drained(r, boot):
 		return false
 	case boot >= p.drains.commitDeadline(r):
 		return true
-	case c.inFlight:
+	case p.committer.inFlight:
 		return false
 	case p.phase == gone, !p.intake.hasProgress():
 		return true
-	case c.settled() && c.accepted.session == c.session:
-		return !p.progress.checking(boot) || c.fenced || p.commitMode() == commitNever
-	default:
-		return (r != forStop || p.drains.expired(r, boot)) && (c.fenced || p.commitMode() == commitNever)
+	case p.committer.settledInSession():
+		return !p.progress.checking(boot) || !p.mayCommit()
 	}
+	awaitsNextGeneration := r == forStop && !p.drains.expired(r, boot)
+	return !awaitsNextGeneration && !p.mayCommit()
 }
 
 func (p *partition) advancePhase(boot time.Duration) {
@@ -130,7 +134,7 @@ func (p *partition) advancePhase(boot time.Duration) {
 	}
 	if p.released(forRebalance, boot) {
 		p.drains.end(forRebalance)
-		if p.phase == draining && p.committer.fenced {
+		if p.phase == draining && p.committer.fenced() {
 			p.setPhase(quiet)
 		} else if p.phase == draining {
 			p.setPhase(rebalancing)
@@ -145,7 +149,7 @@ func (p *partition) advancePhase(boot time.Duration) {
 // lingerAt returns when sending may resume during a slow rebalance, such as one that waits for a crashed member's session timeout.
 // That is allowed while the group accepts our commits, because until then no other member owns the partition.
 func (p *partition) lingerAt() time.Duration {
-	if p.phase != rebalancing || p.committer.fenced || p.committer.inFlight {
+	if p.phase != rebalancing || !p.committer.maySend() {
 		return never
 	}
 	if p.transactions != nil {
@@ -167,22 +171,24 @@ func (p *partition) quiesce() {
 	p.setPhase(quiet)
 }
 
-func (p *partition) commitEnded(err error) {
+// commitsEnded handles the error after which a session can commit no more.
+func (p *partition) commitsEnded(err error) {
 	switch {
 	case errors.Is(err, ErrInDoubt):
 		p.log.Warn("the outcome of a transaction is unknown: the partition will be rebuilt from the group's offsets", zap.Error(err))
-		p.port.Withdraw()
-		if p.phase.sends() {
-			p.setPhase(quiet)
-		}
+		p.stopSending()
 	case errors.Is(err, ErrFenced):
 		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", p.committer.session.ID()))
-		p.port.Withdraw()
-		if p.phase.sends() {
-			p.setPhase(quiet)
-		}
+		p.stopSending()
 	case errors.Is(err, ErrGone):
 		p.topicDeleted()
+	}
+}
+
+func (p *partition) stopSending() {
+	p.port.Withdraw()
+	if p.phase.sends() {
+		p.setPhase(quiet)
 	}
 }
 

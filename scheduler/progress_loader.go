@@ -18,7 +18,8 @@ const readTimeout = 10 * time.Second
 // loading is a placeholder commit encoder, used while a newly assigned partition's completed set is read from the progress topic.
 // Meanwhile the partition neither reads nor sends, and only repeats its last commit.
 type loading struct {
-	exact // embedded only to supply the rest of the interface, whose results do not matter while loading
+	*commitParts
+	unrestricted
 
 	from    offset.ProgressReader
 	cancel  context.CancelFunc

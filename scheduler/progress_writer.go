@@ -24,6 +24,15 @@ const (
 	retentionDivisor = 4
 )
 
+// writerState is what a progressWriter is doing. Its finish leads back to writerIdle.
+type writerState uint8
+
+const (
+	writerIdle writerState = iota
+	writing
+	checkingRecords // it checks that the records to which the commit refers still exist
+)
+
 // progressWriter writes to the progress topic in the background, one write at a time. Times are on the boot clock.
 type progressWriter struct {
 	*commitParts
@@ -31,53 +40,70 @@ type progressWriter struct {
 	s       *Scheduler
 	results chan<- func() // passes a finished write to the loop; capacity 1
 
-	running, checking bool
-	err               error // error of the last write
-	failures          int   // consecutive failed writes
-	retryAt, checkAt  time.Duration
-	awaitedUntil      time.Duration // how long a rebalance or shutdown waits for the check that the progress records still exist
+	state            writerState
+	err              error // error of the last write
+	failures         int   // consecutive failed writes
+	retryAt, checkAt time.Duration
+	awaitedUntil     time.Duration // how long a rebalance or shutdown waits for the check that the progress records still exist
 }
 
 // checkNow schedules an immediate check that the partition's records in the progress topic still exist. Call it before giving up
 // the partition, because only the current owner can rewrite lost ones from memory.
 func (w *progressWriter) checkNow(awaitedUntil time.Duration) {
-	w.checkAt, w.awaitedUntil = 0, awaitedUntil
+	w.checkAt = 0
+	w.awaitedUntil = awaitedUntil
 }
+
+func (w *progressWriter) busy() bool { return w.state != writerIdle }
+
+// idle reports whether there is no running or failed write.
+func (w *progressWriter) idle() bool { return !w.busy() && w.err == nil }
 
 // advance starts the next write if there is one, and returns when to call it again.
 func (w *progressWriter) advance(j *offset.Journal, now int64, boot time.Duration) time.Duration {
 	switch {
-	case w.running:
+	case w.busy():
 		return never
 	case boot < w.retryAt:
 		return w.retryAt
 	}
-	next := j.NextWrite(w.committer.limit, now, w.maxAge())
-	if next == nil && boot >= w.checkAt {
-		next, w.checkAt = j.Check(), boot+checkEvery
-		if w.checking = next != nil; next == nil {
-			w.awaitedUntil = 0
-		}
+	w.start(j, j.NextWrite(w.committer.limit, now, w.maxAge()))
+	if !w.busy() && boot >= w.checkAt {
+		w.startCheck(j, boot)
 	}
 	switch {
-	case next != nil:
-		w.start(j, next)
+	case w.busy():
 	case w.committer.postponed: // A commit was waiting for this writer. Resume it; it starts any write that it needs.
 		w.committer.resume()
 	default:
-		w.err, w.failures = nil, 0
+		w.err = nil
+		w.failures = 0
 	}
 	return never
+}
+
+func (w *progressWriter) startCheck(j *offset.Journal, boot time.Duration) {
+	w.checkAt = boot + checkEvery
+	check := j.Check()
+	if check == nil {
+		w.awaitedUntil = 0
+		return
+	}
+	w.start(j, check)
+	w.state = checkingRecords
 }
 
 // writeNow moves completed offsets to the progress topic, so that the next commit fits in limit. It does nothing while a write
 // is running, or during the backoff after a failed one.
 func (w *progressWriter) writeNow(j *offset.Journal, limit int, now int64, boot time.Duration) {
-	if !w.running && boot >= w.retryAt {
-		if w.start(j, j.WriteNow(limit, now)); !w.running {
-			w.start(j, j.NextWrite(limit, now, w.maxAge()))
-		}
+	if w.busy() || boot < w.retryAt {
+		return
 	}
+	write := j.WriteNow(limit, now)
+	if write == nil {
+		write = j.NextWrite(limit, now, w.maxAge())
+	}
+	w.start(j, write)
 }
 
 func (w *progressWriter) maxAge() time.Duration {
@@ -93,31 +119,43 @@ func (w *progressWriter) start(j *offset.Journal, write *offset.Write) {
 	if write == nil {
 		return
 	}
-	w.running = true
-	s, claim, results := w.s, w.claim, w.results
-	s.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, progressTimeout)
+	w.state = writing
+	w.s.wg.Go(func() { // The goroutine uses only fields that never change.
+		ctx, cancel := context.WithTimeout(w.s.ctx, progressTimeout)
 		defer cancel()
-		err := write.Run(ctx, s.progressLog(), claim.Topic, claim.Partition)
-		results <- func() { w.finish(j.Finish(write), err) }
+		err := write.Run(ctx, w.s.progressLog(), w.claim.Topic, w.claim.Partition)
+		w.results <- func() { w.finish(j.Finish(write), err) }
 	})
 }
 
 func (w *progressWriter) finish(changed bool, err error) {
-	if w.checking && w.checkAt > 0 { // If checkAt is 0, another check was requested meanwhile, and a rebalance must wait for that one too.
-		w.awaitedUntil = 0
+	if w.state == checkingRecords {
+		w.finishCheck(err)
 	}
-	if w.checking && err != nil {
-		w.checkAt = 0
-	}
-	w.running, w.checking = false, false
-	if w.committer.resume(); changed {
+	w.state = writerIdle
+	w.committer.resume()
+	if changed {
 		w.committer.markDirty()
 	}
-	if w.err = err; err == nil {
-		w.failures = 0
+	w.err = err
+	if err != nil {
+		w.failed(err)
 		return
 	}
+	w.failures = 0
+}
+
+func (w *progressWriter) finishCheck(err error) {
+	askedAgain := w.checkAt == 0 // A rebalance must then wait for the next check too.
+	if !askedAgain {
+		w.awaitedUntil = 0
+	}
+	if err != nil {
+		w.checkAt = 0
+	}
+}
+
+func (w *progressWriter) failed(err error) {
 	w.failures++
 	w.retryAt = w.clock.Boot() + progressBackoff
 	switch {

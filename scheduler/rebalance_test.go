@@ -236,7 +236,7 @@ func TestLeaseOutlastsOneFailedCommit(t *testing.T) {
 		p := w.s.loop(topicPartition{"a-delay", 0})
 		for range 1000 {
 			w.after(10 * time.Millisecond)
-			require.True(t, w.s.ask(p, func(p *partition) bool { return p.committer.leased(p.clock.Boot()) }))
+			require.True(t, w.s.ask(p, func(p *partition) bool { return p.committer.lease.holds(p.clock.Boot()) }))
 		}
 		require.Greater(t, failed, 1)
 	})

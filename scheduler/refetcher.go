@@ -72,6 +72,9 @@ func (r *refetcher) reset(store *pending.Store) {
 
 func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
 
+// reading reports whether a pass is under way.
+func (r *refetcher) reading() bool { return r.stream != nil }
+
 func (r *refetcher) runnable() bool { return r.busy && !r.blocked }
 
 func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Duration {

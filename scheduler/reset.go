@@ -121,7 +121,8 @@ func (p *partition) resetBelow(end, from int64, exact bool) {
 	all := p.store.Offsets().Snapshot()
 	done := all.Below(end)
 	if all.NeedsReopening(end) {
-		done, from = done.Reopened(p.clock.Now().UnixMilli(), exact), min(from, done.ReopenFrom(p.store.LogStart()))
+		from = min(from, done.ReopenFrom(p.store.LogStart()))
+		done = done.Reopened(p.clock.Now().UnixMilli(), exact)
 		p.log.Warn("the truncation has removed carried copies, replacements or cancels: the records that they had ended are pending again, unless they are overdue or deleted")
 	}
 	p.reset(done, from)
@@ -145,7 +146,8 @@ func (p *partition) decide(d offset.Decision) bool {
 	}
 	p.log.Info("applying the decision about the held records", zap.Int("held", p.store.Offsets().Kept()), zap.Int64("below", d.Below), zap.Int64("since_ms", d.Since))
 	p.drains.begin(forDecision, p.clock.Boot()+drainTimeout, func() {
-		done, from := p.store.Offsets().Snapshot(), p.store.Offsets().Low()
+		done := p.store.Offsets().Snapshot()
+		from := p.store.Offsets().Low()
 		if hold.Due == offset.Everything {
 			from = min(from, hold.From)
 		}

@@ -353,7 +353,7 @@ func (s *Scheduler) discard(at topicPartition, p *partition) {
 // commit, or nil if there are none to remember.
 func (p *partition) uncommitted() *remembered {
 	p.sender.abandon(p.store)
-	if c := p.committer; p.phase == gone || c.transactional || c.settled() && c.sent == c.accepted {
+	if p.phase == gone || p.committer.coversCompletions() {
 		return nil
 	}
 	set := p.store.Offsets().Memory()
@@ -368,7 +368,8 @@ func (s *Scheduler) forgetFrom(at topicPartition, end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range s.memory[at] {
-		s.memory[at][i].set, s.memory[at][i].reached = r.set.Below(end), r.reached.Below(end)
+		s.memory[at][i].set = r.set.Below(end)
+		s.memory[at][i].reached = r.reached.Below(end)
 	}
 }
 

@@ -60,7 +60,8 @@ func (s *sender) configure(l *pending.Lane) {
 	}
 	if s.source.Guard != nil && !l.DLQ {
 		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)
-		l.Admission, l.Excuser = outage, outage
+		l.Admission = outage
+		l.Excuser = outage
 	}
 	if s.limits != nil && !l.DLQ {
 		l.Limit = admission.NewLimit(s.limiterOf(l), l.Target, l.Admission)
@@ -103,7 +104,8 @@ func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot t
 // sendFirst sends as much of the start of batch as is allowed, and reports whether the lane may continue.
 func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) bool {
 	// Check the read barrier before expiry: a cancelled record must not be dead-lettered either.
-	if batch = s.barrier.cut(store, batch); len(batch) == 0 {
+	batch = s.barrier.cut(store, batch)
+	if len(batch) == 0 {
 		if s.barrier.waited(boot) >= barrierSlow {
 			l.Sent(0, boot)
 		}
@@ -115,7 +117,8 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 		l.Sent(n, boot)
 		return n == len(batch)
 	}
-	if batch = admit(l, batch, now, boot); len(batch) == 0 {
+	batch = admit(l, batch, now, boot)
+	if len(batch) == 0 {
 		l.Limit.Sent(0)
 		return false
 	}

@@ -23,7 +23,8 @@ func (p *publisher) due(boot time.Duration) bool {
 		p.wakeAt = p.nextAt
 		return false
 	}
-	p.nextAt, p.wakeAt = boot+statusEvery, never
+	p.nextAt = boot + statusEvery
+	p.wakeAt = never
 	return true
 }
 

@@ -35,6 +35,14 @@ const (
 
 func (s *start) done() bool { return s.stage == started }
 
+// factsWith returns the evidence with the log's bounds, as a batch gives them.
+func (s *start) factsWith(b *Batch) evidence.Facts {
+	facts := s.facts
+	facts.LogStart = b.LogStart
+	facts.LogEnd = b.LogEnd
+	return facts
+}
+
 // observe ends the stage reading once the reader or the scan has reached the offset position.
 func (s *start) observe(position int64) {
 	if s.stage == reading && position >= s.readTo {
@@ -57,7 +65,9 @@ func startOf(c Claim, exactlyOnce bool) (Claim, start) {
 		}
 		return c, s
 	}
-	c.Committed, c.Metadata, c.Epoch = -1, "", offset.Epoch{}
+	c.Committed = -1
+	c.Metadata = ""
+	c.Epoch = offset.Epoch{}
 	return c, s
 }
 
@@ -76,9 +86,7 @@ func (c Claim) facts(exactlyOnce bool) evidence.Facts {
 // program's gets no warning until a record shows that it is ours, unless it is empty.
 func (in *intake) reportGap(b *Batch, losses *losses) {
 	if in.start.gap == nil {
-		facts := in.start.facts
-		facts.LogStart, facts.LogEnd = b.LogStart, b.LogEnd
-		in.start.gap = new(evidence.FindGap(facts))
+		in.start.gap = new(evidence.FindGap(in.start.factsWith(b)))
 		losses.addUnread(in.start.gap.Lost, b.LogStart)
 	}
 	gap := in.start.gap
@@ -97,12 +105,12 @@ func (in *intake) reportGap(b *Batch, losses *losses) {
 // none and more is to be read.
 func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time) {
 	awaitsRecord := len(b.Records) == 0 && b.Next < in.rebuild.target
-	if in.start.stage != deciding || b.Err != nil || awaitsRecord {
+	canDecide := b.Err == nil && !awaitsRecord
+	if in.start.stage != deciding || !canDecide {
 		return
 	}
 	in.start.stage = started
-	facts := in.start.facts
-	facts.LogStart, facts.LogEnd = b.LogStart, b.LogEnd
+	facts := in.start.factsWith(b)
 	facts.Now = wall
 	facts.FrameworkBelow = in.candidate.frameworkBelow
 	hasOldRecord := len(b.Records) > 0 && b.Records[0].Offset < in.rebuild.target
@@ -112,7 +120,8 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	d := evidence.Decide(facts)
 	in.start.elsewhere = d.Elsewhere
 	if d.ReadFirst {
-		in.start.stage, in.start.readTo = reading, b.LogEnd
+		in.start.stage = reading
+		in.start.readTo = b.LogEnd
 	}
 	if in.start.commit != evidence.Own && in.start.from > b.LogStart {
 		offsets.SkipVerdicts(min(in.start.from, offsets.Next()))
@@ -128,7 +137,8 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 		in.warn(DegradedResent, d.Why+": "+evidence.SentAnyway)
 	case evidence.Send:
 	}
-	if in.start.commit == evidence.Mirrored && hasOldRecord && b.Records[0].AppendTime {
+	usesAppendTime := hasOldRecord && b.Records[0].AppendTime
+	if in.start.commit == evidence.Mirrored && usesAppendTime {
 		in.log.Warn("the topic uses LogAppendTime: delays of mirrored records count from the time of copying, " +
 			"so a record that was delivered may look pending and be sent again; use CreateTime on mirror topics")
 	}
@@ -150,7 +160,8 @@ func (p *partition) restore(memory []remembered) {
 	}
 	offsets := p.store.Offsets()
 	p.progress.restore(set, offsets, func(set *offset.Set) {
-		if p.intake.restore(offsets, set, memory); !p.stopping {
+		p.intake.restore(offsets, set, memory)
+		if !p.stopping {
 			p.reader.open(p.intake.start.from)
 		}
 		p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", offsets.Restoring()))
@@ -188,7 +199,8 @@ func (in *intake) restore(offsets *offset.Tracker, set *offset.Set, memory []rem
 	for _, r := range slices.Backward(memory) {
 		// r lists records that this process completed but did not commit. Ignore r if its topic id or leader epoch differs from the
 		// commit's. The log may have been truncated since, and the reader can check only one leader epoch for truncation.
-		if !r.set.TopicID.Matches(in.claim.TopicID) || reached.Epoch.Known() && r.reached.Epoch != reached.Epoch {
+		otherEpoch := reached.Epoch.Known() && r.reached.Epoch != reached.Epoch
+		if otherEpoch || !r.set.TopicID.Matches(in.claim.TopicID) {
 			continue
 		}
 		also = append(also, r.set)

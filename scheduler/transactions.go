@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/delay"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -24,15 +23,19 @@ type transactions struct {
 	burst    bool          // a batch was full since the partition last had nothing to send
 }
 
+// fit says how much of a transaction's batch its commit can describe.
 type fit uint8
 
 const (
-	noBatch fit = iota
-	fitsLater
+	noBatch   fit = iota
+	fitsLater     // after a write to the progress topic
 	fitsNone
 	fitsPart
 	fitsWhole
 )
+
+// waitForWrite is returned instead of a number of records, if a batch must wait for a write to the progress topic.
+const waitForWrite = -1
 
 func newTransactions(port Port, interval time.Duration) *transactions {
 	if interval <= 0 {
@@ -52,7 +55,7 @@ func (x *transactions) lastBatchCut() bool { return x != nil && x.cut }
 // batchDue returns when to begin the next transaction: normally at a multiple of the transaction interval, so that all partitions
 // share one transaction. It returns the current time if further due records wait for the batch's capacity or memory, or if
 // the batch is the end of a burst.
-func (x *transactions) batchDue(r recorder, store *pending.Store, now int64, boot time.Duration) time.Duration {
+func (x *transactions) batchDue(r restrictions, store *pending.Store, now int64, boot time.Duration) time.Duration {
 	if x == nil {
 		return never
 	}
@@ -60,10 +63,13 @@ func (x *transactions) batchDue(r recorder, store *pending.Store, now int64, boo
 	full = full || n >= r.maxInFlight()/2
 	burstOver := x.burst && store.NextWork(0) > now
 	x.burst = x.burst || full
+	lacksMemory := store.Full() && store.Refetching() > 0
+	blocked := full || lacksMemory
 	switch {
 	case n == 0:
-		x.sealAt, x.burst = never, x.burst && !burstOver
-	case r.commitsEarly(full || burstOver || store.Full() && store.Refetching() > 0):
+		x.sealAt = never
+		x.burst = x.burst && !burstOver
+	case r.commitsEarly(blocked || burstOver):
 		return boot
 	case x.sealAt == never:
 		x.sealAt = (boot/x.interval + 1) * x.interval
@@ -73,13 +79,13 @@ func (x *transactions) batchDue(r recorder, store *pending.Store, now int64, boo
 
 // seal returns the records of the next transaction and a commit that marks them complete. Records that do not fit in
 // the commit go back to the store.
-func (x *transactions) seal(encode func([]bucket.Entry) (offset.Encoded, bool)) (offset.Encoded, []delay.Outgoing, fit) {
+func (x *transactions) seal(encode func([]bucket.Entry) (offset.Encoded, bool)) (draft, fit) {
 	return x.sealOrWait(encode, func(batch []bucket.Entry) int { return len(batch) / 2 })
 }
 
 // sealOrWait returns the next transaction's commit and records. If the commit metadata cannot describe all the waiting records,
-// it passes them, in due order, to the callback next. That returns how many of them to try, or a negative number to wait.
-func (x *transactions) sealOrWait(encode func([]bucket.Entry) (offset.Encoded, bool), next func([]bucket.Entry) int) (offset.Encoded, []delay.Outgoing, fit) {
+// it passes them, in due order, to shorten. That returns how many of them to try, or waitForWrite.
+func (x *transactions) sealOrWait(encode func([]bucket.Entry) (offset.Encoded, bool), shorten func([]bucket.Entry) int) (draft, fit) {
 	x.sealAt = never
 	scratch := batches.Get().(*[]bucket.Entry)
 	batch := x.port.Batch((*scratch)[:0])
@@ -89,28 +95,28 @@ func (x *transactions) sealOrWait(encode func([]bucket.Entry) (offset.Encoded, b
 		batches.Put(scratch)
 	}()
 	if len(batch) == 0 {
-		return offset.Encoded{}, nil, noBatch
+		return draft{}, noBatch
 	}
 	if enc, ok := encode(batch); ok {
 		x.cut = false
-		return enc, x.port.Seal(bucket.Endless), fitsWhole
+		return draft{state: draftReady, Encoded: enc, records: x.port.Seal(bucket.Endless)}, fitsWhole
 	}
 	x.cut = true
 	slices.SortFunc(batch, func(a, b bucket.Entry) int {
 		return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
 	})
-	n := next(batch)
-	if n < 0 {
+	n := shorten(batch)
+	if n == waitForWrite {
 		x.sealAt = 0
-		return offset.Encoded{}, nil, fitsLater
+		return draft{}, fitsLater
 	}
 	for ; n > 0; n /= 2 {
 		if enc, ok := encode(batch[:n]); ok {
-			return enc, x.port.Seal(batch[n-1].Key()), fitsPart
+			return draft{state: draftReady, Encoded: enc, records: x.port.Seal(batch[n-1].Key())}, fitsPart
 		}
 	}
 	x.port.Unbatch()
-	return offset.Encoded{}, nil, fitsNone
+	return draft{}, fitsNone
 }
 
 // discard hands the batched records back to the store, after a failure or instead of a transaction.

@@ -1,0 +1,229 @@
+package scheduler
+
+import (
+	"time"
+
+	"delay-scheduler/offset"
+)
+
+// maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.
+const maxSleep = time.Second
+
+// instant is the one reading of the clock that all decisions of a turn use.
+type instant struct {
+	wall time.Time
+	ms   int64 // wall, in epoch ms
+	boot time.Duration
+}
+
+// turn runs one iteration of the partition's loop. It returns how long the loop may sleep, or the constant never if
+// the partition is idle.
+func (p *partition) turn() time.Duration {
+	now := p.readClock()
+	p.collect(now)
+	p.read(now)
+	moreDue, sendAt := p.send(now)
+	carryAt := p.carry(now)
+	idleUntil, commitAt := p.commit(now)
+	p.publishStatus(now)
+	if moreDue || p.hasFetchedRecords() {
+		return 0
+	}
+	return p.sleep(now, idleUntil, min(sendAt, carryAt, commitAt))
+}
+
+// readClock reads the time and tells the parts that keep it.
+func (p *partition) readClock() instant {
+	wall, boot, jumps := p.clock.read()
+	now := instant{wall: wall, ms: wall.UnixMilli(), boot: boot}
+	p.sleeper.awake(boot)
+	p.store.SetTime(now.ms, boot)
+	p.committer.lease.observeJumps(jumps, boot)
+	if p.idle {
+		p.committer.shareLease(p.s.lease.latest())
+	}
+	p.s.verifyClock()
+	p.s.alarm.Advance()
+	return now
+}
+
+// collect applies the outcomes of sends and the refetched payloads, and then a reset that waited for them.
+func (p *partition) collect(now instant) {
+	p.sender.collect(p.store)
+	p.store.YieldMemory()
+	if m := p.refetcher.apply(p.store); m != nil {
+		p.offsetReused(m)
+	}
+	p.store.Requeue()
+	p.resetIfDrained(now.boot)
+}
+
+// read adds fetched records to the store, and applies the cancels and copies that the scan has found ahead of them.
+func (p *partition) read(now instant) {
+	p.canceller.copies.forgetInFlight()
+	limit := p.progress.readLimit(p.store.Offsets(), now.boot)
+	if rebuilt := p.intake.advance(p.store, limit, now.wall, now.boot); rebuilt {
+		p.refetcher.expect(now.boot - p.intake.rebuild.began) // Refetching payloads may take as long as this first read did.
+		p.status.nextAt = now.boot
+	}
+	p.progress.observe(p.store.Offsets())
+	p.store.SetSending(p.progress.maySend())
+	p.store.LimitRefetching(p.progress.maxRefetching())
+	p.readAhead(now)
+}
+
+func (p *partition) readAhead(now instant) {
+	judged := p.store.Offsets().Judged()
+	p.barrier.scan.apply(p.store, p.canceller, p.reader)
+	if p.store.Offsets().Judged() > judged {
+		p.committer.markRead()
+	}
+	p.intake.start.observe(max(p.store.Offsets().Next(), p.barrier.scan.next))
+	p.barrier.advance(p.store, p.reader, p.carrier.active(), now.ms)
+}
+
+// send sends the due records, and requests what the next ones need: a high watermark for the read barrier, and their payloads.
+// moreDue is true if more can be sent without waiting.
+func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
+	if p.maySend(now.boot) {
+		moreDue = p.sendDue(now)
+	}
+	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
+	p.store.Sweep(p.refetcher.reading())
+	p.refetcher.age(now.boot)
+	if p.mayRefetch() {
+		p.refetcher.plan(p.store, now.boot)
+	}
+	return moreDue, wakeAt
+}
+
+func (p *partition) maySend(boot time.Duration) bool {
+	switch {
+	case !p.intake.start.done(), p.drains.resetting():
+		return false
+	case !p.committer.lease.holds(boot), !p.progress.maySend():
+		return false
+	case p.carrier.blocksSending(p.judged(), boot):
+		return false
+	case p.phase == lingering: // Commit each chunk of records before sending the next, so that a new owner repeats at most one chunk.
+		return p.port.InFlight() == p.port.Held() && p.committer.settled()
+	}
+	return p.phase == running
+}
+
+func (p *partition) sendDue(now instant) (moreDue bool) {
+	if p.phase == running {
+		p.store.RetryRejected()
+	}
+	more := p.store.Pop(now.ms + faultEarly)
+	p.store.ExpireWaiting(p.source.Rules)
+	if p.transactions.lastBatchCut() {
+		p.store.SortLanes()
+	}
+	limits := sendLimits{inFlight: p.progress.maxInFlight(), oneChunk: p.phase == lingering}
+	p.sender.send(p.store, limits, now.ms, now.boot)
+	return more && p.phase == running
+}
+
+func (p *partition) mayRefetch() bool {
+	logIsOpen := p.reader.active() && p.phase != gone
+	return logIsOpen && p.progress.maySend()
+}
+
+// cannotCommit blocks carrying briefly in every rebuild and rebalance, so it does not count as a failure.
+const cannotCommit = "the partition cannot commit at the moment"
+
+// carry does the next step of copying old pending records before retention deletes them. It copies only while the partition can
+// commit, because only the commit tells the next owner which copies were accepted.
+func (p *partition) carry(now instant) (wakeAt time.Duration) {
+	if p.carrier == nil {
+		return never
+	}
+	p.canceller.copies.forgetInFlight() // The records just sent have made the cached list of in-flight offsets out of date.
+	blocked := ""
+	switch {
+	case p.s.parts.Appender == nil:
+		blocked = "the scheduler has no Appender"
+	case p.format() == offset.DS1:
+		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
+	case !p.mayCommitCopies(now.boot):
+		blocked = cannotCommit
+	case !p.intake.rebuild.judged(p.store.Offsets()): // Copy nothing yet: the unread part of the log may already have copies of the pending records.
+		return never
+	case offset.Version(p.committer.previous().metadata) < 3:
+		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
+		if !p.committer.inFlight && !p.progress.keepsCommit() {
+			p.committer.markDirty()
+		}
+	}
+	p.carrier.observeCommit(p.progress.full())
+	return p.carrier.advance(p.store, blocked, p.judged(), p.committer.limit, now.ms, now.boot)
+}
+
+func (p *partition) mayCommitCopies(boot time.Duration) bool {
+	owner := p.phase.sends() && p.committer.lease.holds(boot)
+	if !owner || p.drains.resetting() {
+		return false
+	}
+	return p.progress.mayCarry(p.store.Offsets())
+}
+
+// judged returns the offset below which the reader or the scan has given every copy a verdict.
+func (p *partition) judged() int64 { return max(p.store.Offsets().Next(), p.barrier.scan.judged) }
+
+// commit writes to the progress topic, moves a rebalance or stop on, and commits if that is due. idleUntil is in epoch ms, and
+// valid if the partition is idle afterwards.
+func (p *partition) commit(now instant) (idleUntil int64, wakeAt time.Duration) {
+	writeAt := p.progress.advance(p.store, p.mayCommit(), now.ms, now.boot)
+	p.store.ChargeIndex()
+	p.advancePhase(now.boot)
+
+	idleUntil = p.idleUntil(now.ms)
+	p.idle = idleUntil > now.ms
+	batchAt := p.transactions.batchDue(p.progress, p.store, now.ms, now.boot)
+	if p.committer.due(p.commitMode(), batchAt, now.boot) {
+		p.sendCommit(now.boot)
+		p.idle = false
+	}
+	return idleUntil, min(writeAt, p.committer.wakeAt)
+}
+
+func (p *partition) publishStatus(now instant) {
+	if !p.status.due(now.boot) {
+		return
+	}
+	if p.phase == running {
+		p.store.Announce(p.port.Expect)
+	}
+	retention := p.s.opts.retention(p.claim.Topic) // Read before describe: a change during that call then triggers a new status.
+	st := p.describe(now.ms, now.boot)
+	st.idle = p.idle
+	st.retention = retention
+	p.status.latest.Store(st)
+}
+
+// hasFetchedRecords reports whether a reader has records that the next turn can process.
+func (p *partition) hasFetchedRecords() bool {
+	if p.reader.busy && !p.reader.paused {
+		return true
+	}
+	return p.barrier.scan.busy || p.refetcher.runnable()
+}
+
+// sleep returns how long the loop may sleep, until wakeAt at the latest. An idle partition leaves its wake-up to the watcher.
+func (p *partition) sleep(now instant, idleUntil int64, wakeAt time.Duration) time.Duration {
+	if p.idle && p.status.wakeAt == never {
+		p.sleeper.alarm.Store(&deadline{wall: idleUntil, boot: p.committer.repeatAt()})
+		return never
+	}
+	wakeAt = min(wakeAt, now.boot+maxSleep, p.status.wakeAt)
+	wakeAt = min(wakeAt, p.refetcher.wakeAt(p.store, now.boot))
+	wakeAt = min(wakeAt, p.drains.wakeAt(), p.lingerAt())
+	longest := wakeAt - now.boot
+	sleep := p.store.Idle(now.wall, longest)
+	if sleep < longest { // The sleep ends at a due time, so it must be precise. Subtract this turn's duration, and set the alarm.
+		sleep -= p.clock.Boot() - now.boot
+		p.s.alarm.Add(sleep)
+	}
+	return sleep
+}
