@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +8,6 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
-	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/preflight"
 )
@@ -41,6 +37,9 @@ transactional id GROUP-forward-:check. No member uses that id, so none is fenced
   warn     the scheduler will work, but there is a risk
   unknown  the check could not be completed; the reason is shown
 
+The worst findings come first. A finding that several topics share is printed once, with SUBJECT
+in place of each name. --all and -o json have one entry for each subject.
+
 The exit code is 1 if a check fails.`,
 		Example: `  scheduler check -c scheduler.yaml
   scheduler check -c scheduler.yaml --strict -o json
@@ -49,7 +48,7 @@ The exit code is 1 if a check fails.`,
 	}
 	s := command.ClusterFlags(c, command.GroupFlag)
 	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 on warnings too")
-	c.Flags().BoolVar(&all, "all", false, "list every passed check separately")
+	c.Flags().BoolVar(&all, "all", false, "list each subject in its own row, also for passed checks")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "time limit for the checks")
 	command.OutputFlag(c, &output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
@@ -72,51 +71,4 @@ The exit code is 1 if a check fails.`,
 		return err
 	})
 	return c
-}
-
-func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
-	var rows [][]string
-	for _, f := range collapsePassed(findings, all) {
-		row := []string{string(f.Severity), f.ID, f.Subject, f.Found}
-		if f.Do != "" {
-			row = append(row, "-> "+f.Do)
-		}
-		rows = append(rows, row)
-	}
-	if err := terminal.WrappedTable(w, []string{"RESULT", "CHECK", "SUBJECT", "FOUND"}, rows); err != nil {
-		return err
-	}
-	n := preflight.Count(findings)
-	var parts []string
-	for _, s := range preflight.Severities() {
-		parts = append(parts, fmt.Sprintf("%d %s", n[s], s))
-	}
-	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(parts, ", "))
-	return err
-}
-
-// collapsePassed shortens the output of "scheduler check": the successful findings of one check become a single row.
-func collapsePassed(findings []preflight.Finding, all bool) []preflight.Finding {
-	if all {
-		return findings
-	}
-	passed := map[string]int{}
-	for _, f := range findings {
-		if f.Severity == preflight.Pass {
-			passed[f.ID]++
-		}
-	}
-	var out []preflight.Finding
-	done := map[string]bool{}
-	for _, f := range findings {
-		if f.Severity == preflight.Pass && passed[f.ID] > 1 {
-			if done[f.ID] {
-				continue
-			}
-			done[f.ID] = true
-			f.Subject, f.Found = fmt.Sprintf("%d subjects", passed[f.ID]), "ok (--all lists them)"
-		}
-		out = append(out, f)
-	}
-	return out
 }
