@@ -40,8 +40,8 @@ func (b *bench) catchUp(ctx context.Context) {
 		tenfold = append(tenfold, b.catchUpOnce(ctx, fmt.Sprintf("catch-up-10-%d", round), n, settings{budget: budgetFor(10)}))
 	}
 	limited := b.catchUpOnce(ctx, "catch-up-limited", n, settings{budget: budgetFor(10), limits: fmt.Sprintf(`[{topics: ["*-target"], rate: %d}]`, backlogRate)})
-	b.report.judge(goalCatchUp, ratioFigure("catch-up: time at twice the budget / within it", seconds, per(twice, catchUpRun.took), per(fits, catchUpRun.took)).spread())
-	b.report.judge(goalLongCatchUp, ratioFigure("catch-up: time at ten times the budget / twice", seconds, per(tenfold, catchUpRun.took), per(twice, catchUpRun.took)).spread())
+	b.report.judge(goalCatchUp, ratioFigure("catch-up: time at twice the budget / within it", seconds, per(twice, catchUpRun.took), per(fits, catchUpRun.took)))
+	b.report.judge(goalLongCatchUp, ratioFigure("catch-up: time at ten times the budget / twice", seconds, per(tenfold, catchUpRun.took), per(twice, catchUpRun.took)))
 	b.report.judge(goalLimitedCatchUp, quotientFigure("catch-up: rate at ten times the budget / rate limit", limited.rate/backlogRate).detail("%.0f/s of %d/s", limited.rate, backlogRate))
 	reportFaults(b.report, "catch-up", slices.Concat(fits, twice, tenfold, []catchUpRun{limited})...)
 }

@@ -37,8 +37,8 @@ type burstRun struct {
 
 // burst measures how fast records with one due time are forwarded, compared with plain copies of the same topic.
 func (b *bench) burst(ctx context.Context) {
-	runs := repeat(b.o.shortRuns(), func(n int) burstRun {
-		b.say("burst %d of %d", n, b.o.shortRuns())
+	runs := repeat(b.o.headlinePairs(), func(n int) burstRun {
+		b.say("burst %d of %d", n, b.o.headlinePairs())
 		return withEnoughLead(b, b.o.lead, func(lead time.Duration) burstRun {
 			f := b.fixture(ctx)
 			defer f.close()
@@ -54,7 +54,7 @@ func (b *bench) burst(ctx context.Context) {
 	sarama, own := per(runs, func(r burstRun) transfer { return r.sarama }), per(runs, func(r burstRun) transfer { return r.own })
 	rates := per(runs, burstRun.rate)
 	b.report.Machine.CopyRate = median(per(own, transfer.rate))
-	b.report.judge(goalBurst, ratioFigure("burst: throughput / plain copy", perSecond, rates, per(own, transfer.rate)).spread())
+	b.report.judge(goalBurst, ratioFigure("burst: throughput / plain copy", perSecond, rates, per(own, transfer.rate)))
 	b.report.judge(goalForwarded, medianFigure("burst: throughput", perSecond, rates))
 	b.report.judge(goalFirst, medianFigure("burst: lateness of the first record", wholeMillis, per(runs, func(r burstRun) float64 { return r.first })))
 	late := per(runs, func(r burstRun) float64 { return r.late.P99 / float64(max(r.own.took.Milliseconds(), 1)) })

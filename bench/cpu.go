@@ -22,7 +22,7 @@ func (b *bench) steadyCPU(ctx context.Context) {
 			return runs[len(runs)-1].core
 		}, func(int) float64 { return b.plainProducerCPU(ctx) })
 		name := "steady " + short(rate) + "/s"
-		b.report.judge(goalSteadyCPU, ratioFigure(name+": CPU / plain producer", percent, ours, plain).spread())
+		b.report.judge(goalSteadyCPU, ratioFigure(name+": CPU / plain producer", percent, ours, plain))
 		reportFaults(b.report, name+" for CPU", runs...)
 	}
 }

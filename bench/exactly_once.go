@@ -27,8 +27,8 @@ func (b *bench) exactBurst(ctx context.Context) {
 	firstPlain, firstExact := first.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	plain, exact := b.burstPairs(ctx, "exactly-once", burstKind{visible: true}, kind)
 	const name = "exactly-once burst"
-	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)).spread())
-	b.report.add(ratioFigure(name+": the same on a broker that has just started", perSecond, per(firstExact, burstRun.rate), per(firstPlain, burstRun.rate)).spread())
+	b.report.judge(goalExactBurst, ratioFigure(name+": throughput / at-least-once", perSecond, per(exact, burstRun.rate), per(plain, burstRun.rate)))
+	b.report.add(ratioFigure(name+": the same on a broker that has just started", perSecond, per(firstExact, burstRun.rate), per(firstPlain, burstRun.rate)))
 	cpu := medianFigure(name+": CPU per record", microseconds, per(exact, burstRun.cpuPerRecord))
 	cpu.Baseline = per(plain, burstRun.cpuPerRecord)
 	b.report.add(cpu.detail("at-least-once: %.2f us", median(cpu.Baseline)))

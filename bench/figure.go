@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 )
 
 // figure is one row of a report.
@@ -25,8 +23,10 @@ type figure struct {
 	Always bool `json:"always,omitempty"`
 	// Unenforced is the reason why a missed requirement does not fail the run.
 	Unenforced string `json:"unbound,omitempty"`
-	// Note holds remarks on this run, which are published beside the figure in docs/reference/benchmarks.md.
+	// Note holds remarks on this run, which are published beside the figure in bench/README.md.
 	Note string `json:"note,omitempty"`
+	// Ratio is set if Value is the median of Runs[i] / Baseline[i]. It is then shown with its confidence interval.
+	Ratio bool `json:"ratio,omitempty"`
 	// Runs holds the measured value of each run. Baseline[i] is the value of the comparison run paired with Runs[i].
 	Runs     []float64 `json:"runs,omitempty"`
 	Baseline []float64 `json:"beside,omitempty"`
@@ -70,6 +70,10 @@ func medianFigure(name string, u unit, runs []float64) figure {
 
 // quotientFigure returns a report row for a value without a unit, such as a ratio.
 func quotientFigure(name string, value float64) figure {
+	return figure{Name: name, Value: value, Text: formatQuotient(value)}
+}
+
+func formatQuotient(value float64) string {
 	decimals := 2
 	switch {
 	case value < 0.1:
@@ -77,12 +81,14 @@ func quotientFigure(name string, value float64) figure {
 	case value >= 5:
 		decimals = 1
 	}
-	return figure{Name: name, Value: value, Text: strconv.FormatFloat(value, 'f', decimals, 64)}
+	return strconv.FormatFloat(value, 'f', decimals, 64)
 }
 
 // ratioFigure returns a report row whose value is the median of runs[i] / baseline[i].
 func ratioFigure(name string, u unit, runs, baseline []float64) figure {
-	return quotientFigure(name, ratio(runs, baseline)).against(u, runs, baseline)
+	f := quotientFigure(name, ratio(runs, baseline)).against(u, runs, baseline)
+	f.Ratio = true
+	return f
 }
 
 // differenceFigure returns a report row whose value is the median of runs[i] - baseline[i].
@@ -99,13 +105,6 @@ func (f figure) against(u unit, runs, baseline []float64) figure {
 // detail adds a remark in brackets to a figure's text.
 func (f figure) detail(format string, args ...any) figure {
 	f.Text += " (" + fmt.Sprintf(format, args...) + ")"
-	return f
-}
-
-// spread appends the range of the per-run ratios, Runs[i] / Baseline[i], to the text of a row made by ratioFigure.
-func (f figure) spread() figure {
-	pairs := ratios(f.Runs, f.Baseline)
-	f.Text = strings.TrimSuffix(f.Text, ")") + fmt.Sprintf("; pairs: %.2f to %.2f)", slices.Min(pairs), slices.Max(pairs))
 	return f
 }
 

@@ -50,7 +50,7 @@ func plainNumber(v float64) string {
 	return fmt.Sprintf("%.3g", v)
 }
 
-// The requirements and goals of the rows in docs/reference/benchmarks.md.
+// The requirements and goals of the rows in bench/README.md.
 var (
 	goalBurst        = goal{must: 0.9, aim: 1, atLeast: true}
 	goalForwarded    = goal{must: 190_000, aim: 400_000, atLeast: true, absolute: true, unit: "/s"}

@@ -1,5 +1,5 @@
 // Command bench measures the scheduler's throughput, lateness, restart time and memory. Most figures are ratios to a baseline on
-// the same machine and broker, such as a plain copy of the same log. docs/reference/benchmarks.md has the results and the method.
+// the same machine and broker, such as a plain copy of the same log. bench/README.md has the results and the method.
 //
 // The scheduler runs as a separate process. Lateness is computed from the brokers' append times, so the brokers must have this
 // machine's clock.

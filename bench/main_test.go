@@ -23,7 +23,7 @@ func TestOmittedFlagsGetDefaults(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1_000_000, o.records)
 	require.Equal(t, []int{10_000_000, 5_000_000}, []int{o.far, o.large})
-	require.Equal(t, []int{5, 1}, []int{o.shortRuns(), o.longRuns()})
+	require.Equal(t, []int{31, 5, 1}, []int{o.headlinePairs(), o.shortRuns(), o.longRuns()})
 	require.Equal(t, []int{10_000, 50_000, 10_000}, []int{o.rate, o.fastRate, o.retryRate})
 	require.Equal(t, []time.Duration{time.Minute, time.Second, time.Minute}, []time.Duration{o.length, o.leastDelay, o.mostDelay})
 	require.Equal(t, aimSpan, o.span)
@@ -38,7 +38,7 @@ func TestExplicitFlagsOverrideQuickMode(t *testing.T) {
 
 	require.NoError(t, err)
 	require.Equal(t, []int{20_000, 123_456, 10_000}, []int{o.records, o.far, o.large})
-	require.Equal(t, []int{1, 1}, []int{o.shortRuns(), o.longRuns()})
+	require.Equal(t, []int{1, 1, 1}, []int{o.headlinePairs(), o.shortRuns(), o.longRuns()})
 	require.Less(t, o.mostDelay+o.length+o.span+o.settle+o.idle+o.probe, 30*time.Second)
 	require.Equal(t, 2*time.Second, o.window)
 }

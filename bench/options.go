@@ -52,6 +52,14 @@ func (o *options) shortRuns() int {
 	return 5
 }
 
+// headlinePairs returns the number of pairs for the burst in the README. Single pairs differ by a factor of two, so it needs many.
+func (o *options) headlinePairs() int {
+	if o.runs > 0 || o.quick {
+		return o.shortRuns()
+	}
+	return 31
+}
+
 // pairedRuns returns the number of runs for a measurement that has two parts of about a minute each.
 func (o *options) pairedRuns() int { return max(o.runs, min(o.shortRuns(), 3)) }
 
@@ -77,7 +85,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, skip, scattered and console, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
-	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 5 for short ones, 1 for long ones)")
+	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
 	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, progress, named-steady, exactly-once-steady, carry, baseline, nats-steady, pause and console")
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
@@ -91,7 +99,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.farLead, "scattered-lead", 0, "time to produce the records of scattered before the first is due (default: derived from -far)")
 	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
 	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
-	f.BoolVar(&o.write, "write", false, "update "+resultsFile+", "+pageFile+" and its chart; with -only, just those rows; ignored with -quick")
+	f.BoolVar(&o.write, "write", false, "update "+resultsFile+" and the pages that show it; with -only, just those rows; ignored with -quick")
 	f.StringVar(&o.profile, "profile", "", "directory for CPU and heap profiles of the scheduler")
 	f.BoolVar(&o.jsonOut, "json", false, "print the report as JSON instead of a table")
 	if err := f.Parse(args); err != nil {

@@ -5,7 +5,7 @@ package main
 import (
 	"bytes"
 	"cmp"
-	_ "embed"
+	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,13 +22,18 @@ import (
 const (
 	resultsFile = "bench/results.json"
 	pageFile    = "docs/reference/benchmarks.md"
+	reportFile  = "bench/README.md"
+	readmeFile  = "README.md"
 	chartFile   = "docs/images/benchmarks.svg"
 )
 
-// pageTemplate is the text of the page. It is in testdata because its links only work from the page's directory.
+// templates has the text of the pages. They are in testdata because their links only work from each page's directory.
 //
-//go:embed testdata/benchmarks.md
-var pageTemplate string
+//go:embed testdata/*.md
+var templates embed.FS
+
+// readmeFigures matches the generated part of the README.
+var readmeFigures = regexp.MustCompile(`(?s)<!-- Generated from .*<!-- End of the generated figures. -->\n`)
 
 // results is the published benchmark data: one report per run, oldest first. A figure appears only in the latest report that
 // measured it. Each report has its run's commit, date, machine, broker and command.
@@ -59,11 +64,16 @@ func (all results) with(latest *report) (merged results) {
 	return append(merged, *latest)
 }
 
-// files renders the results as JSON data, a Markdown page and an SVG chart. The map's keys are the files' paths.
-func (all results) files() (files map[string]string, err error) {
+// files renders the results as JSON data, Markdown pages and an SVG chart. The map's keys are the files' paths below root.
+func (all results) files(root string) (files map[string]string, err error) {
 	var data bytes.Buffer
 	err = errors.Join(writeJSON(&data, all), try(func() {
-		files = map[string]string{chartFile: all.chart(), pageFile: all.page()}
+		files = map[string]string{
+			chartFile:  all.chart(),
+			pageFile:   all.render("benchmarks.md"),
+			reportFile: all.render("report.md"),
+			readmeFile: all.readme(root),
+		}
 	}))
 	if err != nil {
 		return nil, err
@@ -76,7 +86,7 @@ func (all results) files() (files map[string]string, err error) {
 var numberList = regexp.MustCompile(`\[\n[-+\d.e,\s]+\]`)
 
 func (all results) publish(root string) error {
-	files, err := all.files()
+	files, err := all.files(root)
 	for path, text := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(root, path), []byte(text), 0o644))
 	}
@@ -105,13 +115,30 @@ func (all results) figure(name string) figure {
 // isPassedCheck reports whether f is a count that is required to be zero, such as lost records, and meets that requirement.
 func isPassedCheck(f figure) bool { return strings.TrimPrefix(f.Must, "<= ") == "0" && *f.Held }
 
-func (all results) page() string {
-	var page strings.Builder
+// render fills in one of the templates. Its functions take the name of a figure.
+func (all results) render(name string) string {
+	functions := template.FuncMap{
+		"value":      func(name string) float64 { return all.figure(name).Value },
+		"ours":       func(name string) float64 { return median(all.figure(name).Runs) }, // the scheduler's side of a comparison
+		"text":       func(name string) string { return all.figure(name).Text },
+		"comparison": func(name string) string { return all.figure(name).comparison() },
+		"note":       func(name string) string { return all.figure(name).Note },
+		"thousands":  thousands,
+	}
 	rows := slices.DeleteFunc(all.figures(), isPassedCheck)
-	check(must(template.New("page").Funcs(template.FuncMap{
-		"note": func(name string) string { return all.figure(name).Note },
-	}).Parse(pageTemplate)).Execute(&page, map[string]any{"Setup": all.setup(), "Table": table(rows), "Checks": len(all.figures()) - len(rows)}))
+	data := map[string]any{"Setup": all.setup(), "Table": table(rows), "Checks": len(all.figures()) - len(rows)}
+	var page strings.Builder
+	check(must(template.New(name).Funcs(functions).ParseFS(templates, "testdata/"+name)).Execute(&page, data))
 	return page.String()
+}
+
+// readme returns the README below root with the current figures.
+func (all results) readme(root string) string {
+	text := string(must(os.ReadFile(filepath.Join(root, readmeFile))))
+	if !readmeFigures.MatchString(text) {
+		check(fmt.Errorf("%s has no generated figures: restore the two comments around them", readmeFile))
+	}
+	return readmeFigures.ReplaceAllLiteralString(text, all.render("headline.md"))
 }
 
 // setup describes the machines, brokers and dates of all reports in one sentence.
@@ -143,7 +170,7 @@ func table(rows []figure) string {
 			measurement, last = "`"+f.Measurement+"`", f.Measurement
 		}
 		name := strings.TrimPrefix(f.Name, f.Measurement+": ")
-		lines = append(lines, "|"+strings.Join([]string{measurement, name, f.Text, limit(f.Must, f.Held, ", **missed**"), limit(f.Aim, f.Reached, ", missed")}, "|")+"|")
+		lines = append(lines, "|"+strings.Join([]string{measurement, name, f.shown(), limit(f.Must, f.Held, ", **missed**"), limit(f.Aim, f.Reached, ", missed")}, "|")+"|")
 	}
 	return longNumber.ReplaceAllStringFunc(strings.NewReplacer("<= ", "≤", ">= ", "≥", " us", " µs", "__consumer_offsets", "`__consumer_offsets`").Replace(strings.Join(lines, "\n")),
 		func(digits string) string { return withCommas(must(strconv.Atoi(digits))) })

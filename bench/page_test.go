@@ -2,16 +2,16 @@ package main
 
 import (
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "rewrite the page and the chart from results.json")
+var update = flag.Bool("update", false, "rewrite the pages and the chart from results.json")
 
 // published returns the benchmark results that are committed in results.json.
 func published(t *testing.T) results {
@@ -21,13 +21,14 @@ func published(t *testing.T) results {
 	return all
 }
 
-// publishedCopy copies the committed benchmark results, their Markdown page and their chart to a temporary directory.
+// publishedCopy copies the committed benchmark results, their Markdown pages and their chart to a temporary directory.
 func publishedCopy(t *testing.T) (root string) {
 	t.Helper()
 	root = t.TempDir()
 	for _, path := range []string{resultsFile, pageFile, chartFile} {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, path)), 0o700))
 	}
+	require.NoError(t, os.WriteFile(filepath.Join(root, readmeFile), []byte(readFile(t, "..", readmeFile)), 0o600))
 	require.NoError(t, published(t).publish(root))
 	return root
 }
@@ -52,33 +53,34 @@ func TestPublishedPageIsUpToDate(t *testing.T) {
 	if *update {
 		require.NoError(t, published(t).publish(".."))
 	}
-	files, err := published(t).files()
+	files, err := published(t).files("..")
 	require.NoError(t, err)
 	for path, want := range files {
-		require.Equal(t, want, readFile(t, "..", path), "%s: edit bench/testdata/benchmarks.md and run make generate", path)
+		require.Equal(t, want, readFile(t, "..", path), "%s: edit its template in bench/testdata and run make generate", path)
 	}
 }
 
-func TestReadmeHasCurrentFigures(t *testing.T) {
-	all := published(t)
-	value := func(name string) float64 { return all.figure(name).Value }
-	ours := func(name string) float64 { return median(all.figure(name).Runs) }
-	readme := readFile(t, "..", "README.md")
-	for _, line := range []string{
-		fmt.Sprintf("A burst of 1 million records is forwarded at %s records/s, %.2f times the speed of a plain topic copy.",
-			thousands(value("burst: throughput")), value("burst: throughput / plain copy")),
-		fmt.Sprintf("At 10,000 records/s, median lateness is %.2f ms and p99 is %.1f ms.",
-			ours("steady 10 k/s: p50 lateness above plain appends"), ours("steady 10 k/s: p99 lateness / plain appends")),
-		fmt.Sprintf("Exactly-once forwards a burst at %.2f times the default rate. At 10,000 records/s, 99%% of records are visible within %.0f ms.",
-			value("exactly-once burst: throughput / at-least-once"), value("exactly-once 10 k/s: p99 until visible to a read_committed consumer")),
-		fmt.Sprintf("A crash with an immediate restart makes records up to %.2f s late.", value("recovery: max lateness after SIGKILL and restart")),
-		fmt.Sprintf("An idle process with 1,200 partitions takes %.1f%% of a core.", ours("partitions: idle CPU with 1200 partitions / commit 017c492")),
-		fmt.Sprintf("With 10 million pending records, a process peaks at %.0f MiB, and a restart reloads them in %.1f s.",
-			value("scattered: 10 M due over 500 s: peak RSS"), ours("restart: time with 10 M pending / plain read")),
-		fmt.Sprintf("With those and 1 million dead letters, the console's overview answers in %.0f ms.", value("console: overview with 10 M pending")),
+func TestHeadlineFollowsFromResults(t *testing.T) {
+	for want, rates := range map[string][]float64{
+		"about equal (ratio 1.10, 95% interval 0.90 to 1.40, 6 pairs)": {90, 100, 110, 120, 130, 140},
+		"1.30 times as high (95% interval 1.10 to 1.60, 6 pairs)":      {110, 120, 130, 140, 150, 160},
 	} {
-		require.Contains(t, readme, "- "+line+"\n", "put this line into README.md")
+		root := publishedCopy(t)
+		r := reportOf("Monday")
+		r.add(ratioFigure("burst: throughput / plain copy", perSecond, rates, slices.Repeat([]float64{100}, len(rates))))
+
+		require.NoError(t, published(t).with(r).publish(root))
+
+		require.Contains(t, readFile(t, root, readmeFile), want)
+		require.Contains(t, readFile(t, root, pageFile), want)
 	}
+}
+
+func TestPublishingFailsIfReadmeHasNoPlaceForFigures(t *testing.T) {
+	root := publishedCopy(t)
+	require.NoError(t, os.WriteFile(filepath.Join(root, readmeFile), []byte("# Title\n"), 0o600))
+
+	require.ErrorContains(t, published(t).publish(root), "restore the two comments")
 }
 
 func TestNewBenchmarkResultReplacesOldOneOfSameName(t *testing.T) {
@@ -97,7 +99,7 @@ func TestRunOfOneBenchmarkKeepsOtherPublishedResults(t *testing.T) {
 	all, err := readResults(root)
 	require.NoError(t, err)
 	require.Equal(t, append(published(t), *r), all)
-	require.Contains(t, readFile(t, root, pageFile), "||new|value of Monday|||\n")
+	require.Contains(t, readFile(t, root, reportFile), "||new|value of Monday|||\n")
 }
 
 func TestOnlyFullBenchmarkRunReplacesAllPublishedResults(t *testing.T) {
@@ -133,7 +135,7 @@ func TestBenchmarkPageOmitsLostAndEarlyCountsOfZero(t *testing.T) {
 	r.zero("x: early", 0)
 	r.zero("x: lost", 2)
 
-	page := published(t).with(r).page()
+	page := published(t).with(r).render("report.md")
 
 	require.NotContains(t, page, "x: early")
 	require.Contains(t, page, "|x: lost|2|0, **missed**||")

@@ -37,7 +37,7 @@ func (b *bench) precision(ctx context.Context) {
 			median(per(runs[step], func(r precisionRun) float64 { return r.p50 })), median(per(runs[step], func(r precisionRun) float64 { return r.p99 }))))
 	}
 	b.report.judge(goalPrecision, ratioFigure(fmt.Sprintf("%s: CPU with precision %v / default", name, sidecarPrecision), percent,
-		per(runs[sidecarPrecision], coreOf), per(runs[precisions[0]], coreOf)).spread())
+		per(runs[sidecarPrecision], coreOf), per(runs[precisions[0]], coreOf)))
 	reportFaults(b.report, name+" with a precision", all...)
 }
 

@@ -84,7 +84,7 @@ func (r *report) table(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "figure\tvalue\trequirement\tgoal\t")
 	for _, f := range r.ordered() {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", f.Name, f.Text, f.Must, f.Aim, f.verdict())
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", f.Name, f.shown(), f.Must, f.Aim, f.verdict())
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -136,7 +136,7 @@ func commit(ctx context.Context) string {
 	if err != nil {
 		return "unknown"
 	}
-	if changed, err := git("status", "--porcelain", "--", ":/", ":!/docs", ":!/"+resultsFile); err != nil || changed != "" {
+	if changed, err := git("status", "--porcelain", "--", ":/", ":!/docs", ":!/"+resultsFile, ":!/"+reportFile, ":!/"+readmeFile); err != nil || changed != "" {
 		head += "-dirty"
 	}
 	return head
