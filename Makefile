@@ -263,7 +263,7 @@ fuzz: ## Run every fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: ## Benchmark on Apache Kafka and update docs/reference/benchmarks.md (70 minutes, or BENCH=-quick)
+bench: ## Benchmark on Apache Kafka and update the published figures (85 minutes, or BENCH=-quick)
 	$(GO) run ./bench -write $(BENCH)
 
 .PHONY: bench-micro
@@ -295,7 +295,7 @@ fmt: ## Format all files
 	$(GOLANGCI) fmt ./...
 
 .PHONY: generate
-generate: ## Generate docs/reference/configuration.md, and benchmarks.md with its chart
+generate: ## Generate docs/reference/configuration.md, the benchmark pages, their chart and the README's figures
 	$(GO) generate ./...
 
 .PHONY: clean
