@@ -10,11 +10,12 @@ import (
 
 // Acks processes the producer's acknowledgements and errors. It is the producer's Sink.
 func (f *Forwarder) Acks(acks []Ack) {
-	at, now := f.boot(), f.now().UnixMilli()
+	at := f.boot()
+	now := f.now().UnixMilli()
 	done := make([]success, 0, 8)
 	var bad []Ack
 	for len(acks) > 0 {
-		if acks[0].Err != nil || acks[0].Uncertain {
+		if !acks[0].succeeded() {
 			bad = append(bad, acks[0])
 			acks = acks[1:]
 			continue
@@ -52,9 +53,8 @@ type success struct {
 func successRun(acks []Ack) int {
 	s := acks[0].Tag.(*delivery)
 	n := 1
-	for n < len(acks) && acks[n].Err == nil && !acks[n].Uncertain {
-		t := acks[n].Tag.(*delivery)
-		if t.port != s.port || t.lane != s.lane || t.second != s.second {
+	for n < len(acks) && acks[n].succeeded() {
+		if !s.sentWith(acks[n].Tag.(*delivery)) {
 			break
 		}
 		n++
@@ -73,10 +73,10 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 	p.deliveries.results = slices.Grow(p.deliveries.results, len(acks))
 	for i := range acks {
 		s := acks[i].Tag.(*delivery)
-		if s.answered {
+		if s.state.hasAck() {
 			continue
 		}
-		s.answered = true
+		s.state = s.state.afterAck()
 		got.n++
 		got.bytes += s.bytes
 		got.epoch = max(got.epoch, s.epoch)
@@ -88,7 +88,7 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 			forwarded++
 			f.metrics.late(now - s.entry.Due)
 		}
-		if !s.ended {
+		if !s.state.hasOutcome() {
 			p.deliveries.end(s, o)
 		}
 	}
@@ -104,60 +104,61 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 // rejected handles a produce error or an uncertain result. Called with mu held.
 func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	s := a.Tag.(*delivery)
-	p, l := s.port, s.lane
-	p.mu.Lock()
-	again, ended := s.answered, s.ended
-	s.answered = true
-	p.mu.Unlock()
-	if again {
+	l := s.lane
+	s.port.mu.Lock()
+	before := s.state
+	s.state = before.afterAck()
+	s.port.mu.Unlock()
+	if before.hasAck() {
 		return
 	}
 	f.admission.release(l, s.second, 1, s.bytes)
 	s.endMetering(true)
 	current := s.epoch == l.epoch.Load()
 	if current && l.state == halfOpen {
-		l.trial--
+		l.trials--
 	}
-	if s.trial && a.Uncertain { // A transaction that only tests the target is never committed, so its record was not delivered.
+	if s.txnTrial && a.Uncertain { // A transaction that only tests the target is never committed, so its record was not delivered.
 		a = Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
 	}
 	aborted := a.Err != nil && a.Err.Class == Aborted
 	if a.Err != nil && !aborted {
 		l.noteError(a.Err, at)
 	}
-	v := judge(a, s)
-	if v.stop {
+	h := handlingOf(a, s)
+	if h.producerFailed {
 		f.producer.fail(a.Err)
 	}
 	// Stop the lane before handing the record back to its source partition, which could otherwise resend it at once.
-	if v.park && current {
+	if h.targetFailed && current {
 		f.prober.parkFor(s, a.Err, at)
 	}
-	if v.action == requeueSlowly {
-		l.stuckAt, l.stuckErr = at, a.Err
+	if h.action == requeueSlowly {
+		l.stuckAt = at
+		l.stuckErr = a.Err
 	}
-	if !ended {
-		f.apply(v, s, a.Err, at)
+	if !before.hasOutcome() {
+		f.apply(h, s, a.Err, at)
 	}
+	targetHealthy := !aborted && h.concernsOnlyRecord()
 	switch {
-	case s.trial:
+	case s.txnTrial:
 		f.prober.trialAnswered(s, a.Err, at)
-	case current && !aborted && !v.park && !v.stop && v.action != reportInDoubt:
-		// The error concerned only this record, so the target itself is healthy.
+	case current && targetHealthy:
 		f.prober.writeSucceeded(l, s.epoch, at)
 	}
 }
 
 // apply carries out the action that was chosen for a record after a produce error. It hands the record back to
 // its port, or queues a dead letter. Called with mu held.
-func (f *Forwarder) apply(v verdict, s *delivery, err *Error, at time.Duration) {
-	switch p := s.port; v.action {
+func (f *Forwarder) apply(h handling, s *delivery, err *Error, at time.Duration) {
+	switch p := s.port; h.action {
 	case returnRecord:
 		p.end(s, delay.Returned)
 	case reportInDoubt:
 		p.end(s, delay.InDoubt)
 	case deadLetter:
-		f.queueDeadLetter(s, recordRefusal(v.reason, s, err), 0)
+		f.queueDeadLetter(s, recordRefusal(h.reason, s, err), 0)
 	case requeue:
 		f.queueDeadLetter(s, s.refusal, 0)
 	case sendPointer:

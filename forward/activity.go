@@ -62,7 +62,9 @@ func (h *history) update(m *metrics, at time.Duration) {
 func (f *Forwarder) Activity() figures.Activity {
 	f.history.mu.Lock()
 	defer f.history.mu.Unlock()
-	readings, now, wall := f.history.readings, f.metrics.read(f.boot()), f.now().UTC()
+	readings := f.history.readings
+	now := f.metrics.read(f.boot())
+	wall := f.now().UTC()
 	from := readings[0]
 	for _, r := range readings[1:] {
 		if now.at-r.at >= recentFor {

@@ -41,7 +41,7 @@ func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time
 		l.unanswered.add(second, n)
 	}
 	if l.state == halfOpen {
-		l.trial += n
+		l.trials += n
 	}
 	switch {
 	case n == len(sizes):
@@ -78,7 +78,8 @@ func (a *admission) serve(l *lane, at time.Duration) {
 	q.expire(at)
 	for len(q.waiters) > 0 && l.sendable() {
 		need := a.capacity.quantum(q.waiters[0].first, q.waiters[0].asked)
-		if !a.capacity.fits(l.used+q.granted, need) || l.state == halfOpen && len(q.grants) > 0 {
+		trialGranted := l.state == halfOpen && len(q.grants) > 0 // Only one port at a time tests a recovering target.
+		if !a.capacity.fits(l.used+q.granted, need) || trialGranted {
 			// Committing the transaction frees capacity. Ask for an early commit only if the lane's own records fill the capacity.
 			// Bytes that are merely reserved for waiting ports do not count, because they may never be used.
 			if a.batches(l) && !a.capacity.fits(l.used, need) {

@@ -34,7 +34,8 @@ func (h *batchedBytes) add(p *Port, bytes int64) {
 		h.byPort = map[*Port]int64{}
 	}
 	h.bytes += bytes
-	if h.byPort[p] += bytes; h.byPort[p] == 0 {
+	h.byPort[p] += bytes
+	if h.byPort[p] == 0 {
 		delete(h.byPort, p)
 	}
 }
@@ -47,7 +48,7 @@ func (l *lane) requestFlush() {
 		return
 	}
 	for p := range l.batched.byPort {
-		if !p.full.Swap(true) {
+		if !p.flushWanted.Swap(true) {
 			p.ready.signal()
 		}
 	}
@@ -71,7 +72,8 @@ func (p *Port) Batched() (n int, full bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n = len(p.batch.records)
-	return n, n >= fullBatch || n > 0 && p.full.Load()
+	othersWait := n > 0 && p.flushWanted.Load()
+	return n, n >= fullBatch || othersWait
 }
 
 // Batch appends to dst the entries that wait for a transaction. If a record's target has failed since Send, the record is left
@@ -138,19 +140,27 @@ func (p *Port) Seal(last bucket.Key) []delay.Outgoing {
 	*b = batch{records: append([]delay.Outgoing(nil), later...), sealed: len(sealed)}
 	clear(later) // Recycle clears only the sealed records.
 	p.mu.Unlock()
-	for rest := sealed; len(rest) > 0; {
-		l, n, bytes := rest[0].Tag.(*delivery).lane, 0, int64(0)
-		for ; n < len(rest) && rest[n].Tag.(*delivery).lane == l; n++ {
-			s := rest[n].Tag.(*delivery)
+	p.markSent(sealed, second)
+	p.unsend(back)
+	return sealed
+}
+
+// markSent counts sealed records as waiting for a broker's response since the given second. It updates a lane once for each
+// run of its records. Called with Forwarder.mu held.
+func (p *Port) markSent(records []delay.Outgoing, second int32) {
+	for len(records) > 0 {
+		l := records[0].Tag.(*delivery).lane
+		var bytes int64
+		n := 0
+		for ; n < len(records) && records[n].Tag.(*delivery).lane == l; n++ {
+			s := records[n].Tag.(*delivery)
 			s.second = second
 			bytes += s.bytes
 		}
 		l.batched.add(p, -bytes)
 		l.unanswered.add(second, n)
-		rest = rest[n:]
+		records = records[n:]
 	}
-	p.unsend(back)
-	return sealed
 }
 
 // Unbatch hands all records that wait for a transaction back to the caller, unsent, as delay.Returned. Call it after a
@@ -183,7 +193,7 @@ func (p *Port) unsend(records []*delivery) {
 			p.end(s, delay.Returned)
 		}
 	}
-	p.full.Store(false)
+	p.flushWanted.Store(false)
 	f.admission.serveAll(f.boot())
 }
 
@@ -195,7 +205,7 @@ func (p *Port) returnTrials() {
 	defer p.mu.Unlock()
 	for s := p.deliveries.first; s != nil; {
 		next := s.next
-		if s.trial {
+		if s.txnTrial {
 			p.deliveries.end(s, delay.Returned)
 			p.ready.signal()
 		}

@@ -23,7 +23,8 @@ type builder struct {
 
 func (b *builder) add(s *delivery) {
 	o := delay.Origin{Topic: s.port.topic, Partition: s.port.partition, Offset: s.entry.Offset, Due: s.entry.Due}
-	m, target := s.entry.Message, s.lane.target
+	m := s.entry.Message
+	target := s.lane.target
 	var out delay.Outgoing
 	switch {
 	case s.refusal == nil:

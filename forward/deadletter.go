@@ -42,7 +42,7 @@ func (f *Forwarder) sendDeadLetterChunk(topic string) bool {
 	for _, s := range records {
 		b.add(s)
 	}
-	if r.second != unsealed {
+	if !r.batched() {
 		r.producer.Produce(topic, b.out)
 		return true
 	}
@@ -69,14 +69,13 @@ func (f *Forwarder) reserveQueued(topic string, at time.Duration) ([]*delivery, 
 	r := f.reserveIn(l, nil, sizes, at)
 	records = records[:r.n]
 	for i, s := range records {
-		s.lane, s.epoch, s.second, s.bytes = l, r.epoch, r.second, sizes[i]
-		s.isolations, s.trial = r.isolations, r.trial
-		if r.second == unsealed {
+		r.assign(s, sizes[i])
+		if r.batched() {
 			l.batched.add(s.port, s.bytes)
 		}
 	}
 	f.dlq.remove(topic, records)
-	if r.second == unsealed {
+	if r.batched() {
 		f.admission.serve(l, at)
 	}
 	return records, r

@@ -22,13 +22,48 @@ type delivery struct {
 	isolations uint16 // lane.isolations at the time the record was accepted; differs if a target partition has failed since
 	queued     bool   // the record came from the queue of dead letters, and goes back there if the send fails
 	pointer    bool   // dead-letter only the record's topic, partition and offset, because its payload is too large
-	trial      bool   // the record tests a recovering target under exactly-once, and is never committed
+	txnTrial   bool   // the record tests a recovering target under exactly-once, and is never committed
 
 	// Protected by Port.mu.
-	answered   bool // the producer has answered
-	ended      bool // the outcome has been reported to the port
+	state      deliveryState
 	outcome    delay.Outcome
 	prev, next *delivery // links in the port's deliveryList
+}
+
+// deliveryState says which of its two events a delivery has had: the producer's Ack, and the outcome for its port.
+// They can come in either order:
+//
+//	outstanding -> answered -> settled
+//	outstanding -> endedEarly -> settled
+type deliveryState uint8
+
+const (
+	outstanding deliveryState = iota
+	answered                  // the Ack has come, and the outcome is being decided
+	endedEarly                // the port no longer waits for an Ack: it has stopped, or the record was never produced
+	settled
+)
+
+func (st deliveryState) hasAck() bool     { return st == answered || st == settled }
+func (st deliveryState) hasOutcome() bool { return st == endedEarly || st == settled }
+
+func (st deliveryState) afterAck() deliveryState {
+	if st.hasOutcome() {
+		return settled
+	}
+	return answered
+}
+
+func (st deliveryState) afterOutcome() deliveryState {
+	if st.hasAck() {
+		return settled
+	}
+	return endedEarly
+}
+
+// sentWith reports whether two records have the same port and lane, and were sent in the same second.
+func (s *delivery) sentWith(other *delivery) bool {
+	return s.port == other.port && s.lane == other.lane && s.second == other.second
 }
 
 func (s *delivery) size() int64 {
@@ -69,7 +104,7 @@ func (d *deliveryList) end(s *delivery, o delay.Outcome) {
 }
 
 func (d *deliveryList) unlink(s *delivery) {
-	s.ended = true
+	s.state = s.state.afterOutcome()
 	if s.prev != nil {
 		s.prev.next = s.next
 	} else {
@@ -78,5 +113,6 @@ func (d *deliveryList) unlink(s *delivery) {
 	if s.next != nil {
 		s.next.prev = s.prev
 	}
-	s.prev, s.next = nil, nil
+	s.prev = nil
+	s.next = nil
 }

@@ -22,6 +22,8 @@ type queuedLetter struct {
 	notBefore time.Duration
 }
 
+func (k *queuedLetter) maySend(at time.Duration) bool { return at >= k.notBefore && k.port.leased(at) }
+
 // failingDLQDivisor limits the queue of a failing dead-letter topic to Options.MaxInFlight /
 // failingDLQDivisor. A healthy topic's queue may take all of MaxInFlight.
 const failingDLQDivisor = 4
@@ -44,18 +46,22 @@ func (q *dlqQueues) count(topic string) int {
 // fits reports whether a port may queue another dead letter. A port that has none queued may add one even if the queue is full.
 // Without that record's ack, its source partition would never learn that the dead-letter topic works again.
 func (q *dlqQueues) fits(p *Port, e *bucket.Entry, failing bool) bool {
-	w, most := q.byTopic[p.dlqTopic], q.limit
+	w := q.byTopic[p.dlqTopic]
+	if w == nil || p.queuedLetters.Load() == 0 {
+		return true
+	}
+	most := q.limit
 	if failing {
 		most /= failingDLQDivisor
 	}
-	return w == nil || p.held.Load() == 0 || w.bytes+sizeOf(e) <= most
+	return w.bytes+sizeOf(e) <= most
 }
 
 // add queues a record for its dead-letter topic, to be sent no earlier than notBefore. If the queue is full or
 // Port.Withdraw has stopped the port, add hands the record back to its source partition instead.
 func (q *dlqQueues) add(s *delivery, refusal *delay.Refusal, notBefore time.Duration, failing bool) {
 	p := s.port
-	if p.withdrawn {
+	if p.state != portSending {
 		p.end(s, delay.Returned)
 		return
 	}
@@ -66,7 +72,7 @@ func (q *dlqQueues) add(s *delivery, refusal *delay.Refusal, notBefore time.Dura
 	// Use a new delivery struct for the dead letter, because each one accepts only a single ack.
 	next := &delivery{port: p, queued: true, pointer: s.pointer, refusal: refusal}
 	p.mu.Lock()
-	ended := s.ended
+	ended := s.state.hasOutcome()
 	if !ended {
 		next.entry = s.entry
 		p.deliveries.unlink(s)
@@ -83,7 +89,7 @@ func (q *dlqQueues) add(s *delivery, refusal *delay.Refusal, notBefore time.Dura
 	}
 	w.records = append(w.records, queuedLetter{delivery: next, notBefore: notBefore})
 	w.bytes += sizeOf(&next.entry)
-	p.held.Add(1)
+	p.queuedLetters.Add(1)
 	q.maintenance.signal()
 }
 
@@ -100,7 +106,7 @@ func (q *dlqQueues) removePort(p *Port) []*delivery {
 		}
 		return k.port == p
 	})
-	p.held.Add(-int64(len(taken)))
+	p.queuedLetters.Add(-int64(len(taken)))
 	if len(w.records) == 0 {
 		delete(q.byTopic, p.dlqTopic)
 	}
@@ -115,7 +121,7 @@ func (q *dlqQueues) sendable(topic string, at time.Duration) (records []*deliver
 	}
 	for i := range w.records {
 		k := &w.records[i]
-		if len(records) == chunk || at < k.notBefore || !k.port.leased(at) {
+		if len(records) == chunk || !k.maySend(at) {
 			continue
 		}
 		records = append(records, k.delivery)
@@ -129,7 +135,7 @@ func (q *dlqQueues) sendable(topic string, at time.Duration) (records []*deliver
 func (q *dlqQueues) remove(topic string, records []*delivery) {
 	w := q.byTopic[topic]
 	for _, s := range records {
-		s.port.held.Add(-1)
+		s.port.queuedLetters.Add(-1)
 		w.bytes -= sizeOf(&s.entry)
 	}
 	w.records = slices.DeleteFunc(w.records, func(k queuedLetter) bool { return k.lane != nil })

@@ -64,7 +64,7 @@ type Forwarder struct {
 	// until the port's dequeued dead letters have reached the producer.
 	dlqSending sync.Mutex
 
-	// mu protects the fields below, all lanes, and Port.withdrawn.
+	// mu protects the fields below, all lanes, and Port.state.
 	mu        sync.Mutex
 	producer  producerState
 	lanes     laneTable
@@ -114,7 +114,8 @@ func New(o Options, p Producer, now func() time.Time, boot func() time.Duration,
 func (f *Forwarder) Use(p Producer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.producer.current, f.producer.err = p, nil
+	f.producer.current = p
+	f.producer.err = nil
 	at := f.boot()
 	for _, l := range f.lanes.byName {
 		if l.state == open || l.state == halfOpen {

@@ -30,18 +30,19 @@ func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
 	}
 	r := &l.refused
 	over := r.probeOKAt != never && at-r.probeOKAt > pr.opts.GiveUpAfter
-	if r.firstAt == never || over {
+	if !r.ongoing() || over {
 		*r = noRefusals()
 		r.firstAt = at
 	}
-	r.lastAt, r.probeOKAt = at, never
+	r.lastAt = at
+	r.probeOKAt = never
 	lasted := at - r.firstAt
 	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
 	if lasted < pr.opts.GiveUpAfter && err.Class != Rejected {
 		return
 	}
-	first := r.verdict == nil
-	r.verdict = &delay.Refusal{Reason: reason, Detail: fmt.Sprintf(
+	first := r.reason == nil
+	r.reason = &delay.Refusal{Reason: reason, Detail: fmt.Sprintf(
 		"target-topic %q: %v; refused since %s, given up after %v",
 		l.target, err.Err, pr.wall(r.firstAt).UTC().Format(time.RFC3339), lasted.Round(time.Millisecond))}
 	if first && !l.isDLQ {
@@ -61,7 +62,8 @@ func (pr *prober) mayGiveUp(l *lane, at time.Duration) bool {
 		return true
 	}
 	if !l.probing && pr.lanes.lookups.take(at) {
-		l.probing, l.nextProbe = true, at
+		l.probing = true
+		l.nextProbe = at
 		l.hurry.signal()
 	}
 	return false

@@ -45,19 +45,29 @@ func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) 
 			return reservation{}
 		}
 		own := l.part(part.Index)
-		if own == nil && l.state == open && !l.isDLQ {
-			// The caller of SendPart says that this partition is failing, perhaps as a previous process found. The forwarder has no lane
-			// for it yet, so create one that first sends only a few test records.
-			if own = f.lanes.addPartition(l, part, at); own != nil {
-				own.state = halfOpen
-				f.lanes.publishIsolated(l)
-			}
+		if own == nil {
+			own = f.lanes.addSuspect(l, part, at)
 		}
-		if own != nil {
-			l, own.usedAt = own, at
+		if own == nil {
+			return f.reserveFor(l, p, sizes, at)
 		}
-		return f.reserveFor(l, p, sizes, at)
+		own.usedAt = at
+		return f.reserveFor(own, p, sizes, at)
 	})
+}
+
+// addSuspect creates the lane of a partition that the caller of SendPart says is failing, perhaps as a previous process found.
+// The lane first sends only a few test records. addSuspect returns nil if the partition cannot be isolated now.
+func (t *laneTable) addSuspect(l *lane, part delay.Part, at time.Duration) *lane {
+	if l.state != open || l.isDLQ {
+		return nil
+	}
+	own := t.addPartition(l, part, at)
+	if own != nil {
+		own.state = halfOpen
+		t.publishIsolated(l)
+	}
+	return own
 }
 
 // part returns the separate lane of one of the target's partitions, or nil. Only a partition that has failed gets one.
@@ -77,14 +87,18 @@ func (l *lane) submitted() bool {
 		return false
 	}
 	return !slices.ContainsFunc(cmp.Or(l.parent, l).parts, func(own *lane) bool {
-		return own.before != nil && own.before.Load() > 0 || l.parent == nil && own.submitting.Load() > 0
+		if own.before != nil && own.before.Load() > 0 {
+			return true
+		}
+		return l.parent == nil && own.submitting.Load() > 0
 	})
 }
 
 // resetSubmitting starts a new count of the Send calls that have not handed their records to the producer yet. It returns the
 // old counter, which the calls already in progress still use.
 func (l *lane) resetSubmitting() (before *atomic.Int32) {
-	before, l.submitting = l.submitting, new(atomic.Int32)
+	before = l.submitting
+	l.submitting = new(atomic.Int32)
 	return before
 }
 
@@ -95,14 +109,18 @@ func (l *lane) resetSubmitting() (before *atomic.Int32) {
 //   - there are too many lanes; or
 //   - l is for a dead-letter topic, whose records wait in one queue for all partitions.
 func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
-	part, own := err.Part, l.part(err.Part.Index)
+	if err.Class != Transient || l.isDLQ {
+		return nil
+	}
+	part := err.Part
+	own := l.part(part.Index)
 	others := int32(0)
 	for _, other := range l.parts {
 		if other != own && other.state != open {
 			others++
 		}
 	}
-	if err.Class != Transient || others+1 >= part.Of || l.isDLQ {
+	if others+1 >= part.Of {
 		return nil
 	}
 	if own == nil {
@@ -119,9 +137,12 @@ func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *lane {
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
-	own.state, own.parent, own.partition, own.meter = open, l, part, l.meter
+	own.state = open
+	own.parent = l
+	own.partition = part
+	own.meter = l.meter
 	l.parts = append(l.parts, own) // Append before t.evict runs: it never drops a lane with partition lanes, so l survives.
-	if t.partitions >= maxIsolated || len(t.byName) >= t.limit && !t.evict() {
+	if t.partitions >= maxIsolated || !t.makeRoom() {
 		l.parts = l.parts[:len(l.parts)-1]
 		return nil
 	}

@@ -52,7 +52,7 @@ type lane struct {
 	// until it is zero. Otherwise a slow call could finish after the lane has recovered, and its records would overtake earlier
 	// ones that must be sent again.
 	submitting *atomic.Int32
-	trial      int // records in flight that test whether the target has recovered, sent since the last successful probe
+	trials     int // records in flight that test whether the target has recovered, sent since the last successful probe
 
 	// These fields are used only with Options.Transactional.
 	batched        batchedBytes
@@ -103,7 +103,8 @@ func newLane(target string, at time.Duration) *lane {
 // also kept in the target's lane.
 func (l *lane) noteError(err *Error, at time.Duration) {
 	for ; l != nil; l = l.parent {
-		l.lastErr, l.lastErrAt = err, at
+		l.lastErr = err
+		l.lastErrAt = at
 	}
 }
 
@@ -112,19 +113,28 @@ type refusals struct {
 	firstAt   time.Duration  // time of the first missing-or-forbidden error since the last successful write or pause
 	lastAt    time.Duration  // time of the latest missing-or-forbidden error
 	probeOKAt time.Duration  // when a metadata probe last succeeded; cleared by a missing-or-forbidden error
-	verdict   *delay.Refusal // the dead-letter reason for the target's records; nil while the forwarder still waits for the target
+	reason    *delay.Refusal // the dead-letter reason for the target's records; nil while the forwarder still waits for the target
 }
 
 func noRefusals() refusals { return refusals{firstAt: never, probeOKAt: never} }
 
+// ongoing reports whether the target has been found missing or forbidden since the last successful write or pause.
+func (r *refusals) ongoing() bool { return r.firstAt != never }
+
 func (l *lane) sendable() bool {
-	return l.state == open || l.state == halfOpen && l.trial == 0 && l.txnTrials == 0
+	if l.state == halfOpen {
+		return l.trials == 0 && l.txnTrials == 0
+	}
+	return l.state == open
 }
+
+// parkedAsRefused reports whether the lane is parked, and its target has been found missing, forbidden or invalid.
+func (l *lane) parkedAsRefused() bool { return l.state == parked && l.refused.ongoing() }
 
 // givenUp reports whether the forwarder has stopped waiting for the target, and dead-letters its records. It is true only while
 // the latest error says that the target is missing, forbidden or invalid. During a cluster outage the records wait instead.
 func (l *lane) givenUp() bool {
-	if l.state != parked || l.refused.verdict == nil {
+	if l.state != parked || l.refused.reason == nil {
 		return false
 	}
 	_, refuses := refusalOf(l.err.Class)

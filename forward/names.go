@@ -36,12 +36,14 @@ func (c *nameCache) remove(name string) { delete(c.byName, name) }
 func (c *nameCache) put(name string, n refusedName) {
 	if len(c.byName) >= c.limit {
 		const sample = 16 // Go's map order is random enough for sampling
-		oldest, seen := "", 0
+		oldest := ""
+		seen := 0
 		for k, v := range c.byName {
 			if seen == 0 || v.probedAt < c.byName[oldest].probedAt {
 				oldest = k
 			}
-			if seen++; seen == sample {
+			seen++
+			if seen == sample {
 				break
 			}
 		}

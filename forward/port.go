@@ -14,32 +14,40 @@ import (
 // Port sends the due records of one source partition. Only that partition's goroutine, the port's
 // owner, may call its methods.
 type Port struct {
-	f         *Forwarder
-	topic     string
-	partition int32
-	rules     *delay.Rules
-	dlqTopic  string // the source's dead-letter topic
-	ready     wakeup
-	lease     atomic.Int64 // the port may send only until this time, on the forwarder's boot clock
-	held      atomic.Int64 // the number of this port's dead letters in dlqQueues
-	full      atomic.Bool  // other ports wait for in-flight capacity, so commit p.batch soon; written under Forwarder.mu
+	f             *Forwarder
+	topic         string
+	partition     int32
+	rules         *delay.Rules
+	dlqTopic      string // the source's dead-letter topic
+	ready         wakeup
+	lease         atomic.Int64 // the port may send only until this time, on the forwarder's boot clock
+	queuedLetters atomic.Int64 // the number of this port's dead letters in dlqQueues
+	flushWanted   atomic.Bool  // other ports wait for in-flight capacity, so commit p.batch soon; written under Forwarder.mu
 
 	// Only the source partition's goroutine uses these fields.
 	inFlight int
-	closed   bool
 	spare    []*delivery
 	seen     *isolatedSet // the target's failing partitions, as Port.Apart last returned them
 	headers  int          // the estimated number of headers in a record, for preallocation
 
-	// Forwarder.mu protects the next two fields. Only the source partition's goroutine writes withdrawn.
-	withdrawn bool
-	lookups   tokenBucket // rate limit for lookups of new topics
+	// Forwarder.mu protects the next two fields. Only the source partition's goroutine writes state, so it reads it without the lock.
+	state   portState
+	lookups tokenBucket // rate limit for lookups of new topics
 
 	// mu protects the fields below.
 	mu         sync.Mutex
 	deliveries deliveryList
 	batch      batch
 }
+
+// portState says whether a port accepts records.
+type portState uint8
+
+const (
+	portSending   portState = iota // from Open or Resume on
+	portWithdrawn                  // from Withdraw or Abandon until Resume
+	portClosed                     // from Close on, for good
+)
 
 // chunk is the most records passed to the producer in one call. Those records share their allocations, so a
 // larger chunk would keep memory alive longer.
@@ -71,7 +79,7 @@ func (p *Port) Send(target string, entries []bucket.Entry) int {
 // Expect announces that records for a target will be due soon, so that its metadata is fetched before
 // the burst. It is only a hint, never blocks, and may be called repeatedly.
 func (p *Port) Expect(target string) {
-	if p.closed || p.withdrawn {
+	if p.state != portSending {
 		return
 	}
 	at := p.f.boot()
@@ -102,7 +110,8 @@ func (p *Port) send(entries []bucket.Entry, reserve reserver) int {
 			part = part[:refused]
 		}
 		n := p.sendAll(part, reserve)
-		if taken += n; n < len(part) {
+		taken += n
+		if n < len(part) {
 			break
 		}
 		if refused >= 0 {
@@ -130,7 +139,7 @@ func (p *Port) divert(e bucket.Entry) bool {
 }
 
 func (p *Port) maySend(at time.Duration) bool {
-	return !p.closed && !p.withdrawn && p.leased(at) && !p.hasReturned()
+	return p.state == portSending && p.leased(at) && !p.hasReturned()
 }
 
 func (p *Port) sendAll(entries []bucket.Entry, reserve reserver) int {
@@ -195,7 +204,8 @@ func (p *Port) Drain(report func(e bucket.Entry, o delay.Outcome)) {
 	p.mu.Lock()
 	done := p.deliveries.results
 	p.inFlight -= len(done)
-	p.deliveries.results, p.deliveries.returned = p.reusable(p.spare), 0
+	p.deliveries.results = p.reusable(p.spare)
+	p.deliveries.returned = 0
 	p.mu.Unlock()
 	for i, s := range done {
 		e := s.entry
@@ -235,7 +245,7 @@ func (p *Port) EachInFlight(report func(offset int64)) {
 
 // Held returns how many of the entries counted by InFlight are queued for the dead-letter topic. They have not
 // been passed to the producer, so the caller must not count them against its own limit on records in flight.
-func (p *Port) Held() int { return int(p.held.Load()) }
+func (p *Port) Held() int { return int(p.queuedLetters.Load()) }
 
 // SetLease allows the port to send until the given time, on the clock that was passed to New as boot.
 func (p *Port) SetLease(until time.Duration) {
@@ -251,7 +261,9 @@ func (p *Port) SetLease(until time.Duration) {
 func (p *Port) Withdraw() {
 	f := p.f
 	f.mu.Lock()
-	p.withdrawn = true
+	if p.state == portSending {
+		p.state = portWithdrawn
+	}
 	f.lanes.leave(p)
 	for _, s := range f.dlq.removePort(p) {
 		p.end(s, delay.Returned)
@@ -272,7 +284,9 @@ func (p *Port) Withdraw() {
 // Resume undoes Withdraw.
 func (p *Port) Resume() {
 	p.f.mu.Lock()
-	p.withdrawn = p.closed
+	if p.state == portWithdrawn {
+		p.state = portSending
+	}
 	p.f.mu.Unlock()
 	p.ready.signal()
 }
@@ -290,15 +304,19 @@ func (p *Port) Abandon() {
 
 // Close calls Abandon and discards the outcomes that Drain has not reported. It is idempotent.
 func (p *Port) Close() {
-	if p.closed {
+	if p.state == portClosed {
 		return
 	}
-	p.closed = true
 	p.lease.Store(math.MinInt64)
 	p.Abandon()
+	p.f.mu.Lock()
+	p.state = portClosed
+	p.f.mu.Unlock()
 	p.mu.Lock()
-	p.deliveries.results, p.spare, p.deliveries.returned = nil, nil, 0
+	p.deliveries.results = nil
+	p.deliveries.returned = 0
 	p.mu.Unlock()
+	p.spare = nil
 	p.inFlight = 0
 }
 
@@ -314,7 +332,7 @@ func (p *Port) track(records []delivery) {
 // end sets a record's outcome for Drain to report, unless the record already has an outcome.
 func (p *Port) end(s *delivery, o delay.Outcome) {
 	p.mu.Lock()
-	if !s.ended {
+	if !s.state.hasOutcome() {
 		p.deliveries.end(s, o)
 	}
 	p.mu.Unlock()

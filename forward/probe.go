@@ -46,9 +46,10 @@ func (pr *prober) park(l *lane, err *Error, at time.Duration) {
 	l.err = err
 	l.noteError(err, at)
 	if first {
-		l.state, l.since = parked, at
+		l.state = parked
+		l.since = at
 		l.epoch.Add(1)
-		l.trial = 0
+		l.trials = 0
 		l.waiting.expire(at + grantTimeout)
 		if l.parent != nil {
 			l.before = l.parent.resetSubmitting()
@@ -75,7 +76,7 @@ func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
 	}
 	l.failed++
 	l.nextProbe = at + pr.opts.ProbeMin + rand.N(backoff-pr.opts.ProbeMin+1)
-	if r := l.refused; r.firstAt != never && r.verdict == nil {
+	if r := &l.refused; r.ongoing() && r.reason == nil {
 		if end := r.firstAt + pr.opts.GiveUpAfter; end > at {
 			l.nextProbe = min(l.nextProbe, end)
 		}
@@ -157,7 +158,8 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	at := pr.boot()
-	l.probing, l.probedAt = false, at
+	l.probing = false
+	l.probedAt = at
 	if err == nil {
 		pr.probeSucceeded(l, at)
 		return true
@@ -187,7 +189,8 @@ func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
 	if l.state == resolving {
 		l.state = open
 	} else {
-		l.state, l.trial = halfOpen, 0
+		l.state = halfOpen
+		l.trials = 0
 	}
 	pr.admission.serve(l, at)
 }
@@ -198,12 +201,15 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	if epoch != l.epoch.Load() {
 		return
 	}
-	if l.refused.firstAt != never {
+	if l.refused.ongoing() {
 		l.refused = noRefusals()
 	}
 	l.failed = 0
 	if l.state == halfOpen {
-		l.state, l.since, l.err, l.trial = open, at, nil, 0
+		l.state = open
+		l.since = at
+		l.err = nil
+		l.trials = 0
 		if l.parent != nil {
 			pr.lanes.publishIsolated(l.parent)
 		}
@@ -220,7 +226,8 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
 	l := s.lane
 	l.txnTrialFailed = l.txnTrialFailed || err.Class != Aborted
-	if l.txnTrials--; l.txnTrials > 0 {
+	l.txnTrials--
+	if l.txnTrials > 0 {
 		return
 	}
 	if !l.txnTrialFailed {

@@ -52,6 +52,8 @@ type Ack struct {
 	Uncertain bool
 }
 
+func (a *Ack) succeeded() bool { return a.Err == nil && !a.Uncertain }
+
 // Sink receives acknowledgements. It is called from the producer's goroutines, must not block, and must
 // not keep the slice.
 type Sink func([]Ack)

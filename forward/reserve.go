@@ -18,7 +18,7 @@ type reservation struct {
 	epoch      uint32
 	second     int32  // the send time in seconds of boot time, or the constant unsealed if the records wait for a transaction
 	isolations uint16 // how often the target's partitions had been isolated (lane.isolations) at the time of reserving
-	trial      bool
+	txnTrial   bool
 	isolated   *map[string]*isolatedSet // the failing partitions of all targets at the time of reserving
 	n          int
 	bytes      int64
@@ -27,6 +27,27 @@ type reservation struct {
 	toDLQ   bool
 	refusal *delay.Refusal
 }
+
+// batched reports whether the records wait for a transaction, instead of going to the producer at once.
+func (r *reservation) batched() bool { return r.second == unsealed }
+
+// assign gives a record of the given size its part of the reservation.
+func (r *reservation) assign(s *delivery, bytes int64) {
+	s.lane = r.lane
+	s.bytes = bytes
+	s.epoch = r.epoch
+	s.second = r.second
+	s.isolations = r.isolations
+	s.txnTrial = r.txnTrial
+}
+
+// outdated reports whether the lane has failed, or any target's isolated partitions have changed, since r was made.
+func (r *reservation) outdated(lanes *laneTable) bool {
+	return r.lane.epoch.Load() != r.epoch || lanes.isolated.Load() != r.isolated
+}
+
+// metered reports whether the records count against a rate limit.
+func (r *reservation) metered() bool { return r.lane.meter != nil && !r.toDLQ }
 
 // lane returns a target's lane, and creates it if needed. It returns nil if the producer is unusable, Options.MaxLanes is
 // reached, or the rate limit on topic metadata lookups is exceeded. p is nil for queued dead letters. Called with mu held.
@@ -69,7 +90,7 @@ func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration
 		return f.reserveIn(l, p, sizes, at)
 	}
 	r := f.reserveDLQLocked(p, sizes, at)
-	r.refusal = l.refused.verdict
+	r.refusal = l.refused.reason
 	if r.n < len(sizes) {
 		// Make the port wait for the target's lane as well as the DLQ's, because the target may recover before the DLQ has room.
 		f.admission.enqueue(l, newWaiter(p, sizes))
@@ -108,15 +129,24 @@ func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration)
 		return reservation{}
 	}
 	l.submitting.Add(1)
-	r := reservation{lane: l, submitting: l.submitting, producer: f.producer.current, epoch: l.epoch.Load(), isolated: f.lanes.isolated.Load(), second: second, n: n}
+	r := reservation{
+		lane:       l,
+		submitting: l.submitting,
+		producer:   f.producer.current,
+		epoch:      l.epoch.Load(),
+		second:     second,
+		isolations: l.isolations,
+		txnTrial:   f.opts.Transactional && second != unsealed,
+		isolated:   f.lanes.isolated.Load(),
+		n:          n,
+	}
 	for _, b := range sizes[:n] {
 		r.bytes += b
 	}
-	r.isolations, r.trial = l.isolations, f.opts.Transactional && second != unsealed
 	switch {
-	case r.trial:
+	case r.txnTrial:
 		l.txnTrials += n
-	case second == unsealed && p != nil: // The records wait for a transaction. p is nil for queued dead letters, which reserveQueued counts.
+	case r.batched() && p != nil: // p is nil for queued dead letters, which reserveQueued counts.
 		l.batched.add(p, r.bytes)
 		f.admission.serve(l, at)
 	}
@@ -137,21 +167,23 @@ func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) b
 	b.partitioner = p.rules.PartitionerFor(r.lane.target)
 	for i := range entries {
 		s := &records[i]
-		*s = delivery{entry: entries[i], port: p, lane: r.lane, bytes: buffers.sizes[i], epoch: r.epoch, second: r.second, isolations: r.isolations, trial: r.trial}
+		s.entry = entries[i]
+		s.port = p
+		r.assign(s, buffers.sizes[i])
 		if r.toDLQ {
 			s.refusal = cmp.Or(r.refusal, entries[i].Message.Refusal(), unexplained)
 		}
 		b.add(s)
 	}
 	// Check again: the lease or the target's state may have changed while the records were being built.
-	handed := p.leased(p.f.boot()) && r.lane.epoch.Load() == r.epoch && p.f.lanes.isolated.Load() == r.isolated && !p.hasReturned()
-	if handed && r.lane.meter != nil && !r.toDLQ {
+	handed := p.leased(p.f.boot()) && !r.outdated(&p.f.lanes) && !p.hasReturned()
+	if handed && r.metered() {
 		r.lane.meter.Begin(n)
 	}
 	switch {
 	case !handed:
 		p.f.cancelReservation(r, p)
-	case r.second == unsealed:
+	case r.batched():
 		p.track(records)
 		p.addToBatch(b.out)
 	default:
@@ -170,12 +202,12 @@ func (f *Forwarder) cancelReservation(r reservation, p *Port) {
 	l := r.lane
 	f.admission.release(l, r.second, r.n, r.bytes)
 	if l.state == halfOpen && l.epoch.Load() == r.epoch {
-		l.trial -= r.n
+		l.trials -= r.n
 	}
 	switch {
-	case r.trial:
+	case r.txnTrial:
 		l.txnTrials -= r.n
-	case r.second == unsealed:
+	case r.batched():
 		l.batched.add(p, -r.bytes)
 	}
 	f.admission.enqueue(l, waiter{port: p})

@@ -31,7 +31,8 @@ func (u *unanswered) add(second int32, n int) {
 
 func (u *unanswered) remove(second int32, n int) {
 	i := u.find(second)
-	if (*u)[i].n -= n; (*u)[i].n == 0 {
+	(*u)[i].n -= n
+	if (*u)[i].n == 0 {
 		*u = slices.Delete(*u, i, i+1)
 	}
 }
@@ -53,7 +54,8 @@ type throttler interface{ Throttled(topic string) bool }
 // stalled returns a message about the lane's records that have had no produce response for stalledAfter, or "" if there are
 // none. throttled is true if a broker quota is the cause. Called with mu held.
 func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled bool) {
-	u, n := l.unanswered, 0
+	u := l.unanswered
+	n := 0
 	for _, h := range u {
 		if secondOf(at)-h.second < secondOf(stalledAfter) {
 			break

@@ -36,12 +36,14 @@ func (f *Forwarder) Lanes() []LaneStatus {
 			Target: l.name, State: l.state.String(), Since: f.wall(l.since),
 			InFlight: l.inFlight, InFlightBytes: l.used, Waiting: f.dlq.count(l.name), GivenUp: l.givenUp(),
 		}
-		if s.Error, _ = f.stalled(l, at); l.err != nil {
+		s.Error, _ = f.stalled(l, at)
+		if l.err != nil {
 			s.Error = l.err.Error()
 		}
 		if l.lastErr != nil {
 			last := f.wall(l.lastErrAt)
-			s.LastError, s.LastErrorAt = l.lastErr.Error(), &last
+			s.LastError = l.lastErr.Error()
+			s.LastErrorAt = &last
 		}
 		if l.state == parked {
 			next := f.wall(l.nextProbe)

@@ -49,15 +49,20 @@ func (t *laneTable) create(target string, p *Port, at time.Duration) *lane {
 	if ask && !t.mayLookUp(p, isKnown, at) {
 		return nil
 	}
-	if len(t.byName) >= t.limit && !t.evict() {
+	if !t.makeRoom() {
 		return nil
 	}
 	l := newLane(target, at)
-	l.nextProbe, l.meter = askAt, t.meter(target)
+	l.nextProbe = askAt
+	l.meter = t.meter(target)
 	if isKnown {
 		t.names.remove(target)
 		l.noteError(known.err, known.probedAt)
-		l.state, l.err, l.refused, l.probedAt, l.failed = parked, known.err, known.refused, known.probedAt, known.failed
+		l.state = parked
+		l.err = known.err
+		l.refused = known.refused
+		l.probedAt = known.probedAt
+		l.failed = known.failed
 	}
 	l.probing = ask // A lane marked as probing is not dropped, so it survives until its first metadata lookup.
 	t.byName[target] = l
@@ -73,11 +78,13 @@ func (t *laneTable) parked(topic string) bool {
 // of missing, forbidden or invalid topics. It then wakes the ports that could not get a lane.
 func (t *laneTable) sweep(at time.Duration, o *Options) {
 	for _, l := range t.byName {
-		if l.refused.firstAt != never && t.paused(l.target) {
+		if l.refused.ongoing() && t.paused(l.target) {
 			l.refused = noRefusals()
 		}
 		// A failing partition no longer needs its own lane once a probe has succeeded.
-		if recovered := l.parent != nil && l.state != parked; t.idle(l) && (recovered || at-l.usedAt >= o.IdleAfter) {
+		recovered := l.parent != nil && l.state != parked
+		needless := recovered || at-l.usedAt >= o.IdleAfter
+		if t.idle(l) && needless {
 			t.drop(l)
 		}
 	}
@@ -112,16 +119,28 @@ func (t *laneTable) unused(l *lane) bool {
 	return l.inFlight == 0 && l.submitted() && !l.probing && len(l.parts) == 0 && t.dlq.count(l.name) == 0
 }
 
+// makeRoom evicts a lane if the table is full, and reports whether there is room for a new one.
+func (t *laneTable) makeRoom() bool { return len(t.byName) < t.limit || t.evict() }
+
 // evict drops one lane to make room for a new one, and reports whether it could. Lanes of missing or forbidden topics go first,
 // so that a flood of invented topic names seldom displaces a real target. Next are lanes for which no port waits, and then other
 // failing lanes. In each class, the lane that was used or probed longest ago goes first.
 func (t *laneTable) evict() bool {
-	var best *lane
-	bestRank, bestAge := 0, time.Duration(0)
+	var (
+		best      *lane
+		bestRank  int
+		bestSince time.Duration
+	)
 	for _, l := range t.byName {
-		rank, age := t.evictionRank(l)
-		if rank > bestRank || rank == bestRank && rank > 0 && age < bestAge {
-			best, bestRank, bestAge = l, rank, age
+		rank, since := t.evictionRank(l)
+		if rank == 0 {
+			continue
+		}
+		winsTie := rank == bestRank && since < bestSince
+		if rank > bestRank || winsTie {
+			best = l
+			bestRank = rank
+			bestSince = since
 		}
 	}
 	if best == nil {
@@ -137,7 +156,7 @@ func (t *laneTable) evictionRank(l *lane) (rank int, since time.Duration) {
 	switch {
 	case !t.unused(l):
 		return 0, 0
-	case l.state == parked && l.refused.firstAt != never:
+	case l.parkedAsRefused():
 		return 3, l.probedAt
 	case l.waiting.empty():
 		return 2, l.usedAt
@@ -158,7 +177,7 @@ func (t *laneTable) drop(l *lane) {
 	}
 	if l.parent != nil {
 		t.removePartition(l)
-	} else if l.state == parked && l.refused.firstAt != never {
+	} else if l.parkedAsRefused() {
 		t.names.put(l.target, refusedName{probedAt: l.probedAt, err: l.err, refused: l.refused, failed: l.failed})
 	}
 	l.waiting.flush(t.waitForLane)

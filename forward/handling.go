@@ -30,35 +30,46 @@ const (
 	requeueSlowly
 )
 
-type verdict struct {
-	action action
-	park   bool         // the target is failing, not just this record
-	stop   bool         // the producer has failed
-	reason delay.Reason // the reason, if action is deadLetter
+// handling is what happens to a record, its lane and the producer after a failed or uncertain Ack.
+type handling struct {
+	action         action
+	targetFailed   bool         // the lane is parked
+	producerFailed bool         // all sending stops
+	reason         delay.Reason // the reason, if action is deadLetter
 }
 
-// judge decides what happens to a record, and to its lane, after a failed or uncertain Ack.
-func judge(a Ack, s *delivery) verdict {
+// concernsOnlyRecord reports whether the error is known to lie neither with the target nor with the producer.
+func (h handling) concernsOnlyRecord() bool {
+	return !h.targetFailed && !h.producerFailed && h.action != reportInDoubt
+}
+
+// handlingOf decides what happens to a record, and to its lane, after a failed or uncertain Ack.
+func handlingOf(a Ack, s *delivery) handling {
 	switch {
 	case a.Uncertain:
 		// The record may have been written. A resend could duplicate it, and a dead letter could report a delivered
 		// record as failed, so leave the decision to the source partition.
-		return verdict{action: reportInDoubt, park: a.Err != nil && a.Err.Class != Aborted, stop: a.Err != nil && a.Err.Class == Fatal}
+		h := handling{action: reportInDoubt}
+		if a.Err != nil {
+			h.targetFailed = a.Err.Class != Aborted
+			h.producerFailed = a.Err.Class == Fatal
+		}
+		return h
 	case a.Err.Class == Fatal:
 		// The producer has failed, not the target. The application replaces the producer or exits.
-		return verdict{action: retryAction(s), stop: true}
+		return handling{action: retryAction(s), producerFailed: true}
 	case a.Err.Class == Aborted:
-		return verdict{action: retryAction(s)}
+		return handling{action: retryAction(s)}
 	case a.Err.Class == TooLarge, a.Err.Class == Rejected:
 		// The target is healthy and will always reject this record, so other records must not wait for it.
-		return judgePermanent(a.Err.Class, s)
+		return permanentHandling(a.Err.Class, s)
 	case a.Err.Class == UnknownTopic, a.Err.Class == NotAuthorized:
 		// Retry, because the topic may still be created or authorised. The retries end if it still fails after
 		// Options.GiveUpAfter.
-		return verdict{action: retryAction(s), park: true}
+		return handling{action: retryAction(s), targetFailed: true}
 	}
 	// Transient, or a class added later: the record was not written, and can be retried.
-	return verdict{action: retryAction(s), park: true}
+	return handling{action: retryAction(s), targetFailed: true}
 }
 
 // retryAction returns how to retry a record that was not written. A queued dead letter is queued again: if it
@@ -70,19 +81,19 @@ func retryAction(s *delivery) action {
 	return returnRecord
 }
 
-// judgePermanent decides what happens to a record after an error that every further attempt would get too.
-func judgePermanent(c Class, s *delivery) verdict {
+// permanentHandling decides what happens to a record after an error that every further attempt would get too.
+func permanentHandling(c Class, s *delivery) handling {
 	switch {
 	case s.refusal == nil && c == TooLarge:
-		return verdict{action: deadLetter, reason: delay.ReasonRecordTooLarge}
+		return handling{action: deadLetter, reason: delay.ReasonRecordTooLarge}
 	case s.refusal == nil:
-		return verdict{action: deadLetter, reason: delay.ReasonTargetRefused}
+		return handling{action: deadLetter, reason: delay.ReasonTargetRefused}
 	case c == TooLarge && !s.pointer:
-		return verdict{action: sendPointer}
+		return handling{action: sendPointer}
 	}
 	// The dead-letter topic is misconfigured: it is compacted, validates records or has a tiny size limit. Keep retrying until
 	// an operator fixes that. Do not try without the payload, because only a size error justifies dropping it.
-	return verdict{action: requeueSlowly}
+	return handling{action: requeueSlowly}
 }
 
 // refusalOf reports whether an error class means that the target itself is missing, forbidden or
