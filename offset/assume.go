@@ -13,7 +13,8 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	shows := t.prediction.hideLeading()
 	e, whole := t.encoder.encodeWhole(limit)
 	t.prediction.rollBack(before, shows)
-	t.holds.assumedRefusals, t.readings.assumed = nil, nil
+	t.holds.assumedRefusals = nil
+	t.readings.assumed = nil
 	return e, whole
 }
 
@@ -52,13 +53,16 @@ func (p *prediction) savepoint() savepoint {
 func (p *prediction) assume(k Key, lane uint64) bool {
 	l := p.open.lane(lane)
 	if l == nil || !l.lead().add(&l.keys, k) {
-		if l = p.open.take(k, lane); l == nil {
+		l = p.open.take(k, lane)
+		if l == nil {
 			return false
 		}
-		p.assumed, l.lead().ended = append(p.assumed, assumption{k, l}), true
+		p.assumed = append(p.assumed, assumption{k, l})
+		l.lead().ended = true
 	}
 	p.open.raiseLane(l, k)
-	p.done, p.assuming = later(p.done, k), true
+	p.done = later(p.done, k)
+	p.assuming = true
 	p.noteCompletion(k)
 	return true
 }
@@ -83,9 +87,14 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 		a.lane.keys.insert(a.key)
 	}
 	for _, l := range p.open.lanes {
-		l.done, l.leading = l.saved, nil
+		l.done = l.saved
+		l.leading = nil
 	}
-	p.done, p.own, p.completedEnd, p.assumed, p.assuming = to.done, to.own, to.completedEnd, nil, false
+	p.done = to.done
+	p.own = to.own
+	p.completedEnd = to.completedEnd
+	p.assumed = nil
+	p.assuming = false
 }
 
 // leading counts the records at the front of a lane that Tracker.Assume has temporarily marked as completed. They are hidden all
@@ -105,11 +114,18 @@ func (l *lane) lead() *leading {
 // add increments p.n, the count of keys at the front of the sorted set s, if k is the first key not counted yet. It reports
 // whether it counted k.
 func (p *leading) add(s *keySet, k Key) bool {
-	if p.ended || p.n == s.len() || s.blocks[p.block].keys()[p.at] != k {
+	if p.ended || p.n == s.len() {
 		return false
 	}
-	if p.n, p.at = p.n+1, p.at+1; p.at == s.blocks[p.block].len() {
-		p.block, p.at = p.block+1, 0
+	keys := s.blocks[p.block].keys()
+	if keys[p.at] != k {
+		return false
+	}
+	p.n++
+	p.at++
+	if p.at == len(keys) {
+		p.block++
+		p.at = 0
 	}
 	return true
 }

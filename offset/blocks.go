@@ -86,7 +86,8 @@ func appendSparse(dst []byte, k int, spans []span, end int64) []byte {
 
 // bestParameter returns the Rice coding parameter, from k-2 to k+2, that gives the shortest encoding of spans.
 func bestParameter(k int, spans []span) int {
-	best, least := k, int64(-1)
+	best := k
+	least := int64(-1)
 	for try := max(k-2, 0); try <= k+2; try++ {
 		var cost int64
 		for i, sp := range spans {
@@ -96,7 +97,8 @@ func bestParameter(k int, spans []span) int {
 			}
 		}
 		if least < 0 || cost < least {
-			best, least = try, cost
+			best = try
+			least = cost
 		}
 	}
 	return best

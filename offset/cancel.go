@@ -70,7 +70,8 @@ type cancels struct {
 
 func (c *cancels) restore(s *Set) {
 	if s.Floor > c.floor {
-		c.floor, c.receipts = s.Floor, s.receipts
+		c.floor = s.Floor
+		c.receipts = s.receipts
 	}
 }
 
@@ -114,7 +115,8 @@ func (t *Tracker) RaiseFloor(floor int64) { t.cancels.floor = max(t.cancels.floo
 // LowerFloor tells the tracker that the log was truncated at end. Sending then no longer waits for offsets beyond end to be read
 // (see Floor). The tracker also forgets all results of cancel requests, and which copies from end on were accepted.
 func (t *Tracker) LowerFloor(end int64) {
-	t.cancels.floor, t.cancels.receipts = min(t.cancels.floor, end), nil
+	t.cancels.floor = min(t.cancels.floor, end)
+	t.cancels.receipts = nil
 	t.copies.verdicts = t.copies.below(end)
 }
 
@@ -132,12 +134,14 @@ func (s *Set) appendControls(dst []byte, most int) []byte {
 	var written []byte
 	n := 0
 	if s.judgedAll && s.copies.requestEnd > 0 {
-		written, n = Receipt{s.copies.requestEnd - 1, answerOutcomes}.encode(), 1
+		written = Receipt{s.copies.requestEnd - 1, answerOutcomes}.encode()
+		n++
 		most += len(written)
 	}
 	for _, r := range slices.Backward(s.receipts) {
 		if one := r.encode(); n < maxReceipts && len(one)+len(written) <= most {
-			written, n = append(one, written...), n+1
+			written = append(one, written...)
+			n++
 		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(s.Floor))

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A progress record is a record in the progress topic. It lists completed offsets of one source partition, and links to the
@@ -71,14 +72,28 @@ func sumOf(value []byte) checksum {
 }
 
 func (c *chain) add(at link, r *record) {
-	if c.records++; c.records == 1 {
-		c.first, c.began = at, r.time
+	if c.records == 0 {
+		c.first = at
+		c.began = r.time
 	}
-	if c.end = max(c.end, r.to); r.kind == snapshotRecord {
+	c.records++
+	c.end = max(c.end, r.to)
+	if r.kind == snapshotRecord {
 		c.snapshotBytes += len(r.list)
 	} else {
-		c.deltaBytes, c.deltas = c.deltaBytes+len(r.list), c.deltas+1
+		c.deltaBytes += len(r.list)
+		c.deltas++
 	}
+}
+
+// outdated reports whether the chain is so long or so old that a new snapshot should replace it.
+func (c *chain) outdated(now int64, maxAge time.Duration) bool {
+	if c.records == 0 {
+		return false
+	}
+	tooLong := c.deltas >= maxDeltas || c.deltaBytes >= 2*c.snapshotBytes+minDeltaBytes
+	tooOld := now-c.began >= maxAge.Milliseconds()
+	return tooLong || tooOld
 }
 
 func (l link) append(dst []byte) []byte {
@@ -155,8 +170,10 @@ func readRecord(ctx context.Context, from ProgressReader, l link) (record, error
 // NeedsLoad reports whether some of the set's completed offsets are in the progress topic, and Load has not read them yet.
 // Without Load, a restored Tracker sees only the less precise summary that the commit has for older releases.
 func (s *Set) NeedsLoad() bool {
-	return s.exact != nil && s.exact.pending == nil && s.exact.chain.records > 0
+	return s.exact != nil && s.exact.needsLoad()
 }
+
+func (x *exactSet) needsLoad() bool { return x.pending == nil && x.chain.records > 0 }
 
 // Load returns a copy of the set that includes the completed offsets stored in the progress topic. If the error wraps
 // ErrProgressGone, those are lost; call WithoutProgress instead.
@@ -177,17 +194,20 @@ func (s *Set) Load(ctx context.Context, from ProgressReader) (*Set, error) {
 		if err != nil {
 			return nil, err
 		}
-		records, links, next = append(records, r), append(links, next), r.parent
+		records = append(records, r)
+		links = append(links, next)
+		next = r.parent
 	}
 	slices.Reverse(records)
 	x.chain = chain{}
 	for i := range records {
 		x.chain.add(links[len(links)-1-i], &records[i])
 	}
-	var ok bool
-	if x.pending, ok = pendingOf(records, x.tail, s.Offset, x.end); !ok {
+	pending, ok := pendingOf(records, x.tail, s.Offset, x.end)
+	if !ok {
 		return nil, fmt.Errorf("%w: the records up to %v are invalid", ErrProgressGone, x.last.Address)
 	}
+	x.pending = pending
 	loaded := *s
 	loaded.exact = &x
 	return &loaded, nil
@@ -201,10 +221,13 @@ func pendingOf(records []record, tail []span, from, to int64) (_ *offsetSet, ok 
 	// more memory, because the snapshot's offsets would first be added as pending and then removed.
 	for _, kind := range [...]recordKind{snapshotRecord, deltaRecord} {
 		for i := range records {
-			if r := &records[i]; r.kind == kind {
-				if spans, ok := r.spans(); !ok || !b.extend(min(r.to, to), spans) {
-					return nil, false
-				}
+			r := &records[i]
+			if r.kind != kind {
+				continue
+			}
+			spans, ok := r.spans()
+			if !ok || !b.extend(min(r.to, to), spans) {
+				return nil, false
 			}
 		}
 	}

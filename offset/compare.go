@@ -56,10 +56,15 @@ func (s *Set) Compare(other *Set) Order {
 
 // completedBelow returns the watermark, or the start of a hold on records below it.
 func (s *Set) completedBelow() int64 {
-	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided {
-		return min(h.From, s.Offset)
+	if s.holdsBelowWatermark() {
+		return min(s.Hold.From, s.Offset)
 	}
 	return s.Offset
+}
+
+// holdsBelowWatermark reports whether records below the watermark wait for an operator's decision.
+func (s *Set) holdsBelowWatermark() bool {
+	return s.Hold != nil && s.Hold.Due == Everything && !s.Hold.Decided
 }
 
 func (s *Set) comparePositions(other *Set) Order {
@@ -89,7 +94,8 @@ func (s *Set) compareSummaries(other *Set) Order {
 	if len(s.segments) != 1 || len(other.segments) != 1 {
 		return Diverged
 	}
-	ours, theirs := &s.segments[0], &other.segments[0]
+	ours := &s.segments[0]
+	theirs := &other.segments[0]
 	if !slices.Equal(ours.parts, theirs.parts) {
 		return Diverged
 	}
@@ -143,7 +149,8 @@ func hasMore(a, b iter.Seq[span]) bool {
 			switch {
 			case cover.to <= sp.from:
 				var more bool
-				if cover, more = next(); !more {
+				cover, more = next()
+				if !more {
 					return true
 				}
 			case cover.from > sp.from:

@@ -90,7 +90,8 @@ func parse(metadata string) (*Set, []layout, error) {
 		n = 0
 	}
 	if Version(metadata) >= 2 {
-		r.ds2, r.laneLimit = true, len(body)
+		r.ds2 = true
+		r.laneLimit = len(body)
 		r.controls(s)
 	}
 	if Version(metadata) == 3 {
@@ -109,27 +110,24 @@ func parse(metadata string) (*Set, []layout, error) {
 			return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, i+1)
 		}
 		lay.bytes = size - len(r.rest)
-		due, from = seg.nextDue(due), seg.from
-		if seg.listsSkips() {
-			s.skips, s.skipsDone = union(s.skips, seg.done), seg.greatest()
-			continue
-		}
-		if seg.hasReadings() {
+		due = seg.nextDue(due)
+		from = seg.from
+		switch {
+		case seg.listsSkips():
+			s.skips = union(s.skips, seg.done)
+			s.skipsDone = seg.greatest()
+		case seg.hasReadings():
 			if !s.readReadings(&seg) {
 				return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, i+1)
 			}
-			continue
-		}
-		if seg.listsForNulls() && s.readings.Known() {
+		case seg.listsForNulls() && s.readings.Known():
 			s.listing.done = seg.done
-			continue
-		}
-		if seg.isPointer() {
+		case seg.isPointer():
 			s.readPointer(&seg)
-			continue
+		default:
+			s.segments = append(s.segments, seg)
+			layouts = append(layouts, lay)
 		}
-		s.segments = append(s.segments, seg)
-		layouts = append(layouts, lay)
 	}
 	if r.bad || len(r.rest) > 0 {
 		return nil, nil, fmt.Errorf("%w: wrong length", ErrDamaged)
@@ -159,7 +157,8 @@ func unwrap(metadata string) ([]byte, error) {
 	if len(b) < minBytes {
 		return nil, fmt.Errorf("%w: truncated", ErrDamaged)
 	}
-	body, sum := b[:len(b)-sumBytes], binary.LittleEndian.Uint32(b[len(b)-sumBytes:])
+	body := b[:len(b)-sumBytes]
+	sum := binary.LittleEndian.Uint32(b[len(body):])
 	if crc32.Checksum(body, castagnoli) != sum {
 		return nil, fmt.Errorf("%w: wrong checksum", ErrDamaged)
 	}
@@ -168,12 +167,16 @@ func unwrap(metadata string) ([]byte, error) {
 
 // otherVersion returns the format version N of commit metadata that begins with "dsN.".
 func otherVersion(metadata string) (string, bool) {
-	head, _, ok := strings.Cut(metadata, ".")
+	head, _, hasDot := strings.Cut(metadata, ".")
 	digits, ours := strings.CutPrefix(head, "ds")
-	if !ok || !ours || digits == "" || len(digits) > 4 || strings.Trim(digits, "0123456789") != "" {
+	if !hasDot || !ours {
 		return "", false
 	}
-	return digits, true
+	return digits, isVersionNumber(digits)
+}
+
+func isVersionNumber(text string) bool {
+	return text != "" && len(text) <= 4 && strings.Trim(text, "0123456789") == ""
 }
 
 // reader decodes binary fields. After the first error it sets bad, and every later read returns zero.
@@ -257,7 +260,8 @@ func (r *reader) hold(offset int64) *Hold {
 	decided := r.byte()
 	h.Since = r.varint()
 	h.Decided = decided == 1
-	if decided > 1 || h.From < 0 || h.Below < h.From || h.Below > maxOffset {
+	validRange := 0 <= h.From && h.From <= h.Below && h.Below <= maxOffset
+	if decided > 1 || !validRange {
 		r.fail()
 	}
 	return h
@@ -265,7 +269,8 @@ func (r *reader) hold(offset int64) *Hold {
 
 func (r *reader) segment(offset, due int64, lay *layout) segment {
 	flags := r.byte()
-	if flags&flagPartitioners != 0 && (!r.ds2 || flags&flagParts == 0) {
+	mayNamePartitioners := r.ds2 && flags&flagParts != 0
+	if flags&flagPartitioners != 0 && !mayNamePartitioners {
 		r.fail()
 	}
 	s := segment{horizon: noKey, stale: flags&flagStale != 0, whole: flags&flagWhole != 0}

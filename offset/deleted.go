@@ -33,7 +33,8 @@ func (d *deleted) add(sp span) {
 	for ; j < len(d.pending) && d.pending[j].from <= sp.to; j++ {
 		sp = span{min(sp.from, d.pending[j].from), max(sp.to, d.pending[j].to)}
 	}
-	if d.pending = slices.Replace(d.pending, i, j, sp); len(d.pending) > maxDeleted {
+	d.pending = slices.Replace(d.pending, i, j, sp)
+	if len(d.pending) > maxDeleted {
 		d.pending = d.pending[1:]
 	}
 }
@@ -64,7 +65,8 @@ func (d *deleted) addUnread(s *state, start int64) {
 	var unread []span
 	for run := range s.knownPending().runs(s.next, min(start, s.position())) {
 		// If there are too many deleted ranges to remember, keep the oldest: the copies of their records come first in the log.
-		if unread = append(unread, run); len(unread) == maxDeleted-1 {
+		unread = append(unread, run)
+		if len(unread) == maxDeleted-1 {
 			break
 		}
 	}
@@ -77,9 +79,11 @@ func (d *deleted) addUnread(s *state, start int64) {
 			unread = subtract(unread, covered)
 		case latest == noKey, len(covered) == 0:
 		case seg.stale:
-			d.predicted, d.sentUntil = union(d.predicted, subtract(covered, seg.pending)), math.MaxInt64
+			d.predicted = union(d.predicted, subtract(covered, seg.pending))
+			d.sentUntil = math.MaxInt64
 		default:
-			d.predicted, d.sentUntil = union(d.predicted, subtract(covered, seg.pending)), max(d.sentUntil, latest.Due)
+			d.predicted = union(d.predicted, subtract(covered, seg.pending))
+			d.sentUntil = max(d.sentUntil, latest.Due)
 		}
 		unread = subtract(unread, seg.done)
 	}
@@ -103,14 +107,17 @@ func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 // The range's end is stored in the field knownFrom. Its start is stored by listing all lower offsets as rejected copies, which is
 // harmless because Kafka has deleted those offsets too.
 func (c *copies) verdictsAt(low int64) verdicts {
-	v, d := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}, &c.deleted
+	v := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}
+	d := &c.deleted
 	runs := subtract(clip(d.pending, d.adoptedEnd, low), d.predicted)
 	if len(runs) == 0 {
 		return v
 	}
 	last := runs[len(runs)-1]
-	if v.knownFrom = last.to; last.from > 0 {
-		v.judged, v.rejected = max(v.judged, last.from), union([]span{{0, last.from}}, v.rejected)
+	v.knownFrom = last.to
+	if last.from > 0 {
+		v.judged = max(v.judged, last.from)
+		v.rejected = union([]span{{0, last.from}}, v.rejected)
 	}
 	return v
 }

@@ -83,12 +83,16 @@ func (enc *encoder) smallest() *Set {
 // header returns a new Set that has everything except the description of which offsets are completed.
 func (enc *encoder) header() *Set {
 	s := &Set{TopicID: enc.id, Offset: enc.low, Fingerprint: enc.rules.written(enc.low, enc.restoring()), Nonce: enc.nonce, Hold: enc.hold()}
-	s.Floor, s.receipts = enc.cancels.floor, enc.cancels.receipts
+	s.Floor = enc.cancels.floor
+	s.receipts = enc.cancels.receipts
 	if enc.readings.Known() {
-		s.readings, s.listing = enc.readings.Readings, enc.listing()
+		s.readings = enc.readings.Readings
+		s.listing = enc.listing()
 	}
-	s.skips, s.skipsDone = clip(enc.skips.restored, enc.low, maxOffset), later(enc.prediction.done, enc.skips.done)
-	s.copies, s.judgedAll = enc.copies.verdictsAt(enc.low), enc.copies.judgedAll(&enc.window)
+	s.skips = clip(enc.skips.restored, enc.low, maxOffset)
+	s.skipsDone = later(enc.prediction.done, enc.skips.done)
+	s.copies = enc.copies.verdictsAt(enc.low)
+	s.judgedAll = enc.copies.judgedAll(&enc.window)
 	return s
 }
 
@@ -96,7 +100,7 @@ func (enc *encoder) header() *Set {
 func (enc *encoder) set(horizon Key) *Set {
 	s := enc.header()
 	cur := enc.current(horizon)
-	if cur.from < cur.to && (cur.horizon != noKey || len(cur.done) > 0) {
+	if cur.worthStoring() {
 		s.segments = append(s.segments, cur)
 	}
 	s.segments = append(s.segments, enc.restored.unread...)
@@ -132,9 +136,10 @@ func (enc *encoder) current(horizon Key) segment {
 		offsets = g.lane.keys.appendOffsets(offsets, h.done)
 	}
 	for id, l := range enc.prediction.open.lanes {
-		if _, own := slices.BinarySearchFunc(gains, id, func(g laneGain, id uint64) int {
+		_, hasOwnHorizon := slices.BinarySearchFunc(gains, id, func(g laneGain, id uint64) int {
 			return cmp.Compare(g.lane.id, id)
-		}); !own {
+		})
+		if !hasOwnHorizon {
 			offsets = l.keys.appendOffsets(offsets, seg.horizon)
 		}
 	}
@@ -168,7 +173,7 @@ func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	for _, l := range enc.prediction.open.lanes {
 		below := l.keys.len() - l.keys.countAfter(horizon)
 		exceptions += below
-		if below < minGain || l.id == refusedLane || enc.format == DS1 && l.part != nil && l.part.needsDS2() {
+		if below < minGain || !l.mayHaveHorizon(enc.format) {
 			continue
 		}
 		if gain := below - l.keys.countTo(earlier(l.done, horizon)); gain >= minGain {
@@ -187,13 +192,23 @@ func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
 	return gains, exceptions
 }
 
+// mayHaveHorizon reports whether a commit in the format f can store a due-time cutoff for the lane.
+func (l *lane) mayHaveHorizon(f Format) bool {
+	if l.id == refusedLane {
+		return false
+	}
+	needsDS2 := l.part != nil && l.part.needsDS2()
+	return f != DS1 || !needsDS2
+}
+
 // largestGains chooses which lagging lanes get their own due-time cutoff in a commit. It takes as many as the metadata format
 // allows, and prefers those that save listing the most offsets.
 func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
-	lanes, parts := enc.laneLimit-1-enc.rules.marks(enc.low), maxParts // Keep one entry free for the lane of held records.
+	lanes := enc.laneLimit - 1 - enc.rules.marks(enc.low) // Keep one entry free for the lane of held records.
+	parts := maxParts
 	return slices.DeleteFunc(gains, func(g laneGain) bool {
 		left := &lanes
 		if g.lane.part != nil {

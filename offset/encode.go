@@ -122,7 +122,8 @@ func (p *setPlan) capList(spans []span) []span {
 
 // fit lowers p.cut, the first offset that the commit leaves out, just far enough that the encoded set is sure to fit.
 func (p *setPlan) fit() {
-	lo, hi := p.set.Offset, p.set.Offset
+	lo := p.set.Offset
+	hi := lo
 	for i := range p.segments {
 		hi = max(hi, min(p.segments[i].to, p.cut))
 	}
@@ -194,6 +195,11 @@ func (h *Hold) append(dst []byte, offset int64) []byte {
 	}
 	dst = append(dst, decided)
 	return binary.AppendVarint(dst, h.Since)
+}
+
+// worthStoring reports whether the segment covers some offsets, and has a due-time cutoff or a list of done offsets for them.
+func (s *segment) worthStoring() bool {
+	return s.from < s.to && (s.horizon != noKey || len(s.done) > 0)
 }
 
 // nextDue returns the base for the next segment's due time, which is encoded as a difference from that base. The base is this
@@ -275,7 +281,8 @@ func (s *Set) encodePlain(limit int) (string, int64) {
 	b := p.append(nil)
 	if len(b) > most {
 		p.fit()
-		if b = p.append(b[:0]); len(b) > most {
+		b = p.append(b[:0])
+		if len(b) > most {
 			return "", s.Offset // the header itself is too long
 		}
 	}

@@ -46,7 +46,8 @@ func (enc *encoder) encode(limit int) Encoded {
 		return Encoded{Offset: enc.low, Metadata: metadata, Crowded: enc.crowded}
 	}
 	metadata, cut := s.encode(limit)
-	e, crowded := Encoded{Offset: enc.low, Metadata: metadata, Dropped: enc.doneFrom(cut)}, enc.crowded
+	e := Encoded{Offset: enc.low, Metadata: metadata, Dropped: enc.doneFrom(cut)}
+	crowded := enc.crowded
 	if e.Dropped > 0 && cut < enc.next {
 		e = enc.encodeEarlier(limit, e)
 	}
@@ -59,7 +60,8 @@ func (enc *encoder) encode(limit int) Encoded {
 // out of due order, which prevents duplicates.
 func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
 	restored := s.skips
-	if s.skips = enc.chooseSkips(restored, limit); slices.Equal(s.skips, restored) {
+	s.skips = enc.chooseSkips(restored, limit)
+	if slices.Equal(s.skips, restored) {
 		return "", false
 	}
 	metadata, cut := s.encode(limit)
@@ -111,8 +113,8 @@ func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
 	enc.laneLimit = enc.format.lanes(limit)
 	s := enc.set(enc.prediction.done)
-	if enc.format == DS1 && anyNeedsDS2(s.segments) {
-		return Encoded{}, false // Format ds1 cannot express this set without leaving out completed records.
+	if !enc.format.canExpress(s.segments) {
+		return Encoded{}, false
 	}
 	s = enc.format.restrict(s)
 	metadata, fits := enc.encodeListed(*s, limit)
@@ -126,12 +128,22 @@ func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
 	if fits && len(metadata) <= limit/2 {
 		return e, true
 	}
-	if s = enc.besideRestored(); s != nil && (enc.format != DS1 || !anyNeedsDS2(s.segments)) {
-		if other, ok := enc.encodeUncut(enc.format.restrict(s), limit); ok && (!fits || len(other) < len(metadata)) {
-			e.Metadata, fits = other, true
-		}
+	other, otherFits := enc.encodeBesideRestored(limit)
+	if !otherFits {
+		return e, fits
 	}
-	return e, fits
+	if !fits || len(other) < len(metadata) {
+		e.Metadata = other
+	}
+	return e, true
+}
+
+func (enc *encoder) encodeBesideRestored(limit int) (metadata string, fits bool) {
+	s := enc.besideRestored()
+	if s == nil || !enc.format.canExpress(s.segments) {
+		return "", false
+	}
+	return enc.encodeUncut(enc.format.restrict(s), limit)
 }
 
 func (enc *encoder) encodeUncut(s *Set, limit int) (metadata string, fits bool) {

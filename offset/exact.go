@@ -28,6 +28,11 @@ type exactState struct {
 	expiredRange expiredRange
 }
 
+// reopens reports whether a completed record becomes pending again.
+func (st *exactState) reopens(k Key) bool {
+	return st.reopened && k.Offset >= st.reopenedFrom && k.Due > st.doneUntil
+}
+
 type exactSet struct {
 	exactState
 
@@ -55,16 +60,26 @@ type exact struct {
 	// These fields are set only while the partition is read again after a restart. That reading stops at the offset in the field
 	// end. restored has the offsets that the restored commit lists as pending. segments describes the offsets not yet read by
 	// due-time cutoffs, which older releases need after a rollback.
+	rebuild     rebuildState
 	end         int64
 	restored    offsetSet
 	segments    []segment
 	predictable bool
-	readsAll    bool
 
 	open      offsetSet // the pending records that are due
 	expired   offsetSet // the records that are dead-lettered before their due time, or will be; see MarkExpired
 	postponed bool      // the caller has not passed some overdue records to Due, so the field open lacks them; see Postpone
 }
+
+// rebuildState says which records of a restored commit a tracker still has to read. restoredExact chooses the state, and
+// endRestore sets rebuilt once the reading position has reached the commit's.
+type rebuildState uint8
+
+const (
+	rebuilt        rebuildState = iota // none
+	readingPending                     // only the pending records
+	readingAll                         // the completed records too
+)
 
 // IsExact reports whether the tracker commits exact lists of completed offsets. If so, get its commits from Journal.Encode.
 func (t *Tracker) IsExact() bool { return t.exact != nil }
@@ -97,7 +112,10 @@ func (t *Tracker) UseExact() {
 func (t *Tracker) CanPredict() bool { return t.prediction.enabled && !t.exact.restoring() }
 
 // UsePrediction switches from exact lists of completed offsets to describing them by due time. It drops the Journal.
-func (t *Tracker) UsePrediction() { t.exact, t.journal = nil, nil }
+func (t *Tracker) UsePrediction() {
+	t.exact = nil
+	t.journal = nil
+}
 
 // ForPrediction returns a set from which to restore a new tracker that describes completed records by due time, not by offset.
 // The new tracker reads every record again, to learn the due times. It treats all due times up to now as reached, because changed
@@ -105,18 +123,22 @@ func (t *Tracker) UsePrediction() { t.exact, t.journal = nil, nil }
 func (t *Tracker) ForPrediction(now int64) *Set {
 	s := t.Snapshot()
 	if s.exact != nil {
-		s.exact.predict, s.exact.lastDue = true, later(s.exact.lastDue, Key{Due: now, Offset: maxOffset})
+		s.exact.predict = true
+		s.exact.lastDue = later(s.exact.lastDue, Key{Due: now, Offset: maxOffset})
 	}
 	return s
 }
 
 // restoreExact restores the tracker from a set that lists its completed offsets exactly.
 func (t *Tracker) restoreExact(s *Set) {
-	from, p := s.exact, &t.prediction
+	from := s.exact
 	t.exact = restoredExact(s, t.start, t.rules.fingerprint)
-	p.enabled, p.lastDue, p.completedEnd = from.predict, from.lastDue, from.end
+	t.prediction.enabled = from.predict
+	t.prediction.lastDue = from.lastDue
+	t.prediction.completedEnd = from.end
 	t.skips.effectsEnd = from.effectsEnd
-	t.rules.skippedEnd, t.rules.movedEnd = from.rereadEnd, from.movedEnd
+	t.rules.skippedEnd = from.rereadEnd
+	t.rules.movedEnd = from.movedEnd
 	t.copies.doubtBelow = max(t.copies.doubtBelow, s.Reached())
 	t.restoreSkips(s)
 	if from.end > t.start && from.decoded {
@@ -131,7 +153,7 @@ func (t *Tracker) doneInExact(k Key, lane uint64) bool {
 	if p.enabled {
 		p.open.pin(lane) // Keep the lane even while it is empty, so that it remembers the latest record that it completed.
 	}
-	done, reopened := t.exact.judge(k, p.isDue(k))
+	done, reopened := t.exact.readAgain(k, p.isDue(k))
 	if reopened {
 		t.journal = nil // The record is pending again, so drop the journal, which lists it as completed.
 	}
@@ -189,10 +211,17 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		return x
 	}
 	if start < s.Offset && !x.reopened { // Read the completed records too: one of them may cancel a record below s.Offset.
-		x.reopened, x.doneUntil, x.predictable = true, math.MaxInt64, false
+		x.reopened = true
+		x.doneUntil = math.MaxInt64
+		x.predictable = false
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
-	x.end, x.readsAll = from.end, x.reopened || from.predict || from.unverified
+	x.end = from.end
+	x.rebuild = readingPending
+	needsDueTimes := from.predict || from.unverified
+	if x.reopened || needsDueTimes {
+		x.rebuild = readingAll
+	}
 	if from.pending != nil {
 		x.restored = from.pending.clone()
 	} else {
@@ -203,13 +232,16 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	return x
 }
 
-func (x *exact) restoring() bool { return x != nil && x.end > 0 }
+func (x *exact) restoring() bool { return x != nil && x.rebuild != rebuilt }
 
 // skips reports whether the partition is being read again after a restart, with the completed records skipped.
-func (x *exact) skips() bool { return x.restoring() && !x.readsAll }
+func (x *exact) skips() bool { return x != nil && x.rebuild == readingPending }
 
 // rereads reports whether the partition is being read again after a restart, including the completed records.
-func (x *exact) rereads() bool { return x.restoring() && x.readsAll }
+func (x *exact) rereads() bool { return x != nil && x.rebuild == readingAll }
+
+// listsAsDone reports whether the restored commit lists an offset as completed.
+func (x *exact) listsAsDone(offset int64) bool { return offset < x.end && !x.restored.has(offset) }
 
 func (x *exact) markOpen(offset int64) {
 	if x != nil {
@@ -226,21 +258,23 @@ func (x *exact) markUnpredicted(offset int64) {
 }
 
 func (x *exact) remove(offset int64) {
-	if x != nil {
-		if x.open.remove(offset); x.restoring() {
-			x.restored.remove(offset)
-		}
+	if x == nil {
+		return
+	}
+	x.open.remove(offset)
+	if x.restoring() {
+		x.restored.remove(offset)
 	}
 }
 
-// judge reports whether a record that is read again after a restart is already done. reopened is true if the record had been
+// readAgain reports whether a record that is read again after a restart is already done. reopened is true if the record had been
 // completed and is now pending again, as can happen after a truncation.
-func (x *exact) judge(k Key, isDue bool) (done, reopened bool) {
+func (x *exact) readAgain(k Key, isDue bool) (done, reopened bool) {
 	switch {
-	case k.Offset >= x.end, x.restored.has(k.Offset):
+	case !x.listsAsDone(k.Offset):
 		return false, false
 	case x.isExpired(k):
-	case x.reopened && k.Offset >= x.reopenedFrom && k.Due > x.doneUntil:
+	case x.reopens(k):
 		x.restored.insert(k.Offset)
 		return false, true
 	case k.Offset >= x.unpredictedEnd && !isDue:
@@ -250,7 +284,11 @@ func (x *exact) judge(k Key, isDue bool) (done, reopened bool) {
 }
 
 func (x *exact) endRestore() {
-	x.end, x.restored, x.segments, x.readsAll, x.reopened = 0, offsetSet{}, nil, false, false
+	x.rebuild = rebuilt
+	x.end = 0
+	x.restored = offsetSet{}
+	x.segments = nil
+	x.reopened = false
 }
 
 func (x *exact) bytes() int64 {
@@ -263,16 +301,19 @@ func (x *exact) bytes() int64 {
 func (enc *encoder) exactSet() *exactSet {
 	enc.exact.trimExpired(enc.low, enc.prediction.lastDue)
 	st := enc.exact.exactState
-	st.lastDue, st.effectsEnd, st.reopenedFrom = enc.prediction.lastDue, enc.skips.effectsEnd, max(st.reopenedFrom, enc.next)
-	st.rereadEnd, st.movedEnd = enc.rules.rereadEnd(), enc.rules.movedEnd
+	st.lastDue = enc.prediction.lastDue
+	st.effectsEnd = enc.skips.effectsEnd
+	st.reopenedFrom = max(st.reopenedFrom, enc.next)
+	st.rereadEnd = enc.rules.rereadEnd()
+	st.movedEnd = enc.rules.movedEnd
 	return &exactSet{exactState: st, end: enc.position()}
 }
 
 func (enc *encoder) exactSnapshot() *Set {
 	s := enc.header()
 	var pending offsetSet
-	if h := s.Hold; h != nil && h.Due == Everything && !h.Decided { // The records that wait for an operator lie below the watermark, so knownPending lacks them.
-		pending.addSpan(span{h.From, min(h.Below, enc.low)})
+	if s.holdsBelowWatermark() { // knownPending lacks those records.
+		pending.addSpan(span{s.Hold.From, min(s.Hold.Below, enc.low)})
 		for run := range enc.knownPending().runs(enc.low, enc.position()) {
 			pending.addSpan(run)
 		}
@@ -292,8 +333,10 @@ func (enc *encoder) exactMemory() *Set {
 	if enc.exact.postponed {
 		return s
 	}
-	if seg, _ := enc.horizonSegment(nil, math.MaxInt); enc.start < seg.to {
-		seg.from, seg.lanes = enc.start, enc.markerLanes(enc.start)
+	seg, _ := enc.horizonSegment(nil, math.MaxInt)
+	if enc.start < seg.to {
+		seg.from = enc.start
+		seg.lanes = enc.markerLanes(enc.start)
 		s.segments = []segment{seg}
 	}
 	return s
@@ -308,29 +351,36 @@ func (s *Set) Unverified() *Set {
 	if s.exact == nil {
 		return s
 	}
-	r, x := *s, *s.exact
-	r.exact, x.unverified = &x, true
+	x := *s.exact
+	x.unverified = true
+	r := *s
+	r.exact = &x
 	return &r
 }
 
 // below returns what remains of x after the log is truncated at the offset end. It returns nil if Set.Load has not read the
 // progress topic yet; the caller then uses the commit's less precise description by due time.
 func (x *exactSet) below(end int64) *exactSet {
-	if x == nil || x.pending == nil && x.chain.records > 0 {
+	if x == nil || x.needsLoad() {
 		return nil
 	}
 	cut := *x
-	cut.end, cut.decoded = min(x.end, end), false
-	cut.unpredictedEnd, cut.effectsEnd = min(x.unpredictedEnd, end), min(x.effectsEnd, end)
+	cut.decoded = false
+	cut.end = min(x.end, end)
+	cut.unpredictedEnd = min(x.unpredictedEnd, end)
+	cut.effectsEnd = min(x.effectsEnd, end)
 	cut.expiredRange.end = min(x.expiredRange.end, end)
 	return &cut
 }
 
 func (x *exactSet) reopen(now int64) *exactSet {
 	r := *x
-	r.reopenedFrom, r.doneUntil = 0, now
-	// Reset unpredictedEnd: when the log is read again, no record will count as completed before its due time.
-	r.reopened, r.decoded, r.predictable, r.unpredictedEnd = true, false, false, 0
+	r.reopened = true
+	r.reopenedFrom = 0
+	r.doneUntil = now
+	r.decoded = false
+	r.predictable = false
+	r.unpredictedEnd = 0 // When the log is read again, no record will count as completed before its due time.
 	r.lastDue = later(x.lastDue, Key{Due: now, Offset: maxOffset})
 	return &r
 }

@@ -25,7 +25,9 @@ func (t *Tracker) MarkExpired(offset, due int64) {
 // ExpectExpired tells the tracker that the next record passed to Read expires before it is due. After a truncation, completed
 // records that are not due yet normally become pending again. This record stays completed, because it was dead-lettered early.
 func (t *Tracker) ExpectExpired(offset, due int64) {
-	if x := t.exact; x.rereads() && x.reopened && offset < x.end && !x.restored.has(offset) {
+	x := t.exact
+	reopening := x.rereads() && x.reopened
+	if reopening && x.listsAsDone(offset) {
 		x.addExpired(offset, due)
 	}
 }
@@ -50,7 +52,8 @@ func (x *exact) isExpired(k Key) bool {
 // them once they are all due before lastDue.
 func (x *exact) trimExpired(low int64, lastDue Key) {
 	if x.expiredRange.end <= low || x.expiredRange.until < lastDue.Due {
-		x.expired, x.expiredRange = offsetSet{}, expiredRange{}
+		x.expired = offsetSet{}
+		x.expiredRange = expiredRange{}
 		return
 	}
 	x.expired.removeSpan(span{0, low})
@@ -59,10 +62,13 @@ func (x *exact) trimExpired(low int64, lastDue Key) {
 // expiredSpans lists the expired records in [from, to). It fails if that takes more than most ranges.
 func (x *exact) expiredSpans(from, to int64, most int) (spans []span, ok bool) {
 	for run := range x.expired.runs(from, to) {
-		if n := len(spans); n > 0 && spans[n-1].to == run.from {
+		switch n := len(spans); {
+		case n > 0 && spans[n-1].to == run.from:
 			spans[n-1].to = run.to
-		} else if spans = append(spans, run); n >= most {
+		case n >= most:
 			return nil, false
+		default:
+			spans = append(spans, run)
 		}
 	}
 	return spans, true
@@ -79,7 +85,8 @@ func (x *exact) restoreExpired(s *Set) {
 	for i := range s.segments {
 		done = union(done, s.segments[i].done)
 	}
-	if done = clip(done, s.Offset, x.expiredRange.end); !x.predictable || length(done) > maxPending {
+	done = clip(done, s.Offset, x.expiredRange.end)
+	if !x.predictable || length(done) > maxPending {
 		x.unpredictedEnd = max(x.unpredictedEnd, x.expiredRange.end)
 		return
 	}

@@ -45,6 +45,9 @@ func (f Format) lanes(limit int) int {
 	return maxLanes
 }
 
+// canExpress reports whether the format can store the segments without leaving out completed records.
+func (f Format) canExpress(segments []segment) bool { return f != DS1 || !anyNeedsDS2(segments) }
+
 // restrict removes from a newly built set the features that the format cannot express.
 func (f Format) restrict(s *Set) *Set {
 	if f == DS1 || !s.judgedAll {
@@ -53,7 +56,8 @@ func (f Format) restrict(s *Set) *Set {
 	if f != DS1 {
 		return s
 	}
-	s.Floor, s.receipts = 0, nil
+	s.Floor = 0
+	s.receipts = nil
 	for i := range s.segments {
 		// Format ds1 limits how many lanes can have their own due-time cutoff. Above that limit, give all lanes the earliest
 		// cutoff, so that no pending record counts as done.

@@ -24,7 +24,8 @@ type dueHistory struct {
 
 func (h *dueHistory) add(lastDue Key) {
 	h.total++
-	if h.since++; h.since < h.every {
+	h.since++
+	if h.since < h.every {
 		return
 	}
 	h.since = 0

@@ -1,9 +1,7 @@
 package offset
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -75,10 +73,18 @@ type snapshot struct {
 // any call on the tracker may replace it. After a restart from a commit without exact offsets, the result is nil until the
 // records that the commit describes have been read again.
 func (t *Tracker) Journal() *Journal {
-	if t.journal == nil && (t.exact != nil || !t.restored.active() && t.Skippable() == 0) {
+	if t.journal == nil && t.knowsCompleted() {
 		t.journal = &Journal{enc: &t.encoder}
 	}
 	return t.journal
+}
+
+// knowsCompleted reports whether the tracker can list every completed offset, including those of earlier owners.
+func (t *Tracker) knowsCompleted() bool {
+	if t.exact != nil {
+		return true
+	}
+	return !t.restored.active() && t.Skippable() == 0
 }
 
 // add notes that the record at offset is no longer pending. It ignores offsets at or above j.position, which the journal has not
@@ -107,22 +113,44 @@ func (j *Journal) Unwritten() bool { return !j.whole || len(j.tail) > 0 || j.wri
 // restart forgets what was written to the progress topic, so that the next write begins a full listing of the completed offsets.
 func (j *Journal) restart() { *j = Journal{enc: j.enc, writing: j.writing.abandon()} }
 
+// collecting reports whether the journal keeps newly completed offsets. Until its first snapshot begins it need not, because
+// that snapshot will list them.
+func (j *Journal) collecting() bool { return j.whole || j.snapshot != nil }
+
+// idle reports whether neither a Write nor a snapshot is unfinished.
+func (j *Journal) idle() bool { return j.writing == nil && j.snapshot == nil }
+
+// needsSnapshot reports whether all completed offsets must be written again.
+func (j *Journal) needsSnapshot(now int64, maxAge time.Duration) bool {
+	return !j.whole || j.suspect || j.chain.outdated(now, maxAge)
+}
+
+// hasParent reports whether the next progress record must link to j.last.
+func (j *Journal) hasParent() bool {
+	if j.snapshot != nil && j.snapshot.records > 0 {
+		return true
+	}
+	return j.chain.records > 0
+}
+
 // collect adds the offsets completed since its last call to j.tail, the ranges that are not in the progress topic yet.
 func (j *Journal) collect() {
 	enc := j.enc
 	added := new(sorter).spans(j.ended)
 	j.ended = nil
-	if !j.whole && j.snapshot == nil {
+	if !j.collecting() {
 		return
 	}
 	added = slices.AppendSeq(added, enc.completedIn(j.position, enc.position()))
-	if j.position = enc.position(); len(added) > 0 || len(j.tail) > 0 && j.tail[0].from < enc.low {
+	j.position = enc.position()
+	tailBelowWatermark := len(j.tail) > 0 && j.tail[0].from < enc.low
+	if len(added) > 0 || tailBelowWatermark {
 		j.tail = union(clip(j.tail, enc.low, maxOffset), clip(added, enc.low, maxOffset))
 	}
 	if len(j.tail) > maxTail {
 		j.restart()
 	}
-	if j.chain.end <= enc.low && j.writing == nil && j.snapshot == nil {
+	if j.chain.end <= enc.low && j.idle() {
 		j.chain = chain{}
 	}
 }
@@ -141,24 +169,26 @@ func take(spans iter.Seq[span], n int) (taken []span, all bool) {
 // keeps them for the commit metadata instead.
 func (j *Journal) beginSnapshot(limit int) {
 	enc := j.enc
-	if spans, all := take(enc.completedIn(0, enc.position()), limit/charactersPerSpan); all {
+	spans, all := take(enc.completedIn(0, enc.position()), limit/charactersPerSpan)
+	if all {
 		*j = Journal{enc: enc, whole: true, tail: spans, position: enc.position()}
 		return
 	}
 	if !j.whole {
 		j.position = enc.position()
 	}
-	j.snapshot, j.suspect = &snapshot{next: enc.low, to: enc.position()}, false
-}
-
-func (c *chain) outdated(now int64, maxAge time.Duration) bool {
-	return c.records > 0 && (c.deltas >= maxDeltas || c.deltaBytes >= 2*c.snapshotBytes+minDeltaBytes || now-c.began >= maxAge.Milliseconds())
+	j.snapshot = &snapshot{next: enc.low, to: enc.position()}
+	j.suspect = false
 }
 
 // Maintain bounds the journal's memory, by merging newly completed offsets into ranges. Call it after
 // reading or completing a batch.
 func (j *Journal) Maintain() {
-	if (j.whole || j.snapshot != nil) && int64(len(j.ended))+j.enc.position()-j.position >= collectEvery {
+	if !j.collecting() {
+		return
+	}
+	uncollected := int64(len(j.ended)) + j.enc.position() - j.position
+	if uncollected >= collectEvery {
 		j.collect()
 	}
 }
@@ -170,7 +200,7 @@ func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 	if j.writing != nil {
 		return nil
 	}
-	if j.snapshot == nil && (!j.whole || j.suspect || j.chain.outdated(now, maxAge)) {
+	if j.snapshot == nil && j.needsSnapshot(now, maxAge) {
 		j.beginSnapshot(limit)
 	}
 	if j.snapshot == nil && len(j.tail) <= limit/charactersPerSpan {
@@ -179,11 +209,15 @@ func (j *Journal) NextWrite(limit int, now int64, maxAge time.Duration) *Write {
 	return j.write(now)
 }
 
+// mayExtend reports whether a Write that a commit waits for can begin.
+func (j *Journal) mayExtend() bool { return j.whole && j.writing == nil }
+
 // WriteNow returns a Write that stores all offsets completed so far in the progress topic, or nil. Use it when they do not fit in
 // a commit and no commit is in flight. Offsets that complete during the Write may not fit in a commit either. In that case,
 // Checkpoint returns a commit without them.
 func (j *Journal) WriteNow(limit int, now int64) *Write {
-	if j.collect(); j.writing != nil || !j.whole || len(j.tail) == 0 {
+	j.collect()
+	if !j.mayExtend() || len(j.tail) == 0 {
 		return nil
 	}
 	s := j.set(limit, nil)
@@ -196,7 +230,8 @@ func (j *Journal) WriteNow(limit int, now int64) *Write {
 // completes, and may be reordered. Use it for a batch too large for the commit metadata. It returns nil if another Write is
 // unfinished or Whole is false.
 func (j *Journal) WriteBatch(batch []int64, now int64) *Write {
-	if j.collect(); j.writing != nil || !j.whole {
+	j.collect()
+	if !j.mayExtend() {
 		return nil
 	}
 	w := j.write(now)
@@ -220,14 +255,17 @@ func (j *Journal) write(now int64) *Write {
 	if s := j.snapshot; s != nil {
 		var all bool
 		w.part, all = take(j.enc.completedIn(s.next, s.to), snapshotSpans)
-		if w.partEnd = s.to; !all {
+		w.partEnd = s.to
+		if !all {
 			w.partEnd = w.part[len(w.part)-1].to
 		}
 	}
-	if j.chain.records > 0 || j.snapshot != nil && j.snapshot.records > 0 {
-		w.parent, w.verify = j.last, []link{j.last}
+	if j.hasParent() {
+		w.parent = j.last
+		w.verify = []link{j.last}
 	}
-	j.tail, j.writing = nil, w
+	j.tail = nil
+	j.writing = w
 	return w
 }
 
@@ -236,29 +274,60 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 	if j.writing != w {
 		return false
 	}
-	switch j.writing = nil; {
+	j.writing = nil
+	switch {
 	case w.abandoned:
 		return true
 	case errors.Is(w.err, ErrProgressGone):
 		j.restart()
 		return true
 	case w.err != nil:
-		j.tail, j.suspect = union(w.delta, j.tail), j.suspect || len(w.records) == 0
+		j.tail = union(w.delta, j.tail)
+		if len(w.records) == 0 { // Nothing was written, so it was a read that failed.
+			j.suspect = true
+		}
 		return false
 	}
+	j.extendChains(w)
+	j.advanceSnapshot(w)
+	j.replaceBranch(w)
+	if w.checkpoint != nil {
+		j.checkpoint = w.checkpoint
+		j.checkpoint.exact.chain = j.chain
+		j.checkpoint.exact.last = j.last
+	}
+	return len(w.links) > 0 || w.partEnd > 0
+}
+
+// extendChains adds the records of w that list completed offsets to the current chain, and to an unfinished snapshot.
+func (j *Journal) extendChains(w *Write) {
 	for i, at := range w.links[:w.happened] {
-		if j.last = at; j.whole {
+		j.last = at
+		if j.whole {
 			j.chain.add(at, &w.records[i])
 		}
 		if j.snapshot != nil {
 			j.snapshot.add(at, &w.records[i])
 		}
 	}
-	if s := j.snapshot; s != nil && w.partEnd > 0 {
-		if s.next = w.partEnd; s.next >= s.to {
-			j.whole, j.chain, j.snapshot = true, s.chain, nil
-		}
+}
+
+// advanceSnapshot notes the part of a snapshot that w has written. After the last part, the snapshot replaces the chain.
+func (j *Journal) advanceSnapshot(w *Write) {
+	s := j.snapshot
+	if s == nil || w.partEnd <= 0 {
+		return
 	}
+	s.next = w.partEnd
+	if s.next >= s.to {
+		j.whole = true
+		j.chain = s.chain
+		j.snapshot = nil
+	}
+}
+
+// replaceBranch drops a branch that w has overtaken, and keeps the records that w wrote for an open transaction.
+func (j *Journal) replaceBranch(w *Write) {
 	if len(w.links) > 0 {
 		j.branch = nil
 	}
@@ -268,18 +337,14 @@ func (j *Journal) Finish(w *Write) (changed bool) {
 			j.branch.add(w.links[i], &w.records[i])
 		}
 	}
-	if w.checkpoint != nil {
-		j.checkpoint = w.checkpoint
-		j.checkpoint.exact.chain, j.checkpoint.exact.last = j.chain, j.last
-	}
-	return len(w.links) > 0 || w.partEnd > 0
 }
 
 // set returns the Set from which a commit of exact offsets is encoded. The caller must add the completed offsets to it.
 func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
-	s.exact, s.listing = enc.exactSet(), s.listing.completing(batch)
+	s.exact = enc.exactSet()
+	s.listing = s.listing.completing(batch)
 	s.segments, s.exact.predictable = enc.rollbackSegments(batch, 2*limit)
 	return enc.format.restrict(s)
 }
@@ -289,7 +354,8 @@ func (j *Journal) set(limit int, batch []span) *Set {
 // Encode may reorder batch.
 func (j *Journal) Encode(limit int, batch []int64, now int64) (Encoded, bool) {
 	enc := j.enc
-	if j.collect(); !j.whole {
+	j.collect()
+	if !j.whole {
 		return Encoded{}, false
 	}
 	assumed := new(sorter).spans(batch)
@@ -301,12 +367,15 @@ func (j *Journal) Encode(limit int, batch []int64, now int64) (Encoded, bool) {
 	if j.writing != nil {
 		tail = union(tail, j.writing.delta)
 	}
-	if tail = clip(tail, enc.low, maxOffset); len(tail) > 3*limit { // Too many ranges to fit, at two bits or more each.
+	tail = clip(tail, enc.low, maxOffset)
+	if len(tail) > 3*limit { // Too many ranges to fit, at two bits or more each.
 		return Encoded{}, false
 	}
 	s := j.set(limit, assumed)
-	if s.exact.tail = tail; written.end > enc.low {
-		s.exact.chain, s.exact.last = written.chain, written.last
+	s.exact.tail = tail
+	if written.end > enc.low {
+		s.exact.chain = written.chain
+		s.exact.last = written.last
 	}
 	return s.encodeProgress(limit, now)
 }
@@ -318,7 +387,9 @@ func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
 		return s.encodeExact(limit, now)
 	}
 	plain := *s
-	plain.segments, plain.skips, plain.exact = nil, nil, nil
+	plain.segments = nil
+	plain.skips = nil
+	plain.exact = nil
 	metadata, _ := plain.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != ""
 }
@@ -327,91 +398,19 @@ func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
 // commit only once, and otherwise false.
 func (j *Journal) Checkpoint(limit int, now int64) (Encoded, bool) {
 	s := j.checkpoint
-	if j.checkpoint = nil; s == nil {
+	if s == nil {
 		return Encoded{}, false
 	}
+	j.checkpoint = nil
 	return s.encodeProgress(limit, now)
 }
 
 // Committing tells the journal that a commit from Encode is being sent. The journal drops the older state that it saved for
 // Checkpoint, so that the older state cannot overwrite this commit.
 func (j *Journal) Committing() {
-	if j.checkpoint, j.branch = nil, nil; j.writing != nil {
+	j.checkpoint = nil
+	j.branch = nil
+	if j.writing != nil {
 		j.writing.checkpoint = nil
 	}
-}
-
-// Write is a job that appends records to the progress topic for a Journal. Its method Run may be called from any goroutine.
-type Write struct {
-	now                int64
-	delta, part, batch []span
-	position, partEnd  int64 // the source offsets at which delta and part end; partEnd is 0 unless part belongs to a full listing
-	parent             link
-	verify             []link
-
-	// Only the goroutine that owns the Journal uses the next two fields.
-	checkpoint *Set
-	abandoned  bool
-
-	// While the method Run is running, only Run may use the fields below.
-	records  []record
-	links    []link
-	happened int // records[happened:] list an open transaction's offsets; the earlier records list completed ones
-	err      error
-}
-
-func (w *Write) abandon() *Write {
-	if w != nil {
-		w.abandoned = true
-	}
-	return w
-}
-
-// Run writes a source partition's completed offsets to the progress topic. It then reads back the record written before them, to
-// detect that the progress topic was truncated or recreated. In that case the error wraps ErrProgressGone.
-func (w *Write) Run(ctx context.Context, log ProgressLog, source string, partition int32) error {
-	w.err = w.run(ctx, log, source, partition)
-	return w.err
-}
-
-func (w *Write) run(ctx context.Context, log ProgressLog, source string, partition int32) error {
-	if len(w.delta) > 0 {
-		w.records = appendRecords(w.records, deltaRecord, w.delta, w.position, w.now)
-	}
-	if len(w.part) > 0 {
-		w.records = appendRecords(w.records, snapshotRecord, w.part, w.partEnd, w.now)
-	}
-	if w.happened = len(w.records); len(w.batch) > 0 {
-		w.records = appendRecords(w.records, deltaRecord, w.batch, w.position, w.now)
-	}
-	parent := w.parent
-	for i := range w.records {
-		w.records[i].parent = parent
-		value := w.records[i].value()
-		parent.sum = sumOf(value)
-		var err error
-		if parent.Address, err = log.AppendProgress(ctx, source, partition, fmt.Appendf(nil, "%s/%d/%x", source, partition, parent.sum), value); err != nil {
-			return err
-		}
-		w.links = append(w.links, parent)
-	}
-	for _, l := range w.verify {
-		if _, err := readRecord(ctx, log, l); err != nil {
-			return w.explain(ctx, log, err)
-		}
-	}
-	return nil
-}
-
-// explain classifies err, a failure to read an older record of the progress topic. It tests whether the record just written is
-// readable. If so, only the older record is unavailable, for example because its partition has no leader. explain then wraps
-// ErrProgressGone around err, so that the journal writes all completed offsets again.
-func (w *Write) explain(ctx context.Context, log ProgressLog, err error) error {
-	if len(w.links) == 0 || errors.Is(err, ErrProgressGone) {
-		return err
-	}
-	if _, again := readRecord(ctx, log, w.links[len(w.links)-1]); again != nil {
-		return err
-	}
-	return fmt.Errorf("%w, or unavailable: %w", ErrProgressGone, err)
 }

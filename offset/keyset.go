@@ -22,12 +22,16 @@ func (b *block) len() int    { return b.hi - b.lo }
 func (b *block) min() Key    { return b.buf[b.lo] }
 func (b *block) max() Key    { return b.buf[b.hi-1] }
 
+// mostlyFull reports whether the block cannot grow at the back, and has less than half of its buffer free at the front.
+func (b *block) mostlyFull() bool { return b.hi == maxBlockKeys && b.lo < maxBlockKeys/2 }
+
 func (b *block) search(k Key) (int, bool) {
 	keys := b.keys()
 	if b.max().less(k) {
 		return len(keys), false
 	}
-	lo, hi := 0, len(keys)
+	lo := 0
+	hi := len(keys)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if keys[mid].less(k) {
@@ -41,7 +45,8 @@ func (b *block) search(k Key) (int, bool) {
 
 // insert puts k at index at. The block must not be full.
 func (b *block) insert(at int, k Key) {
-	if b.hi == len(b.buf) && (b.lo == 0 || at == b.len()) {
+	needsBack := b.lo == 0 || at == b.len()
+	if needsBack && b.hi == len(b.buf) {
 		b.makeRoom()
 	}
 	front := b.lo > 0 && (b.hi == len(b.buf) || at < b.len()/2)
@@ -65,7 +70,8 @@ func (b *block) makeRoom() {
 	case len(b.buf) < maxBlockKeys:
 		buf := make([]Key, 2*len(b.buf))
 		b.hi = copy(buf, b.keys())
-		b.buf, b.lo = buf, 0
+		b.buf = buf
+		b.lo = 0
 	}
 }
 
@@ -123,9 +129,9 @@ func (s *keySet) insert(k Key) bool {
 		return false
 	}
 	s.n++
-	last := i == len(s.blocks)-1
+	atEnd := i == len(s.blocks)-1 && at == b.len()
 	switch {
-	case last && at == b.len() && b.hi == maxBlockKeys && b.lo < maxBlockKeys/2:
+	case atEnd && b.mostlyFull():
 		// Start a new block, because a large set usually keeps growing at its end. That is cheaper than shifting the keys
 		// of the last block to make space.
 		s.blocks = append(s.blocks, s.newBlock(k, maxBlockKeys))
@@ -192,8 +198,10 @@ func (s *keySet) remove(k Key) bool {
 // hideFirst removes the n smallest keys temporarily; the returned function restores them. The set must not change meanwhile.
 func (s *keySet) hideFirst(n int) (show func()) {
 	all := *s
-	for s.n -= n; n > 0 && n >= s.blocks[0].len(); {
-		n, s.blocks = n-s.blocks[0].len(), s.blocks[1:]
+	s.n -= n
+	for n > 0 && n >= s.blocks[0].len() {
+		n -= s.blocks[0].len()
+		s.blocks = s.blocks[1:]
 	}
 	if n > 0 {
 		s.blocks[0].lo += n

@@ -61,11 +61,14 @@ func (s *openSet) insert(k Key, id uint64, done Key) bool {
 func (s *openSet) make(id uint64, done Key) *lane {
 	var l *lane
 	if n := len(s.pool) - 1; n >= 0 {
-		l, s.pool = s.pool[n], s.pool[:n]
+		l = s.pool[n]
+		s.pool = s.pool[:n]
 	} else {
 		l = new(lane)
 	}
-	l.id, l.done, l.part = id, done, s.parts[id]
+	l.id = id
+	l.done = done
+	l.part = s.parts[id]
 	if s.lanes == nil {
 		s.lanes = make(map[uint64]*lane)
 	}
@@ -106,7 +109,8 @@ func (s *openSet) take(k Key, id uint64) *lane {
 
 func (s *openSet) emptied(l *lane) {
 	if l.keys.len() == 0 && !l.pinned {
-		if s.idle++; s.idle > idleLanes {
+		s.idle++
+		if s.idle > idleLanes {
 			s.dropIdle()
 		}
 	}

@@ -13,7 +13,8 @@ type listReader struct {
 // block reads one block and returns its encoding.
 func (l *listReader) block() blockKind {
 	header := l.uvarint()
-	kind, n := blockKind(header&3), header>>2
+	kind := blockKind(header & 3)
+	n := header >> 2
 	// Reject a count of items that the remaining input cannot hold. An item takes at least a byte, or a bit in Rice coding.
 	most := uint64(len(l.rest))
 	if kind == sparse {
@@ -43,7 +44,8 @@ func (l *listReader) bitset(n int) {
 	gap := l.offset()
 	words := l.bytes(n)
 	// In a valid bitset the first bit is set and the last byte is not zero.
-	if l.bad || words[0]&1 == 0 || words[n-1] == 0 {
+	valid := !l.bad && words[0]&1 != 0 && words[n-1] != 0
+	if !valid {
 		l.fail()
 		return
 	}
@@ -86,7 +88,9 @@ func (l *listReader) sparse(n int) {
 
 // put adds a span that begins gap offsets after the previous span, and joins the two if gap is 0.
 func (l *listReader) put(gap, length int64) {
-	if l.bad || gap > l.limit-l.end || length > l.limit-l.end-gap {
+	room := l.limit - l.end
+	fits := gap <= room && length <= room-gap
+	if l.bad || !fits {
 		l.fail()
 		return
 	}

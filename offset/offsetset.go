@@ -89,7 +89,8 @@ func (s *offsetSet) takeSpare() *[pageWords]uint64 {
 }
 
 func (p *page) toBitset(words *[pageWords]uint64) {
-	p.bitset, p.first = words, 0
+	p.bitset = words
+	p.first = 0
 	for _, at := range p.list {
 		p.bitset[at>>6] |= 1 << (at & 63)
 	}
@@ -107,7 +108,8 @@ func (p *page) toList() {
 }
 
 func (s *offsetSet) find(no int64) int {
-	if s.hit >= s.head && s.hit < len(s.pages) && s.pages[s.hit].no == no {
+	hitInUse := s.hit >= s.head && s.hit < len(s.pages)
+	if hitInUse && s.pages[s.hit].no == no {
 		return s.hit
 	}
 	i := s.search(no)
@@ -118,19 +120,22 @@ func (s *offsetSet) find(no int64) int {
 }
 
 func (s *offsetSet) search(no int64) int {
-	lo, hi := s.head, len(s.pages)
+	lo := s.head
+	hi := len(s.pages)
 	if lo == hi {
 		return -1
 	}
 	// Before the binary search, guess the index from the page's number, counting from the first page and then from the
 	// last. A guess is right if no page in between is missing, and otherwise narrows the search.
 	if d := no - s.pages[lo].no; d >= 0 && d < int64(hi-lo) {
-		if hi = lo + int(d) + 1; s.pages[hi-1].no == no {
+		hi = lo + int(d) + 1
+		if s.pages[hi-1].no == no {
 			return hi - 1
 		}
 	}
 	if d := s.pages[len(s.pages)-1].no - no; d >= 0 && d < int64(len(s.pages)-lo) {
-		if lo = len(s.pages) - 1 - int(d); s.pages[lo].no == no {
+		lo = len(s.pages) - 1 - int(d)
+		if s.pages[lo].no == no {
 			return lo
 		}
 	}
@@ -163,7 +168,8 @@ func (s *offsetSet) has(offset int64) bool {
 }
 
 func (p *page) searchList(at uint16) (int, bool) {
-	lo, hi := 0, len(p.list)
+	lo := 0
+	hi := len(p.list)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if p.list[mid] < at {
@@ -189,7 +195,8 @@ func (s *offsetSet) remove(offset int64) bool {
 			s.size -= wordsBytes
 			s.spare = p.bitset
 		}
-		p.list, p.bitset = nil, nil
+		p.list = nil
+		p.bitset = nil
 		s.dropPage()
 	case p.bitset != nil && p.n <= relistAt:
 		s.spare = p.bitset
@@ -226,7 +233,8 @@ func (s *offsetSet) dropPage() {
 	}
 	switch live := len(s.pages) - s.head; {
 	case live == 0:
-		s.pages, s.head = s.pages[:0], 0
+		s.pages = s.pages[:0]
+		s.head = 0
 	case s.head >= 16 && s.head > live, s.holes >= 16 && s.holes > live/2:
 		s.compact()
 	}
@@ -243,7 +251,9 @@ func (s *offsetSet) compact() {
 	if cap(kept) > 64 && cap(kept) > 4*len(kept) {
 		kept = slices.Clone(kept)
 	}
-	s.pages, s.head, s.holes = kept, 0, 0
+	s.pages = kept
+	s.head = 0
+	s.holes = 0
 }
 
 // min returns the smallest offset. The set must not be empty.

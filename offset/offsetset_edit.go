@@ -11,13 +11,16 @@ func (s *offsetSet) insert(offset int64) {
 	i := s.find(offset >> pageShift)
 	if i < 0 {
 		i = s.pageFrom(offset)
-		s.pages, s.hit = slices.Insert(s.pages, i, page{no: offset >> pageShift}), i
+		s.pages = slices.Insert(s.pages, i, page{no: offset >> pageShift})
+		s.hit = i
 	} else if s.pages[i].n == 0 {
 		s.holes--
 	}
-	p, at := &s.pages[i], uint16(offset&(pageSize-1))
+	p := &s.pages[i]
+	at := uint16(offset & (pageSize - 1))
 	place, listed := p.searchList(at)
-	if listed || p.bitset != nil && p.bitset[at>>6]>>(at&63)&1 == 1 {
+	inBitset := p.bitset != nil && p.bitset[at>>6]>>(at&63)&1 == 1
+	if listed || inBitset {
 		return
 	}
 	p.first = min(p.first, int(at>>6))
@@ -30,16 +33,23 @@ func (s *offsetSet) addSpan(sp span) {
 		s.add(at)
 		at++
 		p := &s.pages[len(s.pages)-1]
-		for ; p.bitset != nil && at&63 == 0 && at>>pageShift == p.no && sp.to-at >= 64; at += 64 {
+		for ; p.beginsWord(at) && sp.to-at >= 64; at += 64 {
 			p.bitset[at&(pageSize-1)>>6] = math.MaxUint64
-			p.n, s.n = p.n+64, s.n+64
+			p.n += 64
+			s.n += 64
 		}
 	}
 }
 
+// beginsWord reports whether an offset is the first of a word in the page's bitset.
+func (p *page) beginsWord(offset int64) bool {
+	return p.bitset != nil && offset&63 == 0 && offset>>pageShift == p.no
+}
+
 func (s *offsetSet) removeSpan(sp span) {
 	for at := s.nextFrom(sp.from); at < sp.to; at = s.nextFrom(at + 1) {
-		if s.remove(at); at+1 == sp.to {
+		s.remove(at)
+		if at+1 == sp.to {
 			return
 		}
 	}
@@ -69,10 +79,11 @@ func (p *page) nextFrom(at uint16) (int, bool) {
 		return 0, false
 	}
 	mask := uint64(math.MaxUint64) << (at & 63)
-	for w := int(at >> 6); w < pageWords; w, mask = w+1, math.MaxUint64 {
+	for w := int(at >> 6); w < pageWords; w++ {
 		if word := p.bitset[w] & mask; word != 0 {
 			return w<<6 | bits.TrailingZeros64(word), true
 		}
+		mask = math.MaxUint64
 	}
 	return 0, false
 }

@@ -18,7 +18,10 @@ func (s *offsetSet) runs(from, to int64) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for i := s.pageFrom(from); i < len(s.pages); i++ {
 			for run := range s.pages[i].runs {
-				if run.from >= to || run.to > from && !yield(span{max(run.from, from), min(run.to, to)}) {
+				if run.from >= to {
+					return
+				}
+				if run.to > from && !yield(span{max(run.from, from), min(run.to, to)}) {
 					return
 				}
 			}
@@ -68,10 +71,12 @@ func (p *page) runs(yield func(span) bool) {
 		}
 	}
 	for w := p.first; p.bitset != nil && w < pageWords; w++ {
-		for at, word := base+int64(w<<6), p.bitset[w]; word != 0; {
+		at := base + int64(w<<6)
+		for word := p.bitset[w]; word != 0; {
 			zeros := bits.TrailingZeros64(word)
 			ones := bits.TrailingZeros64(^(word >> zeros))
-			if at += int64(zeros + ones); !yield(span{at - int64(ones), at}) {
+			at += int64(zeros + ones)
+			if !yield(span{at - int64(ones), at}) {
 				return
 			}
 			word >>= zeros + ones
@@ -85,7 +90,8 @@ func (p *page) extent() span {
 	if p.bitset == nil {
 		return span{base + int64(p.list[0]), base + int64(p.list[len(p.list)-1]) + 1}
 	}
-	first, last := slices.IndexFunc(p.bitset[:], func(word uint64) bool { return word != 0 }), pageWords-1
+	first := slices.IndexFunc(p.bitset[:], func(word uint64) bool { return word != 0 })
+	last := pageWords - 1
 	for p.bitset[last] == 0 {
 		last--
 	}

@@ -109,7 +109,10 @@ func (s *openSet) addPartition(p partOf) uint64 {
 
 func (s *openSet) move(k Key, from, to uint64) {
 	l := s.lane(from)
-	if l == nil || from == to || !l.keys.remove(k) {
+	if l == nil || from == to {
+		return
+	}
+	if !l.keys.remove(k) {
 		return
 	}
 	done := l.done

@@ -74,7 +74,8 @@ func newListPlan(spans []span, base int64) listPlan {
 	for w := range cost {
 		cost[w] = infiniteCost
 	}
-	end, best := base, codingRuns
+	end := base
+	best := codingRuns
 	for i, sp := range spans {
 		begin, stay := spanCosts(sp.from-end, sp.to-sp.from)
 		before := p.cost[i] + headerBits
@@ -105,7 +106,8 @@ func spanCosts(gap, length int64) (begin, stay costs) {
 	skipped := 8 * varintLen(uint64(gap))
 	stay[codingRuns] = skipped + 8*varintLen(uint64(length-1))
 	begin[codingRuns] = stay[codingRuns]
-	gap, length = min(gap, longSpan), min(length, longSpan)
+	gap = min(gap, longSpan)
+	length = min(length, longSpan)
 	stay[codingBitset] = gap + length
 	begin[codingBitset] = skipped + length + 7 // rounded up to whole bytes
 	for w := codingSparse; w < codings; w++ {
@@ -151,7 +153,8 @@ func (p *listPlan) append(dst []byte, cut int64) []byte {
 	}
 	var begins []int // the index of each block's first span, last block first
 	var how []coding
-	for i, w := n-1, p.last[n-1]; i >= 0; i-- {
+	w := p.last[n-1]
+	for i := n - 1; i >= 0; i-- {
 		s := p.steps[i][w]
 		if s&sameBlock == 0 {
 			begins = append(begins, i)

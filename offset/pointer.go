@@ -47,30 +47,34 @@ const (
 func (s *Set) pointerSegment(holds bool) segment {
 	x := s.exact
 	b := binary.LittleEndian.AppendUint32([]byte{pointerVersion, 0}, uint32(s.Nonce))
-	flag := func(bit byte, set bool) bool {
-		if set {
-			b[1] |= bit
-		}
-		return set
-	}
-	if flag(pointerLastDue, x.lastDue != noKey) {
+	var flags byte
+	if x.lastDue != noKey {
+		flags |= pointerLastDue
 		b = binary.AppendVarint(binary.AppendVarint(b, x.lastDue.Due), x.lastDue.Offset-s.Offset)
 	}
 	for _, end := range [...]int64{x.unpredictedEnd, x.effectsEnd, x.rereadEnd, x.movedEnd} {
 		b = binary.AppendUvarint(b, uint64(max(end-s.Offset, 0)))
 	}
-	if flag(pointerHolds, holds) && flag(pointerRealHold, s.Hold != nil) {
+	if holds {
+		flags |= pointerHolds
+	}
+	if holds && s.Hold != nil {
+		flags |= pointerRealHold
 		b = s.Hold.append(b, s.Offset)
 	}
-	if flag(pointerReopened, x.reopened) {
+	if x.reopened {
+		flags |= pointerReopened
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(x.reopenedFrom)), x.doneUntil)
 	}
-	if flag(pointerChain, x.chain.records > 0) {
+	if x.chain.records > 0 {
+		flags |= pointerChain
 		b = x.last.append(binary.AppendUvarint(b, uint64(x.chain.records)))
 	}
-	if flag(pointerExpired, x.expiredRange.end > s.Offset) {
+	if x.expiredRange.end > s.Offset {
+		flags |= pointerExpired
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(x.expiredRange.end-s.Offset)), x.expiredRange.until)
 	}
+	b[1] = flags
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
 }
 
@@ -112,16 +116,24 @@ func appendBigEndian(dst []byte, v uint64, n int) []byte {
 	return append(dst, binary.BigEndian.AppendUint64(nil, v)[8-n:]...)
 }
 
-func (s *segment) isPointer() bool {
-	return s.horizon == noKey && !s.whole && len(s.done) == 0 && len(s.lanes) > 0 &&
-		s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|pointerVersion
+// packs reports whether the segment only carries bytes from lanesOf, and the first of them is version.
+func (s *segment) packs(version uint64) bool {
+	nothingDone := s.horizon == noKey && !s.whole && len(s.done) == 0
+	if !nothingDone || len(s.lanes) == 0 {
+		return false
+	}
+	return s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|version
 }
+
+func (s *segment) isPointer() bool { return s.packs(pointerVersion) }
 
 // readPointer unpacks the exact offsets that pointerSegment stored in seg, into s. If seg is outdated or invalid, s keeps only
 // the less precise data that the commit has for older releases.
 func (s *Set) readPointer(seg *segment) {
 	b := bytesOf(seg.lanes, s.Offset)
-	flags, nonce, r := b[1], binary.LittleEndian.Uint32(b[2:]), reader{rest: b[6:]}
+	flags := b[1]
+	nonce := binary.LittleEndian.Uint32(b[2:])
+	r := reader{rest: b[6:]}
 	x := &exactSet{exactState: exactState{lastDue: noKey}, end: seg.to, tail: seg.pending, decoded: true, predictable: flags&pointerHolds == 0}
 	if flags&pointerLastDue != 0 {
 		x.lastDue = Key{Due: r.varint(), Offset: r.varint() + s.Offset}
@@ -131,23 +143,34 @@ func (s *Set) readPointer(seg *segment) {
 	}
 	hold := s.Hold
 	if !x.predictable {
-		x.rollbackHold, hold = hold, nil
+		x.rollbackHold = hold
+		hold = nil
 	}
 	if flags&pointerRealHold != 0 {
 		hold = r.hold(s.Offset)
 	}
-	if x.reopened = flags&pointerReopened != 0; x.reopened {
-		x.reopenedFrom, x.doneUntil = r.offset(), r.varint()
+	if flags&pointerReopened != 0 {
+		x.reopened = true
+		x.reopenedFrom = r.offset()
+		x.doneUntil = r.varint()
 	}
 	if flags&pointerChain != 0 {
-		x.chain.records, x.last = r.count(maxChainRecords), r.link()
+		x.chain.records = r.count(maxChainRecords)
+		x.last = r.link()
 	}
 	if flags&pointerExpired != 0 {
 		x.expiredRange = expiredRange{end: s.Offset + r.offset(), until: r.varint()}
 	}
 	tooLarge := x.chain.records == 0 && seg.to-seg.from-length(x.tail) > maxPending
-	if !r.bad && !tooLarge && nonce == uint32(s.Nonce) && seg.from == s.Offset && s.exact == nil && x.predictable == (x.rollbackHold == nil) {
-		s.exact, s.Hold = x, hold
+	lacksHold := !x.predictable && x.rollbackHold == nil
+	invalid := r.bad || tooLarge || lacksHold
+	outdated := nonce != uint32(s.Nonce) || seg.from != s.Offset
+	if invalid || outdated {
+		return
+	}
+	if s.exact == nil { // Only the first valid pointer counts.
+		s.exact = x
+		s.Hold = hold
 	}
 }
 
@@ -160,12 +183,16 @@ func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 			return e, true
 		}
 	}
-	held, x := *s, *s.exact
-	if held.exact = &x; len(s.skips) > 0 { // The commit drops the skip ranges, so no due-time cutoff covers their records.
+	x := *s.exact
+	if len(s.skips) > 0 { // The commit drops the skip ranges, so no due-time cutoff covers their records.
 		x.unpredictedEnd = max(x.unpredictedEnd, s.skips[len(s.skips)-1].to)
 	}
+	held := *s
+	held.exact = &x
 	pointer := held.pointerSegment(true)
-	held.segments, held.skips, held.Hold = nil, nil, s.holdDueBy(now)
+	held.segments = nil
+	held.skips = nil
+	held.Hold = s.holdDueBy(now)
 	return held.encodeWith(pointer, limit)
 }
 

@@ -34,7 +34,9 @@ func newPrediction() prediction {
 // disable frees the memory for tracking records in due order. It keeps only the lane ids of failing target partitions.
 func (p *prediction) disable() {
 	p.enabled = false
-	p.open, p.early, p.history = openSet{parts: p.open.parts}, earlySet{}, dueHistory{every: samplesEvery}
+	p.open = openSet{parts: p.open.parts}
+	p.early = earlySet{}
+	p.history = dueHistory{every: samplesEvery}
 }
 
 func (p *prediction) isDue(k Key) bool { return !p.lastDue.less(k) }

@@ -67,7 +67,8 @@ func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	case noWriter:
 		return Readings{writer: currentWriter, perKey: perKey}
 	case oldWriter: // The old release may have applied any cancel in the log, so perKey applies only from the log's end on.
-		r.writer, r.pinnedEnd = currentWriter, logEnd
+		r.writer = currentWriter
+		r.pinnedEnd = logEnd
 	case currentWriter:
 	}
 	if r.perKey == perKey {
@@ -86,7 +87,8 @@ func (r Readings) changedAt(offset int64) Readings {
 	} else {
 		r.changes = append(slices.Clip(r.changes), offset)
 	}
-	r.perKey, r.pinnedEnd = !r.perKey, max(r.pinnedEnd, offset)
+	r.perKey = !r.perKey
+	r.pinnedEnd = max(r.pinnedEnd, offset)
 	return r
 }
 
@@ -108,11 +110,15 @@ func (r Readings) forget(low int64) Readings {
 func (r Readings) below(end int64) Readings {
 	if kept := r.changesUpTo(end); kept < len(r.changes) {
 		perKey := r.perKey
-		if r.perKey, r.changes = r.PerKey(end), r.changes[:kept]; r.perKey != perKey {
+		r.perKey = r.PerKey(end)
+		r.changes = r.changes[:kept]
+		if r.perKey != perKey {
 			r = r.changedAt(end)
 		}
 	}
-	r.pinnedEnd, r.nullsFrom, r.nullsEnd = min(r.pinnedEnd, end), min(r.nullsFrom, end), min(r.nullsEnd, end)
+	r.pinnedEnd = min(r.pinnedEnd, end)
+	r.nullsFrom = min(r.nullsFrom, end)
+	r.nullsEnd = min(r.nullsEnd, end)
 	return r
 }
 
@@ -194,5 +200,6 @@ func (t *Tracker) PinReadings(offset int64) {
 // so commits must list it in case of a rollback. Call MarkNull before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkNull(offset, timestamp int64) {
 	r := &t.readings
-	r.nullsEnd, r.nullsTime = max(r.nullsEnd, offset+1), max(r.nullsTime, timestamp)
+	r.nullsEnd = max(r.nullsEnd, offset+1)
+	r.nullsTime = max(r.nullsTime, timestamp)
 }

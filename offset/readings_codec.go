@@ -63,11 +63,14 @@ func (s *Set) withReadings(rollback *Hold) *Set {
 	b = binary.AppendUvarint(binary.AppendVarint(b, r.nullsTime), uint64(len(r.changes)))
 	var last int64
 	for _, at := range r.changes {
-		b, last = binary.AppendUvarint(b, uint64(at-last)), at
+		b = binary.AppendUvarint(b, uint64(at-last))
+		last = at
 	}
 	with := *s
 	if rollback != nil {
-		if with.Hold, b[1] = rollback, readingsHolds; s.Hold != nil {
+		with.Hold = rollback
+		b[1] = readingsHolds
+		if s.Hold != nil {
 			b[1] |= readingsRealHold
 			b = s.Hold.append(b, s.Offset)
 		}
@@ -78,10 +81,7 @@ func (s *Set) withReadings(rollback *Hold) *Set {
 	return &with
 }
 
-func (s *segment) hasReadings() bool {
-	return s.horizon == noKey && !s.whole && len(s.done) == 0 && len(s.lanes) > 0 &&
-		s.lanes[0].id>>(8*idBytes-8) == pointerLane<<8|readingsVersion
-}
+func (s *segment) hasReadings() bool { return s.packs(readingsVersion) }
 
 // readReadings unpacks the header-parsing settings that withReadings stored in seg. It ignores a segment that an older release
 // has copied from an earlier commit. It returns false if the segment is damaged.
@@ -90,18 +90,26 @@ func (s *Set) readReadings(seg *segment) bool {
 		return true
 	}
 	b := bytesOf(seg.lanes, s.Offset)
-	flags, r, into := b[1], reader{rest: b[2:]}, &s.readings
-	into.pinnedEnd, into.nullsFrom, into.nullsEnd, into.nullsTime = r.offset(), r.offset(), r.offset(), r.varint()
+	flags := b[1]
+	r := reader{rest: b[2:]}
+	into := &s.readings
+	into.pinnedEnd = r.offset()
+	into.nullsFrom = r.offset()
+	into.nullsEnd = r.offset()
+	into.nullsTime = r.varint()
 	into.changes = nil
 	var at int64
 	for range r.count(maxScopeChanges + 1) {
-		if at += r.offset(); at > into.pinnedEnd {
+		at += r.offset()
+		if at > into.pinnedEnd {
 			return false
 		}
 		into.changes = append(into.changes, at)
 	}
 	if flags&readingsHolds != 0 {
-		if s.Hold, s.listing.partial = nil, true; flags&readingsRealHold != 0 {
+		s.Hold = nil
+		s.listing.partial = true
+		if flags&readingsRealHold != 0 {
 			s.Hold = r.hold(s.Offset)
 		}
 	}

@@ -50,7 +50,8 @@ func (s *Set) Answers(request int64) bool {
 // VerdictOn returns CopyAccepted or CopyRejected for the copy of a pending record at an offset. known is false if the partition's
 // owner has not decided yet, or if the commit has dropped the decision to save space. s may be nil.
 func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
-	if s == nil || !s.judgedAll || offset >= s.copies.judged {
+	judged := s != nil && s.judgedAll && offset < s.copies.judged
+	if !judged {
 		return CopyRejected, false
 	}
 	rejected := skip(s.copies.rejected, offset)
@@ -66,7 +67,8 @@ func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 // rejected copies there is never trusted: it may have been merged before Kafka deleted its beginning. s may be nil.
 func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
 	verdict, known := s.VerdictOn(offset)
-	if !known || verdict == CopyAccepted || offset >= s.Offset {
+	rejected := known && verdict != CopyAccepted
+	if !rejected || offset >= s.Offset {
 		return verdict, known
 	}
 	return verdict, offset >= s.copies.rejected[0].to
@@ -76,7 +78,8 @@ func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
 // offsets as one merged range, so that they do not count as accepted copies. Call it before the first Read.
 func (t *Tracker) SkipVerdicts(below int64) {
 	if below > 0 && t.copies.judged == 0 {
-		t.copies.judged, t.copies.rejected = below, []span{{0, below}}
+		t.copies.judged = below
+		t.copies.rejected = []span{{0, below}}
 	}
 }
 

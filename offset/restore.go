@@ -20,14 +20,15 @@ type restoredSets struct {
 //
 // Later commits repeat what the sets say about offsets that have not been read again, so a second restart loses nothing.
 func (t *Tracker) Restore(primary *Set, also ...*Set) {
-	if t.started || t.restored.active() || t.exact != nil {
+	alreadyRestored := t.restored.active() || t.exact != nil
+	if t.started || alreadyRestored {
 		return
 	}
 	if primary != nil && !primary.TopicID.Matches(t.encoder.id) {
 		primary = nil
 	}
 	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool {
-		return s == nil || !s.TopicID.Matches(t.encoder.id) || !s.agreesWith(primary) || !s.readsLike(primary)
+		return s == nil || !s.usableWith(primary, t.encoder.id)
 	})
 	t.readings.restore(primary, len(sets)-1)
 	t.copies.restore(primary, t.start)
@@ -37,22 +38,32 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	}
 	for _, s := range sets {
 		t.cancels.restore(s)
-		if s == primary && s.IsExact() && !s.NeedsLoad() {
+		listsOffsets := s.IsExact() && !s.NeedsLoad()
+		if s == primary && listsOffsets {
 			t.restoreExact(s)
-			continue
+		} else {
+			t.restoreSegments(s.under(t.rules.fingerprint))
 		}
-		s = s.under(t.rules.fingerprint)
-		t.rules.restore(s)
-		t.restoreSkips(s)
-		t.prediction.completedEnd = max(t.prediction.completedEnd, cmp.Or(s.completedEnd, s.described()))
-		t.copies.doubtBelow = max(t.copies.doubtBelow, s.Reached())
-		t.restored.add(s, t.rules.fingerprint)
 	}
 	t.restored.begin(t.next)
 	t.unpinIfRestored()
 	for i := range t.restored.unread {
 		t.prediction.restore(&t.restored.unread[i])
 	}
+}
+
+// usableWith reports whether s belongs to the topic id, and can be restored together with the committed set, primary.
+func (s *Set) usableWith(primary *Set, id TopicID) bool {
+	return s.TopicID.Matches(id) && s.agreesWith(primary) && s.readsLike(primary)
+}
+
+// restoreSegments restores the tracker from a set's due-time cutoffs and their exceptions.
+func (t *Tracker) restoreSegments(s *Set) {
+	t.rules.restore(s)
+	t.restoreSkips(s)
+	t.prediction.completedEnd = max(t.prediction.completedEnd, cmp.Or(s.completedEnd, s.described()))
+	t.copies.doubtBelow = max(t.copies.doubtBelow, s.Reached())
+	t.restored.add(s, t.rules.fingerprint)
 }
 
 // Restoring reports whether a restored set still covers offsets that have not been read again.
@@ -84,7 +95,8 @@ func (t *Tracker) Unsure() bool { return t.restored.unsure }
 // doneInSegments reports whether a record is done according to the due-time cutoffs and offset lists of the restored commits.
 func (t *Tracker) doneInSegments(k Key, lane uint64, at Placement, fromRules bool) bool {
 	refused := k.Due == Refused || t.holds.isLastRefusal(k.Offset)
-	done, unsure := t.restored.isDone(k, lane, at, fromRules, refused, t.rules.formerOf(k.Offset))
+	rec := parsedRecord{key: k, lane: lane, fromRules: fromRules, refused: refused}
+	done, unsure := t.restored.isDone(rec, at, t.rules.formerOf(k.Offset))
 	if unsure {
 		t.copies.markUnsure(k.Offset)
 	}
@@ -126,25 +138,47 @@ func (r *restoredSets) trim(next int64) {
 	}
 }
 
+// parsedRecord is what one release makes of a record's headers.
+type parsedRecord struct {
+	key       Key
+	lane      uint64
+	fromRules bool // the due time or lane depends on the settings
+	refused   bool
+}
+
+// as returns the record as release 0.1.0 reads it.
+func (r parsedRecord) as(f *Former) parsedRecord {
+	heldRefusal := r.refused && r.key.Due != Refused
+	return parsedRecord{
+		key:       Key{Due: f.Due, Offset: r.key.Offset},
+		lane:      f.Lane,
+		fromRules: f.FromRules,
+		refused:   heldRefusal || f.Due == Refused,
+	}
+}
+
 // isDone reports whether any restored set counts a record as done. If none does, unsure reports whether the record may still
 // have been completed, under settings that have since changed. former is the due time and lane that release 0.1.0 gives the
 // record, or nil if they are the same as now.
-func (r *restoredSets) isDone(k Key, lane uint64, at Placement, fromRules, refused bool, former *Former) (done, unsure bool) {
+func (r *restoredSets) isDone(current parsedRecord, at Placement, former *Former) (done, unsure bool) {
+	k := current.key
 	for i := range r.unread {
 		seg := &r.unread[i]
 		if seg.from > k.Offset {
 			break
 		}
 		seg.trim(k.Offset)
-		k, lane, fromRules, refused := k, lane, fromRules, refused
-		if f := former; f != nil && !seg.marked() {
-			k.Due, lane, fromRules, refused = f.Due, f.Lane, f.FromRules, refused && k.Due != Refused || f.Due == Refused
+		rec := current
+		if former != nil && !seg.marked() {
+			rec = current.as(former)
 		}
-		changed := fromRules && seg.rulesDiffer(refused)
-		if seg.isDone(k, lane, at, changed) {
+		changed := rec.fromRules && seg.rulesDiffer(rec.refused)
+		if seg.isDone(rec.key, rec.lane, at, changed) {
 			return true, false
 		}
-		unsure = unsure || changed && seg.mayBeDone(k.Offset, refused)
+		if changed && seg.mayBeDone(k.Offset, rec.refused) {
+			unsure = true
+		}
 	}
 	r.unsure = r.unsure || unsure
 	return false, unsure
@@ -203,7 +237,13 @@ func (r *restoredSets) bytes() (sum int64) {
 // mayBeDone reports whether a record may have been completed under the old settings with which s was committed. The record's due
 // time under those settings is unknown. So it may be done if s has a due-time cutoff for its offset and does not list it as pending.
 func (s *segment) mayBeDone(offset int64, refused bool) bool {
+	inRange := s.from <= offset && offset < s.to
+	if !inRange || covers(s.pending, offset) {
+		return false
+	}
 	latest := s.greatest()
-	return s.from <= offset && offset < s.to && !covers(s.pending, offset) &&
-		latest != noKey && (refused || latest.Due != Refused)
+	if latest == noKey {
+		return false
+	}
+	return refused || latest.Due != Refused
 }

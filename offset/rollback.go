@@ -20,17 +20,22 @@ const (
 func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) {
 	var open []span
 	for run := range enc.exact.open.runs(enc.low, enc.next) {
-		if n := len(open); n > 0 && open[n-1].to == run.from {
+		switch n := len(open); {
+		case n > 0 && open[n-1].to == run.from:
 			open[n-1].to = run.to
-		} else if open = append(open, run); n-len(batch) >= most {
+		case n-len(batch) >= most:
 			return segment{}, false
+		default:
+			open = append(open, run)
 		}
 	}
-	if refusals := enc.holds.appendRefusals(nil, &enc.pending); len(refusals) > 0 {
+	refusals := enc.holds.appendRefusals(nil, &enc.pending)
+	if len(refusals) > 0 {
 		open = union(open, enc.sorter.spans(refusals))
 	}
 	expired, ok := enc.exact.expiredSpans(enc.low, enc.next, most)
-	lanes, pending := enc.markerLanes(enc.low), subtract(open, batch)
+	lanes := enc.markerLanes(enc.low)
+	pending := subtract(open, batch)
 	return segment{from: enc.low, to: enc.next, horizon: enc.prediction.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
 }
 
@@ -38,22 +43,31 @@ func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) 
 // that is impossible, as when a record was completed before it was due.
 func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment, ok bool) {
 	x := enc.exact
-	if x.postponed || x.unpredictedEnd > enc.low || x.restoring() && !x.predictable {
+	if !x.fitsHorizon(enc.low) {
 		return nil, false
 	}
 	current, ok := enc.horizonSegment(batch, most)
 	if !ok {
 		return nil, false
 	}
-	if current.from < current.to && (current.horizon != noKey || len(current.done) > 0) {
+	if current.worthStoring() {
 		segments = append(segments, current)
 	}
 	for _, seg := range x.segments {
-		if seg.trim(enc.next); seg.from < seg.to {
+		seg.trim(enc.next)
+		if seg.from < seg.to {
 			segments = append(segments, seg)
 		}
 	}
 	return segments, true
+}
+
+// fitsHorizon reports whether a due-time cutoff and its exceptions can describe the completed records above low, the watermark.
+func (x *exact) fitsHorizon(low int64) bool {
+	if x.restoring() && !x.predictable {
+		return false
+	}
+	return !x.postponed && x.unpredictedEnd <= low
 }
 
 // holdDueBy returns a Hold that makes records wait for an operator if they are due by the given time. The Hold is widened to cover
@@ -76,9 +90,12 @@ func (s *Set) WithoutProgress(fingerprint uint64, now int64) *Set {
 	r := *s
 	r.exact = nil
 	refusals := s.Fingerprint>>32 ^ fingerprint>>32
+	sameRefusals := refusals == 0 || refusals == extendedMark>>32
+	sameSettings := s.SameDues(fingerprint) && sameRefusals
 	switch {
-	case !s.SameDues(fingerprint), refusals != 0 && refusals != extendedMark>>32, s.exact.unpredictedEnd > s.Offset:
-		r.segments, r.Hold = nil, s.holdDueBy(now+anyDelay)
+	case !sameSettings || s.exact.unpredictedEnd > s.Offset:
+		r.segments = nil
+		r.Hold = s.holdDueBy(now + anyDelay)
 	case s.exact.rollbackHold != nil:
 		r.Hold = s.exact.rollbackHold
 	}

@@ -36,13 +36,20 @@ func (enc *encoder) listing() (l listing) {
 	if r.nullsEnd <= enc.low {
 		return l
 	}
-	known, from, to := enc.knownPending(), max(enc.low, r.nullsFrom), min(enc.position(), r.nullsEnd)
+	known := enc.knownPending()
+	from := max(enc.low, r.nullsFrom)
+	to := min(enc.position(), r.nullsEnd)
 	var allPending, allDone bool
 	l.pending, allPending = collectSpans(known.runs(from, to))
-	if l.done, allDone = collectSpans(known.gaps(enc.low, to)); !allDone {
+	l.done, allDone = collectSpans(known.gaps(enc.low, to))
+	if !allDone {
 		l.done, allDone = collectSpans(known.gaps(from, to))
 	}
-	if !allPending || !allDone || enc.exact != nil && enc.exact.reopened || to < r.nullsEnd && r.restored.partial {
+	tooLong := !allPending || !allDone
+	reopened := enc.exact != nil && enc.exact.reopened
+	restUnknown := to < r.nullsEnd && r.restored.partial
+	incomplete := tooLong || reopened || restUnknown
+	if incomplete {
 		return listing{partial: true}
 	}
 	l.pending = union(l.pending, clip(r.restored.pending, to, r.nullsEnd))
@@ -69,13 +76,15 @@ func collectSpans(spans iter.Seq[span]) (all []span, fits bool) {
 // transaction.
 func (l listing) completing(batch []span) listing {
 	if len(batch) > 0 && len(l.pending) > 0 {
-		l.pending, l.done = subtract(l.pending, batch), union(l.done, batch)
+		l.pending = subtract(l.pending, batch)
+		l.done = union(l.done, batch)
 	}
 	return l
 }
 
 func (l listing) below(end int64) listing {
-	l.pending, l.done = clip(l.pending, 0, end), clip(l.done, 0, end)
+	l.pending = clip(l.pending, 0, end)
+	l.done = clip(l.done, 0, end)
 	return l
 }
 
@@ -120,9 +129,7 @@ func (s *Set) withListing(doneFrom int64) *Set {
 	return &with
 }
 
-func (s *segment) listsForNulls() bool {
-	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == nullsLane
-}
+func (s *segment) listsForNulls() bool { return s.isList(nullsLane) }
 
 // holdOnNulls returns a Hold that makes older releases keep pending records with null headers back, instead of skipping them. The
 // result also covers s.Hold. It is nil if s counts no record as done by due time, because none could then be skipped.
@@ -145,7 +152,9 @@ func (s *Set) holdOnNulls() *Hold {
 // yet.
 func (h *Hold) including(other *Hold) *Hold {
 	if other != nil {
-		h.From, h.Below, h.Due = min(h.From, other.From), max(h.Below, other.Below), max(h.Due, other.Due)
+		h.From = min(h.From, other.From)
+		h.Below = max(h.Below, other.Below)
+		h.Due = max(h.Due, other.Due)
 	}
 	return h
 }

@@ -51,7 +51,8 @@ type rules struct {
 // dead-lettered the refused records. It also changes the hash of the settings in all later commits.
 func (t *Tracker) MarkExtended() {
 	if r := &t.rules; !r.extended {
-		r.extended, r.fingerprint = true, r.fingerprint^extendedMark
+		r.extended = true
+		r.fingerprint ^= extendedMark
 		t.restored.distrustRefusals()
 	}
 }
@@ -68,7 +69,8 @@ func (r *rules) addReread(offset int64, f Former) {
 	if f.Due == Refused {
 		f.Lane = refusedLane
 	}
-	r.end, r.former = offset+1, f
+	r.end = offset + 1
+	r.former = f
 	if f.Moved {
 		r.movedEnd = max(r.movedEnd, offset+1)
 	}
@@ -114,7 +116,8 @@ func (r *rules) marks(from int64) int {
 // a record to which release 0.1.0 gives an earlier due time or another lane. After a rollback, 0.1.0 then distrusts the commit's
 // due times.
 func (r *rules) written(low int64, restoring bool) uint64 {
-	if r.movedEnd > low || r.restoredMoved && restoring {
+	movedAhead := r.restoredMoved && restoring
+	if r.movedEnd > low || movedAhead {
 		return r.fingerprint ^ laterMark
 	}
 	return r.fingerprint

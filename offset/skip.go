@@ -78,7 +78,8 @@ func (t *Tracker) restoreSkips(s *Set) {
 //   - in a tracker that only merges sets (see ForMerging), because it does not know all cancelled records.
 func (enc *encoder) maySkip() bool {
 	h := enc.hold()
-	return enc.skips.allowed && !enc.restored.merging && (h == nil || h.Due != Everything)
+	holdsEverything := h != nil && h.Due == Everything
+	return enc.skips.allowed && !enc.restored.merging && !holdsEverything
 }
 
 // chooseSkips returns the offset ranges that a commit tells the next owner to skip. limit is the commit metadata's size limit.
@@ -90,12 +91,14 @@ func (enc *encoder) chooseSkips(restored []span, limit int) []span {
 }
 
 func (k *skips) restore(s *Set) {
-	k.restored, k.done = union(k.restored, s.skips), later(k.done, s.skipsDone)
+	k.restored = union(k.restored, s.skips)
+	k.done = later(k.done, s.skipsDone)
 	k.ahead = k.restored
 }
 
 func (k *skips) skipTo(offset int64) int64 {
-	if k.ahead = skip(k.ahead, offset); covers(k.ahead, offset) {
+	k.ahead = skip(k.ahead, offset)
+	if covers(k.ahead, offset) {
 		return k.ahead[0].to
 	}
 	return offset
@@ -126,7 +129,8 @@ func (k *skips) gapsWithEffects(w *window, most int) []span {
 		if g.from >= k.effectsEnd || len(gaps) == most {
 			break
 		}
-		if gaps = append(gaps, g); g.to-g.from >= minSkip {
+		gaps = append(gaps, g)
+		if g.to-g.from >= minSkip {
 			worth = len(gaps)
 		}
 	}
@@ -145,6 +149,10 @@ func (s *Set) skipSegment() segment {
 	return seg
 }
 
-func (s *segment) listsSkips() bool {
-	return s.horizon == noKey && !s.whole && len(s.lanes) == 1 && s.lanes[0].id == skipLane
+func (s *segment) listsSkips() bool { return s.isList(skipLane) }
+
+// isList reports whether the segment is only a list of offsets, labelled with the dummy lane id label.
+func (s *segment) isList(label uint64) bool {
+	labelled := len(s.lanes) == 1 && s.lanes[0].id == label
+	return labelled && s.horizon == noKey && !s.whole
 }

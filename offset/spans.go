@@ -60,11 +60,13 @@ func (s *sorter) sort(offsets []int64) []int64 {
 		slices.Sort(offsets)
 		return offsets
 	}
-	least, most := slices.Min(offsets), slices.Max(offsets)
+	least := slices.Min(offsets)
+	most := slices.Max(offsets)
 	if cap(s.other) < len(offsets) {
 		s.other = make([]int64, cap(offsets))
 	}
-	from, to := offsets, s.other[:len(offsets)]
+	from := offsets
+	to := s.other[:len(offsets)]
 	for shift := 0; shift < bits.Len64(uint64(most-least)); shift += radixBits {
 		var at [1 << radixBits]int
 		for _, o := range from {
@@ -89,7 +91,8 @@ func (s *sorter) sort(offsets []int64) []int64 {
 func union(a, b []span) []span {
 	out := make([]span, 0, len(a)+len(b))
 	for len(a)+len(b) > 0 {
-		if len(a) == 0 || len(b) > 0 && b[0].from < a[0].from {
+		bFirst := len(a) == 0 || len(b) > 0 && b[0].from < a[0].from
+		if bFirst {
 			a, b = b, a
 		}
 		if n := len(out); n > 0 && a[0].from <= out[n-1].to {
@@ -105,7 +108,8 @@ func union(a, b []span) []span {
 // clip returns a new list with the parts of spans that lie in [from, to).
 func clip(spans []span, from, to int64) (out []span) {
 	for _, sp := range spans {
-		if sp = (span{max(sp.from, from), min(sp.to, to)}); sp.from < sp.to {
+		sp = span{max(sp.from, from), min(sp.to, to)}
+		if sp.from < sp.to {
 			out = append(out, sp)
 		}
 	}
@@ -124,7 +128,8 @@ func subtract(a, b []span) (out []span) {
 			if sp.from < b[0].from {
 				out = append(out, span{sp.from, b[0].from})
 			}
-			if sp.from = b[0].to; sp.from >= sp.to {
+			sp.from = b[0].to
+			if sp.from >= sp.to {
 				break
 			}
 		}

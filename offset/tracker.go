@@ -125,7 +125,7 @@ func (t *Tracker) Advance(next int64) {
 		t.unpinIfRestored()
 	}
 	if t.exact.restoring() && next >= t.exact.end {
-		if t.exact.readsAll { // Drop the journal: the progress topic may list records as completed that turned out to be pending.
+		if t.exact.rereads() { // Drop the journal: the progress topic may list records as completed that turned out to be pending.
 			t.journal = nil
 		}
 		t.exact.endRestore()
