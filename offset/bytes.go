@@ -16,18 +16,4 @@ const (
 	entryBytes = 28
 )
 
-// bytes returns the set's memory use, including the empty lanes that it keeps for reuse.
-func (s *openSet) bytes() int64 {
-	var sum int64
-	for _, l := range s.lanes {
-		sum += laneBytes + entryBytes + l.keys.bytes()
-	}
-	for _, l := range s.pool {
-		sum += laneBytes + l.keys.bytes()
-	}
-	return sum + int64(len(s.parts))*(entryBytes+partBytes)
-}
-
-func (s *earlySet) bytes() int64 { return s.keys.bytes() + int64(len(s.lanes))*entryBytes }
-
 func (s *sorter) bytes() int64 { return int64(cap(s.offsets)+cap(s.other)) * 8 }

@@ -99,12 +99,6 @@ func (t *Tracker) Cancel(offset int64) bool {
 	return true
 }
 
-// Discard removes a cancelled record from its lane. Unlike Complete, it does not advance the due time up to which
-// commits count records as done.
-func (t *Tracker) Discard(offset, due int64, lane uint64) {
-	t.prediction.open.discard(keyAndLane(offset, due, lane))
-}
-
 // Floor returns the offset up to which the log must be read before anything is sent, so that no cancellation is missed. It is the
 // offset after the last request to cancel by offset, or the last accepted copy, that any owner has read.
 func (t *Tracker) Floor() int64 { return t.cancels.floor }

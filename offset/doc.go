@@ -19,7 +19,8 @@
 // Finally, a commit stores how delay-name headers and null headers were interpreted in each range of offsets (see Readings).
 //
 // To read the code, start at the type state in tracker.go, which lists a Tracker's parts. The encoder reads
-// those parts and builds Sets; encode.go, pointer.go and chain.go define the stored formats.
+// those parts and builds Sets; encode.go, pointer.go and chain.go define the stored formats. Exact progress is in exact.go and
+// journal.go. The prediction is in the files prediction*.go, which a reader of exact progress can skip.
 //
 // The package reads no clock and starts no goroutine. A Tracker belongs to the goroutine that owns the
 // partition; there are no locks. A Set is immutable and may be shared.

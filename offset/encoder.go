@@ -1,10 +1,5 @@
 package offset
 
-import (
-	"slices"
-	"sort"
-)
-
 // Encoded is an offset and its metadata, ready to be committed.
 type Encoded struct {
 	Offset   int64 // the watermark
@@ -17,8 +12,7 @@ type Encoded struct {
 	Crowded bool
 }
 
-// encoder turns a tracker's completed records into commit metadata. This file chooses an encoding within the size
-// limit of commit metadata, and describe.go builds the completed sets to choose from.
+// encoder builds Sets from a tracker's state. This file has the parts that both forms of the completed set share.
 type encoder struct {
 	*state
 
@@ -34,121 +28,49 @@ type encoder struct {
 // SetFormat sets the format of the next commits. The default is DS1.
 func (t *Tracker) SetFormat(f Format) { t.encoder.format = f }
 
-// Encode describes the completed records above the watermark in at most limit characters, the broker's limit for commit
-// metadata. If they do not fit, it leaves out either the highest offsets or the latest due times, whichever loses fewer records.
-// Metadata is empty if not even the header fits.
-func (t *Tracker) Encode(limit int) Encoded { return t.encoder.encode(limit) }
-
-func (enc *encoder) encode(limit int) Encoded {
-	enc.laneLimit = enc.format.lanes(limit)
-	s := enc.format.restrict(enc.set(enc.prediction.done))
-	if metadata, fits := enc.encodeWithNewSkips(*s, limit); fits {
-		return Encoded{Offset: enc.low, Metadata: metadata, Crowded: enc.crowded}
+// Snapshot returns all records completed since the tracker's start, without the size limit of commit metadata. Unlike a set from
+// Decode, it also covers offsets below the watermark, because the partition may be read again from there.
+func (t *Tracker) Snapshot() *Set {
+	if t.exact != nil {
+		return t.encoder.exactSnapshot()
 	}
-	metadata, cut := s.encode(limit)
-	e := Encoded{Offset: enc.low, Metadata: metadata, Dropped: enc.doneFrom(cut)}
-	crowded := enc.crowded
-	if e.Dropped > 0 && cut < enc.next {
-		e = enc.encodeEarlier(limit, e)
-	}
-	e.Crowded = crowded
-	return e
+	return t.encoder.snapshot()
 }
 
-// encodeWithNewSkips encodes a commit that also lists new ranges of completed offsets for the next owner to skip. It reports
-// whether the commit fits in half of limit. Skipping only saves time, so the other half is kept for listing records that complete
-// out of due order, which prevents duplicates.
-func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
-	restored := s.skips
-	s.skips = enc.chooseSkips(restored, limit)
-	if slices.Equal(s.skips, restored) {
-		return "", false
+// Memory returns the completed set to keep in memory when a partition is revoked before its progress is committed.
+//
+// The set also covers offsets below the tracker's watermark, because the group's committed offset may be lower. It describes
+// those records by due time, not by offset, because new records may reuse the offsets after a truncation. Records that were
+// completed before their due time may be missing from the set.
+func (t *Tracker) Memory() *Set {
+	if t.exact != nil {
+		return t.encoder.exactMemory()
 	}
-	metadata, cut := s.encode(limit)
-	return metadata, cut >= s.described() && len(metadata) < limit/2
+	return t.encoder.memory()
 }
 
-func (enc *encoder) doneFrom(cut int64) int64 {
-	n := length(clip(enc.skips.ahead, max(cut, enc.next), maxOffset))
-	if from := max(cut, enc.low); from < enc.next {
-		n = enc.next - from - enc.pending.countFrom(from)
+// header returns a new Set that has everything except the description of which offsets are completed.
+func (enc *encoder) header() *Set {
+	s := &Set{TopicID: enc.id, Offset: enc.low, Fingerprint: enc.rules.written(enc.low, enc.restoring()), Nonce: enc.nonce, Hold: enc.hold()}
+	s.Floor = enc.cancels.floor
+	s.receipts = enc.cancels.receipts
+	if enc.readings.Known() {
+		s.readings = enc.readings.Readings
+		s.listing = enc.listing()
 	}
-	for i := range enc.restored.unread {
-		s := &enc.restored.unread[i]
-		if from := max(cut, s.from, enc.next); from < s.to {
-			n += s.to - from - (count(s.pending, s.to) - count(s.pending, from))
-		}
-	}
-	return n
+	s.skips = clip(enc.skips.restored, enc.low, maxOffset)
+	s.skipsDone = later(enc.order.done, enc.skips.done)
+	s.copies = enc.copies.verdictsAt(enc.low)
+	s.judgedAll = enc.copies.judgedAll(&enc.window)
+	return s
 }
 
-// encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. That omits few
-// records when one partition of a target hangs. The argument other is the alternative commit, which leaves out the highest
-// offsets. The result is whichever of the two omits fewer records, or other if they are equal.
-func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
-	n := enc.prediction.history.len()
-	if n == 0 {
-		return other
+// markerLanes returns up to two dummy lane entries that serve as flags in a commit. One, HeldLane, keeps held records pending
+// until an operator decides about them. The other says that some record with an offset >= from has headers that release 0.1.0
+// would parse differently.
+func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
+	if h := enc.hold(); h != nil && !h.Decided {
+		lanes = []laneHorizon{{id: HeldLane, done: noKey}}
 	}
-	best := other
-	fits := func(i int) bool {
-		d := enc.prediction.history.at(n - 1 - i)
-		metadata, cut := enc.format.restrict(enc.set(d.lastDue)).encode(limit)
-		if enc.doneFrom(cut) > 0 {
-			return false
-		}
-		if dropped := enc.prediction.completedAfter(d); dropped < best.Dropped {
-			best = Encoded{Offset: enc.low, Metadata: metadata, Dropped: dropped}
-		}
-		return true
-	}
-	// An earlier due-time cutoff encodes shorter but omits more completed records, so search for the latest cutoff that fits.
-	if fits(n - 1) {
-		sort.Search(n-1, fits)
-	}
-	return best
-}
-
-// encodeWhole returns a commit that includes every completed record, and reports whether it fits.
-func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
-	enc.laneLimit = enc.format.lanes(limit)
-	s := enc.set(enc.prediction.done)
-	if !enc.format.canExpress(s.segments) {
-		return Encoded{}, false
-	}
-	s = enc.format.restrict(s)
-	metadata, fits := enc.encodeListed(*s, limit)
-	if !fits {
-		metadata, fits = enc.encodeWithNewSkips(*s, limit)
-	}
-	if !fits {
-		metadata, fits = enc.encodeUncut(s, limit)
-	}
-	e := Encoded{Offset: enc.low, Metadata: metadata, Crowded: enc.crowded}
-	if fits && len(metadata) <= limit/2 {
-		return e, true
-	}
-	other, otherFits := enc.encodeBesideRestored(limit)
-	if !otherFits {
-		return e, fits
-	}
-	if !fits || len(other) < len(metadata) {
-		e.Metadata = other
-	}
-	return e, true
-}
-
-func (enc *encoder) encodeBesideRestored(limit int) (metadata string, fits bool) {
-	s := enc.besideRestored()
-	if s == nil || !enc.format.canExpress(s.segments) {
-		return "", false
-	}
-	return enc.encodeUncut(enc.format.restrict(s), limit)
-}
-
-func (enc *encoder) encodeUncut(s *Set, limit int) (metadata string, fits bool) {
-	// Offsets above the highest completion are all pending, so the commit need not describe them.
-	s.segments = segmentsBelow(s.segments, enc.prediction.completedEnd)
-	metadata, cut := s.encode(limit)
-	return metadata, metadata != "" && cut >= s.described()
+	return enc.rules.markRereads(lanes, from)
 }

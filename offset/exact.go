@@ -84,10 +84,6 @@ const (
 // IsExact reports whether the tracker commits exact lists of completed offsets. If so, get its commits from Journal.Encode.
 func (t *Tracker) IsExact() bool { return t.exact != nil }
 
-// Ordered reports whether the caller must pass all records to Due in due order. It must while the tracker describes completed
-// records by due time, and need not once the tracker keeps only exact offsets.
-func (t *Tracker) Ordered() bool { return t.prediction.enabled }
-
 // Postpone tells the tracker whether the caller has overdue records that it has not passed to Tracker.Due. The caller may have
 // such records only if Tracker.Ordered is false. Meanwhile a commit cannot say "everything due so far is done", so after a
 // rollback an older release would keep all overdue records back until an operator decides.
@@ -97,45 +93,11 @@ func (t *Tracker) Postpone(some bool) {
 	}
 }
 
-// UseExact switches from describing completed records by due time to listing their exact offsets. Tracker.Journal must return a
-// journal before the call.
-func (t *Tracker) UseExact() {
-	if t.exact == nil {
-		t.exact = exactFrom(&t.prediction, &t.window)
-	}
-	t.restored.original = nil
-	t.prediction.disable()
-}
-
-// CanPredict reports whether the tracker can switch to describing completed records by due time, with UsePrediction. If it
-// cannot, create a new tracker and restore it from ForPrediction.
-func (t *Tracker) CanPredict() bool { return t.prediction.enabled && !t.exact.restoring() }
-
-// UsePrediction switches from exact lists of completed offsets to describing them by due time. It drops the Journal.
-func (t *Tracker) UsePrediction() {
-	t.exact = nil
-	t.journal = nil
-}
-
-// ForPrediction returns a set from which to restore a new tracker that describes completed records by due time, not by offset.
-// The new tracker reads every record again, to learn the due times. It treats all due times up to now as reached, because changed
-// settings may have moved a delivered record's due time later.
-func (t *Tracker) ForPrediction(now int64) *Set {
-	s := t.Snapshot()
-	if s.exact != nil {
-		s.exact.predict = true
-		s.exact.lastDue = later(s.exact.lastDue, Key{Due: now, Offset: maxOffset})
-	}
-	return s
-}
-
 // restoreExact restores the tracker from a set that lists its completed offsets exactly.
 func (t *Tracker) restoreExact(s *Set) {
 	from := s.exact
 	t.exact = restoredExact(s, t.start, t.rules.fingerprint)
-	t.prediction.enabled = from.predict
-	t.prediction.lastDue = from.lastDue
-	t.prediction.completedEnd = from.end
+	t.order.lastDue = from.lastDue
 	t.skips.effectsEnd = from.effectsEnd
 	t.rules.skippedEnd = from.rereadEnd
 	t.rules.movedEnd = from.movedEnd
@@ -144,20 +106,6 @@ func (t *Tracker) restoreExact(s *Set) {
 	if from.end > t.start && from.decoded {
 		t.journal = &Journal{enc: &t.encoder, whole: true, chain: from.chain, last: from.last, tail: from.tail, position: from.end}
 	}
-}
-
-// doneInExact reports whether a record is done according to the restored commit's exact list of offsets. It is used only when
-// every record is read again, not just the pending ones.
-func (t *Tracker) doneInExact(k Key, lane uint64) bool {
-	p := &t.prediction
-	if p.enabled {
-		p.open.pin(lane) // Keep the lane even while it is empty, so that it remembers the latest record that it completed.
-	}
-	done, reopened := t.exact.readAgain(k, p.isDue(k))
-	if reopened {
-		t.journal = nil // The record is pending again, so drop the journal, which lists it as completed.
-	}
-	return done
 }
 
 // position returns the offset below which every record is known to be pending or completed.
@@ -180,21 +128,6 @@ func (s *state) knownPending() *offsetSet {
 // completedIn yields the completed offsets in [from, to) that are not below the watermark.
 func (s *state) completedIn(from, to int64) iter.Seq[span] {
 	return s.knownPending().gaps(max(from, s.low), to)
-}
-
-func exactFrom(p *prediction, w *window) *exact {
-	x := &exact{}
-	for _, l := range p.open.lanes {
-		for _, at := range l.keys.appendOffsets(nil, p.lastDue) {
-			if w.pending.has(at) {
-				x.open.insert(at)
-			}
-		}
-	}
-	for _, at := range p.early.offsets(nil, w.low) {
-		x.markUnpredicted(at)
-	}
-	return x
 }
 
 // restoredExact returns the state for a tracker that is restored from s, an exact list of completed offsets,
@@ -299,9 +232,9 @@ func (x *exact) bytes() int64 {
 }
 
 func (enc *encoder) exactSet() *exactSet {
-	enc.exact.trimExpired(enc.low, enc.prediction.lastDue)
+	enc.exact.trimExpired(enc.low, enc.order.lastDue)
 	st := enc.exact.exactState
-	st.lastDue = enc.prediction.lastDue
+	st.lastDue = enc.order.lastDue
 	st.effectsEnd = enc.skips.effectsEnd
 	st.reopenedFrom = max(st.reopenedFrom, enc.next)
 	st.rereadEnd = enc.rules.rereadEnd()

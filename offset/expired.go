@@ -17,7 +17,7 @@ type expiredRange struct {
 func (t *Tracker) MarkExpired(offset, due int64) {
 	x := t.exact
 	x.markOpen(offset) // List the record as pending, because its due time may pass while the DLQ is unavailable.
-	if !t.prediction.isDue(Key{Due: due, Offset: offset}) {
+	if !t.order.isDue(Key{Due: due, Offset: offset}) {
 		x.addExpired(offset, due)
 	}
 }

@@ -1,15 +1,15 @@
 package offset
 
+import "cmp"
+
 // prediction tracks records in due order, so that a commit can describe them briefly. The commit says that all records up to
 // some due time (the horizon) are done, and lists the offsets for which that is wrong.
 type prediction struct {
-	// enabled is false if the tracker commits only exact offsets. The fields open, done, early and history are then unused.
+	*dueOrder // the tracker's
+
+	// enabled is false if the tracker commits only exact offsets. The fields open, early and history then hold no records.
 	enabled bool
-	// lastDue is the due time and offset of the latest record that has fallen due. p.open holds all pending records up to that
-	// one.
-	lastDue Key
-	done    Key // the latest completed record in due order; never after lastDue
-	open    openSet
+	open    openSet // all pending records up to lastDue
 	early   earlySet
 	history dueHistory
 
@@ -27,8 +27,8 @@ type ownCompletions struct {
 	end  int64
 }
 
-func newPrediction() prediction {
-	return prediction{enabled: true, lastDue: noKey, done: noKey, own: ownCompletions{done: noKey}, history: dueHistory{every: samplesEvery}}
+func newPrediction(order *dueOrder) prediction {
+	return prediction{dueOrder: order, enabled: true, own: ownCompletions{done: noKey}, history: dueHistory{every: samplesEvery}}
 }
 
 // disable frees the memory for tracking records in due order. It keeps only the lane ids of failing target partitions.
@@ -39,15 +39,10 @@ func (p *prediction) disable() {
 	p.history = dueHistory{every: samplesEvery}
 }
 
-func (p *prediction) isDue(k Key) bool { return !p.lastDue.less(k) }
-
-// advance notes that all records up to k, in order of due time and offset, have fallen due.
-func (p *prediction) advance(k Key) {
-	if p.lastDue.less(k) {
-		p.lastDue = k
-		if p.early.len() > 0 {
-			p.promote()
-		}
+// catchUp is called after more records have fallen due. Unlike promote, it is inlined.
+func (p *prediction) catchUp() {
+	if p.early.len() > 0 {
+		p.promote()
 	}
 }
 
@@ -60,6 +55,7 @@ func (p *prediction) promote() {
 			return
 		}
 		lane := p.early.take(k)
+		p.raiseDone(k)
 		p.markDone(k, lane)
 		p.open.raiseParts(k, lane)
 	}
@@ -77,7 +73,7 @@ func (p *prediction) complete(k Key, lane uint64) bool {
 	if !p.open.complete(k, lane) {
 		return false
 	}
-	p.done = later(p.done, k)
+	p.raiseDone(k)
 	return true
 }
 
@@ -90,7 +86,6 @@ func (p *prediction) markDone(k Key, lane uint64) {
 		p.addEarly(k, lane)
 		return
 	}
-	p.done = later(p.done, k)
 	p.open.raise(k, lane)
 }
 
@@ -116,10 +111,32 @@ func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	}
 }
 
-// restore creates the lanes that are named in seg, an offset range of the restored commit. It also advances p.lastDue to the
-// latest due time in seg, so that records that were due for the previous owner are also due for this one.
-func (p *prediction) restore(seg *segment) {
-	p.lastDue = later(p.lastDue, seg.greatest())
+// restoredLane returns the lane of a record that is read again: that of its target partition, if the record is due and an
+// earlier owner gave that partition its own lane.
+func (p *prediction) restoredLane(restored *restoredSets, k Key, lane uint64, at Placement) uint64 {
+	if !p.isDue(k) {
+		return lane
+	}
+	if part, isolated := restored.partitionOf(lane, at); isolated {
+		return p.open.addPartition(part)
+	}
+	return lane
+}
+
+// keepLane keeps a lane even while it is empty, so that it remembers the latest record that it completed.
+func (p *prediction) keepLane(lane uint64) {
+	if p.enabled {
+		p.open.pin(lane)
+	}
+}
+
+// restoreCompletedEnd notes how far the completed records of a restored set may reach.
+func (p *prediction) restoreCompletedEnd(s *Set) {
+	p.completedEnd = max(p.completedEnd, cmp.Or(s.completedEnd, s.described()))
+}
+
+// restoreLanes creates the lanes that are named in seg, an offset range of the restored commit.
+func (p *prediction) restoreLanes(seg *segment) {
 	for _, l := range seg.horizons() {
 		p.open.pin(l.id)
 	}
@@ -139,4 +156,10 @@ func (p *prediction) completedAfter(s dueSample) int64 {
 
 func (p *prediction) bytes() int64 {
 	return p.open.bytes() + p.early.bytes() + int64(cap(p.history.ring))*sampleBytes
+}
+
+// Discard removes a cancelled record from its lane. Unlike Complete, it does not advance the due time up to which
+// commits count records as done.
+func (t *Tracker) Discard(offset, due int64, lane uint64) {
+	t.prediction.open.discard(keyAndLane(offset, due, lane))
 }

@@ -41,6 +41,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 		listsOffsets := s.IsExact() && !s.NeedsLoad()
 		if s == primary && listsOffsets {
 			t.restoreExact(s)
+			t.prediction.resumeAfter(s.exact)
 		} else {
 			t.restoreSegments(s.under(t.rules.fingerprint))
 		}
@@ -48,7 +49,9 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	t.restored.begin(t.next)
 	t.unpinIfRestored()
 	for i := range t.restored.unread {
-		t.prediction.restore(&t.restored.unread[i])
+		seg := &t.restored.unread[i]
+		t.order.advance(seg.greatest()) // Records that were due for the previous owner are also due for this one.
+		t.prediction.restoreLanes(seg)
 	}
 }
 
@@ -61,7 +64,7 @@ func (s *Set) usableWith(primary *Set, id TopicID) bool {
 func (t *Tracker) restoreSegments(s *Set) {
 	t.rules.restore(s)
 	t.restoreSkips(s)
-	t.prediction.completedEnd = max(t.prediction.completedEnd, cmp.Or(s.completedEnd, s.described()))
+	t.prediction.restoreCompletedEnd(s)
 	t.copies.doubtBelow = max(t.copies.doubtBelow, s.Reached())
 	t.restored.add(s, t.rules.fingerprint)
 }
@@ -82,9 +85,9 @@ func (t *Tracker) ListedAsDone(offset int64) bool {
 
 // unpinIfRestored frees the lanes without pending records, once all offsets of the restored commit have been read again. Until
 // then such lanes are kept, because each remembers the latest record that it completed.
-func (s *state) unpinIfRestored() {
-	if !s.restoring() {
-		s.prediction.open.unpin()
+func (t *Tracker) unpinIfRestored() {
+	if !t.restoring() {
+		t.prediction.open.unpin()
 	}
 }
 
@@ -246,4 +249,15 @@ func (s *segment) mayBeDone(offset int64, refused bool) bool {
 		return false
 	}
 	return refused || latest.Due != Refused
+}
+
+// doneInExact reports whether a record is done according to the restored commit's exact list of offsets. It is used only when
+// every record is read again, not just the pending ones.
+func (t *Tracker) doneInExact(k Key, lane uint64) bool {
+	t.prediction.keepLane(lane)
+	done, reopened := t.exact.readAgain(k, t.order.isDue(k))
+	if reopened {
+		t.journal = nil // The record is pending again, so drop the journal, which lists it as completed.
+	}
+	return done
 }

@@ -36,7 +36,7 @@ func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) 
 	expired, ok := enc.exact.expiredSpans(enc.low, enc.next, most)
 	lanes := enc.markerLanes(enc.low)
 	pending := subtract(open, batch)
-	return segment{from: enc.low, to: enc.next, horizon: enc.prediction.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
+	return segment{from: enc.low, to: enc.next, horizon: enc.order.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
 }
 
 // rollbackSegments describes the completed records by due time, for older releases that cannot read exact offsets. It fails if

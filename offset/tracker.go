@@ -29,6 +29,7 @@ type Tracker struct {
 // that forward to it. The Tracker calls the parts, and no part refers to the Tracker.
 type state struct {
 	window                  // the watermark, the reading position and the pending offsets
+	order      dueOrder     // the latest record that has fallen due, and the latest completed one
 	prediction prediction   // the due records of each lane, for describing progress by due time
 	exact      *exact       // the state for committing exact offsets; nil if commits describe progress by due time
 	restored   restoredSets // the completed sets that earlier owners of the partition committed
@@ -44,13 +45,14 @@ type state struct {
 func New(o Options) *Tracker {
 	start := max(o.Start, 0)
 	t := &Tracker{state: state{
-		window:     window{start: start, low: start, next: start},
-		prediction: newPrediction(),
-		restored:   restoredSets{latest: noKey},
-		copies:     copies{doubtBelow: start, doubtUntil: math.MaxInt64},
-		skips:      skips{done: noKey},
-		rules:      rules{fingerprint: o.Fingerprint},
+		window:   window{start: start, low: start, next: start},
+		order:    dueOrder{lastDue: noKey, done: noKey},
+		restored: restoredSets{latest: noKey},
+		copies:   copies{doubtBelow: start, doubtUntil: math.MaxInt64},
+		skips:    skips{done: noKey},
+		rules:    rules{fingerprint: o.Fingerprint},
 	}}
+	t.prediction = newPrediction(&t.order)
 	t.encoder = encoder{state: &t.state, id: o.TopicID, nonce: o.Nonce, laneLimit: maxLanes}
 	return t
 }
@@ -81,10 +83,9 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 		t.Advance(offset + 1)
 		return lane, true
 	}
-	p := &t.prediction
 	k, lane := keyAndLane(offset, due, lane)
 	if due == Refused {
-		p.lastDue = later(p.lastDue, k)
+		t.order.advance(k)
 	}
 	in = lane
 	if t.exact.rereads() && t.doneInExact(k, lane) {
@@ -93,23 +94,19 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 		return in, true
 	}
 	if t.restored.active() {
-		if p.isDue(k) {
-			if part, isolated := t.restored.partitionOf(lane, at); isolated {
-				in = p.open.addPartition(part)
-			}
-		}
+		in = t.prediction.restoredLane(&t.restored, k, lane, at)
 		if t.doneInSegments(k, lane, at, fromRules) {
 			t.markDone(k, lane)
-			p.raisePlaced(k, lane, at)
+			t.prediction.raisePlaced(k, lane, at)
 			t.recordEnd(offset)
 			t.Advance(offset + 1)
 			return in, true
 		}
 	}
 	t.add(offset)
-	if p.isDue(k) {
+	if t.order.isDue(k) {
 		t.exact.markOpen(offset)
-		p.markOpen(k, in)
+		t.prediction.markOpen(k, in)
 	}
 	t.Advance(offset + 1)
 	return in, false
@@ -141,7 +138,9 @@ func (t *Tracker) Due(offset, due int64, lane uint64) {
 		return
 	}
 	k, lane := keyAndLane(offset, due, lane)
-	t.prediction.advance(k)
+	if t.order.advance(k) {
+		t.prediction.catchUp()
+	}
 	t.exact.markOpen(offset)
 	t.prediction.markOpen(k, lane)
 }
@@ -151,7 +150,7 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 	p := &t.prediction
 	k, lane := keyAndLane(offset, due, lane)
 	switch {
-	case !p.isDue(k):
+	case !t.order.isDue(k):
 		if !t.pending.remove(offset) {
 			return
 		}
@@ -175,7 +174,9 @@ func (t *Tracker) Complete(offset, due int64, lane uint64) {
 
 // markDone records that an earlier owner completed a record that is being read.
 func (t *Tracker) markDone(k Key, lane uint64) {
-	if !t.prediction.isDue(k) && !t.exact.isExpired(k) {
+	if t.order.isDue(k) {
+		t.order.raiseDone(k)
+	} else if !t.exact.isExpired(k) {
 		t.exact.markUnpredicted(k.Offset)
 	}
 	t.prediction.markDone(k, lane)

@@ -42,3 +42,5 @@ func (s *earlySet) offsets(dst []int64, low int64) []int64 {
 	}
 	return dst
 }
+
+func (s *earlySet) bytes() int64 { return s.keys.bytes() + int64(len(s.lanes))*entryBytes }

@@ -61,7 +61,7 @@ func (p *prediction) assume(k Key, lane uint64) bool {
 		l.lead().ended = true
 	}
 	p.open.raiseLane(l, k)
-	p.done = later(p.done, k)
+	p.raiseDone(k)
 	p.assuming = true
 	p.noteCompletion(k)
 	return true

@@ -24,25 +24,11 @@ func (t *Tracker) Exceptions() int {
 	return n + t.prediction.early.len()
 }
 
-// Snapshot returns all records completed since the tracker's start, without the size limit of commit metadata. Unlike a set from
-// Decode, it also covers offsets below the watermark, because the partition may be read again from there.
-func (t *Tracker) Snapshot() *Set { return t.encoder.snapshot() }
-
-// Memory returns the completed set to keep in memory when a partition is revoked before its progress is committed.
-//
-// The set also covers offsets below the tracker's watermark, because the group's committed offset may be lower. It describes
-// those records by due time, not by offset, because new records may reuse the offsets after a truncation. Records that were
-// completed before their due time may be missing from the set.
-func (t *Tracker) Memory() *Set { return t.encoder.memory() }
-
 // Smallest returns the completed set in the form that needs the least commit metadata. Unlike Snapshot, use it only if the
 // partition will be read again from the watermark, not from a lower offset.
-func (t *Tracker) Smallest() *Set { return t.encoder.smallest() }
+func (t *Tracker) Smallest() *Set { return t.encoder.shrink(t.Snapshot()) }
 
 func (enc *encoder) snapshot() *Set {
-	if enc.exact != nil {
-		return enc.exactSnapshot()
-	}
 	s := enc.set(enc.prediction.done)
 	s.completedEnd = enc.prediction.completedEnd
 	start := enc.start
@@ -56,9 +42,6 @@ func (enc *encoder) snapshot() *Set {
 }
 
 func (enc *encoder) memory() *Set {
-	if enc.exact != nil {
-		return enc.exactMemory()
-	}
 	s := enc.set(enc.prediction.done)
 	if enc.start < enc.low {
 		s.segments = append(s.segments, segment{from: enc.start, to: enc.low, horizon: enc.prediction.done, lanes: enc.rules.markRereads(nil, enc.start)})
@@ -66,33 +49,17 @@ func (enc *encoder) memory() *Set {
 	return s
 }
 
-func (enc *encoder) smallest() *Set {
+// shrink replaces the segments of the snapshot s by those of besideRestored, if they encode shorter.
+func (enc *encoder) shrink(s *Set) *Set {
 	size := func(s Set) int {
 		if metadata, fits := enc.encodeUncut(&s, maxMetadata); fits {
 			return len(metadata)
 		}
 		return math.MaxInt
 	}
-	s := enc.snapshot()
 	if other := enc.besideRestored(); other != nil && size(*other) < size(*enc.set(enc.prediction.done)) {
 		s.segments = other.segments
 	}
-	return s
-}
-
-// header returns a new Set that has everything except the description of which offsets are completed.
-func (enc *encoder) header() *Set {
-	s := &Set{TopicID: enc.id, Offset: enc.low, Fingerprint: enc.rules.written(enc.low, enc.restoring()), Nonce: enc.nonce, Hold: enc.hold()}
-	s.Floor = enc.cancels.floor
-	s.receipts = enc.cancels.receipts
-	if enc.readings.Known() {
-		s.readings = enc.readings.Readings
-		s.listing = enc.listing()
-	}
-	s.skips = clip(enc.skips.restored, enc.low, maxOffset)
-	s.skipsDone = later(enc.prediction.done, enc.skips.done)
-	s.copies = enc.copies.verdictsAt(enc.low)
-	s.judgedAll = enc.copies.judgedAll(&enc.window)
 	return s
 }
 
@@ -152,16 +119,6 @@ func (enc *encoder) current(horizon Key) segment {
 	seg.done = enc.sorter.spans(offsets)
 	enc.sorter.release(offsets)
 	return seg
-}
-
-// markerLanes returns up to two dummy lane entries that serve as flags in a commit. One, HeldLane, keeps held records pending
-// until an operator decides about them. The other says that some record with an offset >= from has headers that release 0.1.0
-// would parse differently.
-func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
-	if h := enc.hold(); h != nil && !h.Decided {
-		lanes = []laneHorizon{{id: HeldLane, done: noKey}}
-	}
-	return enc.rules.markRereads(lanes, from)
 }
 
 // lagging returns the lanes that are far behind horizon, the commit's general due-time cutoff. Each of these lanes gets an

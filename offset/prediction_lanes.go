@@ -173,3 +173,15 @@ func (s *openSet) unpin() {
 	}
 	s.dropIdle()
 }
+
+// bytes returns the set's memory use, including the empty lanes that it keeps for reuse.
+func (s *openSet) bytes() int64 {
+	var sum int64
+	for _, l := range s.lanes {
+		sum += laneBytes + entryBytes + l.keys.bytes()
+	}
+	for _, l := range s.pool {
+		sum += laneBytes + l.keys.bytes()
+	}
+	return sum + int64(len(s.parts))*(entryBytes+partBytes)
+}
