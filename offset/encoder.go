@@ -12,17 +12,15 @@ type Encoded struct {
 	Crowded bool
 }
 
-// encoder builds Sets from a tracker's state. This file has the parts that both forms of the completed set share.
+// encoder builds Sets from a tracker's state. This file has the parts that both forms of the completed set share; the Journal
+// and the predictionEncoder add the completed records.
 type encoder struct {
 	*state
 
-	id        TopicID
-	nonce     uint64
-	format    Format
-	listAll   bool // EncodeWhole also lists every run of completed offsets
-	laneLimit int  // how many lanes may have their own due-time cutoff in a commit
-	crowded   bool // the last encoding needed a separate due-time cutoff for more than laneLimit lanes
-	sorter    sorter
+	id     TopicID
+	nonce  uint64
+	format Format
+	sorter sorter
 }
 
 // SetFormat sets the format of the next commits. The default is DS1.
@@ -34,7 +32,7 @@ func (t *Tracker) Snapshot() *Set {
 	if t.exact != nil {
 		return t.encoder.exactSnapshot()
 	}
-	return t.encoder.snapshot()
+	return t.predictionEncoder.snapshot()
 }
 
 // Memory returns the completed set to keep in memory when a partition is revoked before its progress is committed.
@@ -46,7 +44,7 @@ func (t *Tracker) Memory() *Set {
 	if t.exact != nil {
 		return t.encoder.exactMemory()
 	}
-	return t.encoder.memory()
+	return t.predictionEncoder.memory()
 }
 
 // header returns a new Set that has everything except the description of which offsets are completed.

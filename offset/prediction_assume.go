@@ -11,7 +11,7 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	before := t.prediction.savepoint()
 	assume()
 	shows := t.prediction.hideLeading()
-	e, whole := t.encoder.encodeWhole(limit)
+	e, whole := t.predictionEncoder.encodeWhole(limit)
 	t.prediction.rollBack(before, shows)
 	t.holds.assumedRefusals = nil
 	t.readings.assumed = nil

@@ -20,15 +20,15 @@ type laneGain struct {
 // Exceptions counts the records that Encode would now have to list by offset, because they were not completed in due order. The
 // call's cost grows with the number of lanes.
 func (t *Tracker) Exceptions() int {
-	_, n := t.encoder.lagging(t.prediction.done)
+	_, n := t.predictionEncoder.lagging(t.prediction.done)
 	return n + t.prediction.early.len()
 }
 
 // Smallest returns the completed set in the form that needs the least commit metadata. Unlike Snapshot, use it only if the
 // partition will be read again from the watermark, not from a lower offset.
-func (t *Tracker) Smallest() *Set { return t.encoder.shrink(t.Snapshot()) }
+func (t *Tracker) Smallest() *Set { return t.predictionEncoder.shrink(t.Snapshot()) }
 
-func (enc *encoder) snapshot() *Set {
+func (enc *predictionEncoder) snapshot() *Set {
 	s := enc.set(enc.prediction.done)
 	s.completedEnd = enc.prediction.completedEnd
 	start := enc.start
@@ -41,7 +41,7 @@ func (enc *encoder) snapshot() *Set {
 	return s
 }
 
-func (enc *encoder) memory() *Set {
+func (enc *predictionEncoder) memory() *Set {
 	s := enc.set(enc.prediction.done)
 	if enc.start < enc.low {
 		s.segments = append(s.segments, segment{from: enc.start, to: enc.low, horizon: enc.prediction.done, lanes: enc.rules.markRereads(nil, enc.start)})
@@ -50,7 +50,7 @@ func (enc *encoder) memory() *Set {
 }
 
 // shrink replaces the segments of the snapshot s by those of besideRestored, if they encode shorter.
-func (enc *encoder) shrink(s *Set) *Set {
+func (enc *predictionEncoder) shrink(s *Set) *Set {
 	size := func(s Set) int {
 		if metadata, fits := enc.encodeUncut(&s, maxMetadata); fits {
 			return len(metadata)
@@ -64,7 +64,7 @@ func (enc *encoder) shrink(s *Set) *Set {
 }
 
 // set returns a Set of the completed records above the watermark. It leaves out those that come after horizon in due order.
-func (enc *encoder) set(horizon Key) *Set {
+func (enc *predictionEncoder) set(horizon Key) *Set {
 	s := enc.header()
 	cur := enc.current(horizon)
 	if cur.worthStoring() {
@@ -76,7 +76,7 @@ func (enc *encoder) set(horizon Key) *Set {
 
 // current returns a segment (an offset range of a commit) that says which of the records read so far are done. Completed records
 // that come after horizon in due order are left out.
-func (enc *encoder) current(horizon Key) segment {
+func (enc *predictionEncoder) current(horizon Key) segment {
 	seg := segment{from: enc.low, to: enc.next, horizon: earlier(enc.prediction.done, horizon)}
 	if enc.completed() == 0 && !enc.prediction.assuming {
 		seg.to = seg.from
@@ -124,7 +124,7 @@ func (enc *encoder) current(horizon Key) segment {
 // lagging returns the lanes that are far behind horizon, the commit's general due-time cutoff. Each of these lanes gets an
 // earlier cutoff of its own. The second result counts the records that are pending although they lie before their lane's cutoff.
 // The commit must list those by offset.
-func (enc *encoder) lagging(horizon Key) ([]laneGain, int) {
+func (enc *predictionEncoder) lagging(horizon Key) ([]laneGain, int) {
 	var gains []laneGain
 	exceptions := 0
 	for _, l := range enc.prediction.open.lanes {
@@ -160,7 +160,7 @@ func (l *lane) mayHaveHorizon(f Format) bool {
 
 // largestGains chooses which lagging lanes get their own due-time cutoff in a commit. It takes as many as the metadata format
 // allows, and prefers those that save listing the most offsets.
-func (enc *encoder) largestGains(gains []laneGain) []laneGain {
+func (enc *predictionEncoder) largestGains(gains []laneGain) []laneGain {
 	slices.SortFunc(gains, func(a, b laneGain) int {
 		return cmp.Or(cmp.Compare(b.gain, a.gain), cmp.Compare(a.lane.id, b.lane.id))
 	})
@@ -182,7 +182,7 @@ func (enc *encoder) largestGains(gains []laneGain) []laneGain {
 // This form repeats the restored commit unchanged, and describes separately what this tracker has completed. The usual form
 // (enc.set) merges the two. It then has each lagging lane twice, and lists every pending record that is due between the
 // restored cutoff and the new one.
-func (enc *encoder) besideRestored() *Set {
+func (enc *predictionEncoder) besideRestored() *Set {
 	original := enc.restored.reusable(enc.low)
 	if len(original) == 0 {
 		return nil

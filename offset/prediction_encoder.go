@@ -5,12 +5,23 @@ import (
 	"sort"
 )
 
+// predictionEncoder turns the prediction into commit metadata. This file chooses an encoding within the size limit of commit
+// metadata, and prediction_describe.go builds the completed sets to choose from.
+type predictionEncoder struct {
+	*encoder
+
+	prediction *prediction
+	listAll    bool // EncodeWhole also lists every run of completed offsets
+	laneLimit  int  // how many lanes may have their own due-time cutoff in a commit
+	crowded    bool // the last encoding needed a separate due-time cutoff for more than laneLimit lanes
+}
+
 // Encode describes the completed records above the watermark in at most limit characters, the broker's limit for commit
 // metadata. If they do not fit, it leaves out either the highest offsets or the latest due times, whichever loses fewer records.
 // Metadata is empty if not even the header fits.
-func (t *Tracker) Encode(limit int) Encoded { return t.encoder.encode(limit) }
+func (t *Tracker) Encode(limit int) Encoded { return t.predictionEncoder.encode(limit) }
 
-func (enc *encoder) encode(limit int) Encoded {
+func (enc *predictionEncoder) encode(limit int) Encoded {
 	enc.laneLimit = enc.format.lanes(limit)
 	s := enc.format.restrict(enc.set(enc.prediction.done))
 	if metadata, fits := enc.encodeWithNewSkips(*s, limit); fits {
@@ -29,7 +40,7 @@ func (enc *encoder) encode(limit int) Encoded {
 // encodeWithNewSkips encodes a commit that also lists new ranges of completed offsets for the next owner to skip. It reports
 // whether the commit fits in half of limit. Skipping only saves time, so the other half is kept for listing records that complete
 // out of due order, which prevents duplicates.
-func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
+func (enc *predictionEncoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits bool) {
 	restored := s.skips
 	s.skips = enc.chooseSkips(restored, limit)
 	if slices.Equal(s.skips, restored) {
@@ -39,7 +50,7 @@ func (enc *encoder) encodeWithNewSkips(s Set, limit int) (metadata string, fits 
 	return metadata, cut >= s.described() && len(metadata) < limit/2
 }
 
-func (enc *encoder) doneFrom(cut int64) int64 {
+func (enc *predictionEncoder) doneFrom(cut int64) int64 {
 	n := length(clip(enc.skips.ahead, max(cut, enc.next), maxOffset))
 	if from := max(cut, enc.low); from < enc.next {
 		n = enc.next - from - enc.pending.countFrom(from)
@@ -56,7 +67,7 @@ func (enc *encoder) doneFrom(cut int64) int64 {
 // encodeEarlier makes an oversized commit fit by leaving out the completed records with the latest due times. That omits few
 // records when one partition of a target hangs. The argument other is the alternative commit, which leaves out the highest
 // offsets. The result is whichever of the two omits fewer records, or other if they are equal.
-func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
+func (enc *predictionEncoder) encodeEarlier(limit int, other Encoded) Encoded {
 	n := enc.prediction.history.len()
 	if n == 0 {
 		return other
@@ -81,7 +92,7 @@ func (enc *encoder) encodeEarlier(limit int, other Encoded) Encoded {
 }
 
 // encodeWhole returns a commit that includes every completed record, and reports whether it fits.
-func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
+func (enc *predictionEncoder) encodeWhole(limit int) (Encoded, bool) {
 	enc.laneLimit = enc.format.lanes(limit)
 	s := enc.set(enc.prediction.done)
 	if !enc.format.canExpress(s.segments) {
@@ -109,7 +120,7 @@ func (enc *encoder) encodeWhole(limit int) (Encoded, bool) {
 	return e, true
 }
 
-func (enc *encoder) encodeBesideRestored(limit int) (metadata string, fits bool) {
+func (enc *predictionEncoder) encodeBesideRestored(limit int) (metadata string, fits bool) {
 	s := enc.besideRestored()
 	if s == nil || !enc.format.canExpress(s.segments) {
 		return "", false
@@ -117,7 +128,7 @@ func (enc *encoder) encodeBesideRestored(limit int) (metadata string, fits bool)
 	return enc.encodeUncut(enc.format.restrict(s), limit)
 }
 
-func (enc *encoder) encodeUncut(s *Set, limit int) (metadata string, fits bool) {
+func (enc *predictionEncoder) encodeUncut(s *Set, limit int) (metadata string, fits bool) {
 	// Offsets above the highest completion are all pending, so the commit need not describe them.
 	s.segments = segmentsBelow(s.segments, enc.prediction.completedEnd)
 	metadata, cut := s.encode(limit)

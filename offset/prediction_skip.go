@@ -12,14 +12,14 @@ func (t *Tracker) AllowSkips(allowed bool) { t.skips.allowed = allowed }
 // maySkip reports whether a commit may list new offset ranges for the next owner to skip. That needs AllowSkips, and is ruled out:
 //   - during a Hold on records of every due time, because the log will be read again from below the watermark;
 //   - in a tracker that only merges sets (see ForMerging), because it does not know all cancelled records.
-func (enc *encoder) maySkip() bool {
+func (enc *predictionEncoder) maySkip() bool {
 	h := enc.hold()
 	holdsEverything := h != nil && h.Due == Everything
 	return enc.skips.allowed && !enc.restored.merging && !holdsEverything
 }
 
 // chooseSkips returns the offset ranges that a commit tells the next owner to skip. limit is the commit metadata's size limit.
-func (enc *encoder) chooseSkips(restored []span, limit int) []span {
+func (enc *predictionEncoder) chooseSkips(restored []span, limit int) []span {
 	if !enc.maySkip() || enc.completed() < minSkip {
 		return restored
 	}

@@ -23,22 +23,25 @@ type Tracker struct {
 
 	encoder encoder
 	journal *Journal // writes completed offsets to the progress topic; nil until Tracker.Journal is called
+
+	// The prediction is no part of state, so that the encoder and the Journal cannot reach it.
+	prediction        prediction // the due records of each lane, for describing progress by due time
+	predictionEncoder predictionEncoder
 }
 
 // state holds the parts of a Tracker. Each part is declared in its own file, beside the Tracker methods
 // that forward to it. The Tracker calls the parts, and no part refers to the Tracker.
 type state struct {
-	window                  // the watermark, the reading position and the pending offsets
-	order      dueOrder     // the latest record that has fallen due, and the latest completed one
-	prediction prediction   // the due records of each lane, for describing progress by due time
-	exact      *exact       // the state for committing exact offsets; nil if commits describe progress by due time
-	restored   restoredSets // the completed sets that earlier owners of the partition committed
-	holds      holds        // records that wait for an operator
-	cancels    cancels      // the results of cancel requests, and how far a new owner must read to see them all
-	copies     copies       // which copies of pending records were accepted or rejected
-	skips      skips        // offset ranges that need not be read after a restart
-	rules      rules        // the settings' hash, and which records have headers that release 0.1.0 parses differently
-	readings   readings     // how delay-name and null headers are interpreted, by offset
+	window                // the watermark, the reading position and the pending offsets
+	order    dueOrder     // the latest record that has fallen due, and the latest completed one
+	exact    *exact       // the state for committing exact offsets; nil if commits describe progress by due time
+	restored restoredSets // the completed sets that earlier owners of the partition committed
+	holds    holds        // records that wait for an operator
+	cancels  cancels      // the results of cancel requests, and how far a new owner must read to see them all
+	copies   copies       // which copies of pending records were accepted or rejected
+	skips    skips        // offset ranges that need not be read after a restart
+	rules    rules        // the settings' hash, and which records have headers that release 0.1.0 parses differently
+	readings readings     // how delay-name and null headers are interpreted, by offset
 }
 
 // New returns a Tracker that has read nothing.
@@ -52,8 +55,9 @@ func New(o Options) *Tracker {
 		skips:    skips{done: noKey},
 		rules:    rules{fingerprint: o.Fingerprint},
 	}}
+	t.encoder = encoder{state: &t.state, id: o.TopicID, nonce: o.Nonce}
 	t.prediction = newPrediction(&t.order)
-	t.encoder = encoder{state: &t.state, id: o.TopicID, nonce: o.Nonce, laneLimit: maxLanes}
+	t.predictionEncoder = predictionEncoder{encoder: &t.encoder, prediction: &t.prediction, laneLimit: maxLanes}
 	return t
 }
 

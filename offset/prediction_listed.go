@@ -14,11 +14,11 @@ const listLane = skipLane + 1
 
 // ListAll sets whether EncodeWhole also lists every range of completed offsets, if they fit. The list prevents duplicates if the
 // partition's next owner has other settings for due times.
-func (t *Tracker) ListAll(wanted bool) { t.encoder.listAll = wanted }
+func (t *Tracker) ListAll(wanted bool) { t.predictionEncoder.listAll = wanted }
 
 // encodeListed returns a commit that lists every range of completed offsets. The commit must fit in half of limit, because the
 // next owner may have to repeat the list in its own commits and needs room for more.
-func (enc *encoder) encodeListed(s Set, limit int) (metadata string, fits bool) {
+func (enc *predictionEncoder) encodeListed(s Set, limit int) (metadata string, fits bool) {
 	// Do not list the completed offsets while a copy of a pending record lies above the watermark. The list would have the
 	// original as completed, so the record would be lost if a truncation removed the copy.
 	if !enc.listAll || !enc.maySkip() || enc.prediction.assuming || enc.restoring() || enc.copies.judged > enc.low || len(s.segments) != 1 {
