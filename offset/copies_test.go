@@ -136,7 +136,7 @@ func TestCommitFormatV1ListsRejectedRecordCopiesAsDone(t *testing.T) {
 	require.NoError(t, err)
 	for at, v := range j.verdicts {
 		if at >= e.Offset && (v == CopyRejected || j.IsPending(at)) {
-			require.Equal(t, v == CopyRejected, says(s, at, verdict{due: math.MaxInt32, lane: 5}, fact{}, 0), "offset %d", at)
+			require.Equal(t, v == CopyRejected, says(s, at, timing{due: math.MaxInt32, lane: 5}, fact{}, 0), "offset %d", at)
 		}
 	}
 }

@@ -219,8 +219,8 @@ func FuzzRoundTrip(f *testing.F) {
 		for _, o := range boundaries(s, cut) {
 			for _, k := range []Key{{math.MinInt64, o}, {0, o}, {math.MaxInt64, o}} {
 				for _, lane := range []uint64{0, 1, math.MaxUint64} {
-					want := o < cut && says(s, o, verdict{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
-					got := says(short, o, verdict{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
+					want := o < cut && says(s, o, timing{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
+					got := says(short, o, timing{k.Due, lane, true}, fact{key: 7}, s.Fingerprint)
 					require.Equal(t, want, got, "offset %d, cut %d", o, cut)
 				}
 			}

@@ -194,7 +194,7 @@ func (w *heldWorld) read(n int) {
 			continue
 		}
 		require.False(w.t, again, "offset %d is sent again", o)
-		w.index = append(w.index, flight{offset: o, verdict: verdict{rec.due, lane, false}})
+		w.index = append(w.index, flight{offset: o, timing: timing{rec.due, lane, false}})
 	}
 	slices.SortFunc(w.index, func(a, b flight) int { return a.key().Compare(b.key()) })
 }

@@ -250,7 +250,7 @@ func (w *world) judge(s *Set, c commit, dropped int64) error {
 }
 
 // says reports whether a set counts a record as done for an owner with these rules.
-func says(s *Set, offset int64, v verdict, f fact, rules uint64) bool {
+func says(s *Set, offset int64, v timing, f fact, rules uint64) bool {
 	if s == nil {
 		return false
 	}

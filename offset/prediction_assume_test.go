@@ -107,7 +107,7 @@ func FuzzEncodeWhole(f *testing.F) {
 		tr.SetFormat(DS2AllLanes)
 		var all []flight
 		for i, b := range data {
-			f := flight{offset: int64(i), verdict: verdict{due: int64(b >> 2), lane: laneNames[b&3]}}
+			f := flight{offset: int64(i), timing: timing{due: int64(b >> 2), lane: laneNames[b&3]}}
 			tr.Read(f.offset, f.due, f.lane, false)
 			all = append(all, f)
 		}
@@ -131,7 +131,7 @@ func FuzzEncodeWhole(f *testing.F) {
 			s, err := Decode(e.Metadata, TopicID{}, e.Offset)
 			require.NoError(t, err)
 			for _, f := range all {
-				done := f.offset < e.Offset || says(s, f.offset, f.verdict, fact{}, 0)
+				done := f.offset < e.Offset || says(s, f.offset, f.timing, fact{}, 0)
 				require.Equal(t, inBatch(f) || !tr.IsPending(f.offset), done, "offset %d", f.offset)
 			}
 			for _, f := range batch {
@@ -148,7 +148,7 @@ func TestCommitDuringRebuildKeepsAllCompletedRecords(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	all := make([]flight, n)
 	for i := range all {
-		all[i] = flight{offset: int64(i), verdict: verdict{due: r.Int64N(10_000), lane: laneNames[r.IntN(2)]}}
+		all[i] = flight{offset: int64(i), timing: timing{due: r.Int64N(10_000), lane: laneNames[r.IntN(2)]}}
 	}
 	var tr *Tracker
 	restart := func(s *Set) {
@@ -171,7 +171,7 @@ func TestCommitDuringRebuildKeepsAllCompletedRecords(t *testing.T) {
 		s, err := Decode(e.Metadata, TopicID{}, e.Offset)
 		require.NoError(t, err)
 		for _, f := range all[e.Offset:to] {
-			require.Equal(t, !tr.IsPending(f.offset), says(s, f.offset, f.verdict, fact{}, 0), "offset %d", f.offset)
+			require.Equal(t, !tr.IsPending(f.offset), says(s, f.offset, f.timing, fact{}, 0), "offset %d", f.offset)
 		}
 		return s
 	}

@@ -11,7 +11,7 @@ import (
 // flow simulates a busy partition: records arrive, are sent when due, and are acknowledged some time later.
 type flow struct {
 	t       *Tracker
-	log     []verdict          // by offset from the start
+	log     []timing           // by offset from the start
 	due     map[int64][]flight // by millisecond, in offset order
 	acks    map[int64][]flight // by millisecond
 	parked  map[uint64]bool
@@ -28,8 +28,8 @@ func newFlow(latency func() int64) *flow {
 
 func (f *flow) read(due int64, lane uint64) {
 	o := f.t.Next()
-	r := flight{offset: o, verdict: verdict{due: due, lane: lane}}
-	f.log = append(f.log, r.verdict)
+	r := flight{offset: o, timing: timing{due: due, lane: lane}}
+	f.log = append(f.log, r.timing)
 	f.t.Read(o, due, lane, false)
 	f.due[due] = append(f.due[due], r)
 }

@@ -15,8 +15,8 @@ type fact struct {
 	listed  uint64 // the record is refused if the rules' version modulo 4 equals this value
 }
 
-// verdict is a record's due time and lane under one version of the rules.
-type verdict struct {
+// timing is a record's due time and lane under one version of the rules.
+type timing struct {
 	due       int64
 	lane      uint64
 	fromRules bool
@@ -29,17 +29,17 @@ var laneNames = func() (lanes [8]uint64) {
 	return lanes
 }()
 
-func (f fact) under(rules uint64) verdict {
+func (f fact) under(rules uint64) timing {
 	if f.listed == rules%4 {
-		return verdict{due: Refused, lane: laneNames[7], fromRules: true}
+		return timing{due: Refused, lane: laneNames[7], fromRules: true}
 	}
 	if f.byRules {
-		return verdict{
+		return timing{
 			due:  f.due + int64(rules*7919%5000) - 2500,
 			lane: laneNames[(f.target+int(rules))%7], fromRules: true,
 		}
 	}
-	return verdict{due: f.due, lane: laneNames[f.target]}
+	return timing{due: f.due, lane: laneNames[f.target]}
 }
 
 // hash returns the record's key hash under a partitioner.
@@ -57,7 +57,7 @@ func (f fact) placement(now uint32) Placement {
 // flight is a pending record in the simulated partition.
 type flight struct {
 	offset int64
-	verdict
+	timing
 	in uint64 // the lane that the tracker has it in
 }
 
