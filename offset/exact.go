@@ -167,11 +167,11 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 
 func (x *exact) restoring() bool { return x != nil && x.rebuild != rebuilt }
 
-// skips reports whether the partition is being read again after a restart, with the completed records skipped.
-func (x *exact) skips() bool { return x != nil && x.rebuild == readingPending }
+// readsPending reports whether the partition is being read again after a restart, with the completed records skipped.
+func (x *exact) readsPending() bool { return x != nil && x.rebuild == readingPending }
 
-// rereads reports whether the partition is being read again after a restart, including the completed records.
-func (x *exact) rereads() bool { return x != nil && x.rebuild == readingAll }
+// readsAll reports whether the partition is being read again after a restart, including the completed records.
+func (x *exact) readsAll() bool { return x != nil && x.rebuild == readingAll }
 
 // listsAsDone reports whether the restored commit lists an offset as completed.
 func (x *exact) listsAsDone(offset int64) bool { return offset < x.end && !x.restored.has(offset) }

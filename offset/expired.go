@@ -26,7 +26,7 @@ func (t *Tracker) MarkExpired(offset, due int64) {
 // records that are not due yet normally become pending again. This record stays completed, because it was dead-lettered early.
 func (t *Tracker) ExpectExpired(offset, due int64) {
 	x := t.exact
-	reopening := x.rereads() && x.reopened
+	reopening := x.readsAll() && x.reopened
 	if reopening && x.listsAsDone(offset) {
 		x.addExpired(offset, due)
 	}

@@ -139,7 +139,7 @@ func (t *Tracker) HoldRead() bool { return t.holds.allRead(t.next, t.copies.judg
 // passing the record to Read or Keep.
 func (t *Tracker) WasReleased(offset, due int64, fromRules bool) bool {
 	k := Key{Due: due, Offset: offset}
-	return t.exact.rereads() && t.doneInExact(k, HeldLane) || t.doneInSegments(k, HeldLane, Placement{MayTake: func(uint32, Part) bool { return true }}, fromRules)
+	return t.exact.readsAll() && t.doneInExact(k, HeldLane) || t.doneInSegments(k, HeldLane, Placement{MayTake: func(uint32, Part) bool { return true }}, fromRules)
 }
 
 // MarkHeldCopy notes that the record at offset is a copy of a held record. The Hold then lasts until the watermark has passed

@@ -76,7 +76,7 @@ func (s *state) restoring() bool { return s.restored.active() || s.exact.restori
 
 // ListedAsDone reports whether a restored commit lists an unread offset as complete, whatever its record's due time.
 func (t *Tracker) ListedAsDone(offset int64) bool {
-	if x := t.exact; x.skips() && offset < x.end {
+	if x := t.exact; x.readsPending() && offset < x.end {
 		return !x.restored.has(offset)
 	}
 	listed := func(seg segment) bool { return contains(seg.done, offset) }

@@ -38,7 +38,7 @@ func (t *Tracker) MarkEffect(offset int64) { t.skips.effectsEnd = max(t.skips.ef
 // SkipTo returns the first offset, from the given one on, that must be read. It passes over ranges that the restored commit
 // lists as completed. Call it with ascending offsets.
 func (t *Tracker) SkipTo(offset int64) int64 {
-	if x := t.exact; x.skips() && offset < x.end {
+	if x := t.exact; x.readsPending() && offset < x.end {
 		return min(x.restored.nextFrom(offset), x.end)
 	}
 	return t.skips.skipTo(offset)
@@ -46,7 +46,7 @@ func (t *Tracker) SkipTo(offset int64) int64 {
 
 // Skippable counts the offsets from the reading position on that need not be read.
 func (t *Tracker) Skippable() int64 {
-	if x := t.exact; x.skips() {
+	if x := t.exact; x.readsPending() {
 		return x.end - t.next - x.restored.countFrom(t.next) + x.restored.countFrom(x.end)
 	}
 	return length(clip(t.skips.ahead, t.next, maxOffset))

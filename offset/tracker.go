@@ -92,7 +92,7 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 		t.order.advance(k)
 	}
 	in = lane
-	if t.exact.rereads() && t.doneInExact(k, lane) {
+	if t.exact.readsAll() && t.doneInExact(k, lane) {
 		t.markDone(k, lane)
 		t.Advance(offset + 1)
 		return in, true
@@ -126,7 +126,7 @@ func (t *Tracker) Advance(next int64) {
 		t.unpinIfRestored()
 	}
 	if t.exact.restoring() && next >= t.exact.end {
-		if t.exact.rereads() { // Drop the journal: the progress topic may list records as completed that turned out to be pending.
+		if t.exact.readsAll() { // Drop the journal: the progress topic may list records as completed that turned out to be pending.
 			t.journal = nil
 		}
 		t.exact.endRestore()
