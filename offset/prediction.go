@@ -111,18 +111,6 @@ func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	}
 }
 
-// restoredLane returns the lane of a record that is read again: that of its target partition, if the record is due and an
-// earlier owner gave that partition its own lane.
-func (p *prediction) restoredLane(restored *restoredSets, k Key, lane uint64, at Placement) uint64 {
-	if !p.isDue(k) {
-		return lane
-	}
-	if part, isolated := restored.partitionOf(lane, at); isolated {
-		return p.open.addPartition(part)
-	}
-	return lane
-}
-
 // keepLane keeps a lane even while it is empty, so that it remembers the latest record that it completed.
 func (p *prediction) keepLane(lane uint64) {
 	if p.enabled {

@@ -99,7 +99,7 @@ func (t *Tracker) Unsure() bool { return t.restored.unsure }
 func (t *Tracker) doneInSegments(k Key, lane uint64, at Placement, fromRules bool) bool {
 	refused := k.Due == Refused || t.holds.isLastRefusal(k.Offset)
 	rec := parsedRecord{key: k, lane: lane, fromRules: fromRules, refused: refused}
-	done, unsure := t.restored.isDone(rec, at, t.rules.formerOf(k.Offset))
+	done, unsure := t.restored.isDone(&rec, at, t.rules.formerOf(k.Offset))
 	if unsure {
 		t.copies.markUnsure(k.Offset)
 	}
@@ -150,9 +150,9 @@ type parsedRecord struct {
 }
 
 // as returns the record as release 0.1.0 reads it.
-func (r parsedRecord) as(f *Former) parsedRecord {
+func (r *parsedRecord) as(f *Former) *parsedRecord {
 	heldRefusal := r.refused && r.key.Due != Refused
-	return parsedRecord{
+	return &parsedRecord{
 		key:       Key{Due: f.Due, Offset: r.key.Offset},
 		lane:      f.Lane,
 		fromRules: f.FromRules,
@@ -163,14 +163,14 @@ func (r parsedRecord) as(f *Former) parsedRecord {
 // isDone reports whether any restored set counts a record as done. If none does, unsure reports whether the record may still
 // have been completed, under settings that have since changed. former is the due time and lane that release 0.1.0 gives the
 // record, or nil if they are the same as now.
-func (r *restoredSets) isDone(current parsedRecord, at Placement, former *Former) (done, unsure bool) {
-	k := current.key
+func (r *restoredSets) isDone(current *parsedRecord, at Placement, former *Former) (done, unsure bool) {
+	offset := current.key.Offset
 	for i := range r.unread {
 		seg := &r.unread[i]
-		if seg.from > k.Offset {
+		if seg.from > offset {
 			break
 		}
-		seg.trim(k.Offset)
+		seg.trim(offset)
 		rec := current
 		if former != nil && !seg.marked() {
 			rec = current.as(former)
@@ -179,7 +179,7 @@ func (r *restoredSets) isDone(current parsedRecord, at Placement, former *Former
 		if seg.isDone(rec.key, rec.lane, at, changed) {
 			return true, false
 		}
-		if changed && seg.mayBeDone(k.Offset, rec.refused) {
+		if changed && seg.mayBeDone(offset, rec.refused) {
 			unsure = true
 		}
 	}

@@ -98,7 +98,11 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 		return in, true
 	}
 	if t.restored.active() {
-		in = t.prediction.restoredLane(&t.restored, k, lane, at)
+		if t.order.isDue(k) {
+			if part, isolated := t.restored.partitionOf(lane, at); isolated {
+				in = t.prediction.open.addPartition(part)
+			}
+		}
 		if t.doneInSegments(k, lane, at, fromRules) {
 			t.markDone(k, lane)
 			t.prediction.raisePlaced(k, lane, at)
