@@ -137,14 +137,17 @@ func (t *Tracker) HasCopies() bool { return t.copies.needed(t.low) }
 // valid for a process with the old settings.
 func (t *Tracker) EncodeVerdicts(earlier Encoded, limit int) (Encoded, bool) {
 	s, err := Decode(earlier.Metadata, t.encoder.id, earlier.Offset)
-	if err != nil || !s.judgedAll || !t.SureOfVerdicts() {
+	hasVerdicts := err == nil && s.judgedAll
+	if !hasVerdicts || !t.SureOfVerdicts() {
 		return Encoded{}, false
 	}
 	if s.copies.judged == t.copies.judged {
 		return earlier, true
 	}
 	answered := s.copies.requestEnd
-	s.copies, s.Floor, s.Nonce = t.copies.verdictsAt(s.Offset), t.cancels.floor, t.encoder.nonce
+	s.copies = t.copies.verdictsAt(s.Offset)
+	s.Floor = t.cancels.floor
+	s.Nonce = t.encoder.nonce
 	// A client appends copies (to reschedule records) only once a commit has answered its delay.VerdictRequest. Do not answer a new
 	// request yet, because the client might then copy a record that was already delivered.
 	s.copies.requestEnd = min(s.copies.requestEnd, answered)
@@ -198,7 +201,8 @@ func (c *copies) adopt(original int64) {
 
 func (c *copies) reject(offset int64) {
 	if offset >= c.judged {
-		c.judged, c.rejected = offset+1, appendOffset(c.rejected, offset)
+		c.judged = offset + 1
+		c.rejected = appendOffset(c.rejected, offset)
 	}
 }
 
@@ -238,7 +242,8 @@ func (c *copies) restore(primary *Set, start int64) {
 	if primary == nil || !primary.judgedAll {
 		return
 	}
-	c.verdicts, c.doubtUntil = primary.copies, 0
+	c.verdicts = primary.copies
+	c.doubtUntil = 0
 	c.rejected = slices.Clip(primary.copies.rejected)
 	c.restoreDeleted(primary.copies)
 	if start < primary.Offset {
@@ -262,7 +267,8 @@ func (s *Set) dropVerdicts() {
 	if rejected := clip(s.copies.rejected, s.Offset, maxOffset); len(rejected) > 0 {
 		s.segments = append(slices.Clip(s.segments), doneSegment(rejected))
 	}
-	s.copies, s.judgedAll = verdicts{}, false
+	s.copies = verdicts{}
+	s.judgedAll = false
 }
 
 func (v verdicts) below(end int64) verdicts {
@@ -304,9 +310,11 @@ func (s *Set) Reopened(now int64, exact bool) *Set {
 	}
 	r := *s
 	r.segments = append(slices.DeleteFunc(slices.Clone(s.segments), func(seg segment) bool { return seg.whole }), byTime)
-	r.skips, r.completedEnd = nil, 0
+	r.skips = nil
+	r.completedEnd = 0
 	if s.exact != nil {
-		r.segments, r.exact = nil, s.exact.reopen(now)
+		r.segments = nil
+		r.exact = s.exact.reopen(now)
 	}
 	if !exact {
 		r.dropVerdicts()
@@ -342,8 +350,10 @@ func (s *Set) appendVerdicts(dst []byte, most int) []byte {
 }
 
 func (r *reader) verdicts(s *Set) {
-	s.copies, s.judgedAll = verdicts{judged: r.offset(), knownFrom: r.offset()}, true
-	if s.takeAnswer(); r.count(1) == 1 {
+	s.copies = verdicts{judged: r.offset(), knownFrom: r.offset()}
+	s.judgedAll = true
+	s.takeAnswer()
+	if r.count(1) == 1 {
 		s.copies.rejected = r.list(0, s.copies.judged, new([blockKinds]int))
 	}
 }

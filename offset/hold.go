@@ -41,11 +41,14 @@ const (
 
 // Fate returns the hold's effect on a record. A nil hold returns Free.
 func (h *Hold) Fate(offset, due int64) Fate {
-	if h == nil || offset < h.From || offset >= h.Below || due > h.Due {
+	if !h.spans(offset) || due > h.Due {
 		return Free
 	}
 	return h.FateOfHeldCopy(due)
 }
+
+// spans reports whether an offset lies in the held range. h may be nil.
+func (h *Hold) spans(offset int64) bool { return h != nil && h.From <= offset && offset < h.Below }
 
 // FateOfCopy is like Fate, for a record that was copied from another log, as by a mirror. It ignores h.Due, so the
 // hold covers every such record in its range of offsets.
@@ -80,7 +83,8 @@ func (h *Hold) Passes(originalKept bool, offset int64, heldCopy bool) bool {
 // Decide returns a copy of the hold with the operator's decision: drop the records due before since, and send the others.
 func (h *Hold) Decide(since int64) *Hold {
 	decided := *h
-	decided.Decided, decided.Since = true, since
+	decided.Decided = true
+	decided.Since = since
 	return &decided
 }
 
@@ -179,7 +183,11 @@ func (t *Tracker) Kept() int { return t.holds.held.len() }
 // inForce returns the hold, or nil if there is none or it has ended. judged is the offset after the last
 // accepted or rejected copy.
 func (h *holds) inForce(w *window, judged int64) *Hold {
-	if h.current != nil && h.current.over(w.low) && w.low >= h.copyEnd && h.allRead(w.next, judged) {
+	if h.current == nil {
+		return nil
+	}
+	passed := h.current.over(w.low) && w.low >= h.copyEnd
+	if passed && h.allRead(w.next, judged) {
 		h.current = nil
 	}
 	return h.current

@@ -19,9 +19,7 @@ func (t *Tracker) ListAll(wanted bool) { t.predictionEncoder.listAll = wanted }
 // encodeListed returns a commit that lists every range of completed offsets. The commit must fit in half of limit, because the
 // next owner may have to repeat the list in its own commits and needs room for more.
 func (enc *predictionEncoder) encodeListed(s Set, limit int) (metadata string, fits bool) {
-	// Do not list the completed offsets while a copy of a pending record lies above the watermark. The list would have the
-	// original as completed, so the record would be lost if a truncation removed the copy.
-	if !enc.listAll || !enc.maySkip() || enc.prediction.assuming || enc.restoring() || enc.copies.judged > enc.low || len(s.segments) != 1 {
+	if !enc.listAll || !enc.mayList(&s) {
 		return "", false
 	}
 	var gaps []span
@@ -29,7 +27,8 @@ func (enc *predictionEncoder) encodeListed(s Set, limit int) (metadata string, f
 		if gap.from >= enc.prediction.completedEnd {
 			break
 		}
-		if gaps = append(gaps, gap); len(gaps) > 2*limit {
+		gaps = append(gaps, gap)
+		if len(gaps) > 2*limit {
 			return "", false
 		}
 	}
@@ -42,6 +41,18 @@ func (enc *predictionEncoder) encodeListed(s Set, limit int) (metadata string, f
 	s.skips = enc.chooseSkips(s.skips, limit)
 	metadata, cut := s.encode(limit / 2)
 	return metadata, metadata != "" && cut >= s.described()
+}
+
+func (enc *predictionEncoder) mayList(s *Set) bool {
+	switch {
+	case !enc.maySkip(), enc.prediction.assuming, enc.restoring():
+		return false
+	// The list would have the original of a copy above the watermark as completed, so the record would be lost if a truncation
+	// removed the copy.
+	case enc.copies.judged > enc.low:
+		return false
+	}
+	return len(s.segments) == 1
 }
 
 func (s segment) listsAll() bool {
@@ -62,7 +73,8 @@ func (s *Set) under(fingerprint uint64) *Set {
 		r.segments = slices.DeleteFunc(slices.Clone(s.segments), segment.listsAll)
 		return &r
 	}
-	r.segments, r.skips = nil, union(s.skips, s.segments[i].done)
+	r.segments = nil
+	r.skips = union(s.skips, s.segments[i].done)
 	if len(s.skips) == 0 {
 		r.skipsDone = noKey
 	}

@@ -154,19 +154,26 @@ func (s *segment) greatest() Key {
 // the offsets from end on, so the set must not cover them.
 func (s *Set) Below(end int64) *Set {
 	cut := *s
-	cut.segments, cut.skips = segmentsBelow(s.segments, end), clip(s.skips, 0, end)
-	cut.Hold, cut.Floor, cut.completedEnd = s.Hold.below(end), min(s.Floor, end), min(s.completedEnd, end)
-	cut.copies, cut.exact = s.copies.below(end), s.exact.below(end)
-	cut.readings, cut.listing = s.readings.below(end), s.listing.below(end)
+	cut.segments = segmentsBelow(s.segments, end)
+	cut.skips = clip(s.skips, 0, end)
+	cut.Hold = s.Hold.below(end)
+	cut.Floor = min(s.Floor, end)
+	cut.completedEnd = min(s.completedEnd, end)
+	cut.copies = s.copies.below(end)
+	cut.exact = s.exact.below(end)
+	cut.readings = s.readings.below(end)
+	cut.listing = s.listing.below(end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	return &cut
 }
 
 func segmentsBelow(segments []segment, end int64) (below []segment) {
 	for _, seg := range segments {
-		if seg.to = min(seg.to, end); seg.from < seg.to {
+		seg.to = min(seg.to, end)
+		if seg.from < seg.to {
 			// Truncate the lists of offsets too. A list that reaches beyond seg.to would make the next commit unreadable.
-			seg.pending, seg.done = clip(seg.pending, 0, end), clip(seg.done, 0, end)
+			seg.pending = clip(seg.pending, 0, end)
+			seg.done = clip(seg.done, 0, end)
 			below = append(below, seg)
 		}
 	}
