@@ -113,7 +113,7 @@ func (r *reader) link() (l link) {
 func appendRecords(dst []record, kind recordKind, spans []span, to, now int64) []record {
 	const headerRoom = 512
 	plan := newListPlan(spans, 0)
-	if plan.size(maxOffset) <= MaxProgressRecord-headerRoom {
+	if plan.size(maxOffset) <= SplitProgressAt-headerRoom {
 		return append(dst, record{kind: kind, time: now, to: to, list: plan.append(nil, maxOffset)})
 	}
 	half := len(spans) / 2

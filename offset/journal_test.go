@@ -263,6 +263,9 @@ func TestProgressTopicUsesAboutOneBitPerOffset(t *testing.T) {
 	enc := commitExactly(t, tr, log, 4096)
 	require.Greater(t, len(log.values), 1)
 	require.Less(t, log.bytes, n/7, "about a bit for each offset")
+	for _, value := range log.values {
+		require.Less(t, len(value), 63<<10, "the lowest forward.max_request_size is 64 KiB")
+	}
 	s := load(t, enc, log)
 	require.Equal(t, slices.Collect(tr.pending.gaps(0, n)), slices.Collect(s.exact.pending.gaps(0, n)))
 	require.Equal(t, 1, Version(enc.Metadata))

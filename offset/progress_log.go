@@ -44,5 +44,9 @@ type ProgressLog interface {
 // MaxProgressRecord bounds the value of a progress record, in bytes.
 const MaxProgressRecord = 256 << 10
 
+// SplitProgressAt bounds the value of a new progress record, so that it fits into a produce request of 64 KiB, the lowest
+// forward.max_request_size.
+const SplitProgressAt = 62 << 10
+
 // MinProgressLimit is the smallest size limit on commit metadata, in characters, with which a Journal can work.
 const MinProgressLimit = 512

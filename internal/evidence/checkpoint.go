@@ -39,9 +39,9 @@ func CheckpointOf(topic string, partition int32, id offset.TopicID, committed in
 //	{"group":"billing","topics":[{"name":"orders-delay","id":"BASE64","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.…"}}]}
 const (
 	checkpointPrefix = "dsc1"
-	// A record is full at recordBytes, which leaves room below offset.MaxProgressRecord for one more checkpoint of any size.
+	// A record is full at recordBytes, which leaves room below offset.SplitProgressAt for one more checkpoint of any size.
 	// A checkpoint takes at most checkpointBytes beside its topic's name and its metadata.
-	recordBytes, checkpointBytes = offset.MaxProgressRecord / 2, 160
+	recordBytes, checkpointBytes = offset.SplitProgressAt * 2 / 5, 160
 )
 
 type checkpointRecord struct {

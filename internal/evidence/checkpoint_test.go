@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/offset"
 )
 
 const storedCheckpoints = `dsc1{"group":"g","topics":[{"name":"a-delay","id":"AQAAAAAAAAAAAAAAAAAAAA==","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.x"}}]}`
@@ -27,7 +25,7 @@ func TestManyCheckpointsFitProgressRecords(t *testing.T) {
 	}
 	group := strings.Repeat("g", 1000)
 	for _, value := range EncodeCheckpoints(group, all) {
-		require.LessOrEqual(t, len(value), offset.MaxProgressRecord)
+		require.LessOrEqual(t, len(value), 63<<10, "the lowest forward.max_request_size is 64 KiB")
 		decoded = append(decoded, DecodeCheckpoints(group, value)...)
 	}
 	require.Equal(t, all, decoded)
