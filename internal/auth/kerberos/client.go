@@ -3,7 +3,7 @@
 // A Client owns one service ticket for each broker, and all connections share it. The package starts no goroutine:
 // a login fetches the ticket that it needs. No error contains a password or a key.
 //
-// gokrb5 provides the messages, the cryptography and the file formats. Its client is not used, because that one cannot
+// gokrb5 provides the messages, the cryptography and the keytab format. Its client is not used, because that one cannot
 // be cancelled, does not limit the size of a response, and reduces the KDC's error codes to text.
 package kerberos
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -87,11 +86,10 @@ func kdcAddress(kdc string) (string, bool) {
 }
 
 func (c *Client) parseConfig(contents ...[]byte) (_ *krbconfig.Config, err error) {
-	defer survive(&err, errors.New("it is not a valid krb5.conf: check its braces"))
-	config, err := krbconfig.NewFromString(usedLines(string(contents[0])))
+	defer survive(&err, errors.New("it is not a valid krb5.conf"))
+	config, err := parseProfile(string(contents[0]))
 	if err != nil {
-		// Drop gokrb5's error: it quotes a line of the file, which could be a secret if the path points to the wrong file.
-		return nil, errors.New("it is not a valid krb5.conf: check [libdefaults], [realms] and [domain_realm]")
+		return nil, err
 	}
 	switch realm := cmp.Or(c.realm, config.LibDefaults.DefaultRealm); {
 	case realm == "":
@@ -114,48 +112,4 @@ func listedKDCs(config *krbconfig.Config, realm string) (kdcs []string) {
 		}
 	}
 	return kdcs
-}
-
-var (
-	usedDefault = regexp.MustCompile(`^(default_realm|dns_lookup_kdc|clockskew)\s*=`)
-	kdcLine     = regexp.MustCompile(`^kdc\s*=`)
-)
-
-// usedLines keeps only the lines of a krb5.conf that this package needs. The rest is dropped because gokrb5 rejects some valid
-// settings, such as dns_canonicalize_hostname = fallback and nested braces.
-func usedLines(text string) string {
-	sections := map[string]string{}
-	section, depth := "", 0
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == ';' {
-			continue
-		}
-		used := false
-		switch {
-		case line[0] == '[' && depth == 0:
-			section, _, _ = strings.Cut(line[1:], "]")
-		case strings.HasSuffix(line, "{"):
-			depth++
-			used = section == "realms" && depth == 1
-		case line[0] == '}':
-			depth--
-			used = section == "realms" && depth == 0
-		case section == "libdefaults":
-			used = depth == 0 && usedDefault.MatchString(line)
-		case section == "realms":
-			used = depth == 1 && kdcLine.MatchString(line)
-		case section == "domain_realm":
-			used = strings.Contains(line, "=")
-		}
-		if used {
-			sections[section] += line + "\n"
-		}
-	}
-	var b strings.Builder
-	for _, name := range []string{"libdefaults", "realms", "domain_realm"} {
-		// Add an empty line, because gokrb5 confuses an empty section with the next section.
-		fmt.Fprintf(&b, "[%s]\n\n%s", name, sections[name])
-	}
-	return b.String()
 }

@@ -141,6 +141,11 @@ func TestRealKDCGrantsTicketOnlyForValidSettings(t *testing.T) {
 		e, err := begin(t.Context(), open(t, o), "a.other.test")
 		require.NoError(t, err)
 		require.Equal(t, "OTHER.TEST", e.ticket.Realm)
+
+		o.ConfigFile = write(t, "[realms]\nSCHEDULER.TEST = {\nkdc = "+kdc.Addr+"\n}\nOTHER.TEST = {\nkdc = "+other.Addr+"\n}\n[domain_realm]\nother.test = OTHER.TEST\n")
+		e, err = begin(t.Context(), open(t, o), "a.other.test")
+		require.NoError(t, err, "a domain without a dot applies to its subdomains")
+		require.Equal(t, "OTHER.TEST", e.ticket.Realm)
 	})
 	t.Run("broker must prove its identity", func(t *testing.T) {
 		e, err := begin(t.Context(), open(t, byPassword(kdc.Addr, "typed", "geheim")), "broker.test")

@@ -146,7 +146,7 @@ func (c *Client) key(s secret, hints types.PADataSequence) (key types.Encryption
 func (c *Client) serviceTicket(ctx context.Context, config *krbconfig.Config, tgt *ticket, service string) (*ticket, error) {
 	_, host, _ := strings.Cut(service, "/")
 	first := service
-	if realm := cmp.Or(config.ResolveRealm(host), c.realm); realm != c.realm {
+	if realm := cmp.Or(realmOf(config, host), c.realm); realm != c.realm {
 		first = "krbtgt/" + realm
 	}
 	t, err := c.exchange(ctx, config, c.realm, tgt, first)

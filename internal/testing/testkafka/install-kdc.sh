@@ -8,4 +8,5 @@ cd "$(dirname "$0")/../../.."
 PATH=$PATH:/usr/sbin
 need krb5kdc krb5-kdc
 need kadmin.local krb5-admin-server
+need kvno krb5-user
 need openssl openssl

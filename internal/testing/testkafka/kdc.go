@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,7 +49,9 @@ func kdcProgram(name string) string {
 }
 
 // HasKDC reports whether a KDC is installed.
-func HasKDC() bool { return kdcProgram("krb5kdc") != "" && kdcProgram("kadmin.local") != "" }
+func HasKDC() bool {
+	return !slices.ContainsFunc([]string{"krb5kdc", "kadmin.local", "kvno"}, func(name string) bool { return kdcProgram(name) == "" })
+}
 
 // NeedKDC skips the test if no KDC is installed, and lists it in the run's report of skipped tests.
 func NeedKDC(t testing.TB) {
