@@ -156,7 +156,8 @@ type Commit struct {
 	Interval time.Duration `mapstructure:"interval" range:"10ms..10m"`
 	// MetadataLimit is the maximum length of commit metadata, which lists delivered records above the committed
 	// offset. Records that do not fit are listed in the progress topic; without that topic, they may be resent after a
-	// restart. The limit is lowered to the broker's offset.metadata.max.bytes if that is readable.
+	// restart. It also applies to the commits of schedules, and to the name and reason of a decision on held records.
+	// Keep it within the brokers' offset.metadata.max.bytes: if they reject a commit, a partition lowers its limit to half of that commit.
 	// Default: 4096.
 	MetadataLimit int `mapstructure:"metadata_limit" range:"256..32767"`
 	// Format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a

@@ -49,6 +49,9 @@ kafka:
     # server_name is the host name expected in the servers' certificates. Empty means the host used to
     # connect to each server.
     server_name: ""
+    # allow_common_name accepts a server certificate that has no DNS name among its subject alternative names, if its
+    # common name (CN) matches, as Java does. The chain and the name are still verified.
+    allow_common_name: false
     # truststore_file is a PKCS#12, JKS or PEM trust store, instead of ca_file. The type is found from the content.
     truststore_file: ""
     # truststore_password is the password of truststore_file. A JKS trust store can be read without it.
@@ -424,7 +427,8 @@ forward:
   precision: 1ms
   # request_timeout is how long a broker may take to acknowledge a produce request. A request
   # without a response is sent again, and the broker deduplicates it. It applies to forwarded
-  # records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
+  # records, dead letters, replays, the scheduler's own topics and commands that produce.
+  # Azure Event Hubs needs more than 20s.
   # Range: 1s to 5m.
   request_timeout: 10s
   # max_request_size limits a whole produce request, after compression, wherever request_timeout
@@ -444,7 +448,8 @@ commit:
   interval: 1s
   # metadata_limit is the maximum length of commit metadata, which lists delivered records above the committed
   # offset. Records that do not fit are listed in the progress topic; without that topic, they may be resent after a
-  # restart. The limit is lowered to the broker's offset.metadata.max.bytes if that is readable.
+  # restart. It also applies to the commits of schedules, and to the name and reason of a decision on held records.
+  # Keep it within the brokers' offset.metadata.max.bytes: if they reject a commit, a partition lowers its limit to half of that commit.
   # Range: 256 to 32767.
   metadata_limit: 4096
   # format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a
@@ -584,6 +589,7 @@ schema_registry:
     cert_file: ""
     key_file: ""
     server_name: ""
+    allow_common_name: false
     truststore_file: ""
     truststore_password: ""
     truststore_password_file: ""

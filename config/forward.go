@@ -46,7 +46,8 @@ type Forward struct {
 	Precision time.Duration `mapstructure:"precision" range:"1ms..250ms" optional:"true"`
 	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request
 	// without a response is sent again, and the broker deduplicates it. It applies to forwarded
-	// records, dead letters, replays and commands that produce. Azure Event Hubs needs more than 20s.
+	// records, dead letters, replays, the scheduler's own topics and commands that produce.
+	// Azure Event Hubs needs more than 20s.
 	// Default: 10s.
 	RequestTimeout time.Duration `mapstructure:"request_timeout" range:"1s..5m" optional:"true"`
 	// MaxRequestSize limits a whole produce request, after compression, wherever request_timeout

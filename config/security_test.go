@@ -39,6 +39,7 @@ func TestInvalidTLSAndSASLSettingsAreRejected(t *testing.T) {
 	f := newFiles(t)
 	for text, want := range map[string][]string{
 		"kafka: {tls: {ca_file: CA}}":                                                               {`kafka.tls.ca_file is "CA" (scheduler.yaml:1): TLS is off: set kafka.tls.enabled to true, or remove this key`},
+		"kafka: {tls: {allow_common_name: true}}":                                                   {`kafka.tls.allow_common_name is "true" (scheduler.yaml:1): TLS is off`},
 		"kafka: {tls: {server_name: a}}":                                                            {`kafka.tls.server_name is "a" (scheduler.yaml:1): TLS is off`},
 		"kafka: {tls: {enabled: true, ca_file: /none}}":                                             {`kafka.tls.ca_file is "/none" (scheduler.yaml:1): want a file with PEM certificates: read /none: no such file or directory`},
 		"kafka: {tls: {enabled: true, ca_file: NOISE}}":                                             {`: want a file with PEM certificates: read NOISE: there is no PEM certificate in it`},
@@ -146,4 +147,12 @@ func TestInsecureSettingsWarn(t *testing.T) {
 			require.Contains(t, warnings[i], want[i], text)
 		}
 	}
+}
+
+func TestAllowCommonNameReachesBothTLSClients(t *testing.T) {
+	t.Setenv("SCHEDULER_KAFKA_TLS_ALLOW_COMMON_NAME", "true")
+	t.Setenv("SCHEDULER_SCHEMA_REGISTRY_TLS_ALLOW_COMMON_NAME", "true")
+	c := load(t, "kafka: {tls: {enabled: true}}\nschema_registry: {url: 'https://registry.test'}")
+	require.True(t, c.Kafka.TLS.Files().AllowCommonName)
+	require.True(t, c.SchemaRegistry.TLS.Files().AllowCommonName)
 }

@@ -26,6 +26,10 @@ type KafkaTLS struct {
 	// connect to each server.
 	// Default: empty.
 	ServerName string `mapstructure:"server_name"`
+	// AllowCommonName accepts a server certificate that has no DNS name among its subject alternative names, if its
+	// common name (CN) matches, as Java does. The chain and the name are still verified.
+	// Default: false.
+	AllowCommonName bool `mapstructure:"allow_common_name"`
 	// TruststoreFile is a PKCS#12, JKS or PEM trust store, instead of ca_file. The type is found from the content.
 	// Default: empty.
 	TruststoreFile string `mapstructure:"truststore_file"`
@@ -66,6 +70,9 @@ func (t KafkaTLS) settings() []setting {
 		{"keystore_file", t.KeystoreFile},
 		{"key_alias", t.KeyAlias},
 	}
+	if t.AllowCommonName {
+		all = append(all, setting{"allow_common_name", "true"})
+	}
 	all = append(all, secretSettings("truststore_password", t.TruststorePassword, t.TruststorePasswordFile)...)
 	all = append(all, secretSettings("keystore_password", t.KeystorePassword, t.KeystorePasswordFile)...)
 	return append(all, secretSettings("key_password", t.KeyPassword, t.KeyPasswordFile)...)
@@ -86,7 +93,7 @@ func (c *Config) checkKafkaTLS(p *problems) {
 // Files returns the files and passwords, for credential.OpenTLS.
 func (t KafkaTLS) Files() credential.TLSFiles {
 	return credential.TLSFiles{
-		CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName,
+		CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName, AllowCommonName: t.AllowCommonName,
 		Stores: credential.Stores{
 			TruststoreFile: t.TruststoreFile, KeystoreFile: t.KeystoreFile, KeyAlias: t.KeyAlias,
 			TruststorePassword: credential.Password{Value: t.TruststorePassword.Reveal, File: t.TruststorePasswordFile},

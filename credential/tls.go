@@ -38,6 +38,8 @@ type TLSFiles struct {
 	CAFile            string
 	CertFile, KeyFile string
 	ServerName        string
+	// AllowCommonName accepts a server certificate without DNS names if its common name matches.
+	AllowCommonName bool
 	Stores
 }
 
@@ -56,6 +58,7 @@ func (e *SettingError) Unwrap() error { return e.Err }
 // TLS holds the CAs and the certificates of a TLS client.
 type TLS struct {
 	serverName  string
+	commonName  bool
 	authorities *File[*x509.CertPool]    // nil means the system's CAs
 	identities  *File[[]tls.Certificate] // nil: no client certificate
 }
@@ -63,7 +66,7 @@ type TLS struct {
 // OpenTLS reads a client's TLS files. Its error joins a SettingError for each unusable file. section is the prefix of the
 // configuration keys in those errors, such as kafka.tls. report receives errors from later reloads (see Open), and may be nil.
 func OpenTLS(section string, f TLSFiles, report func(key string, err error)) (*TLS, error) {
-	t := &TLS{serverName: f.ServerName}
+	t := &TLS{serverName: f.ServerName, commonName: f.AllowCommonName}
 	var trustErr, identityErr error
 	switch {
 	case f.TruststoreFile != "":
@@ -165,6 +168,9 @@ func (t *TLS) Config(host string) *tls.Config {
 	c := &tls.Config{ServerName: cmp.Or(t.serverName, host), MinVersion: tls.VersionTLS12}
 	if t.authorities != nil {
 		c.RootCAs = t.authorities.Now()
+	}
+	if t.commonName {
+		allowCommonName(c)
 	}
 	if t.identities != nil {
 		identities := t.identities.Now()

@@ -74,6 +74,8 @@ type SecurityOptions struct {
 	CertFile, KeyFile string
 	// ServerName is the name to verify in the brokers' certificates. Default: each broker's host name.
 	ServerName string
+	// AllowCommonName accepts a broker certificate without DNS names if its common name matches.
+	AllowCommonName bool
 	// Stores are PKCS#12 or JKS stores to use instead of the PEM files, and the password of an encrypted KeyFile.
 	Stores credential.Stores
 

@@ -41,6 +41,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("delivers by Kerberos properties", func(t *testing.T) { kerberosProperties(t, b, kdc) })
 	t.Run("Kerberos works as the page says", func(t *testing.T) { kerberosFromThePage(t, b, kdc) })
 	t.Run("keytool stores work as the page says", func(t *testing.T) { storesFromThePage(t, b) })
+	t.Run("a certificate with only a common name works on request", func(t *testing.T) { onlyCommonName(t, b) })
 	t.Run("delivers by mutual TLS", func(t *testing.T) { deliversByMutualTLS(t, b) })
 	t.Run("password and certificate are renewed while it runs", func(t *testing.T) { renewals(t, b) })
 	t.Run("a wrong setting at the start is reported and can be fixed", func(t *testing.T) { mended(t, b) })
@@ -133,6 +134,21 @@ func mended(t *testing.T, b *testkafka.Cluster) {
 	p := w.run(c)
 	p.unready("the broker's certificate is not signed by a CA in kafka.tls.ca_file")
 	w.file("ca.pem", string(b.Authority().PEM()))
+	w.delivers(1)
+}
+
+func onlyCommonName(t *testing.T, b *testkafka.Cluster) {
+	w := newWorld(t, b, user)
+	c := w.settings(commonName)
+	c.Kafka.TLS.ServerName = "localhost"
+	p := w.run(c)
+	p.unready(`the common name "localhost": set kafka.tls.allow_common_name to true, or`)
+	p.end()
+
+	c = w.settings(commonName)
+	c.Kafka.TLS.ServerName = "localhost"
+	c.Kafka.TLS.AllowCommonName = true
+	w.run(c)
 	w.delivers(1)
 }
 

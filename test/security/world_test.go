@@ -3,6 +3,7 @@ package security
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"net/http"
 	"os"
@@ -35,14 +36,15 @@ const patience = 90 * time.Second
 // These are the broker's extra listeners. Its default listener needs a client certificate and SCRAM, and
 // is behind a proxy.
 const (
-	logins    = "LOGINS"    // TLS and any mechanism
-	mutual    = "MUTUAL"    // TLS and a certificate
-	outdated  = "OUTDATED"  // like logins, but with an expired certificate
-	plaintext = "PLAINTEXT" // no TLS and no SASL
-	unsafe    = "UNSAFE"    // any mechanism without TLS
-	tokens    = "TOKENS"    // TLS and OAUTHBEARER
-	readable  = "READABLE"  // OAUTHBEARER without TLS
-	tickets   = "TICKETS"   // TLS and GSSAPI, if there is a KDC
+	logins     = "LOGINS"    // TLS and any mechanism
+	mutual     = "MUTUAL"    // TLS and a certificate
+	outdated   = "OUTDATED"  // like logins, but with an expired certificate
+	commonName = "LEGACY"    // like logins, but the certificate has only the common name localhost
+	plaintext  = "PLAINTEXT" // no TLS and no SASL
+	unsafe     = "UNSAFE"    // any mechanism without TLS
+	tokens     = "TOKENS"    // TLS and OAUTHBEARER
+	readable   = "READABLE"  // OAUTHBEARER without TLS
+	tickets    = "TICKETS"   // TLS and GSSAPI, if there is a KDC
 )
 
 // Passwords of users. None of them may be printed anywhere.
@@ -64,6 +66,9 @@ func start(t *testing.T, issuer *testkafka.Issuer, kdc *testkafka.KDC) *testkafk
 		testkafka.WithListener(logins, testkafka.Listener{TLS: true, SASL: all}),
 		testkafka.WithListener(mutual, testkafka.Listener{TLS: true, ClientCert: true}),
 		testkafka.WithListener(outdated, testkafka.Listener{TLS: true, SASL: all, Server: []testkafka.Validity{testkafka.Expired()}}),
+		testkafka.WithListener(commonName, testkafka.Listener{TLS: true, SASL: all, Server: []testkafka.Validity{
+			testkafka.ValidFor(), func(c *x509.Certificate) { c.Subject.CommonName = "localhost" },
+		}}),
 		testkafka.WithListener(unsafe, testkafka.Listener{SASL: all}),
 		testkafka.WithListener(plaintext, testkafka.Listener{}),
 		testkafka.WithIssuer(issuer),

@@ -16,7 +16,8 @@ func (t *translator) tls() {
 	t.identity()
 	if p := t.take("ssl.endpoint.identification.algorithm"); p.Line > 0 && !strings.EqualFold(p.value, "https") {
 		if t.owned(tls+"server_name") == "" {
-			t.refuse(p, "host name verification cannot be turned off: remove the line, or set "+tls+"server_name to a name in the brokers' certificates")
+			t.refuse(p, "host name verification cannot be turned off: remove the line, or set "+tls+"server_name to a name in the brokers' certificates. "+
+				"A common name also needs "+tls+"allow_common_name")
 		} else {
 			t.Overridden = append(t.Overridden, p.Name+" by "+tls+"server_name")
 		}

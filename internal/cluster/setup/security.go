@@ -49,7 +49,8 @@ func security(k config.Kafka, log *zap.Logger) *kafka.Security {
 func securityOptions(t config.KafkaTLS, s config.SASL) kafka.SecurityOptions {
 	o := kafka.SecurityOptions{
 		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName, Stores: t.Files().Stores,
-		Mechanism: s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
+		AllowCommonName: t.AllowCommonName,
+		Mechanism:       s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
 		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
 		Kerberos: kafka.KerberosOptions(s.Kerberos),
 	}

@@ -23,6 +23,8 @@ type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pem  []byte
+	// intermediate means that a certificate's chain includes this CA.
+	intermediate bool
 }
 
 // Certificate is a certificate and its private key, both in PEM.
@@ -49,7 +51,18 @@ func NewAuthority(t testing.TB) *Authority {
 	return a
 }
 
-func newAuthority() (*Authority, error) {
+// Intermediate creates a CA whose certificate a has signed.
+func (a *Authority) Intermediate(t testing.TB, as ...Validity) *Authority {
+	t.Helper()
+	sub, err := newAuthorityUnder(a, as...)
+	require.NoError(t, err)
+	return sub
+}
+
+func newAuthority() (*Authority, error) { return newAuthorityUnder(nil) }
+
+// newAuthorityUnder creates a CA, which is a root if parent is nil.
+func newAuthorityUnder(parent *Authority, as ...Validity) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("make a key: %w", err)
@@ -57,7 +70,16 @@ func newAuthority() (*Authority, error) {
 	template := certificate("test authority")
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	signer := &Authority{cert: template, key: key}
+	if parent != nil {
+		signer = parent
+		template.Subject.CommonName = "test intermediate"
+		ValidFor()(template)
+	}
+	for _, change := range as {
+		change(template)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, signer.cert, key.Public(), signer.key)
 	if err != nil {
 		return nil, fmt.Errorf("make an authority: %w", err)
 	}
@@ -65,7 +87,7 @@ func newAuthority() (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read our own certificate: %w", err)
 	}
-	return &Authority{cert: cert, key: key, pem: encode("CERTIFICATE", der)}, nil
+	return &Authority{cert: cert, key: key, pem: encode("CERTIFICATE", der), intermediate: parent != nil}, nil
 }
 
 // certificate returns a template for a certificate of localhost. It is valid from a day ago until a day from now.
@@ -112,7 +134,11 @@ func (a *Authority) issue(name string, as ...Validity) (Certificate, error) {
 	if err != nil {
 		return Certificate{}, fmt.Errorf("encode a key: %w", err)
 	}
-	return Certificate{Cert: encode("CERTIFICATE", der), Key: encode("PRIVATE KEY", private)}, nil
+	chain := encode("CERTIFICATE", der)
+	if a.intermediate {
+		chain = append(chain, a.pem...)
+	}
+	return Certificate{Cert: chain, Key: encode("PRIVATE KEY", private)}, nil
 }
 
 // Files writes the certificate and its key into the test's temporary directory, and returns their paths.

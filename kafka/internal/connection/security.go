@@ -24,6 +24,7 @@ type SecurityOptions struct {
 	CAFile            string
 	CertFile, KeyFile string
 	ServerName        string
+	AllowCommonName   bool
 	Stores            credential.Stores
 	Mechanism         string
 	Username          string
@@ -79,7 +80,7 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 		errs = append(errs, fmt.Errorf("unknown SASL mechanism %q: check kafka.sasl.mechanism", o.Mechanism))
 	}
 	if o.TLS {
-		files := credential.TLSFiles{CAFile: o.CAFile, CertFile: o.CertFile, KeyFile: o.KeyFile, ServerName: o.ServerName, Stores: o.Stores}
+		files := credential.TLSFiles{CAFile: o.CAFile, CertFile: o.CertFile, KeyFile: o.KeyFile, ServerName: o.ServerName, AllowCommonName: o.AllowCommonName, Stores: o.Stores}
 		s.tls, err = credential.OpenTLS("kafka.tls", files, s.reloaded)
 		errs = append(errs, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
@@ -120,7 +121,7 @@ func (s *Security) explainCertificate(err error) string {
 	key, file := s.trust()
 	switch {
 	case errors.As(err, &name):
-		return fmt.Sprintf("the broker's certificate is valid for %s, not for %q: set kafka.tls.server_name, or use one of those names in kafka.brokers", namesOf(name.Certificate), name.Host)
+		return s.explainName(name)
 	case errors.As(err, &unknown) && file == "":
 		return "the broker's certificate is not signed by a CA that this system trusts: set kafka.tls.ca_file or kafka.tls.truststore_file"
 	case errors.As(err, &unknown):
@@ -133,6 +134,30 @@ func (s *Security) explainCertificate(err error) string {
 		return fmt.Sprintf("the broker's certificate cannot be accepted (%v): check %s", other.Err, key)
 	}
 	return ""
+}
+
+func (s *Security) explainName(err x509.HostnameError) string {
+	c := err.Certificate
+	if len(c.DNSNames) > 0 || len(c.IPAddresses) > 0 && !isHostName(c.Subject.CommonName) {
+		return fmt.Sprintf("the broker's certificate is valid for %s, not for %q: set kafka.tls.server_name, or use one of those names in kafka.brokers", namesOf(c), err.Host)
+	}
+	found := fmt.Sprintf("the broker's certificate has no DNS name, but the common name %.100q", c.Subject.CommonName)
+	if !isHostName(c.Subject.CommonName) {
+		return fmt.Sprintf("%s, which is no host name: reissue it with the subject alternative name %q", found, err.Host)
+	}
+	var fixes []string
+	if !s.opts.AllowCommonName {
+		fixes = append(fixes, "kafka.tls.allow_common_name to true")
+	}
+	if byName := (x509.Certificate{DNSNames: []string{c.Subject.CommonName}}); byName.VerifyHostname(err.Host) != nil {
+		fixes = append(fixes, "kafka.tls.server_name to that name")
+	}
+	return fmt.Sprintf("%s: set %s, or reissue it with the subject alternative name %q", found, strings.Join(fixes, " and "), err.Host)
+}
+
+// isHostName reports whether a common name could be the value of kafka.tls.server_name and match it.
+func isHostName(name string) bool {
+	return name != "" && net.ParseIP(name) == nil && !strings.ContainsAny(name, " /:@")
 }
 
 // expired returns a message if the client certificate has expired.

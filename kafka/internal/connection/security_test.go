@@ -107,6 +107,23 @@ func TestCertErrorsNameConfigKey(t *testing.T) {
 	})
 }
 
+func TestF92AdviceForCertificateWithOnlyCommonNameIsTrue(t *testing.T) {
+	authority := testkafka.NewAuthority(t)
+	open := func(commonName string, o SecurityOptions) error {
+		o.TLS, o.CAFile = true, authority.File(t)
+		addr := server(t, greeted(t, authority.Issue(t, commonName, testkafka.ValidFor())))
+		config := Options{Brokers: []string{addr}, Security: NewSecurity(o, zap.NewNop())}.Config("test")
+		return NewLink(config, addr).Open(5 * time.Second)
+	}
+	require.ErrorContains(t, open("kafka", SecurityOptions{}), `"kafka": set kafka.tls.allow_common_name to true and kafka.tls.server_name to that name, or`)
+	require.ErrorContains(t, open("kafka", SecurityOptions{ServerName: "kafka"}), `"kafka": set kafka.tls.allow_common_name to true, or`)
+	require.ErrorContains(t, open("kafka", SecurityOptions{AllowCommonName: true}), `"kafka": set kafka.tls.server_name to that name, or`)
+	require.ErrorContains(t, open("kafka", SecurityOptions{AllowCommonName: true, ServerName: "kafka"}), "closed the connection after the TLS handshake")
+	for _, name := range []string{"Kafka Broker", "127.0.0.1", ""} {
+		require.ErrorContains(t, open(name, SecurityOptions{AllowCommonName: true}), "which is no host name: reissue it")
+	}
+}
+
 func TestAbortInterruptsTLSHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l *Link
