@@ -32,6 +32,10 @@ func (l *link) run() {
 	if !l.pass() || !l.dial() {
 		return
 	}
+	if s := l.proxy.service.Load(); s != nil {
+		s.serve(l.client, l.broker)
+		return
+	}
 	var directions sync.WaitGroup
 	responses := make(chan piece, queued)
 	directions.Go(func() { l.requests(); l.close() })

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ type Proxy struct {
 	addr   string
 	target string
 	work   sync.WaitGroup // every goroutine of the proxy
+
+	service atomic.Pointer[Service] // nil unless Play was called
 
 	mu       sync.Mutex // protects everything below
 	listener net.Listener
