@@ -141,14 +141,19 @@ func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) erro
 }
 
 // withCoordinator calls try with the group's coordinator.
-// It retries while the coordinator is moving or loading, and while the group's offsets are pending in a transaction.
+// It retries while the coordinator is moving, loading or throttling, and while the group's offsets are pending in a transaction.
 func (a *Admin) withCoordinator(ctx context.Context, group string, try func(*connection.Coordinator) error) error {
 	c := &connection.Coordinator{Config: a.conf, Key: group, Lookup: a.lookup}
 	defer c.Close()
 	for n := 1; ; n++ {
 		err := try(c)
 		again := connection.CoordinatorMoved(err) || connection.CoordinatorLoading(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
-		if !again || n == adminTries || !wait.Sleep(ctx, adminBackoff(n)) {
+		pause := adminBackoff(n)
+		if connection.Throttled(err) {
+			again = true
+			pause = connection.ThrottlePause
+		}
+		if !again || n == adminTries || !wait.Sleep(ctx, pause) {
 			return err
 		}
 	}

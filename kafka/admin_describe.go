@@ -102,13 +102,7 @@ func (a *Admin) ClusterOperations(ctx context.Context) (Operations, error) {
 	req := sarama.NewDescribeClusterRequest(a.conf.Version)
 	req.IncludeClusterAuthorizedOperations = true
 	var resp *sarama.DescribeClusterResponse
-	err := a.lookup.Do(ctx, func(b *sarama.Broker) (err error) {
-		resp, err = b.DescribeCluster(req)
-		if errors.Is(err, sarama.ErrUnsupportedVersion) {
-			return connection.FinalError{Err: err} // Another broker would not support it either.
-		}
-		return err
-	})
+	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).DescribeCluster, req, &resp))
 	if err == nil {
 		err = connection.CodeError(resp.Err)
 	}

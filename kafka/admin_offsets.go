@@ -73,8 +73,36 @@ func (a *Admin) committedAt(ctx context.Context, group string, keys []connection
 	return found, err
 }
 
-// Commit stores offsets for a group. Brokers reject it while the group has members.
+// commitRequestBytes keeps a request's commits within one batch of __consumer_offsets, and below the request limit of Azure
+// Event Hubs. Both are about 1 MB.
+const commitRequestBytes = 256 << 10
+
+// Commit stores offsets for a group. Brokers reject it while the group has members. Many commits take several requests, so
+// some may be stored after an error.
 func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map[int32]Committed) error {
+	const fixedBytes = 64 // of a commit's record in __consumer_offsets
+	batch := map[string]map[int32]Committed{}
+	size := 0
+	for topic, partitions := range commits {
+		for p, c := range partitions {
+			if size >= commitRequestBytes {
+				if err := a.commitBatch(ctx, group, batch); err != nil {
+					return err
+				}
+				clear(batch)
+				size = 0
+			}
+			if batch[topic] == nil {
+				batch[topic] = map[int32]Committed{}
+			}
+			batch[topic][p] = c
+			size += fixedBytes + len(group) + len(topic) + len(c.Metadata)
+		}
+	}
+	return a.commitBatch(ctx, group, batch)
+}
+
+func (a *Admin) commitBatch(ctx context.Context, group string, commits map[string]map[int32]Committed) error {
 	req := &sarama.OffsetCommitRequest{Version: 7, ConsumerGroup: group, ConsumerGroupGeneration: sarama.GroupGenerationUndefined}
 	for topic, partitions := range commits {
 		for p, c := range partitions {

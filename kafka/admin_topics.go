@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -20,6 +21,9 @@ var ErrTopicExists = errors.New("the topic already exists")
 
 // ErrConfigRefused means that the cluster does not allow a setting of a topic, or its value.
 var ErrConfigRefused = errors.New("a setting is refused")
+
+// ErrUnsupported means that the cluster does not implement a request, as some managed services do not.
+var ErrUnsupported = errors.New("the cluster does not support the request")
 
 const metadataLimit = "offset.metadata.max.bytes"
 
@@ -134,16 +138,16 @@ type ConfigValue struct {
 	Own bool
 }
 
-// TopicConfigs returns all settings of the topics, or ErrUnknownTopic if one is missing.
+// TopicConfigs returns all settings of the topics, or ErrUnknownTopic if one is missing. It may return ErrForbidden or
+// ErrUnsupported.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]ConfigValue, error) {
 	req := connection.ConfigRequest(a.conf)
 	for _, name := range topics {
 		req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
 	}
-	var resp *sarama.DescribeConfigsResponse
-	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).DescribeConfigs, req, &resp))
+	resp, err := a.describeConfigs(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", connection.Unreachable(err))
+		return nil, fmt.Errorf("describe topics: %w", err)
 	}
 	all := make(map[string]map[string]ConfigValue, len(topics))
 	for _, r := range resp.Resources {
@@ -157,6 +161,38 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 		all[r.Name] = values
 	}
 	return all, nil
+}
+
+// describeConfigs sends a request. A cluster that lacks it omits it from ApiVersions, answers with an error code, or closes
+// the connection.
+func (a *Admin) describeConfigs(ctx context.Context, req *sarama.DescribeConfigsRequest) (resp *sarama.DescribeConfigsResponse, err error) {
+	unsupported := fmt.Errorf("%w DescribeConfigs", ErrUnsupported)
+	describe := connection.Call((*sarama.Broker).DescribeConfigs, req, &resp)
+	err = a.lookup.Do(ctx, describe)
+	if errors.Is(err, io.EOF) && a.answers(ctx) {
+		err = a.lookup.Do(ctx, describe)
+		if errors.Is(err, io.EOF) && a.answers(ctx) {
+			return nil, fmt.Errorf("%w: it closes the connection, and answers other requests", unsupported)
+		}
+	}
+	notImplemented := func(r *sarama.ResourceResponse) bool {
+		code := sarama.KError(r.ErrorCode)
+		return code == sarama.ErrUnsupportedVersion || code == sarama.ErrInvalidRequest
+	}
+	switch {
+	case errors.Is(err, sarama.ErrUnsupportedVersion):
+		return nil, unsupported
+	case err != nil:
+		return nil, connection.Unreachable(err)
+	case slices.ContainsFunc(resp.Resources, notImplemented):
+		return nil, unsupported
+	}
+	return resp, nil
+}
+
+func (a *Admin) answers(ctx context.Context) bool {
+	_, err := a.lookup.Cluster(ctx)
+	return err == nil
 }
 
 // MetadataLimit returns the brokers' offset.metadata.max.bytes.
@@ -173,11 +209,20 @@ func (a *Admin) MetadataLimit(ctx context.Context) (limit int, err error) {
 
 // AlterTopic changes settings of a topic and leaves the others as they are.
 func (a *Admin) AlterTopic(ctx context.Context, name string, configs map[string]string) error {
+	return a.alterTopic(ctx, name, configs, false)
+}
+
+// ValidateAlter returns the error that AlterTopic would return, and changes nothing.
+func (a *Admin) ValidateAlter(ctx context.Context, name string, configs map[string]string) error {
+	return a.alterTopic(ctx, name, configs, true)
+}
+
+func (a *Admin) alterTopic(ctx context.Context, name string, configs map[string]string, validateOnly bool) error {
 	entries := make(map[string]sarama.IncrementalAlterConfigsEntry, len(configs))
 	for k, v := range configs {
 		entries[k] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &v}
 	}
-	req := &sarama.IncrementalAlterConfigsRequest{Resources: []*sarama.IncrementalAlterConfigsResource{
+	req := &sarama.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly, Resources: []*sarama.IncrementalAlterConfigsResource{
 		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
 	}}
 	err := retryTransient(ctx, func() error {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -47,4 +48,4 @@ func (l *ProgressLog) Close() { (*progresslog.Log)(l).Close() }
 
 // Refused reports whether an error of a ProgressLog or of Admin.CreateTopic is permanent: unlike an outage,
 // it lasts until an operator acts.
-func Refused(err error) bool { return progresslog.Refused(err) }
+func Refused(err error) bool { return progresslog.Refused(err) || errors.Is(err, ErrConfigRefused) }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/IBM/sarama"
 )
@@ -37,6 +38,13 @@ func WrapForbidden(err error) error {
 	}
 	return err
 }
+
+// ThrottlePause is the wait before a throttled request is sent again. Azure Event Hubs takes four commits a second.
+const ThrottlePause = 300 * time.Millisecond
+
+// Throttled reports whether err is POLICY_VIOLATION, with which Azure Event Hubs throttles. Apache Kafka has this code only for
+// changes to topics, where it is a refusal.
+func Throttled(err error) bool { return errors.Is(err, sarama.ErrPolicyViolation) }
 
 // ResourceError returns the error of a DescribeConfigs result.
 func ResourceError(r *sarama.ResourceResponse) error {

@@ -101,6 +101,9 @@ func (l *Lookup) send(ctx context.Context, request func(*sarama.Broker) error) e
 	if err == nil || isFinal(err) {
 		return err
 	}
+	if errors.Is(err, sarama.ErrUnsupportedVersion) {
+		return FinalError{Err: err} // sarama has sent nothing, and another broker would not support the request either.
+	}
 	err = fmt.Errorf("broker %s: %w", l.link.Addr, Simplify(err))
 	l.drop()
 	return err

@@ -33,6 +33,9 @@ func (c *committer) store(batch []pendingCommit) {
 			t.split = false
 			continue
 		}
+		if connection.Throttled(t.last) {
+			backoff = max(backoff, connection.ThrottlePause)
+		}
 		if time.Now().Add(backoff).After(t.deadline) || !wait.Sleep(c.ctx, backoff) {
 			c.expire(t, batch)
 			return
@@ -118,7 +121,8 @@ func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
 		case connection.CommitRetry:
 			t.last, t.ambiguous = code, true
-			moved = moved || !connection.CoordinatorLoading(code)
+			busy := connection.CoordinatorLoading(code) || connection.Throttled(code)
+			moved = moved || !busy
 			rest = append(rest, p)
 		}
 	}

@@ -144,6 +144,7 @@ func TestCommitIsRetriedOrFailedByErrorCode(t *testing.T) {
 		"alone and still too large":  {kerr.InvalidCommitOffsetSize, 1, scheduler.ErrMetadataTooLarge},
 		"not authorised":             {kerr.TopicAuthorizationFailed, 1, scheduler.ErrUnavailable},
 		"group not authorised":       {kerr.GroupAuthorizationFailed, 1, scheduler.ErrUnavailable},
+		"throttled":                  {kerr.PolicyViolation, 2, nil},
 		"loading":                    {kerr.CoordinatorLoadInProgress, 2, nil},
 		"coordinator not available":  {kerr.CoordinatorNotAvailable, 2, nil},
 		"not the coordinator":        {kerr.NotCoordinator, 2, nil},

@@ -63,7 +63,7 @@ func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 	if err != nil && ctx.Err() == nil {
 		g.log.Warn("the search for other scheduler groups is incomplete: records that one of them delivered may be delivered again", zap.Error(err))
 	}
-	finished := err == nil || errors.Is(err, connection.ErrForbidden) // Another search would find no more.
+	finished := searchEnded(err)
 	for _, c := range searched {
 		c.Traces.Others = others.CommitsOf(c.Topic, c.Partition)
 		uncommitted := c.Committed < 0 || c.Metadata == offset.Candidate
@@ -83,8 +83,14 @@ func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
 	}
 }
 
+// searchEnded reports whether another search would find no more than the one that ended with err.
+func searchEnded(err error) bool {
+	return err == nil || errors.Is(err, connection.ErrForbidden) || errors.Is(err, sarama.ErrUnsupportedVersion)
+}
+
 // otherGroups searches for other scheduler groups with commits for the partitions, and returns all that it found, even on an error.
-// It retries until a timeout while a coordinator is loading or moving. After other errors it makes at most three attempts.
+// It retries until a timeout while a coordinator is loading, moving or throttling.
+// After other errors it makes at most three attempts.
 func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) (*SchedulerSearch, error) {
 	ctx, cancel := context.WithTimeout(ctx, otherGroupsTimeout)
 	defer cancel()
@@ -93,8 +99,9 @@ func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) 
 	for n := 1; ; n++ {
 		found, err := FindSchedulers(ctx, conf, g.client.lookup, g.opts.ID, partitions)
 		all.add(found)
-		again := n < 3 || connection.CoordinatorLoading(err) || connection.CoordinatorMoved(err)
-		if err == nil || errors.Is(err, connection.ErrForbidden) || !again || !wait.Sleep(ctx, searchBackoff) {
+		busy := connection.CoordinatorLoading(err) || connection.CoordinatorMoved(err) || connection.Throttled(err)
+		again := !searchEnded(err) && (busy || n < 3)
+		if !again || !wait.Sleep(ctx, searchBackoff) {
 			return all, err
 		}
 	}
@@ -107,7 +114,8 @@ const (
 	// With more, it is cheaper to ask for all of a group's commits, because a response has an entry for every listed partition,
 	// committed or not.
 	MaxNamedPartitions = 64
-	searchBackoff      = 100 * time.Millisecond
+	// searchBackoff is long because each search connects to every broker. With IAM, a small MSK broker takes 4 connections a second.
+	searchBackoff = 300 * time.Millisecond
 )
 
 // SchedulerGroup is a consumer group with commits that a scheduler wrote.

@@ -133,7 +133,8 @@ func (l *Log) produce(ctx context.Context, c *conn, partition int32, timeout tim
 		return 0, context.Cause(ctx)
 	}
 	now := time.Now().Truncate(time.Millisecond)
-	req := &sarama.ProduceRequest{Version: 7, RequiredAcks: sarama.WaitForAll, Timeout: int32(timeout.Milliseconds())}
+	// The request has the configured timeout even if this attempt waits less, because Azure Event Hubs refuses a short one.
+	req := &sarama.ProduceRequest{Version: 7, RequiredAcks: sarama.WaitForAll, Timeout: int32(l.opts.ProduceTimeout.Milliseconds())}
 	req.AddBatch(l.opts.Topic, partition, &sarama.RecordBatch{
 		Version: 2, FirstTimestamp: now, MaxTimestamp: now, PartitionLeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		Records: []*sarama.Record{{Key: key, Value: value}},

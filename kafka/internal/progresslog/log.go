@@ -92,6 +92,8 @@ func withFix(err error, right string) error {
 		fix = "raise the topic's max.message.bytes and segment.bytes to at least 1 MiB"
 	case errors.Is(err, sarama.ErrInvalidTimestamp):
 		fix = "check this host's clock, or set the topic's message.timestamp.type to LogAppendTime"
+	case connection.Throttled(err):
+		fix = "the cluster throttles: raise its quota or throughput units"
 	default:
 		fix = "check that the brokers are reachable, and that the topic's partitions have a leader and enough in-sync replicas"
 	}
@@ -102,7 +104,7 @@ func withFix(err error, right string) error {
 func Refused(err error) bool {
 	for _, refusal := range []error{
 		connection.ErrForbidden, connection.ErrUnknownTopic, sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
-		sarama.ErrInvalidTopic, sarama.ErrInvalidConfig, sarama.ErrPolicyViolation, sarama.ErrInvalidRequest, sarama.ErrUnsupportedVersion,
+		sarama.ErrInvalidTopic, sarama.ErrInvalidConfig, sarama.ErrInvalidRequest, sarama.ErrUnsupportedVersion,
 		sarama.ErrInvalidPartitions, sarama.ErrInvalidRecord, sarama.ErrInvalidTimestamp, sarama.ErrMessageSizeTooLarge, sarama.ErrMessageSetSizeTooLarge,
 	} {
 		if errors.Is(err, refusal) {
