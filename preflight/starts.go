@@ -19,6 +19,8 @@ type Start struct {
 	Unaccounted string
 	// FrameworkRetries is true if only a pattern matches the topic, and the partition begins with another framework's retries.
 	FrameworkRetries bool
+	// Err says why the partition's first records cannot be read. What the scheduler would do is then unknown.
+	Err string
 }
 
 // startsWhere returns the names of a source's partitions that match, and the first one's Start.
@@ -41,6 +43,11 @@ func (j *judge) starts() {
 		s := &j.Sources[i]
 		j.uncertainStarts(s)
 		j.gaps(s)
+		if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Err != "" }); ok {
+			j.add(IDStart, Unknown, s.Name,
+				fmt.Sprintf("the first records of partitions %s cannot be read, so it is unknown whether they will be sent, held or ignored. In partition %d: %s", partitions, first.Partition, first.Err),
+				"make sure that the partitions have leaders and that READ is granted, and check again")
+		}
 		if partitions, _, ok := startsWhere(s, func(st Start) bool { return st.FrameworkRetries }); ok {
 			j.add(IDFrameworkRetries, Warn, s.Name,
 				fmt.Sprintf("only a pattern matches the topic, and partitions %s begin with retries of Spring Kafka or SmallRye, which that framework may have finished: "+

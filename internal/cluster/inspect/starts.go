@@ -90,6 +90,10 @@ func (g *gatherer) examineStart(ctx context.Context, fetcher *kafka.Fetcher, at 
 	if candidate && (uncommitted || holds(f)) {
 		head = g.readHead(ctx, fetcher, at, f.LogStart)
 	}
+	if head.err != "" {
+		start.Err = head.err
+		return start
+	}
 	start.FrameworkRetries = head.framework
 	if candidate && uncommitted && head.firstOurs == nil {
 		return start // The scheduler ignores the partition so far.
@@ -114,13 +118,13 @@ func holds(f *evidence.Facts) bool {
 type logHead struct {
 	firstOurs *int64 // the offset of the first record with scheduler headers; nil if none was found
 	framework bool   // another framework's retries come before it
+	err       string // why the records could not be read
 }
 
 func (g *gatherer) readHead(ctx context.Context, fetcher *kafka.Fetcher, at progress.Source, from int64) (head logHead) {
 	rules := g.sources.Of(at.Topic).Rules
 	read := 0
-	// A partition that cannot be read has a finding of its own.
-	_ = readStream(ctx, fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
+	head.err = readStream(ctx, fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
 		if rules.MeantForUs(rec.Headers) {
 			head.firstOurs = new(rec.Offset)
 			return false
