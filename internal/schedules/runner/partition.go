@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// minRound is the shortest time between two rounds of writing a partition's due runs. Each round costs a commit.
-	minRound = 200 * time.Millisecond
+	// minRound is the shortest time between two rounds of writing a partition's due runs. Each round costs a commit, and Azure
+	// Event Hubs takes four a second.
+	minRound = 300 * time.Millisecond
 	// maxRound is the longest time between two rounds of writing a partition's due runs. A round commits even if no run is due, so
 	// that the partition's next owner can tell from the last commit how long the downtime was.
 	maxRound = 5 * time.Second
@@ -51,12 +52,13 @@ type partition struct {
 	position  int64 // the next offset to read
 	reached   offset.Position
 	committed int64
+	limit     metadataLimit
 }
 
 // continues reports whether a new assignment of the partition can reuse the schedules in memory. It can if the assignment's
 // commit matches the progress in memory.
 func (p *partition) continues(c scheduler.Claim) bool {
-	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.table.checkpoint().Encode()
+	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.metadata()
 }
 
 // run reads the partition's schedules and writes their runs, until stop is closed or the consumer group's generation ends.

@@ -165,6 +165,7 @@ func (h *handler) partition(c scheduler.Claim) *partition {
 	return &partition{
 		clients: &h.clients, topic: c.Topic, id: c.Partition, topicID: c.TopicID, source: source, rules: h.sources.Of(source).Rules,
 		log:    h.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
+		limit:  metadataLimit{bytes: h.config.Commit.MetadataLimit},
 		status: status{checked: make(chan struct{}, 1)},
 	}
 }

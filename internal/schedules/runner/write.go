@@ -60,7 +60,7 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 	}
 	result := make(chan error, 1)
 	commit := scheduler.Commit{
-		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.table.checkpoint().Encode(),
+		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.metadata(),
 		Done: func(err error) { result <- err },
 	}
 	if transactor, ok := p.session.(scheduler.Transactor); ok {
@@ -87,6 +87,9 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 	if err == nil {
 		p.committed = offset
 		return nil, nil, nil
+	}
+	if errors.Is(err, scheduler.ErrMetadataTooLarge) {
+		p.limit.bytes = len(commit.Metadata) / 2
 	}
 	again, rejected, _ = failures(records)
 	return again, rejected, err
