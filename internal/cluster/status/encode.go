@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// These constants limit the lengths of the lists in a report. Encode halves the limits until the report fits in MaxReport.
+// These constants limit the lengths of the lists in a report. Encode halves the limits until the report fits.
 const (
 	maxTargets      = figures.MaxTargets
 	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets
@@ -29,8 +29,8 @@ const (
 // removes the name, because a status report must contain no record data. No other message quotes a record.
 var collidingName = regexp.MustCompile(`(?s) for the name .*: `)
 
-// Encode returns a report as a record value of at most MaxReport bytes.
-func Encode(r *Report) ([]byte, error) {
+// Encode returns a report as a record value of at most limit bytes, which must not exceed MaxReport.
+func Encode(r *Report, limit int) ([]byte, error) {
 	for shrink := range partitionsShrinkAt + 16 {
 		var value bytes.Buffer
 		lines := json.NewEncoder(&value)
@@ -38,11 +38,11 @@ func Encode(r *Report) ([]byte, error) {
 		if err := cmp.Or(lines.Encode(headOf(r)), lines.Encode(bodyOf(r, shrink))); err != nil {
 			return nil, fmt.Errorf("encode the status report: %w", err)
 		}
-		if value.Len() <= MaxReport {
+		if value.Len() <= limit {
 			return value.Bytes(), nil
 		}
 	}
-	return nil, fmt.Errorf("encode the status report: it exceeds %d bytes even without its lists", MaxReport)
+	return nil, fmt.Errorf("encode the status report: it exceeds %d bytes even without its lists", limit)
 }
 
 func headOf(r *Report) *head {

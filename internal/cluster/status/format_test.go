@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
+	"delay-scheduler/config"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/figures"
@@ -24,7 +26,7 @@ func parse(value []byte) (*Report, error) {
 }
 
 func encode(t testing.TB, r *Report) []byte {
-	value, err := Encode(r)
+	value, err := Encode(r, MaxReport)
 	require.NoError(t, err)
 	return value
 }
@@ -93,6 +95,12 @@ func TestOversizeStatusReportIsTruncatedAndSaysSo(t *testing.T) {
 	got, err = parse(encode(t, r))
 	require.NoError(t, err)
 	require.Contains(t, got.Truncated, fmt.Sprintf("%d of 5000 partitions", 5000-len(got.Partitions)))
+
+	c := config.Default()
+	c.Forward.MaxRequestSize = 64 << 10
+	value, err := Encode(r, NewWriter(c, silentProcess{}, zap.NewNop(), nil).limit)
+	require.NoError(t, err)
+	require.Less(t, len(value), 63<<10, "forward.max_request_size applies")
 }
 
 func TestStatusReportOmitsDelayNamesOfRecords(t *testing.T) {
@@ -146,3 +154,5 @@ func FuzzParse(f *testing.F) {
 		require.NoError(t, err)
 	})
 }
+
+type silentProcess struct{ Process }

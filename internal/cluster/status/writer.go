@@ -25,6 +25,8 @@ const (
 	stopTimeout = time.Second
 	// refusedRetry is the longest wait before the next write after an error that an operator must fix, such as a missing ACL.
 	refusedRetry = time.Minute
+	// requestOverhead is room in a produce request for everything but the report.
+	requestOverhead = 2 << 10
 )
 
 // Process is the process that a Writer reports on.
@@ -47,6 +49,7 @@ type Writer struct {
 	process   Process
 	topic     appender // nil if status.enabled is false
 	retry     time.Duration
+	limit     int // of a report, in bytes
 	log       *zap.Logger
 
 	forecaster      *forecaster
@@ -67,6 +70,10 @@ func NewWriter(c *config.Config, p Process, log *zap.Logger, reg prometheus.Regi
 		group: c.Group.ID, id: rand.Text()[:12], process: p, retry: min(c.Kafka.MetadataRefresh, refusedRetry), log: log.Named("status"),
 		forecaster: newForecaster(p.Forecast), history: newHistory(), wake: make(chan struct{}, 1),
 		written: reports.WithLabelValues("written"), failed: reports.WithLabelValues("failed"),
+	}
+	w.limit = MaxReport
+	if request := int(c.Forward.MaxRequestSize); request > 0 {
+		w.limit = min(MaxReport, request-requestOverhead)
 	}
 	if c.Status.Enabled {
 		w.topic = &topicWriter{config: c, log: w.log}
@@ -133,7 +140,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 
 // write writes one report. It logs when writes begin to fail, and when they work again.
 func (w *Writer) write(ctx context.Context, r *Report) error {
-	value, err := Encode(r)
+	value, err := Encode(r, w.limit)
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
