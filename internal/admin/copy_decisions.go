@@ -37,7 +37,7 @@ func (k *copier) planDecisions(ctx context.Context) (decisions, authors []partit
 		commit := kafka.Committed{Offset: d.Below, Metadata: d.stored.String()}
 		decisions = append(decisions, partitionCommit{p.Topic, p.Partition, commit})
 		if d.By != nil {
-			commit.Metadata = string(d.By.Encode()) + " " + commit.Metadata
+			commit.Metadata = authorMetadata(*d.By, commit.Metadata, k.to.Commit.MetadataLimit)
 			authors = append(authors, partitionCommit{p.Topic, p.Partition, commit})
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/audit"
@@ -92,25 +94,44 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 		return err
 	}
 	defer admin.Close()
-	commit := func(group, prefix string) error {
+	commit := func(group string, metadata func(decision string) string) error {
 		commits := map[string]map[int32]kafka.Committed{}
 		for _, h := range held {
 			if commits[h.Topic] == nil {
 				commits[h.Topic] = map[int32]kafka.Committed{}
 			}
 			d := offset.Decision{Below: h.Below, Due: h.due, Since: h.DropBefore(choice)}
-			commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: prefix + d.String()}
+			commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: metadata(d.String())}
 		}
 		return admin.Commit(ctx, group, commits)
 	}
-	if err := commit(DecisionGroup(c), ""); err != nil || choice.By == "" {
+	if err := commit(DecisionGroup(c), func(decision string) string { return decision }); err != nil || choice.By == "" {
 		return err
 	}
 	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: time.Now()}
-	if err := commit(authorGroup(c), string(author.Encode())+" "); err != nil {
+	if err := commit(authorGroup(c), func(decision string) string { return authorMetadata(author, decision, c.Commit.MetadataLimit) }); err != nil {
 		return fmt.Errorf("%w: %w; check the ACL Read on that group", ErrUnrecorded, err)
 	}
 	return nil
+}
+
+// authorMetadata returns the commit metadata that says who made a decision. To fit it into limit bytes, it shortens the reason
+// and then the name.
+func authorMetadata(author audit.Entry, decision string, limit int) string {
+	const ellipsis = "…"
+	for {
+		metadata := string(author.Encode()) + " " + decision
+		text := &author.Reason
+		if *text == "" || *text == ellipsis {
+			text = &author.By
+		}
+		if len(metadata) <= limit || *text == ellipsis {
+			return metadata
+		}
+		kept := strings.TrimSuffix(*text, ellipsis)
+		_, last := utf8.DecodeLastRuneInString(kept)
+		*text = strings.ToValidUTF8(kept[:min(len(kept)-last, audit.MaxText-len(ellipsis))], "") + ellipsis
+	}
 }
 
 // DropBefore converts the operator's choice to a due time in epoch ms. The partition's held records that are due
