@@ -42,6 +42,14 @@ func (j *judge) access() {
 	j.wildcardTargets()
 }
 
+// toReadConfigs returns the advice for settings that cannot be read: grant, unless no ACL can help.
+func (j *judge) toReadConfigs(grant string) string {
+	if j.NoDescribeConfigs {
+		return "look up the settings with the service's own tools (docs/operate/managed-kafka.md)"
+	}
+	return grant
+}
+
 func (j *judge) right(r Rights, kind, name, operation, without string) {
 	subject := kind + " " + name
 	switch {

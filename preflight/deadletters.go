@@ -31,7 +31,7 @@ func (j *judge) deadLetter(d *DeadLetter) {
 	j.leaders(&d.Topic)
 	j.replication(&d.Topic)
 	if d.Configs == nil {
-		j.add(IDDeadLetter, Unknown, d.Name, "the topic's settings (size limit, cleanup policy) cannot be read: "+d.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDDeadLetter, Unknown, d.Name, "the topic's settings (size limit, cleanup policy) cannot be read: "+d.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic"))
 		return
 	}
 	j.add(IDDeadLetter, Pass, d.Name, fmt.Sprintf("the dead-letter topic of %s exists", listNames(d.Sources)), "")
@@ -58,7 +58,7 @@ func (j *judge) deadLetterSize(d *DeadLetter) {
 	}
 	switch want := largest + deadLetterOverhead; {
 	case largest == 0:
-		j.add(IDDeadLetterSize, Unknown, d.Name, fmt.Sprintf("max.message.bytes is %s; the sources' limits cannot be read", size(takes)), "grant DESCRIBE_CONFIGS on the sources")
+		j.add(IDDeadLetterSize, Unknown, d.Name, fmt.Sprintf("max.message.bytes is %s; the sources' limits cannot be read", size(takes)), j.toReadConfigs("grant DESCRIBE_CONFIGS on the sources"))
 	case takes < want:
 		j.add(IDDeadLetterSize, Warn, d.Name, fmt.Sprintf("the size limit is %d bytes, and that of %s is %d: a large record plus dead-letter headers (up to 64 KiB) does not fit and is replaced by a pointer", takes, of, largest),
 			alter(d.Name, keySize, strconv.FormatInt(want, 10)))

@@ -8,6 +8,8 @@ import (
 // Facts describe a configuration, a cluster and a machine. Here and in the nested types, a field whose
 // name ends in Err says why the matching field is unknown.
 type Facts struct {
+	NoDescribeConfigs bool // the cluster does not support that request
+
 	Now      time.Time
 	Settings Settings
 

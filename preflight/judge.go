@@ -133,7 +133,7 @@ func (j *judge) offsets() {
 		minutes, err := strconv.ParseInt(b.Configs[key], 10, 64)
 		switch {
 		case b.ConfigsErr != "":
-			j.add(IDOffsets, Unknown, b.name(), key+" cannot be read: "+b.ConfigsErr, "grant DESCRIBE_CONFIGS on the cluster, or make sure that it is 7 days or more")
+			j.add(IDOffsets, Unknown, b.name(), key+" cannot be read: "+b.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the cluster, or make sure that it is 7 days or more"))
 			continue
 		case err != nil:
 			j.add(IDOffsets, Unknown, b.name(), "the broker does not report "+key, "make sure that it is 7 days or more")

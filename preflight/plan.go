@@ -84,7 +84,7 @@ type Drift struct {
 	Want    string `json:"want"`
 	Do      string `json:"do"`
 	Fixable bool   `json:"fixable"` // a change of the topic's config removes the difference
-	// Optional means that the difference only wastes disk space, so it is no error if the cluster refuses to change it.
+	// Optional means that the scheduler works despite the difference, so it is no error if the cluster refuses to change it.
 	Optional bool `json:"optional,omitempty"`
 }
 
@@ -181,6 +181,9 @@ func (p *planner) source(name string, common map[string]string) map[string]strin
 	}
 	configs := maps.Clone(common)
 	configs[keyRetention] = millis(want)
+	if _, exists := p.Existing[name]; !exists {
+		configs[keyRetentionBytes] = unlimited // The brokers' default may be a limit, as it is on MSK Serverless.
+	}
 	return configs
 }
 

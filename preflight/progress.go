@@ -85,7 +85,7 @@ func (j *judge) progressTopic() {
 
 func (j *judge) progressSettings(p *ProgressTopic) {
 	if p.Configs == nil {
-		j.add(IDProgressSettings, Unknown, p.Name, "the settings of the progress topic cannot be read: "+p.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDProgressSettings, Unknown, p.Name, "the settings of the progress topic cannot be read: "+p.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic"))
 		return
 	}
 	minutes, _ := j.highestBrokerSetting(keyOffsetsRetention)

@@ -65,7 +65,7 @@ func (j *judge) scheduleSettings(t *ScheduleTopic) {
 		j.add(IDSchedules, Fail, t.Name, "the schedule topic cannot be described: "+t.Err, "grant READ on it")
 		return
 	case t.Configs == nil:
-		j.add(IDSchedules, Unknown, t.Name, "the schedule topic's settings cannot be read: "+t.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDSchedules, Unknown, t.Name, "the schedule topic's settings cannot be read: "+t.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic"))
 	case t.Stopped:
 		j.add(IDSchedules, Fail, t.Name, "its schedules have no runs: "+strings.Join(t.Problems, "; "), fix)
 	case len(t.Problems) > 0:

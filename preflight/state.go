@@ -91,7 +91,7 @@ func (j *judge) existingState(s *StateTopic) {
 		found := fmt.Sprintf("%s is %s: the members' reports are not compacted for that long, and add 20 MB or more a day for each member", keySegment, s.Configs[keySegment])
 		j.add(IDState, Warn, s.Name, found, alter(s.Name, keySegment, millis(StateSegment)))
 	case s.Configs == nil:
-		j.add(IDState, Unknown, s.Name, "the state topic is readable, but its "+keyCleanup+" is unknown: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic, or make sure that it is compact")
+		j.add(IDState, Unknown, s.Name, "the state topic is readable, but its "+keyCleanup+" is unknown: "+s.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic, or make sure that it is compact"))
 	default:
 		j.add(IDState, Pass, s.Name, "the state topic is compacted, has one partition and is readable", "")
 	}

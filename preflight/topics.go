@@ -38,11 +38,11 @@ func (j *judge) source(s *Source) {
 	j.leaders(&s.Topic)
 	j.replication(&s.Topic)
 	if s.Configs == nil && s.Carry {
-		j.add(IDCarry, Fail, s.Name, "nothing is carried while "+keyRetention+" cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic (scheduler topics acls prints the commands)")
+		j.add(IDCarry, Fail, s.Name, "nothing is carried while "+keyRetention+" cannot be read: "+s.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic (scheduler topics acls prints the commands)"))
 		return
 	}
 	if s.Configs == nil {
-		j.add(IDRetention, Unknown, s.Name, "the topic's settings (retention, cleanup policy, timestamp type) cannot be read: "+s.ConfigsErr, "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDRetention, Unknown, s.Name, "the topic's settings (retention, cleanup policy, timestamp type) cannot be read: "+s.ConfigsErr, j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic"))
 		return
 	}
 	j.timestamp(s)
@@ -84,7 +84,7 @@ func (j *judge) replication(t *Topic) {
 	case replicas == 1:
 		j.add(IDReplication, Warn, t.Name, "there is one replica: losing its broker loses the records", "use 3 replicas and "+keyMinInSync+" 2")
 	case err != nil:
-		j.add(IDReplication, Unknown, t.Name, fmt.Sprintf("there are %d replicas; %s cannot be read: %s", replicas, keyMinInSync, cmp.Or(t.ConfigsErr, "the broker does not report it")), "grant DESCRIBE_CONFIGS on the topic")
+		j.add(IDReplication, Unknown, t.Name, fmt.Sprintf("there are %d replicas; %s cannot be read: %s", replicas, keyMinInSync, cmp.Or(t.ConfigsErr, "the broker does not report it")), j.toReadConfigs("grant DESCRIBE_CONFIGS on the topic"))
 	case least < 2 && replicas > 2:
 		j.add(IDReplication, Warn, t.Name, fmt.Sprintf("%s is %d with %d replicas: a write may be acknowledged with only one copy", keyMinInSync, least, replicas), "set "+keyMinInSync+" to 2")
 	default:

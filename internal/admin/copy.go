@@ -13,9 +13,6 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// commitsPerRequest keeps a request's commits within one batch of __consumer_offsets, which is 1 MiB by default.
-const commitsPerRequest = 50
-
 // ErrCopyOptions means that the options of a copy contradict the configuration.
 var ErrCopyOptions = errors.New("invalid copy")
 
@@ -215,19 +212,17 @@ func nextCommits(partitions []CopiedPartition) (commits []partitionCommit) {
 }
 
 func (k *copier) commit(ctx context.Context, group string, commits []partitionCommit) error {
-	for batch := range slices.Chunk(commits, commitsPerRequest) {
-		request := groupCommits{}
-		for _, c := range batch {
-			if request[c.topic] == nil {
-				request[c.topic] = map[int32]kafka.Committed{}
-			}
-			request[c.topic][c.partition] = c.commit
-		}
-		if err := k.admin.Commit(ctx, group, request); err != nil {
-			return err
-		}
+	if len(commits) == 0 {
+		return nil
 	}
-	return nil
+	request := groupCommits{}
+	for _, c := range commits {
+		if request[c.topic] == nil {
+			request[c.topic] = map[int32]kafka.Committed{}
+		}
+		request[c.topic][c.partition] = c.commit
+	}
+	return k.admin.Commit(ctx, group, request)
 }
 
 // groupCommits has a group's commits by topic and partition.

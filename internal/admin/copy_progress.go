@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"delay-scheduler/internal/cluster/progress"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
+	"delay-scheduler/preflight"
 )
 
 // planProgressTopic lists the configured progress topic for creation, if it is needed and missing.
@@ -38,24 +40,19 @@ func (k *copier) createProgressTopic(ctx context.Context) error {
 	if !slices.Contains(k.plan.Create, name) {
 		return nil
 	}
-	cluster, err := k.admin.Cluster(ctx)
+	planned, err := progress.Plan(ctx, k.to, k.admin)
 	if err != nil {
 		return err
 	}
-	sources, err := k.admin.DescribeTopics(ctx, topicsIn(k.plan.Partitions)...)
-	if err != nil {
-		return err
-	}
-	facts := progress.Cluster{Brokers: len(cluster.Brokers), OffsetsRetentionMinutes: brokerSetting(ctx, k.admin, cluster, "offsets.retention.minutes")}
-	for _, source := range sources {
-		facts.SourceReplication = max(facts.SourceReplication, int16(existingTopic(source, nil).Replication))
-	}
-	wanted := progress.Wanted(facts)
-	return k.createTopic(ctx, name, wanted.Partitions, wanted.Replication, wanted.Configs)
+	return k.createTopic(ctx, planned)
 }
 
-func (k *copier) createTopic(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string) error {
-	if err := k.admin.CreateTopic(ctx, name, partitions, replication, configs); err != nil && !errors.Is(err, kafka.ErrTopicExists) {
+func (k *copier) createTopic(ctx context.Context, t preflight.PlannedTopic) error {
+	_, warnings, err := topicadmin.Create(ctx, k.admin, t)
+	for _, warning := range warnings {
+		k.plan.warnf("%s", warning)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: grant Create on it, or create it (scheduler topics create --pause)", err)
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
@@ -135,9 +135,8 @@ func (k *copier) planTargets(ctx context.Context) ([]state.Entry, error) {
 		k.plan.Create = append(k.plan.Create, toName)
 	}
 	if len(entries) > 0 && to.exists {
-		settings, _ := inspect.TopicConfigs(ctx, k.admin, []string{toName}) // Reading the settings needs an optional ACL.
-		if policy, known := settings[toName]["cleanup.policy"]; known && policy != "compact" {
-			return nil, fmt.Errorf("the state topic %s has cleanup.policy=%s, so pauses would expire: set cleanup.policy=compact", toName, policy)
+		if err := topicadmin.RequireCompacted(ctx, k.admin, toName); err != nil {
+			return nil, err
 		}
 	}
 	return entries, nil
@@ -207,8 +206,7 @@ func (k *copier) writeTargets(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		wanted := preflight.PlanStateTopic(name, len(cluster.Brokers), nil)
-		if err := k.createTopic(ctx, name, wanted.Partitions, wanted.Replication, wanted.Configs); err != nil {
+		if err := k.createTopic(ctx, preflight.PlanStateTopic(name, len(cluster.Brokers), nil)); err != nil {
 			return err
 		}
 	}

@@ -442,3 +442,18 @@ func TestCopyCommitsLastAndCanBeRepeatedAfterAnyFailedWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestCopyCreatesTopicsOnMSKServerless(t *testing.T) {
+	t.Parallel()
+	broker := testkafka.Fake(t)
+	broker.Proxy(0).Play(testkafka.MSKServerless())
+	g := newGroups(t, broker)
+	g.deliver(g.a, 0, 6000, nil)
+	plan, err := PlanCopy(t.Context(), g.b, CopyOptions{From: g.a.Group.ID})
+	require.NoError(t, err)
+
+	require.NoError(t, Copy(t.Context(), g.b, plan))
+
+	require.Equal(t, offset.Same, g.loaded(g.b).Compare(g.loaded(g.a)))
+	require.Contains(t, strings.Join(plan.Warnings, "\n"), "left out min.insync.replicas=1")
+}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -77,6 +77,9 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 	}
 	if c.Status.Enabled && err == nil {
 		err = planStatus(ctx, admin, c.StatusTopic(), request.Brokers, &plan)
+	}
+	for i := range plan.Topics {
+		topicadmin.MarkRefused(ctx, admin, &plan.Topics[i])
 	}
 	return plan, err
 }
@@ -287,51 +290,44 @@ func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPla
 	}
 	defer admin.Close()
 	for _, t := range plan.Topics {
-		fixes := t.Fixes()
 		switch {
 		case !t.Exists:
-			err := withOptionalSegment(t.Configs, report, func(configs map[string]string) error {
-				return admin.CreateTopic(ctx, t.Name, t.Partitions, t.Replication, configs)
-			})
-			switch {
-			case err == nil, errors.Is(err, kafka.ErrTopicExists):
-				report("created " + t.Name)
-			case t.Optional && (errors.Is(err, kafka.ErrForbidden) || errors.Is(err, kafka.ErrConfigRefused)):
-				report(fmt.Sprintf("left out %s, which the scheduler can work without: %v", t.Name, err))
-			default:
-				return err
-			}
-		case fix && len(fixes) > 0:
-			err := withOptionalSegment(fixes, report, func(configs map[string]string) error {
-				err := admin.AlterTopic(ctx, t.Name, configs)
-				if err == nil {
-					report("changed the settings of " + t.Name)
-				}
-				return err
-			})
-			if err != nil {
-				return err
-			}
+			err = createTopic(ctx, admin, t, report)
+		case fix:
+			err = fixTopic(ctx, admin, t, report)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// withOptionalSegment applies topic settings, and retries without segment.ms if the cluster refuses them. Managed
-// Kafka services may forbid or limit segment.ms, and the scheduler sets it only to save disk space.
-func withOptionalSegment(configs map[string]string, report func(string), apply func(map[string]string) error) error {
-	const key = "segment.ms"
-	refusal := apply(configs)
-	if configs[key] == "" || !errors.Is(refusal, kafka.ErrConfigRefused) {
-		return refusal
+func createTopic(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, report func(string)) error {
+	_, warnings, err := topicadmin.Create(ctx, admin, t)
+	refused := errors.Is(err, kafka.ErrForbidden) || errors.Is(err, kafka.ErrConfigRefused)
+	switch {
+	case err == nil:
+		report("created " + t.Name)
+	case t.Optional && refused:
+		report(fmt.Sprintf("left out %s, which the scheduler can work without: %v", t.Name, err))
+	default:
+		return err
 	}
-	rest := maps.Clone(configs)
-	delete(rest, key)
-	if len(rest) > 0 {
-		if err := apply(rest); err != nil {
-			return err
-		}
+	for _, warning := range warnings {
+		report("warning: " + warning)
 	}
-	report(fmt.Sprintf("left out %s=%s, which only saves disk: %v", key, configs[key], refusal))
 	return nil
+}
+
+func fixTopic(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, report func(string)) error {
+	fixes := t.Fixes()
+	warnings, err := topicadmin.Alter(ctx, admin, t.Name, fixes)
+	if err == nil && len(warnings) < len(fixes) {
+		report("changed the settings of " + t.Name)
+	}
+	for _, warning := range warnings {
+		report("warning: " + warning)
+	}
+	return err
 }

@@ -140,9 +140,10 @@ func newTopicsCreate() *cobra.Command {
 existing topics are changed only with --fix-drift. Partition counts and replication factors are
 never changed, and a retention is never lowered (see "topics retention"). The command is safe to repeat.
 
-The exit code is 1 if a step failed or a topic still differs from the plan. segment.ms does not
-count: it only saves disk, and is left out if the cluster refuses it. So are the status topic and
-the progress topic, unless progress.enabled is true.`,
+The exit code is 1 if a step failed or a topic still differs from the plan. If the cluster
+refuses segment.ms, min.insync.replicas, min.compaction.lag.ms or a new topic's retention.bytes,
+that setting is left out with a warning. So are the status topic and the progress topic, unless
+progress.enabled is true.`,
 		Example: `  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics create -c scheduler.yaml --topic orders --group billing --fix-drift --yes`,
 		Args: command.Args(cobra.NoArgs),

@@ -65,8 +65,11 @@ func printDrift(w io.Writer, plan preflight.TopicPlan) error {
 			if d.Fixable {
 				do = "topics create --fix-drift changes it"
 			}
-			if d.Optional {
+			switch {
+			case d.Optional && d.Setting == "segment.ms":
 				do = "optional, to save disk: " + do
+			case d.Optional:
+				do = "optional: " + do
 			}
 			rows = append(rows, []string{p.Name, d.Setting, readableSetting(d.Setting, d.Is), readableSetting(d.Setting, d.Want), do})
 		}

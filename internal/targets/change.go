@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
@@ -141,11 +142,7 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 	admin, name := s.topic.Admin, s.topic.Name
 	switch _, err := s.topic.Bounds(ctx); {
 	case err == nil:
-		settings, _ := inspect.TopicConfigs(ctx, admin, []string{name}) // Ignore errors: reading the settings needs an optional ACL.
-		if policy, known := settings[name]["cleanup.policy"]; known && policy != "compact" {
-			return fmt.Errorf("the state topic %s has cleanup.policy=%s, so the pause would expire: set cleanup.policy=compact", name, policy)
-		}
-		return nil
+		return topicadmin.RequireCompacted(ctx, admin, name)
 	case !errors.Is(err, kafka.ErrUnknownTopic):
 		return err
 	}
@@ -153,11 +150,7 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	plan := preflight.PlanStateTopic(name, len(cluster.Brokers), nil)
-	switch err := admin.CreateTopic(ctx, name, plan.Partitions, plan.Replication, plan.Configs); {
-	case err == nil:
-		s.log.Info("state topic created", zap.String("topic", name))
-	case !errors.Is(err, kafka.ErrTopicExists):
+	if err := topicadmin.Ensure(ctx, admin, preflight.PlanStateTopic(name, len(cluster.Brokers), nil), s.log); err != nil {
 		return fmt.Errorf("%w (scheduler topics create --pause creates it with other credentials)", err)
 	}
 	return nil

@@ -131,6 +131,7 @@ func (g *gatherer) gather(ctx context.Context) error {
 	if err := g.topics(ctx, topics); err != nil {
 		return err
 	}
+	g.facts.NoDescribeConfigs = g.lacksDescribeConfigs(ctx)
 	g.facts.Group = Group(ctx, g.admin, g.config.Group.ID)
 	// Take the current time before the slow checks below, so that their duration is not added to the age of records.
 	g.facts.Now = time.Now()
@@ -164,6 +165,15 @@ func (g *gatherer) gather(ctx context.Context) error {
 		g.retryReaders(ctx)
 	}
 	return context.Cause(ctx)
+}
+
+func (g *gatherer) lacksDescribeConfigs(ctx context.Context) bool {
+	i := slices.IndexFunc(g.facts.Sources, func(s preflight.Source) bool { return s.ConfigsErr != "" })
+	if i < 0 {
+		return false
+	}
+	_, err := g.admin.TopicConfigs(ctx, g.facts.Sources[i].Name)
+	return errors.Is(err, kafka.ErrUnsupported)
 }
 
 func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) preflight.Broker {

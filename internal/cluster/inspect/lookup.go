@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -75,13 +76,8 @@ func SourcePath(c *config.Config, src *config.Source) string {
 func TopicConfigs(ctx context.Context, admin *kafka.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
 	settings, why = map[string]map[string]string{}, map[string]string{}
 	read := func(names ...string) error {
-		configs, err := admin.TopicConfigs(ctx, names...)
-		for name, values := range configs {
-			settings[name] = map[string]string{}
-			for key, v := range values {
-				settings[name][key] = v.Value
-			}
-		}
+		found, err := topicadmin.Settings(ctx, admin, names...)
+		maps.Copy(settings, found)
 		return err
 	}
 	if len(names) == 0 || read(names...) == nil {

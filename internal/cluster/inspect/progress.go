@@ -31,7 +31,7 @@ func (g *gatherer) progressTopic(ctx context.Context) error {
 	settings, why := ExistingConfigs(ctx, g.admin, states)
 	p.Topic, p.Hidden = topicOf(name, states[name], settings[name], why[name]), errors.Is(states[name].Err, kafka.ErrForbidden)
 	if p.Missing {
-		p.NotCreated = g.notCreated(ctx, name, wanted.Partitions, wanted.Replication, wanted.Configs)
+		p.NotCreated = g.notCreated(ctx, wanted.Topic(name))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -21,20 +22,18 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 	settings, why := ExistingConfigs(ctx, g.admin, states)
 	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
 	if g.facts.Status = s; s.Missing {
-		plan := preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil)
-		delete(plan.Configs, "segment.ms") // A scheduler retries without segment.ms if the cluster refuses that setting.
-		s.NotCreated = g.notCreated(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
+		s.NotCreated = g.notCreated(ctx, preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil))
 	}
 	return nil
 }
 
 // notCreated returns why a member cannot create a topic, or "" if it can.
-func (g *gatherer) notCreated(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string) string {
+func (g *gatherer) notCreated(ctx context.Context, t preflight.PlannedTopic) string {
 	if !g.config.Group.CreateTopics {
 		return "group.create_topics is false"
 	}
-	switch err := g.admin.ValidateTopic(ctx, name, partitions, replication, configs); {
-	case err == nil, errors.Is(err, kafka.ErrTopicExists): // ErrTopicExists means that a member has just created the topic.
+	switch err := topicadmin.Validate(ctx, g.admin, t); {
+	case err == nil:
 		return ""
 	case errors.Is(err, kafka.ErrForbidden):
 		return "CREATE on it is not allowed"

@@ -5,6 +5,8 @@ package progress
 import (
 	"strconv"
 	"time"
+
+	"delay-scheduler/preflight"
 )
 
 const (
@@ -32,6 +34,11 @@ type Settings struct {
 	Partitions  int32
 	Replication int16
 	Configs     map[string]string
+}
+
+// Topic returns the plan of a progress topic with these settings.
+func (s Settings) Topic(name string) preflight.PlannedTopic {
+	return preflight.PlannedTopic{Name: name, Role: "progress", Partitions: s.Partitions, Replication: s.Replication, Configs: s.Configs}
 }
 
 // Wanted returns the settings of a new progress topic.

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -91,22 +92,24 @@ func (t *topic) create(ctx context.Context) error {
 	if !t.config.Group.CreateTopics {
 		return refusal{fmt.Errorf("topic %s does not exist, and group.create_topics is false; create it (scheduler topics create)", name)}
 	}
-	cluster, err := t.cluster(ctx)
+	planned, err := Plan(ctx, t.config, t.admin)
 	if err != nil {
 		return err
 	}
-	s := Wanted(cluster)
-	switch err := t.admin.CreateTopic(ctx, name, s.Partitions, s.Replication, s.Configs); {
-	case err == nil:
-		t.log.Info("created the progress topic", zap.Int32("partitions", s.Partitions), zap.Int16("replication", s.Replication), zap.Any("configs", s.Configs))
-	case !errors.Is(err, kafka.ErrTopicExists):
+	if err := topicadmin.Ensure(ctx, t.admin, planned, t.log); err != nil {
 		return classify(fmt.Errorf("%w; create it (scheduler topics create), grant Create on it, or choose another progress.topic", err))
 	}
 	return nil
 }
 
-func (t *topic) cluster(ctx context.Context) (c Cluster, err error) {
-	info, err := t.admin.Cluster(ctx)
+// Plan returns the progress topic to create for the sources that exist.
+func Plan(ctx context.Context, c *config.Config, admin *kafka.Admin) (preflight.PlannedTopic, error) {
+	cluster, err := describeCluster(ctx, c, admin)
+	return Wanted(cluster).Topic(c.ProgressTopic()), err
+}
+
+func describeCluster(ctx context.Context, conf *config.Config, admin *kafka.Admin) (c Cluster, err error) {
+	info, err := admin.Cluster(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -115,22 +118,22 @@ func (t *topic) cluster(ctx context.Context) (c Cluster, err error) {
 	for _, b := range info.Brokers {
 		if b.Err == nil {
 			// Ignore the error, such as a missing DescribeConfigs ACL. The progress topic then gets its default retention.
-			values, _ := t.admin.BrokerConfigs(ctx, b, key)
+			values, _ := admin.BrokerConfigs(ctx, b, key)
 			c.OffsetsRetentionMinutes, _ = strconv.ParseInt(values[key], 10, 32)
 			break
 		}
 	}
-	all, err := t.admin.Topics(ctx)
+	all, err := admin.Topics(ctx)
 	if err != nil {
 		return c, err
 	}
 	var sources []string
 	for _, info := range all {
-		if _, ok := t.config.SourceFor(info.Name); ok {
+		if _, ok := conf.SourceFor(info.Name); ok {
 			sources = append(sources, info.Name)
 		}
 	}
-	states, err := t.admin.DescribeTopics(ctx, sources...)
+	states, err := admin.DescribeTopics(ctx, sources...)
 	for _, state := range states {
 		if len(state.Partitions) > 0 {
 			// Take the topic's smallest replica count, because a partition that is being reassigned has extra
@@ -164,14 +167,11 @@ func (t *topic) probe(ctx context.Context) error {
 // which a small test write would not reveal. If the topic's settings cannot be read, it returns 0 and no error.
 func (t *topic) settings(ctx context.Context) (time.Duration, error) {
 	name := t.config.ProgressTopic()
-	all, err := t.admin.TopicConfigs(ctx, name)
+	all, err := topicadmin.Settings(ctx, t.admin, name)
 	if err != nil {
 		t.log.Debug("the settings of the progress topic cannot be read", zap.Error(err))
 	}
-	values := map[string]string{}
-	for key, v := range all[name] {
-		values[key] = v.Value
-	}
+	values := all[name]
 	if size, err := strconv.Atoi(values["max.message.bytes"]); err == nil && size < LeastMessageBytes {
 		return 0, refusal{fmt.Errorf("max.message.bytes of topic %s is %d; raise it to at least %d", name, size, LeastMessageBytes)}
 	}

@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -87,18 +88,8 @@ func (t *topicWriter) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	plan := preflight.PlanStatusTopic(name, len(cluster.Brokers), nil)
-	err = admin.CreateTopic(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
-	if errors.Is(err, kafka.ErrConfigRefused) { // Some managed clusters refuse segment.ms, which only saves disk.
-		delete(plan.Configs, "segment.ms")
-		err = admin.CreateTopic(ctx, name, plan.Partitions, plan.Replication, plan.Configs)
-	}
-	switch {
-	case err == nil:
-		t.log.Info("created the status topic", zap.String("topic", name), zap.Int16("replication", plan.Replication), zap.Any("configs", plan.Configs))
-	case errors.Is(err, kafka.ErrTopicExists):
-		return nil
-	case kafka.Refused(err):
+	err = topicadmin.Ensure(ctx, admin, preflight.PlanStatusTopic(name, len(cluster.Brokers), nil), t.log)
+	if kafka.Refused(err) {
 		return refusal{fmt.Errorf("%w; create the status topic (scheduler topics create), grant Create on it, or choose another status.topic", err)}
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 )
@@ -171,14 +172,11 @@ func (t *topic) warnf(format string, args ...any) {
 }
 
 func (s *Service) readSettings(ctx context.Context, t *topic) {
-	configs, err := s.admin.TopicConfigs(ctx, t.name)
+	all, err := topicadmin.Settings(ctx, s.admin, t.name)
 	if err != nil {
 		t.warnf("its settings were not checked: %v", err)
 	}
-	settings := map[string]string{}
-	for name, v := range configs[t.name] {
-		settings[name] = v.Value
-	}
+	settings := all[t.name]
 	t.maxRecord, _ = strconv.Atoi(settings["max.message.bytes"])
 	problems, stops := spec.CheckTopic(settings)
 	if source, read := s.config.ScheduleSource(t.name); !read {

@@ -40,6 +40,7 @@ type state struct {
 	stopped   bool   // the topic's settings were read, and prevent runs
 	deleted   bool   // the brokers no longer know the topic
 	settings  string // what is wrong with the topic's settings
+	warning   string // the last logged warning about those settings
 	twice     int    // how many schedule names are in more than one partition
 	letters   string // why dead letters cannot be written
 	busySince time.Time

@@ -8,9 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -43,8 +46,10 @@ func (p *partition) watchTopic(ctx context.Context) {
 // checkSettings updates the status from the topic's settings. It returns false if the brokers did not give them.
 func (p *partition) checkSettings(ctx context.Context) bool {
 	defer wait.Signal(p.status.checked)
-	all, err := p.admin.TopicConfigs(ctx, p.topic)
-	if err != nil && !errors.Is(err, kafka.ErrForbidden) {
+	all, err := topicadmin.Settings(ctx, p.admin, p.topic)
+	forbidden := errors.Is(err, kafka.ErrForbidden)
+	unsupported := errors.Is(err, kafka.ErrUnsupported)
+	if err != nil && !forbidden && !unsupported {
 		p.status.update(func(s *state) {
 			if s.deleted = errors.Is(err, kafka.ErrUnknownTopic); !s.usable && s.err == nil {
 				s.err = err
@@ -52,12 +57,17 @@ func (p *partition) checkSettings(ctx context.Context) bool {
 		})
 		return false
 	}
-	settings := map[string]string{}
-	for name, v := range all[p.topic] {
-		settings[name] = v.Value
+	// What an operator may be unable to change is only logged, so that it does not degrade the process for ever.
+	warning := spec.ShortCompactionLag(all[p.topic])
+	if unsupported {
+		warning = fmt.Sprintf("%v: make sure that the topic is compacted and has LogAppendTime", err)
 	}
-	problems, stops := spec.CheckTopic(settings)
-	if err != nil {
+	if warning != "" && warning != p.status.get().warning {
+		p.log.Warn("the schedule topic may lack a setting", zap.String("detail", warning))
+	}
+	p.status.update(func(s *state) { s.warning = warning })
+	problems, stops := spec.TopicFaults(all[p.topic])
+	if forbidden {
 		problems = append(problems, "its settings cannot be checked: grant DescribeConfigs on it")
 	}
 	if _, read := p.config.ScheduleSource(p.topic); !read {

@@ -22,6 +22,23 @@ func TopicSettings() map[string]string {
 // CheckTopic returns what is wrong with a schedule topic's settings, with the fix. Settings missing from the map are not
 // checked. If stops is set, the topic's schedules have no runs until the problem is fixed.
 func CheckTopic(settings map[string]string) (problems []string, stops bool) {
+	problems, stops = TopicFaults(settings)
+	if warning := ShortCompactionLag(settings); warning != "" {
+		problems = append(problems, warning)
+	}
+	return problems, stops
+}
+
+// ShortCompactionLag returns a warning if min.compaction.lag.ms is too low, or "". Some clusters do not allow that setting.
+func ShortCompactionLag(settings map[string]string) string {
+	if lag, err := strconv.ParseInt(settings["min.compaction.lag.ms"], 10, 64); err == nil && lag < CompactionLag.Milliseconds() {
+		return fmt.Sprintf("min.compaction.lag.ms is %d, so a longer downtime can lose runs: set it to %d", lag, CompactionLag.Milliseconds())
+	}
+	return ""
+}
+
+// TopicFaults is like CheckTopic, but leaves out ShortCompactionLag.
+func TopicFaults(settings map[string]string) (problems []string, stops bool) {
 	want := TopicSettings()
 	add := func(name, why string) {
 		problems = append(problems, fmt.Sprintf("%s is %s, so %s: set it to %s", name, settings[name], why, want[name]))
@@ -33,9 +50,6 @@ func CheckTopic(settings map[string]string) (problems []string, stops bool) {
 	if kind, ok := settings["message.timestamp.type"]; ok && kind != "LogAppendTime" {
 		stops = true
 		add("message.timestamp.type", "the time of a change is unknown")
-	}
-	if lag, err := strconv.ParseInt(settings["min.compaction.lag.ms"], 10, 64); err == nil && lag < CompactionLag.Milliseconds() {
-		add("min.compaction.lag.ms", "a longer downtime can lose runs")
 	}
 	return problems, stops
 }
