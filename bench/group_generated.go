@@ -108,7 +108,7 @@ func (g *generatedGroup) report(ctx context.Context) {
 			for target := range generatedTargets {
 				r.Forecast.Targets = append(r.Forecast.Targets, figures.Backlog{Target: fmt.Sprint("target-", target), Pending: r.Forecast.Pending / generatedTargets})
 			}
-			records = append(records, &kgo.Record{Topic: statusTopic(g.source), Value: must(groupstatus.Encode(&r))})
+			records = append(records, &kgo.Record{Topic: statusTopic(g.source), Value: must(groupstatus.Encode(&r, groupstatus.MaxReport))})
 		}
 		if err := g.client.ProduceSync(ctx, records...).FirstErr(); ctx.Err() == nil {
 			check(err)

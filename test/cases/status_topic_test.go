@@ -70,7 +70,7 @@ func TestStatusTopicReportsEveryGroupMember(t *testing.T) {
 
 	forged := *v.Members[0].Report
 	forged.Process, forged.Member = "forger", "nobody"
-	encoded, err := groupstatus.Encode(&forged)
+	encoded, err := groupstatus.Encode(&forged, groupstatus.MaxReport)
 	require.NoError(t, err)
 	await("forged reports", func() bool {
 		w.produce(&kgo.Record{Topic: c.StatusTopic(), Value: encoded}, &kgo.Record{Topic: c.StatusTopic(), Value: []byte("junk")})
