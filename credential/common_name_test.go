@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,9 +25,9 @@ func handshakeWith(t *testing.T, server testkafka.Certificate, client *tls.Confi
 	accepted, err := listener.Accept()
 	require.NoError(t, err)
 	defer accepted.Close()
-	done := make(chan error)
-	go func() { done <- accepted.(*tls.Conn).Handshake() }()
-	defer func() { <-done }()
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	serving.Go(func() { _ = accepted.(*tls.Conn).Handshake() }) // It fails if the client refuses the certificate.
 	return tls.Client(conn, client).Handshake()
 }
 
