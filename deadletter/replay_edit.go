@@ -23,7 +23,10 @@ func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
 	return err
 }
 
-const warnIgnoredEdit = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
+const (
+	warnIgnoredEdit    = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
+	warnRestoredDigits = `the precheck rounded numbers, as in 12.5 for 12.50, so they keep their original digits: to send such a change, answer with "value_base64"`
+)
 
 // precheck passes each record of the current batch to the shell command given with "dlq replay --precheck". It keeps the records
 // that the command accepts or edits, and skips those that it rejects.
@@ -86,14 +89,20 @@ func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.
 	if why, ok := errors.AsType[edit.Refusal](err); ok {
 		return "the precheck's edit was refused: " + string(why), nil
 	}
-	if err == nil && len(found) > 0 {
+	if err != nil {
+		return "", err
+	}
+	if patch.RestoredDigits {
+		l.warn([]string{warnRestoredDigits})
+	}
+	if len(found) > 0 {
 		patch.Apply(out, l.id)
 		if len(l.next.edits) >= MaxEditedRecords {
 			found = nil // Beyond MaxEditedRecords, the replay's history counts an edit but does not store what it changed.
 		}
 		l.next.edits = append(l.next.edits, editedRecord(at, found))
 	}
-	return "", err
+	return "", nil
 }
 
 // recordEdits stores a batch's edits in the replay's history. It runs before the batch is sent, so that a crash cannot leave

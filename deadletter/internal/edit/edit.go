@@ -60,7 +60,7 @@ func (e Editor) Prepare(ctx context.Context, value []byte, headers []delay.Heade
 	var all []Difference
 	switch {
 	case c.Text != nil:
-		value, all, err = e.editValue(ctx, value, headers, c)
+		value, all, err = e.editValue(ctx, value, headers, c, p)
 	case c.Bytes != nil && (value == nil || !bytes.Equal(value, c.Bytes)):
 		all = []Difference{{Field: valueField, Change: Changed, Before: size(value), After: size(c.Bytes)}}
 		value = c.Bytes
@@ -113,7 +113,7 @@ func schemaError(ctx context.Context, err error) error {
 	return Refusal(err.Error())
 }
 
-func (e Editor) editValue(ctx context.Context, value []byte, headers []delay.Header, c *Change) ([]byte, []Difference, error) {
+func (e Editor) editValue(ctx context.Context, value []byte, headers []delay.Header, c *Change, patch *Patch) ([]byte, []Difference, error) {
 	text := *c.Text
 	if c.Unmasked && value != nil && text == string(value) {
 		return nil, nil, nil
@@ -125,7 +125,7 @@ func (e Editor) editValue(ctx context.Context, value []byte, headers []delay.Hea
 	case !utf8.ValidString(text):
 		return nil, nil, refuse("the edited value is not valid UTF-8")
 	case old.json:
-		return e.editJSON(ctx, value, headers, old, c)
+		return e.editJSON(ctx, value, headers, old, c, patch)
 	case e.Mask == nil:
 		return append([]byte{}, text...), compareLines(string(value), text), nil
 	case addsStars(string(value), text):
@@ -136,7 +136,7 @@ func (e Editor) editValue(ctx context.Context, value []byte, headers []delay.Hea
 	return append([]byte{}, text...), []Difference{{Field: valueField, Change: Changed, Before: Stars, After: Stars}}, nil
 }
 
-func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Header, old content, c *Change) ([]byte, []Difference, error) {
+func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Header, old content, c *Change, patch *Patch) ([]byte, []Difference, error) {
 	var p parser
 	var from source
 	var err error
@@ -149,6 +149,16 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	edited, err := p.parse([]byte(*c.Text))
 	if err != nil {
 		return nil, nil, refuse("the edited value: %v", err)
+	}
+	if c.Unmasked { // An operator means each digit, and sees the differences before the edit is sent.
+		restored, err := restoreDigits(valueField, from.real, edited)
+		if err != nil {
+			return nil, nil, err
+		}
+		if restored != nil {
+			patch.RestoredDigits = true
+			edited, _ = p.parse(restored) // cannot fail: only numbers have changed
+		}
 	}
 	m := merger{unmasked: c.Unmasked}
 	if err := m.value(valueField, from, edited); err != nil || m.untouched(from, edited) {

@@ -18,6 +18,8 @@ type Patch struct {
 	Value  *[]byte        `json:"value,omitempty"` // nil: unchanged
 	Set    []delay.Header `json:"set,omitempty"`
 	Remove []string       `json:"remove,omitempty"`
+	// RestoredDigits is set if a precheck rounded numbers, and they got their original digits back.
+	RestoredDigits bool `json:"-"`
 }
 
 // Apply changes a record, and marks it as edited by the replay with the given id.

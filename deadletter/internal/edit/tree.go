@@ -32,6 +32,20 @@ type node struct {
 
 func (n *node) is(kind byte) bool { return n != nil && n.raw[0] == kind }
 
+func (n *node) isNumber() bool {
+	return n != nil && strings.IndexByte("-0123456789", n.raw[0]) >= 0
+}
+
+// eachNumber calls visit with the text of each number in the value, at any depth.
+func (n *node) eachNumber(visit func(text string)) {
+	if n.isNumber() {
+		visit(string(n.raw))
+	}
+	for _, child := range n.children {
+		child.eachNumber(visit)
+	}
+}
+
 // compact returns the value without white space.
 func (n *node) compact() string {
 	var b bytes.Buffer
