@@ -23,7 +23,7 @@ type avroCodec struct {
 type avroType struct {
 	kind, logical    string
 	name             string // identifies the type in a union's JSON: the full name of a named type, or else the kind
-	precision, scale int
+	precision, scale int    // of a decimal; the precision is zero if it sets no limit
 	size             int
 	symbols          []string
 	fields           []avroField
@@ -39,11 +39,11 @@ type avroField struct {
 func compileAvro(text string, references []source) (func(frame) (codec, []byte, error), error) {
 	var cache avro.SchemaCache
 	for _, r := range references {
-		if _, err := cache.Parse(r.text); err != nil {
+		if _, err := parseAvro(&cache, r.text); err != nil {
 			return nil, fmt.Errorf("reference %q: %w", r.name, err)
 		}
 	}
-	parsed, err := cache.Parse(text)
+	parsed, err := parseAvro(&cache, text)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func compileAvro(text string, references []source) (func(frame) (codec, []byte, 
 	if c.root, err = resolveAvro(node, "", map[string]*avroType{}); err != nil {
 		return nil, err
 	}
-	c.wire, err = node.Schema(avro.CustomType{Decode: func(v any, _ *avro.SchemaNode) (any, error) {
+	c.wire, err = node.Schema(anyName, avro.CustomType{Decode: func(v any, _ *avro.SchemaNode) (any, error) {
 		if c.values++; c.values > maxValues {
 			return nil, errTooMany
 		}
@@ -60,9 +60,10 @@ func compileAvro(text string, references []source) (func(frame) (codec, []byte, 
 	return only(c), err
 }
 
-// resolveAvro converts the schema node n to an avroType. It also removes the logical types and default values from n itself.
+// resolveAvro converts the schema node n to an avroType. It also removes the logical types from n itself.
 func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) (t *avroType, err error) {
-	t = &avroType{kind: n.Type, name: n.Type, logical: n.LogicalType, precision: n.Precision, scale: n.Scale, size: n.Size, symbols: n.Symbols}
+	t = &avroType{kind: n.Type, name: n.Type, logical: n.LogicalType, size: n.Size, symbols: n.Symbols}
+	t.readDecimal(n.Props[decimalProperty])
 	n.LogicalType, n.Precision, n.Scale, n.Props = "", 0, 0, nil
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":
@@ -81,7 +82,8 @@ func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroTyp
 		t.fields = make([]avroField, len(n.Fields))
 		for i := 0; i < len(n.Fields) && err == nil; i++ {
 			f := &n.Fields[i]
-			f.Props, f.Default, f.HasDefault, t.fields[i].name = nil, nil, false, f.Name
+			f.Props = nil
+			t.fields[i].name = f.Name
 			t.fields[i].avroType, err = resolveAvro(&f.Type, t.name[:max(0, strings.LastIndex(t.name, "."))], named)
 		}
 	default:
@@ -129,16 +131,14 @@ func (c *avroCodec) name() string {
 	return c.root.name
 }
 
-func (c *avroCodec) decode(payload []byte) ([]byte, string, error) {
+func (c *avroCodec) decode(payload []byte) (document, error) {
 	v, err := c.read(payload)
 	if err != nil {
-		return nil, "", err
+		return document{}, err
 	}
 	var w avroWriter
-	if err := w.value(c.root, v, 0); err != nil {
-		return nil, "", err
-	}
-	return w.out, w.lost, nil
+	err = w.value(c.root, v, 0)
+	return w.document, err
 }
 
 func (c *avroCodec) read(payload []byte) (v any, err error) {

@@ -13,22 +13,24 @@ import (
 
 // avroWriter writes decoded Avro values as JSON, with the fields in the schema's order.
 type avroWriter struct {
-	out  []byte
-	lost string
+	document
+	field string // the name of the innermost record field that is being written
+	// inDecimal is set within a record that is a decimal number, whose bytes hold no further fields.
+	inDecimal bool
 }
 
 func (w *avroWriter) value(t *avroType, v any, depth int) error {
 	if depth > maxDepth {
 		return errTooDeep
 	}
-	if len(w.out) > maxJSON {
+	if len(w.json) > maxJSON {
 		return errTooLong
 	}
 	switch v := v.(type) {
 	case nil:
-		w.out = append(w.out, "null"...)
+		w.json = append(w.json, "null"...)
 	case bool:
-		w.out = strconv.AppendBool(w.out, v)
+		w.json = strconv.AppendBool(w.json, v)
 	case int32:
 		w.integer(t, int64(v))
 	case int64:
@@ -40,18 +42,18 @@ func (w *avroWriter) value(t *avroType, v any, depth int) error {
 	case string:
 		w.text(v)
 	case []byte:
-		return w.bytes(t, v)
+		w.bytes(t, v)
 	case []any:
-		w.out = append(w.out, '[')
+		w.json = append(w.json, '[')
 		for i, item := range v {
 			if i > 0 {
-				w.out = append(w.out, ',')
+				w.json = append(w.json, ',')
 			}
 			if err := w.value(t.element, item, depth+1); err != nil {
 				return err
 			}
 		}
-		w.out = append(w.out, ']')
+		w.json = append(w.json, ']')
 	case map[string]any:
 		return w.object(t, v, depth)
 	default:
@@ -78,18 +80,25 @@ func (w *avroWriter) object(t *avroType, members map[string]any, depth int) erro
 			fields = append(fields, f)
 		}
 	}
-	w.out = append(w.out, '{')
+	outer := w.field
+	w.json = append(w.json, '{')
 	for i, f := range fields {
+		if t.kind == "record" {
+			w.field = f.name
+		}
+		w.inDecimal = t.name == "io.debezium.data.VariableScaleDecimal"
 		if i > 0 {
-			w.out = append(w.out, ',')
+			w.json = append(w.json, ',')
 		}
 		w.text(f.name)
-		w.out = append(w.out, ':')
+		w.json = append(w.json, ':')
 		if err := w.value(f.avroType, members[f.name], depth+1); err != nil {
 			return err
 		}
 	}
-	w.out = append(w.out, '}')
+	w.json = append(w.json, '}')
+	w.field = outer
+	w.inDecimal = false
 	return nil
 }
 
@@ -97,7 +106,7 @@ func (w *avroWriter) text(s string) {
 	if !utf8.ValidString(s) {
 		w.lost = "a string that is not valid UTF-8"
 	}
-	w.out = appendString(w.out, s)
+	w.json = appendString(w.json, s)
 }
 
 func (w *avroWriter) integer(t *avroType, n int64) {
@@ -105,7 +114,7 @@ func (w *avroWriter) integer(t *avroType, n int64) {
 		w.text(text)
 		return
 	}
-	w.out = strconv.AppendInt(w.out, n, 10)
+	w.json = strconv.AppendInt(w.json, n, 10)
 }
 
 // float writes a floating-point number. v is the original float32 or float64, and f is the same number as a float64.
@@ -119,16 +128,22 @@ func (w *avroWriter) float(f float64, v any) {
 		w.text("-Infinity")
 	default:
 		text, _ := json.Marshal(v) // cannot fail for a finite number
-		w.out = append(w.out, text...)
+		w.json = append(w.json, text...)
 	}
 }
 
-func (w *avroWriter) bytes(t *avroType, b []byte) error {
+func (w *avroWriter) bytes(t *avroType, b []byte) {
 	if t.logical != "decimal" {
+		if t.kind == "bytes" && !w.inDecimal {
+			w.addBytes(w.field, b)
+		}
 		w.text(base64.StdEncoding.EncodeToString(b))
-		return nil
+		return
 	}
 	text, err := t.formatDecimal(b)
+	if err != nil {
+		text = "(not decoded)"
+		w.skip(w.field, err.Error())
+	}
 	w.text(text)
-	return err
 }

@@ -61,21 +61,27 @@ var beyondNanos = regexp.MustCompile(`[.,]\d{9}0*[1-9]`)
 // because JSON parsers may round a number to a double.
 func (t *avroType) formatDecimal(b []byte) (string, error) {
 	const digitsPerByte = 3 // rounded up
-	if len(b)*digitsPerByte+t.scale > maxDigits {
-		return "", fmt.Errorf("it has a decimal of more than %d digits", maxDigits/digitsPerByte)
+	if len(b)*digitsPerByte+t.scaleSize() > maxDigits {
+		return "", fmt.Errorf("it is a decimal of more than %d digits", maxDigits/digitsPerByte)
 	}
-	return avro.RatFromBytes(b, t.scale).FloatString(t.scale), nil
+	return avro.RatFromBytes(b, t.scale).FloatString(max(t.scale, 0)), nil
 }
+
+// scaleSize returns the absolute value of the scale, which is negative for some of Oracle's numbers.
+func (t *avroType) scaleSize() int { return max(t.scale, -t.scale) }
 
 // parseDecimal converts a JSON number or string to the bytes of an Avro decimal: the unscaled integer in two's complement.
 func (t *avroType) parseDecimal(path string, v any) ([]byte, error) {
 	r, ok := exact(v)
-	if !ok || t.scale > maxDigits {
+	if !ok || t.scaleSize() > maxDigits {
 		return nil, errorAt(path, `expected a decimal, such as "12.50"`)
 	}
-	r.Mul(r, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(t.scale)), nil)))
+	r.Quo(r, avro.RatFromBytes([]byte{1}, t.scale))
 	n := r.Num()
-	if !r.IsInt() || len(new(big.Int).Abs(n).String()) > t.precision {
+	switch {
+	case t.precision == 0 && !r.IsInt():
+		return nil, errorAt(path, "the decimal would be rounded to its scale, %d", t.scale)
+	case t.precision > 0 && (!r.IsInt() || len(new(big.Int).Abs(n).String()) > t.precision):
 		return nil, errorAt(path, "the decimal may have %d digits, %d of them after the point", t.precision, t.scale)
 	}
 	magnitude := n

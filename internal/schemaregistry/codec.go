@@ -1,7 +1,7 @@
 // Package schemaregistry converts Avro, Protobuf and JSON Schema keys and values to JSON and back, with the schemas of a
 // Schema Registry. It serves display, search and editing: forwarding, ingest and plain replays never call it.
 //
-// A Client owns the cache of schemas and starts no goroutine. A nil Client stands for no registry.
+// A Client owns the cache of schemas and starts no goroutine of its own. A nil Client stands for no registry.
 package schemaregistry
 
 import (
@@ -29,7 +29,7 @@ var (
 
 // Decoded is the result of decoding a record key or value that has a schema id.
 type Decoded struct {
-	ID   int    // zero if the schema is named by GUID
+	ID   int    // zero if the schema is named by GUID, or the framing is not Confluent's
 	GUID string // set only for an id in a header
 	// InHeader is set if the schema id came from a record header, and not from the first bytes of the key or value.
 	InHeader bool
@@ -37,14 +37,39 @@ type Decoded struct {
 	Name     string // the full name of the Avro type or Protobuf message, if it has one
 	JSON     []byte // compact and not masked; nil if Err is set
 	Err      error  // why decoding failed; the text never quotes record data
+	// Unread says which field JSON lacks because it could not be read, and why. It never quotes record data.
+	Unread string
+	// Bytes has the content of the fields of type bytes, by field name. JSON has it in Base64. Bytes outside any field are under "".
+	Bytes map[string][][]byte
+}
+
+// document is a payload as JSON.
+type document struct {
+	json   []byte
+	lost   string // what the JSON cannot represent, such as unknown Protobuf fields
+	unread string // see Decoded.Unread
+	bytes  map[string][][]byte
+}
+
+// skip notes that a field could not be read. why must not quote record data.
+func (d *document) skip(field, why string) {
+	if d.unread == "" {
+		d.unread = fmt.Sprintf("field %q: %s", field, why)
+		d.lost = fmt.Sprintf("the unreadable field %q", field)
+	}
+}
+
+func (d *document) addBytes(field string, content []byte) {
+	if d.bytes == nil {
+		d.bytes = map[string][][]byte{}
+	}
+	d.bytes[field] = append(d.bytes[field], content)
 }
 
 // codec converts between the payloads of one type and JSON. It is safe for concurrent use.
 type codec interface {
 	name() string
-	// decode returns the payload as JSON. If the JSON cannot represent all of the payload, lost describes the missing part, such
-	// as unknown Protobuf fields.
-	decode(payload []byte) (text []byte, lost string, err error)
+	decode(payload []byte) (document, error)
 	// encode converts JSON to a payload. text is the JSON, and tree is the same JSON as parsed by parseJSON.
 	encode(text []byte, tree any) ([]byte, error)
 }
@@ -71,13 +96,15 @@ func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []dela
 	d.Err = c.withSchema(ctx, f, func(s *schema) error {
 		d.Format = s.format
 		codec, payload, err := s.open(f)
+		var doc document
 		if err == nil {
 			d.Name = codec.name()
-			d.JSON, _, err = codec.decode(payload)
+			doc, err = codec.decode(payload)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot decode with %v: %w", f.id, err)
 		}
+		d.JSON, d.Unread, d.Bytes = doc.json, doc.unread, doc.bytes
 		return nil
 	})
 	return d
@@ -109,6 +136,9 @@ func (c *Client) Encode(ctx context.Context, p Part, original []byte, headers []
 
 // withSchema looks up the schema that f names, and calls use with it. It waits while maxConversions calls of use are running.
 func (c *Client) withSchema(ctx context.Context, f frame, use func(*schema) error) error {
+	if f.foreign != "" {
+		return errors.New(f.foreign)
+	}
 	if c == nil {
 		return ErrNotConfigured
 	}
@@ -133,15 +163,15 @@ func reencode(c codec, original, edited []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, lost, err := c.decode(original)
+	before, err := c.decode(original)
 	if err != nil {
 		return nil, fmt.Errorf("the original cannot be decoded: %w", err)
 	}
-	if Equal(before, edited) {
+	if Equal(before.json, edited) {
 		return original, nil
 	}
-	if lost != "" {
-		return nil, errors.New("the original has " + lost + ", which an edit would lose")
+	if before.lost != "" {
+		return nil, errors.New("the original has " + before.lost + ", which an edit would lose")
 	}
 	encoded, err := c.encode(edited, tree)
 	if err != nil {
@@ -151,11 +181,11 @@ func reencode(c codec, original, edited []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the result is larger than %d MiB", maxSize>>20)
 	}
 	// The libraries round floating-point numbers silently, so the result is read back and compared.
-	after, _, err := c.decode(encoded)
+	after, err := c.decode(encoded)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := parseJSON(after)
+	stored, err := parseJSON(after.json)
 	if err != nil {
 		return nil, err
 	}

@@ -292,6 +292,22 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
+func FuzzAvroSchema(f *testing.F) {
+	f.Add(avroCard, []byte{0})
+	f.Add(avroRecord("a-b", `"type":{"type":"bytes","logicalType":"decimal","precision":1,"scale":-2},"default":1`), []byte{2, 7, 0})
+	f.Fuzz(func(t *testing.T, schema string, payload []byte) {
+		open, err := compileAvro(schema, nil)
+		if err != nil {
+			return
+		}
+		c, _, err := open(frame{})
+		require.NoError(t, err)
+		if doc, err := c.decode(payload); err == nil {
+			require.True(t, json.Valid(doc.json))
+		}
+	})
+}
+
 // FuzzCodecs checks that whatever is decoded can be encoded, and then decodes to the same JSON.
 func FuzzCodecs(f *testing.F) {
 	x := newFixture(f)
@@ -313,7 +329,7 @@ func FuzzCodecs(f *testing.F) {
 			return
 		}
 		require.True(t, json.Valid(d.JSON))
-		if d.Name != "shop.Payment" && d.Name != "shop.Order.Payment" {
+		if d.Unread != "" || d.Name != "shop.Payment" && d.Name != "shop.Order.Payment" {
 			return
 		}
 		encoded, err := x.Encode(t.Context(), Value, original, nil, d.JSON)

@@ -40,6 +40,7 @@ type frame struct {
 	body     []byte // the data without the id; for Protobuf it starts with the message indexes, unless inHeader is set
 	inHeader bool
 	indexes  []byte // if inHeader is set, the header's bytes after the id: Protobuf's message indexes
+	foreign  string // if the framing is not Confluent's, the reason for not decoding it; id and body are then empty
 }
 
 // frameOf finds the schema id of a key or value, either in a record header or in the first bytes of data. As in Confluent's
@@ -53,6 +54,9 @@ func frameOf(p Part, data []byte, headers []delay.Header) (f frame, ok bool) {
 		if number, guid, rest, err := wire.DecodeIDOrGUID(h); err == nil {
 			return frame{id: schemaID{number, guid}, body: data, inHeader: true, indexes: rest}, true
 		}
+	}
+	if f, ok := foreignFrame(p, data, headers); ok {
+		return f, true
 	}
 	// Accept only a positive id. Otherwise a small big-endian long, which starts with five zero bytes, would look
 	// like schema id 0.
@@ -77,6 +81,17 @@ func (f frame) message() (indexes []int, payload []byte, err error) {
 		return nil, nil, errors.New("the message indexes are invalid")
 	}
 	return indexes, payload, nil
+}
+
+// IsForeign reports whether a key or value has a framing that is recognised but not decoded, such as Apicurio's.
+func IsForeign(p Part, data []byte, headers []delay.Header) bool {
+	f, _ := frameOf(p, data, headers)
+	return f.foreign != ""
+}
+
+// IsIDHeader reports whether a header names the schema of a key or value.
+func IsIDHeader(name string) bool {
+	return name == Key.Header() || name == Value.Header() || isApicurioID(Key, []byte(name)) || isApicurioID(Value, []byte(name))
 }
 
 // HasID reports whether a key or value carries a schema id.

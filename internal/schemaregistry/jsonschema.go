@@ -21,9 +21,9 @@ type jsonCodec struct {
 
 func (*jsonCodec) name() string { return "" }
 
-func (*jsonCodec) decode(payload []byte) ([]byte, string, error) {
+func (*jsonCodec) decode(payload []byte) (document, error) {
 	text, err := compact(payload)
-	return text, "", err
+	return document{json: text}, err
 }
 
 func (c *jsonCodec) encode(text []byte, tree any) ([]byte, error) {
@@ -55,9 +55,11 @@ func (c *jsonCodec) validate(tree any) (err error) {
 		return fmt.Errorf("the schema is invalid: %w", err)
 	}
 	var steps stepLimit
+	var patterns patternEngine
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft7) // as in Confluent's serializers
 	compiler.UseLoader(c)
+	compiler.UseRegexpEngine(patterns.compile)
 	compiler.AssertVocabs()
 	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL:     jsonBase + "steps",
@@ -67,6 +69,9 @@ func (c *jsonCodec) validate(tree any) (err error) {
 		return fmt.Errorf("the schema is invalid: %w", err)
 	}
 	compiled, err := compiler.Compile(jsonBase + "-")
+	if err != nil && patterns.invalid != "" {
+		return fmt.Errorf("cannot read the schema's pattern %.100q", patterns.invalid)
+	}
 	if err != nil {
 		return fmt.Errorf("the schema is invalid: %w", err)
 	}
@@ -76,6 +81,9 @@ func (c *jsonCodec) validate(tree any) (err error) {
 		}
 	}()
 	err = compiled.Validate(tree)
+	if patterns.err != nil {
+		return patterns.err
+	}
 	if e, ok := errors.AsType[*jsonschema.ValidationError](err); ok {
 		return violation(e)
 	}

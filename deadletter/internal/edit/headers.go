@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/schemaregistry"
 )
 
 const maxHeaderName = 256
@@ -22,7 +23,7 @@ func checkName(name string) error {
 		return refuse("header %.40q: want a name of 1 to %d bytes without control characters", name, maxHeaderName)
 	case delay.IsReserved(name):
 		return refuse("header %s: it belongs to the scheduler or to a framework's failure handling, and cannot be edited", name)
-	case name == "__value_schema_id" || name == "__key_schema_id":
+	case schemaregistry.IsIDHeader(name):
 		return refuse("header %s: it names the record's schema, and cannot be edited", name)
 	}
 	return nil
