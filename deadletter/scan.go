@@ -36,7 +36,7 @@ type Progress struct {
 	Share   float64 // the fraction read, 0 to 1
 	// Unsearched counts the records whose values were not searched for Filter.Payload, because ScanOptions.Mask hides them entirely.
 	Unsearched int64
-	// Undecoded counts the records that were searched only as raw bytes, because decoding them with their schema failed.
+	// Undecoded counts the records that a search by key or payload may have missed, because it could not read them as JSON or text.
 	Undecoded int64
 }
 
@@ -98,7 +98,8 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 	return s.readAll(ctx, extents, func(r *scanRun, log Log) visitor {
 		m := newMatcher(&f, log, s.mask)
 		m.unsearched = &r.unsearched
-		m.useSchemas(ctx, s.viewer(), &r.undecoded)
+		m.undecoded = &r.undecoded
+		m.useSchemas(ctx, s.viewer())
 		return visit(m)
 	})
 }

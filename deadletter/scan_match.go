@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"delay-scheduler/deadletter/internal/fingerprint"
+	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schemaregistry"
 )
@@ -20,10 +22,11 @@ type matcher struct {
 	log        Log
 	mask       *Mask
 	unsearched *atomic.Int64 // counts the record values that the mask kept from being searched; shared by all partitions
-	// These two functions decode a record's key or value with its schema, so that the search can look at the JSON. They are nil
-	// without a Schema Registry.
-	decodedKeyMatches func(*delay.Record) bool
-	decodeValue       func(*delay.Record) []byte
+	undecoded  *atomic.Int64 // counts the records that may match, but could not be read; shared by all partitions
+	// These two functions decode a record's key or value with its schema, so that the search can look at the JSON.
+	// decodedKeyMatches is nil unless the filter's key may be JSON.
+	decodedKeyMatches func(*delay.Record) (bool, error)
+	decodeValue       func(*delay.Record) *schemaregistry.Decoded
 	// needsIncident is set if the filter has positions or a target group. matcher.prefilter does not check those, so its
 	// matches must be confirmed with matcher.read, which decodes the whole record.
 	needsIncident bool
@@ -34,9 +37,10 @@ type matcher struct {
 	incident      Incident // reused for each record, because it is larger than most records
 }
 
-func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
+func newMatcher(f *Filter, log Log, m *Mask) *matcher {
 	return &matcher{
-		filter: f, log: log, mask: mask, unsearched: new(atomic.Int64), classes: map[string]bool{},
+		filter: f, log: log, mask: m, unsearched: new(atomic.Int64), undecoded: new(atomic.Int64), classes: map[string]bool{},
+		decodeValue:   func(*delay.Record) *schemaregistry.Decoded { return nil },
 		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
 		text:          strings.ToLower(f.Text), causes: newCauseCache(),
 	}
@@ -44,84 +48,122 @@ func newMatcher(f *Filter, log Log, mask *Mask) *matcher {
 
 // prefilter makes rec the current record, and checks the filter fields that need no full decoding.
 func (m *matcher) prefilter(rec *delay.Record) bool {
-	f := m.filter
-	if !m.keyMatches(rec) || m.mask == nil && m.decodeValue == nil && !f.MatchPayload(rec.Value) {
+	key := m.searchKey(rec)
+	if key == notFound {
+		return false
+	}
+	// Without a mask, search the value before the headers are read, because that is faster and most values do not match.
+	if m.mask == nil && !m.filter.MatchPayload(rec.Value) && isPlain(rec) {
 		return false
 	}
 	m.rec = rec
 	m.Take(rec)
+	if !m.headersMatch() {
+		return false
+	}
+	result := min(key, m.searchValue(rec))
+	if result == inconclusive {
+		m.undecoded.Add(1)
+	}
+	return result == found
+}
+
+func (m *matcher) headersMatch() bool {
+	f := m.filter
 	return (f.Since.IsZero() && f.Until.IsZero() || f.matchTime(timeOf(m.DeadLetteredAt()))) &&
 		(len(f.Reasons) == 0 || slices.Contains(f.Reasons, string(m.Reason()))) &&
 		(len(f.Classes) == 0 || m.matchesClass(m.Class())) &&
 		(m.text == "" || m.containsText(m.Message()) || m.containsText(m.Detail())) &&
-		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id)) &&
-		(f.Payload == "" || m.valueMatches(rec))
+		(len(f.Groups) == 0 || f.matchGroup(m.cause().group.id))
 }
 
-// useSchemas makes the matcher also search the JSON that keys and values decode to with their schemas. Each key or value that
-// fails to decode is counted in undecoded.
-func (m *matcher) useSchemas(ctx context.Context, v Viewer, undecoded *atomic.Int64) {
-	if v.Schemas == nil {
-		return
+// searchResult is the outcome of searching a key or a value. That of a record is the lower of the two.
+type searchResult int
+
+const (
+	notFound     searchResult = iota
+	inconclusive              // not found in the bytes, but it might be in the decoded form
+	found
+)
+
+// useSchemas makes the matcher also search the JSON that keys and values decode to with their schemas.
+func (m *matcher) useSchemas(ctx context.Context, v Viewer) {
+	if key := m.filter.Key; key != nil && mask.LooksLikeJSON([]byte(*key)) {
+		want := []byte(*key)
+		m.decodedKeyMatches = func(rec *delay.Record) (bool, error) { return v.MatchesKey(ctx, rec, want) }
 	}
-	m.decodedKeyMatches = func(rec *delay.Record) bool {
-		matches, err := v.MatchesKey(ctx, rec, []byte(*m.filter.Key))
-		if err != nil {
-			undecoded.Add(1)
-		}
-		return matches
-	}
-	m.decodeValue = func(rec *delay.Record) []byte {
-		d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers)
-		if d == nil {
-			return nil
-		}
-		if d.Err != nil {
-			undecoded.Add(1)
-		}
-		return d.JSON
+	m.decodeValue = func(rec *delay.Record) *schemaregistry.Decoded {
+		return v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers)
 	}
 }
 
-func (m *matcher) keyMatches(rec *delay.Record) bool {
-	return m.filter.matchKey(rec.Key) || m.decodedKeyMatches != nil && m.decodedKeyMatches(rec)
+func (m *matcher) searchKey(rec *delay.Record) searchResult {
+	if m.filter.matchKey(rec.Key) {
+		return found
+	}
+	if m.decodedKeyMatches == nil {
+		return notFound
+	}
+	switch matches, err := m.decodedKeyMatches(rec); {
+	case err != nil:
+		return inconclusive
+	case matches:
+		return found
+	}
+	return notFound
 }
 
-// valueMatches reports whether a record's value contains Filter.Payload, either in its raw bytes or in the JSON that
-// it decodes to with its schema.
-func (m *matcher) valueMatches(rec *delay.Record) bool {
+// isPlain reports whether a record's value is JSON or text without a schema id, so that its bytes are all there is to search.
+func isPlain(rec *delay.Record) bool {
+	readable := bytes.HasPrefix(rec.Value, []byte(`{"`)) || mask.IsText(rec.Value) // The prefix saves reading most values twice.
+	return readable && !schemaregistry.HasID(schemaregistry.Value, rec.Value, rec.Headers)
+}
+
+// searchValue looks for Filter.Payload in a record's value, and in the JSON that it decodes to with its schema.
+func (m *matcher) searchValue(rec *delay.Record) searchResult {
+	if m.filter.Payload == "" {
+		return found
+	}
 	rules := m.mask.rules()
-	if m.decodeValue == nil {
-		return rules == nil || m.maskedValueMatches(rec.Value) // Without a mask, the caller has already found the text.
+	withheld := rules.WithholdsValue(rec.Value) != ""
+	if !withheld && m.contains(rules, rec.Value) {
+		return found
 	}
-	if rules.WithholdsValue(rec.Value) == "" && m.maskedValueMatches(rec.Value) {
+	d := m.decodeValue(rec)
+	decoded := d != nil && d.Err == nil
+	if decoded {
+		withheld = rules.WithholdsValue(d.JSON) != ""
+	}
+	if withheld {
+		m.unsearched.Add(1)
+	}
+	switch {
+	case decoded && !withheld && m.containsInJSON(rules.ForValue(d.Bytes), d.JSON):
+		return found
+	case d == nil && (withheld || isPlain(rec)), decoded && d.Unread == "":
+		return notFound
+	}
+	return inconclusive
+}
+
+// contains searches a value for Filter.Payload. It hides the masked fields first, so that a user cannot discover their values by
+// guessing.
+func (m *matcher) contains(rules *mask.Mask, value []byte) bool {
+	// Search the raw value first: masking is slow, and most values do not match at all.
+	return m.filter.MatchPayload(value) && (rules == nil || m.filter.MatchPayload(rules.InPlace(value)))
+}
+
+// containsInJSON is like contains, but also searches the indented JSON that users see. They may have copied the search text
+// from there, with a space after each colon.
+func (m *matcher) containsInJSON(rules *mask.Mask, text []byte) bool {
+	if m.contains(rules, text) {
 		return true
 	}
-	text := m.decodeValue(rec)
-	if text == nil {
-		return m.maskedValueMatches(rec.Value)
-	}
-	if m.maskedValueMatches(text) {
-		return true
-	}
-	// Also search the indented JSON that users see. They may have copied the search text from there, with a space
-	// after each colon.
-	if !strings.Contains(m.filter.Payload, `": `) || rules.WithholdsValue(text) != "" {
+	if !strings.Contains(m.filter.Payload, `": `) {
 		return false
 	}
 	shown, _, _ := rules.JSON(text, math.MaxInt, "\n")
 	return strings.Contains(shown, m.filter.Payload)
-}
-
-// maskedValueMatches searches a record value for Filter.Payload. It hides the masked fields first, so that a user
-// cannot discover their values by guessing.
-func (m *matcher) maskedValueMatches(value []byte) bool {
-	if m.mask.rules().WithholdsValue(value) != "" {
-		m.unsearched.Add(1)
-		return false
-	}
-	// Search the raw value first: masking is slow, and most values do not match at all.
-	return m.filter.MatchPayload(value) && (m.mask == nil || m.filter.MatchPayload(m.mask.rules().InPlace(value)))
 }
 
 // containsText searches text for Filter.Text. It masks text first, so that guessing cannot reveal masked values.

@@ -46,7 +46,7 @@ type Shown struct {
 	SchemaGUID   string `json:"schema_guid,omitempty"`
 	SchemaFormat string `json:"schema_format,omitempty"` // avro, protobuf or json
 	SchemaName   string `json:"schema_name,omitempty"`   // the full name of the Avro type or Protobuf message
-	Undecoded    string `json:"undecoded,omitempty"`     // why decoding with the schema failed; empty if it succeeded
+	Undecoded    string `json:"undecoded,omitempty"`     // why the whole of it, or one field, was not decoded
 }
 
 // Form is the format of Shown.Text.
@@ -73,9 +73,12 @@ func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
 }
 
 // Schema returns a label for the schema of this key or value, such as "avro schema 7, shop.Payment". It returns ""
-// if there is no schema id.
+// if it has no schema.
 func (s Shown) Schema() string {
 	if s.SchemaID == 0 && s.SchemaGUID == "" {
+		if s.Undecoded != "" {
+			return "unknown schema"
+		}
 		return ""
 	}
 	text := strings.TrimSpace(s.SchemaFormat + " schema " + cmp.Or(s.SchemaGUID, strconv.Itoa(s.SchemaID)))

@@ -32,7 +32,7 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 	value = shownOf(val) // With a mask, a value that is not JSON stays hidden unless its schema decodes it below.
 	if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil {
 		if d.Err == nil {
-			value = shownOf(display.Decoded(v.Mask.rules(), d.JSON, len(rec.Value), v.Mask.rules().WithholdsValue(d.JSON)))
+			value = shownOf(display.Decoded(v.Mask.rules().ForValue(d.Bytes), d.JSON, len(rec.Value), v.Mask.rules().WithholdsValue(d.JSON)))
 		}
 		value.describe(d)
 	}
@@ -47,11 +47,11 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 	case d == nil:
 		return raw
 	case d.Err == nil:
-		key = shownOf(display.Decoded(v.Mask.rules(), d.JSON, len(rec.Key), ""))
+		key = shownOf(display.Decoded(v.Mask.rules().ForKey(d.Bytes), d.JSON, len(rec.Key), ""))
 		if v.Mask == nil { // With a mask, omit the raw bytes: they may hold sensitive data that decoding left out.
 			key = withKeyText(key, rec.Key)
 		}
-	case !d.InHeader && mask.MayBeID(rec.Key) && lacksSchema(d, rec.Key):
+	case isPlainID(d, rec.Key):
 		return raw
 	case v.Mask != nil && (v.Mask.hidesBareKey(rec) || !d.InHeader && v.Schemas != nil):
 		key = Shown{Form: FormHex, Size: len(rec.Key), Masked: true, Withheld: mask.WhyFramed}
@@ -60,15 +60,19 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 	return key
 }
 
-// lacksSchema reports whether a key that failed to decode is probably a plain binary long or UUID, whose first bytes only happen
+// isPlainID reports whether a key that failed to decode is probably a plain binary long or UUID, whose first bytes only happen
 // to look like a schema id.
-func lacksSchema(d *schemaregistry.Decoded, key []byte) bool {
+func isPlainID(d *schemaregistry.Decoded, key []byte) bool {
 	const long = 8
+	if d.InHeader || !mask.MayBeID(key) {
+		return false
+	}
 	return errors.Is(d.Err, schemaregistry.ErrNotConfigured) || errors.Is(d.Err, schemaregistry.ErrUnknownSchema) || d.Format != "" && len(key) == long
 }
 
 func (s *Shown) describe(d *schemaregistry.Decoded) {
 	s.SchemaID, s.SchemaGUID, s.SchemaFormat, s.SchemaName = d.ID, d.GUID, d.Format, d.Name
+	s.Undecoded = d.Unread
 	if d.Err != nil {
 		s.Undecoded = d.Err.Error()
 	}
@@ -89,25 +93,30 @@ func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (te
 	return text, s.Masked || v.Mask != nil && s.Form == FormJSON
 }
 
+var errMaskedKey = errors.New("dead_letters.mask hides a field of it")
+
 // MatchesKey reports whether a record's key, decoded with its schema, equals the JSON in want. It calls the Schema Registry
 // only if want is a JSON object, array or string. A key with a masked field never matches, so guesses cannot reveal the field.
+//
+// The error says why a key with a schema id could not be compared. It wraps ErrSchemas if the registry is unavailable.
 func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) (bool, error) {
-	if v.Schemas == nil || !mask.LooksLikeJSON(want) || !json.Valid(want) {
+	if !mask.LooksLikeJSON(want) || !schemaregistry.HasID(schemaregistry.Key, rec.Key, rec.Headers) || !json.Valid(want) {
 		return false, nil
 	}
 	d := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers)
-	if d == nil {
+	switch {
+	case d.Err != nil && isPlainID(d, rec.Key):
 		return false, nil
-	}
-	if d.Err != nil {
-		if errors.Is(d.Err, schemaregistry.ErrUnavailable) {
-			return false, d.Err
-		}
-		return false, nil
+	case d.Err != nil:
+		return false, d.Err
+	case d.Unread != "":
+		return false, errors.New(d.Unread)
 	}
 	// Do not compare the masked JSON: a search for "***" would select all keys that differ only in the masked field.
-	_, masked, _ := v.Mask.rules().JSON(d.JSON, math.MaxInt, "")
-	return !masked && schemaregistry.Equal(d.JSON, want), nil
+	if _, masked, _ := v.Mask.rules().ForKey(d.Bytes).JSON(d.JSON, math.MaxInt, ""); masked {
+		return false, errMaskedKey
+	}
+	return schemaregistry.Equal(d.JSON, want), nil
 }
 
 // decodeKey sets i.KeyJSON, the key decoded with its schema, before an incident is shown. An incident has no record headers, so
@@ -134,11 +143,13 @@ func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) Detai
 	return e
 }
 
-// hidesBareKey reports whether the mask must hide a non-JSON key whose schema id is in a header. Such a key looks like a plain
-// binary id, but may encode sensitive fields.
+// hidesBareKey reports whether the mask must hide a non-JSON key whose schema id is in a header, or whose framing is not
+// Confluent's. Such a key looks like a plain binary id, but may encode sensitive fields.
 func (m *Mask) hidesBareKey(rec *delay.Record) bool {
-	return m != nil && rec.Key != nil && delay.Find(rec.Headers, schemaregistry.Key.Header()) != nil &&
-		!(mask.LooksLikeJSON(rec.Key) && json.Valid(rec.Key))
+	if m == nil || rec.Key == nil || mask.LooksLikeJSON(rec.Key) && json.Valid(rec.Key) {
+		return false
+	}
+	return delay.Find(rec.Headers, schemaregistry.Key.Header()) != nil || schemaregistry.IsForeign(schemaregistry.Key, rec.Key, rec.Headers)
 }
 
 // applyToRead hides sensitive values in an incident that was just built from rec. It does not call the Schema Registry.

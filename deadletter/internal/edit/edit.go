@@ -81,18 +81,22 @@ type content struct {
 	data   []byte
 	json   bool
 	schema *schemaregistry.Decoded // nil if the value has no schema id
+	mask   *mask.Mask              // the editor's mask, which also hides this value's opaque bytes fields
 }
 
 // read decodes a value, and fails if it cannot be edited.
 func (e Editor) read(ctx context.Context, value []byte, headers []delay.Header, unmasked bool) (content, error) {
-	c := content{data: value, schema: e.Schemas.Decode(ctx, schemaregistry.Value, value, headers)}
+	c := content{data: value, mask: e.Mask, schema: e.Schemas.Decode(ctx, schemaregistry.Value, value, headers)}
 	switch {
 	case value == nil:
 		return c, refuse("the value is null, so only the headers can be edited")
 	case c.schema != nil && c.schema.Err != nil:
 		return c, schemaError(ctx, fmt.Errorf("the value cannot be edited without its schema: %w", c.schema.Err))
+	case c.schema != nil && c.schema.Unread != "":
+		return c, refuse("the value cannot be edited, because that would lose the %s", c.schema.Unread)
 	case c.schema != nil:
 		c.data, c.json = c.schema.JSON, true
+		c.mask = e.Mask.ForValue(c.schema.Bytes)
 	case !mask.IsText(value):
 		return c, refuse("the value is binary and has no schema id, so it cannot be edited as text")
 	case mask.LooksLikeJSON(value):
@@ -141,7 +145,7 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	var from source
 	var err error
 	if from.real, err = p.parse(old.data); err == nil {
-		from.shown, err = p.parse(e.masked(old.data))
+		from.shown, err = p.parse(old.masked(old.data))
 	}
 	if err != nil {
 		return nil, nil, refuse("the value cannot be edited: %v", err)
@@ -164,26 +168,25 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	if err := m.value(valueField, from, edited); err != nil || m.untouched(from, edited) {
 		return nil, nil, err
 	}
-	encoded, sent := m.out, m.out
+	encoded := m.out
+	sent := content{data: m.out, mask: e.Mask}
 	if old.schema != nil {
 		if encoded, err = e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, m.out); err != nil {
 			// Hide the error if it might quote a masked value. Avro and Protobuf errors normally quote only what the operator typed,
 			// because the masked values already fit the schema. The exceptions are an edit by a precheck command, and a Protobuf Any
 			// whose type was changed. JSON Schema errors are always suspect, because the original was never validated.
 			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
-				err = e.withhold(ctx, err, value, headers, edited)
+				err = e.withhold(ctx, err, value, headers, old.masked(edited.raw))
 			}
 			return nil, nil, err
 		}
 		// Decode the result again, so that the differences show what a consumer will read, including the schema's
 		// default values.
-		back, err := e.read(ctx, encoded, headers, true)
-		if err != nil {
+		if sent, err = e.read(ctx, encoded, headers, true); err != nil {
 			return nil, nil, err
 		}
-		sent = back.data
 	}
-	shown, err := p.parse(e.masked(sent))
+	shown, err := p.parse(sent.masked(sent.data))
 	if err != nil {
 		return nil, nil, refuse("the edited value: %v", err)
 	}
@@ -194,24 +197,24 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 }
 
 // masked returns a JSON document with its sensitive values replaced by "***", as users see it.
-func (e Editor) masked(doc []byte) []byte {
+func (c content) masked(doc []byte) []byte {
 	switch {
-	case e.Mask == nil:
+	case c.mask == nil:
 		return doc
-	case e.Mask.WithholdsValue(doc) != "":
+	case c.mask.WithholdsValue(doc) != "":
 		return []byte(`"` + Stars + `"`)
 	}
-	text, _, _ := e.Mask.JSON(doc, math.MaxInt, "")
+	text, _, _ := c.mask.JSON(doc, math.MaxInt, "")
 	return []byte(text)
 }
 
 // withhold replaces a schema error with a generic one, because the error's text may quote masked values. As a test, it encodes the
 // edited value with those values hidden. If that gives the same error text, the text is safe, and withhold returns err.
-func (e Editor) withhold(ctx context.Context, err error, value []byte, headers []delay.Header, edited *node) error {
+func (e Editor) withhold(ctx context.Context, err error, value []byte, headers []delay.Header, maskedEdit []byte) error {
 	if _, refused := errors.AsType[Refusal](err); !refused || e.Mask == nil {
 		return err
 	}
-	if _, other := e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, e.masked(edited.raw)); other != nil && other.Error() == err.Error() {
+	if _, other := e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, maskedEdit); other != nil && other.Error() == err.Error() {
 		return err
 	}
 	return refuse("the edited value does not fit its schema. The cause is withheld, because it may quote masked content: check the names and types of the fields")
@@ -248,7 +251,7 @@ func (e Editor) Draft(ctx context.Context, value []byte, headers []delay.Header)
 		return d
 	}
 	if d.Text, d.Format = string(c.data), "text"; c.json {
-		d.Text, _, _ = e.Mask.JSON(c.data, maxDraft, "\n")
+		d.Text, _, _ = c.mask.JSON(c.data, maxDraft, "\n")
 		d.Format = "json"
 	}
 	if c.schema != nil {
@@ -263,9 +266,9 @@ func (e Editor) Draft(ctx context.Context, value []byte, headers []delay.Header)
 }
 
 // Decoded decodes a record value with its schema, and returns the JSON unmasked. It returns nil if the value has no
-// schema id or cannot be decoded.
+// schema id or cannot be decoded in full.
 func (e Editor) Decoded(ctx context.Context, value []byte, headers []delay.Header) []byte {
-	if d := e.Schemas.Decode(ctx, schemaregistry.Value, value, headers); d != nil {
+	if d := e.Schemas.Decode(ctx, schemaregistry.Value, value, headers); d != nil && d.Unread == "" {
 		return d.JSON
 	}
 	return nil

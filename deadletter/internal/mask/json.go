@@ -42,7 +42,11 @@ func (m *Mask) InPlace(v []byte) []byte {
 func (m *Mask) rewrite(v []byte, limit int, line string, depth int) *jsonWriter {
 	w := &jsonWriter{mask: m, dec: json.NewDecoder(bytes.NewReader(v)), limit: limit, indent: line != "", depth: depth}
 	w.dec.UseNumber()
-	w.value(line)
+	if m != nil && m.opaque[""] {
+		w.hide()
+	} else {
+		w.value(line)
+	}
 	return w
 }
 
@@ -131,7 +135,7 @@ func (w *jsonWriter) field(line string) {
 	from := w.dec.InputOffset()
 	token, _ := w.dec.Token()
 	name, _ := token.(string)
-	masked := w.mask.Matches(name)
+	masked := w.mask.hidesField(name)
 	if !LooksLikeJSON([]byte(name)) {
 		w.out = appendQuoted(w.out, name)
 	} else if parts := extension.FindStringSubmatch(name); parts != nil {
@@ -147,8 +151,13 @@ func (w *jsonWriter) field(line string) {
 		w.value(line)
 		return
 	}
+	w.hide()
+}
+
+// hide writes "***" in place of the next value.
+func (w *jsonWriter) hide() {
 	var skipped json.RawMessage
-	from = w.dec.InputOffset()
+	from := w.dec.InputOffset()
 	_ = w.dec.Decode(&skipped)
 	w.replace(from, []byte(maskedValue))
 }
@@ -157,7 +166,7 @@ func (w *jsonWriter) field(line string) {
 func (w *jsonWriter) text(from int64, s string) {
 	switch v := []byte(s); {
 	case w.mask == nil:
-	case LooksLikeJSON(v) && json.Valid(v):
+	case isJSON(v):
 		if w.depth == maxStringDepth {
 			w.replace(from, []byte(maskedValue))
 			return
@@ -167,7 +176,7 @@ func (w *jsonWriter) text(from int64, s string) {
 			return
 		}
 	// Hide the whole string if it may contain a masked field, as in card=4242, either in plain text or in Base64.
-	case strings.ContainsAny(s, "{[<=:") && w.mask.OccursIn(s), w.mask.hiddenInBase64(s):
+	case strings.ContainsAny(s, "{[<=:") && w.mask.OccursIn(s), w.mask.hiddenInBase64(s, w.depth):
 		w.replace(from, []byte(maskedValue))
 		return
 	}
@@ -181,6 +190,8 @@ func appendQuoted(out []byte, s string) []byte {
 	_ = e.Encode(s) // cannot fail for a string
 	return append(out, bytes.TrimSuffix(b.Bytes(), []byte("\n"))...)
 }
+
+func isJSON(v []byte) bool { return LooksLikeJSON(v) && json.Valid(v) }
 
 // LooksLikeJSON reports whether v starts like a JSON object, array or string.
 func LooksLikeJSON(v []byte) bool {

@@ -15,8 +15,9 @@ import (
 // Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides nothing.
 type Mask struct {
 	names      []string
-	within     []string       // the name patterns with * on both sides, to match a substring
-	assignment *regexp.Regexp // matches a masked name and the = or : before its value
+	within     []string        // the name patterns with * on both sides, to match a substring
+	assignment *regexp.Regexp  // matches a masked name and the = or : before its value
+	opaque     map[string]bool // the names of one record's bytes fields that are hidden too; see ForValue
 }
 
 // New compiles patterns. It returns nil if there are none.

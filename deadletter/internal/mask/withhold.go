@@ -2,9 +2,7 @@ package mask
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
-	"strings"
 	"unicode/utf8"
 )
 
@@ -48,7 +46,7 @@ func (m *Mask) WithholdsValue(v []byte) string {
 // operators need, so a key is hidden only if it looks like an encoded document.
 func (m *Mask) WithholdsKey(v []byte) string {
 	switch {
-	case m == nil || LooksLikeJSON(v) && json.Valid(v):
+	case m == nil || isJSON(v):
 		return ""
 	case MayBeID(v): // Show a binary long or UUID, even if it starts like encoded data.
 	case isFramed(v):
@@ -104,28 +102,6 @@ func isCompressed(v []byte) bool {
 		}
 	}
 	return false
-}
-
-// hiddenInBase64 reports whether s encodes compressed data, or JSON with a masked name.
-func (m *Mask) hiddenInBase64(s string) bool {
-	const sample = 16 // decode only this many characters at first: enough to recognise compressed data or JSON
-	if len(s) < sample {
-		return false
-	}
-	if start := decodeBase64(s[:sample]); isCompressed(start) {
-		return true
-	} else if !LooksLikeJSON(start) {
-		return false
-	}
-	return m.OccursIn(string(decodeBase64(s)))
-}
-
-var fromURLAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
-
-// decodeBase64 decodes standard or URL-safe Base64, up to the first error.
-func decodeBase64(s string) []byte {
-	decoded, _ := base64.RawStdEncoding.DecodeString(fromURLAlphabet.Replace(s))
-	return decoded
 }
 
 // IsText reports whether v is readable text. Terminal escapes count as text.
