@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 )
 
@@ -49,6 +50,7 @@ func (i identity) names() (names []string) {
 // partitions backwards from their ends, in growing offset ranges (windows), and stops after the first round with a match.
 type history struct {
 	filter   *Filter
+	viewer   deadletter.Viewer
 	parallel int
 	offsets  int64 // the number of offsets in all partitions
 	deleted  bool  // Kafka has deleted the offset in the filter's delay-id
@@ -111,7 +113,7 @@ func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 		return nil
 	}
 	return p.fetch(ctx, log, []int64{id.First.Offset}, func(rec *delay.Record) bool {
-		h.take(p, rec)
+		h.take(ctx, p, rec)
 		return false
 	})
 }
@@ -151,7 +153,7 @@ func (h *history) readWindow(ctx context.Context, log Log, p *Partition, from, e
 			for _, header := range rec.Headers {
 				size += len(header.Value)
 			}
-			h.take(p, rec)
+			h.take(ctx, p, rec)
 		}
 		return h.spend(size)
 	})
@@ -173,10 +175,11 @@ func (h *history) spend(bytes int) bool {
 
 // take adds rec to h.found if it matches the filter's key, name and delay-id at least as well as the records found so far. A
 // better match replaces those records. Only the newest maxSeen are kept.
-func (h *history) take(p *Partition, rec *delay.Record) {
+func (h *history) take(ctx context.Context, p *Partition, rec *delay.Record) {
 	f := h.filter
 	matched := f.identity()
-	if !f.hasKey(rec.Key) {
+	decodedMatches, _ := h.viewer.MatchesKey(ctx, rec, f.Key) // The search itself has reported the keys that it cannot read.
+	if !f.hasKey(rec.Key) && !decodedMatches {
 		matched &^= keyMatches
 	}
 	if !f.hasID(rec) {

@@ -77,6 +77,7 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 		return nil
 	}
 	m, h := &Miss{Records: []Seen{}}, newHistory(f, s.parallel)
+	h.viewer = s.viewer()
 	snap, err := s.snapshot(ctx, &Filter{ID: f.ID})
 	if err != nil { // The operator may lack access to the other sources.
 		snap, err = s.snapshot(ctx, &Filter{ID: f.ID, Sources: f.Sources})

@@ -142,7 +142,7 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	err = s.withLog(func(log Log) error {
 		var mu sync.Mutex // guards plan
 		err := runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			again := scan{p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
+			again := scan{viewer: sc.viewer, p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
 			if sc.offsets != nil {
 				again.from = sc.from
 			}

@@ -2,6 +2,7 @@ package pending
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -36,7 +37,8 @@ type scan struct {
 	partial bool
 
 	viewer deadletter.Viewer
-	keyErr error // why a key could not be decoded for comparison with the filter
+	keyErr error // set if keys cannot be compared with the filter for now, because the Schema Registry is unavailable
+	unread unreadKeys
 
 	classifier *classifier
 	// surveyed is set once the whole log has been read. The next two fields then hold the offsets of the last
@@ -163,10 +165,23 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 
 func (s *scan) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
 	matches, err := s.viewer.MatchesKey(ctx, rec, s.filter.Key)
-	if err != nil {
+	switch {
+	case err == nil:
+	case errors.Is(err, deadletter.ErrSchemas) || ctx.Err() != nil:
 		s.keyErr = err
+	case rec.Offset >= s.unread.next: // A scan may read a record several times.
+		s.unread.count++
+		s.unread.next = rec.Offset + 1
+		s.unread.why = err
 	}
 	return matches
+}
+
+// unreadKeys counts the keys with a schema id that a scan could not compare with the filter's JSON.
+type unreadKeys struct {
+	count int64
+	next  int64 // the offset after the last such record
+	why   error // the cause for that record
 }
 
 // selects reports whether rec passes the cheap part of the filter: the requested offsets, or else the key and the delay-id.

@@ -53,6 +53,7 @@ type snapshot struct {
 	viewer     deadletter.Viewer
 	partitions []*Partition
 	basis      Basis
+	started    []*scan // what scans returned last
 }
 
 func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
@@ -168,7 +169,26 @@ func (snap *snapshot) describe() Basis {
 		}
 		b.Notes = append(b.Notes, where+": "+note)
 	}
+	if note := snap.unreadKeysNote(); note != "" {
+		b.Notes = append(b.Notes, note)
+	}
 	return b
+}
+
+// unreadKeysNote says how many records a search by a decoded key may have missed. It returns "" if there are none.
+func (snap *snapshot) unreadKeysNote() string {
+	var count int64
+	var example string
+	for _, s := range snap.started {
+		if s.unread.count > 0 {
+			count += s.unread.count
+			example = fmt.Sprintf("%s/%d: %v", s.p, s.unread.next-1, s.unread.why)
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the search may have missed matches, because it could not read %d of the keys, such as that of %s", count, example)
 }
 
 // length returns how many offsets must be read to scan every partition once.
@@ -184,6 +204,7 @@ func (snap *snapshot) scans(f *Filter) []*scan {
 	for i, p := range snap.partitions {
 		all[i] = &scan{viewer: snap.viewer, p: p, filter: f, from: p.first()}
 	}
+	snap.started = all
 	return all
 }
 
