@@ -11,7 +11,7 @@ import (
 
 // omitted counts the exported records with missing data, by cause. The counts are printed, so that nobody mistakes an
 // incomplete export for a backup.
-type omitted struct{ withheld, masked, truncated, gone int }
+type omitted struct{ withheld, masked, truncated, unread, gone int }
 
 func (o *omitted) add(e *deadletter.DetailView) {
 	parts := append([]deadletter.Shown{e.Key, e.Value}, e.Headers...)
@@ -23,6 +23,7 @@ func (o *omitted) add(e *deadletter.DetailView) {
 	count(&o.withheld, func(s deadletter.Shown) bool { return s.Withheld != "" })
 	count(&o.masked, func(s deadletter.Shown) bool { return s.Masked && s.Withheld == "" })
 	count(&o.truncated, func(s deadletter.Shown) bool { return s.Cut })
+	count(&o.unread, func(s deadletter.Shown) bool { return s.Undecoded != "" && s.Form == deadletter.FormJSON })
 	if e.Gone != "" {
 		o.gone++
 	}
@@ -41,6 +42,7 @@ func (o *omitted) warn(w io.Writer) {
 	line(o.withheld, `with a value, key or header withheld, because dead_letters.mask cannot be applied to it (see "withheld")`)
 	line(o.masked, `with fields hidden by dead_letters.mask (see "masked")`)
 	line(o.truncated, `truncated (see "cut")`)
+	line(o.unread, `with a field that could not be decoded (see "undecoded")`)
 	line(o.gone, `no longer in the topic (see "gone")`)
 	fmt.Fprintln(w, "To keep the real bytes, copy the topic with a Kafka client. Replays always send the real bytes.")
 }
@@ -52,9 +54,10 @@ func warnUnsearched(w io.Writer, n int64) {
 	}
 }
 
-// warnUndecoded warns that a search may have missed n records, because the Schema Registry could not decode them.
+// warnUndecoded warns that a search may have missed n records, because it could not read their keys or values.
 func warnUndecoded(w io.Writer, n int64) {
 	if n > 0 {
-		fmt.Fprintf(w, "warning: the search could not decode %s with the Schema Registry: \"dlq show\" says why\n", terminal.Count(int(n), "record"))
+		fmt.Fprintf(w, "warning: the search could not decode %s and may have missed matches: "+
+			"\"dlq show\" says why for a key or value with a schema id\n", terminal.Count(int(n), "record"))
 	}
 }

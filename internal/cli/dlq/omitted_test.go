@@ -38,6 +38,12 @@ func TestExportWarnsOfMaskedOrTruncatedRecords(t *testing.T) {
 	require.Empty(t, testcli.RequireOK(t, dlq(t, backendWithValue(`{"a":1}`), "export", "--records")).Stderr)
 }
 
+func TestExportWarnsOfFieldsThatWereNotDecoded(t *testing.T) {
+	d := backendWithValue(`{"a":1}`)
+	d.detail.Value.Undecoded = `field "b": it is an Any of a type that the schema does not import`
+	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "export", "--records")).Stderr, "2 records with a field that could not be decoded")
+}
+
 func TestPayloadFilterWarnsHowManyRecordsItCouldNotSearch(t *testing.T) {
 	var (
 		d      backendFlags

@@ -194,7 +194,10 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend de
 	}
 }
 
-const maxSkipped = 10_000
+const (
+	maxSkipped   = 10_000
+	bySkipReason = "skipped"
+)
 
 // printSkipped prints how many records a replay skipped for each reason. It reads the reasons from the notes stored with the dead
 // letters.
@@ -227,5 +230,5 @@ func (d *backendFlags) printSkipped(ctx context.Context, w io.Writer, backend de
 		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Name, b.Name))
 	})
 	fmt.Fprintln(w)
-	return printCounts(w, []breakdown{{"skipped", reasons}}, r.Skipped)
+	return printCounts(w, []breakdown{{bySkipReason, reasons}}, r.Skipped)
 }

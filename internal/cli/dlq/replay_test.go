@@ -82,6 +82,13 @@ func TestReplayExitsWithOneIfRecordsAreSkipped(t *testing.T) {
 	require.Equal(t, command.ExitFailure, dlq(t, d, "replay", "3f2a91c0", "--yes", "-o", "json").Code)
 }
 
+func TestReplayPrintsWholeReasonOfSkippedRecord(t *testing.T) {
+	skipped := anIncident(1, time.Hour)
+	skipped.Note = `the precheck's edit was refused: cannot encode the value with schema 7: field "total": the field is missing`
+	d := &fakeBackend{plan: aPlan(), incidents: []deadletter.Incident{skipped}, replay: deadletter.Replay{ID: "r1", State: deadletter.ReplayDone, Skipped: 1}}
+	require.Contains(t, dlq(t, d, "replay", "3f2a91c0", "--yes").Stdout, skipped.Note)
+}
+
 func TestStoppedReplayPrintsResumeCommand(t *testing.T) {
 	stopped := deadletter.Replay{ID: "r1", State: deadletter.ReplayStopped, Why: "interrupted", Selected: 214, Sent: 100, Left: 114}
 	d := &fakeBackend{plan: aPlan(), replay: stopped}

@@ -123,7 +123,10 @@ func printCounts(w io.Writer, counts []breakdown, total int64) error {
 			if name == "" || c.by == "attempts" && name == "-1" {
 				name = "(unknown)"
 			}
-			rows = append(rows, []string{by, strconv.FormatInt(t.Count, 10), share(t.Count, total), terminal.Truncate(name, 70)})
+			if c.by != bySkipReason { // A reason ends with its cause, so it is printed whole.
+				name = terminal.Truncate(name, 70)
+			}
+			rows = append(rows, []string{by, strconv.FormatInt(t.Count, 10), share(t.Count, total), name})
 			by = ""
 		}
 		if rest > 0 {

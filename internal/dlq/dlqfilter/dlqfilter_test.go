@@ -11,6 +11,11 @@ import (
 	"delay-scheduler/delay"
 )
 
+func TestMissOfJSONKeySaysThatDecodingNeedsScan(t *testing.T) {
+	require.Contains(t, ExplainMiss(t.Context(), nil, &deadletter.Filter{Key: new(`{"customer":7}`)}), "--scan")
+	require.NotContains(t, ExplainMiss(t.Context(), nil, &deadletter.Filter{Key: new("7")}), "--scan")
+}
+
 // FuzzForm checks that no value is ignored, and that a value which is valid in a deadletter.Filter
 // keeps its meaning.
 func FuzzForm(f *testing.F) {

@@ -1,7 +1,9 @@
 package dlqfilter
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,7 +43,7 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 		}
 	}
 	if len(all.Incidents) == 0 {
-		return strings.TrimSpace("No dead letter has this key, whatever the other filters. " + notation.HexHint([]byte(*f.Key)))
+		return strings.TrimSpace("No dead letter has this key, whatever the other filters. " + keyHint([]byte(*f.Key)))
 	}
 	var failed []string
 	for _, c := range others {
@@ -61,6 +63,14 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 	newest := &all.Incidents[0]
 	return fmt.Sprintf("%s %s. The newest is %s, which was dead-lettered at %s and is %s.",
 		have, why, newest.Position, newest.Died.UTC().Format(time.RFC3339), newest.State)
+}
+
+// keyHint says how else to search for a key that was not found.
+func keyHint(key []byte) string {
+	if json.Valid(key) && bytes.ContainsAny(key, `{["`) {
+		return "A key with a schema matches its JSON only with --scan."
+	}
+	return notation.HexHint(key)
 }
 
 // ExplainNoGroups is like ExplainMiss, for a search of the error groups in the given states (nil: all). It also says if a group
