@@ -7,6 +7,8 @@ cd "$(dirname "$0")/../.."
 
 kafkajs=2.2.4
 spring_kafka=4.2.0
+spring_context=6.2.19
+quartz=2.5.2
 
 # shellcheck source=test/need.sh
 . test/need.sh
@@ -39,7 +41,10 @@ if [ ! -e "$node/complete" ]; then
 fi
 spring=$cache/spring-$spring_kafka
 test/clients/jars.sh "$spring" "org.springframework.kafka:spring-kafka:$spring_kafka"
+cron=$cache/cron-$spring_context-$quartz
+test/clients/jars.sh "$cron" "org.quartz-scheduler:quartz:$quartz" "org.springframework:spring-context:$spring_context"
 # The names that the tests know.
 ln -sfn "$venv" .cache/clients/venv
 ln -sfn "$node" .cache/clients/node
 ln -sfn "$spring" .cache/clients/spring
+ln -sfn "$cron" .cache/clients/cron

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/testing/testcron"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testseed"
 )
 
 // withSchedules creates the schedule topic, and returns the deployment configured with it.
@@ -117,4 +120,37 @@ func TestSchedulesSurviveUpgradeAndRollback(t *testing.T) {
 		d.requireDelivered(d.name, nil)
 		d.requireDelivered(d.name+"-dlq", refused)
 	})
+}
+
+// Producers have stored expressions of every dialect, also those that the commands now translate or refuse.
+func TestStoredCronExpressionsKeepTheirTimes(t *testing.T) {
+	t.Parallel()
+	const count = 3000
+	r := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	d := deploy(t, 1, "").withSchedules()
+	var records []*kgo.Record
+	for i := range count {
+		start := time.Date(2090, 1, 1, 0, 0, r.IntN(3*365*86400), 0, time.UTC).Format(time.RFC3339)
+		zone := []string{"UTC", "Europe/Berlin", "America/Santiago", "Asia/Kolkata", "EST", "Etc/GMT+8", "utc", "GMT+8"}[r.IntN(8)]
+		records = append(records, d.record("-schedule", 0, strconv.Itoa(i), "target-topic", d.name,
+			"schedule-cron", testcron.Expression(r), "schedule-zone", zone, "schedule-start", start))
+	}
+	d.produce(records...)
+	type listing struct {
+		Schedules []struct {
+			Name, State, Cron, Zone string
+			NextRuns                []string `json:"next_runs"`
+		}
+		States map[string]int
+	}
+	list := func(v version) listing {
+		return decode[listing](t, d.cli(v, "schedules", "list", "--limit", "0", "-o", "json"))
+	}
+	is := list(current)
+	require.Len(t, is.Schedules, count)
+	require.Greater(t, is.States["active"], count/3)
+	require.Greater(t, is.States["invalid"], count/10)
+	for _, release := range needReleases(t, since("0.3.0")) {
+		require.Equal(t, list(release), is)
+	}
 }

@@ -3,6 +3,9 @@
 // The cron library only evaluates wall-clock values, as if they were UTC. This package maps them
 // to instants, because the library's own mapping repeats a run when clocks go back and misses
 // one when they go forward at midnight.
+//
+// Parse reads stored schedules, so neither what it accepts nor its errors may change. Translate and Review deal with the other
+// cron dialects before a schedule is written.
 package calendar
 
 import (
@@ -45,6 +48,8 @@ type Cron struct {
 	// fixed is set if the expression names fixed times of day: its second, minute and hour fields have no wildcard, range or step.
 	// Such an expression fires only once at a time that daylight saving repeats.
 	fixed bool
+	// mayBeQuartz is set if the expression has Quartz's form. It does not affect the times.
+	mayBeQuartz bool
 }
 
 // Parse reads an expression of five fields, six with leading seconds, or a descriptor such as
@@ -70,7 +75,8 @@ func Parse(expr, zone string) (*Cron, error) {
 	if wall.Next(time.Unix(0, 0).UTC()).IsZero() {
 		return nil, fmt.Errorf("cron expression %q never fires: its months have no such day", expr)
 	}
-	return &Cron{wall: wall, zone: location, fixed: !strings.ContainsAny(strings.Join(clock, ""), "*?-/")}, nil
+	fixed := !strings.ContainsAny(strings.Join(clock, ""), "*?-/")
+	return &Cron{wall: wall, zone: location, fixed: fixed, mayBeQuartz: fieldsOf(fields).mayBeQuartz()}, nil
 }
 
 // split returns the five or six fields of an expression.

@@ -1,0 +1,61 @@
+package calendar
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+var (
+	zoneOffset = regexp.MustCompile(`^(GMT|UTC|UT)? *([+-])(\d\d?)(?::?(\d\d))?$`)
+	zoneWord   = regexp.MustCompile(`[a-z]+`)
+)
+
+// TranslateZone returns the IANA name of a zone that is written in another way, if that has only one meaning.
+// A name that Zone accepts is returned as it is.
+func TranslateZone(name string) (string, error) {
+	_, unknown := Zone(name)
+	if unknown == nil {
+		return name, nil
+	}
+	upper := strings.ToUpper(name)
+	if m := zoneOffset.FindStringSubmatch(upper); m != nil {
+		return offsetZone(name, m[1], m[2], m[3], m[4])
+	}
+	if upper == "Z" || upper == "UT" {
+		return "UTC", nil
+	}
+	title := zoneWord.ReplaceAllStringFunc(strings.ReplaceAll(strings.ToLower(name), " ", "_"), func(word string) string {
+		return strings.ToUpper(word[:1]) + word[1:]
+	})
+	for _, candidate := range []string{strings.Replace(upper, "ETC/", "Etc/", 1), title} {
+		if _, err := Zone(candidate); err == nil {
+			return candidate, nil
+		}
+	}
+	return "", unknown
+}
+
+// offsetZone names the zone with a fixed offset. The names in Etc have POSIX's sign, which is the opposite of ISO 8601's.
+func offsetZone(name, prefix, sign, hourText, minuteText string) (string, error) {
+	hours, _ := strconv.Atoi(hourText) // The pattern allows only digits.
+	wholeHours := cmp.Or(minuteText, "00") == "00"
+	if hours == 0 && wholeHours {
+		return "UTC", nil
+	}
+	direction, opposite := "ahead of", "-"
+	if sign == "-" {
+		direction, opposite = "behind", "+"
+	}
+	etc := "Etc/GMT" + opposite + strconv.Itoa(hours)
+	if _, err := Zone(etc); err != nil || !wholeHours {
+		return "", fmt.Errorf("time zone %q is an offset without an IANA name: use a city's zone, such as Asia/Kolkata", name)
+	}
+	if prefix != "" {
+		return "", fmt.Errorf("time zone %q has opposite meanings in Java and POSIX: use a city's zone, such as Asia/Singapore, or %s, which is %d h %s UTC",
+			name, etc, hours, direction)
+	}
+	return etc, nil
+}
