@@ -429,7 +429,7 @@ paths:
       parameters:
         - {name: topic, in: query, description: One schedule topic, schema: {$ref: "#/components/schemas/Topic"}}
         - {name: text, in: query, description: Case-insensitive part of the name, schema: {type: string}}
-        - {name: states, in: query, description: "active, paused, ended or invalid", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
+        - {name: states, in: query, description: "active, paused, ended or invalid; or suspect, for those whose cron expression may be misread", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
         - {name: most, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: after, in: query, description: next of the previous page, schema: {type: string}}
       responses:
@@ -1315,8 +1315,10 @@ components:
         also_in: {type: array, items: {type: integer}, description: "Other partitions with this name, which then runs more than once"}
         state: {type: string, enum: [active, paused, ended, invalid]}
         problem: {type: string, description: "Why it is invalid"}
+        warning: {type: string, description: "Why its cron expression may not mean what its author meant, and what to write"}
         target: {type: string}
         cron: {type: string}
+        words: {type: string, description: "The cron expression in words"}
         every: {type: string}
         zone: {type: string}
         start: {type: string, format: date-time}
@@ -1337,6 +1339,7 @@ components:
         schedules: {type: array, items: {$ref: "#/components/schemas/Schedule"}}
         matched: {type: integer}
         states: {type: object, additionalProperties: {type: integer}, description: "Counts by state, whatever the parameter states is"}
+        suspect: {type: integer, description: "The number of suspect schedules, likewise"}
         next: {type: string}
         warnings: {type: array, items: {type: string}}
     ScheduleDetail:
@@ -1353,7 +1356,7 @@ components:
       properties:
         name: {type: string, minLength: 1}
         target: {$ref: "#/components/schemas/Topic"}
-        cron: {type: string, description: "Give either cron or every"}
+        cron: {type: string, description: "Give either cron or every. Another dialect's expression is translated or refused"}
         every: {type: string}
         zone: {type: string}
         start: {type: string}
@@ -1399,6 +1402,14 @@ components:
       properties:
         action: {type: string, enum: [create, change, pause, resume, trigger, delete]}
         fields: {type: array, items: {type: string}, description: "What a change alters"}
+        remaining:
+          type: object
+          description: "Runs that jitter has delayed, and that are sent despite the change"
+          additionalProperties: false
+          required: [runs, until]
+          properties:
+            runs: {type: integer, description: "At most this many"}
+            until: {type: string, format: date-time, description: "When the last is due"}
         schedule: {$ref: "#/components/schemas/Schedule"}
     PauseRequest:
       type: object

@@ -81,7 +81,7 @@ func newSchedulesList() *cobra.Command {
 		Args:    command.Args(cobra.NoArgs),
 	}
 	c.Flags().StringVar(&q.Text, "text", "", "part of the name")
-	c.Flags().StringArrayVar(&q.States, "state", nil, "active, paused, ended or invalid (repeatable, or a,b)")
+	c.Flags().StringArrayVar(&q.States, "state", nil, "active, paused, ended, invalid or suspect (repeatable, or a,b)")
 	command.NotEmpty(c, "text")
 	command.LimitFlag(c, &q.Limit, 100, "most schedules to list")
 	return newScheduleCommand(c, func(s *scheduleCommand, _ []string) error {
@@ -191,7 +191,7 @@ A paused schedule stays paused unless you pass --paused=false.`,
 	fs.StringVar(&f.Every, "every", "", "interval of 1s or more, instead of --cron")
 	fs.StringVar(&f.Zone, "zone", "", "IANA time zone of --cron, --start and --end (default: UTC)")
 	fs.StringVar(&f.Start, "start", "", `earliest run, such as "2026-12-24 10:00"; an interval counts from it`)
-	fs.StringVar(&f.End, "end", "", "latest run")
+	fs.StringVar(&f.End, "end", "", "latest run; a date alone means 00:00")
 	fs.StringVar(&f.Missed, "missed", "", "runs to send after downtime: latest, all or none (default: latest)")
 	fs.StringVar(&f.Jitter, "jitter", "", "delay each run by up to this much")
 	fs.BoolVar(&paused, "paused", false, "store the schedule paused")

@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/internal/schedules/spec"
 )
 
-// previewedSchedules is how many changed schedules a preview prints with their next run times. Further schedules get one line
-// each.
+// previewedSchedules is how many changed schedules a preview prints with their next run times. Further schedules are
+// printed without them.
 const previewedSchedules = 20
 
 func runTime(t time.Time) string {
@@ -45,7 +45,7 @@ func printSchedules(w io.Writer, list *manage.Listing) error {
 		}
 		rows = append(rows, []string{s.Topic, s.Name, s.State, s.When(), cmp.Or(s.Target, "-"), cmp.Or(runTime(s.LastRun), "-"), next, human.Count(s.Skipped)})
 		var note []string
-		for _, text := range []string{s.Problem, duplicateNote(&s)} {
+		for _, text := range []string{s.Problem, s.Warning, duplicateNote(&s)} {
 			if text != "" {
 				note = append(note, text)
 			}
@@ -65,7 +65,9 @@ func printSchedule(w io.Writer, s *manage.Schedule) error {
 		{"warning", duplicateNote(s)},
 		{"state", s.State},
 		{"problem", s.Problem},
+		{"warning", s.Warning},
 		{"when", s.When()},
+		{"in words", s.Words},
 		{"target", s.Target},
 		{"start", runTime(s.Start)},
 		{"end", runTime(s.End)},
@@ -103,7 +105,14 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 		if c.Fields != nil {
 			line += "; changed: " + strings.Join(c.Fields, ", ")
 		}
-		if fmt.Fprintln(w, terminal.Escape(line)); i >= previewedSchedules {
+		fmt.Fprintln(w, terminal.Escape(line))
+		if s.Words != "" {
+			fmt.Fprintln(w, " ", s.Words)
+		}
+		if c.Remaining != nil {
+			fmt.Fprintln(w, " ", c.Remaining)
+		}
+		if i >= previewedSchedules {
 			continue
 		}
 		switch {
@@ -124,6 +133,9 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 	case p.Changes[0].Action == manage.Trigger:
 		fmt.Fprintln(w, "the run was written")
 	default:
-		fmt.Fprintf(w, "written; it applies to every run that is %v or more from now\n", spec.Notice)
+		fmt.Fprintf(w, "written; it applies to every run that is scheduled %v or more from now\n", spec.Notice)
+		if remaining := p.Remaining(); remaining != nil {
+			fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", remaining)
+		}
 	}
 }

@@ -112,7 +112,7 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 	if step == "write" && request.Confirmed != "" {
 		plan, err := e.service.ChangeSchedules(r.Context(), caller(r), request, false)
 		if err == nil {
-			return e.written(in, previewOf(plan)), nil
+			return e.written(in, plan), nil
 		}
 		if !errors.Is(err, manage.ErrConflict) {
 			return e.failed(v, err), nil
@@ -137,9 +137,11 @@ func (e editor) failed(v editorView, err error) web.Page {
 	return e.page(http.StatusServiceUnavailable, v)
 }
 
-func (e editor) written(in input, p *preview) web.Redirect {
+func (e editor) written(in input, plan *manage.Plan) web.Redirect {
+	p := previewOf(plan)
 	if len(p.Changes) == 1 && p.Changes[0].Schedule.Name == in["name"] { // A masked name differs, and has no page.
-		return web.Redirect{To: web.Link(detailRoute, "topic", p.Topic, "name", in["name"]), Notice: web.Clip(200, in["name"]) + " is saved."}
+		return web.Redirect{To: web.Link(detailRoute, "topic", p.Topic, "name", in["name"]), Notice: web.Clip(200, in["name"]) + " is saved." + remainingNotice(plan)}
 	}
-	return web.Redirect{To: listRoute, Notice: fmt.Sprintf("%s: %d created, %d changed, %d deleted.", p.Topic, p.Counts["create"], p.Counts["change"], p.Counts[manage.Delete])}
+	counts := fmt.Sprintf("%s: %d created, %d changed, %d deleted.", p.Topic, p.Counts["create"], p.Counts["change"], p.Counts[manage.Delete])
+	return web.Redirect{To: listRoute, Notice: counts + remainingNotice(plan)}
 }

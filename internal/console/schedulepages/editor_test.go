@@ -231,3 +231,16 @@ func FuzzReadHeaders(f *testing.F) {
 		}
 	})
 }
+
+func TestPreviewSaysTheScheduleInWordsAndRefusesAMisreadOne(t *testing.T) {
+	f := newFixture(t)
+	refused := f.send(f.Get(setRoute), "name", "report", "target", "orders", "cron", "0 12 * * ? *")
+	require.Contains(t, refused.Text(), `write "0 12 * * *"`)
+	require.NotContains(t, refused.HTML, `value="write"`)
+
+	ask := f.send(refused, "cron", "0 0 9 ? * 2-6")
+	require.Contains(t, ask.Text(), "at 09:00, on Tuesday to Saturday")
+	require.Contains(t, ask.Text(), "MON-FRI")
+	f.confirm(ask)
+	require.Contains(t, f.Get(listRoute+"?state=suspect").Text(), "suspect (1)")
+}

@@ -128,5 +128,14 @@ func (p pages) apply(r *web.Request) (web.Response, error) {
 	if v.Action == manage.Delete {
 		to = listRoute
 	}
-	return web.Redirect{To: to, Notice: web.Clip(200, v.Name) + actions[v.Action].Done}, nil
+	return web.Redirect{To: to, Notice: web.Clip(200, v.Name) + actions[v.Action].Done + remainingNotice(v.Plan)}, nil
+}
+
+// remainingNotice returns a sentence, after a space, if runs arrive despite the plan's changes.
+func remainingNotice(p *manage.Plan) string {
+	remaining := p.Remaining()
+	if remaining == nil {
+		return ""
+	}
+	return " But " + remaining.String() + "."
 }

@@ -44,6 +44,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	}
 	p.Written = err == nil
+	p.countRemaining(time.Now().UnixMilli()) // The user may have taken long to confirm.
 	return err
 }
 

@@ -60,7 +60,11 @@ func (f *Form) definition() (d spec.Definition, err error) {
 	for _, name := range slices.Sorted(maps.Keys(f.Headers)) {
 		rec.Headers = append(rec.Headers, delay.Header{Key: []byte(name), Value: append([]byte{}, f.Headers[name]...)})
 	}
-	zone, err := calendar.Zone(strings.TrimSpace(f.Zone))
+	cron, zoneName, err := f.translated()
+	if err != nil {
+		return d, err
+	}
+	zone, err := calendar.Zone(zoneName)
 	if err != nil {
 		return d, err
 	}
@@ -75,9 +79,9 @@ func (f *Form) definition() (d spec.Definition, err error) {
 	}
 	for _, h := range [][2]string{
 		{delay.HeaderTargetTopic, f.Target},
-		{spec.HeaderCron, f.Cron},
+		{spec.HeaderCron, cron},
 		{spec.HeaderEvery, f.Every},
-		{spec.HeaderZone, f.Zone},
+		{spec.HeaderZone, zoneName},
 		{spec.HeaderStart, start},
 		{spec.HeaderEnd, end},
 		{spec.HeaderMissed, f.Missed},
@@ -93,6 +97,21 @@ func (f *Form) definition() (d spec.Definition, err error) {
 	}
 	d, _, err = new(spec.Parser).Parse(rec)
 	return d, err
+}
+
+// translated returns the cron expression and the zone in the notation that is stored.
+func (f *Form) translated() (cron, zone string, err error) {
+	zone, err = calendar.TranslateZone(strings.TrimSpace(f.Zone))
+	if err != nil || f.typedCron() == "" {
+		return f.Cron, zone, err
+	}
+	cron, err = calendar.Translate(f.typedCron())
+	return cron, zone, err
+}
+
+// typedCron returns the expression without the quotes and spaces that spec.Parser removes too.
+func (f *Form) typedCron() string {
+	return strings.TrimSpace(strings.Trim(strings.TrimSpace(f.Cron), `"`))
 }
 
 func isMistyped(c rune) bool {

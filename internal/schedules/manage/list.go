@@ -24,6 +24,9 @@ const shownRuns = 5
 // States lists the values of Schedule.State.
 var States = []string{"active", "paused", "ended", "invalid"}
 
+// Suspect in Query.States selects the schedules, in any state, that may run at other times than their authors meant.
+const Suspect = "suspect"
+
 // Schedule describes one schedule.
 type Schedule struct {
 	Topic     string `json:"topic"`
@@ -34,8 +37,10 @@ type Schedule struct {
 	AlsoIn  []int32   `json:"also_in,omitempty"`
 	State   string    `json:"state"`
 	Problem string    `json:"problem,omitempty"` // why it is invalid
+	Warning string    `json:"warning,omitempty"` // why its cron expression may not mean what its author meant
 	Target  string    `json:"target,omitempty"`
 	Cron    string    `json:"cron,omitempty"`
+	Words   string    `json:"words,omitempty"` // the cron expression in words
 	Every   string    `json:"every,omitempty"`
 	Zone    string    `json:"zone"`
 	Start   time.Time `json:"start,omitzero"`
@@ -76,7 +81,8 @@ type Query struct {
 type Listing struct {
 	Schedules []Schedule     `json:"schedules"`
 	Matched   int            `json:"matched"`
-	States    map[string]int `json:"states"` // the number of schedules in each state, ignoring Query.States
+	States    map[string]int `json:"states"`            // the number of schedules in each state, ignoring Query.States
+	Suspect   int            `json:"suspect,omitempty"` // the number of suspect schedules, likewise
 	Next      string         `json:"next,omitempty"`
 	Warnings  []string       `json:"warnings,omitempty"`
 }
@@ -85,8 +91,8 @@ type Listing struct {
 func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 	states := notation.Split(strings.ToLower(strings.Join(q.States, ",")))
 	for _, state := range states {
-		if !slices.Contains(States, state) {
-			return nil, invalidf("the state %.40q is unknown: want %s", state, strings.Join(States, ", "))
+		if state != Suspect && !slices.Contains(States, state) {
+			return nil, invalidf("the state %.40q is unknown: want %s or %s", state, strings.Join(States, ", "), Suspect)
 		}
 	}
 	topics, _, err := s.topics(ctx, q.Topic)
@@ -108,7 +114,13 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 		for _, row := range s.sorted(t, text) {
 			found := t.find(row.name)
 			state := found[0].state(now)
-			if l.States[state]++; len(states) > 0 && !slices.Contains(states, state) {
+			l.States[state]++
+			selected := len(states) == 0 || slices.Contains(states, state)
+			if found[0].timing.Suspect() {
+				l.Suspect++
+				selected = selected || slices.Contains(states, Suspect)
+			}
+			if !selected {
 				continue
 			}
 			switch l.Matched++; {
@@ -223,8 +235,16 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 		d.AlsoIn = append(d.AlsoIn, other.partition)
 	}
 	last, skipped := v.history(t.partitions[v.partition].progress, now, s.limits.MaxMissed)
-	if d.LastRun, d.Skipped = at(last), skipped; v.problem != nil {
-		d.Problem = v.problem.Error()
+	d.LastRun = at(last)
+	d.Skipped = skipped
+	if v.problem != nil {
+		d.Problem = v.explainProblem()
+	}
+	if cron := v.timing.Cron(); cron != nil {
+		d.Words = cron.Words()
+	}
+	if doubt := v.timing.Doubt(); doubt != nil {
+		d.Warning = doubt.Text
 	}
 	for next, more := now, v.timing != nil && !t.stopped; more && len(d.NextRuns) < runs; {
 		if next, more = v.timing.Next(next); more {

@@ -49,6 +49,10 @@ type Change struct {
 	Fields []string `json:"fields,omitempty"` // the fields that differ, if Action is "change"
 	// Schedule is the schedule after the change, or before it for a deletion.
 	Schedule Schedule `json:"schedule"`
+	// Remaining is set if the change comes too late for runs that jitter has delayed.
+	Remaining *Remaining `json:"remaining,omitempty"`
+
+	replaced []*version
 }
 
 // Plan lists the changes of a Request. Service.Apply makes them.
@@ -64,6 +68,7 @@ type Plan struct {
 	writes  []write
 	now     int64
 	parser  spec.Parser
+	warned  int                            // the number of warnings about single schedules
 	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
 }
 
@@ -101,6 +106,10 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 			}
 		}
 		err = s.planForms(p, definitions, exists)
+	}
+	p.countRemaining(p.now)
+	if n := p.warned - maxProblems; n > 0 {
+		t.warnf("%d more warnings about single schedules are not listed", n)
 	}
 	p.Warnings = t.warnings
 	return p, err
@@ -155,7 +164,10 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 			exists[d.Target] = true // Warn once.
 			p.topic.warnf("the target %s does not exist, or access to it is denied", d.Target)
 		}
-		err := s.planSet(p, d)
+		err := p.reviewForm(p.request.Forms[i], d)
+		if err == nil {
+			err = s.planSet(p, d)
+		}
 		if s.sources.IsSource(source) {
 			if why := s.sources.Of(source).Rules.Refuses(d.Target); why != "" {
 				err = fmt.Errorf("%s may not send to %s: %s", source, d.Target, why)
@@ -174,7 +186,7 @@ func (s *Service) planSet(p *Plan, d *spec.Definition) error {
 	out, found := d.Record(p.Topic), p.topic.find(d.Name)
 	old, change := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}, Change{Action: "create"}
 	if found != nil {
-		old, change = found[0], Change{Action: "change", Fields: differences(found[0].record, recordOf(out))}
+		old, change = found[0], Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
 		for _, other := range found[1:] {
 			p.remove(other)
 			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
@@ -210,7 +222,7 @@ func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Ou
 }
 
 func (s *Service) planDelete(p *Plan, found []*version) {
-	p.Changes = append(p.Changes, Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns)})
+	p.Changes = append(p.Changes, Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns), replaced: found})
 	for _, v := range found {
 		p.remove(v)
 	}
@@ -235,6 +247,9 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 		if v.problem != nil {
 			return invalidf("cannot %s an invalid schedule: %w", action, v.problem)
 		}
+		if doubt := v.timing.Doubt(); doubt != nil {
+			p.warn(p.request.Name, doubt.Text)
+		}
 		d, _, _ := p.parser.Parse(v.record) // Ignore the error: the record parsed when it was loaded.
 		if action == Trigger {
 			return s.planTrigger(p, &d, found)
@@ -244,7 +259,7 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 			continue
 		}
 		d.Paused = !d.Paused
-		if err := s.planVersion(p, Change{Action: action}, v, d.Record(p.Topic)); err != nil {
+		if err := s.planVersion(p, Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
 			return invalidf("cannot %s the schedule: %w", action, err)
 		}
 	}

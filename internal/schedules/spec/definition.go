@@ -97,6 +97,9 @@ func Tombstone(topic, name string) delay.Outgoing {
 	return delay.Outgoing{Topic: topic, Key: []byte(name)}
 }
 
+// ClockKey is the key of the tombstones whose timestamps tell a runner the brokers' time. They delete nothing.
+const ClockKey = "\x00delay-scheduler-clock"
+
 // Size returns the bytes that the schedule counts against schedules.max_bytes.
 func (d *Definition) Size() int {
 	n := len(d.Name) + len(d.Target) + len(d.Value)

@@ -176,7 +176,7 @@ func (p *Parser) timing(d *Definition) (*Timing, error) {
 		if err != nil {
 			return nil, err
 		}
-		cron = &expression{parsed, key}
+		cron = &expression{parsed, key, calendar.Review(key[0])}
 		p.calendars[key] = cron
 	}
 	t := Timing{

@@ -15,7 +15,30 @@ type Timing struct {
 
 type expression struct {
 	*calendar.Cron
-	text [2]string // the expression and its zone
+	text  [2]string // the expression and its zone
+	doubt *calendar.Doubt
+}
+
+// Cron returns the schedule's cron expression, or nil if it has an interval. t may be nil.
+func (t *Timing) Cron() *calendar.Cron {
+	if t == nil || t.cron == nil {
+		return nil
+	}
+	return t.cron.Cron
+}
+
+// Doubt returns the doubt about the schedule's cron expression, or nil. t may be nil.
+func (t *Timing) Doubt() *calendar.Doubt {
+	if t.Cron() == nil {
+		return nil
+	}
+	return t.cron.doubt
+}
+
+// Suspect reports whether the schedule may run at other times than its author meant. t may be nil.
+func (t *Timing) Suspect() bool {
+	doubt := t.Doubt()
+	return doubt != nil && doubt.Level >= calendar.Suspect
 }
 
 // Paused reports whether the schedule is paused.
@@ -59,6 +82,20 @@ func (t *Timing) Due(name string, nominal int64) int64 {
 		return nominal
 	}
 	return nominal + int64(mix(Hash(name)^uint64(nominal))%uint64(t.jitter+1))
+}
+
+// Delayed counts the runs scheduled in (after, upTo] that jitter delays beyond now, and returns when the last of them is due.
+func (t *Timing) Delayed(name string, after, upTo, now int64) (count, lastDue int64) {
+	if t.jitter == 0 {
+		return 0, 0
+	}
+	for at, ok := t.Next(max(after, now-t.jitter)); ok && at <= upTo; at, ok = t.Next(at) {
+		if due := t.Due(name, at); due > now {
+			count++
+			lastDue = max(lastDue, due)
+		}
+	}
+	return count, lastDue
 }
 
 // Hash returns a hash of a schedule's name. The function must never change, because commits store its results (Step.Hash).
