@@ -343,6 +343,7 @@ schedules:
   max_bytes: 64MiB
   # missed_after is the shortest interruption after which a schedule's schedule-missed header decides what
   # happens to its missed runs. After a shorter interruption, such as a failover, every run is sent late.
+  # At its default, it is raised to twice group.session_timeout if that is longer, so that it covers a failover.
   # Range: 2s to 1d.
   missed_after: 1m
   # max_missed is the most runs that a schedule with schedule-missed: all makes up for after downtime.

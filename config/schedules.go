@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 // ScheduleSuffix ends the name of every schedule topic.
 const ScheduleSuffix = "-schedule"
+
+const defaultMissedAfter = time.Minute
 
 // Schedules configures recurring schedules.
 type Schedules struct {
@@ -28,6 +31,7 @@ type Schedules struct {
 	MaxBytes Bytes `mapstructure:"max_bytes" range:"1KiB..1TiB" optional:"true"`
 	// MissedAfter is the shortest interruption after which a schedule's schedule-missed header decides what
 	// happens to its missed runs. After a shorter interruption, such as a failover, every run is sent late.
+	// At its default, it is raised to twice group.session_timeout if that is longer, so that it covers a failover.
 	// Default: 1m.
 	MissedAfter time.Duration `mapstructure:"missed_after" range:"2s..1d" optional:"true"`
 	// MaxMissed is the most runs that a schedule with schedule-missed: all makes up for after downtime.
@@ -39,8 +43,27 @@ type Schedules struct {
 // WithDefaults returns s with the default for each limit that is zero.
 func (s Schedules) WithDefaults() Schedules {
 	s.MaxCount, s.MaxBytes = cmp.Or(s.MaxCount, 100_000), cmp.Or(s.MaxBytes, 64*mib)
-	s.MissedAfter, s.MaxMissed = cmp.Or(s.MissedAfter, time.Minute), cmp.Or(s.MaxMissed, 1000)
+	s.MissedAfter, s.MaxMissed = cmp.Or(s.MissedAfter, defaultMissedAfter), cmp.Or(s.MaxMissed, 1000)
 	return s
+}
+
+// ScheduleLimits returns the settings in effect. A lost member's partitions wait for group.session_timeout and a rebalance, which
+// must not count as downtime.
+func (c *Config) ScheduleLimits() Schedules {
+	s := c.Schedules.WithDefaults()
+	if s.MissedAfter == defaultMissedAfter {
+		s.MissedAfter = max(s.MissedAfter, 2*c.Group.SessionTimeout)
+	}
+	return s
+}
+
+func (c *Config) scheduleWarnings() []string {
+	missedAfter := c.ScheduleLimits().MissedAfter
+	if !c.UsesSchedules() || missedAfter >= 2*c.Group.SessionTimeout {
+		return nil
+	}
+	return []string{fmt.Sprintf("schedules.missed_after (%s) is below twice group.session_timeout (%s): the loss of a member can skip runs",
+		formatDuration(missedAfter), formatDuration(c.Group.SessionTimeout))}
 }
 
 // UsesSchedules reports whether schedules.topics is set.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -23,4 +24,19 @@ func TestScheduleTopicMustEndInScheduleAndHaveDelayTopic(t *testing.T) {
 		c.Schedules.Topics = []string{name}
 		require.ErrorContains(t, c.Validate(), want)
 	}
+}
+
+func TestMissedAfterCoversAFailoverUnlessItIsSet(t *testing.T) {
+	c := Default()
+	c.Schedules.Topics = []string{"*-schedule"}
+	require.Equal(t, time.Minute, c.ScheduleLimits().MissedAfter)
+	c.Group.InstanceID = "scheduler-0"
+	c.Group.SessionTimeout = 2 * time.Minute
+	require.Equal(t, 4*time.Minute, c.ScheduleLimits().MissedAfter)
+	require.Empty(t, c.Warnings())
+
+	c.Schedules.MissedAfter = 90 * time.Second
+	require.Equal(t, 90*time.Second, c.ScheduleLimits().MissedAfter)
+	require.Len(t, c.Warnings(), 1)
+	require.Contains(t, c.Warnings()[0], "the loss of a member can skip runs")
 }

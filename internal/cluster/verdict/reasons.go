@@ -176,6 +176,10 @@ var explanations = map[string]explanation{
 		Warn, "Members have different settings for the same source",
 		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
 	},
+	"schedule_clock": {
+		Warn, "A member's clock is ahead of the brokers'",
+		"Fix time synchronisation. Schedules go by the brokers' time meanwhile, but this member sends its records by its own clock.", toMembers,
+	},
 	"schedule_dead_letters": {
 		Warn, "Invalid schedules cannot be dead-lettered",
 		"Create the dead-letter topic or grant Write on it. The other schedules run on.", toChecks,
@@ -188,6 +192,10 @@ var explanations = map[string]explanation{
 		Bad, "Runs of schedules may be missing, because their commit was lost",
 		"See what the targets got in the period that the detail names. Send a run that is still needed with `scheduler schedules trigger`. This clears after an hour.", toChecks,
 	},
+	"schedule_invalid": {
+		Warn, "Schedules are invalid and have no runs",
+		"Write a valid version of each, or delete it. `scheduler schedules list --state invalid` gives the reasons.", Link{"See the schedules", "schedules?state=invalid"},
+	},
 	"schedule_limit": {
 		Bad, "Schedules are over a limit and have no runs",
 		"Raise `schedules.max_count` or `schedules.max_bytes` and restart. Or delete schedules, and write the refused ones again.", toChecks,
@@ -195,6 +203,10 @@ var explanations = map[string]explanation{
 	"schedule_runner": {
 		Bad, "The runs of schedules are not being written",
 		"Create the source topic, grant the missing ACL or end the open transaction, as the detail says.", toChecks,
+	},
+	"schedule_suspect": {
+		Warn, "Schedules may run at other times than their authors meant",
+		"Write each with the corrected cron expression, which `scheduler schedules list --state suspect` gives.", Link{"See the schedules", "schedules?state=suspect"},
 	},
 	"schedule_topic": {
 		Bad, "A schedule topic is missing or has the wrong settings",

@@ -146,6 +146,9 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 		if rec.Offset == 0 {
 			h.since = rec.Timestamp
 		}
+		if string(rec.Key) == spec.ClockKey && rec.Value == nil {
+			return
+		}
 		hash := spec.Hash(string(rec.Key))
 		old, known := h.versions[hash]
 		h.noteRuns(old, min(rec.Timestamp, now))

@@ -129,6 +129,9 @@ func (p *partition) loop(ctx context.Context) error {
 // Kafka acknowledged after the round began. Those come too late to be guaranteed for these runs (see spec.Notice).
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
+	if p.clock.needsCheck() || p.table.isDowntime(p.now()) {
+		p.checkClock(ctx)
+	}
 	now := p.now()
 	end, err := p.logEnd(ctx)
 	if err != nil {

@@ -29,12 +29,15 @@ const fetchBytes = 4 << 20
 type clients struct {
 	config   *config.Config
 	limits   config.Schedules
-	now      func() int64 // epoch ms
+	clock    *clock
 	admin    *kafka.Admin
 	fetcher  *kafka.Fetcher
 	producer forward.Producer
 	metrics  *metrics
 }
+
+// now returns the time by which runs are written, in epoch ms.
+func (c *clients) now() int64 { return c.clock.now().UnixMilli() }
 
 // Runner writes the runs of recurring schedules, as one member of the consumer group that reads the schedule
 // topics. It is a prometheus.Collector.
@@ -64,7 +67,7 @@ type generation struct {
 func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now func() time.Time, closers *lifecycle.Closers, log *zap.Logger) (*Runner, error) {
 	log = log.Named("schedules")
 	r := &Runner{sources: sources, log: log, started: time.Now(), clients: clients{
-		config: c, limits: c.Schedules.WithDefaults(), now: func() int64 { return now().UnixMilli() }, metrics: newMetrics(),
+		config: c, limits: c.ScheduleLimits(), clock: &clock{local: now, ask: brokerTime(cluster)}, metrics: newMetrics(),
 	}}
 	var err error
 	if r.admin, err = kafka.NewAdmin(cluster); err != nil {

@@ -35,7 +35,8 @@ type fixture struct {
 	name   string
 	config *config.Config
 	runner *Runner
-	skew   time.Duration // how far the clock of the next runner is ahead
+	skew   time.Duration // how far the clocks of the next runner and of its brokers are ahead
+	fast   time.Duration // how far the next runner's clock is ahead of its brokers'
 }
 
 func eachDelivery(t *testing.T, test func(*fixture)) {
@@ -59,8 +60,14 @@ func (f *fixture) start() (stop func()) {
 	require.NoError(f, err)
 	log, closers := zaptest.NewLogger(f, zaptest.Level(zap.WarnLevel)), &lifecycle.Closers{}
 	skew := f.skew
-	f.runner, err = New(f.config, setup.Cluster(f.config, log), sources, func() time.Time { return time.Now().Add(skew) }, closers, log)
+	ahead := f.skew + f.fast
+	f.runner, err = New(f.config, setup.Cluster(f.config, log), sources, func() time.Time { return time.Now().Add(ahead) }, closers, log)
 	require.NoError(f, err)
+	ask := f.runner.clock.ask
+	f.runner.clock.ask = func(ctx context.Context, topic string, partition int32) (time.Time, error) {
+		at, err := ask(ctx, topic, partition)
+		return at.Add(skew), err
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func(r *Runner) { done <- r.Run(ctx, context.Background()) }(f.runner)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/scheduler"
@@ -19,11 +20,14 @@ const (
 	ReasonDuplicate = "schedule_duplicate"
 	ReasonLetters   = "schedule_dead_letters"
 	ReasonGap       = "schedule_gap"
+	ReasonInvalid   = "schedule_invalid"
+	ReasonSuspect   = "schedule_suspect"
+	ReasonClock     = "schedule_clock"
 )
 
 // DegradedReasons lists every reason for which the runner can report the process as degraded.
 func DegradedReasons() []string {
-	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters, ReasonGap}
+	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters, ReasonGap, ReasonInvalid, ReasonSuspect, ReasonClock}
 }
 
 // stalledAfter is how long a partition may fail to read its log and write its due runs before the process reports
@@ -98,6 +102,8 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 		add(g.LastError != "", ReasonRunner, r.config.ScheduleGroup(), "not a member of the group: "+g.LastError)
 		add(g.LastError == "" && !g.Idle && time.Since(g.Since) > 2*lifecycle.RejoinGrace, ReasonRunner, r.config.ScheduleGroup(), "still joining the group")
 	}
+	ahead := r.clock.ahead()
+	add(ahead > 0, ReasonClock, "clock", fmt.Sprintf("this machine's clock is %v ahead of the brokers', so runs are written by the brokers' time", ahead.Round(time.Second)))
 	for _, p := range partitions {
 		s, subject := p.status.get(), fmt.Sprintf("%s/%d", p.topic, p.id)
 		if s.deleted {
@@ -115,6 +121,10 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 		}
 		add(s.counts.overLimit > 0, ReasonLimit, subject,
 			fmt.Sprintf("%d schedules are over schedules.max_count or schedules.max_bytes, and have no runs", s.counts.overLimit))
+		// A status report must have no record data, so these two name no schedule.
+		invalid := s.counts.invalid - s.counts.overLimit
+		add(invalid > 0, ReasonInvalid, subject, human.Plural(invalid, "schedule is", "schedules are")+" invalid")
+		add(s.counts.suspect > 0, ReasonSuspect, subject, human.Plural(s.counts.suspect, "schedule is", "schedules are")+" suspect")
 		add(s.twice > 0, ReasonDuplicate, p.topic,
 			fmt.Sprintf("%d names are in more than one partition, so they run twice or their deletion has no effect", s.twice))
 	}

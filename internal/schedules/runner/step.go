@@ -56,7 +56,7 @@ func (t *table) begin(now, limit int64) bool {
 		return false
 	case p.Step != nil:
 		s.until, s.missed = p.Step.Until, p.Step.Missed
-	case now-p.Time > t.limits.MissedAfter.Milliseconds():
+	case t.isDowntime(now):
 		s.until, s.missed = min(now, limit), true
 	case s.earliest <= now+lead:
 		s.until = min(now+lead, s.earliest+maxStep, limit)
@@ -77,6 +77,11 @@ func (t *table) begin(now, limit int64) bool {
 	slices.SortFunc(s.due, func(a, b hashed) int { return cmp.Compare(a.hash, b.hash) })
 	t.step = s
 	return true
+}
+
+// isDowntime reports whether no run was written for so long that schedule-missed applies.
+func (t *table) isDowntime(now int64) bool {
+	return now-t.progress.Time > t.limits.MissedAfter.Milliseconds()
 }
 
 // take returns the next batch of runs in the current step, and advances t.progress as if they were written.

@@ -72,8 +72,8 @@ type table struct {
 	step    *step // the set of runs that is being written, or nil
 }
 
-// counts has the number of schedules in each state. invalid includes overLimit.
-type counts struct{ valid, paused, invalid, overLimit int }
+// counts has the number of schedules in each state. invalid includes overLimit. A suspect schedule is also valid or paused.
+type counts struct{ valid, paused, invalid, overLimit, suspect int }
 
 func newTable(limits config.Schedules, source string, progress spec.Progress) *table {
 	return &table{
@@ -150,6 +150,9 @@ func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 }
 
 func (t *table) count(timing *spec.Timing, n int) {
+	if timing.Suspect() {
+		t.counts.suspect += n
+	}
 	if timing.Paused() {
 		t.counts.paused += n
 	} else {

@@ -53,7 +53,7 @@ func oversizePartition(t *testing.T) (*partition, *fakeCluster) {
 	sources, err := setup.NewSources(config.Default())
 	require.NoError(t, err)
 	p := &partition{
-		clients: &clients{limits: modelLimits, now: func() int64 { return epoch }, producer: c, metrics: newMetrics()},
+		clients: &clients{limits: modelLimits, clock: &clock{local: func() time.Time { return time.UnixMilli(epoch) }}, producer: c, metrics: newMetrics()},
 		topic:   "a-schedule", source: "a-delay", rules: sources.Of("a-delay").Rules, log: zap.NewNop(), session: c,
 	}
 	p.reset(spec.Progress{Time: epoch}, 0)
