@@ -3,6 +3,7 @@ package cli
 import (
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,4 +61,49 @@ func TestScheduleCommandsPreviewAndWriteOnlyIfConfirmed(t *testing.T) {
 	testcli.RequirePrintable(t, shown)
 	require.Contains(t, run("apply", "-f", empty, "--prune", "--allow-empty", "-y").Stdout, "delete report")
 	require.Equal(t, "no schedules\n", run("list").Stdout)
+}
+
+func TestF86StatusAndCheckNameInvalidAndSuspectSchedules(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	_, brokers, _ := dev(t, data)
+	file := filepath.Join(data, "dev-config.yaml")
+	client, err := kgo.NewClient(kgo.SeedBrokers(brokers))
+	require.NoError(t, err)
+	defer client.Close()
+	produce := func(name, cron, zone string) {
+		headers := []kgo.RecordHeader{{Key: "target-topic", Value: []byte("orders")}, {Key: "schedule-cron", Value: []byte(cron)}, {Key: "schedule-zone", Value: []byte(zone)}}
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders-schedule", Key: []byte(name), Value: []byte{}, Headers: headers}).FirstErr())
+	}
+	produce("report", "@daily", "Europe/Berlin")
+	produce("report", "@daily", "Europe/Munich")
+	produce("invoices", "0 12 * * ? *", "UTC")
+
+	var status testcli.Result
+	require.Eventually(t, func() bool {
+		status = scheduler(t, "status", "-c", file)
+		return strings.Contains(status.Stdout, "schedule_invalid") && strings.Contains(status.Stdout, "schedule_suspect")
+	}, testTimeout, 200*time.Millisecond)
+	require.Equal(t, 1, status.Code)
+	for _, out := range []string{status.Stdout, scheduler(t, "check", "-c", file).Stdout} {
+		text := strings.Join(strings.Fields(out), " ")
+		require.Contains(t, text, `the schedule report has no runs: time zone "Europe/Munich" is unknown`)
+		require.Contains(t, text, "the schedule invoices runs at minute 12 of every hour")
+		require.Contains(t, text, `write "0 12 * * *"`)
+	}
+}
+
+func TestF84DeleteAndPauseSayHowManyDelayedRunsRemain(t *testing.T) {
+	t.Parallel()
+	run, brokers := devSchedules(t)
+	testcli.RequireOK(t, run("set", "late", "--target", "orders", "--every", "1s", "--jitter", "240h", "-y"))
+	readUntil(t, brokers, "orders-delay", func(r *kgo.Record) bool { return string(r.Key) == "late" })
+	require.Contains(t, testcli.RequireOK(t, run("pause", "late", "-y")).Stdout, "still sent, because of jitter")
+
+	remaining := testcli.Parse[manage.Plan](t, run("delete", "late", "-y", "-o", "json")).Changes[0].Remaining
+	require.NotNil(t, remaining)
+	require.Positive(t, remaining.Runs)
+	due, err := strconv.ParseInt(header(readUntil(t, brokers, "orders-delay", func(*kgo.Record) bool { return true }), "deliver-at"), 10, 64)
+	require.NoError(t, err)
+	require.LessOrEqual(t, due, remaining.Until.UnixMilli())
 }

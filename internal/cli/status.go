@@ -28,6 +28,7 @@ type statusFlags struct {
 	member, output    string
 	watch             bool
 	interval, timeout time.Duration
+	schedules         scheduleNamer
 }
 
 func newStatus() *cobra.Command {
@@ -61,6 +62,7 @@ and exits with the code of its last verdict.`,
 	c.Flags().DurationVar(&f.timeout, "timeout", statusTimeout, "how long to wait for Kafka's first answer before the verdict is unknown")
 	command.OutputFlag(c, &f.output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+		f.schedules.config = cfg
 		switch {
 		case f.timeout <= 0:
 			return command.Usagef("--timeout is %s, must be above 0", f.timeout)
@@ -77,6 +79,7 @@ and exits with the code of its last verdict.`,
 		if err != nil {
 			return command.Usagef("--member: %w", err)
 		}
+		f.schedules.name(ctx, d)
 		if f.output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), d)
 		} else {
@@ -136,6 +139,7 @@ func (f *statusFlags) watchSource(ctx context.Context, source status.Source, w i
 		} else if err != nil {
 			return command.Usagef("--member: %w", err)
 		}
+		f.schedules.name(ctx, d)
 		seen = seen || len(d.Members) > 0
 		if err := out.show(d, time.Now()); err != nil {
 			return err

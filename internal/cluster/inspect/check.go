@@ -50,7 +50,7 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 		}
 		g.facts.Unreachable, g.facts.LoginFailed = err.Error(), errors.Is(err, kafka.ErrLogin)
 	}
-	return preflight.Judge(g.facts), nil
+	return g.withStoredSchedules(ctx, preflight.Judge(g.facts)), nil
 }
 
 // Settings extracts the part of the configuration that package preflight checks.
