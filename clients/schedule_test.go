@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/schedules/calendar"
 	"delay-scheduler/internal/schedules/spec"
 )
 
@@ -48,5 +50,29 @@ func TestScheduleTestVectorsMatchSchedulersParser(t *testing.T) {
 		d.Headers = v.Call.Headers.list()
 		_, err := d.Compile()
 		require.Error(t, err)
+	})
+}
+
+func TestLibrariesWarnOfTheCronExpressionsThatTheSchedulerDoubtsOrRefuses(t *testing.T) {
+	each(t, "cron_warning", func(t *testing.T, v struct{ Cron, Says string }) {
+		if _, err := calendar.Parse(v.Cron, ""); err != nil {
+			require.NotEmpty(t, v.Says)
+			return
+		}
+		doubt := calendar.Review(v.Cron)
+		require.Equal(t, v.Says != "", doubt != nil)
+		if doubt != nil {
+			require.Contains(t, doubt.Text, v.Says)
+		}
+	})
+}
+
+func TestDeliveryIDOfARunIsItsKeyAndScheduleTime(t *testing.T) {
+	type vector struct {
+		Record record
+		ID     string
+	}
+	each(t, "delivery_id", func(t *testing.T, v vector) {
+		require.Equal(t, v.ID, delay.DeliveryID(v.Record.read()))
 	})
 }

@@ -6,6 +6,7 @@ import pytest
 
 from delay_scheduler import DelayProducer, Record, RetryConsumer, Schedule, _headers, new_event_headers
 from delay_scheduler._failure import Failure
+from delay_scheduler._schedule import schedule_headers
 
 
 def expand(v):
@@ -146,6 +147,20 @@ def test_pointer(v):
     record, failure = failed(v)
     out = failure.pointer(record, v["want"]["topic"])
     assert (out.key, out.value, out.headers) == (data(v["want"]["key"]), None, headers(v["want"]["headers"]))
+
+
+@each("cron_warning")
+def test_cron_warning(caplog, v):
+    written = schedule_headers(Schedule("reports", "daily", cron=v["cron"]))
+    assert written == [("schedule-cron", v["cron"].encode())]
+    assert (v["says"] in caplog.text) if v["says"] else not caplog.text
+
+
+@each("delivery_id")
+def test_delivery_id(v):
+    r = v["record"]
+    for key in (r["key"], data(r["key"])):
+        assert Record(r["topic"], key, None, tuple(headers(r["headers"]))).delivery_id == v["id"]
 
 
 def test_partition():

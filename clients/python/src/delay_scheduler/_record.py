@@ -38,6 +38,22 @@ class Record(Generic[K, V]):
         return find(self.headers, name)
 
     @property
+    def delivery_id(self) -> str | None:
+        """The id on which to deduplicate what the scheduler repeats after a crash. None if it did not deliver this.
+
+        It is the delay-id, except for a run of a schedule. A repeated run has another delay-id, so its id is
+        run/TIME/KEY, from the header schedule-time and the key in hexadecimal. The key of a run must be str or bytes.
+        """
+        time = self.header("schedule-time")
+        if not time or self.key is None:
+            delay_id = self.header("delay-id")
+            return None if delay_id is None else delay_id.decode(errors="replace")
+        key = self.key.encode() if isinstance(self.key, str) else self.key
+        if not isinstance(key, bytes):
+            raise TypeError(f"the key of a run is a {type(key).__name__}: deserialize it as str or bytes")
+        return f"run/{time.decode(errors='replace')}/{key.hex()}"
+
+    @property
     def inherits_failure(self) -> bool:
         """Whether the failure headers were copied from a record of another topic."""
         return self.read_from == self.topic and self.header("original-topic") not in (None, self.topic.encode())

@@ -1,11 +1,15 @@
 """Recurring schedules."""
 
+import logging
 from dataclasses import KW_ONLY, dataclass
 from datetime import datetime, timedelta
 from typing import Any, Literal
 from zoneinfo import ZoneInfo, available_timezones
 
+from ._cron import cron_warning
 from ._headers import Header, Headers, duration_ms, epoch_ms
+
+log = logging.getLogger("delay_scheduler")
 
 
 @dataclass(frozen=True)
@@ -17,7 +21,7 @@ class Schedule:
     value: Any = None
     _: KW_ONLY
     cron: str | None = None
-    """Five fields, six with leading seconds, or a descriptor such as @daily."""
+    """Five fields, six with leading seconds, or a descriptor such as @daily. Another dialect's logs a warning."""
     every: timedelta | None = None
     zone: str | None = None
     """An IANA name. The default is UTC."""
@@ -38,6 +42,9 @@ def schedule_headers(s: Schedule) -> list[Header]:
         raise ValueError(f"the schedule {s.name!r} needs either cron or every: set exactly one")
     if s.cron is not None:
         _check_cron(s.cron)
+        warning = cron_warning(s.cron)
+        if warning:
+            log.warning('the schedule %r: cron expression "%s" %s', s.name, s.cron, warning)
     if s.zone is not None:
         _check_zone(s.zone)
     every = None if s.every is None else duration_ms("the interval", s.every)

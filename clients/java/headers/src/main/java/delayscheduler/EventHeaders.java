@@ -4,10 +4,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.math.BigInteger;
 import java.time.Instant;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.header.Headers;
 import org.apache.kafka.common.header.internals.RecordHeaders;
@@ -61,6 +63,22 @@ public final class EventHeaders {
     public static Optional<Instant> deadline(Headers headers) {
         long at = number(headers, "delay-deadline");
         return at < Checks.FIRST_TIME ? Optional.empty() : Optional.of(Instant.ofEpochMilli(at));
+    }
+
+    /**
+     * Returns the id on which a consumer can deduplicate what the scheduler repeats after a crash. It is the delay-id, except for
+     * a run of a schedule. A repeated run has another delay-id, so its id is run/TIME/KEY, from the header schedule-time and the
+     * key in hexadecimal. The key of a run must be a String or a byte[].
+     */
+    public static Optional<String> deliveryId(ConsumerRecord<?, ?> record) {
+        String time = text(record.headers(), "schedule-time");
+        if (time == null || time.isEmpty() || record.key() == null) {
+            return Optional.ofNullable(text(record.headers(), "delay-id"));
+        }
+        Object key = record.key() instanceof String name ? name.getBytes(UTF_8) : record.key();
+        Checks.require(key instanceof byte[],
+                "the key of a run is a " + key.getClass().getName() + ": deserialize it as a String or a byte[]");
+        return Optional.of("run/" + time + "/" + HexFormat.of().formatHex((byte[]) key));
     }
 
     /** Returns the headers that a caller may put on a delayed record or a schedule. */

@@ -2,6 +2,7 @@ package delayscheduler;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -32,6 +33,7 @@ public final class Schedule<V> {
     /** The schedule-* headers, in the order in which they are written. */
     private enum Option { CRON, EVERY, ZONE, START, END, MISSED, JITTER, PAUSED }
 
+    private static final System.Logger LOG = System.getLogger(Schedule.class.getName());
     private static final Duration SHORTEST_INTERVAL = Duration.ofSeconds(1);
 
     private final String topic;
@@ -48,12 +50,17 @@ public final class Schedule<V> {
         this.own = own;
     }
 
-    /** Runs by a cron expression: five fields, six with leading seconds, or a name such as "@daily". */
+    /**
+     * Runs by a cron expression: five fields, six with leading seconds, or a name such as "@daily".
+     * It logs a warning if the expression seems to be in another dialect, such as Quartz's or EventBridge's.
+     */
     public static <V> Schedule<V> cron(String topic, String name, V value, String expression) {
         String text = Objects.requireNonNull(expression, "expression").strip();
         int fields = text.split("\\s+").length;
         Checks.require(text.startsWith("@") || fields == 5 || fields == 6,
                 "the cron expression \"" + text + "\" is not valid: use five fields, six with leading seconds, or a name such as @daily");
+        CronWarnings.of(text)
+                .ifPresent(why -> LOG.log(Level.WARNING, "the schedule " + name + ": cron expression \"" + text + "\" " + why));
         return of(topic, name, value).with(Option.CRON, text);
     }
 

@@ -5,9 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
 import java.time.Duration;
@@ -20,6 +22,9 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.logging.Logger;
+import java.util.logging.SimpleFormatter;
+import java.util.logging.StreamHandler;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -46,7 +51,8 @@ class VectorsTest {
         List<String> sections = new ArrayList<>();
         vectors.fieldNames().forEachRemaining(sections::add);
         assertEquals(Set.of("about", "now_ms", "reserved", "send", "bad_send", "cancel", "bad_cancel", "new_event", "subscription",
-                "bad_subscription", "handled", "failure", "pointer", "partition", "schedule", "bad_schedule"), Set.copyOf(sections));
+                "bad_subscription", "handled", "failure", "pointer", "partition", "schedule", "bad_schedule", "cron_warning",
+                "delivery_id"), Set.copyOf(sections));
     }
 
     @Test
@@ -145,6 +151,33 @@ class VectorsTest {
     Stream<DynamicTest> badSchedules() {
         return all("bad_schedule").filter(v -> v.get("call").has("cron") != v.get("call").has("every_ms"))
                 .map(v -> test(v, bad -> assertThrows(IllegalArgumentException.class, () -> schedule(bad.get("call")))));
+    }
+
+    @TestFactory
+    Stream<DynamicTest> cronWarnings() {
+        return each("cron_warning", v -> {
+            ByteArrayOutputStream logged = new ByteArrayOutputStream();
+            StreamHandler handler = new StreamHandler(logged, new SimpleFormatter());
+            Logger logger = Logger.getLogger(Schedule.class.getName());
+            logger.addHandler(handler);
+            Schedule.cron("reports", "daily", null, text(v.get("cron")));
+            logger.removeHandler(handler);
+            handler.flush();
+            String warning = logged.toString(UTF_8);
+            assertTrue(v.get("says").isNull() ? warning.isEmpty() : warning.contains(text(v.get("says"))), warning);
+        });
+    }
+
+    @TestFactory
+    Stream<DynamicTest> deliveryIds() {
+        return each("delivery_id", v -> {
+            ConsumerRecord<byte[], byte[]> record = consumed(v);
+            assertEquals(text(v.get("id")), EventHeaders.deliveryId(record).orElse(null));
+            String key = record.key() == null ? null : new String(record.key(), UTF_8);
+            ConsumerRecord<String, byte[]> decoded = new ConsumerRecord<>(record.topic(), 0, 0, key, null);
+            record.headers().forEach(decoded.headers()::add);
+            assertEquals(EventHeaders.deliveryId(record), EventHeaders.deliveryId(decoded));
+        });
     }
 
     private static ProducerRecord<byte[], byte[]> send(JsonNode call) {
