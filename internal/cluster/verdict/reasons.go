@@ -10,6 +10,8 @@ var (
 	toPartitions = Link{"See the partitions", "cluster?show=attention#partitions"}
 	toChecks     = Link{"See the checks", "cluster#checks"}
 	toHolds      = Link{"Decide on the held records", "cluster#holds"}
+	toInvalid    = Link{"See the schedules", "schedules?state=invalid"}
+	toSuspect    = Link{"See the schedules", "schedules?state=suspect"}
 )
 
 // explanation is the text for one cause of degraded health, with the remedy. docs/alerts.md has the same facts.
@@ -194,7 +196,7 @@ var explanations = map[string]explanation{
 	},
 	"schedule_invalid": {
 		Warn, "Schedules are invalid and have no runs",
-		"Write a valid version of each, or delete it. `scheduler schedules list --state invalid` gives the reasons.", Link{"See the schedules", "schedules?state=invalid"},
+		"Write a valid version of each, or delete it. `scheduler schedules list --state invalid` gives the reasons.", toInvalid,
 	},
 	"schedule_limit": {
 		Bad, "Schedules are over a limit and have no runs",
@@ -206,7 +208,7 @@ var explanations = map[string]explanation{
 	},
 	"schedule_suspect": {
 		Warn, "Schedules may run at other times than their authors meant",
-		"Write each with the corrected cron expression, which `scheduler schedules list --state suspect` gives.", Link{"See the schedules", "schedules?state=suspect"},
+		"Write each with the corrected cron expression, which `scheduler schedules list --state suspect` gives.", toSuspect,
 	},
 	"schedule_topic": {
 		Bad, "A schedule topic is missing or has the wrong settings",

@@ -59,7 +59,7 @@ func TestClockFollowsTheBrokersOnlyWhileItIsAhead(t *testing.T) {
 			},
 		}
 		check := func() error {
-			time.Sleep(clockCheckEvery)
+			<-time.After(clockCheckEvery)
 			return c.check(t.Context(), "t", 0)
 		}
 		require.Error(t, check())
@@ -69,7 +69,7 @@ func TestClockFollowsTheBrokersOnlyWhileItIsAhead(t *testing.T) {
 		require.NoError(t, check())
 		require.NoError(t, c.check(t.Context(), "t", 0))
 		require.Equal(t, 2, asked)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		require.WithinDuration(t, time.Now(), c.now(), 0)
 		require.Equal(t, time.Hour, c.ahead())
 
