@@ -54,7 +54,7 @@ func Review(expr string) *Doubt {
 		{f.steppedMonthNames(), Suspect},
 		{f.ignoredText(), Suspect},
 		{f.dayNearMonthEnd(), Minor},
-		{f.repeatsOnNearestWeekday(), Minor},
+		{f.nearestWeekday(), Minor},
 	} {
 		if found.Text != "" {
 			return &Doubt{fmt.Sprintf("cron expression %q %s", expr, found.Text), found.Level}
@@ -178,12 +178,12 @@ func (f fields) dayNearMonthEnd() string {
 	return fmt.Sprintf("has the day %s, on which cron dialects disagree in short months: here a run never moves to another month, and a month without that day has none", found)
 }
 
-func (f fields) repeatsOnNearestWeekday() string {
-	repeats := strings.ContainsAny(f[second]+f[minute]+f[hour], "*,-/")
-	if !repeats || !f.mayBeQuartz() || !strings.ContainsAny(f[day], "Ww") {
+// nearestWeekday finds a W in Quartz's form. Whether Quartz finds a run on such a day depends on when it searches.
+func (f fields) nearestWeekday() string {
+	if !f.mayBeQuartz() || !strings.ContainsAny(f[day], "Ww") {
 		return ""
 	}
-	return "has several runs on a day with W: all are sent, although Quartz leaves some out"
+	return "has a day with W: every run on it is sent, although Quartz can leave some out"
 }
 
 // mayBeQuartz reports whether f has the second and the ? that Quartz requires.
