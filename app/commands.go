@@ -12,7 +12,6 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/measure"
 	"delay-scheduler/preflight"
 )
@@ -48,7 +47,7 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 // Check compares a configuration with its cluster and this machine. Anything that cannot be
 // read becomes a finding, not an error.
 func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
-	return inspect.Check(ctx, c)
+	return admin.Check(ctx, c)
 }
 
 // OpenDesk gives a dlq command access to dead letters: through the incident store, by scanning the dead-letter

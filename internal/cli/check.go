@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cluster/inspect"
@@ -54,7 +55,7 @@ The exit code is 1 if a check fails.`,
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		ctx, cancel := command.Context(c, timeout)
 		defer cancel()
-		findings, err := inspect.Check(ctx, cfg)
+		findings, err := admin.Check(ctx, cfg)
 		if err != nil {
 			return err
 		}

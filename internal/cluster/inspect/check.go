@@ -19,21 +19,27 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// Check compares a configuration with its cluster and this machine. A failed lookup is reported as one of the findings. Check
+// Gather collects all facts about a configuration's cluster and this machine. A failed lookup is one of the facts. Gather
 // returns an error only for invalid client options or a cancelled context.
-func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
-	return (&gatherer{config: c, full: true}).check(ctx, false)
+func Gather(ctx context.Context, c *config.Config) (preflight.Facts, error) {
+	g := &gatherer{config: c, full: true}
+	err := g.collect(ctx, false)
+	return g.facts, err
 }
 
-// CheckRunning is like Check, but skips the slow steps. A running scheduler calls it.
+// CheckRunning judges the facts of Gather, but skips the slow steps. A running scheduler calls it.
 func CheckRunning(ctx context.Context, c *config.Config, joined bool) ([]preflight.Finding, error) {
-	return (&gatherer{config: c}).check(ctx, joined)
+	g := &gatherer{config: c}
+	if err := g.collect(ctx, joined); err != nil {
+		return nil, err
+	}
+	return preflight.Judge(g.facts), nil
 }
 
-func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding, error) {
+func (g *gatherer) collect(ctx context.Context, joined bool) error {
 	admin, err := setup.Admin(g.config)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer admin.Close()
 	g.admin, g.commits = admin, map[string][]ownCommit{}
@@ -46,11 +52,11 @@ func (g *gatherer) check(ctx context.Context, joined bool) ([]preflight.Finding,
 	g.facts.Machine = thisMachine()
 	if err := g.gather(ctx); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
-			return nil, fmt.Errorf("check the cluster: %w", cause)
+			return fmt.Errorf("check the cluster: %w", cause)
 		}
 		g.facts.Unreachable, g.facts.LoginFailed = err.Error(), errors.Is(err, kafka.ErrLogin)
 	}
-	return g.withStoredSchedules(ctx, preflight.Judge(g.facts)), nil
+	return nil
 }
 
 // Settings extracts the part of the configuration that package preflight checks.

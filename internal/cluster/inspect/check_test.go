@@ -31,7 +31,7 @@ func settings(t *testing.T, brokers ...string) *config.Config {
 
 func findingsOf(t *testing.T, c *config.Config) []preflight.Finding {
 	t.Helper()
-	findings, err := Check(t.Context(), c)
+	findings, err := check(t.Context(), c)
 	require.NoError(t, err)
 	return findings
 }
@@ -119,7 +119,7 @@ func TestCheckFailsOnUnreachableCluster(t *testing.T) {
 	require.Equal(t, preflight.IDBrokers, findings[0].ID)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := Check(ctx, settings(t, "127.0.0.1:1"))
+	_, err := check(ctx, settings(t, "127.0.0.1:1"))
 	require.ErrorIs(t, err, context.Canceled)
 }
 
@@ -170,7 +170,7 @@ func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 	b.CreateTopic("a-delay", 1, map[string]string{"retention.ms": "86400000"})
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay"})
 	g := &gatherer{config: settings(t, b.Addrs()...)}
-	_, err := g.check(t.Context(), false)
+	err := g.collect(t.Context(), false)
 	require.NoError(t, err)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -184,4 +184,9 @@ func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 	f := about(preflight.Judge(g.facts), preflight.IDPending, "a-delay")
 	require.Equal(t, preflight.Unknown, f.Severity)
 	require.Contains(t, f.Found, "timed out after 0 records")
+}
+
+func check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
+	facts, err := Gather(ctx, c)
+	return preflight.Judge(facts), err
 }

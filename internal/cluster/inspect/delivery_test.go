@@ -17,7 +17,7 @@ func TestCheckCommandFailsOnTooLongTransactionTimeout(t *testing.T) {
 	c.Kafka.Brokers, c.Delivery = testkafka.Fake(t).Addrs(), "exactly-once"
 	for timeout, want := range map[time.Duration]preflight.Severity{30 * time.Second: preflight.Pass, time.Hour: preflight.Fail} {
 		c.Transaction.Timeout = timeout
-		findings, err := Check(t.Context(), c)
+		findings, err := check(t.Context(), c)
 		require.NoError(t, err)
 		i := slices.IndexFunc(findings, func(f preflight.Finding) bool { return f.ID == preflight.IDTransactions })
 		require.GreaterOrEqual(t, i, 0)

@@ -18,7 +18,7 @@ func TestCheckReportsLoginFailure(t *testing.T) {
 	c.Kafka.Brokers, c.Kafka.ConnectTimeout = b.Addrs(), time.Minute
 	c.Kafka.SASL = config.SASL{Mechanism: "plain", Username: "me", Password: "x"}
 
-	findings, err := Check(t.Context(), c)
+	findings, err := check(t.Context(), c)
 
 	require.NoError(t, err)
 	require.Equal(t, "kafka.sasl", findings[0].Subject)

@@ -1,11 +1,13 @@
-package inspect
+package admin
 
 import (
 	"cmp"
 	"context"
 	"slices"
 
+	"delay-scheduler/config"
 	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/schedules/manage"
 	"delay-scheduler/preflight"
 )
@@ -13,27 +15,32 @@ import (
 // maxNamedSchedules is how many invalid or suspect schedules of a topic get a finding each.
 const maxNamedSchedules = 20
 
-// withStoredSchedules adds the findings about invalid and suspect schedules. Only "scheduler check" does so: the findings of a
-// running scheduler are shown to callers who may not read keys.
-func (g *gatherer) withStoredSchedules(ctx context.Context, findings []preflight.Finding) []preflight.Finding {
-	if !g.full || g.facts.Schedules == nil || g.facts.Unreachable != "" {
-		return findings
+// Check compares a configuration with its cluster and this machine, and names invalid and suspect schedules. A running scheduler's
+// checks do not name them, because its findings are shown to callers who may not read keys.
+func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
+	facts, err := inspect.Gather(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	for _, t := range g.facts.Schedules.Topics {
+	findings := preflight.Judge(facts)
+	if facts.Schedules == nil || facts.Unreachable != "" {
+		return findings, nil
+	}
+	for _, t := range facts.Schedules.Topics {
 		if t.Err == "" {
-			findings = append(findings, g.storedSchedules(ctx, t.Name)...)
+			findings = append(findings, checkStoredSchedules(ctx, c, t.Name)...)
 		}
 	}
 	rank := func(f preflight.Finding) int { return slices.Index(preflight.Severities(), f.Severity) }
 	slices.SortStableFunc(findings, func(a, b preflight.Finding) int { return cmp.Compare(rank(a), rank(b)) })
-	return findings
+	return findings, nil
 }
 
-func (g *gatherer) storedSchedules(ctx context.Context, topic string) (findings []preflight.Finding) {
+func checkStoredSchedules(ctx context.Context, c *config.Config, topic string) (findings []preflight.Finding) {
 	add := func(severity preflight.Severity, found, do string) {
 		findings = append(findings, preflight.Finding{ID: preflight.IDSchedules, Severity: severity, Subject: topic, Found: found, Do: do})
 	}
-	list, err := manage.ListOnce(ctx, g.config, manage.Query{Topic: topic, States: []string{manage.Invalid, manage.Suspect}, Limit: maxNamedSchedules})
+	list, err := manage.ListOnce(ctx, c, manage.Query{Topic: topic, States: []string{manage.Invalid, manage.Suspect}, Limit: maxNamedSchedules})
 	if err != nil {
 		add(preflight.Unknown, "its schedules cannot be read: "+err.Error(), "grant READ on the topic, and check again")
 		return findings
