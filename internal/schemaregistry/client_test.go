@@ -2,9 +2,13 @@ package schemaregistry
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -80,6 +84,15 @@ func TestRegistryTimeoutMakesNextSchemaLookupsFailFast(t *testing.T) {
 		<-time.After(retryAfter)
 		require.NoError(t, decode(t.Context(), 2))
 	})
+}
+
+func TestCertificateWithOnlyCommonNameErrorNamesTheSetting(t *testing.T) {
+	refusal := func(c *x509.Certificate) string {
+		return describe(&url.Error{Err: &tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: c, Host: "registry"}}})
+	}
+	require.Contains(t, refusal(&x509.Certificate{Subject: pkix.Name{CommonName: "registry"}}), "schema_registry.tls.allow_common_name")
+	require.NotContains(t, refusal(&x509.Certificate{Subject: pkix.Name{CommonName: "registry"}, DNSNames: []string{"other"}}), "allow_common_name")
+	require.NotContains(t, refusal(&x509.Certificate{Subject: pkix.Name{CommonName: "other"}}), "allow_common_name")
 }
 
 func TestSchemaCacheLimitsEntryCountAndSize(t *testing.T) {

@@ -3,6 +3,7 @@ package schemaregistry
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -75,8 +76,16 @@ func describe(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "it did not answer within schema_registry.timeout"
 	}
+	if e, ok := errors.AsType[x509.HostnameError](err); ok && matchesOnlyCommonName(e) {
+		return "its certificate has the host's name only as the common name: set schema_registry.tls.allow_common_name to true, or reissue it"
+	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err.Error()
 	}
 	return err.Error()
+}
+
+func matchesOnlyCommonName(e x509.HostnameError) bool {
+	byCommonName := x509.Certificate{DNSNames: []string{e.Certificate.Subject.CommonName}}
+	return len(e.Certificate.DNSNames) == 0 && byCommonName.VerifyHostname(e.Host) == nil
 }
