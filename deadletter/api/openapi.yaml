@@ -694,7 +694,7 @@ components:
         schema_guid: {type: string, description: "Instead of schema_id, if a header names the schema by GUID"}
         schema_format: {type: string, enum: [avro, protobuf, json]}
         schema_name: {type: string, description: The Avro type or Protobuf message}
-        undecoded: {type: string, description: "Why it was not decoded with that schema. The wording may change"}
+        undecoded: {type: string, description: "Why it, or one of its fields, was not decoded. The wording may change"}
     IngestStatus:
       type: object
       additionalProperties: false

@@ -14,6 +14,7 @@ quartz=2.5.2
 . test/need.sh
 
 need kcat kcat
+need jq jq
 need javac openjdk-17-jdk-headless # a JRE cannot run a source file
 need mvn maven
 need node nodejs
