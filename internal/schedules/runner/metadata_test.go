@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -50,7 +51,7 @@ func TestScheduleCommitFitsMetadataLimit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				session := &limitedSession{limit: tt.broker}
 				p := &partition{
-					clients: &clients{limits: modelLimits, now: func() int64 { return epoch }, producer: &fakeCluster{}, metrics: newMetrics()},
+					clients: &clients{limits: modelLimits, clock: &clock{local: func() time.Time { return time.UnixMilli(epoch) }}, producer: &fakeCluster{}, metrics: newMetrics()},
 					log:     zap.NewNop(), session: session, limit: metadataLimit{bytes: tt.configured},
 				}
 				p.reset(full, 0)
