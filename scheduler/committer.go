@@ -130,8 +130,8 @@ func (c *committer) begin(s Session, boot time.Duration) {
 // fenced reports whether no more commits can succeed under this generation.
 func (c *committer) fenced() bool { return c.state != sessionOpen }
 
-// maySend reports whether the next commit can be sent now.
-func (c *committer) maySend() bool { return !c.fenced() && !c.inFlight }
+// ready reports whether the next commit can be sent now.
+func (c *committer) ready() bool { return !c.fenced() && !c.inFlight }
 
 // shareLease renews this partition's lease from another partition's accepted commit.
 func (c *committer) shareLease(s Session, sentAt time.Duration) {
@@ -204,7 +204,7 @@ func (c *committer) due(mode commitMode, batchAt, boot time.Duration) bool {
 }
 
 func (c *committer) nextCommitAt(mode commitMode, batchAt, boot time.Duration) time.Duration {
-	if mode == commitNever || !c.maySend() {
+	if mode == commitNever || !c.ready() {
 		return never
 	}
 	if mode == commitFinal && c.saved() {

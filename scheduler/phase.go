@@ -149,7 +149,7 @@ func (p *partition) advancePhase(boot time.Duration) {
 // lingerAt returns when sending may resume during a slow rebalance, such as one that waits for a crashed member's session timeout.
 // That is allowed while the group accepts our commits, because until then no other member owns the partition.
 func (p *partition) lingerAt() time.Duration {
-	if p.phase != rebalancing || !p.committer.maySend() {
+	if p.phase != rebalancing || !p.committer.ready() {
 		return never
 	}
 	if p.transactions != nil {
