@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/IBM/sarama"
 
@@ -176,4 +177,10 @@ type SchedulerSearch = group.SchedulerSearch
 // SearchSchedulers is like SchedulerGroups, and also returns the groups' commits. The result is never nil.
 func (a *Admin) SearchSchedulers(ctx context.Context, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
 	return group.FindSchedulers(ctx, a.conf, a.lookup, own, partitions)
+}
+
+// SearchCommits is like SearchSchedulers, for the commits whose metadata begins with a prefix.
+func (a *Admin) SearchCommits(ctx context.Context, own string, partitions map[string][]int32, prefix string) (*SchedulerSearch, error) {
+	wanted := func(metadata string) bool { return strings.HasPrefix(metadata, prefix) }
+	return group.FindCommits(ctx, a.conf, a.lookup, own, partitions, wanted)
 }

@@ -22,7 +22,7 @@ import (
 
 const (
 	// groupSearchTimeout and sourceSearchTimeout bound the searches for earlier runs, during which new runs wait.
-	groupSearchTimeout  = 2 * time.Second
+	groupSearchTimeout  = 5 * time.Second
 	sourceSearchTimeout = 5 * time.Second
 	// searchWindow is how many offsets at the end of a source partition are searched first. Each further window is twice as long.
 	searchWindow = 1000
@@ -78,25 +78,18 @@ func (p *partition) untilStop(parent context.Context) (_ context.Context, cancel
 func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *otherCommit) {
 	search, cancel := context.WithTimeout(ctx, groupSearchTimeout)
 	defer cancel()
-	groups, failure := p.admin.Groups(search)
-	for _, group := range groups {
-		if group == p.config.ScheduleGroup() || !strings.HasSuffix(group, scheduleGroupSuffix) {
-			continue
-		}
-		commits, err := p.admin.LastCommitted(search, group, p.topic)
-		if !errors.Is(err, kafka.ErrForbidden) {
-			failure = cmp.Or(failure, err)
-		}
-		commit := commits[p.topic][p.id]
+	found, failure := p.admin.SearchCommits(search, p.config.ScheduleGroup(), map[string][]int32{p.topic: {p.id}}, spec.ProgressPrefix)
+	for _, commit := range found.CommitsOf(p.topic, p.id) {
 		progress, _ := spec.ReadProgress(commit.Metadata, p.topicID.String())
 		switch {
-		case progress == nil:
+		case progress == nil, !strings.HasSuffix(commit.Group, scheduleGroupSuffix):
 		case progress.Time > now+lead+p.config.Clock.MaxSkew.Milliseconds(): // A wrong clock's commit would stop all runs.
 		case furthest == nil || progress.Compare(furthest.Progress) > 0:
-			furthest = &otherCommit{Progress: progress, group: group, offset: commit.Offset}
+			furthest = &otherCommit{Progress: progress, group: commit.Group, offset: commit.Offset}
 		}
 	}
-	if failure != nil && ctx.Err() == nil {
+	failed := failure != nil && !errors.Is(failure, kafka.ErrForbidden)
+	if failed && ctx.Err() == nil {
 		p.log.Warn("the search for other groups that have run these schedules is incomplete", zap.Error(failure))
 	}
 	return furthest

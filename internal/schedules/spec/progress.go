@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	progressPrefix = "sch1"
+	// ProgressPrefix begins the metadata of a schedule partition's commit.
+	ProgressPrefix = "sch1"
 	// MaxDowntimes is the most entries in Progress.Downtimes.
 	MaxDowntimes = 16
 )
@@ -75,7 +76,7 @@ func (g *Gap) Describe() string {
 // Encode returns the commit metadata.
 func (p *Progress) Encode() string {
 	text, _ := json.Marshal(p) // Marshalling strings and numbers cannot fail.
-	return progressPrefix + string(text)
+	return ProgressPrefix + string(text)
 }
 
 // Compare returns a positive number if p has written more of the partition's runs than other, and a negative one if fewer.
@@ -86,9 +87,9 @@ func (p *Progress) Compare(other *Progress) int {
 
 // ReadProgress parses commit metadata. It returns nil if a runner did not write it for the topic with this id.
 func ReadProgress(metadata, topicID string) (*Progress, error) {
-	text, ours := strings.CutPrefix(metadata, progressPrefix+"{")
+	text, ours := strings.CutPrefix(metadata, ProgressPrefix+"{")
 	if !ours {
-		if len(metadata) > 3 && metadata[:3] == progressPrefix[:3] && metadata[3] >= '1' && metadata[3] <= '9' {
+		if len(metadata) > 3 && metadata[:3] == ProgressPrefix[:3] && metadata[3] >= '1' && metadata[3] <= '9' {
 			return nil, ErrNewerProgress
 		}
 		return nil, nil

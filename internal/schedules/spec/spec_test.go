@@ -99,7 +99,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("a", "schedule-cron=30 2 * * 1-5;schedule-zone=Europe/Berlin;schedule-jitter=1m;schedule-end=2030-01-01T00:00:00Z")
 	f.Add("a", "schedule-every=90 minutes;schedule-start=1800000000001;schedule-missed=ALL;own=1")
 	f.Fuzz(func(t *testing.T, key, headers string) {
-		_, _ = ReadProgress(progressPrefix+headers, key)
+		_, _ = ReadProgress(ProgressPrefix+headers, key)
 		d, timing, err := new(Parser).Parse(record(key, headers))
 		if err != nil {
 			return

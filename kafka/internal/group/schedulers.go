@@ -157,6 +157,13 @@ func (s *SchedulerSearch) add(other *SchedulerSearch) {
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
 // See kafka.Admin.SchedulerGroups.
 func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
+	return FindCommits(ctx, conf, l, own, partitions, writtenByScheduler)
+}
+
+// FindCommits is like FindSchedulers, for the commits whose metadata wanted accepts. It calls wanted from several goroutines.
+func FindCommits(
+	ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32, wanted func(metadata string) bool,
+) (*SchedulerSearch, error) {
 	all := &SchedulerSearch{}
 	if len(partitions) == 0 {
 		return all, nil
@@ -168,7 +175,7 @@ func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Look
 	var searches []*groupSearch
 	var wg sync.WaitGroup
 	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
-		s := &groupSearch{conn: connection.Conn{Config: conf, Addr: m.Brokers[id]}, own: own, partitions: partitions}
+		s := &groupSearch{conn: connection.Conn{Config: conf, Addr: m.Brokers[id]}, own: own, partitions: partitions, wanted: wanted}
 		searches = append(searches, s)
 		wg.Go(func() { s.run(ctx) })
 	}
@@ -186,6 +193,7 @@ type groupSearch struct {
 	conn       connection.Conn
 	own        string
 	partitions map[string][]int32
+	wanted     func(metadata string) bool
 
 	found SchedulerSearch
 	err   error // the first error
@@ -261,7 +269,7 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 			case b == nil:
 			case b.Metadata == offset.Candidate:
 				candidate = true
-			case writtenByScheduler(b.Metadata):
+			case s.wanted(b.Metadata):
 				adopted = append(adopted, p)
 				s.found.addCommits(connection.TopicPartition{Topic: topic, Partition: p}, evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata})
 			}
