@@ -111,6 +111,13 @@ func (p *prediction) raisePlaced(k Key, lane uint64, at Placement) {
 	}
 }
 
+// raiseUnplaced is like raisePlaced, for a record whose target partition is unknown.
+func (p *prediction) raiseUnplaced(k Key, lane uint64) {
+	if !p.done.less(k) {
+		p.open.raiseParts(k, lane)
+	}
+}
+
 // keepLane keeps a lane even while it is empty, so that it remembers the latest record that it completed.
 func (p *prediction) keepLane(lane uint64) {
 	if p.enabled {

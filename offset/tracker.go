@@ -94,6 +94,7 @@ func (t *Tracker) ReadPlaced(offset, due int64, lane uint64, at Placement, fromR
 	in = lane
 	if t.exact.readsAll() && t.doneInExact(k, lane) {
 		t.markDone(k, lane)
+		t.prediction.raiseUnplaced(k, lane)
 		t.Advance(offset + 1)
 		return in, true
 	}
