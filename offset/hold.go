@@ -146,6 +146,16 @@ func (t *Tracker) WasReleased(offset, due int64, fromRules bool) bool {
 	return t.exact.readsAll() && t.doneInExact(k, HeldLane) || t.doneInSegments(k, HeldLane, Placement{MayTake: func(uint32, Part) bool { return true }}, fromRules)
 }
 
+// WasSentUnheld reports whether an earlier owner completed a record in its own lane, because the Hold did not cover it then. The
+// answer is valid only for a record that MarkHeldRefusal marks whenever it is held. Call it before passing the record to Read or Keep.
+func (t *Tracker) WasSentUnheld(offset, due int64, lane uint64, fromRules bool) bool {
+	if x := t.exact; x.readsAll() {
+		return !x.reopened && x.listsAsDone(offset)
+	}
+	anywhere := Placement{MayTake: func(uint32, Part) bool { return true }}
+	return t.doneInSegments(Key{Due: due, Offset: offset}, lane, anywhere, fromRules)
+}
+
 // MarkHeldCopy notes that the record at offset is a copy of a held record. The Hold then lasts until the watermark has passed
 // the copy. Call it before passing the copy to Keep or Read.
 func (t *Tracker) MarkHeldCopy(offset int64) { t.holds.copyEnd = max(t.holds.copyEnd, offset+1) }

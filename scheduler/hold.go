@@ -76,6 +76,21 @@ func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, 
 	return offsets.Hold().FateOfHeldCopy(due)
 }
 
+// sentOutsideHold reports whether a record that is due after its deadline was dead-lettered already. Without the progress topic
+// such a record is held by its due time, so the hold may not have covered it.
+func (in *intake) sentOutsideHold(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, isCopy bool) bool {
+	if isCopy {
+		cp, own := in.canceller.copies.read(rec)
+		if cp.Held || !own { // It is held whatever its due time.
+			return false
+		}
+	}
+	if offsets.Hold().Fate(rec.Offset, req.Due) != offset.Free {
+		return false
+	}
+	return offsets.WasSentUnheld(rec.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules)
+}
+
 // liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.
 func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 	h := offsets.Hold()

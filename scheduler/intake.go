@@ -222,8 +222,12 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if effect.Copy {
 		fate = in.fateOf(store.Offsets(), rec, heldBy, deadLetter, req.FromRules || ref != nil && ref.FromRules)
 	}
+	dueTooLate := ref == nil && deadLetter
+	if dueTooLate && fate != offset.Free && in.sentOutsideHold(store.Offsets(), rec, &req, effect.Copy) {
+		fate = offset.Free
+	}
 	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
-	heldByOtherTime := ref != nil && ref.FromRules || ref == nil && deadLetter
+	heldByOtherTime := ref != nil && ref.FromRules || dueTooLate
 	underHold := fate == offset.Kept || fate == offset.Released
 	if heldByOtherTime && underHold {
 		store.Offsets().MarkHeldRefusal(rec.Offset)

@@ -420,6 +420,27 @@ func TestDecidedHoldDoesNotGrow(t *testing.T) {
 	})
 }
 
+// Only with the progress topic does a hold cover a record that is due after its deadline, and later than the hold.
+func TestHoldDoesNotTakeBackDeadLetterWhenProgressTopicIsTurnedOn(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.progress.allow(false)
+		w.topic.add("a", 0)
+		expired := w.topic.addExpiring(30*time.Second, time.Second)
+		w.after(2 * time.Second)
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(time.Minute)
+		require.Equal(t, []int64{expired}, w.sentTo("dlq"))
+		w.crash()
+		w.progress.allow(true)
+		w.start()
+		w.after(5 * time.Second)
+		require.True(t, w.decide(0))
+		w.after(5 * time.Second)
+		w.once(2)
+	})
+}
+
 func TestCopiedCommitCausesNoHold(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.add("", time.Minute)
