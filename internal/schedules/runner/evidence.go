@@ -88,8 +88,7 @@ func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *o
 			furthest = &otherCommit{Progress: progress, group: commit.Group, offset: commit.Offset}
 		}
 	}
-	failed := failure != nil && !errors.Is(failure, kafka.ErrForbidden)
-	if failed && ctx.Err() == nil {
+	if failure != nil && ctx.Err() == nil {
 		p.log.Warn("the search for other groups that have run these schedules is incomplete", zap.Error(failure))
 	}
 	return furthest
