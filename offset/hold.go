@@ -143,8 +143,14 @@ func (t *Tracker) HoldRead() bool { return t.holds.allRead(t.next, t.copies.judg
 // passing the record to Read or Keep.
 func (t *Tracker) WasReleased(offset, due int64, fromRules bool) bool {
 	k := Key{Due: due, Offset: offset}
-	return t.exact.readsAll() && t.doneInExact(k, HeldLane) || t.doneInSegments(k, HeldLane, Placement{MayTake: func(uint32, Part) bool { return true }}, fromRules)
+	if t.exact.readsAll() && t.doneInExact(k, HeldLane) {
+		return true
+	}
+	return t.doneInSegments(k, HeldLane, anyPartition, fromRules)
 }
+
+// anyPartition is the Placement of a record whose target partition is unknown.
+var anyPartition = Placement{MayTake: func(uint32, Part) bool { return true }}
 
 // WasSentUnheld reports whether an earlier owner completed a record in its own lane, because the Hold did not cover it then. The
 // answer is valid only for a record that MarkHeldRefusal marks whenever it is held. Call it before passing the record to Read or Keep.
@@ -152,8 +158,7 @@ func (t *Tracker) WasSentUnheld(offset, due int64, lane uint64, fromRules bool) 
 	if x := t.exact; x.readsAll() {
 		return !x.reopened && x.listsAsDone(offset)
 	}
-	anywhere := Placement{MayTake: func(uint32, Part) bool { return true }}
-	return t.doneInSegments(Key{Due: due, Offset: offset}, lane, anywhere, fromRules)
+	return t.doneInSegments(Key{Due: due, Offset: offset}, lane, anyPartition, fromRules)
 }
 
 // MarkHeldCopy notes that the record at offset is a copy of a held record. The Hold then lasts until the watermark has passed
