@@ -59,6 +59,7 @@ func FuzzDecode(f *testing.F) {
 			requireWellFormed(t, s, len(m))
 			requireSameWritten(t, s)
 			requireRestorable(t, s)
+			requireSameInEveryVariant(t, m, s)
 		}
 	})
 }

@@ -79,6 +79,14 @@ func (p *Progress) Encode() string {
 	return ProgressPrefix + string(text)
 }
 
+// ProgressVariant returns commit metadata with n spaces at its end, which JSON ignores. It implements kafka.GroupOptions.Variant.
+func ProgressVariant(metadata string, n int) string {
+	if !strings.HasPrefix(metadata, ProgressPrefix+"{") {
+		return metadata
+	}
+	return strings.TrimRight(metadata, " ") + strings.Repeat(" ", n)
+}
+
 // Compare returns a positive number if p has written more of the partition's runs than other, and a negative one if fewer.
 func (p *Progress) Compare(other *Progress) int {
 	ours, theirs := cmp.Or(p.Step, &Step{}), cmp.Or(other.Step, &Step{})

@@ -127,3 +127,16 @@ func TestSchedulesWithSameCronExpressionShareCachedRunCount(t *testing.T) {
 	}
 	require.Len(t, c.spans, 2)
 }
+
+func TestEveryVariantOfProgressReadsTheSame(t *testing.T) {
+	plain := (&Progress{TopicID: "id", Began: 1, Time: 2}).Encode()
+	for n := 1; n <= 4; n++ {
+		varied := ProgressVariant(plain, n)
+		require.NotEqual(t, ProgressVariant(plain, n-1), varied)
+		require.Equal(t, plain, ProgressVariant(varied, 0))
+		read, err := ReadProgress(varied, "id")
+		require.NoError(t, err)
+		require.Equal(t, plain, read.Encode())
+	}
+	require.Equal(t, "foreign ", ProgressVariant("foreign ", 0))
+}
