@@ -107,10 +107,10 @@ func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer 
 	_, _, jumps := sc.clock.read()
 	return &committer{
 		scope:         sc,
-		interval:      o.CommitInterval,
+		interval:      o.commitInterval(),
 		upgraded:      o.Upgraded,
 		transactional: o.TransactionInterval > 0,
-		lease:         lease{groupTimeout: o.groupTimeout(), onChange: onLease, jumps: jumps},
+		lease:         lease{groupTimeout: o.groupTimeout(), renewEvery: o.renewEvery(), onChange: onLease, jumps: jumps},
 		results:       make(chan commitResult, 1),
 		limit:         o.MetadataLimit,
 	}
@@ -226,11 +226,11 @@ func (c *committer) wantedAt(mode commitMode, boot time.Duration) time.Duration 
 	case c.cannotWait(mode):
 		return boot
 	case mode == commitIdle:
-		return min(c.repeatAt(), c.lease.from+c.lease.renewEvery())
+		return min(c.repeatAt(), c.lease.from+c.lease.renewEvery)
 	case c.unsaved != unsavedNothing, c.clock.unconfirmed(): // After a clock jump, commit to get a broker timestamp to compare with.
 		return c.sent.at + c.interval
 	}
-	return c.sent.at + c.lease.renewEvery()
+	return c.sent.at + c.lease.renewEvery
 }
 
 func (c *committer) cannotWait(mode commitMode) bool {
@@ -248,7 +248,7 @@ func (c *committer) renewAt() time.Duration {
 	if c.lease.jumpedSince(c.sent.at) || c.failures > 0 {
 		return 0
 	}
-	return max(c.sent.at, c.lease.from) + c.lease.renewEvery()
+	return max(c.sent.at, c.lease.from) + c.lease.renewEvery
 }
 
 // format returns the newest commit metadata format that all group members can read. A member that cannot read a commit would send

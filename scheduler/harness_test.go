@@ -36,6 +36,7 @@ type harness struct {
 	policy            Policy // of a retry source
 	attempts          int
 	rebalance         time.Duration // the group's timeout; 0: a minute
+	evictedAfter      time.Duration
 	precision         time.Duration
 	limiter           Limiter
 	upgraded          func() (all, known bool)
@@ -111,7 +112,7 @@ func (w *harness) start() {
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
 		Precision:      w.precision,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
-		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
+		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), EvictedAfter: w.evictedAfter, ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {
 			src := w.source
 			src.Rules, src.Candidate, src.Policy, src.Attempts = w.rules, w.candidate, w.policy, w.attempts

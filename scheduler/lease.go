@@ -17,6 +17,7 @@ const (
 // sent, and ends before the group could reassign the partition. Any partition's commit renews an idle partition's lease.
 type lease struct {
 	groupTimeout time.Duration
+	renewEvery   time.Duration // the longest time between two commits
 	onChange     func(until time.Duration)
 
 	from, until time.Duration
@@ -35,9 +36,6 @@ func (l *lease) endAt(until time.Duration) {
 	l.until = until
 	l.onChange(until)
 }
-
-// renewEvery returns the longest time between two commits.
-func (l *lease) renewEvery() time.Duration { return l.groupTimeout / renewalsPerTimeout }
 
 // observeJumps ends the lease after a clock jump, until the next commit is accepted. The jump may mean that the
 // virtual machine was paused, and the group may have reassigned the partition during that pause.

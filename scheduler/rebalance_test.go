@@ -216,6 +216,31 @@ func TestShortRebalanceTimeoutDelaysNoRecord(t *testing.T) {
 	})
 }
 
+func TestMemberThatMayBeEvictedSendsOnTimeAndStopsBeforeItsEviction(t *testing.T) {
+	for name, gap := range map[string]time.Duration{"busy": 50 * time.Millisecond, "mostly idle": 3100 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.evictedAfter = 2 * time.Second
+				for due := gap; due < 30*time.Second; due += gap {
+					w.topic.add("a", due)
+				}
+				w.start()
+				w.after(10 * time.Second)
+				require.Len(t, w.out.all(), int(10*time.Second/gap))
+				w.group.mu.Lock()
+				w.group.fail = func(Commit) error { return ErrUnavailable }
+				w.group.mu.Unlock()
+				leaseEnd := time.Now().Add(1400 * time.Millisecond)
+				w.after(time.Minute)
+				for _, s := range w.out.all() {
+					require.Equal(t, s.due, s.at.UnixMilli(), "offset %d waited for a lease", s.offset)
+					require.False(t, s.at.After(leaseEnd), "offset %d was sent without a lease", s.offset)
+				}
+			})
+		})
+	}
+}
+
 // A commit is retried for a third of the session timeout. If it fails and the next one succeeds, the lease must not
 // have lapsed, so no due record waits.
 func TestLeaseOutlastsOneFailedCommit(t *testing.T) {

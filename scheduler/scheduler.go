@@ -27,6 +27,9 @@ type Options struct {
 	MetadataLimit    int // longest commit metadata, in characters
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
+	// EvictedAfter, if above 0, is how soon after its last commit other members may remove this one from the group. It shortens the
+	// lease and the commit interval, except under exactly-once, where the brokers refuse a removed member's records.
+	EvictedAfter time.Duration
 	// Source returns the settings of a topic. It is called each time the loop of a newly assigned partition starts.
 	Source func(topic string) Source
 	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
@@ -48,7 +51,30 @@ type Options struct {
 }
 
 // groupTimeout is how long the group waits for a member before it reassigns its partitions.
-func (o Options) groupTimeout() time.Duration { return min(o.SessionTimeout, o.RebalanceTimeout) }
+func (o Options) groupTimeout() time.Duration {
+	timeout := min(o.SessionTimeout, o.RebalanceTimeout)
+	if o.hasShortLease() {
+		return min(timeout, o.EvictedAfter)
+	}
+	return timeout
+}
+
+func (o Options) hasShortLease() bool { return o.EvictedAfter > 0 && o.TransactionInterval == 0 }
+
+// renewEvery returns the longest time between two commits. A short lease is renewed earlier, to leave time for a slow commit.
+func (o Options) renewEvery() time.Duration {
+	if o.hasShortLease() {
+		return o.groupTimeout() / (renewalsPerTimeout + 1)
+	}
+	return o.groupTimeout() / renewalsPerTimeout
+}
+
+func (o Options) commitInterval() time.Duration {
+	if o.hasShortLease() {
+		return min(o.CommitInterval, o.renewEvery())
+	}
+	return o.CommitInterval
+}
 
 func (o Options) retention(topic string) time.Duration {
 	if o.Retention == nil {

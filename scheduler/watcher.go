@@ -33,9 +33,9 @@ func (w *watcher) poll() time.Duration {
 
 	// One idle partition commits to renew the lease that all idle partitions share. If that commit is late, wake them all, so that
 	// each commits for itself and reports its own errors.
-	groupTimeout := s.opts.groupTimeout()
 	_, renewedAt := s.lease.latest()
-	renewAt, grace := renewedAt+groupTimeout/renewalsPerTimeout, min(groupTimeout/10, maxSleep)
+	renewAt := renewedAt + s.opts.renewEvery()
+	grace := min(s.opts.groupTimeout()/10, maxSleep)
 	wakeAll := changed || boot >= renewAt+grace
 
 	var renewer *partition // the idle partition with the oldest commit, which will renew the lease
