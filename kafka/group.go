@@ -52,6 +52,26 @@ type GroupOptions struct {
 	FindCheckpoints func(ctx context.Context, claims []scheduler.Claim)
 	// ExactlyOnce, if set, makes every offset commit a transaction. The Group's sessions then implement scheduler.Transactor.
 	ExactlyOnce *ExactlyOnce
+	// Variant, if set, lets the members see from each other's commits that they are alive. A member then keeps its partitions while
+	// a rebalance waits for a dead peer. Variant returns the n-th spelling of commit metadata, for n from 0 to 4, and is given any
+	// of them. All must mean the same, and the handler must write variant 0. See offset.Variant and LimitVariants.
+	Variant func(metadata string, n int) string
+	// FastFailover makes the members evict one that has not committed for EvictedAfter, unless it has an InstanceID. It needs
+	// Variant. Unless the handler uses transactions, it must stop sending before then: see scheduler.Options.EvictedAfter.
+	FastFailover bool
+}
+
+// EvictedAfter is how long a member with GroupOptions.FastFailover may go without a commit.
+const EvictedAfter = group.EvictedAfter
+
+// LimitVariants returns a function for GroupOptions.Variant that keeps to variant 0 where another would exceed limit characters.
+func LimitVariants(variant func(metadata string, n int) string, limit int) func(metadata string, n int) string {
+	return func(metadata string, n int) string {
+		if varied := variant(metadata, n); len(varied) <= limit {
+			return varied
+		}
+		return variant(metadata, 0)
+	}
 }
 
 func (o GroupOptions) forGroup() group.Options {
@@ -59,7 +79,7 @@ func (o GroupOptions) forGroup() group.Options {
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
 		Match: o.Match, Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
-		FindCheckpoints: o.FindCheckpoints,
+		FindCheckpoints: o.FindCheckpoints, Variant: o.Variant, FastFailover: o.FastFailover,
 	}
 	if o.ExactlyOnce != nil {
 		options.ExactlyOnce = (*exactlyonce.Producer)(o.ExactlyOnce)

@@ -46,6 +46,11 @@ func (g *Group) announce(ctx context.Context, view subscription, newGroup bool) 
 	if g.opts.Announcer != nil {
 		pairs, g.reannounce = g.opts.Announcer(ctx, newGroup)
 	}
+	if value := g.opts.failoverAnnouncement(); value != "" {
+		withFailover := map[string]string{failoverKey: value}
+		maps.Copy(withFailover, pairs)
+		pairs = withFailover
+	}
 	withCounts := map[string]string{partitionsKey: view.counts()}
 	maps.Copy(withCounts, pairs)
 	s := g.client.strategy
@@ -73,10 +78,11 @@ func (a announcement) addTo(sticky []byte) []byte {
 }
 
 // ParseAnnouncement returns the key-value pairs that a member published in its subscription's user data, or nil if there are none.
-// It leaves out the partition counts, which AnnouncedPartitions returns.
+// It leaves out this package's own pairs, such as the partition counts, which AnnouncedPartitions returns.
 func ParseAnnouncement(data []byte) map[string]string {
 	pairs := parsePairs(data)
 	delete(pairs, partitionsKey)
+	delete(pairs, failoverKey)
 	if len(pairs) == 0 {
 		return nil
 	}

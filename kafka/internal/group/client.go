@@ -239,11 +239,7 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 			failed = 0
 			continue
 		}
-		probe := connection.NewLink(c.config, addr)
-		stop := context.AfterFunc(ctx, probe.Abort)
-		err := probe.Open(0)
-		stop()
-		probe.Close()
+		err := probeBroker(ctx, c.config, addr)
 		if ctx.Err() != nil {
 			return
 		}

@@ -24,6 +24,11 @@
 //
 // Members can publish key-value pairs to the group (announce.go) and detect other scheduler groups (schedulers.go).
 //
+// # Failover
+//
+// With Options.Variant, the members read each other's commits as signs of life (signer.go, peers.go). A member delays Release
+// while a peer is silent, and with Options.FastFailover it evicts that peer (failover.go).
+//
 // # Commits
 //
 // The committer has its own goroutine and connection, so a join cannot delay it. Session.Commit

@@ -41,6 +41,7 @@ type Group struct {
 	metrics   *metrics
 	client    *saramaClient
 	committer *committer
+	view      coordinatorView
 	status    statusTracker
 
 	// handlerMu serializes calls to the handler and guards the fields below.
@@ -53,6 +54,8 @@ type Group struct {
 	transacting TransactionalSession
 
 	// Only Run, and the sarama callbacks that Run waits for, use the fields below, so they need no lock.
+	running         context.Context      //nolint:containedctx // Run's, for sarama's callbacks
+	failover        *runningFailover     // that of the current or last generation; may be nil
 	group           sarama.ConsumerGroup // nil before the first join and after leaving
 	errorsDone      chan struct{}
 	derived         *instance.Lock  // the instance id that this process chose for itself, or nil if none is in use
@@ -95,6 +98,8 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 		group:       o.ID, instance: o.instance(), budget: o.commitBudget(),
 		log: g.log, metrics: g.metrics,
 	}
+	conf = o.Config("peers")
+	g.view = coordinatorView{&connection.Coordinator{Config: conf, Key: o.ID, Lookup: connection.NewLookup(conf, o.Brokers)}}
 	return g, nil
 }
 
@@ -102,6 +107,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 func (g *Group) Run(ctx context.Context) error {
 	g.committer.start()
 	ctx, cancel := context.WithCancel(ctx)
+	g.running = ctx
 	interrupted := make(chan struct{})
 	go func() {
 		defer close(interrupted)
@@ -114,6 +120,8 @@ func (g *Group) Run(ctx context.Context) error {
 	}
 	cancel()
 	<-interrupted
+	g.failover.stop()
+	g.view.close()
 	g.endTransactions()
 	g.leave()
 	g.releaseID()

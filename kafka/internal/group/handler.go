@@ -43,6 +43,7 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		return fmt.Errorf("set up the claims: %w", err)
 	}
 	next.initial = initialStates(claims)
+	session = g.prepareFailover(next, session, claims)
 	if g.opts.Joining != nil {
 		g.opts.Joining(next.Member)
 	}
@@ -54,6 +55,7 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		g.opts.Joined()
 	}
 	g.log.Info("joined the group", zap.String("member", next.Member), zap.Int32("generation", next.Generation), zap.Int("partitions", len(claims)))
+	g.failover.start(g.running, ctx)
 	g.watchDone = make(chan struct{})
 	go g.watch(ctx, g.baseline(assigned, claims), g.watchDone)
 	return nil
@@ -77,6 +79,7 @@ func (g *Group) quiesce() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), g.opts.commitTime())
 	defer cancel()
+	g.failover.stop()
 	g.handler.Quiesce(ctx)
 	if g.current != nil {
 		g.committer.retire(ctx, g.current)
@@ -178,11 +181,12 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	g := (*Group)(h)
 	g.cause = sessionCause(s.Context())
 	defer g.endWatch()
-	g.handlerMu.Lock()
-	defer g.handlerMu.Unlock()
-	if !g.active {
+	if g.joining() {
 		return nil
 	}
+	g.failover.await(g.cause, g.opts.peerWait())
+	g.handlerMu.Lock()
+	defer g.handlerMu.Unlock()
 	g.active = false
 	if isFenced(g.cause) {
 		// The member is fenced, so fail the final commits at once instead of letting the broker reject each one.
@@ -190,6 +194,7 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	}
 	start := time.Now()
 	g.release()
+	g.failover.leaveIfMute(g.running, g.cause)
 	g.status.released(g.cause)
 	g.log.Info("generation ended", zap.String("session", g.current.ID()), zap.Duration("release", time.Since(start)), zap.NamedError("cause", g.cause))
 	if g.stopping {

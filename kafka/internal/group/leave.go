@@ -65,21 +65,26 @@ func (g *Group) leave() {
 // leaveStatic sends the LeaveGroup that sarama omits for a static member. If the join was interrupted and
 // there is no member id, the instance id alone identifies the member.
 func (g *Group) leaveStatic() error {
+	self := sarama.MemberIdentity{MemberId: g.member, GroupInstanceId: &g.derived.ID}
+	err := leaveGroup(g.client.attemptContext(), g.client.coordinator, g.leaveTimeout, self)
+	if isFenced(err) {
+		return nil // The group has already removed this member.
+	}
+	return err
+}
+
+func leaveGroup(ctx context.Context, c *connection.Coordinator, timeout time.Duration, member sarama.MemberIdentity) error {
 	req := &sarama.LeaveGroupRequest{
-		Version: 3, GroupId: g.opts.ID,
-		Members:  []sarama.MemberIdentity{{MemberId: g.member, GroupInstanceId: &g.derived.ID}},
-		MemberId: g.member, // used instead of Members if the broker supports only LeaveGroup versions below 3
+		Version: 3, GroupId: c.Key, Members: []sarama.MemberIdentity{member},
+		MemberId: member.MemberId, // used instead of Members if the broker supports only LeaveGroup versions below 3
 	}
 	var resp *sarama.LeaveGroupResponse
-	if _, err := g.client.coordinator.Do(g.client.attemptContext(), g.leaveTimeout, connection.Call((*sarama.Broker).LeaveGroup, req, &resp)); err != nil {
+	if _, err := c.Do(ctx, timeout, connection.Call((*sarama.Broker).LeaveGroup, req, &resp)); err != nil {
 		return err
 	}
 	err := connection.CodeError(resp.Err)
 	if err == nil && len(resp.Members) > 0 {
 		err = connection.CodeError(resp.Members[0].Err)
-	}
-	if isFenced(err) {
-		return nil // The group has already removed this member.
 	}
 	return err
 }

@@ -41,6 +41,8 @@ type Options struct {
 	FindOtherGroups  bool
 	FindCheckpoints  func(context.Context, []scheduler.Claim)
 	ExactlyOnce      Transactions
+	Variant          func(metadata string, n int) string
+	FastFailover     bool
 }
 
 func (o Options) validate() error {
@@ -59,6 +61,9 @@ func (o Options) validate() error {
 	}
 	if o.Match == nil {
 		errs = append(errs, errors.New("no topic filter is given: set GroupOptions.Match"))
+	}
+	if o.FastFailover && o.Variant == nil {
+		errs = append(errs, errors.New("fast failover needs commits that can differ: set GroupOptions.Variant"))
 	}
 	if errors.Join(errs...) == nil {
 		// sarama validates the instance id.

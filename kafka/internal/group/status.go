@@ -87,6 +87,7 @@ func (b *statusTracker) left(err error) {
 
 type metrics struct {
 	generations    prometheus.Counter
+	evictions      prometheus.Counter
 	claims         prometheus.Gauge
 	commitRequests prometheus.Counter
 	commitSeconds  prometheus.Histogram
@@ -98,6 +99,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return &metrics{
 		generations: f.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "group_generations_total", Help: "Generations of the consumer group that were joined.",
+		}),
+		evictions: f.NewCounter(prometheus.CounterOpts{
+			Namespace: namespace, Name: "group_evictions_total", Help: "Silent members that this process has removed from the consumer group.",
 		}),
 		claims: f.NewGauge(prometheus.GaugeOpts{
 			Namespace: namespace, Name: "group_claims", Help: "Partitions that the consumer group has given to this process.",

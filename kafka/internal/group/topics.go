@@ -215,9 +215,13 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 
 // describe sends DescribeGroups on the connection that commits use. If ctx ends first, that connection is aborted.
 func (g *Group) describe(ctx context.Context) (*sarama.GroupDescription, error) {
-	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{g.opts.ID}}
+	return describeGroup(ctx, g.committer.coordinator)
+}
+
+func describeGroup(ctx context.Context, c *connection.Coordinator) (*sarama.GroupDescription, error) {
+	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{c.Key}}
 	var resp *sarama.DescribeGroupsResponse
-	if _, err := g.committer.coordinator.Do(ctx, time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
+	if _, err := c.Do(ctx, time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
 		return nil, err
 	}
 	if len(resp.Groups) != 1 {
@@ -233,7 +237,7 @@ func (g *Group) covered(ctx context.Context, base map[string]topicBaseline) (cov
 	if err != nil {
 		return false, false, err
 	}
-	settled = group.State == "Stable"
+	settled = group.State == stateStable
 	assigned, wanted := map[string]int{}, map[string]int{}
 	for _, m := range group.Members {
 		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {

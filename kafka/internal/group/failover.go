@@ -1,0 +1,249 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// EvictedAfter is the silence after which a member with fast failover is evicted. Package kafka exports it.
+const EvictedAfter = 2 * time.Second
+
+const (
+	// signEvery is a little longer than the scheduler takes to renew its lease, whose commits are signs too.
+	signEvery = 600 * time.Millisecond
+	// answerEvery replaces signEvery during a rebalance. Azure Event Hubs takes four commits a second.
+	answerEvery = 300 * time.Millisecond
+	// introduction is how long after an assignment the members show each other that they can commit.
+	introduction = 3 * time.Second
+
+	// The group is read at these intervals.
+	pollRebalancing = 40 * time.Millisecond  // during a rebalance, which waits for it
+	pollFast        = 200 * time.Millisecond // with fast failover, and during the introduction
+	pollSlow        = 10 * time.Second       // otherwise; a static member gets a new id without a rebalance
+)
+
+// groupView has the requests that a failover needs.
+type groupView interface {
+	describe(ctx context.Context) (*sarama.GroupDescription, error)
+	commits(ctx context.Context, partitions []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error)
+	// remove sends LeaveGroup for a member. It returns false if the group does not have it.
+	remove(ctx context.Context, member string) (bool, error)
+	brokers(ctx context.Context) (map[int32]string, error)
+	// probe returns an error unless all the brokers answer.
+	probe(ctx context.Context, brokers map[int32]string) error
+}
+
+// failover watches the other members during one generation (docs/internals/adr/0023-commits-are-signs-of-life.md). It delays this
+// member's part in a rebalance while a peer is silent, and with fast failover it evicts that peer. Only run's goroutine uses it.
+type failover struct {
+	view      groupView
+	signer    *signer
+	peers     peers
+	log       *zap.Logger
+	evictions prometheus.Counter
+
+	fast          bool
+	transactional bool
+	standby       bool        // this member has no partitions, and so no commits
+	lost          func() bool // whether this member's session can commit no more
+	rejoin        func()      // ends this member's generation
+
+	state   string // the group's, at the last poll
+	polls   streak
+	brokers map[int32]string
+}
+
+// run watches the group until generation ends. It then returns as soon as the member should join again, or when ctx ends.
+// Only the end of process interrupts an eviction.
+func (f *failover) run(process, ctx, generation context.Context) {
+	f.watch(process, ctx, generation)
+	if !f.peers.alone() && ctx.Err() == nil {
+		f.awaitPeers(process, ctx)
+	}
+}
+
+func (f *failover) watch(process, ctx, generation context.Context) {
+	began := time.Now()
+	if f.fast {
+		f.signer.start(signEvery)
+	}
+	for introduced := false; ; {
+		ok := f.poll(ctx)
+		if f.peers.alone() { // A new member causes a new generation.
+			f.signer.stop()
+			return
+		}
+		pause := pollFast
+		switch {
+		case f.fast:
+			if ok && f.state == statePreparing { // The next heartbeat would tell that too, but later.
+				f.rejoin()
+				return
+			}
+			if ok && f.evictSilent(process) {
+				continue
+			}
+		case time.Since(began) >= introduction:
+			f.signer.stop()
+			pause = pollSlow
+		case !introduced && f.peers.known:
+			introduced = true
+			f.signer.start(signEvery)
+		}
+		if !wait.Sleep(generation, pause) {
+			return
+		}
+	}
+}
+
+// awaitPeers returns when every peer has answered the rebalance or has gone, or if that cannot be told. Meanwhile the member keeps
+// its partitions, because the rebalance cannot end without it. If it joined at once, it would stop sending until a dead peer's
+// session has expired.
+func (f *failover) awaitPeers(process, ctx context.Context) {
+	pending := len(f.peers.watched()) > 0 && f.pollRebalance(ctx)
+	f.peers.expectAnswers()
+	f.signer.start(answerEvery) // This goes on during the join, for the peers that learn of the rebalance later.
+	for awaited := f.peers.awaited(); pending && awaited > 0; {
+		pending = wait.Sleep(ctx, pollRebalancing) && f.pollRebalance(ctx)
+		if pending && f.fast {
+			f.evictSilent(process)
+		}
+		left := f.peers.awaited()
+		if left < awaited {
+			f.signer.start(answerEvery) // The peer that has just answered waits for a sign of ours.
+		}
+		awaited = left
+	}
+}
+
+// pollRebalance polls, and reports whether the group waits for this member to join.
+func (f *failover) pollRebalance(ctx context.Context) bool {
+	if f.lost() || !f.poll(ctx) {
+		return false
+	}
+	return f.state == statePreparing
+}
+
+// poll reads the members and their commits, and reports whether that worked.
+func (f *failover) poll(ctx context.Context) bool {
+	if err := f.read(ctx); err != nil {
+		f.log.Debug("the other members could not be watched", zap.Error(err))
+		f.polls.fail()
+		return false
+	}
+	f.polls.succeed(time.Now())
+	return true
+}
+
+func (f *failover) read(ctx context.Context) error {
+	group, err := f.view.describe(ctx)
+	if err != nil {
+		return err
+	}
+	if group.Members[f.peers.self] == nil {
+		return sarama.ErrUnknownMemberId
+	}
+	f.state = group.State
+	f.peers.describe(group)
+	if err := f.readCommits(ctx); err != nil {
+		return err
+	}
+	if f.fast && f.transactional {
+		return f.readBrokers(ctx)
+	}
+	return nil
+}
+
+func (f *failover) readCommits(ctx context.Context) error {
+	partitions := f.peers.partitions()
+	if len(partitions) == 0 {
+		return nil
+	}
+	asked := time.Now()
+	found, err := f.view.commits(ctx, partitions)
+	if err == nil {
+		f.peers.observe(found, asked, time.Now())
+	}
+	return err
+}
+
+// readBrokers counts a broker that stops or starts as an outage. A peer's transactions may wait for it while ours do not.
+func (f *failover) readBrokers(ctx context.Context) error {
+	brokers, err := f.view.brokers(ctx)
+	if err != nil {
+		return err
+	}
+	if !maps.Equal(brokers, f.brokers) {
+		f.polls.fail()
+	}
+	f.brokers = brokers
+	return nil
+}
+
+// evictSilent removes the peers whose lease has ended from the group, and reports whether it tried to. The caller must have just
+// polled, and must not have joined yet.
+func (f *failover) evictSilent(ctx context.Context) bool {
+	silent := f.peers.evictable()
+	if len(silent) == 0 || !f.clusterIsSteady(ctx) {
+		return false
+	}
+	for _, p := range silent {
+		f.evict(ctx, p)
+	}
+	if !f.stayedSilent(ctx, silent) {
+		// A last commit may have renewed a lease. No other member gets its partitions before this one has joined.
+		wait.Sleep(ctx, EvictedAfter)
+	}
+	return true
+}
+
+// clusterIsSteady reports whether a peer's silence can only be its own fault.
+func (f *failover) clusterIsSteady(ctx context.Context) bool {
+	now := time.Now()
+	committing := f.standby || f.signer.steady(now)
+	if !committing || !f.polls.steady(now) {
+		return false
+	}
+	if !f.transactional {
+		return true
+	}
+	// A broker that has crashed stays in the metadata for some seconds.
+	if err := f.view.probe(ctx, f.brokers); err != nil {
+		f.log.Info("a member is silent, but so is a broker: waiting for the session timeout", zap.Error(err))
+		f.polls.fail()
+		return false
+	}
+	return true
+}
+
+func (f *failover) evict(ctx context.Context, p *peer) {
+	log := f.log.With(zap.String("member", p.id), zap.String("client", p.client), zap.Duration("silent_for", p.silence()))
+	switch removed, err := f.view.remove(ctx, p.id); {
+	case err != nil:
+		log.Warn("could not evict a silent member: waiting for the session timeout", zap.Error(err))
+		f.polls.fail()
+	case removed:
+		log.Warn("evicted a silent member")
+		f.evictions.Inc()
+	}
+}
+
+func (f *failover) stayedSilent(ctx context.Context, silent []*peer) bool {
+	if f.readCommits(ctx) != nil {
+		return false
+	}
+	for _, p := range silent {
+		if p.silence() < EvictedAfter {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,110 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/scheduler"
+)
+
+// network is a member's dialer, which a test can cut.
+type network struct {
+	mu    sync.Mutex
+	conns []net.Conn
+	down  bool
+}
+
+func (n *network) Dial(kind, address string) (net.Conn, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.down {
+		return nil, errors.New("the network is cut")
+	}
+	conn, err := new(net.Dialer).DialContext(context.Background(), kind, address)
+	if err == nil {
+		n.conns = append(n.conns, conn)
+	}
+	return conn, err
+}
+
+func (n *network) setDown(down bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.down = down
+	for _, conn := range n.conns {
+		_ = conn.Close()
+	}
+}
+
+func TestMemberKeepsItsPartitionWhileARebalanceWaitsForADeadPeer(t *testing.T) {
+	t.Parallel()
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 2, nil)
+		o := groupOptions(b, topic, topic)
+		o.SessionTimeout = longSession
+		o.RebalanceTimeout = 5 * longSession
+		var sawPeer, released atomic.Bool
+		o.Variant = func(metadata string, n int) string {
+			if strings.HasPrefix(metadata, "peer") {
+				sawPeer.Store(true)
+			}
+			return padded(metadata, n)
+		}
+		survivor := startMember(t, o, func(r *recorder) {
+			r.release = func(context.Context, scheduler.Session, []scheduler.Claim) { released.Store(true) }
+		})
+		survivor.awaitClaims(2)
+
+		o.Variant = padded
+		replacement := o
+		peerNetwork := &network{}
+		o.Dialer = peerNetwork
+		peer := startMember(t, o)
+		awaitOwners(t, 2, survivor, peer)
+		commitHeld(t, survivor, 0, "survivor")
+		for offset := int64(0); !sawPeer.Load(); offset++ {
+			commitHeld(t, peer, offset, "peer")
+		}
+
+		peerNetwork.setDown(true)
+		defer peerNetwork.setDown(false) // so that it stops at once
+		released.Store(false)
+		newcomer := startMember(t, replacement)
+		view := survivor.group.view
+		require.Eventually(t, func() bool {
+			group, err := view.describe(t.Context())
+			return err == nil && group.State == statePreparing
+		}, testkafka.Timeout, 5*time.Millisecond)
+		require.Never(t, released.Load, 2*heartbeatEvery, 20*time.Millisecond)
+		commitHeld(t, survivor, 1, "survivor")
+
+		removed, err := view.remove(t.Context(), peer.status().Member) // as at the end of its session
+		require.NoError(t, err)
+		require.True(t, removed)
+		awaitOwners(t, 2, survivor, newcomer)
+		for _, claims := range []map[connection.TopicPartition]scheduler.Claim{survivor.held(), newcomer.held()} {
+			for _, c := range claims {
+				require.Contains(t, []string{"survivor", "peer"}, c.Metadata, "a handler gets variant 0")
+			}
+		}
+	})
+}
+
+func commitHeld(t *testing.T, m *member, offset int64, metadata string) {
+	t.Helper()
+	s, _ := m.generation()
+	for p := range m.held() {
+		require.NoError(t, commitOne(t, s, p.Topic, p.Partition, offset, metadata))
+	}
+}

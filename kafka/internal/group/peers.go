@@ -1,0 +1,171 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/kafka/internal/connection"
+)
+
+// Under failoverKey, a member announces what its peers may conclude from its silence.
+const (
+	failoverKey = "group.failover"
+	mayAwait    = "await" // it gives signs of life during a rebalance
+	mayEvict    = "evict" // it always gives them, and stops sending without them
+)
+
+// Kafka's names for the states of a group.
+const (
+	stateStable    = "Stable"
+	statePreparing = "PreparingRebalance"
+)
+
+// peers is what a member knows of the group's other members in one generation.
+type peers struct {
+	self    string
+	topics  subscription // this member's; it may not be allowed to read the commits of others
+	variant func(metadata string, n int) string
+
+	known bool // the group was described while it was stable, which is the only time that Kafka shows the assignments
+	byID  map[string]*peer
+}
+
+type peer struct {
+	id, client string
+	announced  string // the value of failoverKey
+	// partitions is empty if the peer has none, or if one of them is in a topic that this member does not subscribe to.
+	partitions []connection.TopicPartition
+
+	commits   map[connection.TopicPartition]connection.Committed // nil until they were read
+	changedAt time.Time                                          // when the last change was seen, which is after it was made
+	checkedAt time.Time                                          // when the last reading of its commits was requested
+	committed bool                                               // it has committed in this generation
+	canSign   bool                                               // one of its commits has variants
+	answered  bool                                               // it has given a sign of life since expectAnswers
+}
+
+// describe updates the list of members. During a rebalance, it only removes those that have gone.
+func (ps *peers) describe(group *sarama.GroupDescription) {
+	maps.DeleteFunc(ps.byID, func(id string, _ *peer) bool { return group.Members[id] == nil })
+	if group.State != stateStable {
+		return
+	}
+	ps.known = true
+	for id, m := range group.Members {
+		if id != ps.self && ps.byID[id] == nil {
+			ps.byID[id] = ps.newPeer(id, m)
+		}
+	}
+}
+
+func (ps *peers) newPeer(id string, m *sarama.GroupMemberDescription) *peer {
+	p := &peer{id: id, client: m.ClientId + " at " + strings.TrimPrefix(m.ClientHost, "/")}
+	meta, err := m.GetMemberMetadata()
+	if err != nil || meta == nil {
+		return p
+	}
+	p.announced = parsePairs(meta.UserData)[failoverKey]
+	assignment, err := m.GetMemberAssignment()
+	if err != nil || assignment == nil || !ps.topics.includes(assignment.Topics) {
+		return p
+	}
+	for topic, numbers := range assignment.Topics {
+		for _, n := range numbers {
+			p.partitions = append(p.partitions, connection.TopicPartition{Topic: topic, Partition: n})
+		}
+	}
+	return p
+}
+
+func (ps *peers) alone() bool { return ps.known && len(ps.byID) == 0 }
+
+// watched returns the peers whose commits can be read. There are none while the group has a member that does not take part, such
+// as one of release 0.3.0.
+func (ps *peers) watched() (list []*peer) {
+	for _, p := range ps.byID {
+		if p.announced == "" {
+			return nil
+		}
+		if len(p.partitions) > 0 {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+func (ps *peers) partitions() (all []connection.TopicPartition) {
+	for _, p := range ps.watched() {
+		all = append(all, p.partitions...)
+	}
+	return all
+}
+
+// observe compares the peers' commits with the last ones. They were requested at the time asked, and have arrived now.
+func (ps *peers) observe(found map[connection.TopicPartition]connection.Committed, asked, now time.Time) {
+	for _, p := range ps.watched() {
+		p.checkedAt = asked
+		changed := p.update(found)
+		if len(changed) == 0 {
+			continue
+		}
+		p.changedAt = now
+		p.canSign = slices.ContainsFunc(p.partitions, func(at connection.TopicPartition) bool { return ps.hasVariants(found[at].Metadata) })
+		p.answered = p.answered || slices.ContainsFunc(changed, ps.isSign)
+	}
+}
+
+// update stores the peer's commits, and returns those that have changed since the last call.
+func (p *peer) update(found map[connection.TopicPartition]connection.Committed) (changed []connection.Committed) {
+	before := p.commits
+	p.commits = make(map[connection.TopicPartition]connection.Committed, len(p.partitions))
+	for _, at := range p.partitions {
+		p.commits[at] = found[at]
+		if before != nil && before[at] != found[at] {
+			changed = append(changed, found[at])
+			p.committed = true
+		}
+	}
+	return changed
+}
+
+func (ps *peers) hasVariants(metadata string) bool {
+	return ps.variant(metadata, variants) != ps.variant(metadata, 0)
+}
+
+func (ps *peers) isSign(c connection.Committed) bool { return c.Metadata != ps.variant(c.Metadata, 0) }
+
+// signs reports whether the peer's silence means anything. A member that is still starting, for example, cannot commit.
+func (p *peer) signs() bool { return p.committed && p.canSign }
+
+func (p *peer) silence() time.Duration { return p.checkedAt.Sub(p.changedAt) }
+
+func (ps *peers) expectAnswers() {
+	for _, p := range ps.byID {
+		p.answered = false
+	}
+}
+
+// awaited returns the number of peers that have given no sign of life since expectAnswers, although they could.
+func (ps *peers) awaited() (n int) {
+	for _, p := range ps.watched() {
+		if p.signs() && !p.answered {
+			n++
+		}
+	}
+	return n
+}
+
+// evictable returns the peers whose lease has ended, because they have not committed for EvictedAfter.
+func (ps *peers) evictable() (list []*peer) {
+	for _, p := range ps.watched() {
+		allowed := p.announced == mayEvict && p.signs()
+		if allowed && p.silence() >= EvictedAfter {
+			list = append(list, p)
+		}
+	}
+	return list
+}

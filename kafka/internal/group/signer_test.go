@@ -1,0 +1,105 @@
+package group
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/scheduler"
+)
+
+// heldSession keeps its commits for the test to answer.
+type heldSession struct {
+	mu      sync.Mutex
+	commits []scheduler.Commit
+}
+
+func (s *heldSession) ID() string { return "held" }
+
+func (s *heldSession) Commit(commits []scheduler.Commit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.commits = append(s.commits, commits...)
+}
+
+// answer ends the waiting commits with err, and returns their metadata.
+func (s *heldSession) answer(err error) (metadata []string) {
+	s.mu.Lock()
+	commits := s.commits
+	s.commits = nil
+	s.mu.Unlock()
+	for _, c := range commits {
+		c.Done(err)
+		metadata = append(metadata, c.Metadata)
+	}
+	return metadata
+}
+
+type heldTransactions struct{ heldSession }
+
+func (s *heldTransactions) Transact(c scheduler.Commit, _ []delay.Outgoing) {
+	s.Commit([]scheduler.Commit{c})
+}
+
+func commitOf(metadata string) scheduler.Commit {
+	return scheduler.Commit{Topic: simTopic, Metadata: metadata, Done: func(error) {}}
+}
+
+func TestSignerChangesCommitsOnlyWhileItSigns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		session := &heldSession{}
+		s := newSigner(session, padded)
+		s.Commit([]scheduler.Commit{commitOf("one")})
+		require.Equal(t, []string{"one"}, session.answer(nil))
+
+		s.start(time.Second)
+		require.Equal(t, []string{"one "}, session.answer(nil))
+		time.Sleep(900 * time.Millisecond)
+		s.Commit([]scheduler.Commit{commitOf("one")})
+		time.Sleep(900 * time.Millisecond)
+		require.Equal(t, []string{"one  "}, session.answer(nil), "the handler's commit is a sign, so none is added")
+
+		s.stop()
+		time.Sleep(time.Minute)
+		s.Commit([]scheduler.Commit{commitOf("two")})
+		require.Equal(t, []string{"two"}, session.answer(nil))
+	})
+}
+
+func TestSignerNeverRepeatsACommitThatANewerOneMayHaveReplaced(t *testing.T) {
+	for name, test := range map[string]struct {
+		result   error
+		repeated []string
+	}{
+		"stored":     {nil, []string{"new "}},
+		"aborted":    {scheduler.ErrAborted, []string{"old "}},
+		"in doubt":   {scheduler.ErrInDoubt, nil},
+		"unanswered": {scheduler.ErrUnavailable, nil},
+		"fenced":     {scheduler.ErrFenced, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				session := &heldTransactions{}
+				s := newSigner(session, padded)
+				defer s.stop()
+				transactor := s.forHandler().(scheduler.Transactor)
+				transactor.Transact(commitOf("old"), nil)
+				session.answer(nil)
+				transactor.Transact(commitOf("new"), nil)
+				s.start(time.Second)
+				time.Sleep(time.Minute)
+				require.Equal(t, []string{"new"}, session.answer(test.result), "nothing is repeated beside a commit in flight")
+				time.Sleep(time.Minute)
+				require.Equal(t, test.repeated, session.answer(nil))
+			})
+		})
+	}
+}
+
+func TestSignerHasTransactionsOnlyIfItsSessionHas(t *testing.T) {
+	require.NotImplements(t, (*scheduler.Transactor)(nil), newSigner(&heldSession{}, padded).forHandler())
+}
