@@ -20,6 +20,7 @@ import (
 	"delay-scheduler/internal/schedules/runner"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -106,11 +107,15 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	if c.ExactlyOnce() {
 		interval = c.Transaction.Interval
 	}
+	var evictedAfter time.Duration
+	if c.Group.FastFailover && c.Group.InstanceID == "" {
+		evictedAfter = kafka.EvictedAfter
+	}
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
-		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention,
+		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter,
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter, Appender: appender, Progress: p.progress,
@@ -126,6 +131,7 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
 		FindOtherGroups: true, FindCheckpoints: p.progress.FindCheckpoints, ExactlyOnce: p.exact,
+		Variant: kafka.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}, p.scheduler, log, reg)
 	if err != nil {
 		return nil, err

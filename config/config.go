@@ -86,6 +86,12 @@ type Group struct {
 	// instance_id, it must be longer than a restart. By default brokers accept 6s to 30m.
 	// Default: 10s.
 	SessionTimeout time.Duration `mapstructure:"session_timeout" range:"1s..30m"`
+	// FastFailover lets the members evict one that has been silent for 2 seconds, so that a dead
+	// machine's records are about 3 seconds late instead of session_timeout. It treats a pause of a
+	// few seconds as a crash. A member with instance_id is never evicted
+	// (docs/operate/operations.md).
+	// Default: false.
+	FastFailover bool `mapstructure:"fast_failover"`
 	// RebalanceTimeout is how long a rebalance waits for members to rejoin. A lower value
 	// removes a hung member sooner, but may also remove a slow one.
 	// Default: 1m.

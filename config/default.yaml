@@ -153,6 +153,11 @@ group:
   # instance_id, it must be longer than a restart. By default brokers accept 6s to 30m.
   # Range: 1s to 30m.
   session_timeout: 10s
+  # fast_failover lets the members evict one that has been silent for 2 seconds, so that a dead
+  # machine's records are about 3 seconds late instead of session_timeout. It treats a pause of a
+  # few seconds as a crash. A member with instance_id is never evicted
+  # (docs/operate/operations.md).
+  fast_failover: false
   # rebalance_timeout is how long a rebalance waits for members to rejoin. A lower value
   # removes a hung member sooner, but may also remove a slow one.
   # Range: 1s to 1h.

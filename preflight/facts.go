@@ -46,6 +46,7 @@ type Settings struct {
 	ClientID       string // the prefix of our members' client ids
 	Group          string
 	InstanceID     string
+	FastFailover   bool
 	SessionTimeout time.Duration
 	MaxSkew        time.Duration
 	Allow          []string // targets.allow of all sources together

@@ -47,12 +47,16 @@ func (j *judge) members() {
 	}
 }
 
-// instance warns if a group member already uses our group.instance_id. A process that has joined the group skips this
-// check, because that member would be the process itself.
+// instance warns if our group.instance_id rules out fast failover, or if a group member already uses it. A process that has joined
+// the group skips this check, because that member would be the process itself.
 func (j *judge) instance() {
 	id := j.Settings.InstanceID
 	if id == "" || j.Settings.Joined {
 		return
+	}
+	if j.Settings.FastFailover {
+		j.add(IDInstance, Warn, id, "a member with group.instance_id gets no fast failover: if it dies, its partitions wait for its return or for group.session_timeout",
+			"remove group.instance_id, or group.fast_failover")
 	}
 	for _, m := range j.Group.Members {
 		if m.InstanceID == id {
@@ -61,7 +65,9 @@ func (j *judge) instance() {
 			return
 		}
 	}
-	j.add(IDInstance, Pass, id, "group.instance_id is free", "")
+	if !j.Settings.FastFailover {
+		j.add(IDInstance, Pass, id, "group.instance_id is free", "")
+	}
 }
 
 func (j *judge) commits() {

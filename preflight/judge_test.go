@@ -196,6 +196,10 @@ func TestCheckReportsEachProblemWithAFix(t *testing.T) {
 		"strange member": {IDMembers, "g", Warn, `"billing\x1b[2J" at /10.0.0.7`, func(f *Facts) {
 			f.Group.Members = append(f.Group.Members, Member{ClientID: "billing\x1b[2J", Host: "/10.0.0.7"})
 		}},
+		"instance with fast failover": {IDInstance, "one", Warn, "gets no fast failover", func(f *Facts) {
+			f.Settings.InstanceID = "one"
+			f.Settings.FastFailover = true
+		}},
 		"instance in use": {IDInstance, "one", Warn, "in use by a member at /10.0.0.7", func(f *Facts) {
 			f.Group.Members = append(f.Group.Members, Member{ClientID: "delay-scheduler-group", InstanceID: "one", Host: "/10.0.0.7"})
 		}},

@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
@@ -82,7 +83,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	group := kafka.GroupOptions{
 		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
-		Match: c.IsScheduleTopic,
+		Match: c.IsScheduleTopic, Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}
 	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}
 	if c.ExactlyOnce() {
