@@ -21,15 +21,23 @@ func allocated(n int) int64 {
 	if n <= 0 {
 		return 0
 	}
-	if n > sizeClasses[len(sizeClasses)-1] {
+	if n > maxClassBytes {
 		return (int64(n) + pageBytes - 1) / pageBytes * pageBytes
 	}
-	return int64(sizeClasses[sort.SearchInts(sizeClasses[:], n)])
+	return int64(classSizes[(n+classStep-1)/classStep])
 }
+
+// classSizes has the size class for each multiple of classStep, which saves a search for every record.
+var classSizes = func() (sizes [maxClassBytes/classStep + 1]uint16) {
+	for i := range sizes {
+		sizes[i] = uint16(sizeClasses[sort.SearchInts(sizeClasses[:], i*classStep)])
+	}
+	return sizes
+}()
 
 // allocatedWithPointers is like allocated for an object with pointers, which gets a header above a certain size.
 func allocatedWithPointers(n int) int64 {
-	if n > headerFrom && n <= sizeClasses[len(sizeClasses)-1]-headerBytes {
+	if n > headerFrom && n <= maxClassBytes-headerBytes {
 		n += headerBytes
 	}
 	return allocated(n)
@@ -39,6 +47,9 @@ const (
 	pageBytes   = 8192
 	headerFrom  = 512
 	headerBytes = 8
+
+	classStep     = 8 // every size class is a multiple of this
+	maxClassBytes = 32768
 )
 
 // sizeClasses are the allocation sizes of Go's runtime (internal/runtime/gc). A test checks them against the Go in use.

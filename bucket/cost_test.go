@@ -25,8 +25,11 @@ func TestAllocationEstimateEqualsGoAllocatorSizeClass(t *testing.T) {
 	for n := 1; n < 100_000; n += 1 + n/100 {
 		require.Equal(t, int64(cap(append([]byte(nil), make([]byte, n)...))), allocated(n), "%d bytes", n)
 	}
+	below := 0
 	for _, n := range sizeClasses {
+		require.Equal(t, int64(n), allocated(below+1))
 		require.Equal(t, int64(n), allocated(n))
+		below = n
 	}
 	require.Zero(t, allocated(0))
 }
