@@ -68,6 +68,9 @@ func effectOf(rec *Record, keepsNulls bool) Effect {
 			f.take(&headers[i])
 		}
 	}
+	if f.none() {
+		return Effect{Copy: carried, Extended: carried}
+	}
 	e, _ := f.effect(rec)
 	e.Copy, e.Extended = carried, e.Extended || carried
 	return e
@@ -92,9 +95,14 @@ func (f *lifecycleFields) take(h *Header) {
 	}
 }
 
+// none reports whether the record has none of these headers, as most do.
+func (f *lifecycleFields) none() bool {
+	return f.name == nil && f.cancel == nil && f.expires == nil && f.control == nil && f.carry == nil
+}
+
 // effect returns the record's effect, or the problem that makes its name or cancel header invalid.
 func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
-	e.Extended = *f != lifecycleFields{}
+	e.Extended = !f.none()
 	h, kind := f.name, Replaces
 	if h == nil {
 		h, kind = f.cancel, Cancels

@@ -128,12 +128,13 @@ func NewParser(topic string, r *Rules) *Parser {
 
 // Parse returns a record's due time and target, or why the record must be dead-lettered. A copy with a delay-carry header
 // is parsed like its original. If a record has several defects, one that no configuration would accept is reported first.
-func (p *Parser) Parse(rec *Record) (Request, *Refusal) {
+func (p *Parser) Parse(rec *Record) (q Request, ref *Refusal) {
 	var f fields
 	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)}, false
 	f.collect(rec.Headers, p.numbers.keepsNulls)
-	if f.lifecycle == (lifecycleFields{}) {
-		return p.parse(rec, &f)
+	if f.lifecycle.none() {
+		ref = p.parse(rec, &f, &q)
+		return q, ref
 	}
 	if c, ok := copyIn(rec); ok {
 		return p.parseCopy(rec, c)
@@ -169,15 +170,20 @@ func (p *Parser) parseLifecycle(rec *Record, f *fields) (Request, *Refusal) {
 	if ref != nil {
 		return Request{Named: named}, ref
 	}
-	q, ref := p.parse(rec, f)
+	var q Request
+	ref = p.parse(rec, f, &q)
 	if q.Named = named; expires > 0 && (q.Expires == 0 || expires <= q.Expires) {
 		q.Expires, q.ExpiresFromDelivery = expires, false
 	}
 	return q, ref
 }
 
-func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
-	q, ref := p.request(rec, f)
+// parse fills the empty request q, and leaves it empty if it refuses the record. Returning a Request would copy it at each call.
+func (p *Parser) parse(rec *Record, f *fields, q *Request) *Refusal {
+	ref := p.request(rec, f, q)
+	if ref != nil {
+		*q = Request{}
+	}
 	switch {
 	case !p.numbers.binary:
 	case ref == nil:
@@ -187,36 +193,35 @@ func (p *Parser) parse(rec *Record, f *fields) (Request, *Refusal) {
 			ref.Detail = oneLine(ref.Detail+"; "+p.numbers.SwappedHint(), maxDetail)
 		}
 	}
-	return q, ref
+	return ref
 }
 
-func (p *Parser) request(rec *Record, f *fields) (Request, *Refusal) {
-	var q Request
+func (p *Parser) request(rec *Record, f *fields, q *Request) *Refusal {
 	if rec.Timestamp < 0 {
-		return Request{}, malformed("the record has no timestamp")
+		return malformed("the record has no timestamp")
 	}
 	times, ref := readTimes(f, &p.numbers)
 	if ref != nil {
-		return Request{}, ref
+		return ref
 	}
 	if p.rules.Retry {
 		p.history.readAs(rec.Headers, &p.numbers)
 		f.history = &p.history.History
-		if ref := p.readRetry(rec, f, &q); ref != nil {
-			return Request{}, ref
+		if ref := p.readRetry(rec, f, q); ref != nil {
+			return ref
 		}
 	}
-	if ref := p.readBase(rec, f, &times, &q); ref != nil {
-		return Request{}, ref
+	if ref := p.readBase(rec, f, &times, q); ref != nil {
+		return ref
 	}
-	if ref := p.readDue(rec, f, &times, &q); ref != nil {
-		return Request{}, ref
+	if ref := p.readDue(rec, f, &times, q); ref != nil {
+		return ref
 	}
-	if ref := p.readTarget(f, &q); ref != nil {
+	if ref := p.readTarget(f, q); ref != nil {
 		if f.target == nil {
 			ref.Detail += nearMiss(rec.Headers, HeaderTargetTopic)
 		}
-		return Request{}, ref
+		return ref
 	}
 	if f.target == nil {
 		if why := p.rules.conflict(f.history, rec.Topic); why != "" {
@@ -226,7 +231,7 @@ func (p *Parser) request(rec *Record, f *fields) (Request, *Refusal) {
 	if f.deadline != nil && p.rules.Retry {
 		q.followDeadline(rec, f.history)
 	}
-	return q, nil
+	return nil
 }
 
 // After sets q.Due to q.Base plus interval, rounded up to a millisecond so that the record is never early.
