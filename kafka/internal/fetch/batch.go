@@ -173,11 +173,12 @@ func (r *rawRecord) fill(to *delay.Record, slab *headerSlab) bool {
 	}
 	to.Headers = slab.alloc(int(n))
 	for i := range to.Headers {
-		key := r.rest.varbytes()
-		if key == nil {
+		h := &to.Headers[i]
+		h.Key = r.rest.varbytes()
+		if h.Key == nil {
 			return false
 		}
-		to.Headers[i] = delay.Header{Key: key, Value: r.rest.varbytes()}
+		h.Value = r.rest.varbytes()
 	}
 	return !r.rest.bad
 }

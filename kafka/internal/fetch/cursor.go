@@ -67,6 +67,12 @@ func (c *cursor) varint() int64 {
 
 // varbytes reads length-prefixed bytes. A negative length means null.
 func (c *cursor) varbytes() []byte {
+	// Fast path: keys and headers are mostly below 64 bytes, so their length is one byte with neither the sign bit nor the high bit.
+	if !c.bad && c.at < len(c.raw) && c.raw[c.at]&0x81 == 0 {
+		n := int(c.raw[c.at] >> 1)
+		c.at++
+		return c.take(n)
+	}
 	n := c.varint()
 	if n < 0 {
 		return nil

@@ -126,17 +126,22 @@ func (d *decoder) appendRecords(b *batch) error {
 		if ok && (r.offset < at || d.wanted != nil && !d.wanted(r.offset, r.offset)) {
 			continue
 		}
+		d.records = append(d.records, delay.Record{})
+		rec := &d.records[len(d.records)-1] // Filling the record in place saves a copy.
+		rec.Topic = d.topic
+		rec.Partition = d.partition
+		rec.Offset = r.offset
 		// Under LogAppendTime, every record takes the batch's timestamp. The record's own timestamp delta still holds the
 		// producer's time, so it is used only under CreateTime.
-		rec := delay.Record{Topic: d.topic, Partition: d.partition, Offset: r.offset, Timestamp: b.maxTime, AppendTime: true}
-		if !b.is(appendTime) {
-			rec.Timestamp, rec.AppendTime = b.firstTime+r.timeDelta, false
+		rec.AppendTime = b.is(appendTime)
+		rec.Timestamp = b.maxTime
+		if !rec.AppendTime {
+			rec.Timestamp = b.firstTime + r.timeDelta
 		}
-		if !ok || r.offset > b.last || !r.fill(&rec, d.headers) {
-			d.records = d.records[:before]
+		if !ok || r.offset > b.last || !r.fill(rec, d.headers) {
+			d.records = slices.Delete(d.records, before, len(d.records))
 			return b.malformed(n)
 		}
-		d.records = append(d.records, rec)
 		at = r.offset + 1
 	}
 	return nil
