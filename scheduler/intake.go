@@ -118,9 +118,11 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 	store.KeepPayloadsUntil(in.rebuild.payloadLimit())
 	records := r.take(limit)
 	now := wall.UnixMilli()
+	store.Prepay(len(records))
 	for i := range records {
 		in.add(store, &records[i], now, boot)
 	}
+	store.RefundPrepaid()
 	if len(r.unread) > 0 {
 		return false
 	}

@@ -26,7 +26,7 @@ type evictor struct {
 // allocate charges the memory budget for a payload, and reports whether it fit. If memory is short, it drops payloads that are due
 // later. If that is not enough, it asks the other partitions to drop theirs.
 func (v *evictor) allocate(bytes, due int64) bool {
-	if v.mem.tryCharge(bytes) {
+	if v.mem.usePrepaid(bytes) || v.mem.tryCharge(bytes) {
 		return true
 	}
 	if v.evict(bytes, due); v.mem.tryCharge(bytes) {

@@ -19,7 +19,11 @@ const (
 	// A rate-limited lane may reserve its partition's unused memory share, plus a quarter of the other free memory. Even n such
 	// lanes then leave 3/(n+3) of that other memory for the remaining lanes.
 	pacedPoolDivisor = 4
-	noOffset         = -1
+	// Memory is prepaid only for at least minPrepaid records, below which it saves nothing, and only if that takes at most an eighth
+	// of the free memory, so that other partitions do not evict payloads because of it.
+	minPrepaid     = 16
+	prepaidDivisor = 8
+	noOffset       = -1
 )
 
 // memory charges a store's memory use to the budget. Records with payloads, or about to get them, are charged one by one. The index
@@ -32,6 +36,7 @@ type memory struct {
 	index     int64 // charged for the index, the completed set and the queues
 	reserved  int64 // charged for payloads that are being prefetched
 	paced     int64 // charged for payloads that rate-limited lanes have requested
+	prepaid   int64 // charged for payloads that are about to be added (Store.Prepay)
 	average   int64 // moving average of a record's cost
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
@@ -60,6 +65,34 @@ func (m *memory) capacity() int64 { return m.account.Free() / m.average }
 func (m *memory) tryCharge(bytes int64) bool { return m.account.Take(bytes) }
 
 func (m *memory) refund(bytes int64) { m.account.Release(bytes) }
+
+// prepay charges the budget in advance for n records of average size, if memory is plentiful.
+func (m *memory) prepay(n int) {
+	bytes := int64(n) * m.average
+	if n < minPrepaid || bytes > m.account.Free()/prepaidDivisor {
+		return
+	}
+	if m.tryCharge(bytes) {
+		m.prepaid += bytes
+	}
+}
+
+// usePrepaid takes bytes from the prepaid memory. If too little is left, it refunds the rest, so that the caller can charge it.
+func (m *memory) usePrepaid(bytes int64) bool {
+	if m.prepaid < bytes {
+		m.refundPrepaid()
+		return false
+	}
+	m.prepaid -= bytes
+	return true
+}
+
+func (m *memory) refundPrepaid() {
+	if m.prepaid > 0 {
+		m.refund(m.prepaid)
+		m.prepaid = 0
+	}
+}
 
 // chargeEntries charges the budget for n records without payloads. The charge may exceed the budget, because the records are
 // already in memory.

@@ -163,9 +163,11 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 				outcomes = append(outcomes, delay.AwaitingDLQ, delay.DeadLettered)
 			}
 			for range 20 {
+				m.Prepay(minPrepaid) // Few enough to be granted, so that the prepaid memory runs out among the records.
 				for range 200 {
 					m.add([]string{"a", "a", "b"}[r.IntN(3)], 1000*(1+r.Int64N(15)), r.IntN(2000))
 				}
+				m.RefundPrepaid()
 				f := faults{outcome: outcomes[r.IntN(len(outcomes))], refuse: r.IntN(3) == 0}
 				if r.IntN(2) == 0 {
 					f.parts = []delay.Part{{Index: r.Int32N(3), Of: 3}}

@@ -165,6 +165,13 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	return true
 }
 
+// Prepay charges the budget once for the next n calls of Add, because partitions that charge it for each record slow each other down.
+// Call RefundPrepaid after the last of them.
+func (s *Store) Prepay(n int) { s.mem.prepay(n) }
+
+// RefundPrepaid returns to the budget what Prepay charged and Add did not use.
+func (s *Store) RefundPrepaid() { s.mem.refundPrepaid() }
+
 // SetMessage replaces the payload of an entry that Next returned, and adjusts the memory charge.
 func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 	s.mem.resize(len(e.Message), len(m))
