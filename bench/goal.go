@@ -62,7 +62,7 @@ var (
 	goalScattered    = goal{must: 1000, aim: 100, absolute: true, unit: " ms"}
 	goalFarRecord    = goal{must: 16, aim: 8, unit: " B"}
 	goalOverBudget   = goal{must: 1}
-	goalRestart      = goal{must: 1.3, aim: 1.05}
+	goalRestart      = goal{must: 1.3, aim: 1}
 	goalLargeRestart = goal{must: 1, aim: 0.7}
 	goalIdleCPU      = goal{must: 2, aim: 0.5, unit: " %"}
 	goalTLS          = goal{must: 0.7, atLeast: true}
