@@ -25,6 +25,7 @@ type Clock struct {
 	boot    func() time.Duration
 	maxSkew time.Duration
 	onJump  Jump
+	shift   func(time.Time) time.Time
 
 	mu        sync.Mutex    // guards the fields below; all partitions share the Clock
 	baseline  time.Duration // wall minus boot time when wall time was last trusted
@@ -38,10 +39,14 @@ type Clock struct {
 // NewClock returns a Clock that treats a forward step of more than maxSkew as a jump. The function boot returns
 // elapsed time, which must include suspension (CLOCK_BOOTTIME), or a lease could outlast the group session.
 func NewClock(wall func() time.Time, boot func() time.Duration, maxSkew time.Duration, onJump Jump) *Clock {
-	c := &Clock{wall: wall, boot: boot, maxSkew: maxSkew, onJump: onJump}
+	c := &Clock{wall: wall, boot: boot, maxSkew: maxSkew, onJump: onJump, shift: func(t time.Time) time.Time { return t }}
 	_, _, c.baseline = c.sample()
 	return c
 }
+
+// Shift makes the Clock pass its time through shift, as a test clock needs. Jumps are still detected on the unshifted time, so
+// moving the result is no jump. Call Shift before the Clock is used.
+func (c *Clock) Shift(shift func(time.Time) time.Time) { c.shift = shift }
 
 // sample reads the boot clock and then the wall clock, and returns both with their difference. In this order, a process pause
 // between the reads looks like a forward jump that the next sample undoes. In the other order it would look like a step back, which
@@ -73,12 +78,12 @@ func (c *Clock) read() (now time.Time, boot time.Duration, jumps int) {
 	}
 	if ahead > c.maxSkew && c.onJump == JumpHold {
 		c.jump = ahead
-		return time.Unix(0, int64(c.baseline+boot)), boot, c.jumps
+		return c.shift(time.Unix(0, int64(c.baseline+boot))), boot, c.jumps
 	}
 	// Trust a change within maxSkew, so that slow drift and leap-second smearing never add up to a jump. Trust a step
 	// back too, because it makes no record early.
 	c.trust(diff)
-	return wall, boot, c.jumps
+	return c.shift(wall), boot, c.jumps
 }
 
 // trust accepts the wall clock as correct, and forgets any jump. The caller holds mu.
@@ -98,7 +103,7 @@ const anyAge = 100 * 365 * 24 * time.Hour
 // observeBroker measures skew from a broker's timestamp, which is at most age old, and confirms or refutes a clock jump.
 func (c *Clock) observeBroker(at time.Time, age time.Duration) {
 	wall, _, diff := c.sample()
-	lead := at.Sub(wall)
+	lead := at.Sub(c.shift(wall))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.behind, c.brokerErr = 0, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -28,6 +29,8 @@ const (
 type clock struct {
 	local func() time.Time
 	ask   func(ctx context.Context, topic string, partition int32) (time.Time, error)
+	// skippedTo is the time, in epoch ms, to which a test clock was last moved.
+	skippedTo atomic.Int64
 
 	checking sync.Mutex // held during a check, so that other partitions wait for its result; guards checked
 	checked  time.Time

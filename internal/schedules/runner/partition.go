@@ -32,7 +32,7 @@ var (
 )
 
 // partition runs the schedules in one partition of a schedule topic. Only the goroutine that calls run may use it,
-// except for the field status.
+// except for the fields status and visits.
 type partition struct {
 	*clients
 	topic   string
@@ -42,6 +42,8 @@ type partition struct {
 	rules   *delay.Rules
 	log     *zap.Logger
 	status  status
+	visits  chan func() // a function sent here starts a round, and is called after it
+	visitor func()
 
 	session scheduler.Session
 	stop    <-chan struct{} // closing it makes the method run return after the current batch
@@ -111,6 +113,10 @@ func (p *partition) loop(ctx context.Context) error {
 		if err := p.round(ctx); err != nil {
 			return err
 		}
+		if p.visitor != nil {
+			p.visitor()
+			p.visitor = nil
+		}
 		for waiting := true; waiting; {
 			left := min(maxRound, p.limits.MissedAfter/4) - time.Since(began)
 			if ahead := p.table.next() - lead - p.now(); ahead < left.Milliseconds() {
@@ -129,7 +135,7 @@ func (p *partition) loop(ctx context.Context) error {
 // Kafka acknowledged after the round began. Those come too late to be guaranteed for these runs (see spec.Notice).
 func (p *partition) round(ctx context.Context) error {
 	p.status.begin()
-	if p.clock.needsCheck() || p.table.isDowntime(p.now()) {
+	if p.clock.needsCheck() || p.isDowntime() {
 		p.checkClock(ctx)
 	}
 	now := p.now()
@@ -164,6 +170,12 @@ func (p *partition) round(ctx context.Context) error {
 	return nil
 }
 
+func (p *partition) isDowntime() bool {
+	now := p.now()
+	p.table.skippedTo = p.clock.skippedTo.Load()
+	return p.table.isDowntime(now)
+}
+
 // truncate forgets which records from the offset end on were refused or dead-lettered.
 func (p *partition) truncate(end int64) {
 	p.letters.from = min(p.letters.from, end)
@@ -178,6 +190,7 @@ func (p *partition) logEnd(ctx context.Context) (int64, error) {
 
 // advance writes and commits, in batches, all runs that are due soon after now. It writes no run scheduled after limit.
 func (p *partition) advance(ctx context.Context, now, limit int64) error {
+	p.table.skippedTo = p.clock.skippedTo.Load()
 	for p.table.step != nil || p.table.begin(now, limit) {
 		select {
 		case <-p.stop:
@@ -192,9 +205,15 @@ func (p *partition) advance(ctx context.Context, now, limit int64) error {
 	return nil
 }
 
-// read applies the stream's next batch. It returns false if timeout fires first.
+// read applies the stream's next batch. It returns false if timeout fires or a visitor comes first. Without a timeout it takes no visitor.
 func (p *partition) read(ctx context.Context, timeout <-chan time.Time) (bool, error) {
+	var visits <-chan func()
+	if timeout != nil {
+		visits = p.visits
+	}
 	select {
+	case p.visitor = <-visits:
+		return false, nil
 	case b := <-p.stream.Batches():
 		defer b.GiveBack()
 		return true, p.apply(ctx, &b)

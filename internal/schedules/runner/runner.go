@@ -171,6 +171,7 @@ func (h *handler) partition(c scheduler.Claim) *partition {
 		log:    h.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
 		limit:  metadataLimit{bytes: h.config.Commit.MetadataLimit},
 		status: status{checked: make(chan struct{}, 1)},
+		visits: make(chan func()),
 	}
 }
 

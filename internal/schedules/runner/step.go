@@ -81,7 +81,7 @@ func (t *table) begin(now, limit int64) bool {
 
 // isDowntime reports whether no run was written for so long that schedule-missed applies.
 func (t *table) isDowntime(now int64) bool {
-	return now-t.progress.Time > t.limits.MissedAfter.Milliseconds()
+	return now-max(t.progress.Time, t.skippedTo) > t.limits.MissedAfter.Milliseconds()
 }
 
 // take returns the next batch of runs in the current step, and advances t.progress as if they were written.

@@ -59,6 +59,8 @@ type table struct {
 	progress spec.Progress
 	parser   spec.Parser
 	quota    spec.Quota
+	// skippedTo is the time to which a test clock was last moved. The time before it was not downtime.
+	skippedTo int64
 
 	entries map[string]*entry
 	queue   queue
