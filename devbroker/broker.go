@@ -1,8 +1,8 @@
 // Package devbroker is the embedded Kafka broker of `scheduler dev`, the demos and tests. It runs inside this
 // process, in memory or on a data directory that survives restarts and kill -9.
 //
-// It is no replacement for a real broker. Records always keep the producer's timestamp (CreateTime), whatever the
-// topic's configuration says. There is one replica, and there are no limits on commit metadata or on a client's
+// It is no replacement for a real broker. Records keep the producer's timestamp (CreateTime), whatever the
+// topic's configuration says, unless Options.Clock is set. There is one replica, and there are no limits on commit metadata or on a client's
 // rate.
 //
 // A Broker is safe for concurrent use. Close ends its goroutines.
@@ -47,6 +47,10 @@ type Options struct {
 	// Listen is the address as host:port. Port 0 picks a free port. A wildcard host is advertised as 127.0.0.1, so
 	// only clients on this machine can use the broker. Default 127.0.0.1:0.
 	Listen string
+	// Advertise is the address that clients of Listen are told to use, as host:port. Default: that of Listen.
+	Advertise string
+	// Clock prepares the broker for a test clock. It may be nil.
+	Clock *Clock
 	// DataDir is the directory for all data, which is synced to disk before a write is acknowledged. Records in it are
 	// deleted only if their topic sets a retention. If DataDir is empty, all data is in memory.
 	DataDir string
@@ -70,6 +74,8 @@ type Options struct {
 type Broker struct {
 	cluster    *fakecluster.Cluster
 	addr       string
+	listener   *listener
+	stamper    *stamper // nil without Options.Clock
 	partitions int
 	lock       *dirLock // nil without a data directory
 	log        *zap.Logger
@@ -81,12 +87,13 @@ type Broker struct {
 // user what to change.
 func Start(o Options) (*Broker, error) {
 	o = o.withDefaults()
-	listener, err := listen(o.Listen)
+	listener, err := newListener(o)
 	if err != nil {
 		return nil, err
 	}
 	b := &Broker{
-		addr:       listener.Addr().String(),
+		addr:       listener.public.Addr().String(),
+		listener:   listener,
 		partitions: o.Partitions,
 		log:        o.Log.Named("devbroker"),
 	}
@@ -110,6 +117,11 @@ func Start(o Options) (*Broker, error) {
 	}
 	for _, t := range o.Topics {
 		if err := b.createTopic(t, o.TopicConfigs[t.Name]); err != nil {
+			return nil, errors.Join(err, b.Close())
+		}
+	}
+	if o.Clock != nil {
+		if err := b.restamp(o.Clock); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
 	}
@@ -140,12 +152,15 @@ func (b *Broker) settings(o Options, listener net.Listener) []kfake.Opt {
 		kfake.WithLogger(logger{b.log}),
 	}
 	if o.DataDir != "" {
-		settings = append(settings, kfake.DataDir(o.DataDir), kfake.SyncWrites())
+		settings = append(settings, kfake.DataDir(o.DataDir))
+	}
+	if o.DataDir != "" && o.Clock == nil {
+		settings = append(settings, kfake.SyncWrites())
 	}
 	return settings
 }
 
-// Addr returns the address for clients, as host:port.
+// Addr returns the address on which the broker listens, as host:port.
 func (b *Broker) Addr() string { return b.addr }
 
 // Close stops the broker and waits until everything is written. It may be called again.
@@ -159,7 +174,7 @@ func (b *Broker) Close() error {
 }
 
 func (b *Broker) client() (*kgo.Client, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.LocalAddr()))
 	if err != nil {
 		return nil, fmt.Errorf("connect to the embedded broker: %w", err)
 	}

@@ -30,7 +30,7 @@ func listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: choose an address of this machine with --listen 127.0.0.1:PORT: %w", address, err)
 	}
-	return advertise(listener), nil
+	return withoutWildcard(listener), nil
 }
 
 func listenWithRetries(address string) (net.Listener, error) {
@@ -59,7 +59,7 @@ type advertised struct {
 
 func (a advertised) Addr() net.Addr { return a.addr }
 
-func advertise(listener net.Listener) net.Listener {
+func withoutWildcard(listener net.Listener) net.Listener {
 	addr, ok := listener.Addr().(*net.TCPAddr)
 	if !ok || !addr.IP.IsUnspecified() {
 		return listener
