@@ -46,6 +46,7 @@ type App struct {
 	skipPreflight bool // skips the startup checks; for dev and bench, whose topics are not for production
 	// consoleToken is a login token for the web console, used if no token is configured. The HTTP APIs do not accept it.
 	consoleToken string
+	testClock    *devClock // nil except in "scheduler dev --test-clock"
 }
 
 // New creates an App and binds its HTTP address. The caller must then call Run, which releases the address when it returns.
@@ -109,7 +110,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 
 // runScheduler runs the scheduler, its monitors and, if enabled, the DLQ service.
 func (a *App) runScheduler(ctx, hurry context.Context) error {
-	p, err := newParts(a.config, a.closers, a.log, a.registry)
+	p, err := newParts(a.config, a.testClock, a.closers, a.log, a.registry)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -32,6 +33,10 @@ type DevOptions struct {
 	Sample bool
 	// Carry sets "carry: true" on every source. It is a separate option because DevOptions.Set cannot override a source's settings.
 	Carry bool
+	// TestClock adds a clock that can be moved forward, and the routes under /v1/dev. The clock is that of the whole process.
+	TestClock bool
+	// Advertise is the broker's address for clients, as host:port, if it is not Listen.
+	Advertise string
 }
 
 // These topics are always created by "scheduler dev".
@@ -45,7 +50,7 @@ const (
 const (
 	devScheduleTopic = DevTarget + config.ScheduleSuffix
 	// devReadyInterval is how often "scheduler dev" checks whether its scheduler is ready.
-	devReadyInterval = 20 * time.Millisecond
+	devReadyInterval = 5 * time.Millisecond
 	// devReadyWarnAfter is how long "scheduler dev" waits before it logs why its scheduler is not ready.
 	devReadyWarnAfter = 10 * time.Second
 )
@@ -81,6 +86,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		settings["log.level"] = "error" // Warnings about the sample's dead letters would push the login link off the screen.
 	}
+	if o.TestClock && o.Set["delivery"] == "exactly-once" {
+		settings["transaction.interval"] = "1ms" // A step waits for a transaction at each due time.
+	}
 	maps.Copy(settings, o.Set)
 	c, err := config.Overridden(settings)
 	if err != nil {
@@ -98,6 +106,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 		if s.Carry = s.Carry || o.Carry; !ownSources {
 			s.Names = "key"
 		}
+		if o.TestClock && s.Retry != nil && !strings.Contains(o.Set["sources"], "jitter") {
+			s.Retry.Jitter = 0
+		}
 	}
 	return c, c.Validate()
 }
@@ -108,17 +119,26 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 	if err != nil {
 		return nil, err
 	}
-	broker, err := devbroker.Start(o.broker(c, log))
+	test, err := o.openClock()
+	if err != nil {
+		return nil, err
+	}
+	brokerOptions := o.broker(c, log)
+	test.configure(&brokerOptions, c)
+	broker, err := devbroker.Start(brokerOptions)
 	if err != nil {
 		return nil, err
 	}
 	d := &Dev{broker: broker, configFile: o.file(devConfigFile)}
 	if o.Sample {
-		d.sample = &sample.Options{Broker: broker.Addr(), Checkpoint: o.file(devCheckpointFile), Log: log.Named("sample")}
+		d.sample = &sample.Options{Broker: broker.LocalAddr(), Checkpoint: o.file(devCheckpointFile), Log: log.Named("sample")}
 	}
-	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.Addr()}, o.HTTP
-	d.app = &App{config: c, version: o.Version, log: log, skipPreflight: true}
-	if d.app.consoleToken, err = devConsoleToken(c, o.file(devTokenFile)); err != nil {
+	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.LocalAddr()}, o.HTTP
+	d.app = &App{config: c, version: o.Version, log: log, skipPreflight: true, testClock: test}
+	if test != nil {
+		test.broker = broker
+	}
+	if d.app.consoleToken, err = devConsoleToken(c, o.file(devTokenFile), o.TestClock); err != nil {
 		return nil, errors.Join(err, broker.Close())
 	}
 	if _, err := d.app.open(); err != nil {
@@ -136,6 +156,7 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options {
 	b := devbroker.Options{
 		Listen: o.Listen, DataDir: o.Data, TopicConfigs: map[string]map[string]string{}, AutoCreateAlways: true, Log: log,
+		Advertise: o.Advertise,
 	}
 	if o.Sample {
 		for _, t := range sample.Topics(c) {
@@ -169,8 +190,8 @@ func devHTTPError(address string, err error) error {
 	return fmt.Errorf("%w (--http)", err)
 }
 
-// Brokers returns the address of the embedded broker.
-func (d *Dev) Brokers() string { return d.broker.Addr() }
+// Brokers returns the address that the embedded broker advertises.
+func (d *Dev) Brokers() string { return d.broker.Advertised() }
 
 // HTTP returns the address that serves health, metrics and status.
 func (d *Dev) HTTP() string { return d.app.Address() }
@@ -186,8 +207,10 @@ func (d *Dev) ConfigFile() string { return d.configFile }
 // When the scheduler first becomes ready, Run starts the sample traffic and calls ready.
 func (d *Dev) Run(ctx, hurry context.Context, ready func()) error {
 	g, ctx := errgroup.WithContext(ctx)
+	defer d.app.testClock.follow(ctx)()
 	g.Go(func() error { return d.app.Run(ctx, hurry) })
 	if d.awaitReady(ctx) {
+		d.app.testClock.ready(d.app)
 		if d.sample != nil {
 			if err := sample.SetSchedules(ctx, d.app.config); err != nil && ctx.Err() == nil {
 				d.app.log.Error("cannot create the sample schedules", zap.Error(err))

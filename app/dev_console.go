@@ -14,8 +14,10 @@ import (
 
 // devConsoleToken returns the login token for the console of "scheduler dev", or "" if none is needed. It stores the
 // token at path, if given, so that browsers stay logged in after a restart.
-func devConsoleToken(c *config.Config, path string) (string, error) {
-	if !c.Console.Enabled || c.HTTP.Guarded() || c.Access.HasRoles() {
+// The routes of the test clock take the same token.
+func devConsoleToken(c *config.Config, path string, testClock bool) (string, error) {
+	needed := c.Console.Enabled || testClock
+	if !needed || c.HTTP.Guarded() || c.Access.HasRoles() {
 		return "", nil
 	}
 	if path == "" {
@@ -35,6 +37,24 @@ func devConsoleToken(c *config.Config, path string) (string, error) {
 	return token, nil
 }
 
+// URL returns the address of the HTTP server for clients on this machine, such as http://127.0.0.1:8080.
+func (d *Dev) URL() string {
+	u := d.url()
+	return u.String()
+}
+
+func (d *Dev) url() url.URL {
+	u := url.URL{Scheme: "http", Host: d.HTTP()}
+	if d.app.config.HTTP.TLS.Enabled() {
+		u.Scheme = "https"
+	}
+	// Browsers refuse a wildcard address such as 0.0.0.0.
+	if host, port, err := net.SplitHostPort(u.Host); err == nil && net.ParseIP(host).IsUnspecified() {
+		u.Host = net.JoinHostPort("127.0.0.1", port)
+	}
+	return u
+}
+
 // Console returns the web console's URL and a login link. Both are empty if the console is disabled. The link is
 // empty if a token is configured, because the link would reveal the token.
 func (d *Dev) Console() (address, login string) {
@@ -42,14 +62,8 @@ func (d *Dev) Console() (address, login string) {
 	if !c.Console.Enabled {
 		return "", ""
 	}
-	u := url.URL{Scheme: "http", Host: d.HTTP(), Path: c.Console.Prefix + "/ui/"}
-	if c.HTTP.TLS.Enabled() {
-		u.Scheme = "https"
-	}
-	// Browsers refuse a wildcard address such as 0.0.0.0.
-	if host, port, err := net.SplitHostPort(u.Host); err == nil && net.ParseIP(host).IsUnspecified() {
-		u.Host = net.JoinHostPort("127.0.0.1", port)
-	}
+	u := d.url()
+	u.Path = c.Console.Prefix + "/ui/"
 	if token := d.app.consoleToken; token != "" {
 		login = u.String() + "login#token=" + strings.ReplaceAll(url.QueryEscape(token), "+", "%20")
 	}

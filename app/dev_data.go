@@ -7,13 +7,14 @@ import (
 	"runtime"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/dev/testclock"
 	"delay-scheduler/internal/dev/writable"
 )
 
 // These files are in the data directory of "scheduler dev", beside the files of the broker and the incident store.
 const (
 	devConfigFile     = "dev-config.yaml"
-	devTokenFile      = "console-token"
+	devTokenFile      = testclock.TokenFile
 	devCheckpointFile = "sample-checkpoint"
 )
 

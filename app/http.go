@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console"
+	"delay-scheduler/internal/dev/testclock"
 	"delay-scheduler/internal/dlq/dlqservice"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/http/httpserver"
@@ -33,6 +34,9 @@ func (a *App) routes() http.Handler {
 		mux.Handle(path, pending)
 		mux.Handle(path+"/", pending)
 	}
+	if a.testClock != nil {
+		mux.Handle(testclock.Path+"/", a.testClock.routes(a))
+	}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(a.metrics(), promhttp.HandlerOpts{Registry: prometheus.NewRegistry()}))
 	if a.config.HTTP.PProf {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -44,7 +48,7 @@ func (a *App) routes() http.Handler {
 	if a.config.HTTP.PublicMetrics {
 		public = append(public, "/metrics")
 	}
-	return console.Wrap(httpserver.Protect(a.guard, mux, append(pendingapi.Paths(), dlqservice.Path), public...), a.consoleOptions())
+	return console.Wrap(httpserver.Protect(a.guard, mux, append(pendingapi.Paths(), dlqservice.Path, testclock.Path), public...), a.consoleOptions())
 }
 
 // readyz responds with 503 if the process is not ready, and with ?strict=1 also if it is degraded. The reasons for

@@ -46,10 +46,13 @@ type parts struct {
 
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
 // closers.Close, even if newParts fails.
-func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
+func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
 	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget))}
 	cluster := setup.Cluster(c, log) // shared, so that a credential reload is logged once
 	clock := newClock(&c.Clock)
+	if test != nil {
+		clock.Shift(test.clock.At)
+	}
 	p.forwarder = forward.New(forward.Options{
 		MaxInFlight: int64(c.Memory.MaxInFlight), GiveUpAfter: c.Forward.GiveUpAfter, Transactional: c.ExactlyOnce(),
 		// Rate-limited targets all send in turn for a long time, so they would keep evicting each other's lanes.
@@ -107,17 +110,17 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 	if c.ExactlyOnce() {
 		interval = c.Transaction.Interval
 	}
-	var evictedAfter time.Duration
-	if c.Group.FastFailover && c.Group.InstanceID == "" {
-		evictedAfter = kafka.EvictedAfter
+	var out scheduler.Outlet = outlet{p.forwarder}
+	if test != nil {
+		out = test.tally.Outlet(p.forwarder)
 	}
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
-		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter,
+		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
 	}, scheduler.Parts{
-		Log: fetcher, Recaller: fetcher, Outlet: outlet{p.forwarder}, Budget: p.budget, Clock: clock, Witness: brokerClock,
+		Log: fetcher, Recaller: fetcher, Outlet: out, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter, Appender: appender, Progress: p.progress,
 	}, log, reg)
 	if err != nil {
@@ -141,7 +144,11 @@ func newParts(c *config.Config, closers *lifecycle.Closers, log *zap.Logger, reg
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c),
 		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking,
 	}, log, reg)
-	return p, p.addSchedules(c, cluster, clock, closers, log, reg)
+	err = p.addSchedules(c, cluster, clock, closers, log, reg)
+	if test != nil && p.schedules != nil {
+		p.schedules.UseTestClock()
+	}
+	return p, err
 }
 
 func (p *parts) addSchedules(c *config.Config, cluster kafka.Options, clock *scheduler.Clock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (err error) {
@@ -213,6 +220,14 @@ func newClock(c *config.Clock) *scheduler.Clock {
 		onJump = scheduler.JumpSend
 	}
 	return scheduler.NewClock(time.Now, kafka.BootTime, c.MaxSkew, onJump)
+}
+
+// evictedAfter returns after what silence the other members may evict this one, or 0 if they may not.
+func evictedAfter(g *config.Group) time.Duration {
+	if g.FastFailover && g.InstanceID == "" {
+		return kafka.EvictedAfter
+	}
+	return 0
 }
 
 // outlet adapts the forwarder to scheduler.Outlet.

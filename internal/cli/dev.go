@@ -1,20 +1,29 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
+	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/cli/command"
 )
 
+// devFlags are the flags of dev that only the command uses.
+type devFlags struct {
+	logLevel, output string
+	stopWithStdin    bool
+}
+
 func newDev(version string) *cobra.Command {
 	var (
-		o        app.DevOptions
-		logLevel string
-		set      func() (map[string]string, error)
+		o     app.DevOptions
+		flags devFlags
+		set   func() (map[string]string, error)
 	)
 	c := &cobra.Command{
 		Use:   "dev",
@@ -32,9 +41,17 @@ the dlq, pending and targets commands see the same state as the console.
 
 --sample generates the traffic of a sample shop, with delays, cancels, retries, dead letters,
 schedules and a rate limit. It uses a separate data directory. With --data, it adds its records to
-that directory.`,
+that directory.
+
+--test-clock is for tests: "scheduler dev advance" then moves the time forward and sends what is
+due. It turns retry jitter off, and also uses a separate data directory unless --data is given.
+With -o json, dev prints one line with its addresses when it is ready.
+
+--advertise lets clients reach the broker through a mapped port or from another container.`,
 		Example: `  scheduler dev
   scheduler dev --sample
+  scheduler dev --test-clock
+  scheduler dev --listen 0.0.0.0:9092 --advertise scheduler:9092
   scheduler dev --topic payments-delay --topic payments
   scheduler dev --set forward.partitioner=crc32
   scheduler dev --set delivery=exactly-once --carry
@@ -45,7 +62,7 @@ that directory.`,
 			if o.Set, err = set(); err != nil {
 				return command.Usage(err)
 			}
-			return runDev(c, o, logLevel)
+			return runDev(c, o, flags)
 		},
 	}
 	c.Flags().StringVar(&o.Data, "data", "", "data directory (default: under your home directory; in the image, /var/lib/delay-scheduler/dev)")
@@ -54,13 +71,18 @@ that directory.`,
 	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "broker listen address; port 0 picks a free port")
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for the console, health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
-	c.Flags().StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error; with --sample the default is error")
+	c.Flags().StringVar(&flags.logLevel, "log-level", "warn", "debug, info, warn or error; with --sample the default is error")
+	c.Flags().BoolVar(&o.TestClock, "test-clock", false, "use a clock that \"scheduler dev advance\" moves forward")
+	c.Flags().StringVar(&o.Advertise, "advertise", "", "broker address to give to clients, as HOST:PORT (default: that of --listen)")
+	c.Flags().BoolVar(&flags.stopWithStdin, "stop-with-stdin", false, "stop when standard input is closed")
+	command.OutputFlag(c, &flags.output)
+	c.AddCommand(newDevAdvance())
 	set = config.AddSetFlag(c.Flags())
 	command.Choices(c, "log-level", "debug", "info", "warn", "error")
 	return c
 }
 
-func runDev(c *cobra.Command, o app.DevOptions, logLevel string) (err error) {
+func runDev(c *cobra.Command, o app.DevOptions, flags devFlags) (err error) {
 	if o.Data == "" {
 		if o.Data, err = app.DevData(); err != nil {
 			return err
@@ -68,28 +90,53 @@ func runDev(c *cobra.Command, o app.DevOptions, logLevel string) (err error) {
 		if o.Sample {
 			o.Data += "-sample"
 		}
+		if o.TestClock {
+			o.Data += "-test-clock"
+		}
+	}
+	if o.Advertise != "" {
+		if err := devbroker.CheckAddress(o.Advertise); err != nil {
+			return command.Usagef("--advertise: %w", err)
+		}
 	}
 	cfg, err := o.Config()
 	if err != nil {
 		return command.UsageList("configuration", "configuration: ", err)
 	}
 	if c.Flags().Changed("log-level") {
-		cfg.Log.Level = logLevel
+		cfg.Log.Level = flags.logLevel
 	}
 	log, err := command.NewLogger(cfg, c.ErrOrStderr())
 	if err != nil {
-		return command.Usagef("--log-level is %q, must be debug, info, warn or error", logLevel)
+		return command.Usagef("--log-level is %q, must be debug, info, warn or error", flags.logLevel)
 	}
 	ctx, abort, release := command.Signals(c.Context())
 	defer release()
+	if flags.stopWithStdin {
+		ctx = untilClosed(ctx, c.InOrStdin())
+	}
 	d, err := app.NewDev(o, log)
 	if err != nil {
 		return err
 	}
 	out := c.OutOrStdout()
+	if flags.output == "json" {
+		return d.Run(ctx, abort, func() { printDevJSON(out, d) })
+	}
 	err = d.Run(ctx, abort, func() { printDev(out, d, o, cfg) })
 	if err == nil {
 		fmt.Fprintf(out, "\nstopped; pending records are kept in %s for the next start\n", o.Data)
 	}
 	return err
+}
+
+// untilClosed returns a context that ends when in does. A read of standard input cannot be interrupted, so the goroutine
+// may last until the process exits.
+func untilClosed(ctx context.Context, in io.Reader) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		_, _ = io.Copy(io.Discard, in) // An error also means that the parent is gone.
+	}()
+	return ctx
 }

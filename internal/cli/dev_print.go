@@ -1,17 +1,26 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 )
+
+// printDevJSON prints one line, so that a program can find it in a container's log.
+func printDevJSON(out io.Writer, d *app.Dev) {
+	line, _ := json.Marshal(map[string]string{"brokers": d.Brokers(), "http": d.URL(), "config": d.ConfigFile()}) // Strings cannot fail.
+	fmt.Fprintf(out, "%s\n", line)
+}
 
 func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	w := &strings.Builder{} // Buffer the text, so that no log line lands in the middle of it.
@@ -36,13 +45,17 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	field("status", "http://"+d.HTTP()+"/v1/status")
 	field("data", o.Data)
 	field("topics", strings.Join(topics, ", ")+"; others are created on first use")
-	field("note", devbroker.Notice)
+	if o.TestClock {
+		field("clock", wall.Now().UTC().Format(time.RFC3339)+"; delay, retry and schedule topics stamp records with it")
+	} else {
+		field("note", devbroker.Notice)
+	}
 
 	// Use the invoked path, so that the examples work if the binary is not in PATH.
 	self, file := notation.ShellQuote(os.Args[0]), notation.ShellQuote(d.ConfigFile())
 	switch {
 	case !o.Sample:
-		printDevExamples(w, d, self)
+		printDevExamples(w, d, o, self)
 	case console != "":
 		fmt.Fprint(w, sampleSteps)
 	}
@@ -52,6 +65,9 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	}
 	if cfg.DeadLetters.Enabled {
 		fmt.Fprintf(w, "  %s dlq groups -c %s\n", self, file)
+	}
+	if o.TestClock {
+		fmt.Fprintf(w, "  %s dev advance 30m -c %s\n", self, file)
 	}
 	fmt.Fprint(out, w.String()+"\nCtrl-C stops it.\n")
 }
@@ -65,7 +81,7 @@ A sample shop is writing orders, payments, emails and subscriptions. Log in and 
   Dead letters  Replay an error group. DESERIALIZE_FAILED fails again, and the others succeed.
 `
 
-func printDevExamples(w io.Writer, d *app.Dev, self string) {
+func printDevExamples(w io.Writer, d *app.Dev, o app.DevOptions, self string) {
 	brokers, flag := d.Brokers(), ""
 	if brokers != "127.0.0.1:9092" {
 		flag = " --brokers " + brokers
@@ -75,7 +91,11 @@ func printDevExamples(w io.Writer, d *app.Dev, self string) {
 		url = " --url http://" + d.HTTP()
 	}
 	file := ""
-	if command.HasDefaultFile() { // Add -c, or the example commands would use the system-wide configuration and its cluster.
+	if o.Advertise != "" { // The advertised address may not work on this machine.
+		flag = ""
+	}
+	// Without -c, the example commands would use the system-wide configuration and its cluster, or the machine's clock.
+	if command.HasDefaultFile() || o.TestClock || o.Advertise != "" {
 		file = " -c " + notation.ShellQuote(d.ConfigFile())
 		flag, url = file+flag, file+url
 	}
