@@ -3,7 +3,6 @@ package app
 import (
 	"context"
 	"io"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -12,6 +11,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/measure"
 	"delay-scheduler/preflight"
 )
@@ -102,7 +102,7 @@ func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartiti
 // Accept stores an operator's decision about held records: drop those due before the cut-off time since (epoch ms), and send the
 // others. The scheduler that owns a partition applies the decision within seconds, or at its next start.
 func Accept(ctx context.Context, c *config.Config, held []HeldPartition, since int64) error {
-	return admin.Accept(ctx, c, convertAll(held, toAdminHeld), admin.Choice{Since: since, Now: time.Now()})
+	return admin.Accept(ctx, c, convertAll(held, toAdminHeld), admin.Choice{Since: since, Now: wall.Now()})
 }
 
 // AwaitAccepted waits until the scheduler has applied the decision of Accept to every partition in held. If ctx ends

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/figures"
@@ -120,7 +121,7 @@ func (r *reporter) Forecast(ctx context.Context) (*figures.Forecast, error) {
 
 // describe adds the scheduler's state to a report.
 func (p *parts) describe(r *status.Report) {
-	now, membership, activity := time.Now(), p.group.Status(), p.forwarder.Activity()
+	now, membership, activity := wall.Now(), p.group.Status(), p.forwarder.Activity()
 	r.Member, r.Generation, r.NoSources = membership.Member, membership.Generation, membership.Idle
 	r.Used, r.Budget, r.Recent, r.Total, r.Pauses = p.budget.Used(), p.budget.Limit(), activity.Recent, activity.Total, p.targets.Pauses()
 	r.Lanes = slices.DeleteFunc(p.forwarder.Lanes(), func(l forward.LaneStatus) bool { return l.Error == "" && l.LastError == "" })
@@ -129,7 +130,8 @@ func (p *parts) describe(r *status.Report) {
 	for st := range p.scheduler.EachPartition {
 		partition := status.PartitionOf(&st, now)
 		if st.Pending > 0 {
-			partition.Margin, partition.MarginKnown = p.monitors.RetentionMargin(st.Topic, st.Partition, now)
+			// Retention runs on the machine's clock.
+			partition.Margin, partition.MarginKnown = p.monitors.RetentionMargin(st.Topic, st.Partition, time.Now())
 		}
 		r.Partitions = append(r.Partitions, partition)
 		for target, n := range st.Limited {

@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/scheduler"
@@ -50,7 +51,7 @@ func (a *App) Status() Status {
 	for i := range st.Partitions {
 		st.Budget.IndexBytes += st.Partitions[i].IndexBytes
 	}
-	for _, o := range monitor.Outages(p.sources.Guards, st.Partitions, time.Now()) {
+	for _, o := range monitor.Outages(p.sources.Guards, st.Partitions, wall.Now()) {
 		st.Outages = append(st.Outages, Outage(o))
 	}
 	st.Lanes = p.forwarder.Lanes()

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -298,7 +299,7 @@ const (
 func (r *Reader) expireLoop(ctx context.Context) {
 	for r.opts.Retention > 0 && wait.Sleep(ctx, expireInterval) {
 		for more := true; more; {
-			began := time.Now()
+			began := time.Now() // Not wall.Now: a step of the test clock must delete nothing.
 			n, err := r.store.Expire(ctx, began.Add(-r.opts.Retention), expireBatch)
 			if err != nil && ctx.Err() == nil {
 				r.log.Warn("old incidents could not be deleted", zap.Error(err))
@@ -325,7 +326,7 @@ func (r *Reader) gaugeLoop(ctx context.Context) {
 		}
 		if trackAvailability(&r.queryErr, err) == nil {
 			r.metrics.open.Store(tallyOpen(groups))
-			r.metrics.replayed.Store(tallyReplays(replays, time.Now()))
+			r.metrics.replayed.Store(tallyReplays(replays, wall.Now()))
 		}
 		if !wait.Sleep(ctx, gaugeInterval) {
 			return

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"delay-scheduler/internal/base/wall"
 )
 
 const namespace = "delay_scheduler"
@@ -138,7 +140,7 @@ func (g readerGauges) Collect(ch chan<- prometheus.Metric) {
 	if open := g.metrics.open.Load(); open != nil {
 		age := 0.0
 		if open.count > 0 {
-			age = max(time.Since(open.oldest).Seconds(), 0)
+			age = max(wall.Since(open.oldest).Seconds(), 0)
 		}
 		ch <- prometheus.MustNewConstMetric(openGroupsDesc, prometheus.GaugeValue, float64(open.count))
 		ch <- prometheus.MustNewConstMetric(oldestOpenDesc, prometheus.GaugeValue, age)

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -161,7 +162,7 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *schedul
 	if a.history < 0 {
 		a.history = b.LogEnd
 	}
-	now := time.Now()
+	now := wall.Now()
 	a.floor.raise(b.Records, now)
 	from := p.next.Load()
 	lost := p.lostOffsets(b, from)

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/deadletter/internal/edit"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 )
 
 // Target is where a replay sends records. Set at most one destination. By default a record goes to the topic
@@ -152,7 +153,7 @@ func (o ReplayerOptions) withDefaults() ReplayerOptions {
 	o.Patience = cmp.Or(o.Patience, defaultReplayTimeout)
 	o.Batch = cmp.Or(o.Batch, defaultReplayBatch)
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now = wall.Now
 	}
 	return o
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/scheduler"
 )
@@ -56,7 +57,7 @@ type Scanner struct {
 func NewScanner(o ScanOptions, log scheduler.Log, lister OffsetLister) *Scanner {
 	o.Patience = cmp.Or(o.Patience, defaultScanTimeout)
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now = wall.Now
 	}
 	return &Scanner{opts: o, mask: NewMask(o.Mask), log: log, lister: lister}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/scheduler"
 )
@@ -48,7 +49,8 @@ func (s *Scanner) extents(ctx context.Context, f *Filter) ([]Extent, error) {
 	}
 	since := f.Since
 	if !since.IsZero() {
-		since = since.Add(-scanMargin)
+		// A dead letter's timestamp may be from the machine's clock, while its dlq-time is from the test clock.
+		since = since.Add(-scanMargin - wall.Offset())
 	}
 	return s.lister.Extents(ctx, topics, since)
 }

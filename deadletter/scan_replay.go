@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 )
 
 var errScanAgain = fmt.Errorf("%w: without the incident store earlier replays are unknown, so records may be sent twice. "+
@@ -146,7 +146,7 @@ func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limit(r.Max)
-	s.status = Replay{ID: id, Request: r, State: ReplayRunning, Began: time.Now()}
+	s.status = Replay{ID: id, Request: r, State: ReplayRunning, Began: wall.Now()}
 	for _, items := range s.shares {
 		s.status.Selected += int64(len(items))
 	}
@@ -290,7 +290,7 @@ func (s *scanJournal) Alive(context.Context, string) error { return nil }
 func (s *scanJournal) End(_ context.Context, _ string, state ReplayState, why string) (Replay, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.State, s.status.Why, s.status.Ended = state, why, time.Now()
+	s.status.State, s.status.Why, s.status.Ended = state, why, wall.Now()
 	return s.status, nil
 }
 

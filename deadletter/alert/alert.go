@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 )
 
 // Kind is the reason for an alert.
@@ -106,7 +107,7 @@ func (a *Alerter) alertFor(n *deadletter.News, now time.Time) (Alert, bool) {
 		alert.Minute = rate.add(n.Added, now)
 	}
 	switch {
-	case n.Group.State == deadletter.GroupAcknowledged || now.Before(n.Group.Silence):
+	case n.Group.State == deadletter.GroupAcknowledged || wall.Now().Before(n.Group.Silence):
 		return Alert{}, false
 	case n.New:
 		alert.Kind = KindNew

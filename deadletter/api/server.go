@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/dlq/dlqops"
 	"delay-scheduler/internal/http/httpapi"
 )
@@ -45,7 +46,7 @@ func (o *Options) setDefaults() {
 		o.Encode = func(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
 	}
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now = wall.Now
 	}
 	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
 }

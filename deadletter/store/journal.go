@@ -81,7 +81,7 @@ func (s *Store) Replay(ctx context.Context, id string) (r deadletter.Replay, err
 // Alive implements deadletter.Journal.
 func (s *Store) Alive(ctx context.Context, id string) error {
 	return s.write(ctx, "record a replay's heartbeat", func(t *txn) error {
-		n, err := do(ctx, t, sqlf("update replay set alive = ? where name = ?", millis(t.now), id))
+		n, err := do(ctx, t, sqlf("update replay set alive = ? where name = ?", millis(t.machineNow), id))
 		if err == nil && n == 0 {
 			err = fmt.Errorf("replay %s: %w", id, deadletter.ErrUnknown)
 		}
@@ -119,7 +119,7 @@ func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit
 	}
 	var id int64
 	err = one(ctx, t, sqlf("insert into replay (name, request, changed_by, note, state, began, alive, selected) values (?, ?, ?, ?, ?, ?, ?, 0) returning id",
-		name, request, clean(r.By), clean(r.Note), string(deadletter.ReplayRunning), millis(t.now), millis(t.now)), &id)
+		name, request, clean(r.By), clean(r.Note), string(deadletter.ReplayRunning), millis(t.now), millis(t.machineNow)), &id)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 		switch {
 		case a.State == deadletter.ReplayDone:
 			return fmt.Errorf("%w: replay %s is done and cannot be resumed", deadletter.ErrRequest, id)
-		case a.State == deadletter.ReplayRunning && t.now.Sub(moment(a.alive)) < heartbeatTimeout:
+		case a.State == deadletter.ReplayRunning && t.machineNow.Sub(moment(a.alive)) < heartbeatTimeout:
 			return stillRunning{id}
 		}
 		if err := refuseOverlap(ctx, t, a.id); err != nil {
@@ -38,7 +38,7 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 			return err
 		}
 		_, err = do(ctx, t, sqlf("update replay set state = ?, ended = 0, why = '', alive = ? where id = ?",
-			string(deadletter.ReplayRunning), millis(t.now), a.id))
+			string(deadletter.ReplayRunning), millis(t.machineNow), a.id))
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (s *Store) EndOwned(ctx context.Context, id string, resumes int64, state de
 
 func end(ctx context.Context, t *txn, id string, state deadletter.ReplayState, why string) (deadletter.Replay, error) {
 	_, err := do(ctx, t, sqlf("update replay set state = ?, why = ?, ended = ?, alive = ? where name = ?",
-		string(state), clean(why), millis(t.now), millis(t.now), id))
+		string(state), clean(why), millis(t.now), millis(t.machineNow), id))
 	if err != nil {
 		return deadletter.Replay{}, err
 	}
@@ -148,7 +148,7 @@ func loadShare(ctx context.Context, t *txn, id string, log deadletter.Log) (p re
 	if p.replay, err = replayID(ctx, t, id); err != nil {
 		return p, err
 	}
-	if _, err = do(ctx, t, sqlf("update replay set alive = ? where id = ?", millis(t.now), p.replay)); err != nil {
+	if _, err = do(ctx, t, sqlf("update replay set alive = ? where id = ?", millis(t.machineNow), p.replay)); err != nil {
 		return p, err
 	}
 	if p.log, _, err = position(ctx, t, log); err != nil {

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 )
 
 // Options configure a Store.
@@ -105,7 +106,9 @@ func (s *Store) Close() error {
 type txn struct {
 	*sql.Tx
 	engine engine
-	now    time.Time
+	now    time.Time // the calendar time
+	// machineNow is the time for heartbeats, which a step of the test clock must not expire.
+	machineNow time.Time
 }
 
 // write runs f in a transaction that excludes all other writers. doing names the operation in errors.
@@ -134,7 +137,8 @@ func (s *Store) run(ctx context.Context, doing string, tx *sql.Tx, err error, f 
 	if err != nil {
 		return s.explain(ctx, doing, err)
 	}
-	if err := f(&txn{tx, s.engine, s.now()}); err != nil {
+	now := s.now()
+	if err := f(&txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now}); err != nil {
 		_ = tx.Rollback() // Ignore this error: err says what went wrong.
 		return s.explain(ctx, doing, err)
 	}

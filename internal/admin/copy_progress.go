@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
@@ -84,7 +84,7 @@ func (k *copier) relink(ctx context.Context, p *CopiedPartition, limit int) erro
 	if err != nil {
 		return err
 	}
-	encoded, err := old.Relink(ctx, k.toLog, p.Topic, p.Partition, limit, time.Now().UnixMilli())
+	encoded, err := old.Relink(ctx, k.toLog, p.Topic, p.Partition, limit, wall.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/pending"
@@ -79,7 +80,7 @@ func readHeld(ctx context.Context, admin *kafka.Admin, c *config.Config, topics 
 
 func newHeldPartition(topic string, partition int32, h *offset.Hold) HeldPartition {
 	held := HeldPartition{Topic: topic, Partition: partition, From: h.From, Below: h.Below, CopiesOnly: h.Due == 0, Decided: h.Decided, due: h.Due}
-	if !pending.HoldsAnyDue(h, time.Now()) {
+	if !pending.HoldsAnyDue(h, wall.Now()) {
 		by := safejson.Time(h.Due)
 		held.DueBy = &by
 	}
@@ -108,7 +109,7 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 	if err := commit(DecisionGroup(c), func(decision string) string { return decision }); err != nil || choice.By == "" {
 		return err
 	}
-	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: time.Now()}
+	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: wall.Now()}
 	if err := commit(authorGroup(c), func(decision string) string { return authorMetadata(author, decision, c.Commit.MetadataLimit) }); err != nil {
 		return fmt.Errorf("%w: %w; check the ACL Read on that group", ErrUnrecorded, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/pending"
@@ -136,7 +137,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 			return nil, err
 		}
 		for _, n := range slices.Sorted(maps.Keys(bounds)) {
-			partitions = append(partitions, pending.NewPartition(sources.Of(t.Name), t, n, bounds[n], committed[t.Name][n], time.Now()))
+			partitions = append(partitions, pending.NewPartition(sources.Of(t.Name), t, n, bounds[n], committed[t.Name][n], wall.Now()))
 		}
 	}
 	pending.NewLoader(c, admin, nil).Load(ctx, partitions)

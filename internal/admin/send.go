@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
@@ -146,6 +147,8 @@ type sender struct {
 	written     int
 	allWritten  bool // every write has returned
 	lastDue     time.Time
+	ahead       time.Duration // the test clock's offset
+	steppedAt   time.Time     // when ahead last changed, on the machine's clock
 	sent        map[position]*Sent
 	order       []*Sent
 	unclaimed   map[int32]*unclaimed // deliveries seen before their write was acknowledged, by source partition
@@ -157,14 +160,14 @@ type sender struct {
 func newSender(c *config.Config, o SendOptions) (*sender, error) {
 	s := &sender{
 		o: o, sent: map[position]*Sent{}, unclaimed: map[int32]*unclaimed{},
-		arrivals: make(chan delivery), readErrors: make(chan error), began: time.Now(),
+		arrivals: make(chan delivery), readErrors: make(chan error), began: time.Now(), ahead: wall.Offset(),
 	}
 	var err error
 	if s.explain, err = newExplainer(c); err != nil {
 		return nil, err
 	}
 	dead := (&delay.Rules{}).DeadLetter(o.Topic)
-	switch e, err := s.explain.explain(s.record(0, -1, time.Now().UnixMilli())); {
+	switch e, err := s.explain.explain(s.record(0, -1, wall.Now().UnixMilli())); {
 	case err == nil:
 		s.target, dead = e.Target, e.DeadLetter
 	case !errors.Is(err, ErrNoSource):
@@ -182,7 +185,7 @@ func newSender(c *config.Config, o SendOptions) (*sender, error) {
 // warnOfRetention warns if Kafka may delete the records before they are due. It is silent if the retention cannot be
 // read, because a producer is not required to have the DescribeConfigs ACL.
 func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
-	now := time.Now().UnixMilli()
+	now := wall.Now().UnixMilli()
 	e, err := s.explain.explain(s.record(0, -1, now))
 	if s.o.Warn == nil || err != nil || e.Due == nil || s.explain.sources.Of(s.o.Topic).Carry {
 		return
@@ -223,7 +226,7 @@ func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 			}
 		}
 		r := s.o.Record
-		r.Timestamp = time.Now().UnixMilli()
+		r.Timestamp = wall.Now().UnixMilli()
 		if err := w.WriteTo(ctx, partition, r); err != nil {
 			return err
 		}
@@ -262,7 +265,17 @@ func (s *sender) finished(now time.Time) bool {
 	if !s.allWritten || !s.o.Wait {
 		return s.allWritten
 	}
-	return s.pending()+s.lateCancels == 0 || now.After(s.lastDue.Add(s.o.Timeout))
+	return s.pending()+s.lateCancels == 0 || s.timedOut(now)
+}
+
+// timedOut reports whether the timeout has passed since the last due time. now is the machine's time. A step of the test clock
+// restarts the timeout, because the records that it makes due have yet to arrive.
+func (s *sender) timedOut(now time.Time) bool {
+	if ahead := wall.Offset(); ahead != s.ahead {
+		s.ahead = ahead
+		s.steppedAt = now
+	}
+	return now.Add(s.ahead).After(s.lastDue.Add(s.o.Timeout)) && now.After(s.steppedAt.Add(s.o.Timeout))
 }
 
 func (s *sender) pending() int {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/kafka"
@@ -71,7 +71,7 @@ func SendRouted(ctx context.Context, c *config.Config, o SendOptions, how Routin
 	if effect.Kind == delay.Cancels {
 		result.Written, result.Records = result.Written+len(cancels), append(result.Records, cancels...)
 	}
-	acked := time.Now()
+	acked := wall.Now()
 	if o.Wait && len(result.Records) > 0 {
 		acked = result.Records[0].Written
 	}

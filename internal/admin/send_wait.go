@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
@@ -141,7 +142,7 @@ func (s *sender) read(ctx context.Context, stream scheduler.Stream, match func(*
 		if err != nil {
 			return
 		}
-		now := time.Now()
+		now := wall.Now()
 		if b.Err != nil {
 			s.reportError(ctx, b.Err)
 		}

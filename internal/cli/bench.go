@@ -64,6 +64,7 @@ The exit code is 0 if no record was early, lost, duplicated or refused.`,
   scheduler bench -c scheduler.yaml --prefix orders-bench --metrics http://10.0.0.7:8080 --metrics http://10.0.0.8:8080 -o json --yes`,
 		Args: command.Args(cobra.NoArgs),
 	}
+	command.MachineClockOnly(c) // It measures how late records are in real time.
 	f.config = command.ClusterFlags(c)
 	f.add(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return f.run(c) }

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -62,12 +63,12 @@ The exit code is 1 if the record is refused or its topic is not a source.`,
 		if len(args) > 0 {
 			e, err = f.read(c, cfg, args)
 		} else {
-			e, err = f.describe(c, cfg, time.Now())
+			e, err = f.describe(c, cfg, wall.Now())
 		}
 		if err != nil {
 			return err
 		}
-		if err := printExplanation(c.OutOrStdout(), e, f.output, time.Now()); err != nil {
+		if err := printExplanation(c.OutOrStdout(), e, f.output, wall.Now()); err != nil {
 			return err
 		}
 		if e.Refused != nil {

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -76,7 +77,7 @@ Nothing is changed.`,
 		if output == "json" {
 			return safejson.Encode(c.OutOrStdout(), all)
 		}
-		return printOffsets(c.OutOrStdout(), cfg, all, time.Now())
+		return printOffsets(c.OutOrStdout(), cfg, all, wall.Now())
 	})
 	return c
 }

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/offset"
@@ -87,7 +88,7 @@ func (a *acceptFlags) from(now time.Time) (int64, error) {
 }
 
 func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
-	since, err := a.from(time.Now())
+	since, err := a.from(wall.Now())
 	if err != nil {
 		return err
 	}
@@ -124,7 +125,7 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 			return err
 		}
 	}
-	if err := admin.Accept(ctx, cfg, held, admin.Choice{Since: since, Now: time.Now(), By: by, Reason: reason}); errors.Is(err, admin.ErrUnrecorded) {
+	if err := admin.Accept(ctx, cfg, held, admin.Choice{Since: since, Now: wall.Now(), By: by, Reason: reason}); errors.Is(err, admin.ErrUnrecorded) {
 		command.Warn(c, err.Error())
 	} else if err != nil {
 		return err

@@ -27,6 +27,7 @@ file, defaults. "scheduler config default" lists all keys.`,
   scheduler run -c scheduler.yaml --log-level debug --set forward.linger=20ms`,
 		Args: command.Args(cobra.NoArgs),
 	}
+	command.MachineClockOnly(c)
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		if !cfg.DeadLetters.Enabled { // maxprocs.Adapt may leave only one processor, on which the DLQ store's queries would delay records.

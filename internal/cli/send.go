@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/kafka"
@@ -74,11 +75,11 @@ The exit code is 1 if a record was not written or, with --wait, was not delivere
 	s := command.ClusterFlags(c)
 	f.add(c)
 	c.RunE = s.RunE(func(cfg *config.Config, args []string) error {
-		o, err := f.options(c, cfg, args, time.Now())
+		o, err := f.options(c, cfg, args, wall.Now())
 		if err != nil {
 			return command.Usage(err)
 		}
-		if err := f.checkOutcome(c, cfg, s.File, o, time.Now()); err != nil {
+		if err := f.checkOutcome(c, cfg, s.File, o, wall.Now()); err != nil {
 			return command.Usage(err)
 		}
 		return runSend(c, cfg, o, admin.Routing{Partitioner: string(f.partitioner), Force: f.force}, f.output)
@@ -270,7 +271,7 @@ func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, how admi
 		command.Warn(c, text)
 	}
 	how.Progress = func(read, total int64) { p.Show("searching %s %s", o.Topic, terminal.Bar(read, total)) }
-	o.Progress = func(at admin.SendProgress) { showSend(p, at, o.Wait, time.Now()) }
+	o.Progress = func(at admin.SendProgress) { showSend(p, at, o.Wait, wall.Now()) }
 	ctx, _, release := command.Signals(c.Context())
 	defer release()
 	result, err := admin.SendRouted(ctx, cfg, o, how)

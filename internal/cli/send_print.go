@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/terminal"
 )
 
@@ -121,7 +122,7 @@ func relativeCell(due time.Time) string {
 	if due.IsZero() {
 		return ""
 	}
-	return terminal.Relative(time.Until(due))
+	return terminal.Relative(wall.Until(due))
 }
 
 // late formats a lateness, in whole milliseconds if it is below 10 s. A negative value means early.

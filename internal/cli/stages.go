@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -64,7 +65,7 @@ the same for its own partitions in /v1/status and /metrics.`,
 		if output == "json" {
 			return safejson.Encode(c.OutOrStdout(), all)
 		}
-		return printStages(c.OutOrStdout(), all, time.Now())
+		return printStages(c.OutOrStdout(), all, wall.Now())
 	})
 	return c
 }

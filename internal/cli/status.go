@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/cluster/status"
@@ -97,7 +98,7 @@ and exits with the code of its last verdict.`,
 func readGroup(ctx context.Context, cfg *config.Config) *status.View {
 	v, err := status.Read(ctx, cfg)
 	if err != nil {
-		return &status.View{Group: cfg.Group.ID, Now: time.Now(), Unreachable: err.Error()}
+		return &status.View{Group: cfg.Group.ID, Now: wall.Now(), Unreachable: err.Error()}
 	}
 	return v
 }

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/targets"
@@ -105,7 +106,7 @@ func printTargets(w io.Writer, list targets.List) error {
 			row = slices.Insert(row, backlogColumn, human.Count(s.Pending), human.Count(s.Waiting))
 		}
 		rows = append(rows, row)
-		if notes := targetNotes(*s, time.Now()); notes != nil {
+		if notes := targetNotes(*s, wall.Now()); notes != nil {
 			failures = append(failures, "", t.Name+": "+strings.Join(notes, "; "))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 )
@@ -98,7 +99,7 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	began := wall.Now()
 	scans := make([]*scan, len(plan.scans))
 	for i, sc := range plan.scans {
 		sc.byRank = plan.change.Action != Cancel
@@ -222,7 +223,7 @@ func inBatches(ctx context.Context, todo []entry, size int, step func([]entry) (
 // pendingOfListed returns the pending records among the offsets that the caller requested. For each requested offset that is
 // not pending, it reports a Result.
 func (c *changer) pendingOfListed() (todo []entry) {
-	now := time.Now()
+	now := wall.Now()
 	c.requested = map[int64]int64{}
 	var offsets []int64
 	for _, listed := range c.listed {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/offset"
 )
 
@@ -76,14 +77,14 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 		}
 		return missed, written.Err
 	}
-	a.offset, a.acked, a.byName = written.Offset, time.Now(), byName
+	a.offset, a.acked, a.byName = written.Offset, wall.Now(), byName
 	// Read the log up to our cancel: a record of the batch may have been cancelled, replaced or copied to a new offset just
 	// before the cancel was written.
 	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1, nil)
 	if !byName && a.unread == nil {
 		a.set = c.awaitReceipt(ctx, a.offset, batch)
 	}
-	a.at = time.Now()
+	a.at = wall.Now()
 	for _, e := range batch {
 		if c.missed(&a, e) {
 			missed = append(missed, e)
@@ -114,7 +115,7 @@ func (c *changer) missed(a *cancelResult, e entry) bool {
 // header instead. Such a cancel needs no confirmation from a scheduler, and also works in a mirrored topic.
 func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int64) (out delay.Outgoing, byName bool, err error) {
 	out = c.controlRecord(listed)
-	if c.Filter.Name == nil || c.Filter.describesRecord() || !c.notDue(batch[0], time.Now().Add(writeAllowance)) {
+	if c.Filter.Name == nil || c.Filter.describesRecord() || !c.notDue(batch[0], wall.Now().Add(writeAllowance)) {
 		return out, false, nil
 	}
 	err = c.p.fetch(ctx, c.reader, offsetsOf(batch), func(rec *delay.Record) bool {
@@ -135,7 +136,7 @@ func (c *changer) awaitReceipt(ctx context.Context, control int64, batch []entry
 		if !covers(set, control) {
 			return false
 		}
-		now := time.Now()
+		now := wall.Now()
 		_, found := set.Receipt(control)
 		return found || !slices.ContainsFunc(batch, func(e entry) bool { return !c.notDue(e, now) })
 	})

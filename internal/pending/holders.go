@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/kafka"
 )
 
@@ -120,7 +121,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 		if !found {
 			commit.Offset = -1
 		}
-		snap.partitions = append(snap.partitions, NewPartition(source, kafka.TopicInfo{Name: topic, ID: states[topic].ID}, n, bounds[n], commit, time.Now()))
+		snap.partitions = append(snap.partitions, NewPartition(source, kafka.TopicInfo{Name: topic, ID: states[topic].ID}, n, bounds[n], commit, wall.Now()))
 	}
 	s.loader.Load(ctx, snap.partitions)
 	for _, p := range snap.partitions {

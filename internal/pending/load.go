@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -101,7 +102,7 @@ func (l Loader) supersede(ctx context.Context, p *Partition) bool {
 	if err != nil || !found {
 		return false
 	}
-	*p = *NewPartition(p.source, kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, bounds, commit, time.Now())
+	*p = *NewPartition(p.source, kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, bounds, commit, wall.Now())
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 )
 
 // firstRetry is the wait after the scheduler first rejects a record's rescheduled copy. The record may be in flight, and the
@@ -44,7 +45,7 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 		return nil, nil, err
 	}
 	view.w.expectCopies()
-	now := time.Now()
+	now := wall.Now()
 	for i, e := range entries {
 		at := view.w.trail.resolve(positions[i].Offset)
 		switch st, current := c.statusOf(view.w, at, now), view.w.find(at); {

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/preflight"
 )
 
@@ -116,7 +117,7 @@ func (p *Plan) Changeable() int64 {
 
 // Plan counts the records that a change applies to. It writes nothing.
 func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
-	if err := c.validate(time.Now()); err != nil {
+	if err := c.validate(wall.Now()); err != nil {
 		return nil, err
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
@@ -135,7 +136,7 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 	if c.Action != Cancel {
 		plan.WhyReplace = whyNoOwners(group)
 		for _, sc := range scans {
-			sc.p.newDue = cmp.Or(c.Due, time.Now()).UnixMilli()
+			sc.p.newDue = cmp.Or(c.Due, wall.Now()).UnixMilli()
 		}
 	}
 	first := newSoonest(max(sampleSize, c.Limit))

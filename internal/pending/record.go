@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 )
 
 const maxKey = 512
@@ -131,7 +132,7 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 			r.Refused = string(ref.Reason)
 		} else if deadline < delay.LatestTime {
 			r.Expires = safejson.Time(deadline)
-			r.Expired = !m.is(notPending|unknown) && deadline < max(m.due, time.Now().UnixMilli())
+			r.Expired = !m.is(notPending|unknown) && deadline < max(m.due, wall.Now().UnixMilli())
 		}
 	}
 	s.identify(&r, rec.Key, effect.Name)

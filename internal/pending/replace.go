@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/sourcelog"
 )
 
@@ -42,7 +43,7 @@ type move struct {
 // replaceBatch reschedules named records without the scheduler's help, in the order given. For each, it appends a record
 // with the same delay-name and the new due time, which replaces the old one. whyNoCopy says why the scheduler cannot help.
 func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record, whyNoCopy string) (err error) {
-	now, parser := time.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
+	now, parser := wall.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
 	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
 	var moves []*move
 	for _, e := range batch {
@@ -137,7 +138,7 @@ func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) 
 	} else {
 		results = c.writeAudited(ctx, records...)
 	}
-	acked := time.Now()
+	acked := wall.Now()
 	for i, m := range moves {
 		if err := results[i].Err; err != nil {
 			markUnconfirmed(moves[i:i+1], err.Error())
@@ -223,7 +224,7 @@ func (c *changer) withdraw(ctx context.Context, moves []*move) error {
 // replacement may already have been due, the outcome becomes NotConfirmed.
 func (c *changer) noteWithdrawn(m *move) {
 	m.result.Detail += ", and the replacement was withdrawn"
-	if !c.Service.notDue(entry{due: m.due}, time.Now()) {
+	if !c.Service.notDue(entry{due: m.due}, wall.Now()) {
 		m.result.Outcome = NotConfirmed
 		m.result.Detail += ", but it may have been sent first"
 	}
@@ -240,7 +241,7 @@ func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err
 	markUnconfirmed(moves, "the replacement has undone a producer's newer record: send that again")
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	now, j := time.Now(), newClassifier(c.p)
+	now, j := wall.Now(), newClassifier(c.p)
 	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
 		i, _ := slices.BinarySearch(offsets, rec.Offset)
 		m := moves[i]

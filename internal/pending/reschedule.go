@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/offset"
 )
 
@@ -87,7 +88,7 @@ func (c *changer) beginBatch(ctx context.Context) error {
 // nextBatch returns the first records of todo that can be rescheduled in the same way. whyNoCopy is empty if that way is a
 // copy for the scheduler to accept. Otherwise it says why the records must be replaced instead.
 func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
-	parser, now := c.p.newParser(), time.Now()
+	parser, now := c.p.newParser(), wall.Now()
 	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
 	whyNoCopy = why(todo[0])
 	most := offset.MaxCopiesPerRequest
@@ -161,7 +162,7 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 			c.noteRejection(e)
 			rejected = append(rejected, e)
 			continue
-		case c.owner.answer.Nonce != c.owner.first.Nonce && !c.config.ExactlyOnce() && !c.notDue(e, time.Now()):
+		case c.owner.answer.Nonce != c.owner.first.Nonce && !c.config.ExactlyOnce() && !c.notDue(e, wall.Now()):
 			r.Detail = "the record has its new due time, but the partition has a new owner, and the previous one may have sent the record"
 		default:
 			r.Outcome, r.Detail = Rescheduled, written[i].omitted
@@ -175,7 +176,7 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 // prepareCopies builds a copy with the new due time for each record of a batch. It returns the records, the copies and the
 // due times. A record that cannot be rescheduled, and every record in a dry run, is left out and gets its Result here.
 func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) (todo []entry, copies []delay.Outgoing, dues []int64) {
-	parser, now := c.p.newParser(), time.Now()
+	parser, now := c.p.newParser(), wall.Now()
 	for _, e := range batch {
 		rec := records[e.offset]
 		if c.reportIfUnchangeable(e, rec) {

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/offset"
 )
 
@@ -88,7 +89,7 @@ func (s *Service) ShowID(ctx context.Context, id *ID, onProgress Progress) (*Det
 }
 
 func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*Detail, error) {
-	p, status := w.p, s.statusOf(w, at, time.Now())
+	p, status := w.p, s.statusOf(w, at, wall.Now())
 	if status.state == "" {
 		return nil, fmt.Errorf("%w at %s: %s", ErrNoRecord, p.position(at), status.detail)
 	}

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
@@ -69,7 +70,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 			return nil, invalidf("the delay-id names topic %s, which is not among the sources: check the id, the source filter and the configuration", f.ID.First.Topic)
 		}
 	}
-	group, now := s.config.Group.ID, time.Now()
+	group, now := s.config.Group.ID, wall.Now()
 	snap := &snapshot{viewer: s.viewer(), basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
 	if len(topics) == 0 {
 		snap.basis.Notes = []string{"no topic matches a configured source"}

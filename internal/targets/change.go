@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/targets/state"
@@ -119,7 +120,7 @@ func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
 }
 
 func (r *Request) pause() *state.Pause {
-	return &state.Pause{Since: time.Now().UTC().Truncate(time.Millisecond), Reason: r.Reason, By: r.By}
+	return &state.Pause{Since: wall.Now().UTC().Truncate(time.Millisecond), Reason: r.Reason, By: r.By}
 }
 
 func (r *Request) validate() error {

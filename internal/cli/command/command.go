@@ -35,6 +35,9 @@ func Root(c *cobra.Command) *cobra.Command {
 
 // Execute runs root, prints its error and returns the exit code.
 func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
+	var clock testClock
+	defer clock.stop()
+	root.PersistentPreRunE = clock.follow // This runs before any command reads the time, even to parse a flag.
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return ExitOK

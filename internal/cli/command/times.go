@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 )
 
 // TimeFormats lists the accepted formats, for the help text of time flags.
@@ -61,7 +62,7 @@ func timeVar(c *cobra.Command, to *string, name, usage string, parse func(string
 			if i := slices.IndexFunc(args, isTimeOfDay); i >= 0 && !written.HasClock() {
 				return Usagef(`--%s is the date %s, and %s is a separate argument: write --%[1]s "%[2]s %[3]s", or "%[2]s 00:00" for midnight`, name, *to, args[i])
 			}
-			t, err := parse(*to, time.Now())
+			t, err := parse(*to, wall.Now())
 			if err != nil {
 				return Usagef("--%s %w", name, err)
 			}

@@ -59,6 +59,7 @@ scheduler, give it a different http.listen address.`,
   scheduler dlq run --brokers kafka-1:9092 --set dead_letters.store_file=/run/secrets/incidents-url`,
 		Args: command.Args(cobra.NoArgs),
 	}
+	command.MachineClockOnly(c)
 	s := command.ConfigFlags(c)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		cfg.DeadLetters.Enabled = true // so that the configuration's warnings cover the DLQ service's settings

@@ -10,12 +10,12 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -54,7 +54,7 @@ withholds values that it cannot be applied to, and long values are truncated. A 
 		if !c.Flags().Changed("output") && command.FileFormat(file) == "csv" {
 			output = "csv"
 		}
-		f, err := s.filter(args, d.o.Scan, time.Now())
+		f, err := s.filter(args, d.o.Scan, wall.Now())
 		switch {
 		case err != nil:
 			return err

@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/dlq/dlqfilter"
@@ -56,7 +57,7 @@ KEYS counts distinct record keys.
 			return command.Usage(err)
 		}
 		s.form.States = nil // in this command, --state filters error groups, not records
-		f, err := s.filter(args, d.o.Scan, time.Now())
+		f, err := s.filter(args, d.o.Scan, wall.Now())
 		if err != nil {
 			return err
 		}
@@ -77,7 +78,7 @@ KEYS counts distinct record keys.
 			if len(groups) == 0 {
 				return d.printNoMatch(c.OutOrStdout(), "No open error groups", &f, states != nil && !d.o.Scan)
 			}
-			if err := PrintGroups(c.OutOrStdout(), groups, time.Now()); err != nil {
+			if err := PrintGroups(c.OutOrStdout(), groups, wall.Now()); err != nil {
 				return err
 			}
 			return d.printNextSteps(c.OutOrStdout(), groups)

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/dlq/dlqfilter"
@@ -44,7 +45,7 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 	command.LimitFlag(c, &limit, 50, "maximum number to list")
 	command.OutputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f, err := s.filter(args, d.o.Scan, time.Now())
+		f, err := s.filter(args, d.o.Scan, wall.Now())
 		if err != nil {
 			return err
 		}
@@ -66,7 +67,7 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 			if len(l.Incidents) == 0 {
 				return d.printNoMatch(c.OutOrStdout(), "No dead letters", &f, false)
 			}
-			if err := printIncidents(c.OutOrStdout(), l.Incidents, time.Now()); err != nil {
+			if err := printIncidents(c.OutOrStdout(), l.Incidents, wall.Now()); err != nil {
 				return err
 			}
 			return d.printListFooter(ctx, c.OutOrStdout(), backend, f, l)

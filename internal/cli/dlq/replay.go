@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -122,7 +123,7 @@ func (f *replayFlags) run(c *cobra.Command) error {
 			return err
 		}
 	}
-	r, err := f.request(time.Now())
+	r, err := f.request(wall.Now())
 	if err != nil {
 		return err
 	}
@@ -302,7 +303,7 @@ func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backe
 		return nil
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, started %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
-		was.ID, terminal.Relative(time.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeFilter(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
+		was.ID, terminal.Relative(wall.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeFilter(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
 	return command.Confirm(c, fmt.Sprintf("Replay the remaining %d?", was.Left))
 }
 

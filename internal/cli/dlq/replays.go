@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/api"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -56,7 +57,7 @@ skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history n
 				_, err := fmt.Fprintln(c.OutOrStdout(), "No replays yet.")
 				return err
 			}
-			return printReplays(c.OutOrStdout(), all, time.Now())
+			return printReplays(c.OutOrStdout(), all, wall.Now())
 		})
 	}
 	c.AddCommand(newReplaysShow(open))
@@ -145,7 +146,7 @@ how many were not ("still quiet"). Check again after the consumer has finished i
 			if output == "json" {
 				return app.EncodeJSON(c.OutOrStdout(), r)
 			}
-			return d.printReplay(ctx, c.OutOrStdout(), backend, &r, time.Now())
+			return d.printReplay(ctx, c.OutOrStdout(), backend, &r, wall.Now())
 		})
 	}
 	return c

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -57,7 +58,7 @@ With a mask, a value that is not a JSON object or array, as written or by its sc
 			if output == "json" {
 				return app.EncodeJSON(c.OutOrStdout(), e)
 			}
-			if err := printDetail(c.OutOrStdout(), &e, time.Now()); err != nil {
+			if err := printDetail(c.OutOrStdout(), &e, wall.Now()); err != nil {
 				return err
 			}
 			return d.printAfterShow(c.OutOrStdout(), &e)

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/dlq/dlqfilter"
@@ -98,7 +99,7 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 	command.DryRunFlag(c, &dryRun)
 	command.OutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f, err := s.filter(args, false, time.Now())
+		f, err := s.filter(args, false, wall.Now())
 		if err != nil {
 			return err
 		}
@@ -209,7 +210,7 @@ dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 	var output string
 	command.OutputFlag(c, &output)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		end, err := silenceEnd(dur, until, off, time.Now())
+		end, err := silenceEnd(dur, until, off, wall.Now())
 		if err != nil {
 			return command.Usage(err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 )
@@ -38,7 +39,7 @@ out patterns, such as mostly temporary failures that longer retries would have c
 	s.add(c)
 	command.OutputFlag(c, &output, "csv")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f, err := s.filter(args, d.o.Scan, time.Now())
+		f, err := s.filter(args, d.o.Scan, wall.Now())
 		if err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ out patterns, such as mostly temporary failures that longer retries would have c
 			case stats.Total == 0:
 				return d.printNoMatch(c.OutOrStdout(), "No dead letters", &f, false)
 			}
-			return printStats(c.OutOrStdout(), &stats, time.Now())
+			return printStats(c.OutOrStdout(), &stats, wall.Now())
 		})
 	}
 	return c

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/pending"
@@ -104,7 +105,7 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 	c.Flags().DurationVar(&change.Timeout, "timeout", pending.DefaultTimeout, "time limit for each write and each confirmation")
 	command.OutputFlag(c, &output, "csv")
 	withSession(c, func(s *session, args []string) (err error) {
-		now := time.Now()
+		now := wall.Now()
 		if change.Filter, err = filter.parseForChange(now); err != nil {
 			return err
 		}
@@ -138,7 +139,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 	if err := printPlan(messages, plan); err != nil {
 		return err
 	}
-	printTimes(messages, &change, time.Now())
+	printTimes(messages, &change, wall.Now())
 	if changeable := plan.Changeable(); changeable > 0 && !yes && !change.DryRun {
 		if err := command.Confirm(s.c, question(&change, changeable)); err != nil {
 			return err
@@ -196,7 +197,7 @@ func question(change *pending.Change, n int64) string {
 	action := string(change.Action)
 	text := strings.ToUpper(action[:1]) + action[1:] + " " + terminal.Count(int(n), "pending record")
 	if change.Action == pending.Reschedule {
-		text += " to " + terminal.When(change.Due, time.Now())
+		text += " to " + terminal.When(change.Due, wall.Now())
 	}
 	return text + "?"
 }

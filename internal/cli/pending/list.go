@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -44,7 +45,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 	c.Flags().StringVar(&q.Cursor, "cursor", "", "continue after the page that printed this cursor")
 	command.OutputFlag(c, &output, "csv")
 	withSession(c, func(s *session, _ []string) (err error) {
-		if q.Filter, err = filter.parse(time.Now()); err != nil {
+		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
 		l, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Listing, error) {

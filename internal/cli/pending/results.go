@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/pending"
 )
@@ -68,7 +68,7 @@ func describe(r *pending.Result) string {
 	case r.Detail != "", r.NewDue.IsZero():
 		return r.Detail
 	}
-	text := "due " + terminal.When(r.NewDue, time.Now())
+	text := "due " + terminal.When(r.NewDue, wall.Now())
 	if !r.Written.IsZero() {
 		text = fmt.Sprintf("now %s, %s", r.Written, text)
 	}

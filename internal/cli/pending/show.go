@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/detail"
 	"delay-scheduler/internal/cli/terminal"
@@ -42,7 +42,7 @@ record, as the log has it: whoever may write to the source can write any name th
 	filter.addIdentity(c)
 	command.OutputFlag(c, &output)
 	withSession(c, func(s *session, args []string) error {
-		f, err := filter.parse(time.Now())
+		f, err := filter.parse(wall.Now())
 		if err != nil {
 			return err
 		}

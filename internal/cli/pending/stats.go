@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
 	"delay-scheduler/internal/pending"
@@ -44,7 +45,7 @@ counts are exact. If more than a million records match, the log is read several 
 			return command.Usagef("--step %w", err)
 		}
 		q := pending.StatsQuery{Step: time.Duration(ms) * time.Millisecond}
-		if q.Filter, err = filter.parse(time.Now()); err != nil {
+		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
 		stats, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Stats, error) { return s.Stats(ctx, q, tell) })

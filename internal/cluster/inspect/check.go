@@ -141,7 +141,7 @@ func (g *gatherer) gather(ctx context.Context) error {
 	g.facts.NoDescribeConfigs = g.lacksDescribeConfigs(ctx)
 	g.facts.Group = Group(ctx, g.admin, g.config.Group.ID)
 	// Take the current time before the slow checks below, so that their duration is not added to the age of records.
-	g.facts.Now = time.Now()
+	g.facts.Now = time.Now() // Not wall.Now: retention runs on the machine's clock.
 	if err := g.stateTopic(ctx); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
@@ -102,7 +103,7 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	var scans []*scan
 	for p, first := range b.first {
 		reader := sourcelog.Reader{TopicID: b.id, Readings: b.sets[p].Readings(source.NamesPerKey, b.ends[p])}
-		one := &scan{source: source, parser: reader.NewParser(topic, source.Rules), reader: reader, retention: src.MaxDelay, now: time.Now().UnixMilli()}
+		one := &scan{source: source, parser: reader.NewParser(topic, source.Rules), reader: reader, retention: src.MaxDelay, now: wall.Now().UnixMilli()}
 		scans = append(scans, one)
 		running.Go(func() error {
 			if why := one.read(ctx, fetcher.Open(topic, p, first.Offset)); why != "" {

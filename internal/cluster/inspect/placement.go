@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/placement"
 	"delay-scheduler/internal/cluster/setup"
@@ -35,7 +36,7 @@ func (g *gatherer) samplePlacement(ctx context.Context) error {
 			continue
 		}
 		source := g.sources.Of(s.Name)
-		sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: g.facts.Now.UnixMilli(), pending: map[placedName]bool{}}
+		sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: wall.Now().UnixMilli(), pending: map[placedName]bool{}}
 		for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
 			if r := (scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, bounds[oldest.Partition].Stable)}); r.From < r.Below {
 				_ = logread.Sample(ctx, fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)

@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/sourcelog"
@@ -43,7 +44,7 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 			reader := g.readerOf(s.Name, oldest.Partition)
 			one := &scan{
 				source: source, parser: reader.NewParser(s.Name, source.Rules), reader: reader,
-				retention: retention, now: g.facts.Now.UnixMilli(), risk: preflight.Risk{Partition: oldest.Partition},
+				retention: retention, now: wall.Now().UnixMilli(), risk: preflight.Risk{Partition: oldest.Partition},
 			}
 			scans[s] = append(scans[s], one)
 			running.Go(func() error {

@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/placement"
 	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
@@ -209,7 +210,7 @@ func (t *watchedTopic) keep(wanted func(*suspect) bool) {
 // was due, and so may have been sent by mistake.
 func (s *suspect) end(now time.Time) bool {
 	s.sent = now
-	return s.proven && !now.Before(s.due)
+	return s.proven && !now.Add(wall.Offset()).Before(s.due)
 }
 
 // readTails returns the newest cancels and replacements, by topic. It reads at most maxTails partitions, beginning with those

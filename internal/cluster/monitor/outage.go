@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/kafka"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
@@ -49,7 +50,7 @@ func outageTroubles(breakers []*retry.Breaker, s Scheduler) (out []scheduler.Tro
 	if !slices.ContainsFunc(breakers, func(g *retry.Breaker) bool { return len(g.Outages(boot)) > 0 }) {
 		return nil
 	}
-	for _, o := range Outages(breakers, s.Partitions(), time.Now()) {
+	for _, o := range Outages(breakers, s.Partitions(), wall.Now()) {
 		if o.Out {
 			out = append(out, scheduler.Trouble{Reason: reasonOutage, Subject: o.Target, Detail: fmt.Sprintf(
 				"%.0f %% of the retries fail again: %d records wait, and periodic probes do not count as attempts (retry.outage)", 100*o.Share, o.Waiting)})

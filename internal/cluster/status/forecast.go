@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/figures"
 )
 
@@ -41,7 +42,10 @@ type forecaster struct {
 
 // fingerprint shows whether a forecast is out of date. owned hashes the set of partitions that the process owns, and state hashes
 // their record counts and end offsets.
-type fingerprint struct{ owned, state uint64 }
+type fingerprint struct {
+	owned, state uint64
+	ahead        time.Duration // the test clock's offset
+}
 
 type counted struct {
 	fingerprint
@@ -57,7 +61,7 @@ func newForecaster(count func(context.Context) (*figures.Forecast, error)) *fore
 // get returns the pending records of the given partitions, counted by due time. It starts a new count if needed, and waits
 // briefly for it. It returns nil if there is no recent count for exactly this set of partitions.
 func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bool) *figures.Forecast {
-	var now fingerprint
+	now := fingerprint{ahead: wall.Offset()}
 	pending, rebuilding := 0, 0
 	for i := range partitions {
 		p := &partitions[i]
@@ -69,7 +73,7 @@ func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bo
 		}
 	}
 	if pending == 0 {
-		empty := figures.NewForecast(time.Now())
+		empty := figures.NewForecast(wall.Now())
 		empty.Partitions, empty.Incomplete = len(partitions), rebuilding
 		return empty
 	}
@@ -101,7 +105,7 @@ func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bo
 func (c *counted) outdated(now fingerprint, watched bool) bool {
 	age := time.Since(c.at)
 	switch {
-	case c.owned != now.owned:
+	case c.owned != now.owned, c.ahead != now.ahead:
 		return true
 	case watched:
 		return age >= leastForecastGap
@@ -124,7 +128,7 @@ func (f *forecaster) run(ctx context.Context) {
 		cancel()
 		f.mu.Lock()
 		f.last = counted{f.wanted, forecast, time.Now(), time.Since(began)}
-		if forecast != nil && forecast.At.Before(began.Truncate(time.Second)) {
+		if forecast != nil && forecast.At.Before(began.Add(f.wanted.ahead).Truncate(time.Second)) {
 			f.last.state = 0 // The count came from the scheduler's cache and may miss the last change, so mark it as outdated.
 		}
 		close(f.counting)

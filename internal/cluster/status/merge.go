@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 )
@@ -67,6 +68,8 @@ func merge(in inputs) *View {
 	m.addSelf()
 	m.addPartitions()
 	m.list()
+	v.ahead = wall.Offset()
+	v.Now = v.Now.Add(v.ahead)
 	v.Sum()
 	return v
 }

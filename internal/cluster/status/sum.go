@@ -55,10 +55,20 @@ func (v *View) Sum() {
 	switch {
 	case v.history == nil:
 	case v.Selected == "":
-		v.History = v.history.points("", v.Now)
+		v.History = v.points("")
 	case v.Members[0].Report != nil:
-		v.History = v.history.points(v.Members[0].Report.reporter(), v.Now)
+		v.History = v.points(v.Members[0].Report.reporter())
 	}
+}
+
+// points returns the chart points of one process, or of all if only is empty. The history is kept on the machine's clock, so
+// that a step of the test clock does not empty the charts.
+func (v *View) points(only string) []Point {
+	points := v.history.points(only, v.Now.Add(-v.ahead))
+	for i := range points {
+		points[i].End = points[i].End.Add(v.ahead)
+	}
+	return points
 }
 
 func (v *View) sumPartitions() {

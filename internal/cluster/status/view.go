@@ -58,6 +58,7 @@ type View struct {
 	Troubles []Trouble // why members and services are degraded, sorted by reason, subject and member
 
 	history *history
+	ahead   time.Duration // the test clock's offset, which Now includes
 }
 
 // Complete reports whether the view is current and covers every member and partition.

@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/figures"
 )
 
@@ -87,7 +88,7 @@ func (w *Writer) Wake() { wait.Signal(w.wake) }
 // report returns the process's current report. watched is true if a reader, such as a console page, is waiting for it.
 func (w *Writer) report(ctx context.Context, watched bool) *Report {
 	r := w.process.Report()
-	r.Group, r.Process, r.At = w.group, w.id, time.Now().UTC()
+	r.Group, r.Process, r.At = w.group, w.id, wall.Now().UTC()
 	r.Forecast = w.forecaster.get(ctx, r.Partitions, watched)
 	return r
 }
@@ -113,7 +114,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 	for timer := time.NewTimer(0); ctx.Err() == nil; {
 		began, r := time.Now(), w.report(ctx, false)
 		timer.Reset(Interval)
-		w.history.add(r.reporter(), r.At, sample{r.Total, headOf(r).Pending, r.Generation})
+		w.history.add(r.reporter(), began, sample{r.Total, headOf(r).Pending, r.Generation})
 		// A scheduler writes no report until it has a member id, because the status topic's readers would ignore it.
 		if w.topic != nil && (r.Member != "" || r.DLQOnly) && !time.Now().Before(retryAt) {
 			last = r
@@ -133,7 +134,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 	if last != nil {
 		_ = w.write(writing, &Report{ // If this write fails, readers only see that the reports have ceased.
 			Group: last.Group, Process: last.Process, Member: last.Member, Generation: last.Generation, DLQOnly: last.DLQOnly, Stopped: true,
-			Host: last.Host, Version: last.Version, Started: last.Started, At: time.Now(), NotReady: "stopped",
+			Host: last.Host, Version: last.Version, Started: last.Started, At: wall.Now(), NotReady: "stopped",
 		})
 	}
 }

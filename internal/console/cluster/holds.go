@@ -7,6 +7,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/pending"
 )
 
@@ -55,7 +56,7 @@ func newHolds(all []partition, c *config.Config) (h holds) {
 			continue
 		}
 		held := heldPartition{Name: p.Name, First: p.Hold.From, Last: p.Hold.Below - 1, CopiesOnly: p.Hold.Due == 0}
-		if !pending.HoldsAnyDue(p.Hold, time.Now()) {
+		if !pending.HoldsAnyDue(p.Hold, wall.Now()) {
 			held.DueBy = safejson.Time(p.Hold.Due)
 		}
 		if p.Report != nil {

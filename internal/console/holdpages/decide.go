@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/offset"
@@ -40,7 +41,7 @@ func (p pages) preview(r *web.Request) (_ web.Response, err error) {
 	if v.view, err = newView(r); err != nil {
 		return nil, err
 	}
-	if v.Choice, err = readChoice(r.Form, time.Now()); err != nil {
+	if v.Choice, err = readChoice(r.Form, wall.Now()); err != nil {
 		return web.Redirect{To: v.Back(), Notice: "Nothing was decided: " + err.Error() + ".", Warn: true}, nil
 	}
 	if r.Form.Get("overdue") == "since" {

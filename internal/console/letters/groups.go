@@ -3,9 +3,9 @@ package letters
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/dlq/dlqfilter"
 )
@@ -35,7 +35,7 @@ type groupRow struct {
 func showGroups(ctx context.Context, r *request) (web.Response, error) {
 	p := parametersOf(r.Form)
 	q := deadletter.GroupQuery{
-		Filter: p.filter(time.Now()), Order: deadletter.GroupOrder(p.Text("sort")), Offset: p.offset("page", pageSize), Limit: pageSize,
+		Filter: p.filter(wall.Now()), Order: deadletter.GroupOrder(p.Text("sort")), Offset: p.offset("page", pageSize), Limit: pageSize,
 	}
 	q.States = []deadletter.GroupState{deadletter.GroupOpen, deadletter.GroupAcknowledged}
 	if names := p.Take("state"); names != nil {

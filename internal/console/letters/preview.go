@@ -6,9 +6,9 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"time"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
 )
 
@@ -58,7 +58,7 @@ func readPreview(r *request, p parameters) (*preview, error) {
 	if pick == "all" {
 		p.Take("at")
 	}
-	v.filter = p.recordFilter(time.Now())
+	v.filter = p.recordFilter(wall.Now())
 	v.filter.Snapshot = p.Text("snapshot")
 	if len(r.PostForm) > 0 && v.filter.Snapshot == "" {
 		p.Add(errors.New("the form has no snapshot: open the preview again"))

@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/dlq/dlqfilter"
 )
@@ -51,7 +52,7 @@ func showRecords(ctx context.Context, r *request) (web.Response, error) {
 }
 
 func listRecords(ctx context.Context, r *request, p parameters, route string, group deadletter.GroupID) (*recordList, error) {
-	f, order := p.recordFilter(time.Now()), deadletter.Order{After: p.Text("after"), Most: pageSize}
+	f, order := p.recordFilter(wall.Now()), deadletter.Order{After: p.Text("after"), Most: pageSize}
 	if err := r.permit(&f); err != nil {
 		return nil, err
 	}

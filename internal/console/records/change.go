@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 )
@@ -34,7 +35,7 @@ type previewView struct {
 }
 
 func (p *pages) preview(r *web.Request) (web.Response, error) {
-	now := time.Now()
+	now := wall.Now()
 	s, err := readSelection(r.Form, now)
 	switch {
 	case err != nil:
@@ -80,7 +81,7 @@ func (p *pages) apply(r *web.Request) (web.Response, error) {
 	if err != nil {
 		return nil, web.Invalid(err)
 	}
-	s, err := readSelection(query, time.Now())
+	s, err := readSelection(query, wall.Now())
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,9 @@ package records
 import (
 	"cmp"
 	"errors"
-	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/duechart"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
@@ -56,7 +56,7 @@ type chartView struct {
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
-	v := &listView{Search: readSearch(r.Form, time.Now()), Self: web.LinkQuery(listRoute, r.Form), Range: r.Form.Get(duechart.RangeParameter)}
+	v := &listView{Search: readSearch(r.Form, wall.Now()), Self: web.LinkQuery(listRoute, r.Form), Range: r.Form.Get(duechart.RangeParameter)}
 	if caller(r).MayFilter(&v.Search.Filter) != nil {
 		return nil, web.ErrWithheld
 	}

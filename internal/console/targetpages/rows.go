@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
@@ -25,7 +26,7 @@ func (r *row) Troubled() bool {
 // NextTry returns when the scheduler will next try to send to a failing target. It is nil if the status report gives no such
 // time, or the time has passed.
 func (r *row) NextTry() *time.Time {
-	if at := r.Reported.Failing.NextProbe; at != nil && at.After(time.Now()) {
+	if at := r.Reported.Failing.NextProbe; at != nil && at.After(wall.Now()) {
 		return at
 	}
 	return nil

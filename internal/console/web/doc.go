@@ -13,6 +13,7 @@
 //	plural .N "record"          1 record; 2,000 records
 //	size, duration, percent     1.5 MiB; 2 h 5 min; 42 % for 0.42
 //	time, clock, ago            2026-01-02 15:04:05 UTC; 15:04:05 UTC; in 5 min
+//	ago (wall .ReadAt)          a time from package time, on the test clock that the page follows
 //	dict "Title" "None"         the arguments of a partial
 //	live "id" "2s"              attributes of a region that is refreshed at an interval
 //	load "id"                   attributes of a region that is fetched once, after the page

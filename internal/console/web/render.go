@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/tracelink"
+	"delay-scheduler/internal/base/wall"
 )
 
 //go:embed templates
@@ -48,7 +49,8 @@ var functions = template.FuncMap{
 	"pace":  notation.FormatPerSecond,
 	"time":  func(t time.Time) template.HTML { return timeElement(t, Time(t)) },
 	"clock": func(t time.Time) template.HTML { return timeElement(t, t.UTC().Format("15:04:05 UTC")) },
-	"ago":   func(t time.Time) template.HTML { return timeElement(t, Relative(time.Until(t))) },
+	"ago":   func(t time.Time) template.HTML { return timeElement(t, Relative(wall.Until(t))) },
+	"wall":  toWall,
 	"live": func(id, every string) template.HTMLAttr {
 		return region(id, "every "+every+", refresh from:body", regionTimeout) + ` data-live`
 	},
@@ -67,6 +69,14 @@ func timeElement(t time.Time, text string) template.HTML {
 	return template.HTML(`<time datetime="` + t.UTC().Format("2006-01-02T15:04:05.000Z") + `" title="` + Time(t) + `">` + text + `</time>`)
 }
 
+// toWall converts a time on the machine's clock, such as that of a cached read, to the calendar time that pages show.
+func toWall(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return t.Add(wall.Offset())
+}
+
 func dict(pairs ...any) map[string]any {
 	m := make(map[string]any, len(pairs)/2)
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -82,10 +92,11 @@ type View struct {
 	Now    time.Time
 	Login  string // the URL that logs in and returns to this page
 
-	// Group, Version, Assets, Navigation and Notice are used by the layout.
+	// Group, Version, Assets, Navigation, Notice and Ahead are used by the layout.
 	Group, Version, Assets string
 	Navigation             []Entry
 	Notice                 *Notice
+	Ahead                  time.Duration // the test clock's offset
 
 	traceURL string
 }
@@ -105,12 +116,13 @@ var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Schedule
 
 // render writes a page. It executes the template into a buffer first, so that an error never leaves half a page.
 func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
-	view := View{Page: page, Viewer: r.Viewer, Now: time.Now(), Assets: assets().version, Notice: takeNotice(w, r), traceURL: h.options.TraceURL}
+	view := View{Page: page, Viewer: r.Viewer, Now: wall.Now(), Assets: assets().version, Notice: takeNotice(w, r), traceURL: h.options.TraceURL}
 	if r.URL.Path != loginRoute {
 		view.Login = Link(loginRoute, "next", r.here())
 	}
 	if h.options.Public || r.Viewer.Trusted {
 		view.Group, view.Version, view.Navigation = h.options.Group, h.options.Version, navigation
+		view.Ahead = wall.Offset()
 	}
 	var body bytes.Buffer
 	t, err := page.Template.parsed()

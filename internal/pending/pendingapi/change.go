@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
@@ -65,7 +66,7 @@ func (s *Server) reschedule(r *http.Request) (any, error) {
 		return nil, err
 	}
 	change, err := body.parse(pending.Reschedule)
-	due, dueErr := body.due(time.Now().UTC())
+	due, dueErr := body.due(wall.Now().UTC())
 	if err := errors.Join(err, dueErr); err != nil {
 		return nil, httpapi.Invalid(err)
 	}
@@ -82,7 +83,7 @@ func (b *changeRequest) parse(action pending.Action) (pending.Change, error) {
 	case b.Filter != nil && (b.All || b.Positions != nil): // The service cannot check this: it takes an empty filter for a missing one.
 		selection = errors.New("positions, filter and all exclude each other: use one")
 	case b.Filter != nil:
-		c.Filter, selection = parseFilter(b.Filter, time.Now())
+		c.Filter, selection = parseFilter(b.Filter, wall.Now())
 	default:
 		c.Positions, selection = pendingfilter.Positions(b.Positions)
 	}

@@ -3,10 +3,10 @@ package pendingapi
 import (
 	"cmp"
 	"net/http"
-	"time"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 )
@@ -20,7 +20,7 @@ const (
 // readFilter parses the filter in a request's query. Call it after reading the other parameters: it rejects any that
 // are left. An untrusted caller may not filter by key or delay-name, because the matches would reveal those values.
 func (s *Server) readFilter(r *http.Request, q *httpapi.Query) (pending.Filter, error) {
-	f := filterOf(q, time.Now())
+	f := filterOf(q, wall.Now())
 	if err := s.caller(r).MayFilter(&f); err != nil {
 		return f, err
 	}

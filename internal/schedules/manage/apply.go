@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/kafka"
 )
@@ -34,7 +35,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	var err error
 	switch p.request.Action {
 	case Trigger:
-		run := p.run(time.Now().UnixMilli())
+		run := p.run(wall.Now().UnixMilli())
 		_, err = s.write(ctx, run.Topic, write{partition: -1, record: run})
 	case Pause, Resume:
 		for _, w := range p.writes {
@@ -44,7 +45,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	}
 	p.Written = err == nil
-	p.countRemaining(time.Now().UnixMilli()) // The user may have taken long to confirm.
+	p.countRemaining(wall.Now().UnixMilli()) // The user may have taken long to confirm.
 	return err
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/base/yamltext"
 	"delay-scheduler/internal/schedules/calendar"
 	"delay-scheduler/internal/schedules/spec"
@@ -127,7 +128,7 @@ func epochMillis(field, text string, zone *time.Location) (string, error) {
 	if t, ok := notation.ReadTime(text); ok && !t.HasDate() {
 		return "", fmt.Errorf("%s is %q, which has no date: add one, as in 2026-12-24 10:00", field, text)
 	}
-	t, err := notation.Instant(text, time.Now().In(zone), notation.Today)
+	t, err := notation.Instant(text, wall.Now().In(zone), notation.Today)
 	if err != nil {
 		return "", fmt.Errorf("%s %w", field, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/schedules/calendar"
 	"delay-scheduler/internal/schedules/spec"
@@ -110,7 +111,7 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 			return nil, err
 		}
 		l.Warnings = append(l.Warnings, t.warnings...)
-		now := time.Now().UnixMilli()
+		now := wall.Now().UnixMilli()
 		for _, row := range s.sorted(t, text) {
 			found := t.find(row.name)
 			state := found[0].state(now)
@@ -181,7 +182,7 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	if found == nil {
 		return nil, notFound(t, printed)
 	}
-	d := &Detail{s.describe(t, found, time.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
+	d := &Detail{s.describe(t, found, wall.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
 	rec := *found[0].record
 	d.Schedule.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
 	_, value, headers := s.mask.Show(&rec)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/internal/schedules/spec"
@@ -191,12 +192,12 @@ func (s *Service) readSettings(ctx context.Context, t *topic) {
 
 func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
 	commits, err := s.admin.LastCommitted(ctx, s.config.ScheduleGroup(), t.name)
-	oldest := time.Now().UnixMilli()
+	oldest := wall.Now().UnixMilli()
 	for i, p := range t.partitions {
 		if err == nil {
 			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, id)
 		}
-		if p.progress != nil && p.progress.Gap != nil && time.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
+		if p.progress != nil && p.progress.Gap != nil && wall.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
 			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())
 		}
 		oldest = min(oldest, cmp.Or(p.progress, &spec.Progress{}).Time)
@@ -206,7 +207,7 @@ func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
 		t.warnf("last and skipped runs are unknown: %v", err)
 	case oldest == 0:
 		t.warnf("no scheduler has started on it yet, and runs begin only then")
-	case time.Since(at) > idleAfter:
+	case wall.Since(at) > idleAfter:
 		t.warnf("no runs were written since %s: check that a scheduler is running (scheduler status)", at.UTC().Format(time.RFC3339))
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/schedules/spec"
 )
@@ -96,7 +97,7 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: time.Now().UnixMilli()}
+	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
 	if r.Action != Set {
 		err = s.planAction(p, t.find(parseName(r.Name)))
 	} else {
