@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/kafka"
 )
 
@@ -147,4 +148,19 @@ func TestPendingCountIsExtrapolatedFromPartlyReadPartition(t *testing.T) {
 		require.Equal(t, c.exact, exact, name)
 		require.Equal(t, c.known, known, name)
 	}
+}
+
+func TestStepOfTestClockDoesNotUseUpTimeoutOfSendCommand(t *testing.T) {
+	var ahead time.Duration
+	defer wall.Follow(func() time.Duration { return ahead })()
+	s := newTestSender(t)
+	now := time.Now()
+	s.lastDue = now.Add(time.Hour)
+	require.False(t, s.timedOut(now))
+
+	ahead = 2 * time.Hour
+
+	require.False(t, s.timedOut(now))
+	require.False(t, s.timedOut(now.Add(s.o.Timeout)))
+	require.True(t, s.timedOut(now.Add(s.o.Timeout+time.Millisecond)))
 }
