@@ -19,7 +19,7 @@ const (
 )
 
 // Beside returns the path of the clock file that belongs to a configuration file, or "" if dev did not write that configuration.
-// The clock file exists only if dev has a test clock.
+// The clock file is missing unless dev has a test clock, and may be until its first step.
 func Beside(configFile string) string {
 	if target, err := filepath.EvalSymlinks(configFile); err == nil {
 		configFile = target

@@ -45,9 +45,7 @@ func (t *testClock) follow(c *cobra.Command, _ []string) error {
 	}
 	ahead, err := clockfile.Read(t.path)
 	switch {
-	case missing(err):
-		return nil
-	case err != nil:
+	case err != nil && !missing(err): // dev may create the file at its first step, while the command runs.
 		return Usagef(`%w: run the command as the user of "scheduler dev", or start dev with a new data directory`, err)
 	case c.Annotations[machineClockOnly] == "":
 		t.stderr = c.ErrOrStderr()
@@ -76,9 +74,11 @@ func (t *testClock) offset() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ahead, err := clockfile.Read(t.path)
-	if err == nil {
+	switch {
+	case err == nil:
 		t.set(ahead)
-	} else if !t.warned {
+	case missing(err) && t.last == 0:
+	case !t.warned:
 		t.warned = true
 		fmt.Fprintf(t.stderr, "warning: %s; using its last offset, %s\n", terminal.Escape(err.Error()), human.Duration(t.last))
 	}

@@ -43,9 +43,9 @@ func executeBelowRoot(t *testing.T, c *cobra.Command, args ...string) (code int,
 
 func TestCommandFollowsTheTestClockWhileItRuns(t *testing.T) {
 	dev := devDirectory(t.TempDir())
-	dev.setClock(t, "0\n")
 	var seen []time.Duration
 	c := clockCommand(func() {
+		require.Zero(t, wall.Offset(), "the file does not exist yet")
 		for _, text := range []string{"0\n", "60000\n", "120000\n", "damaged", "damaged"} {
 			dev.setClock(t, text)
 			seen = append(seen, wall.Offset())
@@ -81,7 +81,7 @@ func TestWhichCommandsRunWithATestClock(t *testing.T) {
 		clock, refusal string
 		machineOnly    bool
 	}{
-		"no test clock":          {},
+		"service, no test clock": {machineOnly: true},
 		"damaged file":           {clock: "soon\n", refusal: "must be a number of milliseconds"},
 		"service, clock unmoved": {clock: "0\n", machineOnly: true},
 		"service, clock moved":   {clock: "60000\n", machineOnly: true, refusal: `whose clock is 1 min ahead, but "scheduler work" runs only on the machine's clock`},
