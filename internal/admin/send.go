@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -54,6 +56,23 @@ type Sent struct {
 	Arrival   *Arrival  `json:"arrival,omitempty"`
 	// CancelledBy is set if this record was not delivered, because a later record with its name cancelled or replaced it.
 	CancelledBy *CancelledBy `json:"cancelled_by,omitempty"`
+
+	acked time.Time // when Kafka acknowledged the write
+}
+
+// adopt reports whether a delay-id with the record's position is the record's own, and if so stores it. The broker of a test
+// clock replaces the timestamp without telling the producer, so any time during the write counts.
+func (s *Sent) adopt(id string) bool {
+	if id == s.ID {
+		return true
+	}
+	ms, err := strconv.ParseInt(id[strings.LastIndexByte(id, '/')+1:], 10, 64)
+	if err != nil || ms < s.Written.UnixMilli() || ms > s.acked.UnixMilli() {
+		return false
+	}
+	s.ID = id
+	s.Written = safejson.Time(ms)
+	return true
 }
 
 // Arrival is a record's position and time in its target or dead-letter topic.
@@ -271,11 +290,17 @@ func (s *sender) finished(now time.Time) bool {
 // timedOut reports whether the timeout has passed since the last due time. now is the machine's time. A step of the test clock
 // restarts the timeout, because the records that it makes due have yet to arrive.
 func (s *sender) timedOut(now time.Time) bool {
+	sinceStep := s.sinceStep(now)
+	return sinceStep > s.o.Timeout && now.Add(s.ahead).After(s.lastDue.Add(s.o.Timeout))
+}
+
+// sinceStep returns how long ago the sender noticed the last step of the test clock, or the longest duration if there was none.
+func (s *sender) sinceStep(now time.Time) time.Duration {
 	if ahead := wall.Offset(); ahead != s.ahead {
 		s.ahead = ahead
 		s.steppedAt = now
 	}
-	return now.Add(s.ahead).After(s.lastDue.Add(s.o.Timeout)) && now.After(s.steppedAt.Add(s.o.Timeout))
+	return now.Sub(s.steppedAt)
 }
 
 func (s *sender) pending() int {
@@ -293,7 +318,7 @@ func (s *sender) wrote(r kafka.Written) {
 	rec := s.record(r.Partition, r.Offset, r.Timestamp)
 	sent := &Sent{
 		ID:        delay.Identity(s.o.Topic, r.Partition, r.Offset, r.Timestamp),
-		Partition: r.Partition, Offset: r.Offset, Written: safejson.Time(r.Timestamp),
+		Partition: r.Partition, Offset: r.Offset, Written: safejson.Time(r.Timestamp), acked: wall.Now(),
 	}
 	if e, err := s.explain.explain(rec); err == nil && e.Due != nil {
 		sent.Due = *e.Due
@@ -331,7 +356,7 @@ func (s *sender) unclaimedOf(partition int32) *unclaimed {
 
 // claim stores the outcome of a record that Send wrote: delivered, dead-lettered or cancelled.
 func (s *sender) claim(sent *Sent, d delivery) {
-	if d.id != "" && d.id != sent.ID {
+	if d.id != "" && !sent.adopt(d.id) {
 		return // The delay ids differ, so the delivered record came from an earlier, deleted source topic of the same name.
 	}
 	if d.cancelledBy != nil {
@@ -353,7 +378,7 @@ func (s *sender) claim(sent *Sent, d delivery) {
 		return
 	}
 	s.counts.Arrived++
-	a.Late = a.At.Sub(sent.Due)
+	a.Late = min(a.At.Sub(sent.Due), s.sinceStep(time.Now())) // The time that a step has skipped is no lateness.
 	if a.Late < 0 {
 		s.counts.Early++
 	}

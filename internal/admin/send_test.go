@@ -2,6 +2,7 @@ package admin
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -163,4 +164,23 @@ func TestStepOfTestClockDoesNotUseUpTimeoutOfSendCommand(t *testing.T) {
 	require.False(t, s.timedOut(now))
 	require.False(t, s.timedOut(now.Add(s.o.Timeout)))
 	require.True(t, s.timedOut(now.Add(s.o.Timeout+time.Millisecond)))
+}
+
+func TestSendCommandRecognisesRecordRestampedDuringTheWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestSender(t)
+		acked := time.Now().UnixMilli()
+		s.wrote(kafka.Written{Offset: 7, Timestamp: acked - 5})
+		arrive := func(timestamp int64) {
+			s.arrived(delivery{from: position{"a-delay", 0, 7}, id: delay.Identity("a-delay", 0, 7, timestamp)})
+		}
+
+		arrive(acked - 6)
+		arrive(acked + 1)
+		require.Zero(t, s.result().Arrived, "these are from an earlier topic of the same name")
+
+		arrive(acked - 2)
+		require.Equal(t, 1, s.result().Arrived)
+		require.Equal(t, delay.Identity("a-delay", 0, 7, acked-2), s.result().Records[0].ID)
+	})
 }
