@@ -10,7 +10,6 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -172,15 +171,14 @@ func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c ka
 	return c.Offset
 }
 
-// newest returns the latest broker append time of the records at the given offsets, less the test clock's offset, so that it
-// can be compared with the machine's clock.
+// newest returns the latest broker append time of the records at the given offsets.
 func (g *gatherer) newest(ctx context.Context, topic string, last map[int32]int64) (at time.Time) {
 	records, err := g.admin.FirstRecords(ctx, topic, last)
 	if err != nil {
 		return at // The check then reports the broker's clock as unknown.
 	}
 	for _, r := range records {
-		if stamp := safejson.Time(r.Timestamp).Add(-wall.Offset()); r.AppendTime && stamp.After(at) {
+		if stamp := safejson.Time(r.Timestamp); r.AppendTime && stamp.After(at) {
 			at = stamp
 		}
 	}
