@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -33,6 +32,8 @@ type DevOptions struct {
 	Sample bool
 	// Carry sets "carry: true" on every source. It is a separate option because DevOptions.Set cannot override a source's settings.
 	Carry bool
+	// RetrySteps, if not empty, sets retry.steps on every retry source, and as many attempts.
+	RetrySteps []time.Duration
 	// TestClock adds a clock that can be moved forward, and the routes under /v1/dev. The clock is that of the whole process.
 	TestClock bool
 	// Advertise is the broker's address for clients, as host:port, if it is not Listen.
@@ -106,11 +107,21 @@ func (o DevOptions) Config() (*config.Config, error) {
 		if s.Carry = s.Carry || o.Carry; !ownSources {
 			s.Names = "key"
 		}
-		if o.TestClock && s.Retry != nil && !strings.Contains(o.Set["sources"], "jitter") {
-			s.Retry.Jitter = 0
+		if s.Retry != nil {
+			o.configureRetry(s.Retry)
 		}
 	}
 	return c, c.Validate()
+}
+
+func (o DevOptions) configureRetry(r *config.Retry) {
+	if o.TestClock {
+		r.Jitter = 0
+	}
+	if len(o.RetrySteps) > 0 {
+		r.Steps = o.RetrySteps
+		r.MaxAttempts = len(o.RetrySteps)
+	}
 }
 
 // NewDev starts the embedded broker and binds all addresses. The caller must then call Run.

@@ -4,18 +4,21 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cli/command"
 )
 
 // devFlags are the flags of dev that only the command uses.
 type devFlags struct {
 	logLevel, output string
+	retrySteps       []string
 	stopWithStdin    bool
 }
 
@@ -50,7 +53,7 @@ With -o json, dev prints one line with its addresses when it is ready.
 --advertise lets clients reach the broker through a mapped port or from another container.`,
 		Example: `  scheduler dev
   scheduler dev --sample
-  scheduler dev --test-clock
+  scheduler dev --test-clock --retry-steps 30s,5m,1h
   scheduler dev --listen 0.0.0.0:9092 --advertise scheduler:9092
   scheduler dev --topic payments-delay --topic payments
   scheduler dev --set forward.partitioner=crc32
@@ -62,6 +65,9 @@ With -o json, dev prints one line with its addresses when it is ready.
 			if o.Set, err = set(); err != nil {
 				return command.Usage(err)
 			}
+			if o.RetrySteps, err = parseRetrySteps(flags.retrySteps); err != nil {
+				return err
+			}
 			return runDev(c, o, flags)
 		},
 	}
@@ -72,6 +78,7 @@ With -o json, dev prints one line with its addresses when it is ready.
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for the console, health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")
 	c.Flags().StringVar(&flags.logLevel, "log-level", "warn", "debug, info, warn or error; with --sample the default is error")
+	c.Flags().StringSliceVar(&flags.retrySteps, "retry-steps", nil, "intervals before successive retries, such as 30s,5m,1h; the next failure is dead-lettered")
 	c.Flags().BoolVar(&o.TestClock, "test-clock", false, "use a clock that \"scheduler dev advance\" moves forward")
 	c.Flags().StringVar(&o.Advertise, "advertise", "", "broker address to give to clients, as HOST:PORT (default: that of --listen)")
 	c.Flags().BoolVar(&flags.stopWithStdin, "stop-with-stdin", false, "stop when standard input is closed")
@@ -80,6 +87,17 @@ With -o json, dev prints one line with its addresses when it is ready.
 	set = config.AddSetFlag(c.Flags())
 	command.Choices(c, "log-level", "debug", "info", "warn", "error")
 	return c
+}
+
+func parseRetrySteps(texts []string) (steps []time.Duration, err error) {
+	for _, text := range texts {
+		step, err := notation.Duration(text)
+		if err != nil {
+			return nil, command.Usagef("--retry-steps has %q, must be %w", text, err)
+		}
+		steps = append(steps, step)
+	}
+	return steps, nil
 }
 
 func runDev(c *cobra.Command, o app.DevOptions, flags devFlags) (err error) {

@@ -74,7 +74,7 @@ func (b StepRequest) parse() (Step, error) {
 	if b.By != "" {
 		by, err := notation.Duration(b.By)
 		if err != nil {
-			return Step{}, fmt.Errorf("by: %q: %w", b.By, err)
+			return Step{}, fmt.Errorf("by is %q, must be %w", b.By, err)
 		}
 		return Step{By: by}, nil
 	}

@@ -9,16 +9,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"delay-scheduler/internal/base/clockfile"
 )
 
 const (
-	// File is the file in the data directory that has the clock's offset, in decimal milliseconds.
-	File = "test-clock"
+	// file is in the data directory, and has the offset in the format of package clockfile.
+	file = "test-clock"
 	// TokenFile is the file in the data directory that has the token of the console and of the routes, if none is configured.
 	TokenFile = "console-token"
 	// MaxOffset keeps the time within what nanoseconds since 1970 can express.
@@ -44,19 +44,18 @@ func Open(dir string) (*Clock, error) {
 	if dir == "" {
 		return c, nil
 	}
-	c.path = filepath.Join(dir, File)
-	text, err := os.ReadFile(c.path)
+	c.path = filepath.Join(dir, file)
+	offset, err := clockfile.Read(c.path)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // The broker reports an unusable directory.
 		return c, nil
 	}
+	if err == nil && offset > MaxOffset {
+		err = fmt.Errorf("read the test clock in %s: %w", c.path, ErrTooFar)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read the test clock: %w", err)
+		return nil, fmt.Errorf("%w: restore the file, or choose another directory with --data DIR", err)
 	}
-	ms, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil || ms < 0 || ms > MaxOffset.Milliseconds() {
-		return nil, fmt.Errorf("read the test clock: %s has no offset in milliseconds: restore the file, or choose another directory with --data DIR", c.path)
-	}
-	c.run(time.Duration(ms) * time.Millisecond)
+	c.run(offset)
 	return c, nil
 }
 
