@@ -20,8 +20,9 @@ func (s *Scheduler) Outlooks(ctx context.Context, commit bool) ([]figures.Outloo
 	for _, p := range partitions {
 		done := make(chan struct{})
 		asked := p.do(func(p *partition) {
-			p.catchUp(commit)
-			answers <- p.outlook(commit)
+			hasProgress := p.intake.hasProgress() && !p.intake.candidate.undecided
+			p.catchUp(commit && hasProgress)
+			answers <- p.outlook(commit && hasProgress)
 			close(done)
 		})
 		if asked {
@@ -82,7 +83,7 @@ func (p *partition) outlook(commit bool) figures.Outlook {
 	held := hold != nil && !hold.Decided && offsets.Kept() > 0
 	add(held, figures.WaitHeld, "run scheduler offsets accept")
 	add(overdue, figures.WaitBusy, "due records are not sent")
-	add(commit && p.intake.hasProgress() && !p.committer.settled(), figures.WaitBusy, "its progress is not committed")
+	add(commit && !p.committer.settled(), figures.WaitBusy, "its progress is not committed")
 	// A partition that has not started would judge its records by the moved clock, and might hold them as overdue.
 	starting := !p.intake.start.done() && !p.intake.candidate.undecided
 	add(starting || p.phase != running, figures.WaitBusy, "the partition is not running")
