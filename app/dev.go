@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -101,6 +102,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		sample.Configure(c)
 	}
+	if _, own := o.Set["schedules.topics"]; o.TestClock && !own {
+		o.addScheduleTopics(c)
+	}
 	_, ownSources := o.Set["sources"]
 	for i := range c.Sources {
 		s := &c.Sources[i]
@@ -112,6 +116,15 @@ func (o DevOptions) Config() (*config.Config, error) {
 		}
 	}
 	return c, c.Validate()
+}
+
+// addScheduleTopics makes the scheduler run the schedules in o.Topics, which a step would otherwise pass over in silence.
+func (o DevOptions) addScheduleTopics(c *config.Config) {
+	for _, name := range o.Topics {
+		if strings.HasSuffix(name, config.ScheduleSuffix) && !c.IsScheduleTopic(name) {
+			c.Schedules.Topics = append(c.Schedules.Topics, name)
+		}
+	}
 }
 
 func (o DevOptions) configureRetry(r *config.Retry) {
