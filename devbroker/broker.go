@@ -79,6 +79,8 @@ type Broker struct {
 	partitions int
 	lock       *dirLock // nil without a data directory
 	log        *zap.Logger
+	// defaultConfigs has the settings of a topic that the broker creates without any.
+	defaultConfigs map[string]string
 
 	closeOnce sync.Once
 }
@@ -96,6 +98,10 @@ func Start(o Options) (*Broker, error) {
 		listener:   listener,
 		partitions: o.Partitions,
 		log:        o.Log.Named("devbroker"),
+	}
+	if o.Clock != nil {
+		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
+		b.defaultConfigs = map[string]string{"retention.ms": "-1"}
 	}
 	if o.DataDir != "" {
 		if b.lock, err = openDataDir(o.DataDir); err != nil {

@@ -48,6 +48,9 @@ func (b *Broker) createTopics(partitions int, configs map[string]string, names .
 	if partitions <= 0 {
 		partitions = b.partitions
 	}
+	if configs == nil {
+		configs = b.defaultConfigs
+	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	for _, name := range names {
 		topic := kmsg.NewCreateTopicsRequestTopic()

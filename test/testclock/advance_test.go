@@ -3,12 +3,14 @@ package testclock
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -77,6 +79,21 @@ func TestDelayCountsFromTheMovedClock(t *testing.T) {
 	require.Empty(t, d.advance("25m"))
 	require.Equal(t, map[string]int{"orders": 2}, d.advance("5m"))
 	require.Equal(t, 30*day+30*time.Minute, d.offset())
+}
+
+func TestTopicsSayThatTheyKeepLongDelays(t *testing.T) {
+	t.Parallel()
+	d := start(t)
+	d.produce(record("new-delay", 0, "", "delay-cancel", "nothing"))
+
+	topics, err := kadm.NewClient(d.client()).DescribeTopicConfigs(t.Context(), "orders-delay", "new-delay")
+
+	require.NoError(t, err)
+	require.Len(t, topics, 2)
+	for _, topic := range topics {
+		i := slices.IndexFunc(topic.Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" })
+		require.Equal(t, "-1", topic.Configs[i].MaybeValue())
+	}
 }
 
 func TestDailyScheduleRunsSevenTimesInAWeek(t *testing.T) {
