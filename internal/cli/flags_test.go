@@ -24,7 +24,7 @@ var required = map[string]string{
 	"offsets accept": "--overdue send", "targets pause": "a", "targets resume": "a", "pending show": "a/0/0",
 	"dlq show": "a/0/0", "dlq replay": "a", "dlq replays show": "r", "dlq silence": "3f2a --off",
 	"dlq ack": "3f2a", "dlq resolve": "3f2a", "dlq discard": "3f2a", "dlq reopen": "3f2a",
-	"topics acls": "--principal User:a",
+	"topics acls": "--principal User:a", "dev advance": "1h",
 
 	"schedules set": "a", "schedules show": "a", "schedules pause": "a", "schedules resume": "a", "schedules trigger": "a", "schedules delete": "a",
 }
