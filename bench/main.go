@@ -67,6 +67,7 @@ var measurements = []struct {
 	{"catch-up", (*bench).catchUp},
 	{"backlog-memory", (*bench).backlogMemory},
 	{"schedules", (*bench).schedules},
+	{"test-clock", (*bench).testClock},
 	{"baseline-burst", (*bench).baselineBurst},
 	{"baseline-steady", (*bench).baselineSteady},
 	{"baseline-restart", (*bench).baselineRestart},
