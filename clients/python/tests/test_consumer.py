@@ -1,4 +1,5 @@
 import json
+from datetime import UTC, datetime
 
 import httpx
 import pytest
@@ -39,6 +40,32 @@ def test_outcomes(kafka):
     assert kafka.outcomes() == [(b"down", RETRY, None), (b"refused", DLQ, b"NON_RETRYABLE")]
     assert dict(kafka.written[1]["headers"])["last-error-class"] == b"KeyError"
     assert kafka.stored == {0: 4}
+
+
+@pytest.mark.parametrize("awaited", [False, True])
+def test_failure_times_and_deadlines_follow_the_clock(kafka, awaited):
+    async def handle(record):
+        handler(record)
+
+    handler = Handler()
+    later = int(kafka.now) + 86_400
+    moved = consumer(clock=lambda: datetime.fromtimestamp(later, UTC))
+    kafka.add(b"down", headers=[("delay-deadline", b"%d000" % (later - 1))])
+    kafka.add(b"down", headers=[("delay-deadline", b"%d000" % (later + 1))])
+    kafka.add(b"refused")
+    kafka.run_async(moved, handle) if awaited else kafka.run(moved, handler)
+    assert handler.seen == [b"down"] * 3 + [b"refused"]  # The expired record has no attempt in place.
+    headers = dict(kafka.written[2]["headers"])
+    assert headers["first-failure-time"] == headers["dlq-time"] == b"%d000" % later
+
+
+@pytest.mark.parametrize(
+    ("clock", "message"),
+    [(datetime.now(UTC), "pass a function"), (datetime.now, "no time zone"), (lambda: 1.79e9, "not a time")],
+)
+def test_wrong_clock_is_refused_at_once(clock, message):
+    with pytest.raises((TypeError, ValueError), match=message):
+        consumer(clock=clock)
 
 
 def test_outage_ends_quick_retries(kafka):

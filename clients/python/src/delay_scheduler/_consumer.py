@@ -6,7 +6,7 @@ import dataclasses
 import logging
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, Generic
 
 import confluent_kafka
@@ -26,7 +26,7 @@ from ._calls import (
 from ._config import Config, for_consumer, for_failures, max_poll_interval
 from ._errors import BatchError, deserializer_reason, handler_reason
 from ._failure import Failure, redelivery_topic
-from ._headers import check_name, duration_ms
+from ._headers import check_name, duration_ms, epoch_ms
 from ._outbox import Outbox, Write
 from ._quick import QuickRetries
 from ._reader import Reader, Rebalance, Task
@@ -46,6 +46,10 @@ def _raw(data: bytes | None, _: SerializationContext) -> Any:
     return data
 
 
+def _system_time() -> datetime:
+    return datetime.fromtimestamp(time.time(), UTC)
+
+
 class RetryConsumer(Generic[K, V]):
     """Reads business topics and the group's redelivery topics, and republishes the records that fail.
 
@@ -58,6 +62,8 @@ class RetryConsumer(Generic[K, V]):
 
     on_assign, on_revoke and on_lost get the partitions, including those of redelivery topics. They never run during
     a handler call. Without on_lost, on_revoke also gets the partitions that another member may already own.
+
+    clock returns the calendar time, for failure times and deadlines. Timeouts and pauses do not use it.
     """
 
     def __init__(
@@ -79,6 +85,7 @@ class RetryConsumer(Generic[K, V]):
         on_assign: OnRebalance | None = None,
         on_revoke: OnRebalance | None = None,
         on_lost: OnRebalance | None = None,
+        clock: Callable[[], datetime] = _system_time,
     ) -> None:
         self._group = check_name("group.id", config.get("group.id", ""))
         if isinstance(topics, str) or not topics:
@@ -109,7 +116,11 @@ class RetryConsumer(Generic[K, V]):
         self._permanent = tuple(permanent)
         if not all(isinstance(kind, type) and issubclass(kind, Exception) for kind in self._permanent):
             raise TypeError(f"permanent is {permanent!r}: pass exception classes, such as [ValueError]")
-        self._quick = QuickRetries(quick_attempts, duration_ms("quick_pause", quick_pause) / 1000)
+        if not callable(clock):
+            raise TypeError(f"clock is {clock!r}: pass a function that returns the time, such as scheduler.now")
+        self._clock = clock
+        self._now_ms()  # A wrong result would otherwise show only at the first failure.
+        self._quick = QuickRetries(quick_attempts, duration_ms("quick_pause", quick_pause) / 1000, self._now_ms)
         self._drain_timeout = duration_ms("drain_timeout", drain_timeout) / 1000
         self._stopping = False  # not an Event, whose lock a signal handler could find taken
         self._started = False
@@ -156,6 +167,9 @@ class RetryConsumer(Generic[K, V]):
 
     def _is_stopping(self) -> bool:
         return self._stopping
+
+    def _now_ms(self) -> int:
+        return epoch_ms("the clock's result", self._clock(), round_up=False)
 
     def _check_blocking(self, handler: object, argument: str) -> None:
         _check_handler(handler, argument)
@@ -258,7 +272,7 @@ class RetryConsumer(Generic[K, V]):
 
     def _note(self, task: Task, error: Exception, reason: str | None) -> Task:
         log.debug("attempt %d at %s failed", task.attempts, task.position, exc_info=error)
-        task.failure = Failure.of(error, self._group, int(time.time() * 1000), reason)
+        task.failure = Failure.of(error, self._group, self._now_ms(), reason)
         return task
 
     def _republish(self, task: Task) -> None:

@@ -1,6 +1,7 @@
 """Limits retries in place, which hold up every other record of the consumer."""
 
 import time
+from collections.abc import Callable
 
 from ._headers import find_number
 from ._record import Record
@@ -11,11 +12,12 @@ _PAUSE_BURST = 2.0  # seconds
 
 
 class QuickRetries:
-    def __init__(self, attempts: int, pause: float) -> None:
+    def __init__(self, attempts: int, pause: float, now_ms: Callable[[], int]) -> None:
         if attempts < 1:
             raise ValueError(f"quick_attempts {attempts} is below 1: use 1 for no retry in place")
         self._attempts = attempts
         self._pause = pause
+        self._now_ms = now_ms
         self._failed = 0
         self._credit = self._burst = max(_PAUSE_BURST, pause)
         self._credited = time.monotonic()
@@ -32,7 +34,7 @@ class QuickRetries:
         self._credit = min(self._credit + (now - self._credited) * _PAUSE_SHARE, self._burst)
         self._credited = now
         # The deadline may be inherited from another record. The scheduler can tell, so it gets the record.
-        expired = 0 < find_number(record.headers, "delay-deadline") < (time.time() + self._pause) * 1000
+        expired = 0 < find_number(record.headers, "delay-deadline") < self._now_ms() + self._pause * 1000
         return self._failed < _OUTAGE and self._credit >= self._pause and not expired
 
     def pause(self) -> None:
