@@ -1,0 +1,210 @@
+"""The scheduler that a test starts, moves forward and inspects."""
+
+import asyncio
+import json
+import os
+import secrets
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from contextlib import ExitStack
+from datetime import UTC, datetime, timedelta
+from typing import Any, Self, TypeVar
+
+from .._calls import is_async
+from .._consumer import RetryConsumer
+from .._headers import duration_ms, epoch_ms
+from .._record import K, Record, V
+from ._api import Api
+from ._clock import Clock
+from ._errors import BlockedError, SchedulerError
+from ._launch import start_binary, start_image
+from ._results import Advance, DeadLetter, Json, PendingRecord
+
+T = TypeVar("T", PendingRecord, DeadLetter)
+
+_POLL = 0.02  # seconds
+_WAIT = timedelta(seconds=30)
+_LISTED = 10  # records of each kind in an error
+
+
+class DevScheduler:
+    """Runs `scheduler dev --test-clock` on free ports, with a temporary directory. Use it in `with`, or call close.
+
+    It runs binary, or image through Testcontainers. Without either, it runs DELAY_SCHEDULER_IMAGE, or else
+    DELAY_SCHEDULER_BINARY, or else `scheduler` in PATH.
+
+    topics are created at the start, which schedule topics need. settings maps configuration keys to values, as --set
+    does. timeout limits the start, each request, and the stop of each consumer.
+    """
+
+    def __init__(
+        self,
+        *,
+        topics: Sequence[str] = (),
+        settings: Mapping[str, object] | None = None,
+        binary: str | os.PathLike[str] | None = None,
+        image: str | None = None,
+        timeout: timedelta = timedelta(seconds=60),
+    ) -> None:
+        if binary and image:
+            raise ValueError(f"binary is {binary!r} and image is {image!r}: pass only one")
+        if not binary:
+            image = image or os.environ.get("DELAY_SCHEDULER_IMAGE")
+        program = os.fspath(binary or os.environ.get("DELAY_SCHEDULER_BINARY") or "scheduler")
+        token = secrets.token_hex()
+        arguments = _arguments(topics, settings or {}, token)
+        self._timeout = duration_ms("timeout", timeout) / 1000
+        self._pid = os.getpid()
+        self._advancing = threading.Lock()
+        self._returned: set[str] = set()  # the positions that waits have returned
+        self._consumers: list[Future[None]] = []
+        with ExitStack() as stack:
+            if image:
+                self._server = start_image(stack, image, arguments, self._timeout)
+            else:
+                self._server = start_binary(stack, program, arguments, self._timeout)
+            self._api = Api(self._server.http, token, self._timeout)
+            if image:
+                self._api.call("PUT", "/v1/dev/advertise", {"address": self._server.brokers})
+            self._clock = Clock(self._api)
+            self._stack = stack.pop_all()
+
+    @property
+    def bootstrap_servers(self) -> str:
+        return self._server.brokers
+
+    @property
+    def now(self) -> Callable[[], datetime]:
+        """now() returns the scheduler's time. Pass now itself as a clock, also to other threads and processes."""
+        return self._clock
+
+    def consumer_config(self, group: str) -> dict[str, Any]:
+        """Return the configuration of a consumer that misses no record, even if its topics do not exist yet."""
+        return {
+            "bootstrap.servers": self.bootstrap_servers,
+            "group.id": group,
+            "auto.offset.reset": "earliest",
+            "allow.auto.create.topics": True,
+        }
+
+    def consume(self, consumer: RetryConsumer[K, V], handler: Callable[[Record[K, V]], Any]) -> None:
+        """Run a consumer in a thread until close. An async handler gets an event loop of its own.
+
+        An error that ends the consumer is raised by the waits and by close.
+        """
+        ended: Future[None] = Future()
+
+        def run() -> None:
+            try:
+                if is_async(handler):
+                    asyncio.run(consumer.run_async(handler))
+                else:
+                    consumer.run(handler)
+            except BaseException as error:  # pytest.fail raises one that is no Exception.
+                ended.set_exception(error)
+            else:
+                ended.set_result(None)
+
+        def stop() -> None:
+            consumer.stop()
+            thread.join(self._timeout)
+            if not ended.done():
+                raise SchedulerError(f"a consumer has not stopped within {self._timeout:g} s: its handler must return")
+            ended.result()
+
+        thread = threading.Thread(target=run, name="delay-scheduler-test-consumer", daemon=True)
+        thread.start()
+        self._stack.callback(stop)
+        self._consumers.append(ended)
+
+    def advance(self, by: timedelta) -> Advance:
+        """Move the clock forward, and return once every record that is due by then is in its target.
+
+        It does not wait for consumers. It raises BlockedError if a due record cannot be sent.
+        """
+        return self._advance({"by": f"{duration_ms('the step', by)}ms"})
+
+    def advance_to(self, time: datetime) -> Advance:
+        """Like advance, to a time, which must have a time zone and must not have passed."""
+        rounded = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=epoch_ms("the time", time))
+        return self._advance({"to": rounded.isoformat(timespec="milliseconds")})
+
+    def pending(self) -> list[PendingRecord]:
+        """Return the records that wait in delay and retry topics, soonest first."""
+        return [PendingRecord._read(record) for record in self._api.items("/v1/pending", "records")]
+
+    def dead_letters(self) -> list[DeadLetter]:
+        """Return the dead letters, oldest first."""
+        newest_first = [DeadLetter._read(item) for item in self._api.items("/v1/dead-letters/incidents", "incidents")]
+        return newest_first[::-1]
+
+    def await_retry(self, timeout: timedelta = _WAIT) -> PendingRecord:
+        """Wait for a pending record in a *-retry topic that no earlier call has returned, or raise TimeoutError."""
+        return self._await("retry", lambda: [r for r in self.pending() if r.source.endswith("-retry")], timeout)
+
+    def await_dead_letter(self, timeout: timedelta = _WAIT) -> DeadLetter:
+        """Wait for a dead letter that no earlier call has returned, or raise TimeoutError."""
+        return self._await("dead letter", self.dead_letters, timeout)
+
+    def log(self) -> str:
+        """Return what the scheduler has logged. Call it before close."""
+        return self._server.log().decode(errors="replace")
+
+    def close(self) -> None:
+        """Stop the consumers, then the scheduler, and delete its data."""
+        if os.getpid() == self._pid:  # A forked process that exits must leave them to the test.
+            self._stack.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _advance(self, step: Json) -> Advance:
+        if os.getpid() != self._pid:
+            raise RuntimeError("the test would not see a forked process's step: advance where the scheduler started")
+        with self._advancing:
+            result = Advance._read(self._clock.advance(step))
+        if result.blocked:
+            raise BlockedError(result)
+        return result
+
+    def _await(self, what: str, candidates: Callable[[], list[T]], timeout: timedelta) -> T:
+        seconds = duration_ms("timeout", timeout) / 1000
+        deadline = time.monotonic() + seconds
+        while True:
+            for record in candidates():
+                if record.position not in self._returned:
+                    self._returned.add(record.position)
+                    return record
+            for consumer in self._consumers:
+                if consumer.done():
+                    consumer.result()
+            if time.monotonic() >= deadline:
+                raise TimeoutError(f"no new {what} within {seconds:g} s. {self._summary()}")
+            time.sleep(_POLL)
+
+    def _summary(self) -> str:
+        pending = [f"{r.position} key={r.key!r} due {r.due}" for r in self.pending()]
+        dead = [f"{d.position} key={d.key!r} {d.reason}: {d.message}" for d in self.dead_letters()]
+        lines = [f"The clock is at {self.now()}."]
+        for title, records in (("Pending records", pending), ("Dead letters", dead)):
+            lines.append(f"{title}: {len(records)}")
+            lines += [f"  {record}" for record in records[:_LISTED]]
+        return "\n".join(lines)
+
+
+def _arguments(topics: Sequence[str], settings: Mapping[str, object], token: str) -> list[str]:
+    if isinstance(topics, str):
+        raise ValueError(f"topics is {topics!r}: pass a list, such as [{topics!r}]")
+    if "http.token" in settings:
+        raise ValueError("settings has http.token, which DevScheduler sets itself: remove it")
+    arguments = ["dev", "--test-clock", "-o", "json", "--set", f"http.token={token}"]
+    for topic in topics:
+        arguments += ["--topic", topic]
+    for key, value in settings.items():
+        arguments += ["--set", f"{key}={value if isinstance(value, str) else json.dumps(value)}"]
+    return arguments
