@@ -1,0 +1,59 @@
+//go:build clients
+
+package clients
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testproc"
+)
+
+// pythonGuideTest returns the one Python block of the section "Python" in "Test your service".
+func pythonGuideTest(t *testing.T) string {
+	t.Helper()
+	guide, err := os.ReadFile(root + "/docs/guides/testing.md")
+	require.NoError(t, err)
+	_, section, found := strings.Cut(string(guide), "\n## Python\n")
+	require.True(t, found, "the guide has no section for Python")
+	section, _, _ = strings.Cut(section, "\n## ")
+	code := fenced.FindAllStringSubmatch(section, -1)
+	require.Len(t, code, 1)
+	return code[0][2]
+}
+
+// pytest runs pytest in dir with the scheduler's binary, and returns its output. The run must pass and leave no data.
+func pytest(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	temporary := t.TempDir()
+	options := []string{"-B", "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--basetemp", t.TempDir()}
+	cmd := python(t, append(options, args...)...)
+	cmd.Env = append(cmd.Env, "DELAY_SCHEDULER_BINARY="+testproc.Scheduler(t), "DELAY_SCHEDULER_IMAGE=", "TMPDIR="+temporary)
+	done := make(chan outcome)
+	launch(t, "pytest", dir, cmd, done)
+	result := <-done
+	require.NoError(t, result.err, result.output)
+	left, err := os.ReadDir(temporary)
+	require.NoError(t, err)
+	require.Empty(t, left)
+	return result.output
+}
+
+func TestPythonGuideTestPassesTwentyTimesInARow(t *testing.T) {
+	const runs, tests = 20, 4
+	code := pythonGuideTest(t)
+	require.NotContains(t, code, "sleep")
+	dir := t.TempDir()
+	for run := range runs {
+		write(t, dir, fmt.Sprintf("test_shop_%02d.py", run), code)
+	}
+	require.Contains(t, pytest(t, dir, "-W", "error"), fmt.Sprintf("\n%d passed in ", runs*tests))
+}
+
+func TestPythonKitOnTheBinary(t *testing.T) {
+	pytest(t, t.TempDir(), path(t, "testdata/test_kit.py"))
+}
