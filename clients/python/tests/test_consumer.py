@@ -1,6 +1,8 @@
 import json
+import weakref
 from datetime import UTC, datetime
 
+import confluent_kafka
 import httpx
 import pytest
 from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
@@ -66,6 +68,16 @@ def test_failure_times_and_deadlines_follow_the_clock(kafka, awaited):
 def test_wrong_clock_is_refused_at_once(clock, message):
     with pytest.raises((TypeError, ValueError), match=message):
         consumer(clock=clock)
+
+
+def test_stopped_consumer_releases_its_producer(kafka, monkeypatch):
+    producers = [confluent_kafka.Producer({})]
+    producer = weakref.ref(producers[0])
+    monkeypatch.setattr(confluent_kafka, "Producer", lambda _: producers.pop())
+    kafka.add(b"refused")
+    kept = consumer()
+    kafka.run(kept, Handler())
+    assert producer() is None
 
 
 def test_outage_ends_quick_retries(kafka):

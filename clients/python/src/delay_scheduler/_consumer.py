@@ -189,7 +189,7 @@ class RetryConsumer(Generic[K, V]):
         kafka = confluent_kafka.Consumer(self._consumer_config)
         rebalance = Rebalance(self._start.assigned, self._drain, self._notify)
         self._reader = Reader(kafka, self._outbox, self._reads, rebalance, self._max_poll)
-        with contextlib.closing(self._reader):
+        with contextlib.closing(self._outbox), contextlib.closing(self._reader):
             while not self._stopping:
                 self._reader.poll(size)
                 if not self._outbox.writes:

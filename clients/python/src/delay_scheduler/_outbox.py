@@ -84,6 +84,12 @@ class Outbox:
         self._producer.purge(in_queue=True, in_flight=False)
         self._producer.poll(0)
 
+    def close(self) -> None:
+        """Release the producer, which would otherwise keep reconnecting until the consumer is garbage-collected."""
+        # Producer.close would wait for the writes that drain_timeout has given up.
+        del self._producer
+        del self._guard
+
     def _send(self, write: Write) -> None:
         failure = write.failure
         if write.trimmed:
