@@ -138,11 +138,12 @@ def test_installing_adds_no_pytest_plugin():
 def test_options_become_arguments(script, monkeypatch):
     monkeypatch.setenv("SCHEDULER_CONFIG", "production.yaml")
     monkeypatch.setenv("DELAY_SCHEDULER_IMAGE", "unused")
-    settings = {"delivery": "exactly-once", "sources": [{"carry": True}]}
-    with DevScheduler(binary=script.path, topics=["a-schedule"], settings=settings) as scheduler:
+    settings = {"delivery": "exactly-once", "schedules.topics": ["a-schedule"]}
+    with DevScheduler(binary=script.path, topics=["a"], retry_steps=[DAY, NO_WAIT], settings=settings) as scheduler:
         assert scheduler.bootstrap_servers == "broker:1"
     arguments = script.recorded("args")
-    assert '--topic a-schedule --set delivery=exactly-once --set sources=[{"carry": true}]' in arguments
+    assert "--topic a --retry-steps 86400000ms,0ms" in arguments
+    assert '--set delivery=exactly-once --set schedules.topics=["a-schedule"]' in arguments
     assert "production.yaml" not in arguments
     script.assert_nothing_is_left()
 
@@ -153,6 +154,7 @@ def test_options_become_arguments(script, monkeypatch):
         ({"topics": "orders"}, "pass a list"),
         ({"binary": "a", "image": "b"}, "only one"),
         ({"settings": {"http.token": "a"}}, "remove it"),
+        ({"retry_steps": ["30s"]}, "no unit"),
         ({"timeout": 5}, "no unit"),
     ],
 )

@@ -11,7 +11,7 @@ from datetime import timedelta
 
 import pytest
 
-from delay_scheduler import AsyncDelayProducer, DelayProducer, PermanentError, RetryConsumer
+from delay_scheduler import AsyncDelayProducer, DelayProducer, PermanentError, RetryConsumer, Schedule
 from delay_scheduler.testing import BlockedError, DevScheduler, SchedulerError
 
 pytest_plugins = ["delay_scheduler.testing.fixture"]
@@ -86,7 +86,7 @@ def test_lists_have_all_pages(scheduler):
 
 def test_paused_target_blocks_a_step(scheduler):
     DelayProducer({"bootstrap.servers": scheduler.bootstrap_servers}).send_after("orders", DAY, "close")
-    scheduler._api.call("POST", "/v1/targets/orders/pause", {"reason": "test"})
+    scheduler._api.call("POST", "/v1/targets/orders/pause", {"by": "test", "reason": "test"})
     with pytest.raises(BlockedError, match=r"orders \(paused"):
         scheduler.advance(2 * DAY)
     with pytest.raises(TimeoutError, match="Pending records: 1\n  orders-delay/"):
@@ -96,6 +96,15 @@ def test_paused_target_blocks_a_step(scheduler):
 def test_step_backwards_is_refused(scheduler):
     with pytest.raises(SchedulerError, match="HTTP 4"):
         scheduler.advance_to(scheduler.now() - DAY)
+
+
+def test_settings_may_be_lists_and_numbers():
+    with DevScheduler(
+        settings={"schedules.topics": ["a-schedule", "b-schedule"], "schedules.max_count": 5}, topics=["b-schedule"]
+    ) as scheduler:
+        producer = DelayProducer({"bootstrap.servers": scheduler.bootstrap_servers})
+        producer.put_schedule(Schedule("b", "daily", every=DAY, start=scheduler.now() + DAY / 2))
+        assert scheduler.advance(DAY).sent["b"] == 1
 
 
 def test_failed_start_shows_the_reason():

@@ -15,5 +15,5 @@ class BlockedError(SchedulerError):
         self.result = result
 
     def __str__(self) -> str:
-        blocked = ", ".join(f"{b.subject} ({b.reason})" for b in self.result.blocked)
+        blocked = ", ".join(map(str, self.result.blocked))
         return f"the clock is at {self.result.now}, but due records were not sent: {blocked}"

@@ -14,6 +14,11 @@ class Blocked:
 
     subject: str
     reason: str
+    detail: str = ""
+
+    def __str__(self) -> str:
+        why = f"{self.reason}: {self.detail}" if self.detail else self.reason
+        return f"{self.subject} ({why})"
 
 
 @dataclass(frozen=True)
@@ -30,7 +35,7 @@ class Advance:
         return cls(
             now=datetime.fromisoformat(answer["now"]),
             sent={sent["topic"]: sent["count"] for sent in answer["sent"]},
-            blocked=[Blocked(blocked["subject"], blocked["reason"]) for blocked in answer["blocked"]],
+            blocked=[Blocked(b["subject"], b["reason"], b.get("detail", "")) for b in answer["blocked"]],
         )
 
 

@@ -35,14 +35,16 @@ class DevScheduler:
     It runs binary, or image through Testcontainers. Without either, it runs DELAY_SCHEDULER_IMAGE, or else
     DELAY_SCHEDULER_BINARY, or else `scheduler` in PATH.
 
-    topics are created at the start, which schedule topics need. settings maps configuration keys to values, as --set
-    does. timeout limits the start, each request, and the stop of each consumer.
+    topics are created at the start, which schedule topics need. retry_steps are the intervals before each retry,
+    after which a record is dead-lettered. settings maps configuration keys to values, as --set does.
+    timeout limits the start, each request, and the stop of each consumer.
     """
 
     def __init__(
         self,
         *,
         topics: Sequence[str] = (),
+        retry_steps: Sequence[timedelta] = (),
         settings: Mapping[str, object] | None = None,
         binary: str | os.PathLike[str] | None = None,
         image: str | None = None,
@@ -54,7 +56,7 @@ class DevScheduler:
             image = image or os.environ.get("DELAY_SCHEDULER_IMAGE")
         program = os.fspath(binary or os.environ.get("DELAY_SCHEDULER_BINARY") or "scheduler")
         token = secrets.token_hex()
-        arguments = _arguments(topics, settings or {}, token)
+        arguments = _arguments(topics, retry_steps, settings or {}, token)
         self._timeout = duration_ms("timeout", timeout) / 1000
         self._pid = os.getpid()
         self._advancing = threading.Lock()
@@ -197,7 +199,9 @@ class DevScheduler:
         return "\n".join(lines)
 
 
-def _arguments(topics: Sequence[str], settings: Mapping[str, object], token: str) -> list[str]:
+def _arguments(
+    topics: Sequence[str], retry_steps: Sequence[timedelta], settings: Mapping[str, object], token: str
+) -> list[str]:
     if isinstance(topics, str):
         raise ValueError(f"topics is {topics!r}: pass a list, such as [{topics!r}]")
     if "http.token" in settings:
@@ -205,6 +209,8 @@ def _arguments(topics: Sequence[str], settings: Mapping[str, object], token: str
     arguments = ["dev", "--test-clock", "-o", "json", "--set", f"http.token={token}"]
     for topic in topics:
         arguments += ["--topic", topic]
+    if retry_steps:
+        arguments += ["--retry-steps", ",".join(f"{duration_ms('the retry step', step)}ms" for step in retry_steps)]
     for key, value in settings.items():
         arguments += ["--set", f"{key}={value if isinstance(value, str) else json.dumps(value)}"]
     return arguments
