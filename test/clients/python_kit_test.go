@@ -33,17 +33,17 @@ func pytest(t *testing.T, dir string, args ...string) string {
 	options := []string{"-B", "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider", "--basetemp", t.TempDir()}
 	cmd := python(t, append(options, args...)...)
 	cmd.Env = append(cmd.Env, "DELAY_SCHEDULER_BINARY="+testproc.Scheduler(t), "DELAY_SCHEDULER_IMAGE=", "TMPDIR="+temporary)
-	done := make(chan outcome)
-	launch(t, "pytest", dir, cmd, done)
-	result := <-done
-	require.NoError(t, result.err, result.output)
+	cmd.Dir = dir
+	output, err := cmd.CombinedOutput() // The kit bounds each wait.
+	require.NoError(t, err, string(output))
 	left, err := os.ReadDir(temporary)
 	require.NoError(t, err)
 	require.Empty(t, left)
-	return result.output
+	return string(output)
 }
 
 func TestPythonGuideTestPassesTwentyTimesInARow(t *testing.T) {
+	t.Parallel()
 	const runs, tests = 20, 4
 	code := pythonGuideTest(t)
 	require.NotContains(t, code, "sleep")
@@ -55,5 +55,6 @@ func TestPythonGuideTestPassesTwentyTimesInARow(t *testing.T) {
 }
 
 func TestPythonKitOnTheBinary(t *testing.T) {
+	t.Parallel()
 	pytest(t, t.TempDir(), path(t, "testdata/test_kit.py"))
 }

@@ -89,6 +89,7 @@ class DevScheduler:
             "group.id": group,
             "auto.offset.reset": "earliest",
             "allow.auto.create.topics": True,
+            "fetch.wait.max.ms": 20,  # A new partition and a stop wait for the fetch in flight.
         }
 
     def consume(self, consumer: RetryConsumer[K, V], handler: Callable[[Record[K, V]], Any]) -> None:
