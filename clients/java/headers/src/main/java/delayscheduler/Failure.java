@@ -2,6 +2,7 @@ package delayscheduler;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.time.Clock;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,6 +37,11 @@ public record Failure(String type, String message, String stack, Instant time) {
 
     /** Describes an error that has just happened. */
     public static Failure of(Throwable error) {
+        return of(error, Clock.systemUTC());
+    }
+
+    /** Describes an error that has just happened by this clock, which must agree with the scheduler's. */
+    public static Failure of(Throwable error, Clock clock) {
         StringBuilder stack = new StringBuilder();
         for (Throwable cause : causes(error)) {
             stack.append(cause == error ? "" : "Caused by: ").append(cut(cause.toString(), MAX_MESSAGE)).append('\n');
@@ -47,7 +53,7 @@ public record Failure(String type, String message, String stack, Instant time) {
                 stack.append("\t... ").append(frames.length - MAX_FRAMES).append(" more\n");
             }
         }
-        return new Failure(error.getClass().getName(), error.getMessage(), stack.toString(), Instant.now());
+        return new Failure(error.getClass().getName(), error.getMessage(), stack.toString(), clock.instant());
     }
 
     /** Returns an error and its causes, outermost first. The list ends even if the causes form a cycle. */

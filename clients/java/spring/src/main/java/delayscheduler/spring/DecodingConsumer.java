@@ -6,6 +6,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
+import java.time.Clock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -29,23 +30,25 @@ final class DecodingConsumer implements InvocationHandler {
     private final Deserializer<Object> keys;
     private final Deserializer<Object> values;
     private final PollBudget budget;
+    private final Clock clock;
     private final OffsetGuard guard;
 
     private DecodingConsumer(Consumer<Object, Object> raw, Subscription subscription,
-            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget) {
+            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget, Clock clock) {
         this.raw = raw;
         this.subscription = subscription;
         this.keys = keys;
         this.values = values;
         this.budget = budget;
+        this.clock = clock;
         this.guard = new OffsetGuard(raw, subscription);
     }
 
     @SuppressWarnings("unchecked")
     static Consumer<Object, Object> wrap(Consumer<Object, Object> raw, Subscription subscription,
-            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget) {
+            Deserializer<Object> keys, Deserializer<Object> values, PollBudget budget, Clock clock) {
         return (Consumer<Object, Object>) Proxy.newProxyInstance(Consumer.class.getClassLoader(), new Class<?>[] {Consumer.class},
-                new DecodingConsumer(raw, subscription, keys, values, budget));
+                new DecodingConsumer(raw, subscription, keys, values, budget, clock));
     }
 
     @Override
@@ -91,7 +94,7 @@ final class DecodingConsumer implements InvocationHandler {
         polled.clear();
         List<ConsumerRecord<?, ?>> decoded = new ArrayList<>(records.count());
         for (ConsumerRecord<byte[], byte[]> record : records) {
-            Delivery delivery = new Delivery(record, subscription.isRedelivery(record.topic()));
+            Delivery delivery = new Delivery(record, subscription.isRedelivery(record.topic()), clock);
             polled.add(delivery);
             decoded.add(decode(delivery));
         }

@@ -1,6 +1,7 @@
 package delayscheduler.spring;
 
 import delayscheduler.Subscription;
+import java.time.Clock;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Properties;
@@ -18,11 +19,13 @@ import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
 final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
     private final ConsumerFactory<Object, Object> original;
     private final Subscription subscription;
+    private final Clock clock;
     private volatile Runnable check = () -> { };
 
-    DecodingConsumerFactory(ConsumerFactory<Object, Object> original, Subscription subscription) {
+    DecodingConsumerFactory(ConsumerFactory<Object, Object> original, Subscription subscription, Clock clock) {
         this.original = original;
         this.subscription = subscription;
+        this.clock = clock;
     }
 
     /** Sets a check that runs whenever the container starts a consumer. */
@@ -55,7 +58,7 @@ final class DecodingConsumerFactory implements ConsumerFactory<Object, Object> {
         raw.setBeanName((String) field("beanName")); // It is a tag of the consumer's metrics.
         original.getListeners().forEach(raw::addListener);
         Consumer<Object, Object> consumer = DecodingConsumer.wrap(raw.createConsumer(group, clientIdPrefix, clientIdSuffix),
-                subscription, keys, values, new PollBudget(settings, System::nanoTime));
+                subscription, keys, values, new PollBudget(settings, System::nanoTime), clock);
         for (ConsumerPostProcessor<Object, Object> processor : original.getPostProcessors()) {
             consumer = processor.apply(consumer);
         }

@@ -2,7 +2,8 @@ package delayscheduler.spring;
 
 import delayscheduler.EventHeaders;
 import java.nio.charset.StandardCharsets;
-import java.time.Instant;
+import java.time.Clock;
+import java.time.Duration;
 import java.util.Arrays;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.Header;
@@ -24,6 +25,7 @@ final class Delivery {
 
     private final ConsumerRecord<byte[], byte[]> original;
     private final boolean redelivery;
+    private final Clock clock;
     private State state = State.OPEN;
     private int calls;
     private int ownFailures;
@@ -32,9 +34,10 @@ final class Delivery {
     private Verdict verdict;
     private FailedWrite write;
 
-    Delivery(ConsumerRecord<byte[], byte[]> original, boolean redelivery) {
+    Delivery(ConsumerRecord<byte[], byte[]> original, boolean redelivery, Clock clock) {
         this.original = original;
         this.redelivery = redelivery;
+        this.clock = clock;
         // In another batch, it could use up its retries on another record's failures.
         Header error = original.headers().lastHeader("last-error-class");
         isolated = redelivery && error != null && Arrays.equals(error.value(), UNCONFIRMED);
@@ -48,8 +51,8 @@ final class Delivery {
         return redelivery;
     }
 
-    boolean expiresBefore(Instant time) {
-        return EventHeaders.deadline(original.headers()).filter(time::isAfter).isPresent();
+    boolean expiresWithin(Duration time) {
+        return EventHeaders.deadline(original.headers()).filter(clock.instant().plus(time)::isAfter).isPresent();
     }
 
     boolean isOpen() {
@@ -129,7 +132,7 @@ final class Delivery {
     void fail(Verdict verdict) {
         this.verdict = verdict;
         state = State.FAILED;
-        write = new FailedWrite(original, verdict);
+        write = new FailedWrite(original, verdict, clock);
     }
 
     FailedWrite write() {

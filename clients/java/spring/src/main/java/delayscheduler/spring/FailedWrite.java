@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import delayscheduler.Failure;
 import delayscheduler.Subscription;
+import java.time.Clock;
 import java.util.List;
 import java.util.concurrent.Future;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -26,9 +27,9 @@ final class FailedWrite {
     private String topic;
     private Future<?> inFlight;
 
-    FailedWrite(ConsumerRecord<byte[], byte[]> original, Verdict verdict) {
+    FailedWrite(ConsumerRecord<byte[], byte[]> original, Verdict verdict, Clock clock) {
         this.original = original;
-        this.failure = Failure.of(verdict.error());
+        this.failure = Failure.of(verdict.error(), clock);
         this.reason = verdict.reason();
     }
 

@@ -1,6 +1,5 @@
 package delayscheduler.spring;
 
-import java.time.Instant;
 import org.springframework.core.log.LogAccessor;
 
 /** Decides what follows a call for one record: a commit, another attempt in place, or a write. */
@@ -47,7 +46,7 @@ record Outcomes(Classifier classifier, QuickRetry.Policy policy) {
 
     private boolean mayRepeat(Delivery delivery, int failures) {
         Polled polled = Polled.current();
-        if (delivery.expiresBefore(Instant.now().plus(policy.pause())) || !polled.budget().allowsCallAfter(policy.pause())) {
+        if (delivery.expiresWithin(policy.pause()) || !polled.budget().allowsCallAfter(policy.pause())) {
             return false;
         }
         return polled.quickRetry().allows(policy, failures, System.nanoTime());

@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import delayscheduler.Subscription;
 import java.lang.reflect.Method;
+import java.time.Clock;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -27,6 +28,7 @@ final class RetryRegistry extends KafkaListenerEndpointRegistry {
     private record Listener(String name, Subscription subscription, ContainerHooks hooks) { }
 
     private static final LogAccessor LOG = new LogAccessor(RetryRegistry.class);
+    private static final String CLOCK_BEAN = "delaySchedulerClock";
 
     private final List<Listener> listeners = new CopyOnWriteArrayList<>();
     private ApplicationContext context;
@@ -70,7 +72,7 @@ final class RetryRegistry extends KafkaListenerEndpointRegistry {
         context.getBean(BusinessTopics.class).add(subscription);
 
         // A container takes its consumer factory only at construction. The registry's lock keeps other listeners out meanwhile.
-        DecodingConsumerFactory consumers = new DecodingConsumerFactory(original, subscription);
+        DecodingConsumerFactory consumers = new DecodingConsumerFactory(original, subscription, clock(context));
         ConcurrentMessageListenerContainer<Object, Object> container;
         factory.setConsumerFactory(consumers);
         try {
@@ -106,6 +108,11 @@ final class RetryRegistry extends KafkaListenerEndpointRegistry {
         consumers.beforeEachConsumer(hooks::verify);
         listeners.add(new Listener(name, subscription, hooks));
         return container;
+    }
+
+    /** Selects the bean by name, because the application's own Clock may be fixed or shifted, and deadlines are in the scheduler's time. */
+    static Clock clock(ApplicationContext context) {
+        return context.containsBean(CLOCK_BEAN) ? context.getBean(CLOCK_BEAN, Clock.class) : Clock.systemUTC();
     }
 
     /** Only now are all listeners known, and has the application finished changing their containers. */

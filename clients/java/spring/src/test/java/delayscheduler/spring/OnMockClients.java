@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import delayscheduler.Subscription;
 import java.nio.charset.StandardCharsets;
+import java.time.Clock;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -74,7 +75,8 @@ abstract class OnMockClients {
         var factory = new DefaultKafkaConsumerFactory<Object, Object>(Map.of()) {
             @Override
             public Consumer<Object, Object> createConsumer(String group, String prefix, String suffix, Properties overrides) {
-                return DecodingConsumer.wrap(new CheckingConsumer(), subscription, (topic, key) -> key, (topic, value) -> value, budget);
+                return DecodingConsumer.wrap(new CheckingConsumer(), subscription,
+                        (topic, key) -> key, (topic, value) -> value, budget, Clock.systemUTC());
             }
         };
         Republisher republisher = new Republisher(subscription, Map::of, FailureCounters.NONE);
