@@ -9,6 +9,7 @@
     <module>headers</module>
     <module>spring/boot3</module>
     <module>spring/boot4</module>
+    <module>junit</module>
     <module>example</module>
   </modules>
 
@@ -81,6 +82,7 @@
               <sourceDirectories>
                 <directory>headers/src</directory>
                 <directory>spring/src</directory>
+                <directory>junit/src</directory>
                 <directory>example/src</directory>
               </sourceDirectories>
             </configuration>

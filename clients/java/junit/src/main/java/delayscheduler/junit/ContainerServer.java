@@ -1,0 +1,60 @@
+package delayscheduler.junit;
+
+import com.grack.nanojson.JsonObject;
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.testcontainers.containers.GenericContainer;
+import org.testcontainers.containers.wait.strategy.Wait;
+import org.testcontainers.utility.DockerImageName;
+
+/** Runs the scheduler's image. It is the only class that needs Testcontainers, and uses only what 1.21 and 2.0 have in common. */
+final class ContainerServer implements Server {
+    private static final int KAFKA_PORT = 9092;
+    private static final int HTTP_PORT = 8080;
+
+    private final GenericContainer<?> container;
+
+    private ContainerServer(GenericContainer<?> container) {
+        this.container = container;
+    }
+
+    /** If the start fails, no container is left behind. */
+    static Server start(String image, List<String> arguments, String token) {
+        List<String> command = new ArrayList<>(arguments);
+        command.addAll(List.of("--listen", "0.0.0.0:" + KAFKA_PORT, "--http", "0.0.0.0:" + HTTP_PORT));
+        StringBuffer log = new StringBuffer(); // Another thread appends to it.
+        GenericContainer<?> container = new GenericContainer<>(DockerImageName.parse(image));
+        container.setCommand(command.toArray(String[]::new));
+        container.addExposedPorts(KAFKA_PORT, HTTP_PORT);
+        container.withLogConsumer(frame -> log.append(frame.getUtf8String()));
+        container.setWaitStrategy(Wait.forLogMessage("\\{.*\"brokers\":.*\"http\":.*", 1).withStartupTimeout(START_TIMEOUT));
+        ContainerServer server = new ContainerServer(container);
+        try {
+            container.start();
+            // The mapped port is known only now.
+            new Api(server.http(), token).send("PUT", "/v1/dev/advertise", new JsonObject(Map.of("address", server.brokers())));
+            return server;
+        } catch (RuntimeException e) {
+            server.close();
+            throw new IllegalStateException("cannot start the scheduler image \"" + image + "\": check that Docker runs and has "
+                    + "the image, which \"make image\" builds. " + Server.tail(log.toString()), e);
+        }
+    }
+
+    @Override
+    public String brokers() {
+        return container.getHost() + ":" + container.getMappedPort(KAFKA_PORT);
+    }
+
+    @Override
+    public URI http() {
+        return URI.create("http://" + container.getHost() + ":" + container.getMappedPort(HTTP_PORT));
+    }
+
+    @Override
+    public void close() {
+        container.stop();
+    }
+}
