@@ -78,6 +78,17 @@ func (p *partition) blockSlowQueues() {
 	}
 }
 
+// wakeQueues wakes the queues whose next attempt is due by the calendar. It returns when the next one is due by the
+// machine's clock, or zero.
+func (p *partition) wakeQueues() time.Time {
+	now := p.c.opts.calendarTime(p.now)
+	next := p.queues.wake(now)
+	if next.IsZero() {
+		return next
+	}
+	return p.now.Add(next.Sub(now))
+}
+
 func (p *partition) dispatch(now time.Time) {
 	for p.workers.available() {
 		full := p.full()
@@ -113,21 +124,22 @@ func (p *partition) handlerFailed(q *keyQueue, t *task, f *fault) {
 	}
 	p.metrics.failures[f.cause].Inc()
 	t.calls++
-	s := p.retrier.decide(t, f, p.now, p.queues.single || p.starved)
+	now := p.c.opts.calendarTime(p.now)
+	s := p.retrier.decide(t, f, now, p.queues.single || p.starved)
 	p.logFailure(t, f, s)
 	switch s.action {
 	case retryQuickly:
-		p.queues.sleep(q, p.now.Add(s.wait))
+		p.queues.sleep(q, now.Add(s.wait))
 	case retryInPlace:
 		t.rounds++
 		p.queues.setBlocked(q, true)
-		p.queues.sleep(q, p.now.Add(s.wait))
+		p.queues.sleep(q, now.Add(s.wait))
 	case toRetryTopic, toDLQ:
 		p.queues.setBlocked(q, false)
 		p.queues.pop(q, 1)
 		p.queues.release(q)
 		p.waiting.charge(t)
-		p.outbox.add(p.retrier.failedRecord(t, f, s, p.now))
+		p.outbox.add(p.retrier.failedRecord(t, f, s, now))
 	}
 }
 

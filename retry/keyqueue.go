@@ -11,7 +11,7 @@ type keyQueue struct {
 	id      uint64 // the key in keyQueues.byKey; 0 if the queue is not in that map
 	tasks   []*task
 	state   queueState
-	until   time.Time // when a sleeping queue wakes
+	until   time.Time // when a sleeping queue wakes, in calendar time
 	blocked bool      // the first record is slow or awaits a retry, so the queue's records count against MaxWaiting
 }
 

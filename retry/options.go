@@ -88,6 +88,19 @@ type ConsumerOptions struct {
 	CommitInterval time.Duration
 	// StopTimeout is how long a shutdown waits for running handlers.
 	StopTimeout time.Duration
+
+	// Now returns the calendar time, which must keep running. A test sets it to a clock that it can move forward, as
+	// schedulertest does. Failure times, deadlines and the waits between attempts in this process follow it, and a
+	// step is noticed within a second. Timeouts, commits and group membership keep the machine's clock. If nil, it is time.Now.
+	Now func() time.Time
+}
+
+// calendarTime returns the calendar time at the moment when the machine's clock shows now.
+func (o *ConsumerOptions) calendarTime(now time.Time) time.Time {
+	if o.Now == nil {
+		return now
+	}
+	return o.Now()
 }
 
 // WithDefaults returns the options with zero values replaced by their defaults.

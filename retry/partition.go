@@ -153,7 +153,7 @@ func (p *partition) turn() time.Duration {
 	p.c.clock.detectSuspension()
 	p.box.runAll()
 	overdueAt := p.workers.abandonOverdue(p.now)
-	wakeAt := p.queues.wake(p.now)
+	wakeAt := p.wakeQueues()
 	p.blockSlowQueues()
 	p.enqueueBatch()
 	active := p.phase == running && p.leased() && !p.c.hasFailed.Load()
