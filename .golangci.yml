@@ -102,6 +102,17 @@ linters:
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
+        # Users' tests import the kit, and must not have to compile the server.
+        schedulertest:
+          list-mode: strict
+          files:
+            - "**/schedulertest/**"
+            - "!$test"
+          allow:
+            - $gostd
+            - github.com/testcontainers/testcontainers-go
+            - delay-scheduler/retry$
+            - delay-scheduler/schedulertest/internal/
         core:
           list-mode: strict
           files:
