@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+const advancePath = "/v1/dev/advance"
+
 // Step is the result of moving the clock.
 type Step struct {
 	// Now is the new time.
@@ -20,6 +22,7 @@ type Step struct {
 type Blocked struct {
 	Subject string `json:"subject"`
 	Reason  string `json:"reason"`
+	Detail  string `json:"detail"`
 }
 
 // clockAnswer is the answer of the routes that read and move the clock.
@@ -33,10 +36,15 @@ type clockAnswer struct {
 	Blocked []Blocked `json:"blocked"`
 }
 
+func (a clockAnswer) offset() time.Duration { return time.Duration(a.OffsetMS) * time.Millisecond }
+
 // Now returns the time of the test clock, which runs normally between steps. Give it to your service in place of time.Now.
+// During a step it waits for the step's end, so a handler never sees a time before its record was due.
 func (s *Scheduler) Now() time.Time {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
 	// A monotonic reading would hide a step from comparisons with time.Now.
-	return time.Now().Round(0).Add(s.skew + time.Duration(s.offset.Load())*time.Millisecond)
+	return time.Now().Round(0).Add(s.skew + s.offset)
 }
 
 // Advance moves the clock forward by d. It returns once every record that was acknowledged before the call and is due
@@ -70,11 +78,13 @@ func unlessBlocked(step Step, err error) (Step, error) {
 }
 
 func (s *Scheduler) step(field, value string) (Step, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var answer clockAnswer
-	if err := s.api.call(http.MethodPost, "/v1/dev/advance", map[string]string{field: value}, &answer); err != nil {
+	if err := s.api.call(http.MethodPost, advancePath, map[string]string{field: value}, &answer); err != nil {
 		return Step{}, err
 	}
-	s.offset.Store(answer.OffsetMS)
+	s.offset = answer.offset()
 	step := Step{Now: answer.Now, Sent: map[string]int{}, Blocked: answer.Blocked}
 	for _, sent := range answer.Sent {
 		step.Sent[sent.Topic] += sent.Count
@@ -89,9 +99,8 @@ func (s *Scheduler) readClock() error {
 	if err := s.api.call(http.MethodGet, "/v1/dev/clock", nil, &answer); err != nil {
 		return err
 	}
-	machine := answer.Now.Add(-time.Duration(answer.OffsetMS) * time.Millisecond)
-	s.skew = skew(machine, asked, time.Now())
-	s.offset.Store(answer.OffsetMS)
+	s.offset = answer.offset()
+	s.skew = skew(answer.Now.Add(-s.offset), asked, time.Now())
 	return nil
 }
 

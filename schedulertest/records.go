@@ -80,8 +80,7 @@ type listing struct {
 func (s *Scheduler) list(path string) (all listing) {
 	s.t.Helper()
 	// A step of zero makes the listings show all that was acknowledged or sent.
-	_, err := s.step("by", "0s")
-	s.must("wait for the scheduler", err)
+	s.must("wait for the scheduler", s.api.call(http.MethodPost, advancePath, map[string]string{"by": "0s"}, nil))
 	query := url.Values{"most": {"1000"}}
 	for {
 		var page listing

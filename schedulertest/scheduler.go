@@ -14,7 +14,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -46,9 +46,12 @@ type Scheduler struct {
 	brokers string
 	api     client
 
-	skew     time.Duration   // how far the clock of the scheduler's machine is ahead of ours
-	offset   atomic.Int64    // how far the test clock is ahead of its machine's, in ms
 	returned map[string]bool // positions that AwaitRetry and AwaitDeadLetter have returned
+
+	skew time.Duration // how far the clock of the scheduler's machine is ahead of ours
+	// mu guards offset, and is held during a step: a consumer gets its record before we get the new offset.
+	mu     sync.RWMutex
+	offset time.Duration // how far the test clock is ahead of its machine's
 }
 
 // Start starts a scheduler with no records, and waits until it is ready. The end of the test stops it and deletes its data.

@@ -68,15 +68,15 @@ func TestKitMovesTheClockListsRecordsAndCleansUp(t *testing.T) {
 	})
 	test := &failingTest{TB: t}
 	require.Empty(t, test.failure(func() { s = Start(test, Options{Binary: testproc.Scheduler(t)}) }))
-	producer, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers()...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers()...), kgo.ConsumeTopics("orders"))
 	require.NoError(t, err)
-	defer producer.Close()
+	defer client.Close()
 	const overOnePage = 1001
 	records := []*kgo.Record{delayed("invalid", "soon")}
 	for i := range overOnePage {
 		records = append(records, delayed(strconv.Itoa(i), "3600000"))
 	}
-	require.NoError(t, producer.ProduceSync(t.Context(), records...).FirstErr())
+	require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
 
 	require.Empty(t, test.failure(func() {
 		pending := s.Pending()
@@ -84,7 +84,13 @@ func TestKitMovesTheClockListsRecordsAndCleansUp(t *testing.T) {
 		require.Equal(t, time.Hour, pending[0].Delay())
 		require.Equal(t, "invalid", s.AwaitDeadLetter(0).Key)
 
+		handled := make(chan time.Time, 1)
+		go func() {
+			client.PollRecords(t.Context(), 1)
+			handled <- s.Now()
+		}()
 		step := s.Advance(2 * time.Hour)
+		require.False(t, (<-handled).Before(pending[0].Due), "a consumer that reads the clock during the step")
 		require.Equal(t, map[string]int{"orders": overOnePage}, step.Sent)
 		require.WithinRange(t, s.Now(), step.Now, time.Now().Add(2*time.Hour))
 		require.Empty(t, s.Pending())
@@ -94,7 +100,7 @@ func TestKitMovesTheClockListsRecordsAndCleansUp(t *testing.T) {
 	require.Contains(t, test.failure(func() { s.AdvanceTo(time.Now()) }), "Bad Request")
 
 	require.NoError(t, s.api.call(http.MethodPost, "/v1/targets/orders/pause", map[string]string{"by": "test"}, nil))
-	require.NoError(t, producer.ProduceSync(t.Context(), delayed("held", "3600000")).FirstErr())
+	require.NoError(t, client.ProduceSync(t.Context(), delayed("held", "3600000")).FirstErr())
 	step, err := s.TryAdvance(2 * time.Hour)
 	require.ErrorContains(t, err, "paused")
 	require.Equal(t, "orders", step.Blocked[0].Subject)
@@ -108,8 +114,7 @@ func delayed(key, delayMS string) *kgo.Record {
 }
 
 func TestConsumerOptionsHaveTheClockAndNoJitter(t *testing.T) {
-	var s Scheduler
-	s.offset.Store(time.Hour.Milliseconds())
+	s := Scheduler{offset: time.Hour}
 	own := &retry.Policy{Steps: []time.Duration{time.Minute}, Jitter: 0.5}
 	before := time.Now()
 

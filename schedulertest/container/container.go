@@ -31,7 +31,7 @@ func init() { launch.Container = start }
 
 func start(ctx context.Context, t testing.TB, image string, args []string) (launch.Addresses, error) {
 	deadline, _ := ctx.Deadline()
-	ready := wait.ForLog(`"brokers":`).WithPollInterval(20 * time.Millisecond)
+	ready := wait.ForLog(`{"brokers":"`).WithPollInterval(20 * time.Millisecond)
 	c, err := testcontainers.Run(ctx, image,
 		testcontainers.WithCmd(slices.Concat(args, []string{"--listen", "0.0.0.0:" + brokerPort, "--http", "0.0.0.0:" + httpPort})...),
 		testcontainers.WithExposedPorts(brokerPort+"/tcp", httpPort+"/tcp"),
@@ -45,11 +45,7 @@ func start(ctx context.Context, t testing.TB, image string, args []string) (laun
 	if err != nil {
 		return launch.Addresses{}, fmt.Errorf("the image %s is not ready: %w\n%s", image, err, logTail(c))
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("the end of the scheduler's log:\n%s", logTail(c))
-		}
-	})
+	launch.LogOnFailure(t, func() string { return logTail(c) })
 	brokers, brokerErr := c.PortEndpoint(ctx, brokerPort+"/tcp", "")
 	url, httpErr := c.PortEndpoint(ctx, httpPort+"/tcp", "http")
 	return launch.Addresses{Brokers: brokers, HTTP: url}, errors.Join(brokerErr, httpErr)

@@ -30,9 +30,6 @@ func Binary(ctx context.Context, t testing.TB, binary string, args []string) (Ad
 	t.Cleanup(func() {
 		kill()
 		_ = cmd.Wait() // The status is that of the kill.
-		if t.Failed() {
-			t.Logf("the end of the scheduler's log:\n%s", readTail(logFile))
-		}
 	})
 
 	// A kill closes stdout, which ends the scan.
@@ -40,11 +37,12 @@ func Binary(ctx context.Context, t testing.TB, binary string, args []string) (Ad
 	defer stopKill()
 	for stdout.Scan() {
 		if addresses, ok := Ready(stdout.Text()); ok {
+			LogOnFailure(t, func() string { return readTail(logFile) })
 			return addresses, nil
 		}
 	}
 	if ctx.Err() != nil {
-		return Addresses{}, fmt.Errorf("%s is not ready: %w", path, context.Cause(ctx))
+		return Addresses{}, fmt.Errorf("%s is not ready: %w\n%s", path, context.Cause(ctx), readTail(logFile))
 	}
 	return Addresses{}, fmt.Errorf("%s ended before it was ready:\n%s", path, readTail(logFile))
 }

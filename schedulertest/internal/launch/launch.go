@@ -37,3 +37,12 @@ const tailBytes = 8 << 10
 func Tail(log []byte) string {
 	return strings.TrimSpace(string(log[max(len(log)-tailBytes, 0):]))
 }
+
+// LogOnFailure adds the end of the scheduler's log to the output of a test that fails.
+func LogOnFailure(t testing.TB, tail func() string) {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the end of the scheduler's log:\n%s", tail())
+		}
+	})
+}
