@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -34,6 +35,8 @@ type Options struct {
 	Image  string
 	// Topics are created at the start. Others are created on first use, except for schedule topics.
 	Topics []string
+	// RetrySteps are the waits before the retries of a record, which is then dead-lettered. Default: the scheduler's backoff.
+	RetrySteps []time.Duration
 	// Settings override keys of the scheduler's configuration, as --set does.
 	Settings map[string]string
 	// Timeout limits the start and each request, such as a step of the clock. Default: 2 minutes.
@@ -115,6 +118,13 @@ func (s *Scheduler) args(o Options) []string {
 	args := []string{"dev", "--test-clock", "-o", "json", "--set", "http.token=" + s.api.token}
 	for _, topic := range o.Topics {
 		args = append(args, "--topic", topic)
+	}
+	if len(o.RetrySteps) > 0 {
+		var steps []string
+		for _, step := range o.RetrySteps {
+			steps = append(steps, step.String())
+		}
+		args = append(args, "--retry-steps", strings.Join(steps, ","))
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Settings)) {
 		args = append(args, "--set", key+"="+o.Settings[key])
