@@ -1,6 +1,6 @@
-// Package containers tests the image, deploy/compose.yaml and the commands of docs/start/install.md in
-// Docker. The image runs with a read-only root and no capabilities. run.sh prepares the engine and the
-// images; without it the tests are skipped.
+// Package containers tests the image, deploy/compose.yaml, the commands of docs/start/install.md and the
+// test kits of docs/guides/testing.md in Docker. The image runs with a read-only root and no capabilities,
+// except in the kits. run.sh prepares the engine and the images; without it the tests are skipped.
 //
 // It is a separate module, because the container library has far more dependencies than the scheduler.
 package containers
