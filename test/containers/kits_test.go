@@ -123,6 +123,20 @@ func TestPythonKitRunsTheGuidesTestInAContainer(t *testing.T) {
 	p.requireMissingImageError(pytest + " -k unpaid")
 }
 
+func TestJavaKitRunsTheGuidesTestInAContainer(t *testing.T) {
+	image := kitImage(t)
+	command(t, "../clients/install.sh")
+	command(t, "../clients/maven.sh", "-q", "-DskipTests", "-Dcheckstyle.skip", "-pl", "junit,spring/boot4", "-am")
+	script, err := filepath.Abs("../clients/junit.sh")
+	require.NoError(t, err)
+	p := newProject(t)
+	// The library's own check of Docker would pull an image.
+	junit := fmt.Sprintf("TESTCONTAINERS_CHECKS_DISABLE=true %q boot4 1", script)
+
+	require.Contains(t, p.pass(image, junit), "passed: 4")
+	p.requireMissingImageError(junit)
+}
+
 func TestDevIsReachedFromAnotherContainerAtItsAdvertisedAddress(t *testing.T) {
 	image := kitImage(t)
 	p := newProject(t)
