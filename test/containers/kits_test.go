@@ -130,8 +130,8 @@ func TestJavaKitRunsTheGuidesTestInAContainer(t *testing.T) {
 	script, err := filepath.Abs("../clients/junit.sh")
 	require.NoError(t, err)
 	p := newProject(t)
-	// The library's own check of Docker would pull an image.
-	junit := fmt.Sprintf("TESTCONTAINERS_CHECKS_DISABLE=true %q boot4 1", script)
+	// The library's own check of Docker would pull an image, and it repeats a failed pull for two minutes.
+	junit := fmt.Sprintf("TESTCONTAINERS_CHECKS_DISABLE=true TESTCONTAINERS_PULL_TIMEOUT=2 %q boot4 1", script)
 
 	require.Contains(t, p.pass(image, junit), "passed: 4")
 	p.requireMissingImageError(junit)
