@@ -37,16 +37,18 @@ func TestDocLinksInPastReleasesStillResolve(t *testing.T) {
 func TestBrokenDocLinksAndUnknownTestNamesAreReported(t *testing.T) {
 	files := fstest.MapFS{}
 	for name, text := range map[string]string{
-		"docs/a.md":     "# A `b.c`\n# Same\n# Same\n```\n# Comment\n[code](none.md)\n```\n[x](#a-bc) [x](#same-1) [x](../p) [x](https://example.com/x.md)",
-		"README.md":     "[x](docs/b.md) [x](docs/a.md#comment)\n[ref]: gone.md\n`p.TestOne` `TestO*` `TestO...` `TestO` `q.TestOne` `FuzzTwo*`",
-		"p/p_test.go":   "// See docs/a.md#same, a.md and design.md.\nfunc TestOne(t *testing.T) {}",
-		"deploy/a.yaml": "url: docs/a.md#other # docs/internals/adr/0009",
+		"docs/a.md":      "# A `b.c`\n# Same\n# Same\n```\n# Comment\n[code](none.md)\n```\n[x](#a-bc) [x](#same-1) [x](../p) [x](https://example.com/x.md)",
+		"README.md":      "[x](docs/b.md) [x](docs/a.md#comment)\n[ref]: gone.md\n`p.TestOne` `TestO*` `TestO...` `TestO` `q.TestOne` `FuzzTwo*`",
+		"docs/c.md":      "```go\nfunc TestPrinted(t *testing.T) {}\n```\n`TestPrint` `p.TestClass`",
+		"TestClass.java": "",
+		"p/p_test.go":    "// See docs/a.md#same, a.md and design.md.\nfunc TestOne(t *testing.T) {}",
+		"deploy/a.yaml":  "url: docs/a.md#other # docs/internals/adr/0009",
 	} {
 		files[name] = &fstest.MapFile{Data: []byte(text)}
 	}
 	require.ElementsMatch(t, []string{
 		"README.md: docs/b.md", "README.md: docs/a.md#comment", "README.md: gone.md",
-		"README.md: TestO", "README.md: q.TestOne", "README.md: FuzzTwo*",
+		"README.md: TestO", "README.md: q.TestOne", "README.md: FuzzTwo*", "docs/c.md: TestPrint",
 		"p/p_test.go: design.md", "deploy/a.yaml: docs/a.md#other", "deploy/a.yaml: docs/internals/adr/0009",
 	}, load(t, files).broken())
 }
@@ -153,6 +155,10 @@ func (r *repository) missingPages(text string) (missing []string) {
 func (r *repository) missingTests(text string) (missing []string) {
 	for _, m := range citedTest.FindAllStringSubmatch(text, -1) {
 		pkg, cited, prefix := m[1], m[2], m[3] != ""
+		printedHere := strings.Contains(text, "\nfunc "+cited+"(")
+		if printedHere || r.names[cited+".java"] { // A guide's own test, or a Java class, cites no test of ours.
+			continue
+		}
 		if !slices.ContainsFunc(r.tests[pkg], func(name string) bool { return name == cited || prefix && strings.HasPrefix(name, cited) }) {
 			missing = append(missing, m[0])
 		}
