@@ -29,6 +29,8 @@ const failoverPartitions = 6
 func mixWithFastFailover(t *testing.T, d *deployment, release version) {
 	// A rebalance that waited for a share of these timeouts would outlast the test's own.
 	d = d.with("group: {", "group: {session_timeout: 10m, rebalance_timeout: 1h, ")
+	d = d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", "") // Its partition would make the shares unequal.
+
 	d.pendingIn(failoverPartitions) // keeps each committed offset at 0, so only the commit's metadata prevents repeats
 	startNew := func() *server { return d.start(current, "run", "--set", "group.fast_failover=true") }
 	old := d.start(release, "run", "--set", "kafka.client_id=old")
