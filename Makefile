@@ -247,7 +247,7 @@ chaos: ## Kill, freeze, reconfigure and cut off schedulers on three restarting b
 	$(GOTEST) -v -timeout 60m -run ^TestFullChaos$$ ./test/checker -chaos.part $(PART) $(FLAGS)
 
 .PHONY: chaos-kills
-chaos-kills: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays, cancels and schedules (10 minutes)
+chaos-kills: build $(TOOLS)/broker ## Kill consumers and schedulers on Apache Kafka, with failures, delays, cancels and schedules (15 minutes)
 	$(WITH_BROKER) $(GOTEST) -tags chaos -v -timeout 30m -p 1 -run ^TestChaos $(FLAGS) ./test/cases ./test/checker ./test/schedules
 	$(WITH_BROKER) $(SHELL) -c '$(GO) run ./test/checker -bin $(BIN)/scheduler -brokers $$TEST_KAFKA_BROKERS -n 300000 -delay 90s -kill 30'
 
