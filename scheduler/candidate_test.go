@@ -67,6 +67,19 @@ func TestGlobMatchedTopicDeliversFirstRecordAfterHoursEmpty(t *testing.T) {
 	})
 }
 
+func TestEmptyGlobMatchedTopicWithCarryCommitsOnlyForItsLease(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		w.candidate = true
+		w.start()
+		w.after(time.Minute)
+		_, _, before := w.group.committed()
+		w.after(time.Minute)
+		_, _, now := w.group.committed()
+		require.LessOrEqual(t, now-before, 19)
+		require.Empty(t, w.s.Troubles())
+	})
+}
+
 func TestGlobMatchedTopicIsProcessedIfItHasCommittedOffset(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true

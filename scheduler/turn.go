@@ -150,6 +150,8 @@ func (p *partition) carry(now instant) (wakeAt time.Duration) {
 		blocked = cannotCommit
 	case !p.intake.rebuild.judged(p.store.Offsets()): // Copy nothing yet: the unread part of the log may already have copies of the pending records.
 		return never
+	case p.intake.candidate.undecided: // Nothing is pending, and a placeholder commit would never have room for copies.
+		return never
 	case offset.Version(p.committer.previous().metadata) < 3:
 		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
 		if !p.committer.inFlight && !p.progress.keepsCommit() {
