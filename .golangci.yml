@@ -148,6 +148,7 @@ linters:
             - golang.org/x/sync
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
+            - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/forward$
@@ -183,6 +184,7 @@ linters:
             - github.com/axiomhq/hyperloglog
             - modernc.org/sqlite
             - delay-scheduler/internal/base/wait$
+            - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
@@ -198,6 +200,7 @@ linters:
             - github.com/prometheus/client_golang
             - golang.org/x/sync
             - delay-scheduler/internal/base/wait$
+            - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/deadletter$
