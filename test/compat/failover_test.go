@@ -40,11 +40,11 @@ func mixWithFastFailover(t *testing.T, d *deployment, release version) {
 	members := d.memberIDs()
 
 	// These times are the faults: a member evicts once it has committed for 10 s, and then after 2 s of silence.
-	time.Sleep(14 * time.Second)
+	time.Sleep(14 * time.Second) //nolint:forbidigo // the length of the fault
 	require.Equal(t, members, d.memberIDs(), "the members after the old one was idle")
 	old.Signal(syscall.SIGSTOP)
 	want = append(want, d.wave("frozen", failoverPartitions)...)
-	time.Sleep(5 * time.Second)
+	time.Sleep(5 * time.Second) //nolint:forbidigo // the length of the fault
 	old.Signal(syscall.SIGCONT)
 	d.requireDelivered(d.name, want)
 	require.Equal(t, members, d.memberIDs(), "the members after the old one was frozen")

@@ -23,6 +23,11 @@ const simTopic = "orders-delay"
 
 var errOutage = errors.New("no answer")
 
+func pass(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // synctest time passes at once
+	synctest.Wait()
+}
+
 // padded has variants of every text but "fixed".
 func padded(metadata string, n int) string {
 	if metadata == "fixed" {
@@ -216,7 +221,7 @@ func (g *simGroup) start(change ...func(a, b, c *simMember)) (a, b, c *simMember
 	for _, m := range all {
 		m.run()
 	}
-	time.Sleep(steadyFor + time.Second)
+	pass(steadyFor + time.Second)
 	return all[0], all[1], all[2]
 }
 
@@ -237,8 +242,7 @@ func (g *simGroup) beginRebalance() { g.change(func() { g.state = statePreparing
 
 func requireJoinedWithin(t *testing.T, limit time.Duration, members ...*simMember) {
 	t.Helper()
-	time.Sleep(limit)
-	synctest.Wait()
+	pass(limit)
 	for _, m := range members {
 		require.NotZero(t, m.joined(), "member %s has not joined", m.id)
 	}
@@ -246,7 +250,7 @@ func requireJoinedWithin(t *testing.T, limit time.Duration, members ...*simMembe
 
 func requireWaiting(t *testing.T, d time.Duration, members ...*simMember) {
 	t.Helper()
-	time.Sleep(d)
+	pass(d)
 	for _, m := range members {
 		require.Zero(t, m.joined(), "member %s has given up its partitions", m.id)
 	}
@@ -268,7 +272,7 @@ func TestMemberKeepsItsPartitionsUntilEveryPeerHasAnswered(t *testing.T) {
 		a, b, c := g.start()
 		g.beginRebalance()
 		a.learn()
-		time.Sleep(410 * time.Millisecond)
+		pass(410 * time.Millisecond)
 		b.learn()
 		requireWaiting(g.t, 510*time.Millisecond, a, b)
 		c.learn()
@@ -279,7 +283,7 @@ func TestMemberKeepsItsPartitionsUntilEveryPeerHasAnswered(t *testing.T) {
 		a.learn()
 		requireJoinedWithin(g.t, 0, a)
 		g.beginRebalance()
-		time.Sleep(time.Second)
+		pass(time.Second)
 		b.learn()
 		c.learn()
 		requireJoinedWithin(g.t, answerEvery+pollRebalancing, b, c)
@@ -307,7 +311,7 @@ func TestPeerThatCannotSignIsNeitherAwaitedNorEvicted(t *testing.T) {
 		simulate(t, name, func(g *simGroup) {
 			a, b, c := g.start(fast, change)
 			c.die()
-			time.Sleep(time.Minute)
+			pass(time.Minute)
 			require.Empty(g.t, g.removed())
 			g.beginRebalance()
 			b.learn()
@@ -321,7 +325,7 @@ func TestIdleGroupCommitsNothingMoreWithoutFastFailover(t *testing.T) {
 		a, _, _ := g.start()
 		var before int
 		g.change(func() { before = a.commits })
-		time.Sleep(time.Hour)
+		pass(time.Hour)
 		g.change(func() { require.Equal(g.t, before, a.commits) })
 	})
 }
@@ -358,7 +362,7 @@ func TestSilentPeerIsEvictedOnceItsLeaseHasEnded(t *testing.T) {
 	simulate(t, "two peers, one after the other", func(g *simGroup) {
 		a, b, c := g.start(fast)
 		b.die()
-		time.Sleep(time.Second)
+		pass(time.Second)
 		c.die()
 		requireJoinedWithin(g.t, EvictedAfter+2*pollFast, a)
 		require.Len(g.t, g.removed(), 2)
@@ -370,7 +374,7 @@ func TestCommitJustBeforeTheEvictionDelaysTheJoinByALease(t *testing.T) {
 		a, _, c := g.start(fast, func(_, b, _ *simMember) { b.fast = false })
 		g.change(func() { g.beforeRemove = func() { g.stored[c.partition] = connection.Committed{Offset: 1} } })
 		c.die()
-		time.Sleep(EvictedAfter + 2*pollFast)
+		pass(EvictedAfter + 2*pollFast)
 		g.change(func() { delete(g.members, "b") })
 		requireJoinedWithin(g.t, EvictedAfter+pollFast, a)
 		require.GreaterOrEqual(g.t, a.joined().Sub(g.removed()[c.id]), EvictedAfter)
@@ -390,7 +394,7 @@ func TestPeerIsNotEvictedWhileItsSilenceMayHaveAnotherCause(t *testing.T) {
 		"the others could not commit either": {fast, func(_ *simGroup, a, b *simMember) {
 			a.setMute(true)
 			b.setMute(true)
-			time.Sleep(3 * time.Second)
+			pass(3 * time.Second)
 			a.setMute(false)
 			b.setMute(false)
 		}},
@@ -401,7 +405,7 @@ func TestPeerIsNotEvictedWhileItsSilenceMayHaveAnotherCause(t *testing.T) {
 			a, b, c := g.start(fast, test.members)
 			c.setMute(true)
 			test.fault(g, a, b)
-			time.Sleep(5 * time.Second)
+			pass(5 * time.Second)
 			c.setMute(false)
 			requireWaiting(g.t, time.Minute, a, b, c)
 			require.Empty(g.t, g.removed())
