@@ -29,7 +29,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		[]string{"a"},
 		&net.Dialer{}, &Security{}, &ExactlyOnce{}, func(string) bool { return true },
 		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
-		func(context.Context, []scheduler.Claim) {},
+		func(context.Context, []scheduler.Claim) {}, func(string, int) string { return "" },
 		map[string]string{"a": "b"},
 		map[string]map[int32]Committed{"a": {}},
 	}
