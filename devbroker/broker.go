@@ -79,8 +79,8 @@ type Broker struct {
 	partitions int
 	lock       *dirLock // nil without a data directory
 	log        *zap.Logger
-	// defaultConfigs has the settings of a topic that the broker creates without any.
-	defaultConfigs map[string]string
+	// hasClock is true with Options.Clock. A topic that the broker creates without settings then has unlimited retention.
+	hasClock bool
 
 	closeOnce sync.Once
 }
@@ -98,10 +98,7 @@ func Start(o Options) (*Broker, error) {
 		listener:   listener,
 		partitions: o.Partitions,
 		log:        o.Log.Named("devbroker"),
-	}
-	if o.Clock != nil {
-		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
-		b.defaultConfigs = map[string]string{"retention.ms": "-1"}
+		hasClock:   o.Clock != nil,
 	}
 	if o.DataDir != "" {
 		if b.lock, err = openDataDir(o.DataDir); err != nil {

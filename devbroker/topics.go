@@ -48,8 +48,9 @@ func (b *Broker) createTopics(partitions int, configs map[string]string, names .
 	if partitions <= 0 {
 		partitions = b.partitions
 	}
-	if configs == nil {
-		configs = b.defaultConfigs
+	if configs == nil && b.hasClock {
+		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
+		configs = map[string]string{"retention.ms": "-1"}
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	for _, name := range names {
