@@ -153,12 +153,14 @@ def statistics():
         def note(text):
             reports[json.loads(text)["type"]] += 1
             if reports["consumer"] >= 200:
+                producers.append(consumer._outbox._producer)  # The stop releases it.
                 consumer.stop()
 
+        producers = []
         reports = collections.Counter()
         consumer = RetryConsumer({**group, "statistics.interval.ms": 10, "stats_cb": note}, [topic], **options)
         consumer.run(print)
-        return reports["producer"], len(consumer._outbox._producer)
+        return reports["producer"], len(producers[0])
 
     assert run() == (0, 0)
     served, _ = run(producer_config={"statistics.interval.ms": 10})
