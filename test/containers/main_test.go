@@ -171,6 +171,12 @@ func (w *world) create(suffixes ...string) {
 // configuration, a read-only root and no capabilities. It adds the lines in more to the configuration.
 func (w *world) start(more ...string) testcontainers.Container {
 	w.t.Helper()
+	return w.startWith(nil, more...)
+}
+
+// startWith is like start, with environment variables.
+func (w *world) startWith(env map[string]string, more ...string) testcontainers.Container {
+	w.t.Helper()
 	dir := w.t.TempDir()
 	require.NoError(w.t, os.Chmod(dir, 0o755)) // The container's user has to reach it.
 	path := filepath.Join(dir, "scheduler.yaml")
@@ -181,6 +187,7 @@ func (w *world) start(more ...string) testcontainers.Container {
 		ContainerRequest: testcontainers.ContainerRequest{
 			Image:    w.scheduler,
 			Networks: []string{w.network},
+			Env:      env,
 			HostConfigModifier: func(h *container.HostConfig) {
 				h.ReadonlyRootfs = true
 				h.CapDrop = []string{"ALL"}
