@@ -109,6 +109,10 @@ func TestPythonConsumerSurvivesRebalanceAndFaults(t *testing.T) {
 		t.Parallel()
 		newWorkers(t, broker, name+"-refused").refusedWrites(t)
 	})
+	t.Run("unreadable headers", func(t *testing.T) {
+		t.Parallel()
+		newWorkers(t, broker, name+"-unreadable").unreadableHeaders(t)
+	})
 }
 
 // killed kills a consumer in the middle of a batch. Its successor finishes every record, and the other group sees no retry.
@@ -177,6 +181,33 @@ func (w workers) refusedWrites(t *testing.T) {
 	require.Equal(t, w.topic+"/0/1", string(value(dead[0], "dlq-pointer")))
 	require.Equal(t, "DESERIALIZE_FAILED", string(value(dead[1], "dlq-reason")))
 	require.Equal(t, []byte{}, dead[1].Value)
+}
+
+// unreadableHeaders mixes in records with a header name that is not UTF-8. There are many, because CPython handles an extension's
+// errors differently once it has specialized a call.
+func (w workers) unreadableHeaders(t *testing.T) {
+	const rounds = 60
+	w.CreateTopic(w.topic+"-dlq", 1, nil)
+	valid := kgo.RecordHeader{Key: "größe", Value: []byte("1")}
+	invalid := kgo.RecordHeader{Key: "gr\xf6\xdfe", Value: []byte("1")}
+	unreadable := [][]kgo.RecordHeader{{invalid}, {valid, invalid}, {invalid, valid}, {invalid, invalid}}
+	var records []*kgo.Record
+	for i := range rounds {
+		records = append(records,
+			&kgo.Record{Topic: w.topic, Key: fmt.Append(nil, "odd-", i), Headers: unreadable[i%len(unreadable)]},
+			&kgo.Record{Topic: w.topic, Key: fmt.Append(nil, "fine-", i), Headers: []kgo.RecordHeader{valid}},
+		)
+	}
+	testkafka.ProduceTo(t, w, records...)
+	p, says := w.start(t, w.billing, "CLEAR_TYPE_CACHE=1")
+	says(fmt.Sprintf("handled fine-%d.", rounds-1))
+	require.NoError(t, p.Stop(syscall.SIGTERM, patience))
+	require.Equal(t, rounds, strings.Count(p.Output(), "handled fine-"))
+	require.EqualValues(t, len(records), w.committed(t, w.billing))
+	for i, dead := range testkafka.ReadAll(t, w, w.topic+"-dlq", rounds, patience) {
+		require.Equal(t, fmt.Sprint("odd-", i), string(dead.Key))
+		require.Equal(t, "DESERIALIZE_FAILED", string(value(dead, "dlq-reason")))
+	}
 }
 
 // rebalance lets a member join and another leave while records arrive. No record is handled or dead-lettered twice.

@@ -11,6 +11,8 @@ brokers, topic, group = sys.argv[1:]
 
 
 def handle(records):
+    if os.environ.get("CLEAR_TYPE_CACHE"):
+        sys._clear_type_cache()  # Any handler evicts entries by chance. A miss discards an error that C code left set.
     failures = {}
     for record in records:
         key = record.key.decode()

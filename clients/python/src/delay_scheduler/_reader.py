@@ -1,6 +1,7 @@
 """Polls for records, and stores a partition's offset only up to its first unfinished record."""
 
 import logging
+import operator
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -9,7 +10,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Topic
 
 from ._errors import stops_consumer
 from ._failure import Failure
-from ._headers import normalize
+from ._headers import Header, normalize
 from ._outbox import Outbox, Write
 from ._process import ForkGuard
 from ._record import Record
@@ -167,7 +168,7 @@ class Reader:
             return None
         headers, unreadable = [], None
         try:
-            headers = normalize(message.headers())
+            headers = _read_headers(message)
         except (SystemError, UnicodeDecodeError):
             unreadable = ValueError("a header's name is not UTF-8, so the dead letter lacks the record's headers")
         topic = message.topic() or ""
@@ -204,3 +205,10 @@ class Reader:
         if partitions:
             self._kafka.resume([TopicPartition(*p) for p in partitions])
             self._paused = self._paused - partitions
+
+
+def _read_headers(message: Message) -> list[Header]:
+    """Raise SystemError or UnicodeDecodeError if a name is not UTF-8. Call this only once for a message."""
+    # For such a name, confluent-kafka sets an error but still returns a list, and keeps it. Reading that list crashes
+    # the interpreter. CPython stops checking for the error when it specializes a call; operator.call always checks.
+    return normalize(operator.call(message.headers))
