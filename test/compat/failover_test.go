@@ -4,6 +4,7 @@ package compat
 
 import (
 	"maps"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -39,8 +40,10 @@ func mixWithFastFailover(t *testing.T, d *deployment, release version) {
 	want := d.deliver(nil, "mixed", failoverPartitions)
 	members := d.memberIDs()
 
-	// These times are the faults: a member evicts once it has committed for 10 s, and then after 2 s of silence.
-	time.Sleep(14 * time.Second) //nolint:forbidigo // the length of the fault
+	// The warning comes well after the time at which a member begins to evict.
+	for _, s := range []*server{first, second} {
+		await(t, "a warning of the old member", true, func() bool { return strings.Contains(s.Output(), "a member runs an older release") })
+	}
 	require.Equal(t, members, d.memberIDs(), "the members after the old one was idle")
 	old.Signal(syscall.SIGSTOP)
 	want = append(want, d.wave("frozen", failoverPartitions)...)

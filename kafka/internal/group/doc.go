@@ -27,7 +27,7 @@
 // # Failover
 //
 // With Options.Variant, the members read each other's commits as signs of life (signer.go, peers.go). A member delays Release
-// while a peer is silent, and with Options.FastFailover it evicts that peer (failover.go).
+// while a peer is silent, and with Options.FastFailover it evicts that peer (failover.go), or warns that it cannot (failover_warnings.go).
 //
 // # Commits
 //

@@ -2,6 +2,8 @@ package group
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"time"
 
@@ -30,6 +32,11 @@ const (
 	pollSlow        = 10 * time.Second       // otherwise; a static member gets a new id without a rebalance
 )
 
+var (
+	errBrokersChanged = errors.New("a broker has stopped or started")
+	errOwnCommits     = fmt.Errorf("this member's own commits had a gap in the last %v", steadyFor)
+)
+
 // groupView has the requests that a failover needs.
 type groupView interface {
 	describe(ctx context.Context) (*sarama.GroupDescription, error)
@@ -56,9 +63,10 @@ type failover struct {
 	lost          func() bool // whether this member's session can commit no more
 	rejoin        func()      // ends this member's generation
 
-	state   string // the group's, at the last poll
-	polls   streak
-	brokers map[int32]string
+	state    string // the group's, at the last poll
+	polls    streak
+	brokers  map[int32]string
+	warnings obstacleLog
 }
 
 // run watches the group until generation ends. It then returns as soon as the member should join again, or when ctx ends.
@@ -79,6 +87,9 @@ func (f *failover) watch(process, ctx, generation context.Context) {
 		ok := f.poll(ctx)
 		if f.peers.alone() { // A new member causes a new generation.
 			f.signer.stop()
+			if f.fast && wait.Sleep(generation, warnAfter) {
+				obstacleAlone.warn(f.log, zap.Skip())
+			}
 			return
 		}
 		pause := pollFast
@@ -91,6 +102,8 @@ func (f *failover) watch(process, ctx, generation context.Context) {
 			if ok && f.evictSilent(process) {
 				continue
 			}
+			now := time.Now()
+			f.warnings.update(f.log, f.obstacles(now), now)
 		case time.Since(began) >= introduction:
 			f.signer.stop()
 			pause = pollSlow
@@ -136,7 +149,7 @@ func (f *failover) pollRebalance(ctx context.Context) bool {
 func (f *failover) poll(ctx context.Context) bool {
 	if err := f.read(ctx); err != nil {
 		f.log.Debug("the other members could not be watched", zap.Error(err))
-		f.polls.fail()
+		f.polls.fail(err)
 		return false
 	}
 	f.polls.succeed(time.Now())
@@ -181,8 +194,8 @@ func (f *failover) readBrokers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !maps.Equal(brokers, f.brokers) {
-		f.polls.fail()
+	if f.brokers != nil && !maps.Equal(brokers, f.brokers) {
+		f.polls.fail(errBrokersChanged)
 	}
 	f.brokers = brokers
 	return nil
@@ -192,7 +205,11 @@ func (f *failover) readBrokers(ctx context.Context) error {
 // polled, and must not have joined yet.
 func (f *failover) evictSilent(ctx context.Context) bool {
 	silent := f.peers.evictable()
-	if len(silent) == 0 || !f.clusterIsSteady(ctx) {
+	if len(silent) == 0 {
+		return false
+	}
+	if err := f.checkCluster(ctx); err != nil {
+		f.reportSilent(silent, err)
 		return false
 	}
 	for _, p := range silent {
@@ -205,31 +222,49 @@ func (f *failover) evictSilent(ctx context.Context) bool {
 	return true
 }
 
-// clusterIsSteady reports whether a peer's silence can only be its own fault.
-func (f *failover) clusterIsSteady(ctx context.Context) bool {
+// checkCluster returns an error unless a peer's silence can only be its own fault.
+func (f *failover) checkCluster(ctx context.Context) error {
 	now := time.Now()
-	committing := f.standby || f.signer.steady(now)
-	if !committing || !f.polls.steady(now) {
-		return false
+	if err := f.polls.check(now); err != nil {
+		return err
+	}
+	if !f.committing(now) {
+		return errOwnCommits
 	}
 	if !f.transactional {
-		return true
+		return nil
 	}
 	// A broker that has crashed stays in the metadata for some seconds.
-	if err := f.view.probe(ctx, f.brokers); err != nil {
-		f.log.Info("a member is silent, but so is a broker: waiting for the session timeout", zap.Error(err))
-		f.polls.fail()
-		return false
+	err := f.view.probe(ctx, f.brokers)
+	if err != nil {
+		f.polls.fail(err)
 	}
-	return true
+	return err
+}
+
+func (f *failover) committing(now time.Time) bool { return f.standby || f.signer.steady(now) }
+
+// reportSilent warns once for each silence of a peer that is not evicted.
+func (f *failover) reportSilent(silent []*peer, cause error) {
+	for _, p := range silent {
+		if !p.reported {
+			p.reported = true
+			f.logFor(p).Warn("not evicting a silent member yet: its silence may have another cause", zap.NamedError("cause", cause))
+		}
+	}
+}
+
+func (f *failover) logFor(p *peer) *zap.Logger {
+	return f.log.With(zap.String("member", p.id), zap.String("client", p.client), zap.Duration("silent_for", p.silence()))
 }
 
 func (f *failover) evict(ctx context.Context, p *peer) {
-	log := f.log.With(zap.String("member", p.id), zap.String("client", p.client), zap.Duration("silent_for", p.silence()))
+	log := f.logFor(p)
 	switch removed, err := f.view.remove(ctx, p.id); {
 	case err != nil:
 		log.Warn("could not evict a silent member: waiting for the session timeout", zap.Error(err))
-		f.polls.fail()
+		p.reported = true
+		f.polls.fail(err)
 	case removed:
 		log.Warn("evicted a silent member")
 		f.evictions.Inc()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/scheduler"
@@ -47,6 +48,7 @@ type simGroup struct {
 	removedAt    map[string]time.Time
 	brokerList   map[int32]string
 	brokerDown   bool
+	describeErr  error
 	beforeRemove func()
 }
 
@@ -70,6 +72,9 @@ func (g *simGroup) change(f func()) {
 func (g *simGroup) describe(context.Context) (*sarama.GroupDescription, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.describeErr != nil {
+		return nil, g.describeErr
+	}
 	members := maps.Clone(g.members)
 	if g.state != stateStable {
 		for id := range members {
@@ -131,6 +136,7 @@ type simMember struct {
 	fast      bool
 	exact     bool
 	standby   bool
+	logs      *observer.ObservedLogs
 
 	mute     bool // its commits fail
 	storedAt time.Time
@@ -177,7 +183,9 @@ func (m *simMember) description() *sarama.GroupMemberDescription {
 	if !m.standby {
 		assignment.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.partition.Topic, Partitions: []int32{m.partition.Partition}}}
 	}
-	return &sarama.GroupMemberDescription{MemberId: m.id, MemberMetadata: meta.AppendTo(nil), MemberAssignment: assignment.AppendTo(nil)}
+	return &sarama.GroupMemberDescription{
+		MemberId: m.id, ClientId: m.id, ClientHost: "/host", MemberMetadata: meta.AppendTo(nil), MemberAssignment: assignment.AppendTo(nil),
+	}
 }
 
 func (m *simMember) run() {
@@ -185,8 +193,10 @@ func (m *simMember) run() {
 	generation, learn := context.WithCancel(process)
 	m.kill = kill
 	m.learn = learn
+	core, logs := observer.New(zap.InfoLevel)
+	m.logs = logs
 	f := &failover{
-		view: m.g, signer: newSigner(m, padded), log: zap.NewNop(), evictions: newMetrics(nil).evictions,
+		view: m.g, signer: newSigner(m, padded), log: zap.New(core), evictions: newMetrics(nil).evictions,
 		peers: peers{self: m.id, topics: subscription{simTopic: {Partitions: []int32{0, 1, 2}}}, variant: padded, byID: map[string]*peer{}},
 		fast:  m.fast, transactional: m.exact, standby: m.standby, lost: func() bool { return false }, rejoin: learn,
 	}

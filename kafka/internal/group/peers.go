@@ -37,15 +37,18 @@ type peers struct {
 type peer struct {
 	id, client string
 	announced  string // the value of failoverKey
+	subscribed []string
+	assigned   []string // the topics of its partitions
 	// partitions is empty if the peer has none, or if one of them is in a topic that this member does not subscribe to.
 	partitions []connection.TopicPartition
 
 	commits   map[connection.TopicPartition]connection.Committed // nil until they were read
-	changedAt time.Time                                          // when the last change was seen, which is after it was made
+	changedAt time.Time                                          // when the last change was seen or may have been missed
 	checkedAt time.Time                                          // when the last reading of its commits was requested
 	committed bool                                               // it has committed in this generation
 	canSign   bool                                               // one of its commits has variants
 	answered  bool                                               // it has given a sign of life since expectAnswers
+	reported  bool                                               // its current silence was logged
 }
 
 // describe updates the list of members. During a rebalance, it only removes those that have gone.
@@ -69,8 +72,17 @@ func (ps *peers) newPeer(id string, m *sarama.GroupMemberDescription) *peer {
 		return p
 	}
 	p.announced = parsePairs(meta.UserData)[failoverKey]
+	p.subscribed = meta.Topics
 	assignment, err := m.GetMemberAssignment()
-	if err != nil || assignment == nil || !ps.topics.includes(assignment.Topics) {
+	if err != nil || assignment == nil {
+		return p
+	}
+	for topic, numbers := range assignment.Topics {
+		if len(numbers) > 0 {
+			p.assigned = append(p.assigned, topic)
+		}
+	}
+	if !ps.topics.includes(assignment.Topics) {
 		return p
 	}
 	for topic, numbers := range assignment.Topics {
@@ -97,6 +109,20 @@ func (ps *peers) watched() (list []*peer) {
 	return list
 }
 
+// watchedByAnother reports whether a third member with fast failover can read all of p's commits.
+func (ps *peers) watchedByAnother(p *peer) bool {
+	for _, other := range ps.byID {
+		if other == p || other.announced != mayEvict {
+			continue
+		}
+		lacks := func(topic string) bool { return !slices.Contains(other.subscribed, topic) }
+		if !slices.ContainsFunc(p.assigned, lacks) {
+			return true
+		}
+	}
+	return false
+}
+
 func (ps *peers) partitions() (all []connection.TopicPartition) {
 	for _, p := range ps.watched() {
 		all = append(all, p.partitions...)
@@ -107,12 +133,17 @@ func (ps *peers) partitions() (all []connection.TopicPartition) {
 // observe compares the peers' commits with the last ones. They were requested at the time asked, and have arrived now.
 func (ps *peers) observe(found map[connection.TopicPartition]connection.Committed, asked, now time.Time) {
 	for _, p := range ps.watched() {
+		// The variants repeat, so equal commits before and after a gap prove no silence.
+		if asked.Sub(p.checkedAt) > maxGap {
+			p.changedAt = now
+		}
 		p.checkedAt = asked
 		changed := p.update(found)
 		if len(changed) == 0 {
 			continue
 		}
 		p.changedAt = now
+		p.reported = false
 		p.canSign = slices.ContainsFunc(p.partitions, func(at connection.TopicPartition) bool { return ps.hasVariants(found[at].Metadata) })
 		p.answered = p.answered || slices.ContainsFunc(changed, ps.isSign)
 	}

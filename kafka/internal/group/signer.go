@@ -133,7 +133,7 @@ func (s *signer) spell(h *commitHistory, commit scheduler.Commit) scheduler.Comm
 func (s *signer) steady(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.stored.steady(now)
+	return s.stored.check(now) == nil
 }
 
 // start gives a sign of life now, and then at least once in each interval.
