@@ -35,3 +35,7 @@ func Variant(metadata string, n int) string {
 	varied = binary.LittleEndian.AppendUint32(varied, crc32.Checksum(varied, castagnoli))
 	return metadata[:len(prefix)] + encoding.EncodeToString(varied)
 }
+
+// EpochVariant returns the n-th spelling of an unknown leader epoch, whose number is -1 - n. It varies a commit with the metadata
+// Candidate, which has only one spelling. Every release ignores that commit's epoch, and any negative epoch.
+func EpochVariant(n int) Epoch { return Epoch{-int32(min(max(n, 0), MaxVariant))} }

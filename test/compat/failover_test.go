@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/offset"
 )
 
 // Release 0.3.0 does not commit while it is idle, so members with group.fast_failover must neither evict it nor wait for it.
@@ -75,6 +76,42 @@ func mixWithFastFailover(t *testing.T, d *deployment, release version) {
 		s.stop()
 	}
 	d.requireDelivered(d.name, want)
+}
+
+// A partition that only a pattern matches commits a placeholder until its first record.
+func TestRollbackReadsPlaceholdersWithSignsOfLife(t *testing.T) {
+	t.Parallel()
+	release := needRelease(t, "0.3.0")
+	t.Run("at-least-once", func(t *testing.T) { t.Parallel(); rollBackPlaceholders(t, deploy(t, 2, ""), release) })
+	t.Run("exactly-once", func(t *testing.T) { t.Parallel(); rollBackPlaceholders(t, deploy(t, 2, "").exactlyOnce(), release) })
+}
+
+func rollBackPlaceholders(t *testing.T, d *deployment, release version) {
+	d = d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", "")
+	d = d.with("["+d.name+"-delay]", "["+d.name+"*-delay]")
+	first := d.start(current, "run", "--set", "group.fast_failover=true")
+	second := d.start(current, "run", "--set", "group.fast_failover=true")
+	admin := testkafka.Admin(t, d.broker)
+	await(t, "placeholders with a sign", 2, func() (signs int) {
+		commits, err := admin.FetchOffsets(t.Context(), d.name)
+		require.NoError(t, err)
+		for _, c := range commits[d.name+"-delay"] {
+			if c.Metadata == offset.Candidate && c.LeaderEpoch < -1 {
+				signs++
+			}
+		}
+		return signs
+	})
+	first.Kill()
+	second.Kill()
+
+	want := d.wave("first", 2)
+	rolledBack := []*server{d.start(release, "run"), d.start(release, "run")}
+	d.requireDelivered(d.name, want)
+	for _, s := range rolledBack {
+		require.NotContains(t, s.degraded(), "held")
+		s.requireMetadataAccepted()
+	}
 }
 
 // awaitEqualShares waits until the members have equal shares of the pending records, of which each partition has one.

@@ -58,7 +58,7 @@ func (c *Coordinator) fetchOffsets(ctx context.Context, partitions []TopicPartit
 		}
 		switch block.Err {
 		case sarama.ErrNoError:
-			found[p] = Committed{block.Offset, block.Metadata, offset.EpochOf(block.LeaderEpoch)}
+			found[p] = Committed{block.Offset, block.Metadata, committedEpoch(block)}
 		case sarama.ErrUnknownTopicOrPartition:
 			found[p] = Committed{Offset: -1} // The topic was deleted after it was assigned.
 		default:
@@ -124,4 +124,12 @@ func ClassifyCommit(code sarama.KError) CommitResult {
 		// The commit may have been stored: even COORDINATOR_NOT_AVAILABLE can follow a write whose replication timed out.
 		return CommitRetry
 	}
+}
+
+// committedEpoch keeps the spelling of a placeholder's unknown epoch, which is a member's sign of life.
+func committedEpoch(block *sarama.OffsetFetchResponseBlock) offset.Epoch {
+	if block.Metadata == offset.Candidate && block.LeaderEpoch < 0 {
+		return offset.EpochVariant(int(-1 - block.LeaderEpoch))
+	}
+	return offset.EpochOf(block.LeaderEpoch)
 }

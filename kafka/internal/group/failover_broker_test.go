@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -73,8 +74,8 @@ func TestMemberKeepsItsPartitionWhileARebalanceWaitsForADeadPeer(t *testing.T) {
 		peer := startMember(t, o)
 		awaitOwners(t, 2, survivor, peer)
 		commitHeld(t, survivor, 0, "survivor")
-		for offset := int64(0); !sawPeer.Load(); offset++ {
-			commitHeld(t, peer, offset, "peer")
+		for next := int64(0); !sawPeer.Load(); next++ {
+			commitHeld(t, peer, next, "peer")
 		}
 
 		peerNetwork.setDown(true)
@@ -101,10 +102,37 @@ func TestMemberKeepsItsPartitionWhileARebalanceWaitsForADeadPeer(t *testing.T) {
 	})
 }
 
-func commitHeld(t *testing.T, m *member, offset int64, metadata string) {
+func TestBrokerKeepsEveryVariantOfAPlaceholder(t *testing.T) {
+	t.Parallel()
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		at := connection.TopicPartition{Topic: testkafka.UniqueName(t)}
+		b.CreateTopic(at.Topic, 1, nil)
+		o := groupOptions(b, at.Topic, at.Topic)
+		o.Variant = offset.Variant
+		m := startMember(t, o)
+		m.awaitClaims(1)
+		session, _ := m.generation()
+		s := newSigner(session, offset.Variant)
+		s.start(time.Hour)
+		defer s.stop()
+
+		seen := map[connection.Committed]bool{}
+		for range variants {
+			require.NoError(t, commitOne(t, s, at.Topic, 0, 0, offset.Candidate))
+			found, err := m.group.view.commits(t.Context(), []connection.TopicPartition{at})
+			require.NoError(t, err)
+			require.Equal(t, offset.Candidate, found[at].Metadata)
+			require.False(t, found[at].Epoch.Known())
+			seen[found[at]] = true
+		}
+		require.Len(t, seen, variants)
+	})
+}
+
+func commitHeld(t *testing.T, m *member, next int64, metadata string) {
 	t.Helper()
 	s, _ := m.generation()
 	for p := range m.held() {
-		require.NoError(t, commitOne(t, s, p.Topic, p.Partition, offset, metadata))
+		require.NoError(t, commitOne(t, s, p.Topic, p.Partition, next, metadata))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -29,9 +30,9 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// padded has variants of every text but "fixed".
+// padded has variants of every text but "fixed" and the placeholder.
 func padded(metadata string, n int) string {
-	if metadata == "fixed" {
+	if metadata == "fixed" || metadata == offset.Candidate {
 		return metadata
 	}
 	return strings.TrimRight(metadata, " ") + strings.Repeat(" ", n)
@@ -49,6 +50,7 @@ type simGroup struct {
 	brokerList   map[int32]string
 	brokerDown   bool
 	describeErr  error
+	dropsEpochs  bool
 	beforeRemove func()
 }
 
@@ -152,8 +154,11 @@ func (m *simMember) Commit(commits []scheduler.Commit) {
 	for _, c := range commits {
 		err := scheduler.ErrUnavailable
 		m.g.change(func() {
+			if m.g.dropsEpochs {
+				c.Epoch = offset.Epoch{}
+			}
 			if !m.mute {
-				m.g.stored[m.partition] = connection.Committed{Offset: c.Offset, Metadata: c.Metadata}
+				m.g.stored[m.partition] = connection.Committed{Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}
 				m.storedAt = time.Now()
 				m.commits++
 				err = nil
@@ -248,6 +253,13 @@ func exact(a, b, c *simMember) {
 	}
 }
 
+// empty gives the members partitions that only a pattern matches, and that have had no record.
+func empty(a, b, c *simMember) {
+	for _, m := range []*simMember{a, b, c} {
+		m.metadata = offset.Candidate
+	}
+}
+
 func (g *simGroup) beginRebalance() { g.change(func() { g.state = statePreparing }) }
 
 func requireJoinedWithin(t *testing.T, limit time.Duration, members ...*simMember) {
@@ -277,6 +289,17 @@ func TestMemberKeepsItsPartitionsUntilEveryPeerHasAnswered(t *testing.T) {
 		g.change(func() { delete(g.members, c.id) })
 		requireJoinedWithin(g.t, pollRebalancing, a, b)
 		require.Empty(g.t, g.removed())
+	})
+	simulate(t, "a dead peer whose partitions have had no record", func(g *simGroup) {
+		a, b, c := g.start(empty)
+		g.change(func() { g.stored[c.partition] = connection.Committed{Metadata: offset.Candidate} }) // It renews its lease.
+		c.die()
+		g.beginRebalance()
+		a.learn()
+		b.learn()
+		requireWaiting(g.t, 9*time.Second, a, b)
+		g.change(func() { delete(g.members, c.id) })
+		requireJoinedWithin(g.t, pollRebalancing, a, b)
 	})
 	simulate(t, "healthy peers, until the last has learnt of the rebalance", func(g *simGroup) {
 		a, b, c := g.start()
@@ -330,6 +353,17 @@ func TestPeerThatCannotSignIsNeitherAwaitedNorEvicted(t *testing.T) {
 	}
 }
 
+func TestPeerWithPlaceholdersIsNotEvictedIfTheBrokerDropsTheirSigns(t *testing.T) {
+	simulate(t, "although its commit has changed", func(g *simGroup) {
+		g.dropsEpochs = true
+		a, b, c := g.start(fast, func(_, _, c *simMember) { c.metadata = offset.Candidate })
+		g.change(func() { g.stored[c.partition] = connection.Committed{Offset: 1, Metadata: offset.Candidate} })
+		requireWaiting(g.t, time.Minute, a, b, c)
+		require.Empty(g.t, g.removed())
+		a.requireOneWarning("no sign of life")
+	})
+}
+
 func TestIdleGroupCommitsNothingMoreWithoutFastFailover(t *testing.T) {
 	simulate(t, "after the introduction", func(g *simGroup) {
 		a, _, _ := g.start()
@@ -342,8 +376,9 @@ func TestIdleGroupCommitsNothingMoreWithoutFastFailover(t *testing.T) {
 
 func TestSilentPeerIsEvictedOnceItsLeaseHasEnded(t *testing.T) {
 	for name, change := range map[string]func(a, b, c *simMember){
-		"at-least-once": fast,
-		"exactly-once":  exact,
+		"at-least-once":           fast,
+		"exactly-once":            exact,
+		"before the first record": empty,
 		"by members without partitions": func(a, b, _ *simMember) {
 			for _, m := range []*simMember{a, b} {
 				m.standby = true

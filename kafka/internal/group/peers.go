@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 )
 
 // Under failoverKey, a member announces what its peers may conclude from its silence.
@@ -32,6 +33,8 @@ type peers struct {
 
 	known bool // the group was described while it was stable, which is the only time that Kafka shows the assignments
 	byID  map[string]*peer
+	// keepsEpochs is set once a placeholder was read with a sign. A broker that is not Apache Kafka may drop a commit's epoch.
+	keepsEpochs bool
 }
 
 type peer struct {
@@ -144,6 +147,7 @@ func (ps *peers) observe(found map[connection.TopicPartition]connection.Committe
 		}
 		p.changedAt = now
 		p.reported = false
+		ps.keepsEpochs = ps.keepsEpochs || slices.ContainsFunc(changed, hasSignInEpoch)
 		p.canSign = slices.ContainsFunc(p.partitions, func(at connection.TopicPartition) bool { return ps.hasVariants(found[at].Metadata) })
 		p.answered = p.answered || slices.ContainsFunc(changed, ps.isSign)
 	}
@@ -164,10 +168,19 @@ func (p *peer) update(found map[connection.TopicPartition]connection.Committed) 
 }
 
 func (ps *peers) hasVariants(metadata string) bool {
+	if metadata == offset.Candidate {
+		return ps.keepsEpochs
+	}
 	return ps.variant(metadata, variants) != ps.variant(metadata, 0)
 }
 
-func (ps *peers) isSign(c connection.Committed) bool { return c.Metadata != ps.variant(c.Metadata, 0) }
+func (ps *peers) isSign(c connection.Committed) bool {
+	return hasSignInEpoch(c) || c.Metadata != ps.variant(c.Metadata, 0)
+}
+
+func hasSignInEpoch(c connection.Committed) bool {
+	return !c.Epoch.Known() && c.Epoch != offset.EpochVariant(0)
+}
 
 // signs reports whether the peer's silence means anything. A member that is still starting, for example, cannot commit.
 func (p *peer) signs() bool { return p.committed && p.canSign }

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -92,7 +93,7 @@ func (s *signer) track(commit scheduler.Commit) scheduler.Commit {
 		h = &commitHistory{}
 		s.partitions[key] = h
 	}
-	sent := s.spell(h, commit)
+	sent, _ := s.spell(h, commit)
 	h.inFlight++
 	sent.Done = func(err error) {
 		s.commitEnded(h, commit, err)
@@ -116,17 +117,22 @@ func (s *signer) commitEnded(h *commitHistory, commit scheduler.Commit, err erro
 }
 
 // spell returns the commit in the partition's next variant, if the signer is signing. The caller holds order and mu.
-func (s *signer) spell(h *commitHistory, commit scheduler.Commit) scheduler.Commit {
+func (s *signer) spell(h *commitHistory, commit scheduler.Commit) (varied scheduler.Commit, isSign bool) {
 	if s.every == 0 {
-		return commit
+		return commit, false
 	}
 	h.variant = h.variant%variants + 1
-	varied := s.variant(commit.Metadata, h.variant)
-	if varied != commit.Metadata {
+	varied = commit
+	if commit.Metadata == offset.Candidate { // Released versions know only this spelling of the text.
+		varied.Epoch = offset.EpochVariant(h.variant)
+	} else {
+		varied.Metadata = s.variant(commit.Metadata, h.variant)
+	}
+	isSign = varied.Metadata != commit.Metadata || varied.Epoch != commit.Epoch
+	if isSign {
 		s.signedAt = time.Now()
 	}
-	commit.Metadata = varied
-	return commit
+	return varied, isSign
 }
 
 // steady reports whether commits have been stored without a gap for steadyFor.
@@ -183,8 +189,8 @@ func (s *signer) repetition() []scheduler.Commit {
 		if !h.repeatable || h.inFlight > 0 {
 			continue
 		}
-		again := s.spell(h, h.last)
-		if again.Metadata == h.last.Metadata {
+		again, isSign := s.spell(h, h.last)
+		if !isSign {
 			continue
 		}
 		h.inFlight++
