@@ -80,10 +80,10 @@ func (ps *peers) obstacleOf(p *peer) *obstacle {
 	switch {
 	case p.announced == "":
 		return obstacleOldRelease
+	case p.announced != mayEvict: // Even a standby needs the setting, to evict this member.
+		return obstacleSetting
 	case len(p.assigned) == 0: // Its death delays no record.
 		return nil
-	case p.announced != mayEvict:
-		return obstacleSetting
 	case len(p.partitions) == 0 && !ps.watchedByAnother(p):
 		return obstacleSources
 	case p.commits == nil: // Another peer watches it, or another obstacle keeps this member from reading its commits.

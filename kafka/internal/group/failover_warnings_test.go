@@ -45,6 +45,21 @@ func TestMemberWarnsOfAPeerThatItCouldNotEvict(t *testing.T) {
 	}
 }
 
+func TestMemberWarnsOfStandbysThatWouldNotEvictIt(t *testing.T) {
+	simulate(t, "they lack the setting", func(g *simGroup) {
+		a, _, _ := g.start(fast, func(_, b, c *simMember) {
+			for _, m := range []*simMember{b, c} {
+				m.fast = false
+				m.announced = mayAwait
+				m.standby = true
+				m.metadata = ""
+			}
+		})
+		pass(2 * time.Minute)
+		a.requireOneWarning("lacks group.fast_failover", "b at host", "c at host")
+	})
+}
+
 func TestMemberWarnsWhileItCouldEvictNobody(t *testing.T) {
 	simulate(t, "it cannot read the group", func(g *simGroup) {
 		a, _, _ := g.start(fast)
