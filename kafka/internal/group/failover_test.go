@@ -279,28 +279,23 @@ func requireWaiting(t *testing.T, d time.Duration, members ...*simMember) {
 }
 
 func TestMemberKeepsItsPartitionsUntilEveryPeerHasAnswered(t *testing.T) {
-	simulate(t, "a dead peer, until its session expires", func(g *simGroup) {
-		a, b, c := g.start()
-		c.die()
-		g.beginRebalance()
-		a.learn()
-		b.learn()
-		requireWaiting(g.t, 9*time.Second, a, b)
-		g.change(func() { delete(g.members, c.id) })
-		requireJoinedWithin(g.t, pollRebalancing, a, b)
-		require.Empty(g.t, g.removed())
-	})
-	simulate(t, "a dead peer whose partitions have had no record", func(g *simGroup) {
-		a, b, c := g.start(empty)
-		g.change(func() { g.stored[c.partition] = connection.Committed{Metadata: offset.Candidate} }) // It renews its lease.
-		c.die()
-		g.beginRebalance()
-		a.learn()
-		b.learn()
-		requireWaiting(g.t, 9*time.Second, a, b)
-		g.change(func() { delete(g.members, c.id) })
-		requireJoinedWithin(g.t, pollRebalancing, a, b)
-	})
+	for name, metadata := range map[string]string{
+		"a dead peer, until its session expires":          "c",
+		"a dead peer whose partitions have had no record": offset.Candidate,
+	} {
+		simulate(t, name, func(g *simGroup) {
+			a, b, c := g.start(func(_, _, c *simMember) { c.metadata = metadata })
+			g.change(func() { g.stored[c.partition] = connection.Committed{Metadata: metadata} }) // It renews its lease.
+			c.die()
+			g.beginRebalance()
+			a.learn()
+			b.learn()
+			requireWaiting(g.t, 9*time.Second, a, b)
+			g.change(func() { delete(g.members, c.id) })
+			requireJoinedWithin(g.t, pollRebalancing, a, b)
+			require.Empty(g.t, g.removed())
+		})
+	}
 	simulate(t, "healthy peers, until the last has learnt of the rebalance", func(g *simGroup) {
 		a, b, c := g.start()
 		g.beginRebalance()
