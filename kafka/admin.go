@@ -47,7 +47,7 @@ func NewAdmin(o Options) (*Admin, error) {
 		return nil, err
 	}
 	conf := o.forConnection().Config("admin")
-	return &Admin{conf: conf, lookup: connection.NewLookup(conf, o.Brokers), batchLimit: o.MaxDecompressedBatch}, nil
+	return &Admin{conf: conf, lookup: o.forConnection().NewLookup(conf), batchLimit: o.MaxDecompressedBatch}, nil
 }
 
 // Close closes the connection and cancels metadata requests in flight.

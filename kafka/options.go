@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"time"
@@ -48,6 +49,8 @@ type Options struct {
 	// ConnectTimeout limits two steps of connecting, each separately: the dial with TLS, and the broker's first response.
 	// Default: 2 s.
 	ConnectTimeout time.Duration
+	// Client is shared by the components of a process. Default: a client of the component's own.
+	Client *Client
 }
 
 func (o Options) forConnection() connection.Options {
@@ -55,7 +58,7 @@ func (o Options) forConnection() connection.Options {
 		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
 		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
-		ConnectTimeout: o.ConnectTimeout,
+		ConnectTimeout: o.ConnectTimeout, Client: (*connection.Client)(cmp.Or(o.Client, &Client{})),
 	}
 }
 

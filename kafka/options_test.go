@@ -27,7 +27,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 	samples := []any{
 		7, true,
 		[]string{"a"},
-		&net.Dialer{}, &Security{}, &ExactlyOnce{}, func(string) bool { return true },
+		&net.Dialer{}, &Security{}, &Client{}, &ExactlyOnce{}, func(string) bool { return true },
 		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
 		func(context.Context, []scheduler.Claim) {}, func(string, int) string { return "" },
 		map[string]string{"a": "b"},

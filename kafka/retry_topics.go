@@ -29,7 +29,7 @@ type retryTopics struct {
 func newRetryTopics(o RetryConsumerOptions, log *zap.Logger) *retryTopics {
 	return &retryTopics{
 		reads: o.Reads(), writes: o.Writes(), every: o.forConnection().RefreshInterval(), log: log.Named("consumer"),
-		lookup: connection.NewLookup(o.forConnection().Config("topics"), o.Brokers), absent: map[string]bool{},
+		lookup: o.forConnection().NewLookup(o.forConnection().Config("topics")), absent: map[string]bool{},
 	}
 }
 

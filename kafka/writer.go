@@ -58,7 +58,7 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 	if err := o.forConnection().Validate(); err != nil {
 		return nil, err
 	}
-	if err := topicExists(ctx, o.forConnection().Config("write"), o.Brokers, topic); err != nil {
+	if err := topicExists(ctx, o.forConnection(), topic); err != nil {
 		return nil, err
 	}
 	room := min(max(writeBytes/(largest+produce.RecordOverhead), 1), maxPendingWrites)
@@ -76,8 +76,8 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 	return w, nil
 }
 
-func topicExists(ctx context.Context, conf *sarama.Config, brokers []string, topic string) error {
-	l := connection.NewLookup(conf, brokers)
+func topicExists(ctx context.Context, o connection.Options, topic string) error {
+	l := o.NewLookup(o.Config("write"))
 	defer l.Close()
 	m, err := l.Metadata(ctx, topic)
 	if err != nil {

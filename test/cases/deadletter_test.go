@@ -41,11 +41,11 @@ func newDLQEnv(t *testing.T, extra ...string) *dlqEnv {
 }
 
 // read starts a process that runs only the DLQ service.
-func (a *dlqEnv) read() *process {
+func (a *dlqEnv) read(flags ...string) *process {
 	a.t.Helper()
 	file, listen := filepath.Join(a.t.TempDir(), "scheduler.yaml"), freeAddress(a.t)
 	require.NoError(a.t, os.WriteFile(file, []byte(a.testEnv.config(listen, []string{a.config})), 0o600))
-	p := a.launch(exec.Command(binary(a.t), "dlq", "run", "-c", file))
+	p := a.launch(exec.Command(binary(a.t), append([]string{"dlq", "run", "-c", file}, flags...)...))
 	p.listen = listen
 	p.ready()
 	return p

@@ -11,13 +11,15 @@ import (
 
 // Cluster returns the Kafka client options for a configuration. Reloads of credential files are logged to log.
 func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
-	return kafka.Options{
+	o := kafka.Options{
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: security(c.Kafka, log),
 		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
 		ProduceTimeout:       c.Forward.RequestTimeout, MaxRequestBytes: int(c.Forward.MaxRequestSize),
 		ConnectTimeout: c.Kafka.ConnectTimeout,
 	}
+	o.Client = sharedClient(o)
+	return o
 }
 
 // Admin returns an admin client that does not log.

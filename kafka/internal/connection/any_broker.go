@@ -25,6 +25,7 @@ const (
 type AnyBroker struct {
 	config *sarama.Config
 	seeds  []string
+	client *Client
 
 	mu     sync.Mutex // guards the fields below; never held during I/O
 	known  []string   // addresses from the metadata
@@ -45,6 +46,7 @@ func (a *AnyBroker) SetBrokers(addrs []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.known = addrs
+	a.client.learn(addrs)
 }
 
 // candidates returns the broker connections that RequestAny tries, in order. All but the first are still unopened.
@@ -55,7 +57,7 @@ func (a *AnyBroker) candidates() []*Link {
 	if a.idle != nil {
 		links = append(links, a.idle)
 	}
-	addrs := slices.Clone(a.known)
+	addrs := append(a.client.brokers(), a.known...)
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	seeds := slices.Clone(a.seeds)
 	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] })

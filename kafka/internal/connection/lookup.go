@@ -21,6 +21,7 @@ const (
 // Lookup sends requests that any broker can answer. It stays with a broker until that one fails.
 type Lookup struct {
 	config *sarama.Config
+	client *Client
 	// seeds are the bootstrap addresses. They are never dropped: they may be the only valid ones after all
 	// brokers change address.
 	seeds  []string
@@ -51,6 +52,11 @@ func (l *Lookup) Do(ctx context.Context, request func(*sarama.Broker) error) err
 		// have closed an idle connection.
 		if err := l.send(ctx, request); err == nil || isFinal(err) {
 			return err
+		}
+	}
+	for _, addr := range l.client.brokers() {
+		if !slices.Contains(l.addrs, addr) {
+			l.addrs = append(l.addrs, addr)
 		}
 	}
 	var errs []error
@@ -169,6 +175,7 @@ func (l *Lookup) setBrokers(brokers []*sarama.Broker) {
 	for _, b := range brokers {
 		now = append(now, b.Addr())
 	}
+	l.client.learn(now)
 	l.addrs = slices.DeleteFunc(l.addrs, func(addr string) bool {
 		return !slices.Contains(now, addr) && !slices.Contains(l.seeds, addr)
 	})
@@ -200,6 +207,9 @@ func (l *Lookup) Close() {
 }
 
 func (l *Lookup) coordinator(ctx context.Context, kind sarama.CoordinatorType, name string) (addr string, err error) {
+	if l.client != nil && len(l.client.brokers()) == 0 {
+		_, _ = l.Cluster(ctx) // FindCoordinator names no other broker. If this fails, so does the request below.
+	}
 	req := &sarama.FindCoordinatorRequest{Version: 2, CoordinatorKey: name, CoordinatorType: kind}
 	if l.config.Version.IsAtLeast(sarama.V2_4_0_0) {
 		req.Version = 3

@@ -49,6 +49,7 @@ type Options struct {
 	ProduceTimeout       time.Duration
 	MaxRequestBytes      int
 	ConnectTimeout       time.Duration
+	Client               *Client
 }
 
 // Validate reports all invalid options.

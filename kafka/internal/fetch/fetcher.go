@@ -96,7 +96,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &Fetcher{
 		opts: o, conf: conf, log: log.Named("fetch"), metrics: newMetrics(reg),
-		leaders:  newLeaderCache(connection.NewLookup(conf, o.Brokers)),
+		leaders:  newLeaderCache(o.NewLookup(conf)),
 		scope:    func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
 		stop:     cancel,
 		decoders: newDecoders(),

@@ -54,7 +54,7 @@ func newSaramaClient(o connection.Options, config *sarama.Config, group string, 
 	if c.Client, err = sarama.NewClient(o.Brokers, config); err != nil {
 		return nil, err
 	}
-	c.lookup = connection.NewLookup(o.Config("group"), o.Brokers)
+	c.lookup = o.NewLookup(o.Config("group"))
 	c.coordinator = &connection.Coordinator{Config: config, Key: group, Lookup: c.lookup}
 	c.attempt, c.cancel = context.WithCancel(context.Background())
 	return c, nil

@@ -94,12 +94,12 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	g.status.lastResponse = client.coordinator.LastResponse
 	conf := o.Config("commit")
 	g.committer = &committer{
-		coordinator: &connection.Coordinator{Config: conf, Key: o.ID, Lookup: connection.NewLookup(conf, o.Brokers)},
+		coordinator: &connection.Coordinator{Config: conf, Key: o.ID, Lookup: o.NewLookup(conf)},
 		group:       o.ID, instance: o.instance(), budget: o.commitBudget(),
 		log: g.log, metrics: g.metrics,
 	}
 	conf = o.Config("peers")
-	g.view = coordinatorView{&connection.Coordinator{Config: conf, Key: o.ID, Lookup: connection.NewLookup(conf, o.Brokers)}}
+	g.view = coordinatorView{&connection.Coordinator{Config: conf, Key: o.ID, Lookup: o.NewLookup(conf)}}
 	return g, nil
 }
 

@@ -63,7 +63,7 @@ func newEventLoop(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *ev
 	}
 	asked := *env.config
 	asked.Net.ReadTimeout = connection.AnyBrokerTimeout + readMargin
-	env.metadata = newMetadataFetcher(connection.NewAnyBroker(&asked, o.Brokers), asked.Version, func(v metadataUpdate) {
+	env.metadata = newMetadataFetcher(o.NewAnyBroker(&asked), asked.Version, func(v metadataUpdate) {
 		env.inbox.post(func(now time.Time) { l.topics.handleMetadata(v, now) })
 	})
 	return l

@@ -52,7 +52,7 @@ func NewPoolClient(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 		}),
 	}
 	c.throttling = connection.NewThrottling(config.ClientID, "producer_byte_rate", c.metrics.throttled, log)
-	c.metadata = newMetadataFetcher(connection.NewAnyBroker(config, o.Brokers), config.Version, c.share)
+	c.metadata = newMetadataFetcher(o.NewAnyBroker(config), config.Version, c.share)
 	c.metadata.writability = c.writability
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())

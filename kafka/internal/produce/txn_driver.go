@@ -41,7 +41,7 @@ func newTxnDriver(o TransactorOptions, records *Producer, m *txnMetrics) *txnDri
 		config: o.Config("transact"), groups: make(map[string]*connection.Coordinator),
 		state: txnState{timeout: o.Timeout, id: noIdentity, stale: true},
 	}
-	d.lookup = connection.NewLookup(d.config, o.Brokers)
+	d.lookup = o.NewLookup(d.config)
 	d.coordinator = &connection.Coordinator{Config: d.config, Kind: sarama.CoordinatorTransaction, Key: o.ID, Lookup: d.lookup}
 	return d
 }

@@ -53,7 +53,7 @@ func New(o Options, reg prometheus.Registerer) (*Log, error) {
 	conf := o.Config("progress")
 	conf.Net.ReadTimeout = max(conf.Net.ReadTimeout, o.ProduceTimeout+responseAllowance)
 	l := &Log{opts: o, readers: newPool(conf), writers: newPool(conf), metrics: newMetrics(reg)}
-	l.metadata = newMetadataCache(conf, o.Brokers, l.readers)
+	l.metadata = newMetadataCache(o.NewLookup(conf), l.readers)
 	l.closed, l.close = context.WithCancel(context.Background())
 	return l, nil
 }

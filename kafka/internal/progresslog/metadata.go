@@ -72,9 +72,9 @@ type metadataCache struct {
 	views map[string]*view
 }
 
-func newMetadataCache(conf *sarama.Config, brokers []string, p *pool) *metadataCache {
+func newMetadataCache(lookup *connection.Lookup, p *pool) *metadataCache {
 	return &metadataCache{
-		lookup: connection.NewLookup(conf, brokers), pool: p,
+		lookup: lookup, pool: p,
 		refreshing: make(chan struct{}, 1), views: map[string]*view{},
 	}
 }

@@ -1,0 +1,23 @@
+package setup
+
+import (
+	"fmt"
+	"sync"
+
+	"delay-scheduler/kafka"
+)
+
+// clients has the process's client for each way of reaching a cluster. Outside tests there is one.
+var clients sync.Map
+
+type clientKey struct {
+	settings string
+	security *kafka.Security
+}
+
+// sharedClient returns the client that all components with these options use.
+func sharedClient(o kafka.Options) *kafka.Client {
+	key := clientKey{fmt.Sprint(o.Brokers, o.ClientID, o.Version, o.MetadataRefresh, o.ConnectTimeout), o.Security}
+	client, _ := clients.LoadOrStore(key, &kafka.Client{})
+	return client.(*kafka.Client)
+}
