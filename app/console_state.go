@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// These intervals say how often the console's data is refreshed while a page is open. Each read opens connections.
+	// These intervals say how often the console's data is refreshed while a page is open.
 	groupInterval  = 5 * time.Second
 	surveyInterval = 10 * time.Second
 	stateTimeout   = 10 * time.Second
@@ -33,8 +33,8 @@ const (
 // Kafka.
 type consoleState struct {
 	app *App
-	// probeAdmin is used only to check that the brokers answer. It is a separate client, so that a slow request on the
-	// other client does not look like a broker outage.
+	// probeAdmin is used only to check that the brokers answer. It does not queue behind background work, which would look like
+	// an outage.
 	admin, probeAdmin *kafka.Admin
 
 	probe   *monitor.BrokerProbe
@@ -70,12 +70,14 @@ func (c *consoleState) start(ctx context.Context) (err error) {
 	if !a.config.Console.Enabled {
 		return nil
 	}
-	for _, admin := range []**kafka.Admin{&c.admin, &c.probeAdmin} {
-		if *admin, err = setup.Admin(a.config); err != nil {
-			return err
-		}
-		a.closers.AddFunc("console client", (*admin).Close)
+	if c.admin, err = setup.Admin(a.config); err != nil {
+		return err
 	}
+	a.closers.AddFunc("console client", c.admin.Close)
+	if c.probeAdmin, err = kafka.NewAdmin(setup.Delivery(a.config, a.log)); err != nil {
+		return err
+	}
+	a.closers.AddFunc("console probe", c.probeAdmin.Close)
 	if c.sources, err = setup.NewSources(a.config); err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ type parts struct {
 // closers.Close, even if newParts fails.
 func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
 	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget))}
-	cluster := setup.Cluster(c, log) // shared, so that a credential reload is logged once
+	cluster := setup.Delivery(c, log) // shared, so that a credential reload is logged once
 	clock := newClock(&c.Clock)
 	if test != nil {
 		clock.Shift(test.clock.At)

@@ -15,8 +15,8 @@ kafka:
   # names of the properties show it.
   # One of: java, librdkafka.
   properties_format: ""
-  # client_id identifies the process in broker logs and quotas. Each connection role (group,
-  # fetch, produce) appends a suffix.
+  # client_id identifies the process in broker logs and quotas. Each connection appends
+  # -produce, -fetch, -group, -commit or -admin.
   client_id: delay-scheduler
   # version is the Kafka protocol version, 2.8 or later. Empty means 3.9. Each request is
   # downgraded to what the broker supports.

@@ -20,8 +20,8 @@ type Kafka struct {
 	// names of the properties show it.
 	// Default: empty.
 	PropertiesFormat string `mapstructure:"properties_format" oneof:"java librdkafka" optional:"true"`
-	// ClientID identifies the process in broker logs and quotas. Each connection role (group,
-	// fetch, produce) appends a suffix.
+	// ClientID identifies the process in broker logs and quotas. Each connection appends
+	// -produce, -fetch, -group, -commit or -admin.
 	// Default: delay-scheduler.
 	ClientID string `mapstructure:"client_id"`
 	// Version is the Kafka protocol version, 2.8 or later. Empty means 3.9. Each request is

@@ -7,23 +7,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/fetch"
 )
-
-// adminTries limits the attempts of an admin request. It is enough to outlast a new topic's leader election, a second or two.
-const adminTries = 60
-
-// adminBackoff returns the pause after attempt n, counted from 1. The first pauses are short, because a new topic usually has its
-// leaders within milliseconds, and a new group sends nothing until its progress topic has them.
-func adminBackoff(n int) time.Duration {
-	return min(time.Duration(n)*5*time.Millisecond, 100*time.Millisecond)
-}
 
 var (
 	// ErrUnknownTopic means that a topic does not exist.
@@ -36,8 +25,7 @@ var (
 
 // Admin inspects a cluster and manages topics and groups. It is safe for concurrent use.
 type Admin struct {
-	conf       *sarama.Config
-	lookup     *connection.Lookup
+	handle     *connection.Handle
 	batchLimit int64 // copied from Options.MaxDecompressedBatch
 }
 
@@ -46,12 +34,11 @@ func NewAdmin(o Options) (*Admin, error) {
 	if err := o.forConnection().Validate(); err != nil {
 		return nil, err
 	}
-	conf := o.forConnection().Config("admin")
-	return &Admin{conf: conf, lookup: o.forConnection().NewLookup(conf), batchLimit: o.MaxDecompressedBatch}, nil
+	return &Admin{handle: o.forConnection().Open(connection.Delivery), batchLimit: o.MaxDecompressedBatch}, nil
 }
 
-// Close closes the connection and cancels metadata requests in flight.
-func (a *Admin) Close() { a.lookup.Close() }
+// Close fails the requests in flight and all later ones.
+func (a *Admin) Close() { a.handle.Close() }
 
 // BrokerInfo is one broker of a cluster.
 type BrokerInfo struct {
@@ -69,7 +56,7 @@ type ClusterInfo struct {
 
 // Cluster describes the cluster and tries to connect to each broker's advertised address.
 func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
-	m, err := a.lookup.Metadata(ctx)
+	m, err := a.handle.Cluster(ctx)
 	if err != nil {
 		return ClusterInfo{}, fmt.Errorf("describe the cluster: %w", err)
 	}
@@ -79,11 +66,7 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 	}
 	var dials sync.WaitGroup
 	for i, b := range info.Brokers {
-		dials.Go(func() {
-			conn := connection.Conn{Config: a.conf, Addr: b.Addr}
-			defer conn.Close()
-			info.Brokers[i].Err = conn.Open(ctx)
-		})
+		dials.Go(func() { _, info.Brokers[i].Err = a.handle.Versions(ctx, b.Addr) })
 	}
 	dials.Wait()
 	return info, nil
@@ -91,90 +74,88 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 
 // ClusterID returns the cluster's id, which may be empty.
 func (a *Admin) ClusterID(ctx context.Context) (string, error) {
-	m, err := a.lookup.Cluster(ctx)
+	m, err := a.handle.Cluster(ctx)
 	if err != nil {
 		return "", fmt.Errorf("read the cluster id: %w", err)
 	}
 	return m.ClusterID, nil
 }
 
-func (a *Admin) topic(ctx context.Context, name string) (connection.TopicMetadata, map[int32]string, error) {
-	m, err := a.lookup.Metadata(ctx, name)
-	if err != nil {
-		return connection.TopicMetadata{}, nil, err
-	}
-	t, ok := m.Topics[name]
-	if !ok || errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition) {
-		return connection.TopicMetadata{}, nil, ErrUnknownTopic
-	}
-	return t, m.Brokers, connection.WrapForbidden(t.Err)
-}
-
-// retryTransient calls try, and calls it again after a temporary error, such as one caused by a leader election.
-func retryTransient(ctx context.Context, try func() error) error {
-	for n := 1; ; n++ {
-		err := try()
-		if err == nil || !isTransient(err) || n == adminTries || !wait.Sleep(ctx, adminBackoff(n)) {
+// atController sends a change to the controller, and returns what outcome makes of the response. It retries only while the change
+// is certainly not applied.
+func (a *Admin) atController(ctx context.Context, request connection.Request, outcome func() error) error {
+	return connection.Retry(ctx, func() error {
+		m, err := a.handle.Cluster(ctx)
+		if err != nil {
 			return err
 		}
-	}
-}
-
-func isTransient(err error) bool {
-	return errors.Is(err, connection.ErrNoLeader) || errors.Is(err, sarama.ErrLeaderNotAvailable) ||
-		errors.Is(err, sarama.ErrNotLeaderForPartition) || errors.Is(err, sarama.ErrNotController) ||
-		errors.Is(err, sarama.ErrOffsetNotAvailable) || errors.Is(err, errNoCommitVisible)
-}
-
-func (a *Admin) atController(ctx context.Context, call func(*sarama.Broker) error) error {
-	m, err := a.lookup.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	addr, ok := m.Brokers[m.Controller]
-	if !ok {
-		return sarama.ErrNotController
-	}
-	conn := connection.Conn{Config: a.conf, Addr: addr}
-	defer conn.Close()
-	return conn.Do(ctx, connection.RequestTimeout+connection.DefaultConnectTimeout, call)
-}
-
-// withCoordinator calls try with the group's coordinator.
-// It retries while the coordinator is moving, loading or throttling, and while the group's offsets are pending in a transaction.
-func (a *Admin) withCoordinator(ctx context.Context, group string, try func(*connection.Coordinator) error) error {
-	c := &connection.Coordinator{Config: a.conf, Key: group, Lookup: a.lookup}
-	defer c.Close()
-	for n := 1; ; n++ {
-		err := try(c)
-		again := connection.CoordinatorMoved(err) || connection.CoordinatorLoading(err) || errors.Is(err, sarama.ErrUnstableOffsetCommit)
-		pause := adminBackoff(n)
-		if connection.Throttled(err) {
-			again = true
-			pause = connection.ThrottlePause
+		addr, ok := m.Brokers[m.Controller]
+		if !ok {
+			return sarama.ErrNotController
 		}
-		if !again || n == adminTries || !wait.Sleep(ctx, pause) {
-			return err
-		}
-	}
-}
-
-// atCoordinator runs request against the group's coordinator. The callback must return any error code in the response as an error.
-func (a *Admin) atCoordinator(ctx context.Context, group string, request func(*sarama.Broker) error) error {
-	return a.withCoordinator(ctx, group, func(c *connection.Coordinator) error {
-		var answered error
-		_, err := c.Do(ctx, connection.RequestTimeout, func(b *sarama.Broker) error {
-			if answered = request(b); connection.IsTransport(answered) {
-				return answered
-			}
-			return nil
+		reached := false
+		err = a.handle.Do(ctx, addr, connection.RequestTimeout+connection.DefaultConnectTimeout, func(b *sarama.Broker) (any, error) {
+			reached = true
+			return request(b)
 		})
 		if err == nil {
-			err = answered
+			err = outcome()
 		}
-		if connection.CoordinatorMoved(err) {
-			c.Invalidate()
+		if err != nil && reached && !errors.Is(err, sarama.ErrNotController) {
+			return connection.FinalError{Err: err}
 		}
 		return err
 	})
+}
+
+func (a *Admin) coordinator(group string) *connection.Coordinator {
+	return &connection.Coordinator{Handle: a.handle, Key: group}
+}
+
+// atCoordinator sends a change to the group's coordinator, and returns what outcome makes of the response. It does not repeat a
+// request whose response is lost.
+func (a *Admin) atCoordinator(ctx context.Context, group string, request connection.Request, outcome func(*connection.Coordinator) error) error {
+	c := a.coordinator(group)
+	return connection.Retry(ctx, func() error {
+		reached, err := c.Do(ctx, connection.RequestTimeout, request)
+		switch {
+		case err == nil:
+			return outcome(c)
+		case reached:
+			return connection.FinalError{Err: err}
+		}
+		return err
+	})
+}
+
+// atLeaders groups partitions by their leaders, and calls use for each leader with a connection. It passes a partition without a
+// leader to failed, and also those of a leader for which use returns an error.
+func (a *Admin) atLeaders(ctx context.Context, m *connection.Metadata, partitions []connection.TopicPartition,
+	use func(context.Context, *connection.Conn, []connection.TopicPartition) error, failed func(connection.TopicPartition, error),
+) {
+	byLeader := map[string][]connection.TopicPartition{}
+	for _, p := range partitions {
+		if addr, err := m.Leader(p); err != nil {
+			failed(p, err)
+		} else {
+			byLeader[addr] = append(byLeader[addr], p)
+		}
+	}
+	for addr, led := range byLeader {
+		err := a.handle.Borrow(ctx, addr, connection.RequestTimeout, func(ctx context.Context, c *connection.Conn) error { return use(ctx, c, led) })
+		if err == nil {
+			continue
+		}
+		for _, p := range led {
+			failed(p, err)
+		}
+	}
+}
+
+// partitionsOf lists the partitions of a topic.
+func partitionsOf(m *connection.Metadata, topic string) (all []connection.TopicPartition) {
+	for p := range m.Topics[topic].Partitions {
+		all = append(all, connection.TopicPartition{Topic: topic, Partition: p})
+	}
+	return all
 }

@@ -43,10 +43,7 @@ var requestKinds = []struct {
 
 // Offers returns the versions that a broker supports of each Kafka API that this client uses.
 func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error) {
-	conn := connection.Conn{Config: a.conf, Addr: addr}
-	defer conn.Close()
-	var resp *sarama.ApiVersionsResponse
-	err := conn.Do(ctx, connection.LookupTimeout, connection.Call((*sarama.Broker).ApiVersions, &sarama.ApiVersionsRequest{Version: 2}, &resp))
+	resp, err := a.handle.Versions(ctx, addr)
 	if err == nil {
 		err = connection.CodeError(sarama.KError(resp.ErrorCode))
 	}
@@ -68,7 +65,7 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 
 // BrokerConfigs reads settings of one broker and omits unknown ones. It may return ErrForbidden.
 func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string) (map[string]string, error) {
-	values, err := connection.BrokerSettings(ctx, a.conf, b.ID, b.Addr, names...)
+	values, err := a.handle.BrokerSettings(ctx, b.ID, b.Addr, names...)
 	if err != nil {
 		return nil, fmt.Errorf("read the settings of broker %d: %w", b.ID, err)
 	}

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"crypto/rand"
+	"fmt"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/fetch"
 )
@@ -135,6 +138,29 @@ func TestAdminReadsFirstCommittedRecordFromGivenOffsets(t *testing.T) {
 		require.Positive(t, found[1].Timestamp)
 		_, err = a.FirstRecords(t.Context(), topic+"-none", map[int32]int64{0: 0})
 		require.ErrorIs(t, err, ErrUnknownTopic)
+	})
+}
+
+// A broker returns only the first batch of a response whole if it is over the partition's limit.
+func TestAdminReadsFirstRecordsOfLargeBatchesInManyTopics(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		name := testkafka.UniqueName(t)
+		from := map[string]map[int32]int64{name + "-missing": {0: 0}}
+		want := map[string]int{}
+		for i, size := range []int{1, 2 * fetch.SingleFetchBytes, 3 * fetch.SingleFetchBytes} {
+			topic := fmt.Sprint(name, "-", i)
+			b.CreateTopic(topic, 1, nil)
+			value := make([]byte, size)
+			_, _ = rand.Read(value)
+			testkafka.Produce(t, b, &kgo.Record{Topic: topic, Value: value})
+			from[topic] = map[int32]int64{0: 0}
+			want[topic] = size
+		}
+		got := map[string]int{}
+		why := startAdmin(t, b).EachFirstRecord(t.Context(), from, func(r delay.Record) { got[r.Topic] = len(r.Value) })
+		require.Equal(t, want, got)
+		require.Len(t, why, 1)
+		require.ErrorIs(t, why[name+"-missing"], ErrUnknownTopic)
 	})
 }
 

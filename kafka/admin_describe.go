@@ -58,12 +58,11 @@ func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string
 	if len(names) == 0 {
 		return states, nil // Kafka would read an empty list as all topics.
 	}
-	req := sarama.NewMetadataRequest(a.conf.Version, names)
+	req := sarama.NewMetadataRequest(a.handle.Config.Version, names)
 	req.IncludeTopicAuthorizedOperations = req.Version >= 8
-	var resp *sarama.MetadataResponse
-	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).GetMetadata, req, &resp))
+	resp, err := a.handle.AskMetadata(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", connection.Unreachable(err))
+		return nil, fmt.Errorf("describe topics: %w", err)
 	}
 	for _, t := range resp.Topics {
 		states[t.Name] = stateOf(t)
@@ -99,10 +98,9 @@ func stateOf(t *sarama.TopicMetadata) TopicState {
 
 // ClusterOperations returns the operations authorized on the cluster resource.
 func (a *Admin) ClusterOperations(ctx context.Context) (Operations, error) {
-	req := sarama.NewDescribeClusterRequest(a.conf.Version)
+	req := sarama.NewDescribeClusterRequest(a.handle.Config.Version)
 	req.IncludeClusterAuthorizedOperations = true
-	var resp *sarama.DescribeClusterResponse
-	err := a.lookup.Do(ctx, connection.Call((*sarama.Broker).DescribeCluster, req, &resp))
+	resp, err := connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeCluster, req)
 	if err == nil {
 		err = connection.CodeError(resp.Err)
 	}

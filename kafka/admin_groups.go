@@ -47,7 +47,8 @@ type Subscription struct {
 
 // DescribeGroup describes a group.
 func (a *Admin) DescribeGroup(ctx context.Context, group string) (state GroupState, err error) {
-	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
+	c := a.coordinator(group)
+	err = connection.Retry(ctx, func() (err error) {
 		state, err = describeGroup(ctx, c)
 		return err
 	})
@@ -68,10 +69,7 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 		return GroupState{}, sarama.ErrIncompleteResponse
 	}
 	g := resp.Groups[0]
-	if err := connection.CodeError(g.Err); err != nil && !errors.Is(err, sarama.ErrGroupIDNotFound) {
-		if connection.CoordinatorMoved(err) {
-			c.Invalidate()
-		}
+	if err := c.Check(g.Err); err != nil && !errors.Is(err, sarama.ErrGroupIDNotFound) {
 		return GroupState{}, err
 	}
 	state := GroupState{State: g.State, Type: g.ProtocolType, Protocol: g.Protocol, Operations: operations(g.AuthorizedOperations)}
@@ -98,7 +96,7 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 // usesConsumerProtocol reports whether the group uses the consumer protocol of KIP-848. It returns false on brokers that
 // lack the protocol.
 func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
-	req := sarama.NewConsumerGroupDescribeRequest(c.Config.Version)
+	req := sarama.NewConsumerGroupDescribeRequest(c.Handle.Config.Version)
 	req.GroupIDs = []string{c.Key}
 	var resp *sarama.ConsumerGroupDescribeResponse
 	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
@@ -107,21 +105,23 @@ func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
 
 // Groups returns the sorted names of the groups that the caller may describe.
 func (a *Admin) Groups(ctx context.Context) ([]string, error) {
-	m, err := a.lookup.Cluster(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list groups: %w", err)
-	}
-	found := map[string]bool{}
-	for _, addr := range m.Brokers { // Each broker lists only the groups that it coordinates.
-		conn := connection.Conn{Config: a.conf, Addr: addr}
-		groups, err := conn.ListGroups(ctx)
-		conn.Close()
+	found := map[string]string{}
+	err := connection.Retry(ctx, func() error {
+		m, err := a.handle.Cluster(ctx)
 		if err != nil {
-			return nil, err
+			return fmt.Errorf("list groups: %w", err)
 		}
-		for name := range groups {
-			found[name] = true
+		for _, addr := range m.Brokers { // Each broker lists only the groups that it coordinates.
+			groups, err := a.handle.ListGroups(ctx, addr)
+			if err != nil {
+				return err
+			}
+			maps.Copy(found, groups)
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return slices.Sorted(maps.Keys(found)), nil
 }
@@ -136,12 +136,9 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 		Version: 3, GroupId: group,
 		Members: []sarama.MemberIdentity{{GroupInstanceId: &instance}},
 	}
-	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) error {
-		resp, err := b.LeaveGroup(req)
-		if err != nil {
-			return err
-		}
-		if err := connection.CodeError(resp.Err); err != nil {
+	var resp *sarama.LeaveGroupResponse
+	err := a.atCoordinator(ctx, group, connection.Call((*sarama.Broker).LeaveGroup, req, &resp), func(c *connection.Coordinator) error {
+		if err := c.Check(resp.Err); err != nil {
 			return err
 		}
 		if len(resp.Members) != 1 {
@@ -176,11 +173,11 @@ type SchedulerSearch = group.SchedulerSearch
 
 // SearchSchedulers is like SchedulerGroups, and also returns the groups' commits. The result is never nil.
 func (a *Admin) SearchSchedulers(ctx context.Context, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
-	return group.FindSchedulers(ctx, a.conf, a.lookup, own, partitions)
+	return group.FindSchedulers(ctx, a.handle, own, partitions)
 }
 
 // SearchCommits is like SearchSchedulers, for the commits whose metadata begins with a prefix.
 func (a *Admin) SearchCommits(ctx context.Context, own string, partitions map[string][]int32, prefix string) (*SchedulerSearch, error) {
 	wanted := func(metadata string) bool { return strings.HasPrefix(metadata, prefix) }
-	return group.FindCommits(ctx, a.conf, a.lookup, own, partitions, wanted)
+	return group.FindCommits(ctx, a.handle, own, partitions, wanted)
 }

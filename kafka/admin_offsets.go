@@ -34,15 +34,9 @@ func (a *Admin) LastCommitted(ctx context.Context, group string, topics ...strin
 type offsetFetch func(*connection.Coordinator, context.Context, []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error)
 
 func (a *Admin) committed(ctx context.Context, group string, topics []string, read offsetFetch) (map[string]map[int32]Committed, error) {
-	var keys []connection.TopicPartition
-	for _, name := range topics {
-		t, _, err := a.topic(ctx, name)
-		if err != nil {
-			return nil, fmt.Errorf("look up topic %s: %w", name, err)
-		}
-		for p := range t.Partitions {
-			keys = append(keys, connection.TopicPartition{Topic: name, Partition: p})
-		}
+	keys, err := a.partitions(ctx, topics)
+	if err != nil {
+		return nil, err
 	}
 	found, err := a.committedAt(ctx, group, keys, read)
 	if err != nil {
@@ -62,8 +56,27 @@ func (a *Admin) committed(ctx context.Context, group string, topics []string, re
 	return all, nil
 }
 
+func (a *Admin) partitions(ctx context.Context, topics []string) (all []connection.TopicPartition, err error) {
+	if len(topics) == 0 {
+		return nil, nil // Kafka would read an empty list as all topics.
+	}
+	m, err := a.handle.Metadata(ctx, topics...)
+	if err != nil {
+		return nil, fmt.Errorf("look up topics: %w", err)
+	}
+	for _, name := range topics {
+		if _, err := m.Topic(name); err != nil {
+			return nil, fmt.Errorf("look up topic %s: %w", name, err)
+		}
+		all = append(all, partitionsOf(m, name)...)
+	}
+	return all, nil
+}
+
 func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition, read offsetFetch) (found map[connection.TopicPartition]connection.Committed, err error) {
-	err = a.withCoordinator(ctx, group, func(c *connection.Coordinator) (err error) {
+	// Look the coordinator up: a former one that is cut off from the cluster would answer with old offsets.
+	c := &connection.Coordinator{Handle: a.handle, Key: group, Fresh: true}
+	err = connection.Retry(ctx, func() (err error) {
 		found, err = read(c, ctx, keys)
 		return err
 	})
@@ -110,17 +123,14 @@ func (a *Admin) commitBatch(ctx context.Context, group string, commits map[strin
 		}
 	}
 	var resp *sarama.OffsetCommitResponse
-	err := a.atCoordinator(ctx, group, func(b *sarama.Broker) (err error) {
-		if resp, err = b.CommitOffset(req); err != nil {
-			return err
-		}
+	err := a.atCoordinator(ctx, group, connection.Call((*sarama.Broker).CommitOffset, req, &resp), func(c *connection.Coordinator) error {
 		for topic, partitions := range commits {
 			for p := range partitions {
 				code, ok := resp.Errors[topic][p]
 				if !ok {
 					return sarama.ErrIncompleteResponse
 				}
-				if err := connection.CodeError(code); err != nil {
+				if err := c.Check(code); err != nil {
 					return fmt.Errorf("%s/%d: %w", topic, p, err)
 				}
 			}

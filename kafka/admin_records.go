@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/kafka/internal/connection"
@@ -14,40 +16,46 @@ import (
 // without one. It returns partial results together with the first error.
 func (a *Admin) FirstRecords(ctx context.Context, topic string, from map[int32]int64) (map[int32]delay.Record, error) {
 	found := make(map[int32]delay.Record, len(from))
-	t, brokers, err := a.topic(ctx, topic)
-	if err != nil {
-		return found, fmt.Errorf("look up topic %s: %w", topic, err)
+	why := a.EachFirstRecord(ctx, map[string]map[int32]int64{topic: from}, func(rec delay.Record) { found[rec.Partition] = rec })
+	return found, why[topic]
+}
+
+// EachFirstRecord is like FirstRecords for many topics, whose partitions share requests. It returns the first error of each topic.
+func (a *Admin) EachFirstRecord(ctx context.Context, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
+	why = map[string]error{}
+	if len(from) == 0 {
+		return why // Kafka would read an empty list as all topics.
 	}
-	byLeader := make(map[string][]int32)
-	for p := range from {
-		state, known := t.Partitions[p]
-		addr, ok := brokers[state.Leader]
-		if !known || !ok {
-			err = cmp.Or(err, fmt.Errorf("read %s/%d: %w", topic, p, connection.ErrNoLeader))
+	m, lookupErr := a.handle.Metadata(ctx, slices.Collect(maps.Keys(from))...)
+	var partitions []connection.TopicPartition
+	for topic, offsets := range from {
+		err := lookupErr
+		if err == nil {
+			_, err = m.Topic(topic)
+		}
+		if err != nil {
+			why[topic] = fmt.Errorf("look up topic %s: %w", topic, err)
 			continue
 		}
-		byLeader[addr] = append(byLeader[addr], p)
-	}
-	for addr, partitions := range byLeader {
-		conn := fetch.NewConn(a.conf, addr)
-		for _, p := range partitions {
-			rec, some, ferr := conn.FirstRecord(ctx, topic, p, from[p], a.batchLimit)
-			if ferr != nil {
-				err = cmp.Or(err, fmt.Errorf("read %s/%d at offset %d: %w", topic, p, from[p], connection.WrapForbidden(ferr)))
-			} else if some {
-				found[p] = rec
-			}
+		for p := range offsets {
+			partitions = append(partitions, connection.TopicPartition{Topic: topic, Partition: p})
 		}
-		conn.Close()
 	}
-	return found, err
+	fail := func(p connection.TopicPartition, err error) {
+		err = fmt.Errorf("read %s/%d at offset %d: %w", p.Topic, p.Partition, from[p.Topic][p.Partition], connection.WrapForbidden(err))
+		why[p.Topic] = cmp.Or(why[p.Topic], err)
+	}
+	a.atLeaders(ctx, m, partitions, func(ctx context.Context, c *connection.Conn, led []connection.TopicPartition) error {
+		return fetch.Conn{Conn: c}.FirstRecords(ctx, led, from, a.batchLimit, yield, fail)
+	}, fail)
+	return why
 }
 
 // ReadRecord reads one record. The error is ErrNoRecord if the offset is outside the log, or holds a transaction marker,
 // belongs to an aborted or open transaction, or was compacted away.
 func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
 	var record delay.Record
-	err := retryTransient(ctx, func() (err error) {
+	err := connection.Retry(ctx, func() (err error) {
 		record, err = a.readRecord(ctx, topic, partition, offset)
 		return err
 	})
@@ -57,27 +65,33 @@ func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, o
 	return record, nil
 }
 
-func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
-	t, brokers, err := a.topic(ctx, topic)
+func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, offset int64) (record delay.Record, err error) {
+	m, err := a.handle.Metadata(ctx, topic)
 	if err != nil {
-		return delay.Record{}, err
+		return record, err
 	}
-	p, ok := t.Partitions[partition]
-	if !ok {
-		return delay.Record{}, fmt.Errorf("no such partition: the topic has %d partitions, numbered from 0", len(t.Partitions))
-	}
-	addr, ok := brokers[p.Leader]
-	if !ok {
-		return delay.Record{}, connection.ErrNoLeader
-	}
-	conn := fetch.NewConn(a.conf, addr)
-	defer conn.Close()
-	bounds, err := conn.ListBounds(ctx, topic, partition)
+	t, err := m.Topic(topic)
 	if err != nil {
-		return delay.Record{}, err
+		return record, err
 	}
-	if b := bounds[partition]; offset < b.Start || offset >= b.Stable {
-		return delay.Record{}, fmt.Errorf("%w: the log has offsets %d to %d", ErrNoRecord, b.Start, b.Stable-1)
+	if _, ok := t.Partitions[partition]; !ok {
+		return record, fmt.Errorf("no such partition: the topic has %d partitions, numbered from 0", len(t.Partitions))
 	}
-	return conn.RecordAt(ctx, topic, partition, offset, a.batchLimit)
+	at := connection.TopicPartition{Topic: topic, Partition: partition}
+	addr, err := m.Leader(at)
+	if err != nil {
+		return record, err
+	}
+	err = a.handle.Borrow(ctx, addr, connection.RequestTimeout, func(ctx context.Context, c *connection.Conn) error {
+		b, err := c.Bounds(ctx, at)
+		if err != nil {
+			return err
+		}
+		if offset < b.Start || offset >= b.Stable {
+			return fmt.Errorf("%w: the log has offsets %d to %d", ErrNoRecord, b.Start, b.Stable-1)
+		}
+		record, err = fetch.Conn{Conn: c}.RecordAt(ctx, topic, partition, offset, a.batchLimit)
+		return err
+	})
+	return record, err
 }

@@ -7,8 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
@@ -186,4 +188,17 @@ func TestAdminRemovesStaticMember(t *testing.T) {
 		next.awaitClaims(2)
 		require.ErrorIs(t, a.RemoveInstance(t.Context(), topic, "gone"), ErrNoInstance)
 	})
+}
+
+// A broker learns of a new topic later than the one that answers the metadata request.
+func TestCreateTopicWaitsForLaggingBroker(t *testing.T) {
+	for name, key := range map[string]kmsg.Key{"as the leader": kmsg.ListOffsets, "in its metadata": kmsg.Metadata} {
+		t.Run(name, func(t *testing.T) {
+			const lagging = 5
+			fake := testkafka.Fake(t, kfake.NumBrokers(3))
+			lag := fake.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Topic: "orders", Err: kerr.UnknownTopicOrPartition, Count: lagging})
+			require.NoError(t, startAdmin(t, fake).CreateTopic(t.Context(), "orders", 3, -1, nil))
+			require.Equal(t, lagging, lag.Hits())
+		})
+	}
 }

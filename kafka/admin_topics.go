@@ -11,7 +11,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 )
@@ -38,7 +37,7 @@ type TopicInfo struct {
 
 // Topics lists all topics, sorted by name.
 func (a *Admin) Topics(ctx context.Context) ([]TopicInfo, error) {
-	m, err := a.lookup.Metadata(ctx)
+	m, err := a.handle.Metadata(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
@@ -56,10 +55,13 @@ func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, 
 	err := a.createTopic(ctx, name, partitions, replication, configs, false)
 	if err == nil {
 		// Wait for the brokers, which learn of the topic later than the controller.
-		_, err = a.Bounds(ctx, name)
-		for n := 1; errors.Is(err, ErrUnknownTopic) && n < adminTries && wait.Sleep(ctx, adminBackoff(n)); n++ {
-			_, err = a.Bounds(ctx, name)
-		}
+		err = connection.Retry(ctx, func() error {
+			_, err := a.Bounds(ctx, name)
+			if errors.Is(err, ErrUnknownTopic) {
+				return connection.NotYet(err)
+			}
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
@@ -80,13 +82,9 @@ func (a *Admin) createTopic(ctx context.Context, name string, partitions int32, 
 	for k, v := range configs {
 		detail.ConfigEntries[k] = &v
 	}
-	req := sarama.NewCreateTopicsRequest(a.conf.Version, map[string]*sarama.TopicDetail{name: detail}, connection.RequestTimeout, validateOnly)
-	return retryTransient(ctx, func() error {
-		var resp *sarama.CreateTopicsResponse
-		err := a.atController(ctx, connection.Call((*sarama.Broker).CreateTopics, req, &resp))
-		if err != nil {
-			return err
-		}
+	req := sarama.NewCreateTopicsRequest(a.handle.Config.Version, map[string]*sarama.TopicDetail{name: detail}, connection.RequestTimeout, validateOnly)
+	var resp *sarama.CreateTopicsResponse
+	return a.atController(ctx, connection.Call((*sarama.Broker).CreateTopics, req, &resp), func() error {
 		result := resp.TopicErrors[name]
 		switch {
 		case result == nil:
@@ -109,13 +107,9 @@ func markRefused(err error) error {
 
 // DeleteTopic deletes a topic. The error is ErrUnknownTopic if there is none.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
-	req := sarama.NewDeleteTopicsRequest(a.conf.Version, []string{name}, connection.RequestTimeout)
-	err := retryTransient(ctx, func() error {
-		var resp *sarama.DeleteTopicsResponse
-		err := a.atController(ctx, connection.Call((*sarama.Broker).DeleteTopics, req, &resp))
-		if err != nil {
-			return err
-		}
+	req := sarama.NewDeleteTopicsRequest(a.handle.Config.Version, []string{name}, connection.RequestTimeout)
+	var resp *sarama.DeleteTopicsResponse
+	err := a.atController(ctx, connection.Call((*sarama.Broker).DeleteTopics, req, &resp), func() error {
 		code, ok := resp.TopicErrorCodes[name]
 		switch {
 		case !ok:
@@ -141,36 +135,54 @@ type ConfigValue struct {
 // TopicConfigs returns all settings of the topics, or ErrUnknownTopic if one is missing. It may return ErrForbidden or
 // ErrUnsupported.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]ConfigValue, error) {
-	req := connection.ConfigRequest(a.conf)
+	all, why := a.AllTopicConfigs(ctx, topics...)
 	for _, name := range topics {
-		req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
-	}
-	resp, err := a.describeConfigs(ctx, req)
-	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", err)
-	}
-	all := make(map[string]map[string]ConfigValue, len(topics))
-	for _, r := range resp.Resources {
-		if err := connection.ResourceError(r); err != nil {
-			return nil, fmt.Errorf("describe topic %s: %w", r.Name, err)
+		if why[name] != nil {
+			return nil, why[name]
 		}
-		values := make(map[string]ConfigValue, len(r.Configs))
-		for _, c := range r.Configs {
-			values[c.Name] = ConfigValue{Value: c.Value, Own: c.Source == sarama.SourceTopic}
-		}
-		all[r.Name] = values
 	}
 	return all, nil
+}
+
+// configsPerRequest keeps a DescribeConfigs response below about 1 MB.
+const configsPerRequest = 250
+
+// AllTopicConfigs is like TopicConfigs, but returns the error of each topic whose settings cannot be read, and the others' settings.
+func (a *Admin) AllTopicConfigs(ctx context.Context, topics ...string) (all map[string]map[string]ConfigValue, why map[string]error) {
+	all, why = map[string]map[string]ConfigValue{}, map[string]error{}
+	for chunk := range slices.Chunk(topics, configsPerRequest) {
+		req := connection.ConfigRequest(a.handle.Config)
+		for _, name := range chunk {
+			req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
+		}
+		resp, err := a.describeConfigs(ctx, req)
+		if err != nil {
+			for _, name := range chunk {
+				why[name] = fmt.Errorf("describe topics: %w", err)
+			}
+			continue
+		}
+		for _, r := range resp.Resources {
+			if err := connection.ResourceError(r); err != nil {
+				why[r.Name] = fmt.Errorf("describe topic %s: %w", r.Name, err)
+				continue
+			}
+			all[r.Name] = make(map[string]ConfigValue, len(r.Configs))
+			for _, c := range r.Configs {
+				all[r.Name][c.Name] = ConfigValue{Value: c.Value, Own: c.Source == sarama.SourceTopic}
+			}
+		}
+	}
+	return all, why
 }
 
 // describeConfigs sends a request. A cluster that lacks it omits it from ApiVersions, answers with an error code, or closes
 // the connection.
 func (a *Admin) describeConfigs(ctx context.Context, req *sarama.DescribeConfigsRequest) (resp *sarama.DescribeConfigsResponse, err error) {
 	unsupported := fmt.Errorf("%w DescribeConfigs", ErrUnsupported)
-	describe := connection.Call((*sarama.Broker).DescribeConfigs, req, &resp)
-	err = a.lookup.Do(ctx, describe)
+	resp, err = connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeConfigs, req)
 	if errors.Is(err, io.EOF) && a.answers(ctx) {
-		err = a.lookup.Do(ctx, describe)
+		resp, err = connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeConfigs, req)
 		if errors.Is(err, io.EOF) && a.answers(ctx) {
 			return nil, fmt.Errorf("%w: it closes the connection, and answers other requests", unsupported)
 		}
@@ -191,13 +203,13 @@ func (a *Admin) describeConfigs(ctx context.Context, req *sarama.DescribeConfigs
 }
 
 func (a *Admin) answers(ctx context.Context) bool {
-	_, err := a.lookup.Cluster(ctx)
+	_, err := a.handle.Cluster(ctx)
 	return err == nil
 }
 
 // MetadataLimit returns the brokers' offset.metadata.max.bytes.
 func (a *Admin) MetadataLimit(ctx context.Context) (limit int, err error) {
-	value, err := a.lookup.BrokerSetting(ctx, metadataLimit)
+	value, err := a.handle.BrokerSetting(ctx, metadataLimit)
 	if err == nil {
 		limit, err = strconv.Atoi(value)
 	}
@@ -225,13 +237,9 @@ func (a *Admin) alterTopic(ctx context.Context, name string, configs map[string]
 	req := &sarama.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly, Resources: []*sarama.IncrementalAlterConfigsResource{
 		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
 	}}
-	err := retryTransient(ctx, func() error {
-		var resp *sarama.IncrementalAlterConfigsResponse
-		err := a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp))
-		switch {
-		case err != nil:
-			return err
-		case len(resp.Resources) != 1:
+	var resp *sarama.IncrementalAlterConfigsResponse
+	err := a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp), func() error {
+		if len(resp.Resources) != 1 {
 			return sarama.ErrIncompleteResponse
 		}
 		r := resp.Resources[0]

@@ -25,7 +25,7 @@ const (
 var (
 	errNoBrokerClock = errors.New("the brokers do not report commit timestamps: this needs Apache Kafka 3.0 or later")
 	// errNoCommitVisible means that Kafka returned no commit timestamp: no commit exists, or the latest is not replicated yet.
-	errNoCommitVisible = errors.New("there is no commit yet, or the latest one is not replicated")
+	errNoCommitVisible = connection.NotYet(errors.New("there is no commit yet, or the latest one is not replicated"))
 )
 
 // BrokerClock reads the brokers' time from the timestamp of the latest commit in the group's partition of
@@ -52,7 +52,7 @@ func (c *BrokerClock) Close() { c.admin.Close() }
 // Stamped returns the broker's timestamp of the latest commit. It implements scheduler.Witness.
 func (c *BrokerClock) Stamped(ctx context.Context) (time.Time, error) {
 	var at time.Time
-	err := retryTransient(ctx, func() (err error) {
+	err := connection.Retry(ctx, func() (err error) {
 		at, err = c.stamped(ctx)
 		return err
 	})
@@ -63,26 +63,27 @@ func (c *BrokerClock) Stamped(ctx context.Context) (time.Time, error) {
 }
 
 func (c *BrokerClock) stamped(ctx context.Context) (time.Time, error) {
-	t, brokers, err := c.admin.topic(ctx, connection.OffsetsTopic)
+	h := c.admin.handle
+	m, err := h.Cluster(ctx)
+	if err != nil {
+		return time.Time{}, err
+	}
+	t, err := m.Topic(connection.OffsetsTopic)
 	switch {
 	case errors.Is(err, ErrUnknownTopic):
 		return time.Time{}, errNoBrokerClock
 	case err != nil:
 		return time.Time{}, err
-	case len(t.Partitions) == 0:
-		return time.Time{}, connection.ErrNoLeader
 	}
 	partition := groupPartition(c.group, len(t.Partitions))
-	addr, ok := brokers[t.Partitions[partition].Leader]
-	if !ok {
-		return time.Time{}, connection.ErrNoLeader
+	addr, err := m.Leader(connection.TopicPartition{Topic: connection.OffsetsTopic, Partition: partition})
+	if err != nil {
+		return time.Time{}, err
 	}
-	conn := connection.Conn{Config: c.admin.conf, Addr: addr}
-	defer conn.Close()
 	req := &sarama.OffsetRequest{Version: maxTimestampVersion}
 	req.AddBlock(connection.OffsetsTopic, partition, maxTimestamp, 1)
 	var resp *sarama.OffsetResponse
-	if err := conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp)); err != nil {
+	if err := h.Do(ctx, addr, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, req, &resp)); err != nil {
 		return time.Time{}, err
 	}
 	block := resp.GetBlock(connection.OffsetsTopic, partition)

@@ -2,5 +2,9 @@ package kafka
 
 import "delay-scheduler/kafka/internal/connection"
 
-// Client holds what the components of one process share about a cluster. See Options.Client.
+// Client is what the components of one process share: the brokers' addresses, the coordinators, a pool of connections for short
+// requests, and the backoff between dials. It has connections only while a component uses it, and so needs no Close.
 type Client connection.Client
+
+// NewClient returns a client for Options.Client. The components that share it must reach the cluster with these options.
+func NewClient(o Options) *Client { return (*Client)(connection.NewClient(o.forConnection())) }

@@ -4,7 +4,7 @@
 // [Admin], [BrokerClock], [Writer] and [RetryConsumer] are implemented here. The other types
 // forward to a package under internal, whose package comment explains the design:
 //
-//	connection  Options, Security
+//	connection  Options, Security, Client
 //	produce     Producer, Transactor
 //	fetch       Fetcher
 //	group       Group

@@ -34,6 +34,8 @@ type GroupOptions struct {
 	RebalanceDrain time.Duration
 	// Match selects the topics to subscribe to. It must be false for dead-letter topics.
 	Match func(topic string) bool
+	// Topics, if set, are the only topics that Match can select. The member then never lists all topics of the cluster.
+	Topics []string
 	// Announce holds key-value pairs that the member publishes to the group with every join. Read them with Admin.DescribeGroup.
 	Announce map[string]string
 	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
@@ -78,7 +80,8 @@ func (o GroupOptions) forGroup() group.Options {
 	options := group.Options{
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
-		Match: o.Match, Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
+		Match: o.Match, Topics: o.Topics,
+		Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
 		FindCheckpoints: o.FindCheckpoints, Variant: o.Variant, FastFailover: o.FastFailover,
 	}
 	if o.ExactlyOnce != nil {

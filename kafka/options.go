@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"time"
@@ -51,6 +50,9 @@ type Options struct {
 	ConnectTimeout time.Duration
 	// Client is shared by the components of a process. Default: a client of the component's own.
 	Client *Client
+	// Background marks a component that delivery does not wait for. It shares a few of the Client's connections with its like, and
+	// delays no other component.
+	Background bool
 }
 
 func (o Options) forConnection() connection.Options {
@@ -58,7 +60,7 @@ func (o Options) forConnection() connection.Options {
 		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
 		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
-		ConnectTimeout: o.ConnectTimeout, Client: (*connection.Client)(cmp.Or(o.Client, &Client{})),
+		ConnectTimeout: o.ConnectTimeout, Client: (*connection.Client)(o.Client), Background: o.Background,
 	}
 }
 

@@ -20,7 +20,7 @@ type ProgressOptions struct {
 }
 
 // ProgressLog reads and writes a group's progress topic, which stores the completed offsets that do not fit into an offset
-// commit. It has its own connections, is safe for concurrent use, and does no background work. Test its errors for
+// commit. It is safe for concurrent use. Test its errors for
 // ErrForbidden and ErrUnknownTopic with errors.Is.
 type ProgressLog progresslog.Log
 

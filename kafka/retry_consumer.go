@@ -53,6 +53,7 @@ func (o RetryConsumerOptions) group() GroupOptions {
 		RebalanceTimeout: defaultRebalanceTimeout,
 		RebalanceDrain:   cmp.Or(o.RebalanceDrain, defaultRebalanceDrain),
 		Match:            func(topic string) bool { return slices.Contains(reads, topic) },
+		Topics:           reads,
 	}
 }
 
@@ -77,6 +78,9 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 	}
 	o.ConsumerOptions = o.WithDefaults()
 	o.ClientID = cmp.Or(o.ClientID, o.Group)
+	if o.Client == nil {
+		o.Client = NewClient(o.Options)
+	}
 	c := &RetryConsumer{opts: o, log: log.Named("consumer"), topics: newRetryTopics(o, log)}
 	// Pass no Prometheus registerer to the Kafka clients, or this service's metrics would show up on the scheduler's dashboards.
 	var err error

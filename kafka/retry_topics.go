@@ -20,7 +20,7 @@ type retryTopics struct {
 	reads, writes []string
 	every         time.Duration
 	log           *zap.Logger
-	lookup        *connection.Lookup
+	handle        *connection.Handle
 
 	mu     sync.Mutex // guards the fields below
 	absent map[string]bool
@@ -29,11 +29,11 @@ type retryTopics struct {
 func newRetryTopics(o RetryConsumerOptions, log *zap.Logger) *retryTopics {
 	return &retryTopics{
 		reads: o.Reads(), writes: o.Writes(), every: o.forConnection().RefreshInterval(), log: log.Named("consumer"),
-		lookup: o.forConnection().NewLookup(o.forConnection().Config("topics")), absent: map[string]bool{},
+		handle: o.forConnection().Open(connection.Delivery), absent: map[string]bool{},
 	}
 }
 
-func (t *retryTopics) close() { t.lookup.Close() }
+func (t *retryTopics) close() { t.handle.Close() }
 
 func (t *retryTopics) missing() []string {
 	t.mu.Lock()
@@ -43,7 +43,7 @@ func (t *retryTopics) missing() []string {
 
 func (t *retryTopics) watch(ctx context.Context) {
 	for d := firstTopicCheck; wait.Sleep(ctx, d); d = t.every {
-		states, err := t.lookup.Topics(ctx, slices.Concat(t.reads, t.writes)...)
+		states, err := t.handle.Topics(ctx, slices.Concat(t.reads, t.writes)...)
 		if err != nil {
 			continue // The consumer's Group already logs broker errors.
 		}

@@ -55,10 +55,11 @@ type Writer struct {
 // NewWriter returns a writer after checking that the topic exists. largest is the size in bytes of the
 // largest record that will be written.
 func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writer, error) {
-	if err := o.forConnection().Validate(); err != nil {
+	cluster := o.forConnection().WithClient()
+	if err := cluster.Validate(); err != nil {
 		return nil, err
 	}
-	if err := topicExists(ctx, o.forConnection(), topic); err != nil {
+	if err := topicExists(ctx, cluster, topic); err != nil {
 		return nil, err
 	}
 	room := min(max(writeBytes/(largest+produce.RecordOverhead), 1), maxPendingWrites)
@@ -67,7 +68,7 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 		stopped: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
 		drain: max(writeDrainTimeout, 2*o.ProduceTimeout),
 	}
-	producer, err := produce.NewTracking(produce.Options{Options: o.forConnection(), Patience: writeRetryTimeout}, w.sink)
+	producer, err := produce.NewTracking(produce.Options{Options: cluster, Patience: writeRetryTimeout}, w.sink)
 	if err != nil {
 		return nil, err
 	}
@@ -77,9 +78,9 @@ func NewWriter(ctx context.Context, o Options, topic string, largest int) (*Writ
 }
 
 func topicExists(ctx context.Context, o connection.Options, topic string) error {
-	l := o.NewLookup(o.Config("write"))
-	defer l.Close()
-	m, err := l.Metadata(ctx, topic)
+	h := o.Open(connection.Delivery)
+	defer h.Close()
+	m, err := h.Metadata(ctx, topic)
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,7 @@ func reauthentication(t *testing.T, b *testkafka.Cluster, issuer *testkafka.Issu
 	c := w.fromThePage(0, issuer)
 	c.Kafka.Brokers, c.Kafka.TLS.Enabled = b.ListenerAddrs(readable), false
 	o, seen := setup.Cluster(c, zap.NewNop()), &sync.Map{}
+	o.Client = nil // The process's client would not use the dialer.
 	o.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
 		conn, err := net.Dial(network, address)
 		return &watchedConn{Conn: conn, seen: seen}, err

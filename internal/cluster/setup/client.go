@@ -17,7 +17,10 @@ type clientKey struct {
 
 // sharedClient returns the client that all components with these options use.
 func sharedClient(o kafka.Options) *kafka.Client {
-	key := clientKey{fmt.Sprint(o.Brokers, o.ClientID, o.Version, o.MetadataRefresh, o.ConnectTimeout), o.Security}
-	client, _ := clients.LoadOrStore(key, &kafka.Client{})
+	key := clientKey{fmt.Sprintf("%q %q %q %v %v", o.Brokers, o.ClientID, o.Version, o.MetadataRefresh, o.ConnectTimeout), o.Security}
+	client, ok := clients.Load(key)
+	if !ok {
+		client, _ = clients.LoadOrStore(key, kafka.NewClient(o))
+	}
 	return client.(*kafka.Client)
 }

@@ -9,8 +9,15 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// Cluster returns the Kafka client options for a configuration. Reloads of credential files are logged to log.
+// Cluster returns the Kafka options for commands and background work. Reloads of credential files are logged to log.
 func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
+	o := Delivery(c, log)
+	o.Background = true
+	return o
+}
+
+// Delivery is like Cluster, for components that records wait for. Both share the process's kafka.Client.
+func Delivery(c *config.Config, log *zap.Logger) kafka.Options {
 	o := kafka.Options{
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: security(c.Kafka, log),

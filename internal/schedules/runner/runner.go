@@ -32,6 +32,7 @@ type clients struct {
 	limits   config.Schedules
 	clock    *clock
 	admin    *kafka.Admin
+	watcher  *kafka.Admin // for the periodic checks, which runs must not wait for
 	fetcher  *kafka.Fetcher
 	producer forward.Producer
 	metrics  *metrics
@@ -75,6 +76,12 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 		return nil, err
 	}
 	closers.AddFunc("schedules' admin client", r.admin.Close)
+	background := cluster
+	background.Background = true
+	if r.watcher, err = kafka.NewAdmin(background); err != nil {
+		return nil, err
+	}
+	closers.AddFunc("schedules' topic watcher", r.watcher.Close)
 	// Pass no Prometheus registerer to these clients: their metric names would clash with those of the scheduler's main clients.
 	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: fetchBytes, HangingAfter: stalledAfter}, log, nil); err != nil {
 		return nil, err
@@ -83,7 +90,8 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	group := kafka.GroupOptions{
 		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
-		Match: c.IsScheduleTopic, Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
+		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics),
+		Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}
 	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}
 	if c.ExactlyOnce() {

@@ -46,7 +46,7 @@ func (p *partition) watchTopic(ctx context.Context) {
 // checkSettings updates the status from the topic's settings. It returns false if the brokers did not give them.
 func (p *partition) checkSettings(ctx context.Context) bool {
 	defer wait.Signal(p.status.checked)
-	all, err := topicadmin.Settings(ctx, p.admin, p.topic)
+	all, err := topicadmin.Settings(ctx, p.watcher, p.topic)
 	forbidden := errors.Is(err, kafka.ErrForbidden)
 	unsupported := errors.Is(err, kafka.ErrUnsupported)
 	if err != nil && !forbidden && !unsupported {
@@ -98,7 +98,7 @@ type placement struct {
 // read reads the new records of every partition, and updates n.twice, the schedule names found in more than one partition. After a
 // failure, the next call continues where this one stopped.
 func (n *placements) read(ctx context.Context, p *partition) {
-	bounds, err := p.admin.Bounds(ctx, p.topic)
+	bounds, err := p.watcher.Bounds(ctx, p.topic)
 	if err != nil || len(bounds) < 2 {
 		return
 	}
@@ -150,13 +150,13 @@ func (n *placements) add(part *placement, rec *delay.Record) {
 func (r *Runner) watchNamed(ctx context.Context) {
 	named := slices.DeleteFunc(slices.Clone(r.config.Schedules.Topics), func(name string) bool { return !delay.ValidTopic(name) })
 	for more := len(named) > 0; more; more = wait.Sleep(ctx, r.config.Kafka.MetadataRefresh) {
-		topics, err := r.admin.Topics(ctx)
+		topics, err := r.watcher.DescribeTopics(ctx, named...)
 		if err != nil {
 			continue // Ignore the error: Troubles already reports an unreachable cluster.
 		}
 		var missing []scheduler.Trouble
 		for _, name := range named {
-			if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return t.Name == name }) {
+			if err := topics[name].Err; errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, kafka.ErrForbidden) {
 				detail := fmt.Sprintf("%s does not exist, or Describe is not granted on it: run scheduler topics create", name)
 				missing = append(missing, scheduler.Trouble{Reason: ReasonTopic, Subject: name, Detail: detail})
 			}

@@ -21,7 +21,8 @@ type Proxy struct {
 	target string
 	work   sync.WaitGroup // every goroutine of the proxy
 
-	service atomic.Pointer[Service] // nil unless Play was called
+	service  atomic.Pointer[Service] // nil unless Play was called
+	accepted atomic.Int64
 
 	mu       sync.Mutex // protects everything below
 	listener net.Listener
@@ -73,6 +74,9 @@ func (p *Proxy) Connections() int {
 	defer p.mu.Unlock()
 	return len(p.links)
 }
+
+// Accepted counts the connections that clients have opened so far.
+func (p *Proxy) Accepted() int { return int(p.accepted.Load()) }
 
 // Pause makes the proxy accept connections and requests without passing any data. After Resume the traffic
 // continues where it stopped.
@@ -180,6 +184,7 @@ func (p *Proxy) accept(listener net.Listener) {
 }
 
 func (p *Proxy) add(l *link) bool {
+	p.accepted.Add(1)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.refusing {

@@ -30,8 +30,9 @@ type Service struct {
 
 	throttles atomic.Int64
 
-	mu         sync.Mutex // guards violations
+	mu         sync.Mutex // guards the fields below
 	violations []string
+	usage      map[string]*Usage // by client id
 }
 
 // MSKServerless returns the limits of Amazon MSK Serverless, as docs/operate/managed-kafka.md states them.
@@ -67,10 +68,13 @@ func (p *Proxy) Play(s *Service) { p.service.Store(s) }
 
 // serve passes one request at a time, as a broker does, until either side closes or a request ends the connection.
 func (s *Service) serve(client, broker net.Conn) {
-	for {
+	for first := true; ; first = false {
 		frame, err := readFrame(client)
 		if err != nil {
 			return
+		}
+		if first {
+			defer s.countConnection(frame)()
 		}
 		response, err := s.exchange(frame, broker)
 		if err != nil || writeFrame(client, response) != nil {
@@ -99,6 +103,7 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 		return nil, err
 	}
 	response, err := readFrame(broker)
+	s.count(clientID, func(u *Usage) { u.add(kmsg.Key(req.Key()), len(frame)+len(response)) })
 	if versions, ok := req.ResponseKind().(*kmsg.ApiVersionsResponse); ok && err == nil && limited {
 		return s.hideRequests(versions, response), nil
 	}

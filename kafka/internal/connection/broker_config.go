@@ -20,15 +20,15 @@ const (
 var errNotReported = errors.New("the broker does not report this setting")
 
 // BrokerSetting reads a setting from the first broker that responds.
-func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error) {
-	m, err := l.Cluster(ctx)
+func (h *Handle) BrokerSetting(ctx context.Context, name string) (string, error) {
+	m, err := h.Cluster(ctx)
 	if err != nil {
 		return "", err
 	}
 	err = errNotReported
 	for id, addr := range m.Brokers {
 		var values map[string]string
-		if values, err = BrokerSettings(ctx, l.config, id, addr, name); err != nil {
+		if values, err = h.BrokerSettings(ctx, id, addr, name); err != nil {
 			continue
 		}
 		if value, told := values[name]; told {
@@ -40,13 +40,11 @@ func (l *Lookup) BrokerSetting(ctx context.Context, name string) (string, error)
 }
 
 // BrokerSettings reads settings of one broker and omits unknown ones.
-func BrokerSettings(ctx context.Context, conf *sarama.Config, id int32, addr string, names ...string) (map[string]string, error) {
-	req := ConfigRequest(conf)
+func (h *Handle) BrokerSettings(ctx context.Context, id int32, addr string, names ...string) (map[string]string, error) {
+	req := ConfigRequest(h.Config)
 	req.Resources = []*sarama.ConfigResource{{Type: sarama.BrokerResource, Name: strconv.Itoa(int(id)), ConfigNames: names}}
-	conn := Conn{Config: conf, Addr: addr}
-	defer conn.Close()
 	var resp *sarama.DescribeConfigsResponse
-	err := conn.Do(ctx, LookupTimeout, Call((*sarama.Broker).DescribeConfigs, req, &resp))
+	err := h.Do(ctx, addr, LookupTimeout, Call((*sarama.Broker).DescribeConfigs, req, &resp))
 	switch {
 	case err == nil && len(resp.Resources) != 1:
 		err = sarama.ErrIncompleteResponse
@@ -73,8 +71,8 @@ func ConfigRequest(conf *sarama.Config) *sarama.DescribeConfigsRequest {
 }
 
 // OffsetsRetention returns how long brokers keep committed offsets. On failure it returns Kafka's default along with the error.
-func (l *Lookup) OffsetsRetention(ctx context.Context) (time.Duration, error) {
-	value, err := l.BrokerSetting(ctx, retentionKey)
+func (h *Handle) OffsetsRetention(ctx context.Context) (time.Duration, error) {
+	value, err := h.BrokerSetting(ctx, retentionKey)
 	if err != nil {
 		return defaultRetention, err
 	}

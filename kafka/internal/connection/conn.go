@@ -1,57 +1,94 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/base/wait"
 )
+
+// Request sends one request. It returns the response, for its throttle time, and only the error that sarama returned: the
+// caller checks the error codes afterwards.
+type Request func(*sarama.Broker) (response any, err error)
+
+// Call returns a Request that sends req with the given method and sets *resp.
+func Call[Req, Resp any](method func(*sarama.Broker, Req) (Resp, error), req Req, resp *Resp) Request {
+	return func(b *sarama.Broker) (_ any, err error) {
+		*resp, err = method(b, req)
+		return *resp, err
+	}
+}
 
 // Conn connects to one broker on demand and reconnects after a failure. One goroutine uses it.
 type Conn struct {
 	Config *sarama.Config
 	Addr   string
-	Wrap   func(net.Conn) net.Conn // optional; applied to each new socket
+
+	handle *Handle
 	link   *Link
 }
 
-// Socket returns the underlying network connection. It is valid after a successful request.
-func (c *Conn) Socket() net.Conn { return c.link.socket() }
+// NewConn returns a connection for the caller alone. It does not connect yet.
+func (h *Handle) NewConn(config *sarama.Config, addr string) *Conn {
+	return &Conn{Config: config, Addr: addr, handle: h}
+}
 
-// Do sends one request; the timeout does not include connecting. The callback must return only the error that sarama returned.
-// Check the error codes in the response after Do returns.
-func (c *Conn) Do(ctx context.Context, timeout time.Duration, call func(*sarama.Broker) error) error {
-	if err := c.Open(ctx); err != nil {
+// Do sends one request. The timeout includes neither connecting nor the broker's throttle time.
+func (c *Conn) Do(ctx context.Context, timeout time.Duration, request Request) error {
+	if !c.AwaitUnmuted(ctx) {
+		return context.Cause(ctx)
+	}
+	if err := c.open(ctx); err != nil {
 		return err
 	}
-	err := c.link.do(ctx, timeout, call)
+	err := c.link.do(ctx, timeout, request)
 	if err == nil {
 		return nil
 	}
-	c.Close()
+	if !c.link.ok() {
+		c.Close()
+	}
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
 	return fmt.Errorf("broker %s: %w", c.Addr, Simplify(err))
 }
 
-// Open connects to the broker, unless a working connection exists.
-func (c *Conn) Open(ctx context.Context) error {
+// AwaitUnmuted waits until the broker's throttle time is over (KIP-219), and returns false if ctx ends first.
+// sarama's own wait is unsuitable: it ignores ctx, and counts towards the request's timeout.
+func (c *Conn) AwaitUnmuted(ctx context.Context) bool {
+	if c.link == nil {
+		return true
+	}
+	d := time.Until(c.link.mutedUntil)
+	return d <= 0 || wait.Sleep(ctx, d)
+}
+
+// Wrapped returns the wrapper of the current socket, and installs it at the first call. Call it in a Request, before sending.
+func (c *Conn) Wrapped(wrap func(net.Conn) net.Conn) net.Conn {
+	tracked := c.link.tracked
+	if !tracked.wrapped {
+		tracked.Conn = wrap(tracked.Conn)
+		tracked.wrapped = true
+	}
+	return tracked.Conn
+}
+
+func (c *Conn) open(ctx context.Context) error {
 	if c.link != nil && c.link.ok() {
 		return nil
 	}
 	c.Close()
-	l := NewLink(c.Config, c.Addr)
-	l.wrap = c.Wrap
+	l := c.handle.NewLink(c.Config, c.Addr)
 	stop := context.AfterFunc(ctx, l.Abort)
 	defer stop()
 	if err := l.Open(0); err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			return cause
-		}
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	c.link = l
 	return nil
@@ -62,13 +99,5 @@ func (c *Conn) Close() {
 	if c.link != nil {
 		c.link.Close()
 		c.link = nil
-	}
-}
-
-// Call returns a callback for Conn.Do or Coordinator.Do. The callback sends req with the given method and sets *resp.
-func Call[Req, Resp any](method func(*sarama.Broker, Req) (Resp, error), req Req, resp *Resp) func(*sarama.Broker) error {
-	return func(b *sarama.Broker) (err error) {
-		*resp, err = method(b, req)
-		return err
 	}
 }

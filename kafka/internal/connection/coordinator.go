@@ -10,15 +10,19 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Coordinator is a connection to a group or transaction coordinator, which it looks up on first use
-// and after every failure.
+// Coordinator sends requests to a group or transaction coordinator. It begins with the address that the client knows, and looks
+// the coordinator up after every failure.
 type Coordinator struct {
-	Config *sarama.Config
+	Handle *Handle
 	Kind   sarama.CoordinatorType // default: group
 	Key    string                 // group id or transactional id
-	Lookup *Lookup
+	// Own configures a connection that only this Coordinator uses. If it is nil, requests borrow one, and neither Connect nor
+	// Close is needed.
+	Own *sarama.Config
+	// Fresh disregards the address that the client knows. A failure sets it.
+	Fresh bool
 
-	mu   sync.Mutex // guards addr, link and seen; held while connecting
+	mu   sync.Mutex // guards Fresh and the fields below; held while connecting
 	addr string
 	link *Link
 	seen time.Time // when Refresh last looked the coordinator up and found its address unchanged
@@ -40,14 +44,10 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 		}
 		c.drop()
 	}
-	if c.addr == "" {
-		addr, err := c.Lookup.coordinator(ctx, c.Kind, c.Key)
-		if err != nil {
-			return nil, err
-		}
-		c.addr = addr
+	if err := c.locate(ctx); err != nil {
+		return nil, err
 	}
-	link := NewLink(c.Config, c.addr)
+	link := c.Handle.NewLink(c.Own, c.addr)
 	if !c.activate(link) {
 		return nil, ErrAborted
 	}
@@ -61,12 +61,27 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 	return link, nil
 }
 
+// locate sets addr, unless it is known. The caller holds mu.
+func (c *Coordinator) locate(ctx context.Context) (err error) {
+	if c.addr == "" && !c.Fresh {
+		c.addr = c.Handle.knownCoordinator(c.key())
+	}
+	if c.addr == "" {
+		c.addr, err = c.Handle.findCoordinator(ctx, c.key())
+	}
+	return err
+}
+
+func (c *Coordinator) key() coordinatorKey { return coordinatorKey{c.Kind, c.Key} }
+
 // forget drops the coordinator's connection and address. It also sends the next lookup to another broker, because the same
 // broker might repeat a stale address.
 func (c *Coordinator) forget() {
 	c.drop()
+	c.Handle.forgetCoordinator(c.key(), c.addr)
 	c.addr = ""
-	c.Lookup.Rotate()
+	c.Fresh = true
+	c.Handle.Rotate()
 }
 
 func (c *Coordinator) drop() {
@@ -78,18 +93,18 @@ func (c *Coordinator) drop() {
 
 // Refresh looks the coordinator up again, and keeps the connection if the address is unchanged.
 func (c *Coordinator) Refresh(ctx context.Context) error {
-	addr, err := c.Lookup.coordinator(ctx, c.Kind, c.Key)
+	addr, err := c.Handle.findCoordinator(ctx, c.key())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case err != nil:
-		c.Lookup.Rotate()
+		c.Handle.Rotate()
 		return err
 	case addr == c.addr:
 		if time.Since(c.seen) < repeatedWithin {
 			// Two lookups in quick succession gave the same address, so the broker that answers them may have stale metadata.
 			// Ask another broker next time.
-			c.Lookup.Rotate()
+			c.Handle.Rotate()
 		}
 		c.seen = time.Now()
 	default:
@@ -168,16 +183,46 @@ func (c *Coordinator) Close() {
 
 // Do sends one request to the coordinator. If the result reached is true, the broker may have applied the request despite an
 // error.
-func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) (reached bool, err error) {
-	link, err := c.Connect(ctx)
+func (c *Coordinator) Do(ctx context.Context, timeout time.Duration, request Request) (reached bool, err error) {
+	send := func(ctx context.Context, link *Link) error {
+		reached = true
+		if err := link.do(ctx, timeout, request); err != nil {
+			return fmt.Errorf("coordinator %s: %w", link.Addr, Simplify(err))
+		}
+		return nil
+	}
+	if c.Own != nil {
+		link, err := c.Connect(ctx)
+		if err != nil {
+			return false, err
+		}
+		return true, c.invalidateAfter(send(ctx, link))
+	}
+	c.mu.Lock()
+	err = c.locate(ctx)
+	addr := c.addr
+	c.mu.Unlock()
 	if err != nil {
 		return false, err
 	}
-	if err := link.do(ctx, timeout, request); err != nil {
+	err = c.Handle.Borrow(ctx, addr, timeout, func(ctx context.Context, conn *Conn) error { return send(ctx, conn.link) })
+	return reached, c.invalidateAfter(err)
+}
+
+func (c *Coordinator) invalidateAfter(err error) error {
+	if err != nil && !errors.Is(err, sarama.ErrUnsupportedVersion) {
 		c.Invalidate()
-		return true, fmt.Errorf("coordinator %s: %w", link.Addr, Simplify(err))
 	}
-	return true, nil
+	return err
+}
+
+// Check converts a response's error code to an error. If the coordinator has moved, the next request looks it up.
+func (c *Coordinator) Check(code sarama.KError) error {
+	err := CodeError(code)
+	if CoordinatorMoved(err) {
+		c.Invalidate()
+	}
+	return err
 }
 
 // CoordinatorMoved reports whether the responding broker is not the coordinator.

@@ -1,17 +1,17 @@
-// Package connection provides the shared parts of our Kafka clients: options, TLS and SASL, connections,
-// metadata, committed offsets and error helpers. It never handles records.
+// Package connection owns what a process has of a cluster: the brokers' addresses, the connections and the logins. It also
+// has the requests and error helpers that several packages need. It never handles records.
 //
 // It builds on sarama.Broker and avoids sarama.Client, which never forgets a topic name: after
 // a deletion every refresh retries that topic while other callers wait.
 //
+//	Client       the brokers, coordinators, pools and dial backoff of one process
+//	Handle       one component's use of the Client; closing it ends that component's requests
 //	Link         one socket, which any goroutine can abort
-//	Conn         reconnects to one broker; for one goroutine
-//	Lookup       uses any broker that responds; safe for concurrent use
-//	AnyBroker    is like Lookup, but runs requests concurrently and asks a second broker if the first is slow
+//	Conn         a Link that reconnects; for one goroutine
 //	Coordinator  follows a group or transaction coordinator; safe for concurrent use
 //
-// Each role (fetch, produce, group, commit, admin) has its own connections. A broker serves one
-// request at a time per connection, so a long poll would delay a heartbeat.
+// A broker serves one request at a time per connection. So a short request borrows a connection for itself (pool.go), and
+// fetches, produce requests, membership and commits have their own (docs/internals/adr/0024-one-client-for-each-process.md).
 //
 // Every new Link reads the credential files again, so rotation needs no watcher or signal.
 // sarama repeats the login inside a request when the broker's session is about to expire.

@@ -24,8 +24,8 @@ type Link struct {
 	Broker *sarama.Broker
 	config sarama.Config
 	dialer Dialer
-	wrap   func(net.Conn) net.Conn // optional; applied to the new socket
-	ctx    context.Context         //nolint:containedctx // ends with the link, which also interrupts dialling
+	pool   *pool           // has the backoff between dials; nil: none
+	ctx    context.Context //nolint:containedctx // ends with the link, which also interrupts dialling
 	cancel context.CancelFunc
 
 	security       *Security // nil: neither TLS nor SASL
@@ -39,6 +39,10 @@ type Link struct {
 	written     atomic.Int64 // bytes
 	served      atomic.Bool  // at least one request has succeeded on this connection
 	broken      atomic.Bool
+
+	// Only the goroutine that sends a request uses these.
+	tracked    *trackedConn
+	mutedUntil time.Time // the end of the broker's throttle time
 
 	mu   sync.Mutex // guards conn and step
 	conn net.Conn
@@ -61,17 +65,23 @@ func NewLink(config *sarama.Config, addr string) *Link {
 	return l
 }
 
-// do runs one request. After an error the caller must close the connection.
-func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sarama.Broker) error) error {
+// do runs one request. It aborts the connection after an error, unless sarama has refused the request before writing it.
+func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) error {
 	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	stop := context.AfterFunc(limit, l.Abort)
-	defer stop()
 	l.security.refreshToken()
-	err := request(l.Broker)
+	response, err := request(l.Broker)
+	unsupported := errors.Is(err, sarama.ErrUnsupportedVersion) || errors.As(err, new(sarama.PacketEncodingError))
+	if !stop() || err != nil && !unsupported {
+		l.Abort()
+	}
 	switch {
 	case err == nil:
 		l.served.Store(true)
+		if throttle := throttleOf(response); throttle > 0 {
+			l.mutedUntil = time.Now().Add(throttle)
+		}
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrAborted, context.Cause(ctx))
@@ -87,7 +97,7 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request func(*sara
 // The request was then not sent, so it aborts the connection and returns a transport error, which makes callers reconnect and
 // resend. For any other error it returns nil.
 func (l *Link) ReauthenticationError(err error) error {
-	if err == nil || isFinal(err) {
+	if err == nil {
 		return nil
 	}
 	text := l.explainLogin(err)
@@ -124,14 +134,12 @@ func (l *Link) Dial(network, address string) (net.Conn, error) {
 		_ = conn.Close()
 		return nil, ErrAborted
 	}
-	if l.wrap != nil {
-		conn = l.wrap(conn)
-	}
 	l.conn = conn
 	if l.security != nil && l.security.kerberos != nil {
 		conn = gssapiConn{conn}
 	}
-	return &trackedConn{Conn: conn, link: l}, nil
+	l.tracked = &trackedConn{Conn: conn, link: l}
+	return l.tracked, nil
 }
 
 // Abort closes the socket or cancels the dial, without blocking.
@@ -161,7 +169,8 @@ func (l *Link) socket() net.Conn {
 // trackedConn wraps a Link's socket, and records the bytes written, the last read and any error in that Link.
 type trackedConn struct {
 	net.Conn
-	link *Link
+	link    *Link
+	wrapped bool // see Conn.Wrapped
 }
 
 // Read implements net.Conn.

@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,46 +11,49 @@ import (
 // Bounds are a partition's log start offset, high watermark and last stable offset, as in kafka.Bounds.
 type Bounds struct{ Start, End, Stable int64 }
 
-// ListBounds returns the bounds of partitions that this broker leads.
-func (c *Conn) ListBounds(ctx context.Context, topic string, partitions ...int32) (map[int32]Bounds, error) {
-	// Request Start, Stable and End in this order, so that Start <= Stable <= End holds under concurrent writes.
-	start, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetOldest, sarama.ReadUncommitted)
-	if err != nil {
-		return nil, err
-	}
-	stable, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadCommitted)
-	if err != nil {
-		return nil, err
-	}
-	end, err := c.listOffsets(ctx, topic, partitions, sarama.OffsetNewest, sarama.ReadUncommitted)
-	if err != nil {
-		return nil, err
-	}
-	all := make(map[int32]Bounds, len(partitions))
-	for _, p := range partitions {
-		all[p] = Bounds{Start: start[p], End: end[p], Stable: stable[p]}
-	}
-	return all, nil
-}
-
-func (c *Conn) listOffsets(ctx context.Context, topic string, partitions []int32, at int64, isolation sarama.IsolationLevel) (map[int32]int64, error) {
-	req := sarama.NewOffsetRequest(c.Config.Version)
-	req.IsolationLevel = isolation
-	for _, p := range partitions {
-		req.AddBlock(topic, p, at, 1)
-	}
-	var resp *sarama.OffsetResponse
-	err := c.Do(ctx, RequestTimeout, Call((*sarama.Broker).GetAvailableOffsets, req, &resp))
-	if err != nil {
-		return nil, err
-	}
-	offsets := make(map[int32]int64, len(partitions))
-	for _, p := range partitions {
-		if offsets[p], err = ListedOffset(resp, nil, TopicPartition{topic, p}); err != nil {
-			return nil, fmt.Errorf("list offsets of %s/%d: %w", topic, p, err)
+// ListBounds returns the bounds of partitions that this broker leads, and the errors of the others. Start is the first offset
+// with a timestamp at or after since, which is epoch ms or sarama.OffsetOldest; it is End if there is none.
+func (c *Conn) ListBounds(ctx context.Context, since int64, partitions []TopicPartition) (map[TopicPartition]Bounds, map[TopicPartition]error, error) {
+	// The order makes Start <= Stable <= End hold under concurrent writes.
+	queries := [...]struct {
+		at        int64
+		isolation sarama.IsolationLevel
+	}{{since, sarama.ReadUncommitted}, {sarama.OffsetNewest, sarama.ReadCommitted}, {sarama.OffsetNewest, sarama.ReadUncommitted}}
+	var responses [len(queries)]*sarama.OffsetResponse
+	for i, q := range queries {
+		req := sarama.NewOffsetRequest(c.Config.Version)
+		req.IsolationLevel = q.isolation
+		for _, p := range partitions {
+			req.AddBlock(p.Topic, p.Partition, q.at, 1)
+		}
+		if err := c.Do(ctx, RequestTimeout, Call((*sarama.Broker).GetAvailableOffsets, req, &responses[i])); err != nil {
+			return nil, nil, err
 		}
 	}
-	return offsets, nil
+	found, failed := map[TopicPartition]Bounds{}, map[TopicPartition]error{}
+	for _, p := range partitions {
+		start, startErr := ListedOffset(responses[0], nil, p)
+		stable, stableErr := ListedOffset(responses[1], nil, p)
+		end, endErr := ListedOffset(responses[2], nil, p)
+		if err := cmp.Or(startErr, stableErr, endErr); err != nil {
+			failed[p] = err
+			continue
+		}
+		if start < 0 {
+			start = end
+		}
+		found[p] = Bounds{Start: start, End: end, Stable: stable}
+	}
+	return found, failed, nil
+}
+
+// Bounds returns the bounds of one partition that this broker leads.
+func (c *Conn) Bounds(ctx context.Context, p TopicPartition) (Bounds, error) {
+	found, failed, err := c.ListBounds(ctx, sarama.OffsetOldest, []TopicPartition{p})
+	if failed[p] != nil {
+		err = fmt.Errorf("list offsets of %s/%d: %w", p.Topic, p.Partition, failed[p])
+	}
+	return found[p], err
 }
 
 // ListedOffset returns one partition's offset or error from a ListOffsets response. err is the request's own error.
@@ -65,14 +69,14 @@ func ListedOffset(resp *sarama.OffsetResponse, err error, p TopicPartition) (int
 }
 
 // ListGroups returns the protocol type of each group that one broker coordinates.
-func (c *Conn) ListGroups(ctx context.Context) (map[string]string, error) {
+func (h *Handle) ListGroups(ctx context.Context, addr string) (map[string]string, error) {
 	var resp *sarama.ListGroupsResponse
-	err := c.Do(ctx, LookupTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
+	err := h.Do(ctx, addr, LookupTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
 	if err == nil {
 		err = WrapForbidden(CodeError(resp.Err))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list the groups of broker %s: %w", c.Addr, err)
+		return nil, fmt.Errorf("list the groups of broker %s: %w", addr, err)
 	}
 	return resp.Groups, nil
 }

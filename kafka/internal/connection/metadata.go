@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,34 +37,59 @@ type PartitionMetadata struct {
 
 // Metadata requests the metadata of the named topics, or of all topics. Unlike sarama's client it caches no
 // names and retries no topic, so a bad topic delays no other. An error means that no broker responded.
-func (l *Lookup) Metadata(ctx context.Context, topics ...string) (*Metadata, error) {
-	var m *Metadata
-	err := l.Do(ctx, func(b *sarama.Broker) error {
-		resp, err := b.GetMetadata(sarama.NewMetadataRequest(l.config.Version, topics))
-		if err != nil {
-			return err
-		}
-		if len(resp.Brokers) == 0 {
-			return errors.New("the broker is starting and has no metadata yet")
-		}
-		l.setBrokers(resp.Brokers)
-		m = readMetadata(resp)
-		return nil
-	})
+func (h *Handle) Metadata(ctx context.Context, topics ...string) (*Metadata, error) {
+	resp, err := h.AskMetadata(ctx, sarama.NewMetadataRequest(h.Config.Version, topics))
 	if err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			return nil, cause
-		}
-		return nil, Unreachable(err)
+		return nil, err
 	}
-	return m, nil
+	return readMetadata(resp), nil
 }
 
-// Metadata requests this broker's view of a topic.
-func (c *Conn) Metadata(ctx context.Context, topic string) (*Metadata, error) {
+// AskMetadata is like Metadata, for any request. The client learns its brokers from the response.
+func (h *Handle) AskMetadata(ctx context.Context, req *sarama.MetadataRequest) (*sarama.MetadataResponse, error) {
+	resp, err := Ask(ctx, h, getMetadata, req)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), Unreachable(err))
+	}
+	h.client.learn(resp.Brokers)
+	return resp, nil
+}
+
+func getMetadata(b *sarama.Broker, req *sarama.MetadataRequest) (*sarama.MetadataResponse, error) {
+	resp, err := b.GetMetadata(req)
+	if err == nil && len(resp.Brokers) == 0 {
+		err = errors.New("the broker is starting and has no metadata yet")
+	}
+	return resp, err
+}
+
+// Topic returns a topic that has partitions, or else why it has none, such as ErrUnknownTopic.
+func (m *Metadata) Topic(name string) (TopicMetadata, error) {
+	t, ok := m.Topics[name]
+	switch {
+	case !ok || errors.Is(t.Err, sarama.ErrUnknownTopicOrPartition):
+		return t, ErrUnknownTopic
+	case len(t.Partitions) == 0:
+		return t, cmp.Or(WrapForbidden(t.Err), ErrNoLeader)
+	}
+	return t, nil
+}
+
+// Leader returns the address of a partition's leader, or ErrNoLeader.
+func (m *Metadata) Leader(p TopicPartition) (string, error) {
+	state, exists := m.Topics[p.Topic].Partitions[p.Partition]
+	addr, known := m.Brokers[state.Leader]
+	if !exists || !known {
+		return "", ErrNoLeader
+	}
+	return addr, nil
+}
+
+// MetadataAt requests one broker's view of a topic.
+func (h *Handle) MetadataAt(ctx context.Context, addr, topic string) (*Metadata, error) {
 	var resp *sarama.MetadataResponse
-	req := sarama.NewMetadataRequest(c.Config.Version, []string{topic})
-	if err := c.Do(ctx, max(LookupTimeout, c.Config.Net.DialTimeout), Call((*sarama.Broker).GetMetadata, req, &resp)); err != nil {
+	req := sarama.NewMetadataRequest(h.Config.Version, []string{topic})
+	if err := h.Do(ctx, addr, max(LookupTimeout, h.Config.Net.DialTimeout), Call((*sarama.Broker).GetMetadata, req, &resp)); err != nil {
 		return nil, err
 	}
 	return readMetadata(resp), nil
@@ -119,8 +145,8 @@ func (t TopicState) Deleted(id offset.TopicID) bool {
 }
 
 // Topics returns the state of the named topics, or of all topics if no name is given.
-func (l *Lookup) Topics(ctx context.Context, names ...string) (map[string]TopicState, error) {
-	m, err := l.Metadata(ctx, names...)
+func (h *Handle) Topics(ctx context.Context, names ...string) (map[string]TopicState, error) {
+	m, err := h.Metadata(ctx, names...)
 	if err != nil {
 		return nil, fmt.Errorf("read metadata: %w", err)
 	}
@@ -141,6 +167,6 @@ const OffsetsTopic = "__consumer_offsets"
 
 // Cluster returns the brokers, the controller and the cluster id. Every metadata response has them, so the
 // request names a single topic to keep the response small.
-func (l *Lookup) Cluster(ctx context.Context) (*Metadata, error) {
-	return l.Metadata(ctx, OffsetsTopic)
+func (h *Handle) Cluster(ctx context.Context) (*Metadata, error) {
+	return h.Metadata(ctx, OffsetsTopic)
 }

@@ -39,7 +39,7 @@ func oauthConn(t *testing.T, b testkafka.Endpoint, o SecurityOptions) *Conn {
 	o.Mechanism, o.LoginTimeout = "oauthbearer", time.Hour
 	options := Options{Brokers: b.Addrs(), ConnectTimeout: time.Hour, Security: NewSecurity(o, zap.NewNop())}
 	require.NoError(t, options.Validate())
-	c := &Conn{Config: options.Config("test"), Addr: b.Addrs()[0]}
+	c := open(t, options, Delivery).NewConn(options.Config("test"), b.Addrs()[0])
 	t.Cleanup(c.Close)
 	return c
 }
@@ -53,7 +53,7 @@ func TestLoginRereadsTokenFile(t *testing.T) {
 
 	for _, step := range [][2]string{{"first", "first"}, {"second\r\n", "second"}, {"", "second"}} {
 		require.NoError(t, os.WriteFile(path, []byte(step[0]), 0o600))
-		require.NoError(t, c.Open(t.Context()))
+		require.NoError(t, c.open(t.Context()))
 		c.Close()
 		require.Equal(t, "n,,\x01auth=Bearer "+step[1]+"\x01identityPoolId=pool-2\x01logicalCluster=lkc-1\x01\x01", <-messages)
 	}
@@ -63,7 +63,7 @@ func TestFailedLoginDoesNotLeakTokenInError(t *testing.T) {
 	b, cache := testkafka.Fake(t), &cachedToken{}
 	b.AcceptLogins(0, func(string) error { return errors.New("[0a1b-2c]: geheim is denied") })
 
-	err := oauthConn(t, b, SecurityOptions{Tokens: cache}).Open(t.Context())
+	err := oauthConn(t, b, SecurityOptions{Tokens: cache}).open(t.Context())
 
 	require.ErrorIs(t, err, ErrLogin)
 	require.ErrorContains(t, err, `the broker rejected the SASL token ("*** is denied"): check audience`)
@@ -74,10 +74,10 @@ func TestUnreachableOAuthIssuerIsReportedAsLoginError(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.AcceptLogins(0, func(string) error { return nil })
 	down := tokenFunc(func(context.Context) (string, error) { return "", fmt.Errorf("ask the issuer: %w", syscall.ECONNRESET) })
-	l := NewLookup(oauthConn(t, b, SecurityOptions{Tokens: down}).Config, b.Addrs())
+	l := oauthConn(t, b, SecurityOptions{Tokens: down}).handle
 	defer l.Close()
 
-	_, err := l.coordinator(t.Context(), sarama.CoordinatorGroup, "g")
+	_, err := l.findCoordinator(t.Context(), coordinatorKey{name: "g"})
 
 	require.ErrorIs(t, err, ErrLogin)
 	require.ErrorContains(t, err, "cannot log in: connect to broker "+b.Addrs()[0]+": ask the issuer: connection reset by peer")
@@ -94,7 +94,7 @@ func TestCancelledOpenStopsWaitingForOAuthToken(t *testing.T) {
 	})})
 	var err error
 
-	testkafka.RequireReturns(t, func() { err = c.Open(ctx) })
+	testkafka.RequireReturns(t, func() { err = c.open(ctx) })
 
 	require.ErrorIs(t, err, context.Canceled)
 }
@@ -109,7 +109,7 @@ func TestReauthFailureIsTransportError(t *testing.T) {
 		return nil
 	})
 	c := oauthConn(t, b, SecurityOptions{Tokens: &cachedToken{}})
-	require.NoError(t, c.Open(t.Context()))
+	require.NoError(t, c.open(t.Context()))
 	refuse.Store(true)
 
 	var err error

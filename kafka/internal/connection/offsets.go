@@ -38,16 +38,13 @@ func (c *Coordinator) fetchOffsets(ctx context.Context, partitions []TopicPartit
 	for _, p := range partitions {
 		wanted[p.Topic] = append(wanted[p.Topic], p.Partition)
 	}
-	req := sarama.NewOffsetFetchRequest(c.Config.Version, c.Key, wanted)
+	req := sarama.NewOffsetFetchRequest(c.Handle.Config.Version, c.Key, wanted)
 	req.RequireStable = stable
 	var resp *sarama.OffsetFetchResponse
 	if _, err := c.Do(ctx, OffsetsTimeout, Call((*sarama.Broker).FetchOffset, req, &resp)); err != nil {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
-	if err := CodeError(resp.GroupError()); err != nil {
-		if CoordinatorMoved(err) {
-			c.Invalidate()
-		}
+	if err := c.Check(resp.GroupError()); err != nil {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
 	found := make(map[TopicPartition]Committed, len(partitions))
@@ -62,10 +59,7 @@ func (c *Coordinator) fetchOffsets(ctx context.Context, partitions []TopicPartit
 		case sarama.ErrUnknownTopicOrPartition:
 			found[p] = Committed{Offset: -1} // The topic was deleted after it was assigned.
 		default:
-			if CoordinatorMoved(block.Err) {
-				c.Invalidate()
-			}
-			return nil, fmt.Errorf("read the offset of %s/%d: %w", p.Topic, p.Partition, block.Err)
+			return nil, fmt.Errorf("read the offset of %s/%d: %w", p.Topic, p.Partition, c.Check(block.Err))
 		}
 	}
 	return found, nil

@@ -21,18 +21,42 @@ const (
 
 // Open connects and authenticates; if that fails, it closes the connection. The dial with TLS and the broker's first response each
 // get the connect timeout, or atLeast if that is longer. The SASL login then has a long timeout of its own.
+// While dials to the address fail, Open first waits for its turn.
 func (l *Link) Open(atLeast time.Duration) error {
+	if l.pool == nil {
+		_, err := l.open(atLeast)
+		return err
+	}
+	if err := l.pool.backoff.await(l.ctx); err != nil {
+		l.Close()
+		return err
+	}
+	began := time.Now()
+	aborted, err := l.open(atLeast)
+	if !aborted {
+		l.pool.backoff.record(began, err)
+	}
+	if err == nil {
+		l.pool.client.accepted.Store(true)
+	}
+	return err
+}
+
+// open also reports whether this process has aborted the attempt, which then says nothing about the broker.
+func (l *Link) open(atLeast time.Duration) (aborted bool, err error) {
 	l.connectTimeout = max(atLeast, l.config.Net.DialTimeout)
 	l.opening.Store(true)
 	l.beginStep(l.connectTimeout, &transportError{
 		text: fmt.Sprintf("no answer within %v (kafka.connect_timeout)", l.connectTimeout), err: ErrAborted,
 	})
-	err := l.Broker.Open(&l.config)
+	err = l.Broker.Open(&l.config)
 	if err == nil {
 		_, err = l.Broker.Connected()
 	}
 	l.opening.Store(false)
-	switch expired := l.endStep(); {
+	expired := l.endStep()
+	aborted = expired == nil && l.ctx.Err() != nil
+	switch {
 	case expired != nil:
 		err = expired
 	case err == nil && !l.ok():
@@ -42,9 +66,9 @@ func (l *Link) Open(atLeast time.Duration) error {
 	}
 	if err != nil {
 		l.Close()
-		return fmt.Errorf("connect to broker %s: %w", l.Addr, Simplify(err))
+		return aborted, fmt.Errorf("connect to broker %s: %w", l.Addr, Simplify(err))
 	}
-	return nil
+	return false, nil
 }
 
 // dialled is called when the dial has succeeded. It starts the timeout for the broker's first response.

@@ -50,6 +50,7 @@ type Options struct {
 	MaxRequestBytes      int
 	ConnectTimeout       time.Duration
 	Client               *Client
+	Background           bool
 }
 
 // Validate reports all invalid options.

@@ -28,14 +28,27 @@ func (l *Link) explainOpening(err error) error {
 	switch s := l.security; {
 	case l.loginBegun.Load() && closedByBroker(err):
 		return loginFailure("the broker closed the connection during the SASL login: check the credentials in kafka.sasl and the broker's log", err)
+	case l.refusedAtOnce(err):
+		const text = "the broker closed a new connection immediately, although earlier ones worked: unless it is restarting, raise its "
+		return &transportError{text: text + connectionLimit, hasHint: true, err: err}
 	case s != nil && s.opts.TLS:
 		if text := s.explainTLS(err); text != "" {
 			return &transportError{text: text, hasHint: true, err: err}
 		}
 	case closedByBroker(err):
-		return &transportError{text: "the broker closed the connection immediately: if the listener uses TLS, set kafka.tls.enabled", hasHint: true, err: err}
+		return &transportError{text: "the broker closed the connection immediately: if the listener uses TLS, set kafka.tls.enabled; if not, check its " + connectionLimit, hasHint: true, err: err}
 	}
 	return err
+}
+
+// connectionLimit is the brokers' setting that makes them accept a connection and close it at once.
+const connectionLimit = "max.connections.per.ip"
+
+// refusedAtOnce reports whether a broker closed the connection before its first answer, although the same settings worked before.
+func (l *Link) refusedAtOnce(err error) bool {
+	workedBefore := l.pool != nil && l.pool.client.accepted.Load()
+	afterHandshake := l.security != nil && l.security.opts.TLS && !errors.As(err, new(*handshakeError))
+	return workedBefore && closedByBroker(err) && !afterHandshake
 }
 
 // explainFirst adds advice to the error of a connection's first request. A SASL listener closes the
@@ -104,7 +117,7 @@ func (s *Security) explainTLS(err error) string {
 	case refused:
 		return fmt.Sprintf("the broker rejected the client certificate (%v): check %s (%s)", remote.Err, key, file)
 	case errors.As(err, &header), closed && errors.As(err, &handshake):
-		return "the listener does not use TLS: check kafka.tls.enabled and the port in kafka.brokers"
+		return "the listener does not use TLS: check kafka.tls.enabled and the port in kafka.brokers, or else the broker's " + connectionLimit
 	case closed && file == "":
 		return "the broker closed the connection after the TLS handshake: if it requires a client certificate, set kafka.tls.cert_file and kafka.tls.key_file, or kafka.tls.keystore_file"
 	case closed:

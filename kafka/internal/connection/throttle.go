@@ -3,6 +3,7 @@ package connection
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -102,4 +103,23 @@ func (t *Throttling) Troubles(now time.Time) []forward.Trouble {
 		}
 	}
 	return all
+}
+
+// throttleOf returns a response's throttle time. sarama has no exported method for it, and two names and types for the field.
+func throttleOf(response any) time.Duration {
+	fields := reflect.Indirect(reflect.ValueOf(response))
+	if fields.Kind() != reflect.Struct {
+		return 0
+	}
+	field := fields.FieldByName("ThrottleTime")
+	if !field.IsValid() {
+		field = fields.FieldByName("ThrottleTimeMs")
+	}
+	if field.Kind() == reflect.Int32 {
+		return time.Duration(field.Int()) * time.Millisecond
+	}
+	if field.Kind() == reflect.Int64 {
+		return time.Duration(field.Int())
+	}
+	return 0
 }

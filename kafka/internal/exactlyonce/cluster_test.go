@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/scheduler"
 )
@@ -79,7 +80,10 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 		c.CreateTopicOn(others[i], [][]int32{{1, 2}}, map[string]string{"min.insync.replicas": "2"})
 	}
 	usual := func(s *settings) { s.txn.Patience = produce.DefaultPatience }
-	m := w.join(usual)
+	m := w.join(usual, func(s *settings) {
+		s.group.Options = connection.Options{Brokers: testkafka.Only(c, 2).Addrs()}.WithClient() // the broker that fails
+		s.txn.Options.Options = s.group.Options
+	})
 	// commit retries, because a loaded machine or the broker's stop may also fail a healthy target.
 	commit := func(records ...delay.Outgoing) {
 		m.eventually(func() bool {

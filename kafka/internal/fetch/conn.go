@@ -8,7 +8,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -40,38 +39,20 @@ func withheld(p *partitionData, from int64) bool {
 }
 
 // Conn is a connection that leaves the records of fetch responses undecoded.
-type Conn struct {
-	connection.Conn
-	mutedUntil time.Time // end of the broker's throttle time
-}
+type Conn struct{ *connection.Conn }
 
-// NewConn returns a connection to the broker at addr. It does not connect yet.
-func NewConn(config *sarama.Config, addr string) *Conn {
-	wrap := func(c net.Conn) net.Conn { return &interceptor{Conn: c} }
-	return &Conn{Conn: connection.Conn{Config: config, Addr: addr, Wrap: wrap}}
-}
-
-// awaitUnmuted waits until the broker's throttle time is over (KIP-219), and returns false if ctx ends first.
-// sarama's own wait is unsuitable: it ignores ctx, and counts towards the request's timeout.
-func (c *Conn) awaitUnmuted(ctx context.Context) bool {
-	d := time.Until(c.mutedUntil)
-	return d <= 0 || wait.Sleep(ctx, d)
-}
-
-func (c *Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*response, error) {
-	if !c.awaitUnmuted(ctx) {
-		return nil, context.Cause(ctx)
-	}
+func (c Conn) fetch(ctx context.Context, within time.Duration, req *sarama.FetchRequest) (*response, error) {
+	var socket *interceptor
 	var resp *sarama.FetchResponse
-	err := c.Do(ctx, within, func(b *sarama.Broker) (err error) {
+	err := c.Do(ctx, within, func(b *sarama.Broker) (_ any, err error) {
+		socket = c.Wrapped(func(raw net.Conn) net.Conn { return &interceptor{Conn: raw} }).(*interceptor)
 		resp, err = b.Fetch(req)
-		return err
+		return resp, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.mutedUntil = time.Now().Add(resp.ThrottleTime)
-	return &response{FetchResponse: resp, buffer: c.Socket().(*interceptor).take()}, nil
+	return &response{FetchResponse: resp, buffer: socket.take()}, nil
 }
 
 type response struct {

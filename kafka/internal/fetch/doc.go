@@ -12,8 +12,8 @@
 //	quick    immediate fetches for partitions that lag
 //	refetch  offset ranges whose payloads the scheduler evicted (metric label "past")
 //
-// A fourth connection, opened when first needed, requests high watermarks. The scheduler reads up to the high watermark before
-// it sends a record that may have been cancelled.
+// A poller closes a connection that it has not used for two minutes. High watermarks are requested on the client's pooled
+// connections. The scheduler reads up to the high watermark before it sends a record that may have been cancelled.
 //
 // While no partition changes, the tail poller uses an incremental fetch session and no stream wakes up.
 //

@@ -1,6 +1,11 @@
 package fetch
 
-import "context"
+import (
+	"context"
+	"testing"
+
+	"delay-scheduler/kafka/internal/connection"
+)
 
 // For tiered_test.go, which is an external test because it also reads through kafka.Admin.
 var (
@@ -14,7 +19,15 @@ var (
 	BatchUntil   = batchUntil
 )
 
-func (c *Conn) LastOffsetAt(ctx context.Context, topic string, partition int32, offset int64) (int64, error) {
+func Connect(t *testing.T, addr string) Conn {
+	h := connection.Options{}.Open(connection.Delivery)
+	t.Cleanup(h.Close)
+	conn := Conn{h.NewConn(h.Config, addr)}
+	t.Cleanup(conn.Close)
+	return conn
+}
+
+func (c Conn) LastOffsetAt(ctx context.Context, topic string, partition int32, offset int64) (int64, error) {
 	b, err := c.batchAt(ctx, topic, partition, offset)
 	if err != nil {
 		return 0, err

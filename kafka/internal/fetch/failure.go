@@ -101,22 +101,17 @@ func (s *stream) handleRequestError(ctx context.Context, err error) {
 }
 
 func (s *stream) handlePartitionError(ctx context.Context, code sarama.KError) {
-	switch code {
-	case sarama.ErrOffsetOutOfRange:
-		if s.validation.needed {
-			s.findTruncation(ctx)
-			return
-		}
+	switch {
+	case code == sarama.ErrOffsetOutOfRange && s.validation.needed:
+		s.findTruncation(ctx)
+		return
+	case code == sarama.ErrOffsetOutOfRange:
 		s.handleOutOfRange(ctx)
-	case sarama.ErrUnknownTopicOrPartition, sarama.ErrNotLeaderForPartition, sarama.ErrLeaderNotAvailable,
-		sarama.ErrReplicaNotAvailable, sarama.ErrKafkaStorageError, sarama.ErrFencedLeaderEpoch,
-		sarama.ErrUnknownLeaderEpoch, sarama.ErrOffsetNotAvailable:
-		// The leader may have moved, so look it up again.
-		s.detach()
-		s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
-	default:
-		s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
+		return
+	case connection.Temporary(code) && !connection.Throttled(code):
+		s.detach() // The leader may have moved, so look it up again.
 	}
+	s.fail(ctx, fmt.Errorf("read at offset %d: %w", s.next, code))
 }
 
 // handleOutOfRange handles OFFSET_OUT_OF_RANGE. An offset below the log start means deleted records, and one

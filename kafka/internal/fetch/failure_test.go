@@ -68,7 +68,7 @@ func requireNewLeaderFollowed(t *testing.T, b testkafka.Nodes) {
 	topic, ids := testkafka.UniqueName(t), b.NodeIDs()
 	b.CreateTopicOn(topic, [][]int32{{ids[1], ids[2]}}, nil)
 	testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 3)...)
-	s := startFetcher(t, b).Open(topic, 0, 0)
+	s := startFetcher(t, testkafka.Only(b, ids[1])).Open(topic, 0, 0)
 	readN(t, s, 3)
 
 	b.Freeze(ids[1])
@@ -96,7 +96,7 @@ func startNeighbours(t *testing.T, b testkafka.Nodes) *neighbours {
 	n := &neighbours{t: t, good: testkafka.UniqueName(t), bad: testkafka.UniqueName(t), writer: testkafka.NewWriter(t, b)}
 	b.CreateTopicOn(n.good, placed, nil)
 	b.CreateTopicOn(n.bad, placed, nil)
-	f := startFetcher(t, b)
+	f := startFetcher(t, testkafka.Only(b, ids[1])) // the leader of the failing partition
 	n.stream = f.Open(n.bad, 1, 0)
 	n.others = []scheduler.Stream{f.Open(n.good, 0, 0), f.Open(n.good, 2, 0)}
 	n.writer.Write(testkafka.Numbered(n.bad, 1, 0, 1)...)

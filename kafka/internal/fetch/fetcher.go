@@ -57,6 +57,7 @@ func (o Options) validate() error {
 type Fetcher struct {
 	opts       Options
 	conf       *sarama.Config
+	handle     *connection.Handle
 	log        *zap.Logger
 	metrics    *metrics
 	leaders    *leaderCache
@@ -79,11 +80,12 @@ type Fetcher struct {
 	sizes  map[connection.TopicPartition]int64 // each partition's average record size, for choosing the size of a refetch
 }
 
-// nodeRef counts the streams that read from one broker, so that its connections can be closed after the last one.
+// nodeRef counts the streams that read from one broker. The node outlives the last one, so that short streams share connections.
 type nodeRef struct {
 	*node
-	refs int
-	stop context.CancelFunc
+	refs     int
+	detached time.Time // when refs last decreased
+	stop     context.CancelFunc
 }
 
 // New returns a fetcher. It does not connect yet.
@@ -93,10 +95,11 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 		return nil, fmt.Errorf("set up fetching: %w", err)
 	}
 	conf := o.Config("fetch")
+	handle := o.Open(connection.Delivery)
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &Fetcher{
-		opts: o, conf: conf, log: log.Named("fetch"), metrics: newMetrics(reg),
-		leaders:  newLeaderCache(o.NewLookup(conf)),
+		opts: o, conf: conf, handle: handle, log: log.Named("fetch"), metrics: newMetrics(reg),
+		leaders:  newLeaderCache(handle),
 		scope:    func() (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
 		stop:     cancel,
 		decoders: newDecoders(),
@@ -133,6 +136,7 @@ func (f *Fetcher) Close() {
 	f.mu.Unlock()
 	f.stop()
 	f.wg.Wait()
+	f.handle.Close()
 }
 
 // attach returns the node that fetches from the broker at addr, starting it if needed. The caller must call detach.
@@ -141,8 +145,9 @@ func (f *Fetcher) attach(addr string) *node {
 	defer f.mu.Unlock()
 	u := f.nodes[addr]
 	if u == nil {
+		f.dropUnusedNodes()
 		ctx, cancel := f.scope()
-		u = &nodeRef{node: newNode(f.opts, f.conf, addr, f.metrics, f.throttling), stop: cancel}
+		u = &nodeRef{node: newNode(f, addr), stop: cancel}
 		u.quick.limit, u.refetch.limit = f.quickLimit, f.refetchLimit
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
@@ -156,15 +161,21 @@ func (f *Fetcher) attach(addr string) *node {
 	return u.node
 }
 
-// detach releases a broker connection that attach returned. When no stream uses the broker any more, fetching from it stops.
+// detach releases a node that attach returned.
 func (f *Fetcher) detach(n *node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	u := f.nodes[n.addr]
 	u.refs--
-	if u.refs == 0 {
-		u.stop()
-		f.log.Debug("stopped reading from a broker", zap.String("broker", n.addr))
-		delete(f.nodes, n.addr)
+	u.detached = time.Now()
+}
+
+// dropUnusedNodes keeps nodes from piling up while brokers change their addresses. The caller holds mu.
+func (f *Fetcher) dropUnusedNodes() {
+	for addr, u := range f.nodes {
+		if u.refs == 0 && time.Since(u.detached) >= connection.IdleLimit {
+			u.stop()
+			delete(f.nodes, addr)
+		}
 	}
 }

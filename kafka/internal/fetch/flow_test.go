@@ -67,7 +67,7 @@ func TestLongPollDeliversNewRecords(t *testing.T) {
 func TestFetchMaxWaitIsShortUntilBusyPartitionIsIncluded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{MaxWait: time.Hour}
-		n := newNode(o, o.Config("test"), "", newMetrics(nil), nil)
+		n := newNode(&Fetcher{opts: o, metrics: newMetrics(nil)}, "")
 		quiet := &partitionRequest{topic: "t", partition: 0, poll: pollTail}
 		busy := &partitionRequest{topic: "t", partition: 1, poll: pollTail, reply: make(chan result, 1)}
 		n.tail.distribute([]*partitionRequest{busy}, &response{FetchResponse: &sarama.FetchResponse{}}, nil, time.Now())

@@ -20,7 +20,7 @@ import (
 // leaderCache finds partition leaders. Concurrent lookups share a metadata request, so a broker failure that affects 500
 // partitions costs only two requests. A topic's error is returned without a retry, so that a failing topic delays no other.
 type leaderCache struct {
-	lookup *connection.Lookup
+	handle *connection.Handle
 	wake   chan struct{}
 
 	mu      sync.Mutex // guards the fields below
@@ -43,20 +43,14 @@ type leader struct {
 	id    offset.TopicID // zero on brokers without topic ids
 }
 
-func newLeaderCache(l *connection.Lookup) *leaderCache {
+func newLeaderCache(h *connection.Handle) *leaderCache {
 	return &leaderCache{
-		lookup: l, wake: make(chan struct{}, 1), changed: make(chan struct{}),
+		handle: h, wake: make(chan struct{}, 1), changed: make(chan struct{}),
 		topics: make(map[string]leaderEntry), wanted: make(map[string]struct{}),
 	}
 }
 
 func (l *leaderCache) run(ctx context.Context) {
-	stop := context.AfterFunc(ctx, l.lookup.Close)
-	defer func() {
-		if stop() {
-			l.lookup.Close()
-		}
-	}()
 	for {
 		select {
 		case <-l.wake:
@@ -76,7 +70,7 @@ func (l *leaderCache) refresh(ctx context.Context) {
 		return
 	}
 	asked := time.Now()
-	m, err := l.lookup.Metadata(ctx, names...)
+	m, err := l.handle.Metadata(ctx, names...)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

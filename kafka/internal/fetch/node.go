@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/IBM/sarama"
-
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
@@ -72,19 +70,18 @@ type node struct {
 	tail       *poller
 	refetch    *poller
 	watermarks *watermarkPoller
-	queryConn  chan *Conn // holds the connection for one-off requests while it is unused
+	handle     *connection.Handle
 
 	mu        sync.Mutex                      // guards the fields below and the pollers' waiting, sent and overdue
 	rejoining map[*partitionRequest]time.Time // partitions whose next long-poll request is expected soon, and since when
 }
 
-func newNode(o Options, conf *sarama.Config, addr string, m *metrics, throttling *connection.Throttling) *node {
-	n := &node{addr: addr, opts: o, throttling: throttling, rejoining: make(map[*partitionRequest]time.Time), queryConn: make(chan *Conn, 1)}
-	n.queryConn <- NewConn(conf, addr)
-	n.quick = newPoller(n, "quick", conf, m)
-	n.tail = newPoller(n, "tail", conf, m)
-	n.refetch = newPoller(n, "past", conf, m)
-	n.watermarks = newWatermarkPoller(conf, addr)
+func newNode(f *Fetcher, addr string) *node {
+	n := &node{addr: addr, opts: f.opts, throttling: f.throttling, handle: f.handle, rejoining: make(map[*partitionRequest]time.Time)}
+	n.quick = newPoller(n, "quick", f.conf, f.metrics)
+	n.tail = newPoller(n, "tail", f.conf, f.metrics)
+	n.refetch = newPoller(n, "past", f.conf, f.metrics)
+	n.watermarks = &watermarkPoller{handle: f.handle, addr: addr, wake: make(chan struct{}, 1)}
 	return n
 }
 
@@ -126,27 +123,21 @@ func (n *node) cancel(w *partitionRequest) {
 	}
 }
 
-// query runs a one-off request to a broker on a temporary connection, because the regular connections are busy with fetches.
-func query[T any](ctx context.Context, n *node, request func(*Conn) (T, error)) (result T, err error) {
-	select {
-	case conn := <-n.queryConn:
-		result, err = request(conn)
-		conn.Close()
-		n.queryConn <- conn
-		return result, err
-	case <-ctx.Done():
-		return result, context.Cause(ctx)
-	}
-}
-
-func (n *node) bounds(ctx context.Context, topic string, partition int32) (connection.Bounds, error) {
-	all, err := query(ctx, n, func(c *Conn) (map[int32]connection.Bounds, error) { return c.ListBounds(ctx, topic, partition) })
-	return all[partition], err
+func (n *node) bounds(ctx context.Context, topic string, partition int32) (b connection.Bounds, err error) {
+	err = n.handle.Borrow(ctx, n.addr, connection.RequestTimeout, func(ctx context.Context, c *connection.Conn) (err error) {
+		b, err = c.Bounds(ctx, connection.TopicPartition{Topic: topic, Partition: partition})
+		return err
+	})
+	return b, err
 }
 
 // batchAt returns the batch at or after an offset, committed or not.
-func (n *node) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
-	return query(ctx, n, func(c *Conn) (*batch, error) { return c.batchAt(ctx, topic, partition, offset) })
+func (n *node) batchAt(ctx context.Context, topic string, partition int32, offset int64) (b *batch, err error) {
+	err = n.handle.Borrow(ctx, n.addr, connection.RequestTimeout, func(ctx context.Context, c *connection.Conn) (err error) {
+		b, err = Conn{c}.batchAt(ctx, topic, partition, offset)
+		return err
+	})
+	return b, err
 }
 
 // unresponsive reports whether the broker's answer is overdue on the connection that serves request w.

@@ -24,10 +24,11 @@ type poller struct {
 	node    *node
 	name    string // metric label
 	tail    bool
-	conn    *Conn
+	conn    Conn
 	metrics *metrics
 	wake    chan struct{}
 	hurry   chan struct{} // a signal here ends the Options.PollInterval pause between two long polls
+	unused  *time.Timer   // fires when the connection has been idle for too long
 	maxWait time.Duration
 	limit   *responseLimit // memory limit, shared with the same kind of poller of every broker; nil: none
 	// shrink is how many times the fetch size limits are currently halved. Each timeout halves them, because a fetch of the
@@ -48,7 +49,8 @@ type poller struct {
 func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 	p := &poller{
 		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1),
-		overdue: make(chan struct{}), named: make(map[connection.TopicPartition]struct{}), conn: NewConn(conf, n.addr),
+		overdue: make(chan struct{}), named: make(map[connection.TopicPartition]struct{}), conn: Conn{n.handle.NewConn(conf, n.addr)},
+		unused: time.NewTimer(connection.IdleLimit),
 	}
 	if p.tail {
 		p.maxWait = n.opts.MaxWait
@@ -59,7 +61,7 @@ func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 func (p *poller) run(ctx context.Context) {
 	defer p.conn.Close()
 	// Wait out any quota throttling before the request is timed, so that a throttling broker does not seem unresponsive.
-	for p.conn.awaitUnmuted(ctx) {
+	for p.conn.AwaitUnmuted(ctx) {
 		requests, maxWait := p.next(ctx)
 		if requests == nil {
 			return
@@ -126,6 +128,7 @@ func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) 
 	n := p.node
 	var held *time.Timer
 	due := false
+	p.unused.Reset(connection.IdleLimit)
 	for {
 		var expired <-chan time.Time
 		n.mu.Lock()
@@ -155,6 +158,8 @@ func (p *poller) next(ctx context.Context) ([]*partitionRequest, time.Duration) 
 		case <-p.wake:
 		case <-expired:
 			due = true
+		case <-p.unused.C:
+			p.conn.Close()
 		case <-ctx.Done():
 			return nil, 0
 		}

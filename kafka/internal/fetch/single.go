@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/IBM/sarama"
 
@@ -29,7 +30,7 @@ var errThrottled = errors.New("throttled by a broker quota: raise consumer_byte_
 var ErrNoRecord = errors.New("there is no record")
 
 // RecordAt reads the committed record at an offset. limit bounds the decompressed batch.
-func (c *Conn) RecordAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
+func (c Conn) RecordAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
 	part, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadCommitted, SingleFetchBytes)
 	if err != nil {
 		return delay.Record{}, err
@@ -55,7 +56,7 @@ const oneBatchBytes = 1 << 10
 
 // UncommittedAt reads the record at an offset with read_uncommitted isolation, so an open transaction does not hide it. The
 // record points into the fetch response. ErrNoRecord means that the log has no record there, or one that cannot be decoded.
-func (c *Conn) UncommittedAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
+func (c Conn) UncommittedAt(ctx context.Context, topic string, partition int32, offset, limit int64) (delay.Record, error) {
 	part, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadUncommitted, oneBatchBytes)
 	if err != nil {
 		return delay.Record{}, err
@@ -72,14 +73,64 @@ func (c *Conn) UncommittedAt(ctx context.Context, topic string, partition int32,
 	return delay.Record{}, ErrNotVisible
 }
 
-// FirstRecord reads the first committed record at or after an offset, if there is one.
-func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, from, limit int64) (delay.Record, bool, error) {
-	for range firstTries {
-		part, err := c.fetchPartition(ctx, topic, partition, from, sarama.ReadCommitted, SingleFetchBytes)
-		if err != nil {
-			return delay.Record{}, false, err
+// partitionsPerFetch bounds a response of FirstRecords to about 4 MiB.
+const partitionsPerFetch = 64
+
+// FirstRecords calls yield with the first committed record at or after the offset of each partition, if there is one, or else
+// failed with the partition's error. It returns an error if the broker does not answer.
+func (c Conn) FirstRecords(ctx context.Context, partitions []connection.TopicPartition, from map[string]map[int32]int64, limit int64,
+	yield func(delay.Record), failed func(connection.TopicPartition, error),
+) error {
+	for chunk := range slices.Chunk(partitions, partitionsPerFetch) {
+		req := newFetchRequest(sarama.ReadCommitted, 0, partitionsPerFetch*SingleFetchBytes)
+		for _, at := range chunk {
+			req.AddBlock(at.Topic, at.Partition, from[at.Topic][at.Partition], SingleFetchBytes, -1)
 		}
-		page := decodePage(topic, partition, from, part.withLimit(limit), nil, 1) // A limit of 1 byte decodes only one batch.
+		resp, err := c.fetch(ctx, connection.RequestTimeout, req)
+		if connection.IsTransport(err) {
+			return err
+		}
+		for _, at := range chunk {
+			rec, found, err := c.firstRecord(ctx, at, from[at.Topic][at.Partition], limit, resp.usable(at))
+			switch {
+			case connection.IsTransport(err):
+				return err
+			case err != nil:
+				failed(at, err)
+			case found:
+				yield(rec)
+			}
+		}
+	}
+	return nil
+}
+
+// usable returns a partition's data if it begins with a whole batch, and otherwise nil. Only a response's first batch is sure to
+// be whole. f may be nil.
+func (f *response) usable(at connection.TopicPartition) *partitionData {
+	if f == nil {
+		return nil
+	}
+	part := f.partition(at.Topic, at.Partition)
+	if part == nil {
+		return nil
+	}
+	if b, _, _ := nextBatch(part.records); b == nil {
+		return nil
+	}
+	return part
+}
+
+// firstRecord reads the first committed record at or after an offset, if there is one. part is the result of a fetch from that
+// offset, or nil.
+func (c Conn) firstRecord(ctx context.Context, at connection.TopicPartition, from, limit int64, part *partitionData) (_ delay.Record, found bool, err error) {
+	for range firstTries {
+		if part == nil {
+			if part, err = c.fetchPartition(ctx, at.Topic, at.Partition, from, sarama.ReadCommitted, SingleFetchBytes); err != nil {
+				return delay.Record{}, false, err
+			}
+		}
+		page := decodePage(at.Topic, at.Partition, from, part.withLimit(limit), nil, 1) // A limit of 1 byte decodes only one batch.
 		if len(page.records) > 0 {
 			return clone.Records(page.records[:1])[0], true, nil
 		}
@@ -87,13 +138,14 @@ func (c *Conn) FirstRecord(ctx context.Context, topic string, partition int32, f
 			return delay.Record{}, false, page.err // The error is nil at the end of the log.
 		}
 		from = page.next
+		part = nil
 	}
 	return delay.Record{}, false, nil
 }
 
 var errNoBatch = errors.New("there is no batch")
 
-func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
+func (c Conn) batchAt(ctx context.Context, topic string, partition int32, offset int64) (*batch, error) {
 	p, err := c.fetchPartition(ctx, topic, partition, offset, sarama.ReadUncommitted, SingleFetchBytes)
 	if err != nil {
 		return nil, err
@@ -109,7 +161,7 @@ func (c *Conn) batchAt(ctx context.Context, topic string, partition int32, offse
 	}
 }
 
-func (c *Conn) fetchPartition(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel, size int32) (*partitionData, error) {
+func (c Conn) fetchPartition(ctx context.Context, topic string, partition int32, from int64, isolation sarama.IsolationLevel, size int32) (*partitionData, error) {
 	var failure error
 	for range singleTries {
 		req := newFetchRequest(isolation, 0, size)

@@ -42,8 +42,7 @@ func TestThrottledFetchIsNotReportedAsError(t *testing.T) {
 func TestSingleRecordReadWaitsOutThrottle(t *testing.T) {
 	t.Parallel()
 	c := throttleFirstFetch(t, 10*time.Millisecond)
-	conn := NewConn(connection.Options{}.Config("test"), c.Addrs()[0])
-	defer conn.Close()
+	conn := Connect(t, c.Addrs()[0])
 	rec, err := conn.RecordAt(t.Context(), "a", 0, 1, connection.DefaultMaxDecompressedBatch)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, rec.Offset)

@@ -12,7 +12,6 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
-	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/fetch"
 	"delay-scheduler/scheduler"
 )
@@ -110,8 +109,7 @@ func readTiered(t *testing.T, b testkafka.Broker) {
 		}
 	})
 	t.Run("one batch", func(t *testing.T) {
-		conn := fetch.NewConn(connection.Options{}.Config("test"), b.Addrs()[0])
-		defer conn.Close()
+		conn := fetch.Connect(t, b.Addrs()[0])
 		got, err := conn.LastOffsetAt(t.Context(), tieredTopic, 1, tieredRecords-1)
 		require.NoError(t, err)
 		require.EqualValues(t, tieredRecords-1, got)

@@ -66,8 +66,9 @@ func (f *Fetcher) askLeader(ctx context.Context, at connection.TopicPartition, i
 // watermarkPoller requests high watermarks from one broker. It sends one ListOffsets request at a time, for
 // all partitions that were asked for since the previous request.
 type watermarkPoller struct {
-	conn *connection.Conn
-	wake chan struct{}
+	handle *connection.Handle
+	addr   string
+	wake   chan struct{}
 
 	mu   sync.Mutex
 	next *watermarkRound // the next ListOffsets request, which callers can still join, or nil
@@ -81,17 +82,13 @@ type watermarkRound struct {
 	err      error
 }
 
-func newWatermarkPoller(conf *sarama.Config, addr string) *watermarkPoller {
-	return &watermarkPoller{conn: &connection.Conn{Config: conf, Addr: addr}, wake: make(chan struct{}, 1)}
-}
-
 // join adds a partition to the next ListOffsets request. It never uses the request that is already in flight, whose answer
 // could predate this call.
 func (p *watermarkPoller) join(at connection.TopicPartition) *watermarkRound {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil {
-		p.next = &watermarkRound{request: sarama.NewOffsetRequest(p.conn.Config.Version), done: make(chan struct{})}
+		p.next = &watermarkRound{request: sarama.NewOffsetRequest(p.handle.Config.Version), done: make(chan struct{})}
 		p.next.request.IsolationLevel = sarama.ReadUncommitted
 		wait.Signal(p.wake)
 	}
@@ -100,7 +97,6 @@ func (p *watermarkPoller) join(at connection.TopicPartition) *watermarkRound {
 }
 
 func (p *watermarkPoller) run(ctx context.Context) {
-	defer p.conn.Close()
 	for {
 		select {
 		case <-p.wake:
@@ -111,7 +107,7 @@ func (p *watermarkPoller) run(ctx context.Context) {
 		r := p.next
 		p.next = nil
 		p.mu.Unlock()
-		r.err = p.conn.Do(ctx, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, r.request, &r.response))
+		r.err = p.handle.Do(ctx, p.addr, connection.RequestTimeout, connection.Call((*sarama.Broker).GetAvailableOffsets, r.request, &r.response))
 		close(r.done)
 	}
 }

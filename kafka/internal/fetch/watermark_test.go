@@ -75,7 +75,7 @@ func TestHighWatermarkFollowsLeader(t *testing.T) {
 
 func TestPartitionsShareOneHighWatermarkRequest(t *testing.T) {
 	t.Parallel()
-	p := newWatermarkPoller(sarama.NewConfig(), "")
+	p := &watermarkPoller{handle: connection.Options{}.Open(connection.Delivery), wake: make(chan struct{}, 1)}
 	require.Same(t, p.join(connection.TopicPartition{Topic: "a"}), p.join(connection.TopicPartition{Topic: "b", Partition: 1}))
 	require.Len(t, p.wake, 1)
 }

@@ -21,7 +21,7 @@ const (
 	// missingTopicGrace is how long a join waits for a previously known topic to reappear in the metadata before it accepts
 	// that the topic is gone.
 	missingTopicGrace = time.Second
-	// probeEvery is how often a joining member checks that the group coordinator still accepts connections.
+	// probeEvery is how often a joining member checks that the group coordinator still answers.
 	probeEvery = 2 * time.Second
 )
 
@@ -31,7 +31,7 @@ type saramaClient struct {
 	sarama.Client
 
 	config      *sarama.Config
-	lookup      *connection.Lookup
+	handle      *connection.Handle
 	coordinator *connection.Coordinator
 	strategy    *strategy
 	// onError is called with each broker error, and with nil when the brokers respond again.
@@ -54,8 +54,8 @@ func newSaramaClient(o connection.Options, config *sarama.Config, group string, 
 	if c.Client, err = sarama.NewClient(o.Brokers, config); err != nil {
 		return nil, err
 	}
-	c.lookup = o.NewLookup(o.Config("group"))
-	c.coordinator = &connection.Coordinator{Config: config, Key: group, Lookup: c.lookup}
+	c.handle = o.Open(connection.Delivery)
+	c.coordinator = &connection.Coordinator{Handle: c.handle, Key: group, Own: config}
 	c.attempt, c.cancel = context.WithCancel(context.Background())
 	return c, nil
 }
@@ -128,7 +128,7 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	defer cancel()
 	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
-		states, err := c.lookup.Topics(ctx, topics...)
+		states, err := c.handle.Topics(ctx, topics...)
 		if err == nil {
 			// A broker that has just started may not know every topic. So accept a response that lacks a known topic only on the
 			// last try.
@@ -136,7 +136,7 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 			if c.update(topics, states, late) {
 				return nil
 			}
-			c.lookup.Rotate()
+			c.handle.Rotate()
 		} else {
 			c.report(err)
 			if time.Now().Add(backoff).After(deadline) || ctx.Err() != nil {
@@ -218,11 +218,11 @@ var unconnectedBroker = sarama.NewBroker("never.dialled:0")
 func (c *saramaClient) Close() error {
 	c.interrupt()
 	c.coordinator.Close()
-	c.lookup.Close()
+	c.handle.Close()
 	return c.Client.Close()
 }
 
-// probeCoordinator connects to the coordinator periodically during a join, to detect one that died without
+// probeCoordinator asks the coordinator on another connection, periodically during a join, to detect one that died without
 // closing the connection. A timeout on JoinGroup cannot do that, because JoinGroup may normally block for a
 // minute.
 func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool) {
@@ -239,7 +239,7 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 			failed = 0
 			continue
 		}
-		err := probeBroker(ctx, c.config, addr)
+		_, err := c.handle.Versions(ctx, addr)
 		if ctx.Err() != nil {
 			return
 		}

@@ -58,7 +58,7 @@ func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (cur
 		return batch, nil, nil
 	}
 	slices.Sort(names)
-	resp, err := b.GetMetadata(sarama.NewMetadataRequest(c.coordinator.Config.Version, slices.Compact(names)))
+	resp, err := b.GetMetadata(sarama.NewMetadataRequest(c.coordinator.Own.Version, slices.Compact(names)))
 	if err != nil {
 		return nil, nil, err
 	}

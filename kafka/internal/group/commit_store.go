@@ -77,9 +77,9 @@ func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.Offse
 	ctx, cancel := context.WithDeadline(c.ctx, t.deadline)
 	defer cancel()
 	var resp *sarama.OffsetCommitResponse
-	reached, err := c.coordinator.Do(ctx, c.budget/2, func(b *sarama.Broker) (err error) {
+	reached, err := c.coordinator.Do(ctx, c.budget/2, func(b *sarama.Broker) (_ any, err error) {
 		resp, err = c.commitTo(b, t.session, batch)
-		return err
+		return resp, err
 	})
 	c.metrics.commitRequests.Inc()
 	if err != nil {
@@ -166,14 +166,14 @@ func (g *deletionCheck) confirmed(topic string, id offset.TopicID) bool {
 	}
 	ctx, cancel := context.WithTimeout(g.c.ctx, g.c.budget/2)
 	defer cancel()
-	lookup := g.c.coordinator.Lookup
+	handle := g.c.coordinator.Handle
 	isMissing := func() bool {
-		states, err := lookup.Topics(ctx, topic)
+		states, err := handle.Topics(ctx, topic)
 		return err == nil && states[topic].Deleted(id)
 	}
 	gone := isMissing()
 	if gone {
-		lookup.Rotate() // Ask a second broker: the first may have been the coordinator.
+		handle.Rotate() // Ask a second broker: the first may have been the coordinator.
 		gone = isMissing()
 	}
 	g.known[topic] = gone

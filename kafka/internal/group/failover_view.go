@@ -15,15 +15,19 @@ import (
 // removeTimeout bounds LeaveGroup for another member.
 const removeTimeout = time.Second
 
-// coordinatorView implements groupView. It has a connection of its own, so that it delays no commit.
+// coordinatorView implements groupView. It borrows its connections, so that it delays no commit.
 type coordinatorView struct{ *connection.Coordinator }
 
 func (v coordinatorView) describe(ctx context.Context) (*sarama.GroupDescription, error) {
-	group, err := describeGroup(ctx, v.Coordinator)
-	if connection.CoordinatorMoved(err) {
-		v.Invalidate()
+	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{v.Key}}
+	var resp *sarama.DescribeGroupsResponse
+	if _, err := v.Do(ctx, time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
+		return nil, err
 	}
-	return group, err
+	if len(resp.Groups) != 1 {
+		return nil, sarama.ErrIncompleteResponse
+	}
+	return resp.Groups[0], v.Check(resp.Groups[0].Err)
 }
 
 func (v coordinatorView) commits(ctx context.Context, partitions []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error) {
@@ -40,7 +44,7 @@ func (v coordinatorView) remove(ctx context.Context, member string) (bool, error
 }
 
 func (v coordinatorView) brokers(ctx context.Context) (map[int32]string, error) {
-	cluster, err := v.Lookup.Cluster(ctx)
+	cluster, err := v.Handle.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,25 +55,11 @@ func (v coordinatorView) probe(ctx context.Context, brokers map[int32]string) er
 	probes, ctx := errgroup.WithContext(ctx)
 	for id, addr := range brokers {
 		probes.Go(func() error {
-			if err := probeBroker(ctx, v.Config, addr); err != nil {
-				return fmt.Errorf("connect to broker %d at %s: %w", id, addr, err)
+			if _, err := v.Handle.Versions(ctx, addr); err != nil {
+				return fmt.Errorf("ask broker %d: %w", id, err)
 			}
 			return nil
 		})
 	}
 	return probes.Wait()
-}
-
-func (v coordinatorView) close() {
-	v.Close()
-	v.Lookup.Close()
-}
-
-// probeBroker opens and closes a connection.
-func probeBroker(ctx context.Context, config *sarama.Config, addr string) error {
-	link := connection.NewLink(config, addr)
-	defer link.Close()
-	stop := context.AfterFunc(ctx, link.Abort)
-	defer stop()
-	return link.Open(0)
 }

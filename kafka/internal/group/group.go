@@ -81,6 +81,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
+	o.Options = o.WithClient()
 	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newMetrics(reg)}
 	g.status.session, g.leaveTimeout = o.SessionTimeout, defaultLeaveTimeout
 	if _, err := newAnnouncement(o.Announce); err != nil {
@@ -92,14 +93,12 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	}
 	g.client = client
 	g.status.lastResponse = client.coordinator.LastResponse
-	conf := o.Config("commit")
 	g.committer = &committer{
-		coordinator: &connection.Coordinator{Config: conf, Key: o.ID, Lookup: o.NewLookup(conf)},
+		coordinator: &connection.Coordinator{Handle: o.Open(connection.Delivery), Key: o.ID, Own: o.Config("commit")},
 		group:       o.ID, instance: o.instance(), budget: o.commitBudget(),
 		log: g.log, metrics: g.metrics,
 	}
-	conf = o.Config("peers")
-	g.view = coordinatorView{&connection.Coordinator{Config: conf, Key: o.ID, Lookup: o.NewLookup(conf)}}
+	g.view = coordinatorView{&connection.Coordinator{Handle: o.Open(connection.Delivery), Key: o.ID}}
 	return g, nil
 }
 
@@ -121,12 +120,12 @@ func (g *Group) Run(ctx context.Context) error {
 	cancel()
 	<-interrupted
 	g.failover.stop()
-	g.view.close()
 	g.endTransactions()
+	g.view.Handle.Close()
 	g.leave()
 	g.releaseID()
 	g.committer.close()
-	g.committer.coordinator.Lookup.Close()
+	g.committer.coordinator.Handle.Close()
 	_ = g.client.Close() // A failure to close loses nothing.
 	g.status.left(err)
 	return err

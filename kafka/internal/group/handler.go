@@ -148,7 +148,7 @@ func (g *Group) offsetsRetention(ctx context.Context, found map[connection.Topic
 	}
 	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
 	defer cancel()
-	kept, err := g.client.lookup.OffsetsRetention(ctx)
+	kept, err := g.client.handle.OffsetsRetention(ctx)
 	if err != nil {
 		g.log.Info("cannot read offsets.retention.minutes: assuming the default", zap.Duration("kept_for", kept), zap.Error(err))
 	}
@@ -160,7 +160,7 @@ func (g *Group) offsetsRetention(ctx context.Context, found map[connection.Topic
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
 	deadline := time.Now().Add(missingTopicGrace)
 	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
-		states, err := g.client.lookup.Topics(ctx, topics...)
+		states, err := g.client.handle.Topics(ctx, topics...)
 		missing := slices.ContainsFunc(topics, func(name string) bool { return states[name].Err != nil })
 		switch {
 		case err != nil:
@@ -168,7 +168,7 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]co
 		case !missing || time.Now().After(deadline):
 			return states, nil
 		default:
-			g.client.lookup.Rotate()
+			g.client.handle.Rotate()
 		}
 		if !wait.Sleep(ctx, backoff) {
 			return nil, context.Cause(ctx)

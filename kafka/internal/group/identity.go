@@ -33,7 +33,7 @@ func (g *Group) prepareFirstJoin(ctx context.Context) (newGroup bool) {
 	g.prepared = true
 	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
 	defer cancel()
-	group, err := g.describe(ctx)
+	group, err := g.view.describe(ctx)
 	if err != nil {
 		g.log.Debug("the group could not be described", zap.Error(err))
 		group = &sarama.GroupDescription{}

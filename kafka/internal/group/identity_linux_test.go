@@ -91,7 +91,7 @@ func TestRestartedMemberTakesOverItsInstanceID(t *testing.T) {
 			require.Equal(t, had, back.held())
 			require.Equal(t, generation, back.status().Generation)
 		}
-		group, err := back.group.describe(t.Context())
+		group, err := back.group.view.describe(t.Context())
 		require.NoError(t, err)
 		require.Len(t, group.Members, 2)
 		subscribed, err := group.Members[back.status().Member].GetMemberMetadata()

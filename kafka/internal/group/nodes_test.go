@@ -62,25 +62,24 @@ func leaderless(t *testing.T, b testkafka.Nodes) {
 	require.NoError(t, commitOne(t, s, topic, 1, 1, ""))
 }
 
-// other returns a broker that is not the group's coordinator.
-func other(b testkafka.Nodes, group string) int32 {
-	for _, id := range b.NodeIDs() {
-		if id != b.Coordinator(group) {
-			return id
-		}
-	}
-	panic("one node only")
+// coordinator waits until the group has a coordinator, and returns it.
+func coordinator(t *testing.T, b testkafka.Nodes, group string) (node int32) {
+	require.Eventually(t, func() bool {
+		node = b.Coordinator(group)
+		return node >= 0
+	}, testkafka.Timeout, 50*time.Millisecond)
+	return node
 }
 
 func silentBroker(t *testing.T, b testkafka.Nodes) {
 	topic := testkafka.UniqueName(t)
 	n := spread(b, topic)
-	o := groupOptions(b, topic, topic)
+	silent := (coordinator(t, b, topic) + 1) % 3
+	o := groupOptions(testkafka.Only(b, silent), topic, topic)
 	o.MetadataRefresh = 500 * time.Millisecond
 	o.SessionTimeout = longSession // A join that waits for a session to expire fails the test.
 	m := startMember(t, o)
 	m.awaitClaims(n)
-	silent := other(b, topic)
 	b.Freeze(silent)
 	defer b.Thaw(silent)
 	staysIn(t, m)
@@ -88,6 +87,7 @@ func silentBroker(t *testing.T, b testkafka.Nodes) {
 	// Commits fail until the silent broker has dropped out of the in-sync replicas.
 	require.Eventually(t, func() bool { return commitOne(t, s, topic, 0, 1, "") == nil }, testkafka.Timeout, 50*time.Millisecond)
 
+	o.Brokers = b.Addrs() // A new member needs an address that answers.
 	second := startMember(t, o)
 	awaitOwners(t, n, m, second)
 	second.stop()
@@ -111,12 +111,12 @@ func coordinatorMoves(t *testing.T, b testkafka.Nodes) {
 func coordinatorSilent(t *testing.T, b testkafka.Nodes) {
 	topic := testkafka.UniqueName(t)
 	n := spread(b, topic)
-	o := groupOptions(b, topic, topic)
+	node := coordinator(t, b, topic)
+	o := groupOptions(testkafka.Only(b, node), topic, topic)
 	o.RebalanceTimeout = 6 * time.Second // This makes a commit time out long before the session expires.
 	m := startMember(t, o)
 	m.awaitClaims(n)
 	s, assigns := m.generation()
-	node := b.Coordinator(topic)
 	b.Freeze(node)
 	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrUnavailable)
 	b.Thaw(node)
@@ -132,10 +132,10 @@ func coordinatorKilled(t *testing.T, b testkafka.Nodes) {
 	}
 	topic := testkafka.UniqueName(t)
 	n := spread(b, topic)
-	m := startMember(t, groupOptions(b, topic, topic))
+	node := coordinator(t, b, topic)
+	m := startMember(t, groupOptions(testkafka.Only(b, node), topic, topic))
 	m.awaitClaims(n)
 	s, assigns := m.generation()
-	node := b.Coordinator(topic)
 	cluster.Kill(node)
 	defer cluster.Restart(node)
 	began := time.Now()

@@ -34,6 +34,7 @@ type Options struct {
 	RebalanceTimeout time.Duration
 	RebalanceDrain   time.Duration
 	Match            func(topic string) bool
+	Topics           []string
 	Announce         map[string]string
 	Announcer        func(context.Context, bool) (map[string]string, <-chan struct{})
 	Joining          func(member string)

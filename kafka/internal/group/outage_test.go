@@ -59,7 +59,7 @@ func TestRecreatedTopicIsAssignedAgainWithNewTopicID(t *testing.T) {
 		require.NoError(t, commitOne(t, s, topic, 0, 5, "of the first"))
 		b.DeleteTopic(topic)
 		require.Eventually(t, func() bool {
-			states, err := m.group.client.lookup.Topics(t.Context(), topic)
+			states, err := m.group.client.handle.Topics(t.Context(), topic)
 			return err == nil && states[topic].Err != nil
 		}, testkafka.Timeout, 20*time.Millisecond)
 		b.CreateTopic(topic, 1, nil)

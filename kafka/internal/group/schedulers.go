@@ -13,7 +13,6 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
@@ -89,22 +88,16 @@ func searchEnded(err error) bool {
 }
 
 // otherGroups searches for other scheduler groups with commits for the partitions, and returns all that it found, even on an error.
-// It retries until a timeout while a coordinator is loading, moving or throttling.
-// After other errors it makes at most three attempts.
 func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) (*SchedulerSearch, error) {
 	ctx, cancel := context.WithTimeout(ctx, otherGroupsTimeout)
 	defer cancel()
-	conf := g.opts.Config("admin")
 	all := &SchedulerSearch{}
-	for n := 1; ; n++ {
-		found, err := FindSchedulers(ctx, conf, g.client.lookup, g.opts.ID, partitions)
+	err := connection.Retry(ctx, func() error {
+		found, err := FindSchedulers(ctx, g.client.handle, g.opts.ID, partitions)
 		all.add(found)
-		busy := connection.CoordinatorLoading(err) || connection.CoordinatorMoved(err) || connection.Throttled(err)
-		again := !searchEnded(err) && (busy || n < 3)
-		if !again || !wait.Sleep(ctx, searchBackoff) {
-			return all, err
-		}
-	}
+		return err
+	})
+	return all, err
 }
 
 const (
@@ -114,8 +107,6 @@ const (
 	// With more, it is cheaper to ask for all of a group's commits, because a response has an entry for every listed partition,
 	// committed or not.
 	MaxNamedPartitions = 64
-	// searchBackoff is long because each search connects to every broker. With IAM, a small MSK broker takes 4 connections a second.
-	searchBackoff = 300 * time.Millisecond
 )
 
 // SchedulerGroup is a consumer group with commits that a scheduler wrote.
@@ -156,26 +147,26 @@ func (s *SchedulerSearch) add(other *SchedulerSearch) {
 
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
 // See kafka.Admin.SchedulerGroups.
-func FindSchedulers(ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
-	return FindCommits(ctx, conf, l, own, partitions, writtenByScheduler)
+func FindSchedulers(ctx context.Context, h *connection.Handle, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
+	return FindCommits(ctx, h, own, partitions, writtenByScheduler)
 }
 
 // FindCommits is like FindSchedulers, for the commits whose metadata wanted accepts. It calls wanted from several goroutines.
 func FindCommits(
-	ctx context.Context, conf *sarama.Config, l *connection.Lookup, own string, partitions map[string][]int32, wanted func(metadata string) bool,
+	ctx context.Context, h *connection.Handle, own string, partitions map[string][]int32, wanted func(metadata string) bool,
 ) (*SchedulerSearch, error) {
 	all := &SchedulerSearch{}
 	if len(partitions) == 0 {
 		return all, nil
 	}
-	m, err := l.Cluster(ctx)
+	m, err := h.Cluster(ctx)
 	if err != nil {
 		return all, fmt.Errorf("list groups: %w", err)
 	}
 	var searches []*groupSearch
 	var wg sync.WaitGroup
 	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
-		s := &groupSearch{conn: connection.Conn{Config: conf, Addr: m.Brokers[id]}, own: own, partitions: partitions, wanted: wanted}
+		s := &groupSearch{handle: h, addr: m.Brokers[id], own: own, partitions: partitions, wanted: wanted}
 		searches = append(searches, s)
 		wg.Go(func() { s.run(ctx) })
 	}
@@ -188,9 +179,10 @@ func FindCommits(
 	return all, err
 }
 
-// groupSearch searches the groups that one broker coordinates, over one connection.
+// groupSearch searches the groups that one broker coordinates.
 type groupSearch struct {
-	conn       connection.Conn
+	handle     *connection.Handle
+	addr       string
 	own        string
 	partitions map[string][]int32
 	wanted     func(metadata string) bool
@@ -200,8 +192,7 @@ type groupSearch struct {
 }
 
 func (s *groupSearch) run(ctx context.Context) {
-	defer s.conn.Close()
-	types, err := s.conn.ListGroups(ctx)
+	types, err := s.handle.ListGroups(ctx, s.addr)
 	if err != nil {
 		s.err = err
 		return
@@ -233,13 +224,13 @@ func (s *groupSearch) fetch(ctx context.Context, groups []string) error {
 	if n > MaxNamedPartitions {
 		named = nil
 	}
-	req := sarama.NewOffsetFetchRequest(s.conn.Config.Version, groups[0], named)
+	req := sarama.NewOffsetFetchRequest(s.handle.Config.Version, groups[0], named)
 	req.Groups = nil
 	for _, id := range groups {
 		req.Groups = append(req.Groups, sarama.OffsetFetchRequestGroup{GroupId: id, Partitions: named})
 	}
 	var resp *sarama.OffsetFetchResponse
-	err := s.conn.Do(ctx, connection.LookupTimeout, connection.Call((*sarama.Broker).FetchOffset, req, &resp))
+	err := s.handle.Do(ctx, s.addr, connection.LookupTimeout, connection.Call((*sarama.Broker).FetchOffset, req, &resp))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
@@ -46,7 +45,7 @@ func (g *Group) mayHaveInherited() bool { return g.instanceID() != "" && !g.cove
 
 // discover lists the cluster's topics that Options.Match selects, except internal ones.
 func (g *Group) discover(ctx context.Context) (subscription, error) {
-	states, err := g.client.lookup.Topics(ctx)
+	states, err := g.client.handle.Topics(ctx, g.opts.Topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -213,27 +212,9 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 	}
 }
 
-// describe sends DescribeGroups on the connection that commits use. If ctx ends first, that connection is aborted.
-func (g *Group) describe(ctx context.Context) (*sarama.GroupDescription, error) {
-	return describeGroup(ctx, g.committer.coordinator)
-}
-
-func describeGroup(ctx context.Context, c *connection.Coordinator) (*sarama.GroupDescription, error) {
-	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{c.Key}}
-	var resp *sarama.DescribeGroupsResponse
-	if _, err := c.Do(ctx, time.Second, connection.Call((*sarama.Broker).DescribeGroups, req, &resp)); err != nil {
-		return nil, err
-	}
-	if len(resp.Groups) != 1 {
-		return nil, sarama.ErrIncompleteResponse
-	}
-	return resp.Groups[0], connection.CodeError(resp.Groups[0].Err)
-}
-
 // covered asks the coordinator whether every partition in base, and every one that a member has announced, has an owner.
 func (g *Group) covered(ctx context.Context, base map[string]topicBaseline) (covered, settled bool, err error) {
-	// Ignore cancellation: it would abort the coordinator connection, on which the session's final commits are sent.
-	group, err := g.describe(context.WithoutCancel(ctx))
+	group, err := g.view.describe(ctx)
 	if err != nil {
 		return false, false, err
 	}

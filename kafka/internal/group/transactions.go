@@ -10,7 +10,6 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -68,11 +67,8 @@ func (m Membership) ObserveCommit(took time.Duration) {
 // Members returns the group's member ids, ordered by instance id and then by member id. A static
 // member therefore keeps its position when it restarts.
 func (m Membership) Members(ctx context.Context) ([]string, error) {
-	described, err := m.group.describe(ctx)
+	described, err := m.group.view.describe(ctx)
 	if err != nil {
-		if connection.CoordinatorMoved(err) {
-			m.committer.coordinator.Invalidate()
-		}
 		return nil, err
 	}
 	instance := func(d *sarama.GroupMemberDescription) string {

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"delay-scheduler/kafka/internal/connection"
 )
 
 // brokerTable owns the broker connections and the requests in flight. It builds requests from the partitions that have a
@@ -29,7 +27,7 @@ func (bt *brokerTable) updateNode(id int32, addr string) {
 	if n.addr == addr {
 		return
 	}
-	n.addr, n.dialAt = addr, time.Time{}
+	n.addr = addr
 	for _, c := range n.conns() {
 		bt.closeConn(c)
 	}
@@ -53,7 +51,7 @@ func (bt *brokerTable) dispatch(n *node, mayLinger bool, now time.Time) {
 	}
 	for n.front(&n.ready) != nil {
 		bt.connectShared(n, now)
-		if n.fast == nil || !n.fast.free() {
+		if !n.fast.free() {
 			break
 		}
 		if n.lingering = mayLinger && n.shouldLinger(now); n.lingering {
@@ -88,9 +86,7 @@ func (bt *brokerTable) freeSlow(n *node, now time.Time) *conn {
 		}
 	}
 	if opening < len(n.slowReady) && len(n.slow) < slowConnections {
-		if c := bt.connect(n, true, now); c != nil {
-			n.slow = append(n.slow, c)
-		}
+		n.slow = append(n.slow, bt.connect(n, true, now))
 	}
 	return nil
 }
@@ -163,14 +159,11 @@ func (bt *brokerTable) connectShared(n *node, now time.Time) {
 	}
 }
 
-// connect begins to open a connection to the broker. It returns nil during the backoff after a failed dial.
+// connect begins to open a connection to the broker.
 func (bt *brokerTable) connect(n *node, slow bool, now time.Time) *conn {
-	if now.Before(n.dialAt) {
-		return nil
-	}
 	c := &conn{
 		node: n, slow: slow, lastUse: now,
-		link:     connection.NewLink(bt.config, n.addr),
+		link:     bt.handle.NewLink(bt.config, n.addr),
 		socket:   &socket{maxRequest: bt.opts.MaxRequestBytes, writeTimeout: bt.config.Net.WriteTimeout},
 		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
@@ -226,7 +219,6 @@ func (bt *brokerTable) handleConnError(c *conn, err error, now time.Time) {
 	}
 	n := c.node
 	if !c.up {
-		n.dialAt = now.Add(retryAfter(n.dialFailed))
 		n.dialFailed++
 		n.dialErr = err
 	}

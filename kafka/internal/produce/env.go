@@ -18,6 +18,7 @@ import (
 type loopEnv struct {
 	opts        Options
 	config      *sarama.Config
+	handle      *connection.Handle
 	log         *zap.Logger
 	metrics     *metrics
 	inbox       *inbox
@@ -35,7 +36,7 @@ func newLoopEnv(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *loop
 	config.Net.MaxOpenRequests = maxInFlight
 	config.Net.ReadTimeout = o.RequestTimeout + min(readMargin, o.RequestTimeout)
 	config.Net.WriteTimeout = config.Net.ReadTimeout
-	e := &loopEnv{opts: o, config: config, log: log, metrics: m, inbox: newInbox(sink)}
+	e := &loopEnv{opts: o, config: config, handle: o.Open(connection.Delivery), log: log, metrics: m, inbox: newInbox(sink)}
 	e.throttling = connection.NewThrottling(config.ClientID, "producer_byte_rate", m.throttled, log)
 	e.ctx, e.stop = context.WithCancel(context.Background())
 	return e

@@ -116,7 +116,7 @@ func (sq *sequencer) requestIdentity() {
 	sq.identityRequested = true
 	sq.wg.Go(func() {
 		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-			resp, err := connection.RequestAny(sq.ctx, sq.metadata.brokers, sq.initProducerID)
+			resp, err := sq.initProducerID()
 			sq.inbox.post(func(now time.Time) { sq.handleIdentity(resp, err, now) })
 			if err == nil || !wait.Sleep(sq.ctx, backoff) {
 				return
@@ -127,7 +127,7 @@ func (sq *sequencer) requestIdentity() {
 
 // initProducerID asks a broker for a producer id; any broker will do. A transactional producer gets its id from its
 // coordinator instead.
-func (sq *sequencer) initProducerID(b *sarama.Broker) (*sarama.InitProducerIDResponse, error) {
+func (sq *sequencer) initProducerID() (*sarama.InitProducerIDResponse, error) {
 	req := &sarama.InitProducerIDRequest{ProducerID: -1, ProducerEpoch: -1}
 	switch v := sq.config.Version; {
 	case v.IsAtLeast(sarama.V2_7_0_0):
@@ -137,11 +137,15 @@ func (sq *sequencer) initProducerID(b *sarama.Broker) (*sarama.InitProducerIDRes
 	case v.IsAtLeast(sarama.V2_0_0_0):
 		req.Version = 1
 	}
-	resp, err := b.InitProducerID(req)
-	if err == nil && resp.Err != sarama.ErrNoError {
-		err = resp.Err
+	resp, err := connection.Ask(sq.ctx, sq.handle, (*sarama.Broker).InitProducerID, req)
+	if err != nil {
+		return nil, connection.Unreachable(err)
 	}
-	return resp, err
+	if resp.Err != sarama.ErrNoError {
+		sq.handle.Rotate()
+		return nil, resp.Err
+	}
+	return resp, nil
 }
 
 func (sq *sequencer) handleIdentity(resp *sarama.InitProducerIDResponse, err error, now time.Time) {

@@ -8,7 +8,6 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/connection"
 )
 
 var (
@@ -61,9 +60,7 @@ func newEventLoop(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *ev
 		loopEnv: env, brokers: l.brokers, partitions: l.partitions, sequencer: l.sequencer, acks: l.acks,
 		byName: byName, waiting: make(map[*topicState]struct{}),
 	}
-	asked := *env.config
-	asked.Net.ReadTimeout = connection.AnyBrokerTimeout + readMargin
-	env.metadata = newMetadataFetcher(o.NewAnyBroker(&asked), asked.Version, func(v metadataUpdate) {
+	env.metadata = newMetadataFetcher(env.handle, func(v metadataUpdate) {
 		env.inbox.post(func(now time.Time) { l.topics.handleMetadata(v, now) })
 	})
 	return l

@@ -74,8 +74,7 @@ func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 // metadataFetcher combines the lookups of several topics into one metadata request. Sharing a request is safe: brokers answer
 // from memory, so a failing topic does not delay the other topics.
 type metadataFetcher struct {
-	brokers *connection.AnyBroker
-	version sarama.KafkaVersion
+	handle  *connection.Handle
 	deliver func(metadataUpdate) // receives each metadata response before any waiting caller does
 	// writability, if set, makes failing partitions appear leaderless, so that they are not added to a transaction.
 	writability *writability
@@ -86,9 +85,9 @@ type metadataFetcher struct {
 	wanted map[string][]chan topicMetadata
 }
 
-func newMetadataFetcher(brokers *connection.AnyBroker, version sarama.KafkaVersion, deliver func(metadataUpdate)) *metadataFetcher {
+func newMetadataFetcher(h *connection.Handle, deliver func(metadataUpdate)) *metadataFetcher {
 	return &metadataFetcher{
-		brokers: brokers, version: version, deliver: deliver,
+		handle: h, deliver: deliver,
 		wake: make(chan struct{}, 1), wanted: make(map[string][]chan topicMetadata),
 	}
 }
@@ -166,7 +165,7 @@ func (l *metadataFetcher) fetchWanted(ctx context.Context) {
 	}
 	view := l.fetch(ctx, slices.Collect(maps.Keys(wanted)))
 	if l.writability != nil {
-		l.writability.apply(ctx, l.brokers, view.topics)
+		l.writability.apply(ctx, l.handle, view.topics)
 	}
 	l.deliver(view)
 	for _, topic := range view.topics {
@@ -178,20 +177,17 @@ func (l *metadataFetcher) fetchWanted(ctx context.Context) {
 
 // fetch requests the topics' metadata. The result has an entry for every topic, with an error if necessary.
 func (l *metadataFetcher) fetch(ctx context.Context, topics []string) metadataUpdate {
-	resp, err := connection.RequestAny(ctx, l.brokers, func(b *sarama.Broker) (*sarama.MetadataResponse, error) {
-		req := sarama.NewMetadataRequest(l.version, topics)
-		req.IncludeTopicAuthorizedOperations = true
-		return b.GetMetadata(req)
-	})
+	ctx, cancel := connection.WithOpenTimeout(ctx, l.handle.Config, connection.AskTimeout, 1)
+	defer cancel()
+	req := sarama.NewMetadataRequest(l.handle.Config.Version, topics)
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := l.handle.AskMetadata(ctx, req)
 	view := metadataUpdate{nodes: make(map[int32]string)}
 	answered := make(map[string]bool, len(topics))
 	if err == nil {
-		addrs := make([]string, 0, len(resp.Brokers))
 		for _, b := range resp.Brokers {
 			view.nodes[b.ID()] = b.Addr()
-			addrs = append(addrs, b.Addr())
 		}
-		l.brokers.SetBrokers(addrs)
 		missing := false
 		for _, t := range resp.Topics {
 			answered[t.Name] = true
@@ -200,7 +196,7 @@ func (l *metadataFetcher) fetch(ctx context.Context, topics []string) metadataUp
 		}
 		if missing {
 			// Ask another broker next time, because a restarted or partitioned broker may report every topic as unknown.
-			l.brokers.Rotate()
+			l.handle.Rotate()
 		}
 		err = sarama.ErrIncompleteResponse
 	}

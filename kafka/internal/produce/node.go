@@ -31,7 +31,6 @@ type node struct {
 
 	dialFailed int // consecutive failed dials
 	dialErr    error
-	dialAt     time.Time // earliest time of the next dial
 	// unreachable means that the last dial to this broker failed. It is set only under exactly-once delivery (Pool), where a
 	// partition is added to a transaction only after its leader is connected.
 	unreachable bool

@@ -103,7 +103,7 @@ func silentLeader(t *testing.T, b proxied) {
 	alive, dead := testkafka.UniqueName(t)+"-alive", testkafka.UniqueName(t)+"-dead"
 	b.CreateTopicOn(alive, [][]int32{{0}, {2}}, nil)
 	b.CreateTopicOn(dead, [][]int32{{1}}, nil)
-	p, acks := testProducer(t, b, func(o *Options) { o.RequestTimeout = time.Second })
+	p, acks := testProducer(t, testkafka.Only(b, 1), func(o *Options) { o.RequestTimeout = time.Second })
 	require.Nil(t, p.Resolve(t.Context(), alive))
 	require.Nil(t, p.Resolve(t.Context(), dead))
 	produceNumbered(p, dead, 0, n, 1)
@@ -267,7 +267,7 @@ func leaderStops(t *testing.T, b *testkafka.Cluster) {
 	const n, keys = 30_000, 60
 	topic := testkafka.UniqueName(t)
 	b.CreateTopicOn(topic, [][]int32{{0, 1, 2}, {1, 2, 0}, {2, 0, 1}}, map[string]string{"min.insync.replicas": "2"})
-	p, acks := testProducer(t, b, func(o *Options) { o.MaxBatchRecords = 200 })
+	p, acks := testProducer(t, testkafka.Only(b, 2), func(o *Options) { o.MaxBatchRecords = 200 })
 	for i := range 10 {
 		produceNumbered(p, topic, i*n/10, (i+1)*n/10, keys)
 		acks.wait(t, i*n/10)

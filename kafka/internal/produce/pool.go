@@ -149,7 +149,7 @@ func (p *Pool) setUse(s *slot, use slotUse) {
 	}
 }
 
-// forCommit chooses the transactional id for a transaction: the first free one, so that few ids need connections. It avoids
+// forCommit chooses the transactional id for a transaction: the first free one, so that few ids need produce connections. It avoids
 // the id that has just committed, which is busy until the brokers have written its transaction markers.
 func (p *Pool) forCommit() (found *slot) {
 	for _, s := range p.slots {
@@ -281,12 +281,12 @@ func (s *slot) begin(ctx context.Context, group string) error {
 	s.state.open = true
 	for {
 		busy := false
-		_, err := s.send(ctx, s.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
-			code, err := add(b)
+		_, err := s.send(ctx, s.coordinator, func(b *sarama.Broker) (any, sarama.KError, error) {
+			resp, code, err := add(b)
 			if busy = code == sarama.ErrConcurrentTransactions; busy {
-				return sarama.ErrNoError, nil
+				return resp, sarama.ErrNoError, nil
 			}
-			return code, err
+			return resp, code, err
 		})
 		waited := time.Since(at)
 		switch {

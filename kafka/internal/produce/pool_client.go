@@ -41,18 +41,17 @@ func NewPoolClient(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("create the transactional producer: %w", err)
 	}
-	config := o.Config("produce")
-	config.Net.ReadTimeout = connection.AnyBrokerTimeout + readMargin
+	o.Options.Options = o.WithClient()
 	c := &PoolClient{
 		opts: o, log: log, metrics: newMetrics(reg), txnMetrics: newTxnMetrics(reg), done: make(chan struct{}),
-		writability: &writability{config: config, suspects: make(map[connection.TopicPartition]suspect)},
+		writability: &writability{suspects: make(map[connection.TopicPartition]suspect)},
 		blocked: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 			Name: "delay_scheduler_transactional_ids_blocked",
 			Help: "Transactional ids of this process that cannot start a transaction.",
 		}),
 	}
-	c.throttling = connection.NewThrottling(config.ClientID, "producer_byte_rate", c.metrics.throttled, log)
-	c.metadata = newMetadataFetcher(o.NewAnyBroker(config), config.Version, c.share)
+	c.throttling = connection.NewThrottling(o.Config("produce").ClientID, "producer_byte_rate", c.metrics.throttled, log)
+	c.metadata = newMetadataFetcher(o.Open(connection.Delivery), c.share)
 	c.metadata.writability = c.writability
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
@@ -148,5 +147,5 @@ func (c *PoolClient) explain(err error) error {
 func (c *PoolClient) Close() {
 	c.stop()
 	<-c.done
-	c.metadata.brokers.Close()
+	c.metadata.handle.Close()
 }

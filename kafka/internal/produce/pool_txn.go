@@ -355,17 +355,17 @@ func (s *slot) checkTopicIDs(ctx context.Context, group string, calls []*Call) e
 		names = append(names, c.Topic)
 	}
 	slices.Sort(names)
-	req := sarama.NewMetadataRequest(s.config.Version, slices.Compact(names))
+	req := sarama.NewMetadataRequest(s.handle.Config.Version, slices.Compact(names))
 	topics := make(map[string]connection.TopicState)
-	_, err := s.send(ctx, s.group(group), func(b *sarama.Broker) (sarama.KError, error) {
+	_, err := s.send(ctx, s.group(group), func(b *sarama.Broker) (any, sarama.KError, error) {
 		resp, err := b.GetMetadata(req)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		for _, t := range resp.Topics {
 			topics[t.Name] = connection.TopicState{ID: offset.TopicID(t.Uuid), Err: connection.CodeError(t.Err)}
 		}
-		return sarama.ErrNoError, nil
+		return resp, sarama.ErrNoError, nil
 	})
 	for _, c := range calls {
 		if err == nil && c.Err == nil && topics[c.Topic].Deleted(c.TopicID) {

@@ -28,7 +28,6 @@ const (
 // writability keeps failing partitions out of transactions. To end a transaction, Kafka must write a marker to each of its
 // partitions. One unwritable partition would therefore block the transactional id until that partition recovers.
 type writability struct {
-	config *sarama.Config
 	// changes counts how often a partition has failed in a transaction. When it increases, the pool's producers refresh their
 	// metadata.
 	changes atomic.Uint64
@@ -66,8 +65,8 @@ func (w *writability) clear(s *slot) {
 }
 
 // apply marks the partitions that cannot be written as leaderless in the metadata, so that no transaction includes them.
-func (w *writability) apply(ctx context.Context, brokers *connection.AnyBroker, topics []topicMetadata) {
-	minInSync := w.minInSync(ctx, brokers, topics)
+func (w *writability) apply(ctx context.Context, h *connection.Handle, topics []topicMetadata) {
+	minInSync := readMinInSync(ctx, h, topics)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range topics {
@@ -99,9 +98,9 @@ func unwritable(p *partitionMetadata, minInSync int, s suspect, now time.Time) e
 	return nil
 }
 
-// minInSync reads min.insync.replicas of the topics that have a replica out of sync. It needs the
+// readMinInSync reads min.insync.replicas of the topics that have a replica out of sync. It needs the
 // DescribeConfigs permission.
-func (w *writability) minInSync(ctx context.Context, brokers *connection.AnyBroker, topics []topicMetadata) map[string]int {
+func readMinInSync(ctx context.Context, h *connection.Handle, topics []topicMetadata) map[string]int {
 	var resources []*sarama.ConfigResource
 	for _, t := range topics {
 		if slices.ContainsFunc(t.parts, func(p partitionMetadata) bool { return p.inSync < p.replicas }) {
@@ -111,11 +110,11 @@ func (w *writability) minInSync(ctx context.Context, brokers *connection.AnyBrok
 	if len(resources) == 0 {
 		return nil
 	}
-	resp, err := connection.RequestAny(ctx, brokers, func(b *sarama.Broker) (*sarama.DescribeConfigsResponse, error) {
-		req := connection.ConfigRequest(w.config)
-		req.Resources = resources
-		return b.DescribeConfigs(req)
-	})
+	ctx, cancel := connection.WithOpenTimeout(ctx, h.Config, connection.AskTimeout, 1)
+	defer cancel()
+	req := connection.ConfigRequest(h.Config)
+	req.Resources = resources
+	resp, err := connection.Ask(ctx, h, (*sarama.Broker).DescribeConfigs, req)
 	if err != nil {
 		return nil
 	}

@@ -158,7 +158,7 @@ func (p *Producer) Close(ctx context.Context) error {
 		<-l.ended
 	}
 	l.awaitGoroutines()
-	l.metadata.brokers.Close()
+	l.handle.Close()
 	if n := l.abandoned; n > 0 {
 		return fmt.Errorf("close producer: %d records were not acknowledged: %w", n, context.Cause(ctx))
 	}

@@ -95,6 +95,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("create transactor: %w", err)
 	}
+	o.Options.Options = o.WithClient()
 	log = log.Named("transactor")
 	records, err := newProducer(o.Options, deliver, log, nil)
 	if err != nil {

@@ -18,12 +18,12 @@ func TestTimedOutTransactionRequestReturnsLastBrokerError(t *testing.T) {
 		require.NoError(t, x.renewIdentity(t.Context()))
 		x.opts.Patience = 300 * time.Millisecond
 		attempts := 0
-		ambiguous, err := x.send(t.Context(), x.coordinator, func(*sarama.Broker) (sarama.KError, error) {
+		ambiguous, err := x.send(t.Context(), x.coordinator, func(*sarama.Broker) (any, sarama.KError, error) {
 			if attempts++; attempts == 1 {
-				return code, nil
+				return nil, code, nil
 			}
 			<-time.After(2 * x.opts.Patience)
-			return 0, io.EOF
+			return nil, 0, io.EOF
 		})
 		require.ErrorIs(t, err, code)
 		require.True(t, ambiguous || attempts == 1, "the unanswered attempt may have succeeded")

@@ -25,8 +25,7 @@ type txnDriver struct {
 	metrics  *txnMetrics
 	producer *Producer
 
-	config      *sarama.Config
-	lookup      *connection.Lookup
+	handle      *connection.Handle
 	coordinator *connection.Coordinator            // transaction coordinator
 	groups      map[string]*connection.Coordinator // group coordinators, by group id
 
@@ -38,11 +37,10 @@ func newTxnDriver(o TransactorOptions, records *Producer, m *txnMetrics) *txnDri
 	records.loop.transaction = newLoopTxn(o.ID, records.loop.brokers)
 	d := &txnDriver{
 		opts: o, metrics: m, producer: records,
-		config: o.Config("transact"), groups: make(map[string]*connection.Coordinator),
+		handle: o.Open(connection.Delivery), groups: make(map[string]*connection.Coordinator),
 		state: txnState{timeout: o.Timeout, id: noIdentity, stale: true},
 	}
-	d.lookup = o.NewLookup(d.config)
-	d.coordinator = &connection.Coordinator{Config: d.config, Kind: sarama.CoordinatorTransaction, Key: o.ID, Lookup: d.lookup}
+	d.coordinator = &connection.Coordinator{Handle: d.handle, Kind: sarama.CoordinatorTransaction, Key: o.ID}
 	return d
 }
 
@@ -201,11 +199,7 @@ func (d *txnDriver) fence(err error) error {
 
 func (d *txnDriver) disconnect(ctx context.Context) error {
 	err := d.producer.Close(ctx)
-	d.coordinator.Close()
-	for _, c := range d.groups {
-		c.Close()
-	}
-	d.lookup.Close()
+	d.handle.Close()
 	if d.state.open {
 		err = errors.Join(err, fmt.Errorf("close transactor: a transaction of %q may still be open", d.opts.ID))
 	}

@@ -124,10 +124,8 @@ func stored(t testing.TB, e testkafka.Endpoint, group, topic string) map[int32]c
 }
 
 func awaitStored(ctx context.Context, o connection.Options, group, topic string, partitions int) (map[int32]connection.Committed, error) {
-	config := o.Config("test")
-	c := &connection.Coordinator{Config: config, Key: group, Lookup: connection.NewLookup(config, o.Brokers)}
-	defer c.Lookup.Close()
-	defer c.Close()
+	c := &connection.Coordinator{Handle: o.Open(connection.Delivery), Key: group}
+	defer c.Handle.Close()
 	var wanted []connection.TopicPartition
 	for p := range int32(partitions) {
 		wanted = append(wanted, connection.TopicPartition{Topic: topic, Partition: p})

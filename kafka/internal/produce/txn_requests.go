@@ -20,8 +20,8 @@ const (
 	maxTxnBackoff = 250 * time.Millisecond
 )
 
-// txnRequest sends one request to a coordinator. It returns the response's error code, or a transport error.
-type txnRequest func(*sarama.Broker) (sarama.KError, error)
+// txnRequest sends one request to a coordinator. It returns the response and its error code, or a transport error.
+type txnRequest func(*sarama.Broker) (any, sarama.KError, error)
 
 // send sends a request to a coordinator, and retries it until the retry timeout (Options.Patience). The result ambiguous is
 // true if the coordinator may have applied an attempt that returned an error.
@@ -31,16 +31,13 @@ func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send tx
 	var busy error // set if the last response said that the coordinator is busy
 	for backoff := minTxnBackoff; ; backoff = min(2*backoff, maxTxnBackoff) {
 		var answer sarama.KError
-		reached, err := c.Do(limit, connection.RequestTimeout, func(b *sarama.Broker) (err error) {
-			answer, err = send(b)
-			return err
+		reached, err := c.Do(limit, connection.RequestTimeout, func(b *sarama.Broker) (response any, err error) {
+			response, answer, err = send(b)
+			return response, err
 		})
 		interrupted := err != nil && limit.Err() != nil
 		if err == nil {
-			err = connection.CodeError(answer)
-			if connection.CoordinatorMoved(err) {
-				c.Invalidate()
-			}
+			err = c.Check(answer)
 		}
 		if reached && mayHaveSucceeded(err) {
 			ambiguous = true
@@ -67,7 +64,7 @@ func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send tx
 }
 
 func (d *txnDriver) txnVersion() int16 {
-	switch v := d.config.Version; {
+	switch v := d.handle.Config.Version; {
 	case v.IsAtLeast(sarama.V2_8_0_0):
 		return 3
 	case v.IsAtLeast(sarama.V2_7_0_0):
@@ -85,20 +82,20 @@ func (d *txnDriver) renewIdentity(ctx context.Context) error {
 		Version: 3, TransactionalID: &d.opts.ID, TransactionTimeout: d.opts.Timeout,
 		ProducerID: s.id.id, ProducerEpoch: s.id.epoch,
 	}
-	if d.config.Version.IsAtLeast(sarama.V2_7_0_0) {
+	if d.handle.Config.Version.IsAtLeast(sarama.V2_7_0_0) {
 		req.Version = 4
 	}
 	var resp *sarama.InitProducerIDResponse
-	_, err := d.send(ctx, d.coordinator, func(b *sarama.Broker) (_ sarama.KError, err error) {
+	_, err := d.send(ctx, d.coordinator, func(b *sarama.Broker) (_ any, _ sarama.KError, err error) {
 		if resp, err = b.InitProducerID(req); err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		// sarama lowers the version for a broker before Kafka 2.5. Such a broker accepts offsets from fenced group members, so
 		// refuse it.
 		if req.Version < 3 {
-			return sarama.ErrUnsupportedVersion, nil
+			return resp, sarama.ErrUnsupportedVersion, nil
 		}
-		return resp.Err, nil
+		return resp, resp.Err, nil
 	})
 	switch {
 	case err == nil:
@@ -120,12 +117,12 @@ func (d *txnDriver) endTxn(ctx context.Context, commit bool) (ambiguous bool, er
 		Version: d.txnVersion(), TransactionalID: d.opts.ID,
 		ProducerID: d.state.id.id, ProducerEpoch: d.state.id.epoch, TransactionResult: commit,
 	}
-	return d.send(ctx, d.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
+	return d.send(ctx, d.coordinator, func(b *sarama.Broker) (any, sarama.KError, error) {
 		resp, err := b.EndTxn(req)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
-		return resp.Err, nil
+		return resp, resp.Err, nil
 	})
 }
 
@@ -142,20 +139,20 @@ func (d *txnDriver) addPartitions(ctx context.Context, parts []*partitionState) 
 	var codes map[connection.TopicPartition]sarama.KError
 	at := time.Now()
 	d.state.open = true
-	_, err = d.send(ctx, d.coordinator, func(b *sarama.Broker) (sarama.KError, error) {
+	_, err = d.send(ctx, d.coordinator, func(b *sarama.Broker) (any, sarama.KError, error) {
 		resp, err := b.AddPartitionsToTxn(req)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		codes = partitionCodes(resp.Errors)
 		for _, code := range codes {
 			switch code {
 			case sarama.ErrNoError, sarama.ErrUnknownTopicOrPartition, sarama.ErrTopicAuthorizationFailed, sarama.ErrOperationNotAttempted:
 			default:
-				return code, nil // This error concerns the whole request, not one partition.
+				return resp, code, nil // This error concerns the whole request, not one partition.
 			}
 		}
-		return sarama.ErrNoError, nil
+		return resp, sarama.ErrNoError, nil
 	})
 	if err != nil {
 		return nil, err
@@ -179,12 +176,12 @@ func (d *txnDriver) addGroup(group string) txnRequest {
 		Version: d.txnVersion(), TransactionalID: d.opts.ID,
 		ProducerID: d.state.id.id, ProducerEpoch: d.state.id.epoch, GroupID: group,
 	}
-	return func(b *sarama.Broker) (sarama.KError, error) {
+	return func(b *sarama.Broker) (any, sarama.KError, error) {
 		resp, err := b.AddOffsetsToTxn(req)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
-		return resp.Err, nil
+		return resp, resp.Err, nil
 	}
 }
 
@@ -204,19 +201,19 @@ func (d *txnDriver) commitOffsets(ctx context.Context, s membership, offsets []t
 			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.Epoch.Number(), Metadata: &o.Metadata,
 		})
 	}
-	_, err = d.send(ctx, d.group(s.group), func(b *sarama.Broker) (sarama.KError, error) {
+	_, err = d.send(ctx, d.group(s.group), func(b *sarama.Broker) (any, sarama.KError, error) {
 		codes = nil
 		resp, err := b.TxnOffsetCommit(req)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		if codes = partitionCodes(resp.Topics); len(codes) < len(offsets) {
-			return 0, sarama.ErrIncompleteResponse
+			return nil, 0, sarama.ErrIncompleteResponse
 		}
 		if code := worst(codes); code != sarama.ErrUnknownTopicOrPartition || !d.producer.loop.transaction.pooled {
-			return code, nil
+			return resp, code, nil
 		}
-		return sarama.ErrNoError, nil // Do not retry committing an offset for an unknown topic, which would delay the whole transaction.
+		return resp, sarama.ErrNoError, nil // Do not retry committing an offset for an unknown topic, which would delay the whole transaction.
 	})
 	return codes, err
 }
@@ -235,7 +232,7 @@ func worst(codes map[connection.TopicPartition]sarama.KError) sarama.KError {
 func (d *txnDriver) group(name string) *connection.Coordinator {
 	c := d.groups[name]
 	if c == nil {
-		c = &connection.Coordinator{Config: d.config, Key: name, Lookup: d.lookup}
+		c = &connection.Coordinator{Handle: d.handle, Key: name}
 		d.groups[name] = c
 	}
 	return c

@@ -27,9 +27,11 @@ func newRequestWriter(env *loopEnv, brokers *brokerTable) *requestWriter {
 }
 
 func (w *requestWriter) runConn(c *conn) {
-	w.metrics.connections.Inc()
-	defer w.metrics.connections.Dec()
 	err := c.link.Open(w.handshake)
+	if err == nil {
+		w.metrics.connections.Inc()
+		defer w.metrics.connections.Dec()
+	}
 	w.inbox.post(func(now time.Time) { w.brokers.handleOpen(c, err, now) })
 	for open := true; open; {
 		select {

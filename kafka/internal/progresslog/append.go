@@ -117,7 +117,7 @@ func (l *Log) tryAppend(ctx context.Context, after time.Time, timeout time.Durat
 		return at, errors.New("no partition has a leader")
 	}
 	addr, _ := v.leader(at.Partition)
-	err = l.writers.with(ctx, addr, timeout, func(c *conn) (err error) {
+	err = l.writers.Borrow(ctx, addr, timeout, func(ctx context.Context, c *connection.Conn) (err error) {
 		at.Offset, err = l.produce(ctx, c, at.Partition, timeout, key, value)
 		return err
 	})
@@ -127,11 +127,7 @@ func (l *Log) tryAppend(ctx context.Context, after time.Time, timeout time.Durat
 	return at, err
 }
 
-func (l *Log) produce(ctx context.Context, c *conn, partition int32, timeout time.Duration, key, value []byte) (int64, error) {
-	// Wait here until the broker stops throttling, because sarama's own wait ignores ctx.
-	if d := time.Until(c.mutedUntil); d > 0 && !wait.Sleep(ctx, d) {
-		return 0, context.Cause(ctx)
-	}
+func (l *Log) produce(ctx context.Context, c *connection.Conn, partition int32, timeout time.Duration, key, value []byte) (int64, error) {
 	now := time.Now().Truncate(time.Millisecond)
 	// The request has the configured timeout even if this attempt waits less, because Azure Event Hubs refuses a short one.
 	req := &sarama.ProduceRequest{Version: 7, RequiredAcks: sarama.WaitForAll, Timeout: int32(l.opts.ProduceTimeout.Milliseconds())}
@@ -143,7 +139,6 @@ func (l *Log) produce(ctx context.Context, c *conn, partition int32, timeout tim
 	if err := c.Do(ctx, timeout+responseAllowance, connection.Call((*sarama.Broker).Produce, req, &resp)); err != nil {
 		return 0, err
 	}
-	c.mutedUntil = time.Now().Add(resp.ThrottleTime)
 	block := resp.GetBlock(l.opts.Topic, partition)
 	if block == nil {
 		return 0, sarama.ErrIncompleteResponse

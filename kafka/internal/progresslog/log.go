@@ -34,9 +34,8 @@ type Options struct {
 type Log struct {
 	opts     Options
 	metadata *metadataCache
-	// readers and writers are separate pools, because a write waits for replicas and would delay the reads
-	// behind it on the same connection.
-	readers, writers *pool
+	// readers and writers have separate limits, because a write waits for replicas.
+	readers, writers *connection.Handle
 	failures         failures
 	metrics          metrics
 
@@ -50,10 +49,9 @@ func New(o Options, reg prometheus.Registerer) (*Log, error) {
 		return nil, err
 	}
 	o.ProduceTimeout = cmp.Or(o.ProduceTimeout, connection.RequestTimeout)
-	conf := o.Config("progress")
-	conf.Net.ReadTimeout = max(conf.Net.ReadTimeout, o.ProduceTimeout+responseAllowance)
-	l := &Log{opts: o, readers: newPool(conf), writers: newPool(conf), metrics: newMetrics(reg)}
-	l.metadata = newMetadataCache(o.NewLookup(conf), l.readers)
+	o.Options = o.WithClient()
+	l := &Log{opts: o, readers: o.Open(connection.ProgressReads), writers: o.Open(connection.ProgressWrites), metrics: newMetrics(reg)}
+	l.metadata = newMetadataCache(o.Open(connection.Delivery))
 	l.closed, l.close = context.WithCancel(context.Background())
 	return l, nil
 }
@@ -61,9 +59,9 @@ func New(o Options, reg prometheus.Registerer) (*Log, error) {
 // Close fails the calls in progress and all later ones.
 func (l *Log) Close() {
 	l.close()
-	l.metadata.lookup.Close()
-	l.readers.close()
-	l.writers.close()
+	l.metadata.handle.Close()
+	l.readers.Close()
+	l.writers.Close()
 }
 
 func (l *Log) scope(ctx context.Context) (context.Context, context.CancelFunc) {

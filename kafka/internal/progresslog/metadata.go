@@ -64,19 +64,15 @@ func (v *view) leader(partition int32) (addr string, ok bool) {
 
 // metadataCache lets concurrent calls share their metadata requests.
 type metadataCache struct {
-	lookup     *connection.Lookup
-	pool       *pool
+	handle     *connection.Handle
 	refreshing chan struct{} // a lock that is held during a refresh; capacity 1
 
 	mu    sync.Mutex // guards views; a view is never modified
 	views map[string]*view
 }
 
-func newMetadataCache(lookup *connection.Lookup, p *pool) *metadataCache {
-	return &metadataCache{
-		lookup: lookup, pool: p,
-		refreshing: make(chan struct{}, 1), views: map[string]*view{},
-	}
+func newMetadataCache(h *connection.Handle) *metadataCache {
+	return &metadataCache{handle: h, refreshing: make(chan struct{}, 1), views: map[string]*view{}}
 }
 
 // get returns a topic's metadata, from the cache if that copy is newer than the given time.
@@ -141,14 +137,14 @@ func (m *metadataCache) confirmed(ctx context.Context, topic string, after time.
 
 func (m *metadataCache) request(ctx context.Context, topic string, compare bool) *view {
 	v := &view{requested: time.Now(), compared: compare}
-	all, err := m.lookup.Metadata(ctx, topic)
+	all, err := m.handle.Metadata(ctx, topic)
 	if v.err = err; err != nil {
 		return v
 	}
 	v.topic, v.brokers = topicIn(all, topic), all.Brokers
 	if compare {
 		if v.doubt = m.compare(ctx, topic, v); v.doubt != nil {
-			m.lookup.Rotate() // The broker that was asked first may be the stale one.
+			m.handle.Rotate() // The broker that was asked first may be the stale one.
 		}
 	}
 	return v
@@ -161,13 +157,11 @@ func (m *metadataCache) compare(ctx context.Context, topic string, v *view) erro
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
 		asking.Go(func() {
-			errs[i] = m.pool.with(ctx, addr, connection.RequestTimeout, func(c *conn) error {
-				all, err := c.Metadata(ctx, topic)
-				if err == nil && !same(topicIn(all, topic), v.topic) {
-					return errDisagree
-				}
-				return err
-			})
+			all, err := m.handle.MetadataAt(ctx, addr, topic)
+			if err == nil && !same(topicIn(all, topic), v.topic) {
+				err = errDisagree
+			}
+			errs[i] = err
 		})
 	}
 	asking.Wait()

@@ -102,7 +102,8 @@ func (l *Log) readAt(ctx context.Context, v *view, at offset.Address, confirmed 
 	if !ok {
 		return record, connection.ErrNoLeader
 	}
-	err = l.readers.with(ctx, addr, connection.RequestTimeout, func(c *conn) (err error) {
+	err = l.readers.Borrow(ctx, addr, connection.RequestTimeout, func(ctx context.Context, conn *connection.Conn) (err error) {
+		c := fetch.Conn{Conn: conn}
 		record, err = c.UncommittedAt(ctx, at.Topic, at.Partition, at.Offset, batchLimit)
 		switch {
 		case !confirmed:
@@ -119,10 +120,11 @@ func (l *Log) readAt(ctx context.Context, v *view, at offset.Address, confirmed 
 // outsideLog finds out why the leader returned no record for an offset: the record is lost, or not visible yet.
 // The high watermark cannot decide that, because on a new leader it lags behind the log. So outsideLog also fetches the next
 // offset, which is out of range only if the log really ends before the record.
-func outsideLog(ctx context.Context, c *conn, at offset.Address) error {
+func outsideLog(ctx context.Context, c fetch.Conn, at offset.Address) error {
 	_, next := c.UncommittedAt(ctx, at.Topic, at.Partition, at.Offset+1, batchLimit)
-	all, err := c.ListBounds(ctx, at.Topic, at.Partition) // Only a leader answers ListOffsets; a follower may answer a fetch.
-	switch b := all[at.Partition]; {
+	// Only a leader answers ListOffsets; a follower may answer a fetch.
+	b, err := c.Bounds(ctx, connection.TopicPartition{Topic: at.Topic, Partition: at.Partition})
+	switch {
 	case err != nil:
 		return err
 	case at.Offset < b.Start:
