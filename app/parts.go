@@ -48,7 +48,7 @@ type parts struct {
 // closers.Close, even if newParts fails.
 func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
 	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget))}
-	cluster := setup.Delivery(c, log) // shared, so that a credential reload is logged once
+	cluster := setup.Delivery(c, log)
 	clock := newClock(&c.Clock)
 	if test != nil {
 		clock.Shift(test.clock.At)
@@ -131,7 +131,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.group, err = kafka.NewGroup(kafka.GroupOptions{
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource,
+		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource, Topics: setup.SourceNames(c),
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
 		FindOtherGroups: true, FindCheckpoints: p.progress.FindCheckpoints, ExactlyOnce: p.exact,
 		Variant: kafka.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
@@ -142,7 +142,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.monitors = monitor.New(monitor.Options{
 		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c),
-		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking,
+		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking, Targets: p.activeTargets,
 	}, log, reg)
 	err = p.addSchedules(c, cluster, clock, closers, log, reg)
 	if test != nil && p.schedules != nil {
@@ -159,6 +159,11 @@ func (p *parts) addSchedules(c *config.Config, cluster kafka.Options, clock *sch
 		return err
 	}
 	return reg.Register(p.schedules)
+}
+
+// activeTargets lists the topics to which this member has sent lately.
+func (p *parts) activeTargets() []string {
+	return convertAll(p.forwarder.Lanes(), func(l forward.LaneStatus) string { return l.Target })
 }
 
 func (p *parts) scheduleTroubles() []scheduler.Trouble {

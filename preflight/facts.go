@@ -27,7 +27,7 @@ type Facts struct {
 	Group       Group
 	Machine     Machine
 
-	Topics      map[string]bool // the names of all visible topics
+	Topics      map[string]bool // the names of visible topics: all, if a source is a pattern
 	OtherGroups *GroupSearch    // other scheduler groups that have commits for the sources; nil if there was no search
 	State       *StateTopic     // the topic for pauses and rate limits; nil if it is neither configured nor visible
 	Progress    *ProgressTopic  // nil if the topic was not examined
@@ -36,8 +36,11 @@ type Facts struct {
 
 	Transactions *Transactions // nil under at-least-once delivery
 
-	Previous     []PreviousState // previous groups' pauses on which no operator has decided in this group
-	PreviousErr  string
+	Previous    []PreviousState // previous groups' pauses on which no operator has decided in this group
+	PreviousErr string
+	// Unchecked names the parts of the check for which no time was left. If Topics is nil too, only the brokers were checked.
+	Unchecked []string
+
 	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
 }
 

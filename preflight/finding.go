@@ -84,6 +84,7 @@ const (
 	IDCarrySegment     = "carry_segment"
 	IDPlacement        = "key_partitions"
 	IDMemory           = "memory"
+	IDUnfinished       = "unfinished"
 )
 
 // Count counts the findings of each severity; every severity has an entry.

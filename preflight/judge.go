@@ -18,6 +18,11 @@ func Judge(f Facts) []Finding {
 	}
 	j.brokers()
 	j.versions()
+	j.unfinished()
+	if f.Unchecked != nil && f.Topics == nil {
+		j.memory()
+		return sorted(j.findings)
+	}
 	j.topicIDs()
 	j.patterns()
 	j.mirrors()
@@ -59,6 +64,13 @@ type judge struct {
 
 func (j *judge) add(id string, s Severity, subject, found, do string) {
 	j.findings = append(j.findings, Finding{ID: id, Severity: s, Subject: subject, Found: found, Do: do})
+}
+
+func (j *judge) unfinished() {
+	if len(j.Unchecked) > 0 {
+		j.add(IDUnfinished, Warn, "check", "the time ran out, so these are not checked, or only in part: "+strings.Join(j.Unchecked, "; "),
+			"run scheduler check with a longer --timeout, and look for slow or throttling brokers")
+	}
 }
 
 func (j *judge) brokers() {

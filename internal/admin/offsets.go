@@ -131,11 +131,12 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 	}
 	slices.SortFunc(topics, func(a, b kafka.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
 	var partitions []*pending.Partition
+	logs, err := inspect.Bounds(ctx, admin, inspect.TopicNames(topics))
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range topics {
-		bounds, err := admin.Bounds(ctx, t.Name)
-		if err != nil {
-			return nil, err
-		}
+		bounds := logs[t.Name]
 		for _, n := range slices.Sorted(maps.Keys(bounds)) {
 			partitions = append(partitions, pending.NewPartition(sources.Of(t.Name), t, n, bounds[n], committed[t.Name][n], wall.Now()))
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,7 +42,8 @@ transactional id GROUP-forward-:check. No member uses that id, so none is fenced
 The worst findings come first. A finding that several topics share is printed once, with SUBJECT
 in place of each name. --all and -o json have one entry for each subject.
 
-The exit code is 1 if a check fails.`,
+The exit code is 1 if a check fails, or if --timeout passes. The finding "unfinished" then says
+what is not checked.`,
 		Example: `  scheduler check -c scheduler.yaml
   scheduler check -c scheduler.yaml --strict -o json
   scheduler check --brokers kafka-1:9092 --all`,
@@ -66,7 +68,9 @@ The exit code is 1 if a check fails.`,
 			err = printFindings(c.OutOrStdout(), findings, all)
 		}
 		n := preflight.Count(findings)
-		if err == nil && (n[preflight.Fail] > 0 || strict && n[preflight.Warn] > 0) {
+		unfinished := slices.ContainsFunc(findings, func(f preflight.Finding) bool { return f.ID == preflight.IDUnfinished })
+		failed := n[preflight.Fail] > 0 || unfinished || strict && n[preflight.Warn] > 0
+		if err == nil && failed {
 			return command.ErrReported
 		}
 		return err

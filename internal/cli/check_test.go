@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/testing/testcli"
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/preflight"
 )
 
@@ -45,6 +47,29 @@ func TestCheckStrictFailsOnWarnings(t *testing.T) {
 	require.Equal(t, command.ExitFailure, strict.Code)
 	require.Contains(t, r.Stdout, "subjects")
 	require.NotContains(t, scheduler(t, append(args, "--all")...).Stdout, "subjects")
+}
+
+func TestCheckOutOfTimeShowsFindingsAndWhatIsUnchecked(t *testing.T) {
+	t.Parallel()
+	fake := testkafka.Fake(t)
+	fake.CreateTopic("orders-delay", 1, map[string]string{"retention.ms": "-1"})
+	fake.CreateTopic("orders-dlq", 1, nil)
+	fake.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return nil, nil, true // no answer
+	})
+
+	r := scheduler(t, "check", "--brokers", fake.Addrs()[0], "--timeout", "2s", "-o", "json")
+
+	require.Equal(t, command.ExitFailure, r.Code, r.Stderr)
+	findings := testcli.Parse[[]preflight.Finding](t, r)
+	require.Zero(t, preflight.Count(findings)[preflight.Fail], "a lookup that was cut short is no fault of the cluster")
+	found := map[string]string{}
+	for _, f := range findings {
+		found[f.ID] = f.Found
+	}
+	require.Contains(t, found, preflight.IDBrokers)
+	require.Contains(t, found[preflight.IDUnfinished], "the commits and the oldest pending records")
 }
 
 func TestCheckFailsWithoutBroker(t *testing.T) {

@@ -83,11 +83,12 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	if snap.basis.Members, err = s.members(ctx); err != nil {
 		return nil, err
 	}
+	logs, err := inspect.Bounds(ctx, s.admin, inspect.TopicNames(topics))
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range topics {
-		bounds, err := s.admin.Bounds(ctx, t.Name)
-		if err != nil {
-			return nil, err
-		}
+		bounds := logs[t.Name]
 		for _, n := range slices.Sorted(maps.Keys(bounds)) {
 			if f.KeyPartitionOnly && n != delay.KeyHash(f.Key)%int32(len(bounds)) || f.ID != nil && n != f.ID.First.Partition {
 				continue

@@ -25,7 +25,7 @@ const (
 // WatchPrevious looks for targets that a previous group has paused, until ctx ends. Those pauses do not apply after a change of
 // group.id, so the process is degraded until an operator pauses or resumes the target in this group.
 func (m *Member) WatchPrevious(ctx context.Context, sources *setup.Sources) {
-	admin, err := setup.Admin(m.config) // A client of its own, so that a slow search delays no load of the state topic.
+	admin, err := setup.Admin(m.config)
 	if err != nil {
 		m.log.Error("cannot look for the pauses of previous groups", zap.Error(err))
 		return
@@ -37,9 +37,10 @@ func (m *Member) WatchPrevious(ctx context.Context, sources *setup.Sources) {
 		}
 	}
 	warned := map[string]bool{}
+	list := inspect.NewTopicList(setup.SourceNames(m.config), inspect.IsDefaultStateTopic)
 	for {
 		limited, cancel := context.WithTimeout(ctx, searchTimeout)
-		previous, err := inspect.PreviousStates(limited, admin, m.config, sources)
+		previous, err := inspect.PreviousStates(limited, admin, list, m.config, sources)
 		if err == nil {
 			m.mu.Lock()
 			m.previous = previous
@@ -109,7 +110,7 @@ func (s *Service) prepareResume(ctx context.Context, target string, exists map[s
 	if exists[s.topic.Name] {
 		return nil
 	}
-	previous, err := inspect.PreviousStates(ctx, s.topic.Admin, s.config, s.sources)
+	previous, err := inspect.PreviousStates(ctx, s.topic.Admin, nil, s.config, s.sources)
 	for _, group := range previous {
 		if slices.ContainsFunc(group.Paused, func(p preflight.PausedTarget) bool { return p.Name == target }) {
 			return s.prepareTopic(ctx)

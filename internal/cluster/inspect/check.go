@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"delay-scheduler/config"
@@ -20,7 +21,7 @@ import (
 )
 
 // Gather collects all facts about a configuration's cluster and this machine. A failed lookup is one of the facts. Gather
-// returns an error only for invalid client options or a cancelled context.
+// returns an error only for invalid client options, a cancelled context, or a deadline before any broker has answered.
 func Gather(ctx context.Context, c *config.Config) (preflight.Facts, error) {
 	g := &gatherer{config: c, full: true}
 	err := g.collect(ctx, false)
@@ -42,6 +43,10 @@ func (g *gatherer) collect(ctx context.Context, joined bool) error {
 		return err
 	}
 	defer admin.Close()
+	if g.fetcher, err = setup.Fetcher(g.config); err != nil {
+		return err
+	}
+	defer g.fetcher.Close()
 	g.admin, g.commits = admin, map[string][]ownCommit{}
 	g.starts = map[progress.Source]*evidence.Facts{}
 	g.facts.Settings = Settings(g.config)
@@ -102,10 +107,13 @@ func Settings(c *config.Config) preflight.Settings {
 type gatherer struct {
 	config  *config.Config
 	admin   *kafka.Admin
+	fetcher *kafka.Fetcher
 	sources *setup.Sources
 	facts   preflight.Facts
+	listed  []kafka.TopicInfo
 	states  map[string]kafka.TopicState
-	commits map[string][]ownCommit // the scheduler group's decoded commits, by source topic
+	bounds  map[string]map[int32]kafka.Bounds // of the sources
+	commits map[string][]ownCommit            // the scheduler group's decoded commits, by source topic
 	starts  map[progress.Source]*evidence.Facts
 	pauses  state.Pauses
 	resumes map[string]state.Resume
@@ -116,62 +124,106 @@ type gatherer struct {
 
 var brokerSettings = append(preflight.TransactionSettings(), "offsets.retention.minutes", "authorizer.class.name")
 
+// step is a part of the check. It returns an error if the cluster cannot be queried, or if its own time limit has passed.
+type step struct {
+	name string // as in "not checked: NAME"
+	run  func(context.Context) error
+}
+
+// steps begins with those that take few requests, however large the cluster is.
+func (g *gatherer) steps() []step {
+	steps := []step{
+		{"the topics and the group", g.topicsAndGroup},
+		{"the state topic", g.stateTopic},
+		{"the progress topic", g.progressTopic},
+		{"the status topic", g.statusTopic},
+		{"the schedule topics", g.schedules},
+		{"transactions", g.delivery},
+		{"the commits and the oldest pending records", g.progress},
+	}
+	if !g.full {
+		return steps
+	}
+	return append(steps, []step{
+		{"whether a restart can use the commits", g.examineCommits},
+		{"other scheduler groups and how each partition starts", g.examineStarts},
+		{"the pauses of previous groups", g.previousPauses},
+		{"the partitions of named records", g.samplePlacement},
+		{"the retention of all pending records", g.scanPending},
+		{"other readers of the retry topics", g.retryReaders},
+	}...)
+}
+
 func (g *gatherer) gather(ctx context.Context) error {
+	if err := g.brokers(ctx); err != nil {
+		return err
+	}
+	for _, s := range g.steps() {
+		before := g.facts
+		var err error
+		if ctx.Err() == nil {
+			err = s.run(ctx)
+		}
+		switch {
+		case errors.Is(ctx.Err(), context.Canceled):
+			return ctx.Err()
+		case ctx.Err() != nil, errors.Is(err, errOutOfTime):
+			before.Now = g.facts.Now
+			g.facts = before // A lookup that was cut short would look like a fault of the cluster.
+			g.facts.Unchecked = append(g.facts.Unchecked, s.name)
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+var errOutOfTime = errors.New("the check ran out of time")
+
+func (g *gatherer) brokers(ctx context.Context) error {
 	cluster, err := g.admin.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	topics, err := g.admin.Topics(ctx)
-	if err != nil {
-		return err
+	g.facts.Brokers = make([]preflight.Broker, len(cluster.Brokers))
+	denied := make([]bool, len(cluster.Brokers))
+	var asking sync.WaitGroup
+	for i, b := range cluster.Brokers {
+		asking.Go(func() { g.facts.Brokers[i], denied[i] = g.broker(ctx, b) })
 	}
-	for _, b := range cluster.Brokers {
-		g.facts.Brokers = append(g.facts.Brokers, g.broker(ctx, b))
+	asking.Wait()
+	if slices.Contains(denied, true) {
+		g.facts.Security = preflight.Security{Known: true, Secured: true, How: "access to the brokers' settings is denied"}
 	}
-	ops, err := g.admin.ClusterOperations(ctx)
-	g.facts.Cluster = rights(ops, err)
+	g.facts.Cluster = rights(g.admin.ClusterOperations(ctx))
 	g.facts.Security = g.security()
-	g.patterns(topics)
+	return context.Cause(ctx)
+}
+
+func (g *gatherer) topicsAndGroup(ctx context.Context) (err error) {
 	if g.sources, err = setup.NewSources(g.config); err != nil {
 		return err
 	}
-	if err := g.topics(ctx, topics); err != nil {
+	if g.listed, err = Topics(ctx, g.admin, g.topicNames()); err != nil {
+		return err
+	}
+	g.patterns(g.listed)
+	if err := g.topics(ctx, g.listed); err != nil {
 		return err
 	}
 	g.facts.NoDescribeConfigs = g.lacksDescribeConfigs(ctx)
 	g.facts.Group = Group(ctx, g.admin, g.config.Group.ID)
-	// Take the current time before the slow checks below, so that their duration is not added to the age of records.
 	g.facts.Now = time.Now() // Not wall.Now: retention runs on the machine's clock.
-	if err := g.stateTopic(ctx); err != nil {
-		return err
+	return nil
+}
+
+// topicNames returns the topics to look for, or nil if the configuration has a pattern.
+func (g *gatherer) topicNames() []string {
+	sources := setup.SourceNames(g.config)
+	if sources == nil {
+		return nil
 	}
-	if err := g.progressTopic(ctx); err != nil {
-		return err
-	}
-	if err := g.statusTopic(ctx); err != nil {
-		return err
-	}
-	if err := g.schedules(ctx, topics); err != nil {
-		return err
-	}
-	g.delivery(ctx)
-	if g.full {
-		if err := g.examineCommits(ctx); err != nil {
-			return err
-		}
-		if err := g.examineStarts(ctx, g.otherGroups(ctx)); err != nil {
-			return err
-		}
-		g.previousPauses(ctx)
-		if err := g.samplePlacement(ctx); err != nil {
-			return err
-		}
-		if err := g.scanPending(ctx); err != nil {
-			return err
-		}
-		g.retryReaders(ctx)
-	}
-	return context.Cause(ctx)
+	return setup.Named(slices.Concat(sources, g.config.Schedules.Topics, []string{g.config.StateTopic()}))
 }
 
 func (g *gatherer) lacksDescribeConfigs(ctx context.Context) bool {
@@ -183,10 +235,11 @@ func (g *gatherer) lacksDescribeConfigs(ctx context.Context) bool {
 	return errors.Is(err, kafka.ErrUnsupported)
 }
 
-func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) preflight.Broker {
-	b := preflight.Broker{ID: info.ID, Addr: info.Addr, Err: ErrText(info.Err)}
+// broker also reports whether access to the broker's settings is denied.
+func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) (b preflight.Broker, denied bool) {
+	b = preflight.Broker{ID: info.ID, Addr: info.Addr, Err: ErrText(info.Err)}
 	if info.Err != nil {
-		return b
+		return b, false
 	}
 	offers, err := g.admin.Offers(ctx, info.Addr)
 	b.RequestsErr = ErrText(err)
@@ -197,10 +250,7 @@ func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) preflight.
 	}
 	b.Configs, err = g.admin.BrokerConfigs(ctx, info, brokerSettings...)
 	b.ConfigsErr = ErrText(err)
-	if errors.Is(err, kafka.ErrForbidden) {
-		g.facts.Security = preflight.Security{Known: true, Secured: true, How: "access to the brokers' settings is denied"}
-	}
-	return b
+	return b, errors.Is(err, kafka.ErrForbidden)
 }
 
 // security finds out whether the cluster has access control. SASL, TLS, an authorizer or a denied

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
 	"delay-scheduler/preflight"
@@ -180,6 +181,9 @@ func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 		cancel()
 		return nil, nil, true
 	})
+	g.fetcher, err = setup.Fetcher(g.config)
+	require.NoError(t, err)
+	defer g.fetcher.Close()
 	require.NoError(t, g.scanPending(ctx))
 	f := about(preflight.Judge(g.facts), preflight.IDPending, "a-delay")
 	require.Equal(t, preflight.Unknown, f.Severity)

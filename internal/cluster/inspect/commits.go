@@ -50,11 +50,6 @@ func (g *gatherer) readerOf(topic string, partition int32) sourcelog.Reader {
 // examineCommits checks whether a restarted scheduler could use each commit: whether its progress records can
 // be read, and whether a changed configuration would resend records.
 func (g *gatherer) examineCommits(ctx context.Context) error {
-	fetcher, err := setup.Fetcher(g.config)
-	if err != nil {
-		return err
-	}
-	defer fetcher.Close()
 	reader, err := setup.ProgressReader(g.config)
 	if err != nil {
 		return err
@@ -74,7 +69,7 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 				if c.set.IsExact() {
 					*found = c.load(ctx, reader)
 				} else if scan := newRuleScan(s.Name, g.sources.Of(s.Name), c.set); scan.needed(c.info) {
-					found.OtherRules, found.RulesErr = scan.run(ctx, fetcher.Open(s.Name, c.partition, c.start))
+					found.OtherRules, found.RulesErr = scan.run(ctx, g.fetcher.Open(s.Name, c.partition, c.start))
 				}
 				found.KeyedNames = c.hasKeyedNames(g.sources.Of(s.Name))
 				return nil

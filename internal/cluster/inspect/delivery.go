@@ -19,16 +19,11 @@ const (
 	probeTimeout = 15 * time.Second
 )
 
-// delivery notes which sources have carry enabled. If exactly-once delivery is configured, it also finds out whether the cluster
-// supports transactions.
-func (g *gatherer) delivery(ctx context.Context) {
+// delivery finds out whether the cluster supports transactions, if exactly-once delivery is configured.
+func (g *gatherer) delivery(ctx context.Context) error {
 	c := g.config
-	for i := range g.facts.Sources {
-		s := &g.facts.Sources[i]
-		s.Carry = g.sources.Of(s.Name).Carry
-	}
 	if !c.ExactlyOnce() {
-		return
+		return nil
 	}
 	t := &preflight.Transactions{Prefix: c.TransactionalIDPrefix(), Interval: c.Transaction.Interval, Timeout: c.Transaction.Timeout}
 	g.facts.Transactions = t
@@ -45,4 +40,5 @@ func (g *gatherer) delivery(ctx context.Context) {
 	if states, err := g.admin.DescribeTopics(ctx, transactionLog); err == nil {
 		t.Log = topicOf(transactionLog, states[transactionLog], nil, "").Partitions
 	}
+	return nil
 }

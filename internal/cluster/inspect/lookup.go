@@ -19,7 +19,11 @@ import (
 
 // SourceTopics returns the named topics, or all sources if none is named.
 func SourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, named []string) ([]kafka.TopicInfo, error) {
-	all, err := admin.Topics(ctx)
+	names := named
+	if len(named) == 0 {
+		names = setup.SourceNames(c)
+	}
+	all, err := Topics(ctx, admin, setup.Named(names))
 	if err != nil {
 		return nil, err
 	}
@@ -75,18 +79,12 @@ func SourcePath(c *config.Config, src *config.Source) string {
 // TopicConfigs returns each topic's settings, or why they could not be read.
 func TopicConfigs(ctx context.Context, admin *kafka.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
 	settings, why = map[string]map[string]string{}, map[string]string{}
-	read := func(names ...string) error {
-		found, err := topicadmin.Settings(ctx, admin, names...)
-		maps.Copy(settings, found)
-		return err
+	all, failed := admin.AllTopicConfigs(ctx, names...)
+	for name, values := range all {
+		settings[name] = topicadmin.Values(values)
 	}
-	if len(names) == 0 || read(names...) == nil {
-		return settings, why
-	}
-	for _, name := range names { // One denied topic fails the whole request, so retry each topic separately.
-		if err := read(name); err != nil {
-			why[name] = ErrText(err)
-		}
+	for name, err := range failed {
+		why[name] = ErrText(err)
 	}
 	return settings, why
 }

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"context"
 
+	"golang.org/x/sync/errgroup"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/placement"
-	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -19,30 +20,30 @@ const placementOffsets, placementPartitions = 1000, 8
 // samplePlacement samples each source for signs that one key goes to two partitions, so that a cancel could miss its pending
 // record. It ignores read errors, which other checks report.
 func (g *gatherer) samplePlacement(ctx context.Context) error {
-	fetcher, err := setup.Fetcher(g.config)
-	if err != nil {
-		return err
-	}
-	defer fetcher.Close()
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
+	var running errgroup.Group
+	running.SetLimit(parallelHeads)
 	for i := range g.facts.Sources {
-		s := &g.facts.Sources[i]
-		if len(s.Partitions) < 2 || len(s.Pending) == 0 {
-			continue
+		if s := &g.facts.Sources[i]; len(s.Partitions) > 1 && len(s.Pending) > 0 {
+			running.Go(func() error { return g.sampleSource(ctx, s) })
 		}
-		bounds, err := g.admin.Bounds(ctx, s.Name)
-		if err != nil {
-			continue
+	}
+	return running.Wait()
+}
+
+func (g *gatherer) sampleSource(ctx context.Context, s *preflight.Source) error {
+	source := g.sources.Of(s.Name)
+	sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: wall.Now().UnixMilli(), pending: map[placedName]bool{}}
+	for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
+		r := scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, g.bounds[s.Name][oldest.Partition].Stable)}
+		if r.From < r.Below {
+			_ = logread.Sample(ctx, g.fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)
 		}
-		source := g.sources.Of(s.Name)
-		sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: wall.Now().UnixMilli(), pending: map[placedName]bool{}}
-		for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
-			if r := (scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, bounds[oldest.Partition].Stable)}); r.From < r.Below {
-				_ = logread.Sample(ctx, fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)
-			}
-		}
-		sample.describe(s)
+	}
+	sample.describe(s)
+	if ctx.Err() != nil {
+		return errOutOfTime
 	}
 	return nil
 }

@@ -18,9 +18,9 @@ import (
 )
 
 // PreviousStates reads the pauses of the groups that may have come before the configured one, as after a change of group.id. It
-// examines the visible state topics with a default name, and those of the given groups.
-func PreviousStates(ctx context.Context, admin *kafka.Admin, c *config.Config, sources *setup.Sources, groups ...string) ([]preflight.PreviousState, error) {
-	topics, err := admin.Topics(ctx)
+// examines the visible state topics with a default name, and those of the given groups. list may be nil.
+func PreviousStates(ctx context.Context, admin *kafka.Admin, list *TopicList, c *config.Config, sources *setup.Sources, groups ...string) ([]preflight.PreviousState, error) {
+	topics, err := list.Read(ctx, admin)
 	if err != nil {
 		return nil, err
 	}
@@ -30,8 +30,8 @@ func PreviousStates(ctx context.Context, admin *kafka.Admin, c *config.Config, s
 		if sources.IsSource(t.Name) {
 			s.sourceTopics = append(s.sourceTopics, t.Name)
 		}
-		if group := strings.TrimSuffix(strings.TrimPrefix(t.Name, "__"), "-targets"); defaultStateTopic(group) == t.Name {
-			owners[t.Name] = group
+		if IsDefaultStateTopic(t.Name) {
+			owners[t.Name] = groupInName(t.Name)
 		}
 	}
 	for _, group := range groups {
@@ -70,6 +70,13 @@ func Undecided(previous []preflight.PreviousState, pauses state.Pauses, resumes 
 		undecided = append(undecided, s)
 	}
 	return undecided
+}
+
+// IsDefaultStateTopic reports whether a topic has the name that some group's state topic has by default.
+func IsDefaultStateTopic(topic string) bool { return defaultStateTopic(groupInName(topic)) == topic }
+
+func groupInName(stateTopic string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(stateTopic, "__"), "-targets")
 }
 
 func defaultStateTopic(group string) string {

@@ -10,14 +10,14 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// groupLookups is how many groups are examined at one time. Each needs a connection to its coordinator.
+// groupLookups is how many groups are examined at one time.
 const groupLookups = 8
 
 // retryReaders searches for consumer groups, other than schedulers, that read the retry topics.
-func (g *gatherer) retryReaders(ctx context.Context) {
+func (g *gatherer) retryReaders(ctx context.Context) error {
 	topics := g.retryTopics()
 	if len(topics) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
@@ -36,6 +36,7 @@ func (g *gatherer) retryReaders(ctx context.Context) {
 	}
 	wg.Wait()
 	g.facts.RetryReaders = &preflight.ReaderSearch{Found: slices.Concat(found...), Err: ErrText(cmp.Or(err, cmp.Or(errs...)))}
+	return nil
 }
 
 func (g *gatherer) retryTopics() (topics []string) {

@@ -12,7 +12,6 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
-	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
@@ -23,12 +22,7 @@ const parallelScans = 8
 // scanPending counts the pending records that Kafka may delete (retention.ms) before they are due. It reads each source from its
 // committed offsets. It also finds each partition's oldest record that is not cancelled.
 func (g *gatherer) scanPending(ctx context.Context) error {
-	fetcher, err := setup.Fetcher(g.config)
-	if err != nil {
-		return err
-	}
-	defer fetcher.Close()
-	ctx, cancel := searchContext(ctx)
+	scanning, cancel := searchContext(ctx)
 	defer cancel()
 	var running errgroup.Group
 	running.SetLimit(parallelScans)
@@ -48,17 +42,17 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 			}
 			scans[s] = append(scans[s], one)
 			running.Go(func() error {
-				one.risk.Err = one.read(ctx, fetcher.Open(s.Name, oldest.Partition, oldest.Offset))
+				one.risk.Err = one.read(scanning, g.fetcher.Open(s.Name, oldest.Partition, oldest.Offset))
 				one.finish()
 				return nil
 			})
 		}
 	}
-	err = running.Wait()
+	_ = running.Wait() // Each scan has its own error.
 	for s, partitions := range scans {
 		g.useScans(s, partitions)
 	}
-	return err
+	return g.findTargets(ctx)
 }
 
 func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, retention time.Duration, limited bool) bool {
@@ -88,7 +82,6 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 		case p == nil || p.Offset == first.Offset:
 			pending = append(pending, first)
 		default:
-			p.Nowhere = p.Target != "" && !g.facts.Topics[p.Target]
 			pending = append(pending, *p)
 		}
 	}

@@ -6,18 +6,17 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schedules/spec"
-	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
 // schedules describes the topics that store recurring schedules, and the consumer group that reads them.
-func (g *gatherer) schedules(ctx context.Context, all []kafka.TopicInfo) error {
+func (g *gatherer) schedules(ctx context.Context) error {
 	c := g.config
 	if !c.UsesSchedules() {
 		return nil
 	}
 	var names []string
-	for _, t := range all {
+	for _, t := range g.listed {
 		if c.IsScheduleTopic(t.Name) {
 			names = append(names, t.Name)
 		}

@@ -8,9 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/progress"
-	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -22,18 +23,16 @@ const (
 	defaultKeptFor = 7 * 24 * time.Hour
 	// foreignAfter is how many records the scheduler reads to find out whether a topic that only a pattern matches is its own.
 	foreignAfter = 1000
+	// parallelHeads is how many partitions are sampled at one time. Those of one broker share their fetches.
+	parallelHeads = 32
 )
 
-// keepStart saves what is known so far of how a scheduler would start a partition. first is its first record to read, or nil.
-func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds, first *delay.Record) {
-	f := &evidence.Facts{
+// keepStart saves what is known so far of how a scheduler would start a partition.
+func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
+	g.starts[progress.Source{Topic: topic, Partition: partition}] = &evidence.Facts{
 		TopicID: g.states[topic].ID, Committed: c.Offset, Metadata: c.Metadata, ExactlyOnce: g.config.ExactlyOnce(),
 		LogStart: b.Start, LogEnd: b.Stable, Now: time.Now(), KeptFor: g.keptFor(),
 	}
-	if first != nil {
-		f.FirstWritten = time.UnixMilli(first.Timestamp)
-	}
-	g.starts[progress.Source{Topic: topic, Partition: partition}] = f
 }
 
 func (g *gatherer) keptFor() time.Duration {
@@ -46,7 +45,8 @@ func (g *gatherer) keptFor() time.Duration {
 }
 
 // examineStarts decides for each source partition what a scheduler would decide if it started now.
-func (g *gatherer) examineStarts(ctx context.Context, others *kafka.SchedulerSearch) error {
+func (g *gatherer) examineStarts(ctx context.Context) error {
+	others := g.otherGroups(ctx)
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	wanted := map[progress.Source]*evidence.Traces{}
@@ -57,16 +57,21 @@ func (g *gatherer) examineStarts(ctx context.Context, others *kafka.SchedulerSea
 		}
 	}
 	progress.FindTraces(ctx, g.config, g.admin, wanted)
-	fetcher, err := setup.Fetcher(g.config)
-	if err != nil {
-		return err
+	partitions := slices.SortedFunc(maps.Keys(g.starts), compareSources)
+	starts := make([]preflight.Start, len(partitions))
+	var running errgroup.Group
+	running.SetLimit(parallelHeads)
+	for k, at := range partitions {
+		running.Go(func() error {
+			starts[k] = g.examineStart(ctx, at)
+			return nil
+		})
 	}
-	defer fetcher.Close()
-	for _, at := range slices.SortedFunc(maps.Keys(g.starts), compareSources) {
-		i := slices.IndexFunc(g.facts.Sources, func(s preflight.Source) bool { return s.Name == at.Topic })
-		source := &g.facts.Sources[i]
-		if start := g.examineStart(ctx, fetcher, at); start != (preflight.Start{Partition: at.Partition}) {
-			source.Starts = append(source.Starts, start)
+	_ = running.Wait() // Each Start has its own error.
+	for k, at := range partitions {
+		if starts[k] != (preflight.Start{Partition: at.Partition}) {
+			source := g.sourceNamed(at.Topic)
+			source.Starts = append(source.Starts, starts[k])
 		}
 	}
 	return nil
@@ -76,7 +81,7 @@ func compareSources(a, b progress.Source) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-func (g *gatherer) examineStart(ctx context.Context, fetcher *kafka.Fetcher, at progress.Source) preflight.Start {
+func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflight.Start {
 	f := g.starts[at]
 	start := preflight.Start{Partition: at.Partition}
 	kind := evidence.Classify(f.TopicID, f.Committed, f.Metadata)
@@ -88,7 +93,7 @@ func (g *gatherer) examineStart(ctx context.Context, fetcher *kafka.Fetcher, at 
 	candidate := g.sources.Of(at.Topic).Candidate && f.LogStart < f.LogEnd
 	var head logHead
 	if candidate && (uncommitted || holds(f)) {
-		head = g.readHead(ctx, fetcher, at, f.LogStart)
+		head = g.readHead(ctx, at, f.LogStart)
 	}
 	if head.err != "" {
 		start.Err = head.err
@@ -121,10 +126,10 @@ type logHead struct {
 	err       string // why the records could not be read
 }
 
-func (g *gatherer) readHead(ctx context.Context, fetcher *kafka.Fetcher, at progress.Source, from int64) (head logHead) {
+func (g *gatherer) readHead(ctx context.Context, at progress.Source, from int64) (head logHead) {
 	rules := g.sources.Of(at.Topic).Rules
 	read := 0
-	head.err = readStream(ctx, fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
+	head.err = readStream(ctx, g.fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
 		if rules.MeantForUs(rec.Headers) {
 			head.firstOurs = new(rec.Offset)
 			return false

@@ -47,13 +47,14 @@ func pausedTargets(pauses state.Pauses) (targets []preflight.PausedTarget) {
 }
 
 // previousPauses must run after stateTopic and otherGroups.
-func (g *gatherer) previousPauses(ctx context.Context) {
+func (g *gatherer) previousPauses(ctx context.Context) error {
 	var groups []string
 	for _, other := range g.facts.OtherGroups.Found {
 		groups = append(groups, other.ID)
 	}
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
-	previous, err := PreviousStates(ctx, g.admin, g.config, g.sources, groups...)
+	previous, err := PreviousStates(ctx, g.admin, nil, g.config, g.sources, groups...)
 	g.facts.Previous, g.facts.PreviousErr = Undecided(previous, g.pauses, g.resumes), ErrText(err)
+	return nil
 }

@@ -1,15 +1,13 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -44,7 +42,7 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 	settings, why := ExistingConfigs(ctx, g.admin, g.states)
 	topic := func(name string) preflight.Topic { return topicOf(name, g.states[name], settings[name], why[name]) }
 	for _, name := range sources {
-		g.facts.Sources = append(g.facts.Sources, g.source(ctx, topic(name)))
+		g.facts.Sources = append(g.facts.Sources, g.source(topic(name)))
 	}
 	for _, name := range deadLetters {
 		g.facts.DeadLetters = append(g.facts.DeadLetters, preflight.DeadLetter{Topic: topic(name), Sources: of[name], Matched: g.matches(name)})
@@ -90,97 +88,27 @@ func (g *gatherer) matches(name string) string {
 	return ""
 }
 
-func (g *gatherer) source(ctx context.Context, t preflight.Topic) preflight.Source {
+// source describes a source topic, except for what the step progress adds.
+func (g *gatherer) source(t preflight.Topic) preflight.Source {
 	src, _ := g.config.SourceFor(t.Name)
-	s := preflight.Source{Topic: t, MaxDelay: src.MaxDelay, DeadLetter: g.sources.Of(t.Name).Rules.DeadLetter(t.Name)}
+	rules := g.sources.Of(t.Name)
+	s := preflight.Source{Topic: t, MaxDelay: src.MaxDelay, Carry: rules.Carry, DeadLetter: rules.Rules.DeadLetter(t.Name)}
 	s.Path = SourcePath(g.config, src)
 	s.NoID = t.Err == "" && !t.Missing && g.states[t.Name].ID == offset.TopicID{}
-	if t.Err != "" || slices.ContainsFunc(t.Partitions, func(p preflight.Partition) bool { return !p.Leader }) {
+	s.PendingErr = errOutOfTime.Error()
+	if !readable(&s) {
 		s.PendingErr = "a partition cannot be read"
-		return s
-	}
-	if err := g.progress(ctx, &s); err != nil {
-		s.PendingErr = ErrText(err)
 	}
 	return s
 }
 
-// progress adds to s the source's committed offsets and its oldest and newest pending records.
-func (g *gatherer) progress(ctx context.Context, s *preflight.Source) error {
-	committed, err := g.admin.LastCommitted(ctx, g.config.Group.ID, s.Name)
-	if err != nil {
-		return err
-	}
-	bounds, err := g.admin.Bounds(ctx, s.Name)
-	if err != nil {
-		return err
-	}
-	id := g.states[s.Name].ID
-	oldest, newest := map[int32]int64{}, map[int32]int64{}
-	for p, b := range bounds {
-		if g.full {
-			g.keepCommit(s.Name, p, committed[s.Name][p], b)
-		}
-		if from := max(inspectCommit(s, p, id, committed[s.Name][p]), b.Start); from < b.Stable {
-			oldest[p], newest[p] = from, b.Stable-1
-		}
-	}
-	records, err := g.admin.FirstRecords(ctx, s.Name, oldest)
-	for p, b := range bounds {
-		var first *delay.Record
-		if rec, ok := records[p]; ok {
-			first = &rec
-		}
-		g.keepStart(s.Name, p, committed[s.Name][p], b, first)
-	}
-	for _, p := range slices.Sorted(maps.Keys(records)) {
-		rec := records[p]
-		if delay.EffectOf(&rec).Extended {
-			g.facts.Settings.Use(preflight.FeatureHeaders)
-		}
-		pending := Pending(rec, g.sources)
-		pending.Nowhere = pending.Target != "" && !g.facts.Topics[pending.Target]
-		s.Pending = append(s.Pending, pending)
-	}
-	if err == nil && s.Configs["message.timestamp.type"] == "LogAppendTime" {
-		s.Newest = g.newest(ctx, s.Name, newest)
-	}
-	return err
+func readable(s *preflight.Source) bool {
+	offline := slices.ContainsFunc(s.Partitions, func(p preflight.Partition) bool { return !p.Leader })
+	return s.Err == "" && !s.Missing && !offline
 }
 
-// inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes three
-// problems in s: records that wait for "scheduler offsets accept", a commit by another program, and a commit that was copied from
-// another topic (as by mirroring).
-func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c kafka.Committed) int64 {
-	if c.Offset < 0 || c.Metadata == offset.Candidate {
-		return c.Offset
-	}
-	if from, copied := offset.Copied(c.Metadata, id, c.Offset); copied {
-		s.OtherTopic = append(s.OtherTopic, partition)
-		return from
-	}
-	switch info, err := offset.Inspect(c.Metadata); {
-	case errors.Is(err, offset.ErrForeign), errors.Is(err, offset.ErrNone):
-		if s.Foreign == nil {
-			s.Foreign = map[int32]string{}
-		}
-		s.Foreign[partition] = MetadataProblem(err)
-	case err == nil && info.Hold != nil && !info.Hold.Decided:
-		s.Held = append(s.Held, partition)
-	}
-	return c.Offset
-}
-
-// newest returns the latest broker append time of the records at the given offsets.
-func (g *gatherer) newest(ctx context.Context, topic string, last map[int32]int64) (at time.Time) {
-	records, err := g.admin.FirstRecords(ctx, topic, last)
-	if err != nil {
-		return at // The check then reports the broker's clock as unknown.
-	}
-	for _, r := range records {
-		if stamp := safejson.Time(r.Timestamp); r.AppendTime && stamp.After(at) {
-			at = stamp
-		}
-	}
-	return at
+// sourceNamed returns the facts of a source topic. The sources are sorted by name.
+func (g *gatherer) sourceNamed(topic string) *preflight.Source {
+	i, _ := slices.BinarySearchFunc(g.facts.Sources, topic, func(s preflight.Source, name string) int { return cmp.Compare(s.Name, name) })
+	return &g.facts.Sources[i]
 }

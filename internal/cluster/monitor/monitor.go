@@ -58,6 +58,7 @@ type Options struct {
 	Membership func() kafka.Status
 	Members    *Members
 	AnyPaused  func() bool
+	Targets    func() []string // the topics to which the member has sent lately; may be nil
 	// ProgressWarned reports whether the process has already warned that it has no progress topic.
 	ProgressWarned func() bool
 	// ProgressChecking reports whether the process may still be creating that topic. It may be nil.
@@ -95,7 +96,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
 		missed:    &missedMonitor{partitions: o.Scheduler.EachPartition, holders: o.Scheduler.Holders, source: o.Sources.Of, log: log.Named("cancels")},
-		Stages:    stage.NewMonitor(c, o.Sources, partitions, log),
+		Stages:    stage.NewMonitor(c, o.Sources, partitions, o.Targets, log),
 	}
 	reg.MustRegister(s.preflight, s.retention, s.Stages)
 	return s
@@ -105,18 +106,13 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 // called, and the findings do not affect the process's health.
 func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	var running sync.WaitGroup
-	// Each monitor has its own client, so that a slow request delays only that monitor.
-	start := func(run func(context.Context, *kafka.Admin)) {
-		admin, err := setup.Admin(s.o.Config)
-		if err != nil {
-			s.log.Error("cannot start a monitor", zap.Error(err))
-			return
-		}
-		running.Go(func() {
-			defer admin.Close()
-			run(ctx, admin)
-		})
+	admin, err := setup.Admin(s.o.Config)
+	if err != nil {
+		s.log.Error("cannot start the monitors", zap.Error(err))
+		return
 	}
+	defer admin.Close()
+	start := func(run func(context.Context, *kafka.Admin)) { running.Go(func() { run(ctx, admin) }) }
 	start(s.retention.run)
 	start(s.group.search)
 	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })

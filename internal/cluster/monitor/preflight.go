@@ -38,7 +38,7 @@ type Check struct {
 // preflightMonitor repeats the preflight check in a running scheduler.
 type preflightMonitor struct {
 	log              *zap.Logger
-	retryInterval    time.Duration // the interval between checks while a finding has the severity Fail
+	retryInterval    time.Duration // the interval between checks while one fails or is unfinished
 	joined           func() bool
 	rebuilt          func() bool
 	progressWarned   func() bool // reports whether a missing progress topic is already logged; may be nil
@@ -62,7 +62,7 @@ func (m *preflightMonitor) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		m.checkOnce(ctx, logged)
 		interval := checkInterval
-		if preflight.Count(m.current())[preflight.Fail] > 0 {
+		if slices.ContainsFunc(m.current(), needsAttention) {
 			interval = m.retryInterval
 		}
 		next := time.NewTimer(interval)
@@ -139,10 +139,13 @@ func rebuilt(claims int, parts []scheduler.PartitionStatus) bool {
 func (m *preflightMonitor) checkOnce(ctx context.Context, logged map[preflight.Finding]bool) {
 	findings, err := m.refresh(ctx)
 	if err != nil {
-		if ctx.Err() == nil {
-			m.log.Warn("the cluster could not be checked", zap.Error(err))
+		if ctx.Err() != nil {
+			return
 		}
-		return
+		findings = append(slices.DeleteFunc(slices.Clone(m.current()), isUnfinished), preflight.Finding{
+			ID: preflight.IDUnfinished, Severity: preflight.Warn, Subject: "check",
+			Found: "the cluster could not be checked: " + err.Error(), Do: "look for slow or throttling brokers",
+		})
 	}
 	m.mu.Lock()
 	m.findings = findings
@@ -166,13 +169,17 @@ func (m *preflightMonitor) current() []preflight.Finding {
 	return m.findings
 }
 
+func isUnfinished(f preflight.Finding) bool { return f.ID == preflight.IDUnfinished }
+
+func needsAttention(f preflight.Finding) bool { return f.Severity == preflight.Fail || isUnfinished(f) }
+
 // monitoredElsewhere lists the checks whose failures other monitors report.
 var monitoredElsewhere = []string{preflight.IDPending, preflight.IDRules, preflight.IDOldMembers, preflight.IDUnassigned}
 
-// troubles returns the failed checks as reasons why the process is degraded.
+// troubles returns the failed and unfinished checks as reasons why the process is degraded.
 func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
 	for _, f := range m.current() {
-		if f.Severity != preflight.Fail || slices.Contains(monitoredElsewhere, f.ID) {
+		if !needsAttention(f) || slices.Contains(monitoredElsewhere, f.ID) {
 			continue
 		}
 		detail := f.ID + ": " + f.Found

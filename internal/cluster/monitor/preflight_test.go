@@ -135,3 +135,32 @@ func TestRepeatedRecheckRequestsStartOnlyOneClusterCheck(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedClusterCheckIsWarningUntilOneSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		compacted := preflight.Finding{ID: preflight.IDRetention, Severity: preflight.Fail, Subject: "a-delay", Found: "compacted"}
+		results := []error{nil, context.DeadlineExceeded, context.DeadlineExceeded, nil}
+		m := &preflightMonitor{
+			log: zap.NewNop(), retryInterval: time.Minute, joined: yes, rebuilt: yes,
+			check: func(context.Context, bool) ([]preflight.Finding, error) {
+				err := results[0]
+				results = results[1:]
+				return []preflight.Finding{compacted}, err
+			},
+		}
+		defer start(t, m.run)()
+		wait.Sleep(t.Context(), time.Second)
+		for _, want := range [][]string{{"a-delay"}, {"a-delay", "check"}, {"a-delay", "check"}} {
+			require.Equal(t, want, subjects(m.troubles()))
+			wait.Sleep(t.Context(), time.Minute)
+		}
+		require.Equal(t, []string{"a-delay"}, subjects(m.troubles()))
+	})
+}
+
+func subjects(troubles []scheduler.Trouble) (all []string) {
+	for _, trouble := range troubles {
+		all = append(all, trouble.Subject)
+	}
+	return all
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
@@ -80,8 +81,8 @@ func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 	}
 }
 
-// poll fetches the oldest pending record of each assigned partition. If due(topic) is false, the topic keeps its
-// previous results. A partition that cannot be read loses its previous result.
+// poll fetches the oldest pending record of each assigned partition. A partition keeps its previous result if
+// due(topic) is false or its offset is unchanged. One that cannot be read loses it.
 func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due func(topic string) bool) {
 	from := map[string]map[int32]int64{}
 	for st := range m.partitions {
@@ -99,41 +100,30 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due fun
 	}
 	next := map[topicPartition]oldestRecord{}
 	for topic, partitions := range from {
-		if !due(topic) {
-			for p := range partitions {
-				if known, ok := m.known(topicPartition{topic, p}); ok {
-					next[topicPartition{topic, p}] = known
-				}
+		isDue := due(topic)
+		for p, at := range partitions {
+			known, ok := m.known(topicPartition{topic, p})
+			unchanged := ok && known.from == at
+			if ok && !isDue || unchanged {
+				next[topicPartition{topic, p}] = known
 			}
-		} else if err := m.pollTopic(ctx, admin, topic, partitions, next); err != nil {
-			m.log.Debug("the retention margin is not known", zap.String("topic", topic), zap.Error(err))
+			if !isDue || unchanged {
+				delete(partitions, p)
+			}
 		}
+		if len(partitions) == 0 {
+			delete(from, topic)
+		}
+	}
+	why := admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
+		next[topicPartition{rec.Topic, rec.Partition}] = oldestRecord{from: from[rec.Topic][rec.Partition], record: inspect.Pending(rec, m.sources)}
+	})
+	for topic, err := range why {
+		m.log.Debug("the retention margin is not known", zap.String("topic", topic), zap.Error(err))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.oldest = next
-}
-
-// pollTopic stores the oldest pending record of each partition of a topic in next. It fetches the record at from[partition], or
-// reuses the previous poll's record if that offset is unchanged.
-func (m *retentionMonitor) pollTopic(ctx context.Context, admin *kafka.Admin, topic string, from map[int32]int64, next map[topicPartition]oldestRecord) error {
-	unread := map[int32]int64{}
-	for p, at := range from {
-		key := topicPartition{topic, p}
-		if known, ok := m.known(key); ok && known.from == at {
-			next[key] = known
-		} else {
-			unread[p] = at
-		}
-	}
-	if len(unread) == 0 {
-		return nil
-	}
-	records, err := admin.FirstRecords(ctx, topic, unread)
-	for p, rec := range records {
-		next[topicPartition{topic, p}] = oldestRecord{from: unread[p], record: inspect.Pending(rec, m.sources)}
-	}
-	return err
 }
 
 func (m *retentionMonitor) known(key topicPartition) (oldestRecord, bool) {

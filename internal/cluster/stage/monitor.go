@@ -31,10 +31,12 @@ type Monitor struct {
 	config     *config.Config
 	sources    *setup.Sources
 	partitions func() []scheduler.PartitionStatus
+	targets    func() []string
 	log        *zap.Logger
 	interval   time.Duration
 
-	topics   []string // all topics of the cluster
+	list     *inspect.TopicList
+	topics   []string // the last result of list
 	listedAt time.Time
 	lastErr  string // the last failure, so that it is logged once
 
@@ -42,9 +44,27 @@ type Monitor struct {
 	seen []Stage    // the result of the last poll
 }
 
-// NewMonitor returns a monitor that has not polled yet.
-func NewMonitor(c *config.Config, sources *setup.Sources, partitions func() []scheduler.PartitionStatus, log *zap.Logger) *Monitor {
-	return &Monitor{config: c, sources: sources, partitions: partitions, log: log.Named("stages"), interval: min(pollInterval, c.Kafka.MetadataRefresh)}
+// NewMonitor returns a monitor that has not polled yet. targets returns the topics to which the member has sent lately, or is nil.
+func NewMonitor(c *config.Config, sources *setup.Sources, partitions func() []scheduler.PartitionStatus, targets func() []string, log *zap.Logger) *Monitor {
+	return &Monitor{
+		config: c, sources: sources, partitions: partitions, targets: targets, list: newTopicList(c, sources),
+		log: log.Named("stages"), interval: min(pollInterval, c.Kafka.MetadataRefresh),
+	}
+}
+
+// newTopicList lists the stages of named sources. Only the names of redelivery topics cannot be derived.
+func newTopicList(c *config.Config, sources *setup.Sources) *inspect.TopicList {
+	named := setup.SourceNames(c)
+	var businesses []string
+	for _, source := range named {
+		business, _ := sources.Locate(source)
+		businesses = append(businesses, business)
+		named = append(named, business, sources.Of(source).Rules.DeadLetter(source))
+	}
+	return inspect.NewTopicList(setup.Named(named), func(topic string) bool {
+		_, group := redeliveryOf(topic, businesses)
+		return group != ""
+	})
 }
 
 // Run polls until ctx ends.
@@ -75,7 +95,11 @@ func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error)
 		claimed[st.Topic] = claimed[st.Topic] || st.Partition == 0
 	}
 	if time.Since(m.listedAt) >= m.config.Kafka.MetadataRefresh {
-		topics, err := admin.Topics(ctx)
+		var sentTo []string
+		if m.targets != nil {
+			sentTo = m.targets()
+		}
+		topics, err := m.list.Read(ctx, admin, sentTo...)
 		if err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -48,9 +49,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	if err != nil {
 		return nil, err
 	}
-	for i := range stages {
-		v.readRecords(ctx, admin, &stages[i])
-	}
+	v.readRecords(ctx, admin, stages)
 	return stages, nil
 }
 
@@ -90,31 +89,44 @@ func candidateGroups(ctx context.Context, admin *kafka.Admin, stages []Stage) []
 	return groups
 }
 
-func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, s *Stage) {
-	bounds, next := v.bounds[s.Topic], v.next[s.Topic]
-	var err error
-	switch s.Stage {
-	case DeadLetters:
-		next = map[int32]int64{}
-		for p, b := range bounds {
-			if b.Start < b.Stable {
-				next[p] = b.Start
-			}
+// readRecords adds the time of each stage's oldest waiting record, and its newest error.
+func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []Stage) {
+	next := maps.Clone(v.next)
+	failures := map[string]map[int32]kafka.Bounds{}
+	for i := range stages {
+		s := &stages[i]
+		if s.Stage == DeadLetters || s.Stage == Retry {
+			failures[s.Topic] = v.bounds[s.Topic]
 		}
-		s.LastError, err = newestError(ctx, admin, s.Topic, bounds)
-	case Retry:
-		s.LastError, err = newestError(ctx, admin, s.Topic, bounds)
-	}
-	if err == nil && len(next) > 0 {
-		var first map[int32]delay.Record
-		first, err = admin.FirstRecords(ctx, s.Topic, next)
-		for _, rec := range first {
-			s.ObserveOldest(rec.Timestamp)
+		if s.Stage == DeadLetters {
+			next[s.Topic] = nonEmpty(v.bounds[s.Topic], func(b kafka.Bounds) int64 { return b.Start })
 		}
 	}
-	if err != nil && s.Unknown == "" {
-		s.Unknown = "its records cannot be read: " + inspect.ErrText(err)
+	maps.DeleteFunc(next, func(_ string, offsets map[int32]int64) bool { return len(offsets) == 0 })
+	oldest := map[string][]int64{}
+	why := admin.EachFirstRecord(ctx, next, func(rec delay.Record) { oldest[rec.Topic] = append(oldest[rec.Topic], rec.Timestamp) })
+	newest := newestErrors(ctx, admin, failures, why)
+	for i := range stages {
+		s := &stages[i]
+		s.LastError = newest[s.Topic].summary
+		for _, ms := range oldest[s.Topic] {
+			s.ObserveOldest(ms)
+		}
+		if why[s.Topic] != nil && s.Unknown == "" {
+			s.Unknown = "its records cannot be read: " + inspect.ErrText(why[s.Topic])
+		}
 	}
+}
+
+// nonEmpty returns an offset of each partition that has records.
+func nonEmpty(bounds map[int32]kafka.Bounds, offset func(kafka.Bounds) int64) map[int32]int64 {
+	offsets := map[int32]int64{}
+	for p, b := range bounds {
+		if b.Start < b.Stable {
+			offsets[p] = offset(b)
+		}
+	}
+	return offsets
 }
 
 // ObserveOldest sets s.Oldest to the time ms (epoch milliseconds), unless s.Oldest is already earlier.
@@ -124,39 +136,40 @@ func (s *Stage) ObserveOldest(ms int64) {
 	}
 }
 
-func newestError(ctx context.Context, admin *kafka.Admin, topic string, bounds map[int32]kafka.Bounds) (string, error) {
-	var newest delay.Record
-	left := map[int32]int64{}
-	for p, b := range bounds {
-		if b.Start < b.Stable {
-			left[p] = b.Stable
-		}
+type stampedError struct {
+	summary   string
+	timestamp int64
+}
+
+// newestErrors searches backwards from each partition's end for a failed record, because the last offsets may be transaction
+// markers or cancels. It adds the errors of reading to why.
+func newestErrors(ctx context.Context, admin *kafka.Admin, bounds map[string]map[int32]kafka.Bounds, why map[string]error) map[string]stampedError {
+	newest := map[string]stampedError{}
+	left := map[string]map[int32]int64{}
+	for topic, partitions := range bounds {
+		left[topic] = nonEmpty(partitions, func(b kafka.Bounds) int64 { return b.Stable })
 	}
-	// Search backwards from each partition's end for a failed record. The last offsets may be transaction markers or cancels.
 	for range newestTries {
-		for p := range left {
-			if left[p]--; left[p] < bounds[p].Start {
-				delete(left, p)
+		for topic, offsets := range left {
+			for p := range offsets {
+				offsets[p]--
+			}
+			maps.DeleteFunc(offsets, func(p int32, at int64) bool { return at < bounds[topic][p].Start })
+			if len(offsets) == 0 || why[topic] != nil {
+				delete(left, topic)
 			}
 		}
-		if len(left) == 0 {
-			break
-		}
-		records, err := admin.FirstRecords(ctx, topic, left)
-		if err != nil {
-			return "", err
-		}
-		for p, rec := range records {
+		maps.Copy(why, admin.EachFirstRecord(ctx, left, func(rec delay.Record) {
 			if kind := delay.EffectOf(&rec).Kind; kind == delay.Cancels || kind == delay.Controls {
-				continue
+				return
 			}
-			delete(left, p)
-			if rec.Timestamp >= newest.Timestamp {
-				newest = rec
+			delete(left[rec.Topic], rec.Partition)
+			if rec.Timestamp >= newest[rec.Topic].timestamp {
+				newest[rec.Topic] = stampedError{errorSummary(&rec), rec.Timestamp}
 			}
-		}
+		}))
 	}
-	return errorSummary(&newest), nil
+	return newest
 }
 
 // errorSummary returns the reason, error class and message from the headers of a retry or dead letter,

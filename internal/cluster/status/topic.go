@@ -33,7 +33,7 @@ func explain(topic string, err error) error {
 	return fmt.Errorf("the status topic %s is unavailable: %w", topic, err)
 }
 
-// topicWriter appends to partition 0 of the status topic on connections of its own, and creates the topic if it is missing.
+// topicWriter appends to partition 0 of the status topic, and creates the topic if it is missing.
 type topicWriter struct {
 	config *config.Config
 	log    *zap.Logger

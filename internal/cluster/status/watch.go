@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -102,32 +104,36 @@ func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 	var subscribed map[string]bool
 	for ; ctx.Err() == nil; wait.Sleep(ctx, describeInterval) {
 		limited, cancel := context.WithTimeout(ctx, readTimeout)
+		d := description{asked: time.Now(), sources: map[string]int{}}
 		var err error
-		if time.Since(listed) >= topicsInterval {
-			if topics, err = admin.Topics(limited); err == nil {
+		d.GroupState, err = admin.DescribeGroup(limited, w.config.Group.ID)
+		// Prefer the members' subscriptions as the list of source topics: this process may have only the default configuration.
+		if now := subscriptions(d.Members); len(now) > 0 && !maps.Equal(now, subscribed) {
+			subscribed = now
+			listed = time.Time{}
+		}
+		if err == nil && time.Since(listed) >= topicsInterval {
+			if topics, err = w.sources(limited, admin, subscribed); err == nil {
 				listed = time.Now()
 			}
-		}
-		d := description{asked: time.Now(), sources: map[string]int{}}
-		if err == nil {
-			d.GroupState, err = admin.DescribeGroup(limited, w.config.Group.ID)
 		}
 		cancel()
 		if err != nil {
 			w.update(func() { w.description.err = inspect.ErrText(err) })
 			continue
 		}
-		// Prefer the members' subscriptions as the list of source topics: this process may have only the default configuration.
-		if now := subscriptions(d.Members); len(now) > 0 {
-			subscribed = now
-		}
 		for _, t := range topics {
-			if _, configured := w.config.SourceFor(t.Name); subscribed[t.Name] || subscribed == nil && configured {
-				d.sources[t.Name] = t.Partitions
-			}
+			d.sources[t.Name] = t.Partitions
 		}
 		w.update(func() { w.description = d })
 	}
+}
+
+func (w *watch) sources(ctx context.Context, admin *kafka.Admin, subscribed map[string]bool) ([]kafka.TopicInfo, error) {
+	if subscribed == nil {
+		return inspect.SourceTopics(ctx, admin, w.config, nil)
+	}
+	return inspect.Topics(ctx, admin, slices.Collect(maps.Keys(subscribed)))
 }
 
 func subscriptions(members []kafka.GroupMember) map[string]bool {

@@ -125,12 +125,18 @@ func Settings(ctx context.Context, admin *kafka.Admin, names ...string) (map[str
 	all, err := admin.TopicConfigs(ctx, names...)
 	settings := make(map[string]map[string]string, len(all))
 	for name, values := range all {
-		settings[name] = make(map[string]string, len(values))
-		for key, v := range values {
-			settings[name][key] = v.Value
-		}
+		settings[name] = Values(values)
 	}
 	return settings, err
+}
+
+// Values returns the values of one topic's settings.
+func Values(configs map[string]kafka.ConfigValue) map[string]string {
+	values := make(map[string]string, len(configs))
+	for key, v := range configs {
+		values[key] = v.Value
+	}
+	return values
 }
 
 // RequireCompacted returns an error if the state topic is known not to be compacted. Reading its settings needs an optional ACL.

@@ -143,7 +143,7 @@ var explanations = map[string]explanation{
 		"Fix the broker's error, if there is one. Otherwise the brokers are slow, or `memory.budget` is too small for the records that fall due together.", toPartitions,
 	},
 	"preflight": {
-		Warn, "The cluster check failed",
+		Warn, "The cluster check failed or did not finish",
 		"Apply the fix in the finding, then check again.", toChecks,
 	},
 	"previous_pause": {

@@ -109,7 +109,7 @@ func (a *assigner) behindGroup(ctx context.Context) ([]storePosition, error) {
 	if err != nil {
 		return nil, err
 	}
-	topics, err := deadLetterTopics(ctx, a.admin, a.config.IsDeadLetter)
+	topics, err := deadLetterTopics(ctx, a.admin, a.config)
 	if err != nil || len(topics) == 0 {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (a *assigner) readAll(ctx context.Context) {
 	commits.Go(func() { session.run(ctx) })
 	var assigned []kafka.TopicInfo
 	for ctx.Err() == nil {
-		topics, err := deadLetterTopics(ctx, a.admin, a.config.IsDeadLetter)
+		topics, err := deadLetterTopics(ctx, a.admin, a.config)
 		if err != nil {
 			a.alone.Store(&kafka.Status{LastError: err.Error()})
 			wait.Sleep(ctx, minBackoff)

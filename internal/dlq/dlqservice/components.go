@@ -60,7 +60,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	if err != nil {
 		return p, err
 	}
-	cluster := setup.Cluster(c, log)
+	cluster := setup.Delivery(c, log)
 	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
 	if err != nil {
 		return p, err
@@ -71,7 +71,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	p.closers.Add("alerts", func(ctx context.Context) error { alerter.Close(ctx); return nil })
-	history := &deadLetterHistory{admin: clients.admin, match: c.IsDeadLetter}
+	history := &deadLetterHistory{admin: clients.admin, config: c}
 	p.reader, err = deadletter.NewReader(deadletter.ReaderOptions{
 		Cluster: clusterID(clients.admin), Retention: c.DeadLetters.Retention, Mask: c.DeadLetters.Mask,
 		Desk: incidents, History: history.end,
@@ -95,7 +95,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		// Join without a static instance id. A rebalance is cheap here, because the incident store keeps the read offsets.
 		Options: cluster, ID: setup.DLQGroup(c),
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		RebalanceDrain: c.Group.RebalanceDrain, Match: c.IsDeadLetter,
+		RebalanceDrain: c.Group.RebalanceDrain, Match: c.IsDeadLetter, Topics: setup.DeadLetterNames(c),
 	}, p.reader, log.Named("deadletter"), nil)
 	return p, err
 }

@@ -6,21 +6,23 @@ import (
 	"slices"
 	"sync"
 
+	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 )
 
-func deadLetterTopics(ctx context.Context, admin *kafka.Admin, match func(string) bool) ([]kafka.TopicInfo, error) {
-	topics, err := admin.Topics(ctx)
-	return slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Err != nil || t.Partitions == 0 || !match(t.Name) }), err
+func deadLetterTopics(ctx context.Context, admin *kafka.Admin, c *config.Config) ([]kafka.TopicInfo, error) {
+	topics, err := inspect.Topics(ctx, admin, setup.DeadLetterNames(c))
+	return slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Err != nil || t.Partitions == 0 || !c.IsDeadLetter(t.Name) }), err
 }
 
 // deadLetterHistory remembers the end offsets of the dead-letter topics when the service started, to tell old dead
 // letters from new arrivals.
 type deadLetterHistory struct {
-	admin *kafka.Admin
-	match func(topic string) bool
+	admin  *kafka.Admin
+	config *config.Config
 
 	mu     sync.Mutex // guards the fields below; held during the lookup, so that only one runs
 	loaded bool
@@ -48,7 +50,7 @@ func (h *deadLetterHistory) end(ctx context.Context, log deadletter.Log) (int64,
 }
 
 func (h *deadLetterHistory) load(ctx context.Context) (err error) {
-	if h.topics, err = deadLetterTopics(ctx, h.admin, h.match); err != nil {
+	if h.topics, err = deadLetterTopics(ctx, h.admin, h.config); err != nil {
 		return err
 	}
 	h.bounds, _, err = h.admin.AllBounds(ctx, inspect.TopicNames(h.topics)...)

@@ -41,7 +41,7 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 		Topics:  metadata{clients.admin},
 		Chart:   metadata{clients.admin},
 		Outlets: replayProducers{
-			options: kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression},
+			options: kafka.ProducerOptions{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
 		},
 		Partitioner: rules.PartitionerFor,
