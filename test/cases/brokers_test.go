@@ -12,7 +12,7 @@ import (
 )
 
 // Three brokers replicate everything with min.insync.replicas=2. Each in turn is killed or stopped and restarted while
-// two schedulers work.
+// two schedulers work. Each scheduler is given the address of only one.
 func TestBrokerRestartsLoseNoRecord(t *testing.T) {
 	t.Parallel()
 	testkafka.Need(t)
@@ -23,7 +23,10 @@ func TestBrokerRestartsLoseNoRecord(t *testing.T) {
 	w.createWith("delay", partitions, replicated)
 	w.createWith("a", 3, replicated)
 	w.createWith("dlq", 1, replicated)
-	first, second := w.start(), w.start()
+	w.bootstrapFrom(0)
+	first := w.start()
+	w.bootstrapFrom(1)
+	second := w.start()
 
 	records := make([]*kgo.Record, 0, n)
 	for range n {
@@ -31,16 +34,12 @@ func TestBrokerRestartsLoseNoRecord(t *testing.T) {
 	}
 	w.produce(records...)
 	for i, id := range c.NodeIDs() {
-		leader := c.Leader(w.topic("a"), int32(i))
-		if leader < 0 {
-			leader = id
-		}
 		if i == 1 {
-			c.Terminate(leader)
+			c.Terminate(id)
 		} else {
-			c.Kill(leader)
+			c.Kill(id)
 		}
-		c.Restart(leader)
+		c.Restart(id)
 	}
 
 	arrived := w.exactly("a", n, waitTimeout, 3*time.Second)

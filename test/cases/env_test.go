@@ -57,6 +57,9 @@ func newTestEnv(t *testing.T, b testkafka.Broker) *testEnv {
 	return &testEnv{t: t, broker: b, name: testkafka.UniqueName(t), addrs: strings.Join(b.Addrs(), ", ")}
 }
 
+// bootstrapFrom gives the processes that start from now on the address of only one node.
+func (w *testEnv) bootstrapFrom(node int32) { w.addrs = w.broker.Addrs()[node] }
+
 // topic returns the test's own topic name: delay becomes <name>-delay.
 func (w *testEnv) topic(suffix string) string { return w.name + "-" + suffix }
 

@@ -43,7 +43,7 @@ func TestChaosFastFailoverEvictsOnlySilentMembers(t *testing.T) {
 				g.members["leaving"].stop()
 				delete(g.members, "leaving")
 				g.awaitStable()
-				g.join("joining", g.cluster.ListenerAddrs(directListener))
+				g.join("joining", g.cluster.ListenerAddrs(directListener)[g.coordinator()])
 			})
 			require.Empty(t, g.duplicates(), "records that the clean rebalance repeated")
 
@@ -92,18 +92,18 @@ func startFailoverGroup(t *testing.T, delivery string) *failoverGroup {
 		testkafka.WithProperty("auto.leader.rebalance.enable", "false"))
 	g := &failoverGroup{verifier: newVerifier(t, c, delivery), cluster: c, admin: testkafka.Admin(t, c), members: map[string]*process{}}
 	g.createWith("delay", failoverPartitions, nil)
-	g.join("leaving", c.ListenerAddrs(directListener))
-	g.join("frozen", c.ListenerAddrs(directListener))
-	g.join("proxied", c.Addrs())
+	g.join("leaving", c.ListenerAddrs(directListener)[0])
+	g.join("frozen", c.ListenerAddrs(directListener)[1])
+	g.join("proxied", c.Addrs()[2])
 	g.awaitStable()
 	return g
 }
 
 // join starts a member. Its session is long, so that on a slow machine too an eviction comes before the session's end.
-func (g *failoverGroup) join(name string, brokers []string) {
+func (g *failoverGroup) join(name, bootstrap string) {
 	g.t.Helper()
 	g.t.Setenv("SCHEDULER_KAFKA_CLIENT_ID", name)
-	g.addrs = strings.Join(brokers, ", ")
+	g.addrs = bootstrap
 	p := g.start(fmt.Sprintf("group: {id: %s, fast_failover: true, session_timeout: 30s}", g.name), "delivery: "+g.delivery)
 	g.members[name] = p
 	g.started = append(g.started, p)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // twoNodes starts a cluster whose first node coordinates the group, so faults of the second affect only the topics
-// placed there.
+// placed there. The processes are given only the second's address.
 func twoNodes(t *testing.T) (*testEnv, *testkafka.Cluster) {
 	t.Helper()
 	testkafka.Need(t)
@@ -24,6 +25,7 @@ func twoNodes(t *testing.T) (*testEnv, *testkafka.Cluster) {
 	w := newTestEnv(t, c)
 	c.CreateTopicOn(w.topic("delay"), [][]int32{{0}}, testkafka.LogAppendTime())
 	c.CreateTopicOn(w.topic("dlq"), [][]int32{{0}}, testkafka.LogAppendTime())
+	w.bootstrapFrom(1)
 	return w, c
 }
 
@@ -88,6 +90,7 @@ func TestF35SchedulerStaysInGroupInTargetOutage(t *testing.T) {
 	w.arrived("out", 50, waitTimeout)
 	c.Proxy(1).Pause()
 	fifty(500)
+	w.addrs = strings.Join(c.Addrs(), ", ")
 	b := w.start()                                     // a new member, in the middle of the outage
 	w.broker = singleNode{w.broker, c.Proxy(0).Addr()} // the test's readers must avoid the node that is down
 	w.arrived("well", 50, waitTimeout)

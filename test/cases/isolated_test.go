@@ -26,7 +26,9 @@ func TestLeaderlessPartitionBlocksNoOther(t *testing.T) {
 	}
 	place[alone] = []int32{2}
 	c.CreateTopicOn(w.topic("orders"), place, testkafka.LogAppendTime())
+	w.bootstrapFrom(2)
 	p := w.start()
+	w.bootstrapFrom(0) // for the processes that start during the outage
 	for c.Coordinator(w.name) == 2 {
 		c.MoveCoordinator(w.name)
 	}

@@ -49,20 +49,31 @@ func (r *run) launch() error {
 		r.server.Proxy(node).Delay(latency)
 	}
 	r.o.brokers = strings.Join(r.server.Addrs(), ",")
+	r.nextDown.Store(int32(r.o.seed % brokers))
 	return nil
+}
+
+// bootstrap returns the addresses for a scheduler that starts now. In the checker's own cluster, that is only the broker that
+// is restarted next.
+func (r *run) bootstrap() string {
+	if r.server == nil {
+		return r.o.brokers
+	}
+	return r.server.Addrs()[r.nextDown.Load()]
 }
 
 // restartBrokers restarts one broker at a time, by SIGKILL and SIGTERM in turn. Between restarts it waits until all replicas are
 // in sync again, so that Kafka itself loses nothing.
 func (r *run) restartBrokers(ctx context.Context) error {
 	rnd := rand.New(rand.NewPCG(r.o.seed, 5))
-	began, node := time.Now(), rnd.IntN(brokers)
+	began := time.Now()
 	for i := range r.o.restarts {
 		// Spread the restarts evenly and start early, because each takes long on a busy machine.
 		if !r.awaitTurn(ctx, began.Add(r.o.span()*4/5*time.Duration(i)/time.Duration(r.o.restarts)+upTo(rnd, 2*time.Second))) {
 			return ctx.Err()
 		}
-		node = (node + 1 + rnd.IntN(brokers-1)) % brokers // Pick another broker: the last one restarted leads no partition yet.
+		node := int(r.nextDown.Load())
+		r.nextDown.Store(int32(node+1+rnd.IntN(brokers-1)) % brokers) // Pick another broker: the last one restarted leads no partition yet.
 		down := time.Now()
 		if i%2 == 0 {
 			r.faults.note(&r.faults.BrokerKills, "SIGKILL broker %d", node)

@@ -146,7 +146,7 @@ func (r *run) kill(p *process) error {
 	defer r.faults.outage(time.Now())
 	r.faults.note(&r.faults.Kills, "SIGKILL process %d", p.index)
 	r.end(p, syscall.SIGKILL)
-	return p.start()
+	return p.start(r.bootstrap())
 }
 
 func (r *run) stop(ctx context.Context, p *process) error {
@@ -158,7 +158,7 @@ func (r *run) stop(ctx context.Context, p *process) error {
 		// Let the other members take over the stopped process's partitions. A quick restart would move none.
 		await(ctx, 2*r.o.sessionTimeout, func() bool { return r.group.rebalances(stopped, time.Now()) > 0 })
 	}
-	return p.start()
+	return p.start(r.bootstrap())
 }
 
 func (r *run) end(p *process, sig syscall.Signal) {

@@ -28,7 +28,8 @@ type process struct {
 	usage    usage // resource usage across all restarts
 }
 
-func (p *process) start() error {
+func (p *process) start(bootstrap string) error {
+	p.o.brokers = bootstrap
 	var err error
 	if p.listen, err = port.Free(); err != nil {
 		return err

@@ -44,6 +44,8 @@ type run struct {
 	faults  journal
 	commits commitWatch
 	changes changeLog
+	// nextDown is the broker that is restarted next.
+	nextDown atomic.Int32
 	// detached tells the checker to stop producing. With the flag -attach, it is set when the parent process closes standard input.
 	detached atomic.Bool
 }
@@ -140,7 +142,7 @@ func (r *run) supervise(ctx context.Context) (v Verdict, err error) {
 	}()
 	for i := range r.o.processes {
 		p := &process{o: r.o, run: r.id, index: i}
-		if err := p.start(); err != nil {
+		if err := p.start(r.bootstrap()); err != nil {
 			return v, err
 		}
 		r.procs = append(r.procs, p)

@@ -161,6 +161,10 @@ func (s *soak) config(listen, name string) string {
 	if name == "visitor" {
 		instance = ""
 	}
+	bootstrap := s.broker.Addrs()[1] // the broker that has outages
+	if s.away {
+		bootstrap = s.broker.Addrs()[0]
+	}
 	return fmt.Sprintf(`kafka:
   brokers: [%s]
   metadata_refresh: 5s
@@ -177,7 +181,7 @@ commit:
   interval: %v
 http:
   listen: %q
-`, strings.Join(s.broker.Addrs(), ", "), s.name, instance, s.name, budget, inFlight, commitInterval, listen)
+`, bootstrap, s.name, instance, s.name, budget, inFlight, commitInterval, listen)
 }
 
 // tick is the interval between two samples of the processes.
