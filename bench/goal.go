@@ -90,6 +90,14 @@ var (
 	goalLongCatchUp    = goal{must: 3, aim: 1.5}
 	goalLimitedCatchUp = goal{must: 0.9, atLeast: true}
 
+	goalStandbySockets = goal{must: 12}
+	goalWorkingSockets = goal{must: 22}
+	goalExactSockets   = goal{must: 32}
+	goalNewSockets     = goal{must: 0.05, unit: "/s"} // A pool still grows when more requests than ever before coincide.
+	goalCheckSockets   = goal{must: 2}
+	goalCheckTime      = goal{must: 10, unit: " s"}
+	goalForeignTopics  = goal{must: 1.2}
+
 	goalRunLate  = goal{must: 2, aim: 1.1}
 	goalRunBurst = goal{must: 3, aim: 1.5}
 	goalSchedule = goal{must: 400, aim: 200, unit: " B"}

@@ -62,6 +62,7 @@ var measurements = []struct {
 	{"console", (*bench).console},
 	{"group", (*bench).groupView},
 	{"partitions", (*bench).manyPartitions},
+	{"connections", (*bench).connections},
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
 	{"carry", (*bench).carrying},
