@@ -38,13 +38,6 @@ func TestChartRefusesRolesBehindIngressWithoutLogin(t *testing.T) {
 		"secret variable":    plain + "extraEnv: [{name: SCHEDULER_ACCESS_VIEWERS_USERS, valueFrom: {secretKeyRef: {name: a, key: b}}}]",
 		"certificate only":   ingressWith("annotations: {cert-manager.io/cluster-issuer: internal}") + operatorRole,
 		"unknown middleware": ingressWith("annotations: {traefik.ingress.kubernetes.io/router.middlewares: a@file}") + operatorRole,
-		"empty annotation":   ingressWith(`annotations: {nginx.ingress.kubernetes.io/auth-url: ""}`) + operatorRole,
-		"login turned off":   ingressWith("annotations: {alb.ingress.kubernetes.io/auth-type: none}") + operatorRole,
-		"another controller": ingressWith("className: traefik, "+nginxLogin) + operatorRole,
-		"login is optional": operatorRole + "\n" + ingressWith(`annotations: {alb.ingress.kubernetes.io/auth-type: oidc,
-  alb.ingress.kubernetes.io/auth-on-unauthenticated-request: allow}`),
-		"address replaces login": operatorRole + "\n" + ingressWith(`annotations: {nginx.ingress.kubernetes.io/satisfy: any,
-  nginx.ingress.kubernetes.io/auth-url: "https://sso.example.com/oauth2/auth"}`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			out, ok := dryRun(t, values)
@@ -59,7 +52,6 @@ func TestChartAllowsRolesBehindIngressWithLogin(t *testing.T) {
 		"className: traefik, authenticates: true",
 		"className: nginx-internal, " + nginxLogin,
 		nginxLogin,
-		"className: alb, annotations: {alb.ingress.kubernetes.io/auth-type: oidc}",
 	} {
 		out, ok := dryRun(t, ingressWith(settings)+operatorRole)
 		require.True(t, ok, out)

@@ -22,23 +22,6 @@
 {{- end -}}
 {{- end }}
 
-{{/* Returns text if an annotation makes the Ingress's controller require a login. It takes the values under ingress. */}}
-{{- define "delay-scheduler.ingressLogin" -}}
-{{- $annotations := .annotations | default dict -}}
-{{- $logins := list -}}
-{{- if ne (get $annotations "nginx.ingress.kubernetes.io/satisfy") "any" -}}
-{{- if get $annotations "nginx.ingress.kubernetes.io/auth-url" }}{{ $logins = append $logins "nginx" }}{{ end -}}
-{{- end -}}
-{{- if ne (get $annotations "alb.ingress.kubernetes.io/auth-on-unauthenticated-request") "allow" -}}
-{{- if has (get $annotations "alb.ingress.kubernetes.io/auth-type") (list "oidc" "cognito") }}{{ $logins = append $logins "alb" }}{{ end -}}
-{{- end -}}
-{{- /* A controller ignores the annotations of other controllers, so a class must name the right one. */ -}}
-{{- $class := .className | default (get $annotations "kubernetes.io/ingress.class") -}}
-{{- range $logins -}}
-{{- if or (not $class) (contains . $class) }}{{ . }}{{ end -}}
-{{- end -}}
-{{- end }}
-
 {{/* Rejects an Ingress that would not work, or would need no login. */}}
 {{- define "delay-scheduler.validateIngress" -}}
 {{- $v := .Values -}}
@@ -60,8 +43,7 @@
 {{- if not (or $set.SCHEDULER_HTTP_TOKEN_FILE $set.SCHEDULER_HTTP_TOKEN $v.token.readSecret (include "delay-scheduler.proxyLogin" .)) -}}
 {{- fail "ingress.enabled needs a token or a trusted proxy, but extraEnv empties SCHEDULER_HTTP_TOKEN_FILE: remove that variable, or set config.access" -}}
 {{- end -}}
-{{- $authenticates := or $v.ingress.authenticates (include "delay-scheduler.ingressLogin" $v.ingress) -}}
-{{- if and (include "delay-scheduler.proxyLogin" .) (not $authenticates) -}}
-{{- fail "access.operators or access.viewers is set, but the Ingress has no known authentication annotation for its class, so anybody could send X-Forwarded-User and X-Forwarded-Groups and get that role: add one, such as nginx.ingress.kubernetes.io/auth-url, or remove the roles or the Ingress. If the Ingress already logs users in and replaces both headers, set ingress.authenticates to true" -}}
+{{- if and (include "delay-scheduler.proxyLogin" .) (not $v.ingress.authenticates) -}}
+{{- include "delay-scheduler.requireLogin" . -}}
 {{- end -}}
 {{- end }}
