@@ -35,9 +35,10 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: bash -c "$SCRIPT"
+      # The runner mounts its own engine's socket. The tests need an engine in this container, and start
+      # one if none answers. In env, DOCKER_HOST would also redirect the runner's own `docker exec`.
+      - run: |
+          export DOCKER_HOST=unix:///tmp/no-docker.sock
+          bash -c "$SCRIPT"
         env:
           SCRIPT: ${{ inputs.script }}
-          # The runner mounts its own engine's socket. The tests need an engine in this container,
-          # and start one if none answers.
-          DOCKER_HOST: unix:///tmp/no-docker.sock
