@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// The release runs beside the checkpoints in its progress topic, and they are still found afterwards.
+// Release 0.3.0 runs beside the checkpoints in its progress topic, and they are still found afterwards.
 func TestCheckpointSurvivesRollback(t *testing.T) {
-	eachDelivery(t, since("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
+	eachDelivery(t, only("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
 		d.produce(d.delayed(0, "pending", time.Hour))
 		var want []string
 		for _, v := range []version{current, release} {
@@ -23,13 +25,79 @@ func TestCheckpointSurvivesRollback(t *testing.T) {
 			s.requireMetadataAccepted()
 			s.stop()
 		}
-		deleted, err := testkafka.Admin(t, d.broker).DeleteGroup(t.Context(), d.name)
-		require.NoError(t, err)
-		require.NoError(t, deleted.Err)
+		d.deleteGroup(d.name)
 
 		s := d.start(current, "run")
 		await(t, "the delivered records are held", true, func() bool { return slices.Contains(s.degraded(), "held") })
 		d.deliver(want, "after", 1)
+		s.stop()
+	})
+}
+
+func (d *deployment) deleteGroup(group string) {
+	d.t.Helper()
+	deleted, err := testkafka.Admin(d.t, d.broker).DeleteGroup(d.t.Context(), group)
+	require.NoError(d.t, err)
+	require.NoError(d.t, deleted.Err)
+}
+
+// All three partitions have committed offset 1. Partition 0 loses its commit, and the others are set back to 0. Only the
+// checkpoint says that 0 has delivered a record, and that 2 has a held one.
+func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
+	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+		d := deploy(t, 3, "")
+		source := d.name + "-delay"
+		want := d.produce(d.delayed(0, "commit lost", 0), d.delayed(1, "set back", 0))
+		cancel := d.record("-delay", 2, "cancel", "delay-cancel", "nothing")
+		held := d.delayed(2, "held", 0)
+		for _, r := range []*kgo.Record{cancel, held} {
+			r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
+			d.produce(r)
+		}
+		s := d.start(from, "run")
+		s.awaitHold(true)
+		d.requireDelivered(d.name, want)
+		s.stop()
+		d.awaitStored("progress", `^dsc1.*"offsets":\{"0":1,"1":1,"2":1\},"held":\[2\]`)
+
+		d.deleteGroup(d.name)
+		var reset kadm.Offsets
+		reset.AddOffset(source, 1, 0, -1)
+		reset.AddOffset(source, 2, 0, -1)
+		require.NoError(t, testkafka.Admin(t, d.broker).CommitAllOffsets(t.Context(), d.name, reset))
+
+		s = d.start(to, "run")
+		d.deliver(append(want, "set back"), "after", 3)
+		await(t, "the held records", 2, s.pending)
+		s.stop()
+	})
+}
+
+// A copy arrives after its record was cancelled. The record and the cancel are then deleted, so only the checkpoint says that
+// the copy was rejected.
+func TestCheckpointKeepsVerdictsAfterUpgradeAndRollback(t *testing.T) {
+	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+		d := deploy(t, 1, "")
+		source := d.name + "-delay"
+		d.produce(d.delayed(0, "postponed", time.Hour))
+		s := d.start(from, "run")
+		s.awaitProgress("exact")
+		d.changePending(from, "reschedule", "--key", "postponed", "--delay", "2h")
+		copied := d.awaitRecord(source, "the copy", func(r *kgo.Record) bool { return header(r, "delay-rescheduled") != "" })
+		d.changePending(from, "cancel", "--key", "postponed")
+		pending := d.pendingIn(1)[0] // keeps the late copy above the committed offset
+		d.produce(&kgo.Record{Topic: source, Key: copied.Key, Value: copied.Value, Headers: copied.Headers})
+		d.deliver(nil, "before", 1)
+		s.stop()
+		d.awaitStored("progress", `^dsc1.*"metadata":\{"0":"ds3`)
+
+		d.deleteGroup(d.name)
+		testkafka.DeleteRecords(t, d.broker, source, pending.Offset)
+		s = d.start(to, "run")
+		s.awaitHold(true)
+		d.accept(to, "drop")
+		s.awaitHold(false)
+		s.awaitUnheld(1)
 		s.stop()
 	})
 }

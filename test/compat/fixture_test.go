@@ -261,7 +261,9 @@ func (s *server) logIn(token string) {
 }
 
 type status struct {
-	Health     struct{ Degraded []struct{ Reason string } }
+	Health struct {
+		Degraded []struct{ Reason, Subject string }
+	}
 	Partitions []struct {
 		Progress   string
 		Pending    int

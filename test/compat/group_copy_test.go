@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/internal/testing/testkafka"
 )
 
 // A release runs as one group, the current version continues it under another id, and the release takes the first id back.
@@ -34,6 +32,9 @@ func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 
 		run(d, release, "before")
 		d.awaitRecords(1)
+		if release.since("0.4.0") {
+			renamed.requireSameAnswer(release, "offsets", "copy", "--from-group", d.name, "--dry-run")
+		}
 		renamed.cli(current, "offsets", "copy", "--from-group", d.name, "--yes")
 		run(renamed, current, "renamed")
 		d.cli(current, "offsets", "copy", "--from-group", d.name+"-new", "--yes")
@@ -63,29 +64,60 @@ func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
 	})
 }
 
+// commitGap deletes the commit of a running schedule, so that a version commits a gap. It returns the target of a schedule
+// that began after the gap.
+func (d *deployment) commitGap(first, v version) (target string) {
+	d.t.Helper()
+	ticks := d.setTick(first, "all")
+	s := d.start(first, "run")
+	d.requireEveryTick(ticks)
+	s.stop()
+	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
+	d.deleteGroup(d.name + "-schedules")
+	await(d.t, "a run is missed", true, func() bool { return time.Since(written) > time.Second })
+
+	s = d.start(v, "run")
+	s.awaitGap()
+	target = d.setTick(v, "latest")
+	d.requireEveryTick(target)
+	s.stop()
+	require.NotEmpty(d.t, d.scheduleCommit()["gap"])
+	return target
+}
+
+func (s *server) awaitGap() {
+	s.t.Helper()
+	await(s.t, "the gap is reported", true, func() bool { return slices.Contains(s.degraded(), "schedule_gap") })
+}
+
+// Release 0.3.0 does not know the field gap.
 func TestReleaseContinuesFromAScheduleCommitWithAGap(t *testing.T) {
 	t.Parallel()
 	release := needRelease(t, "0.3.0")
 	d := deploy(t, 1, "").withSchedules()
-	ticks := d.setTick(release, "all")
-	s := d.start(release, "run")
-	d.requireEveryTick(ticks)
-	s.stop()
-	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
-	_, err := testkafka.Admin(t, d.broker).DeleteGroup(t.Context(), d.name+"-schedules")
-	require.NoError(t, err)
-	await(t, "a run is missed", true, func() bool { return time.Since(written) > time.Second })
-
-	s = d.start(current, "run")
-	await(t, "the gap is reported", true, func() bool { return slices.Contains(s.degraded(), "schedule_gap") })
-	after := d.setTick(current, "latest")
-	d.requireEveryTick(after)
-	s.stop()
+	after := d.commitGap(release, current)
 	was := d.scheduleCommit()
-	require.NotEmpty(t, was["gap"])
 
-	s = d.start(release, "run")
+	s := d.start(release, "run")
 	d.requireEveryTick(after)
 	s.stop()
 	require.Equal(t, was["began"], d.scheduleCommit()["began"])
+}
+
+func TestScheduleGapSurvivesUpgradeAndRollback(t *testing.T) {
+	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+		d := deploy(t, 1, "").withSchedules()
+		after := d.commitGap(from, from)
+		was := d.scheduleCommit()
+		require.Subset(t, fields("", was), []string{".gap.from float64", ".gap.to float64"})
+
+		s := d.start(to, "run")
+		s.awaitGap()
+		d.requireEveryTick(after)
+		s.stop()
+		is := d.scheduleCommit()
+		require.Greater(t, is["time"], was["time"])
+		require.Equal(t, was["gap"], is["gap"])
+		require.Equal(t, was["began"], is["began"])
+	})
 }

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"archive/zip"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,9 +24,7 @@ func TestAPIOfJavaHasNoIncompatibleChange(t *testing.T) {
 	require.NoError(t, err, "install japicmp (it needs the network once)")
 
 	// Both starters have the same sources, so the dependencies of one are enough.
-	text, err := os.ReadFile(filepath.Join(current.dir, "clients/java/spring/boot3/target/classpath.txt"))
-	require.NoError(t, err, "run test/clients/maven.sh first")
-	classpath := strings.TrimSpace(string(text))
+	classpath := dependencies(t, "spring/boot3", "junit")
 
 	is := current.compileJava(t, classpath)
 	for _, release := range needReleases(t, since("0.3.0")) {
@@ -42,23 +41,50 @@ func TestAPIOfJavaHasNoIncompatibleChange(t *testing.T) {
 	}
 }
 
-// addedOptionalAttributes lists the attributes with a default that @ScheduledRetry has gained since a release.
+// dependencies returns a class path with the jars that the Maven modules need, each once.
+func dependencies(t *testing.T, modules ...string) string {
+	t.Helper()
+	var jars []string
+	for _, module := range modules {
+		text, err := os.ReadFile(filepath.Join(current.dir, "clients/java", module, "target/classpath.txt"))
+		require.NoError(t, err, "run test/clients/maven.sh first")
+		for _, jar := range filepath.SplitList(strings.TrimSpace(string(text))) {
+			if !slices.Contains(jars, jar) {
+				jars = append(jars, jar)
+			}
+		}
+	}
+	return strings.Join(jars, string(filepath.ListSeparator))
+}
+
+// addedOptionalAttributes lists the attributes with a default that the annotations have gained since a release.
 // They break no caller, but japicmp takes them for new abstract methods.
 func addedOptionalAttributes(t *testing.T, release version) []string {
 	t.Helper()
-	const (
-		source = "clients/java/spring/src/main/java/delayscheduler/spring/ScheduledRetry.java"
-		prefix = "delayscheduler.spring.ScheduledRetry#"
-	)
+	added := addedTo(t, release, "spring", "ScheduledRetry")
+	if release.since("0.4.0") {
+		added = append(added, addedTo(t, release, "junit", "DelaySchedulerTest")...)
+	}
+	return added
+}
+
+func addedTo(t *testing.T, release version, module, annotation string) []string {
+	t.Helper()
+	source := fmt.Sprintf("clients/java/%[1]s/src/main/java/delayscheduler/%[1]s/%[2]s.java", module, annotation)
+	prefix := fmt.Sprintf("delayscheduler.%s.%s#", module, annotation)
 	released := submatches(`(\w+\(\))`, release.file(t, source), prefix)
 	optional := submatches(`(\w+\(\)) default `, current.file(t, source), prefix)
 	return slices.DeleteFunc(optional, func(attribute string) bool { return slices.Contains(released, attribute) })
 }
 
-// javaSources lists the source files of the header library and the starter, relative to the version's directory.
+// javaSources lists the source files of the header library, the starter and the JUnit kit, relative to the version's directory.
 func (v version) javaSources(t *testing.T) (paths []string) {
 	t.Helper()
-	for _, root := range []string{"clients/java/headers/src/main", "clients/java/spring/src/main"} {
+	roots := []string{"clients/java/headers/src/main", "clients/java/spring/src/main"}
+	if v.since("0.4.0") {
+		roots = append(roots, "clients/java/junit/src/main")
+	}
+	for _, root := range roots {
 		require.NoError(t, fs.WalkDir(os.DirFS(v.dir), root, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".java") {
 				paths = append(paths, path)
@@ -89,11 +115,15 @@ func (v version) compileJava(t *testing.T, classpath string) string {
 // The starter reads its properties by name and has no configuration metadata, so the names are compared in the source.
 func TestAPIKeepsStarterPropertiesAndMavenArtifacts(t *testing.T) {
 	eachRelease(t, since("0.3.0"), func(t *testing.T, release version) {
+		modules := []string{"headers", "spring/boot3", "spring/boot4"}
+		if release.since("0.4.0") {
+			modules = append(modules, "junit")
+		}
 		names := func(v version) (all []string) {
 			for _, path := range v.javaSources(t) {
 				all = append(all, submatches(`"((?:delay-scheduler|spring)\.[\w.-]+)"`, v.file(t, path), "property ")...)
 			}
-			for _, module := range []string{"headers", "spring/boot3", "spring/boot4"} {
+			for _, module := range modules {
 				pom := v.file(t, "clients/java/"+module+"/pom.xml")
 				all = append(all, submatches(`<parent>\s*<groupId>(.+?)<`, pom, "group ")...)
 				all = append(all, submatches(`</parent>\s*<artifactId>(.+?)<`, pom, "artifact ")...)
@@ -102,6 +132,31 @@ func TestAPIKeepsStarterPropertiesAndMavenArtifacts(t *testing.T) {
 		}
 		was := names(release)
 		require.Subset(t, was, []string{"property delay-scheduler.republish", "group delayscheduler", "artifact delay-scheduler-headers"})
+		requireKept(t, was, names(current))
+	})
+}
+
+// The starter's meters and the test kits' variables are strings, which no comparison of signatures sees.
+func TestAPIKeepsMetersAndVariablesOfLibraries(t *testing.T) {
+	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
+		names := func(v version) (all []string) {
+			const variable = `"(DELAY_SCHEDULER_\w+)"`
+			for _, path := range v.javaSources(t) {
+				source := v.file(t, path)
+				all = append(all, submatches(variable, source, "Java ")...)
+				all = append(all, submatches(`"(delay\.scheduler\.[\w.]+)"`, source, "meter ")...)
+				for _, tags := range submatches(`(?:Tags\.of|tags\.and)\((.*?)\)`, source, "") {
+					all = append(all, submatches(`"(\w+)"`, tags, "tag ")...)
+				}
+			}
+			all = append(all, submatches(variable, v.file(t, "clients/python/src/delay_scheduler/testing/_scheduler.py"), "Python ")...)
+			return append(all, submatches(variable, v.file(t, "schedulertest/scheduler.go"), "Go ")...)
+		}
+		was := names(release)
+		require.Subset(t, was, []string{
+			"meter delay.scheduler.listener.retries", "tag topic", "tag reason",
+			"Java DELAY_SCHEDULER_IMAGE", "Python DELAY_SCHEDULER_IMAGE", "Go DELAY_SCHEDULER_IMAGE",
+		}, "the sources were not parsed")
 		requireKept(t, was, names(current))
 	})
 }

@@ -21,7 +21,12 @@ import (
 // withSchedules creates the schedule topic, and returns the deployment configured with it.
 func (d *deployment) withSchedules() *deployment {
 	d.t.Helper()
-	d.broker.CreateTopic(d.name+"-schedule", 1, map[string]string{
+	return d.withSchedulePartitions(1)
+}
+
+func (d *deployment) withSchedulePartitions(partitions int) *deployment {
+	d.t.Helper()
+	d.broker.CreateTopic(d.name+"-schedule", partitions, map[string]string{
 		"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime", "min.compaction.lag.ms": "604800000",
 	})
 	return d.with("\nsources:", "\nschedules: {topics: ["+d.name+"-schedule]}\nsources:")
@@ -75,7 +80,12 @@ func (d *deployment) requireEveryTick(target string) {
 // scheduleCommit returns the JSON object in the schedule topic's commit, which must have the format sch1.
 func (d *deployment) scheduleCommit() map[string]any {
 	d.t.Helper()
-	metadata := testkafka.Committed(d.t, d.broker, d.name+"-schedules", d.name+"-schedule")[0].Metadata
+	return d.scheduleCommitOf(0)
+}
+
+func (d *deployment) scheduleCommitOf(partition int32) map[string]any {
+	d.t.Helper()
+	metadata := testkafka.Committed(d.t, d.broker, d.name+"-schedules", d.name+"-schedule")[partition].Metadata
 	text, found := strings.CutPrefix(metadata, "sch1")
 	require.True(d.t, found, "the commit's metadata is %q", metadata)
 	return decode[map[string]any](d.t, text)

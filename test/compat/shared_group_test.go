@@ -55,9 +55,9 @@ func TestTopicsHiddenFromLeaderAreReportedUntilBothMembersAreUpgraded(t *testing
 	})
 }
 
-// Another service of the release is in the group throughout. The limited service gains a member of the release, which is upgraded
-// and rolled back in place.
-func TestRateLimitHoldsBesideAnotherServiceOfLastRelease(t *testing.T) {
+// Another service of release 0.3.0 is in the group throughout. The limited service gains a member of that release, which is
+// upgraded and rolled back in place.
+func TestRateLimitHoldsBesideAnotherServiceOfOldRelease(t *testing.T) {
 	old := needRelease(t, "0.3.0")
 	for _, rate := range []int{2, 100} {
 		t.Run(fmt.Sprint(rate), func(t *testing.T) {
@@ -100,6 +100,25 @@ func TestRateLimitHoldsBesideAnotherServiceOfLastRelease(t *testing.T) {
 	}
 }
 
+// Without a state topic, members that may limit the same targets get equal parts. Only the patterns that the first member
+// announces tell the second that the whole limit is its own.
+func TestRateLimitIsNotDividedWithAnotherServiceOfOtherVersion(t *testing.T) {
+	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+		limited := func() *deployment {
+			d := deploy(t, 1, "")
+			return d.with("\nsources:", "\ntargets: {limits: [{topics: ["+d.name+"], rate: 100}]}\nsources:")
+		}
+		d := limited()
+		limited().inGroup(d, "other").start(from, "run")
+		s := d.inGroup(d, "own").start(to, "run")
+		d.requireDelivered(d.name, d.produce(d.delayed(0, "limited", 0)))
+		await(t, "the whole limit", true, func() bool {
+			return strings.Contains(s.get("/metrics"), fmt.Sprintf("rate_share{limit=\"0\",topics=%q} 100\n", d.name))
+		})
+	})
+}
+
+// Release 0.3.0 knows neither kind of record.
 func TestCheckpointAndKeptResumeSurviveRollback(t *testing.T) {
 	old := needRelease(t, "0.3.0")
 	d := deploy(t, 1, "")

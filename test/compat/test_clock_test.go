@@ -3,17 +3,19 @@
 package compat
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// A release does not know the file test-clock, so it goes by the machine's clock: records are late, and none is early or lost.
+// Release 0.3.0 does not know the file test-clock, so it goes by the machine's clock: records are late, and none is early or lost.
 func TestTestClockOpensOldDevDataAndSurvivesRollback(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) {
+	eachRelease(t, only("0.3.0"), func(t *testing.T, release version) {
 		data, broker, addr := t.TempDir(), freeAddr(t), freeAddr(t)
 		args := []string{"dev", "--data", data, "--listen", broker, "--http", addr, "--set", "http.token=" + token}
 		withClock := append([]string{"dev", "--test-clock"}, args[1:]...)
@@ -43,4 +45,89 @@ func TestTestClockOpensOldDevDataAndSurvivesRollback(t *testing.T) {
 		d.requireDelivered(d.name, []string{"first", "second"})
 		s.stop()
 	})
+}
+
+// devWithClock is "scheduler dev --test-clock" on a data directory, for either version to run on.
+type devWithClock struct {
+	*deployment
+	addr string // of the HTTP server
+}
+
+func newDevWithClock(t *testing.T) devWithClock {
+	t.Helper()
+	d := &deployment{t: t, broker: devBroker{addr: freeAddr(t)}, name: "orders", data: t.TempDir()}
+	d.config = filepath.Join(d.data, "dev-config.yaml")
+	return devWithClock{deployment: d, addr: freeAddr(t)}
+}
+
+func (d devWithClock) serve(v version, flags ...string) *server {
+	d.t.Helper()
+	args := []string{"dev", "--test-clock", "--data", d.data, "--listen", d.broker.Addrs()[0], "--http", d.addr}
+	s := serve(d.t, v, d.addr, append(args, flags...)...)
+	// Steps are refused until the line is printed, which can be after the process is ready.
+	await(d.t, "dev has printed its addresses", true, func() bool { return strings.Contains(s.Output(), d.config) })
+	return s
+}
+
+// The commands take the clock and the token from the data directory, so each is of the version that is not running.
+func TestTestClockSurvivesUpgradeAndRollback(t *testing.T) {
+	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+		d := newDevWithClock(t)
+		s := d.serve(from)
+		d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
+		d.cli(to, "dev", "advance", "2h")
+		d.cli(to, "send", "--topic", "orders-delay", "--target", d.name, "--delay", "2h", "third")
+		d.requireDelivered(d.name, []string{"first"})
+		s.stop()
+
+		s = d.serve(to)
+		require.Subset(t, d.answer(from, "dev", "advance", "1h"), []string{".offset_ms = 1.08e+07", ".sent[0].count = 1"})
+		d.requireDelivered(d.name, []string{"first", "second"})
+		d.cli(from, "dev", "advance", "1h")
+		d.requireDelivered(d.name, []string{"first", "second", "third"})
+		s.stop()
+	})
+}
+
+// The test kits of a release use these, and may run a later binary or image.
+func TestAPIKeepsDevRoutesAndOutput(t *testing.T) {
+	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
+		was := devInterface(t, release)
+		require.Subset(t, was, []string{
+			"dev .brokers string", "GET /v1/dev/clock 200 .offset_ms float64", "POST /v1/dev/advance 200 .sent[].count float64",
+			`POST /v1/dev/advance 400 .code = "backwards"`, "PUT /v1/dev/advertise 204",
+		})
+		requireKept(t, was, devInterface(t, current))
+	})
+}
+
+// devInterface lists the JSON fields that "scheduler dev" prints, and the statuses, fields and error codes of its routes.
+func devInterface(t *testing.T, v version) []string {
+	d := newDevWithClock(t)
+	s := d.serve(v, "-o", "json", "--set", "http.token="+token)
+	printed := submatches(`(?m)^(\{"brokers":.*)$`, s.Output(), "")
+	require.Len(t, printed, 1)
+	facts := fields("dev ", decode[any](t, printed[0]))
+
+	d.produce(d.delayed(0, "due", time.Hour))
+	for _, request := range []struct{ method, path, body string }{
+		{http.MethodGet, "/v1/dev/clock", ""},
+		{http.MethodPost, "/v1/dev/advance", `{"by":"2h"}`},
+		{http.MethodPost, "/v1/dev/advance", `{"to":"2000-01-01T00:00:00Z"}`},
+		{http.MethodPut, "/v1/dev/advertise", fmt.Sprintf(`{"address":%q}`, d.broker.Addrs()[0])},
+	} {
+		status, text := s.request(request.method, request.path, request.body)
+		route := fmt.Sprint(request.method, " ", request.path, " ", status)
+		facts = append(facts, route)
+		if status == http.StatusNoContent {
+			continue
+		}
+		answer := decode[map[string]any](t, text)
+		facts = append(facts, fields(route+" ", answer)...)
+		if code, found := answer["code"]; found {
+			facts = append(facts, contents(route+" .code", code)...)
+		}
+	}
+	s.stop()
+	return facts
 }

@@ -17,6 +17,7 @@ var Releases = []Release{
 	{"0.1.0", "017c4923b76b85e0b59bdafa63bbdc57658cdf7e"},
 	{"0.2.0", "9de9c62bf09bd91dfba4a40f8b8361517bae0671"},
 	{"0.3.0", "06614575a8995e20dd40ce94186ade1d110c1cfa"},
+	{"0.4.0", "3499484d731743c17d45c4b52694be622a9d2ef5"},
 }
 
 // EnvReleases limits the compatibility tests to the last release if its value is "last".
