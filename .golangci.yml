@@ -127,6 +127,7 @@ linters:
             - go.uber.org/zap
             - github.com/prometheus/client_golang
             - delay-scheduler/internal/base/clone$
+            - delay-scheduler/internal/base/lookup$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$

@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/internal/schedules/runner"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
@@ -119,6 +120,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
+		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), adminClient.OtherGroupsLookup(c.Group.ID, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: out, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter, Appender: appender, Progress: p.progress,
@@ -133,7 +135,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource, Topics: setup.SourceNames(c),
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
-		FindOtherGroups: true, FindCheckpoints: p.progress.FindCheckpoints, ExactlyOnce: p.exact,
+		OmitKeptFor: true, ExactlyOnce: p.exact,
 		Variant: kafka.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}, p.scheduler, log, reg)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/IBM/sarama"
 
@@ -178,6 +177,5 @@ func (a *Admin) SearchSchedulers(ctx context.Context, own string, partitions map
 
 // SearchCommits is like SearchSchedulers, for the commits whose metadata begins with a prefix.
 func (a *Admin) SearchCommits(ctx context.Context, own string, partitions map[string][]int32, prefix string) (*SchedulerSearch, error) {
-	wanted := func(metadata string) bool { return strings.HasPrefix(metadata, prefix) }
-	return group.FindCommits(ctx, a.handle, own, partitions, wanted)
+	return a.NewCommitSearch(own, partitions, prefix).Once(ctx)
 }

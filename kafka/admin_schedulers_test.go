@@ -4,13 +4,16 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"go.uber.org/zap"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/group"
@@ -109,4 +112,35 @@ func TestMemberDetectsCommitsOfOtherSchedulerGroup(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[connection.TopicPartition]string{{Topic: "new", Partition: 0}: "first", {Topic: "candidate", Partition: 0}: "first"}, marked)
+}
+
+func TestSearchForGroupsContinuesAfterFailuresButNotAfterRefusals(t *testing.T) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 7)
+	b := testkafka.Fake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(versions))
+	admin := commitAs(t, b, "a", map[string]string{"found": "x", "hidden": "x", "loading": "x"})
+	fetch := []kmsg.Key{kmsg.OffsetFetch}
+	hidden := b.Fault(kfake.Fault{Keys: fetch, Group: "hidden", Err: kerr.GroupAuthorizationFailed, Count: -1})
+	b.Fault(kfake.Fault{Keys: fetch, Group: "loading", Err: kerr.CoordinatorLoadInProgress, Count: 1})
+
+	search := admin.NewCommitSearch("own", map[string][]int32{"a": {0}}, "x")
+	require.ErrorContains(t, search.Continue(t.Context()), `"loading"`)
+	require.NoError(t, search.Continue(t.Context()))
+	require.ErrorIs(t, search.Refusal, ErrForbidden)
+	require.EqualValues(t, 1, hidden.Hits())
+	require.Equal(t, []evidence.OtherCommit{{Group: "found", Metadata: "x", Stopped: true}, {Group: "loading", Metadata: "x", Stopped: true}},
+		search.Found.CommitsOf("a", 0))
+}
+
+func TestOnlyARefusalMakesTheRetentionOfOffsetsTheDefault(t *testing.T) {
+	b := testkafka.Fake(t, kfake.NumBrokers(1))
+	search := commitAs(t, b, "", nil).RetentionLookup(zap.NewNop()).Begin(nil)
+	b.Proxy(0).Refuse()
+	require.Error(t, search.Continue(t.Context()))
+	b.Proxy(0).Resume()
+	b.Proxy(0).Play(testkafka.EventHubs())
+	require.NoError(t, search.Continue(t.Context()))
+	var facts evidence.Facts
+	search.AddTo(&facts, evidence.Partition{}, nil)
+	require.Equal(t, 7*24*time.Hour, facts.KeptFor)
 }

@@ -46,8 +46,11 @@ type GroupOptions struct {
 	Joining func(member string)
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.
 	Joined func()
+	// OmitKeptFor leaves Claim.KeptFor at 0, so that no assignment waits for the brokers' settings.
+	OmitKeptFor bool
 	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition.
 	// Claim.Traces has those groups' commits. If the partition has no commit, Claim.OtherGroup names one of them.
+	// All partitions wait for it, which scheduler.Options.Lookups avoids.
 	FindOtherGroups bool
 	// FindCheckpoints, if set, is called before each assignment to add what the progress topic knows to each Claim.Traces. All
 	// partitions wait for it.
@@ -82,7 +85,7 @@ func (o GroupOptions) forGroup() group.Options {
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
 		Match: o.Match, Topics: o.Topics,
 		Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
-		FindCheckpoints: o.FindCheckpoints, Variant: o.Variant, FastFailover: o.FastFailover,
+		FindCheckpoints: o.FindCheckpoints, OmitKeptFor: o.OmitKeptFor, Variant: o.Variant, FastFailover: o.FastFailover,
 	}
 	if o.ExactlyOnce != nil {
 		options.ExactlyOnce = (*exactlyonce.Producer)(o.ExactlyOnce)

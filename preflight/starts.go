@@ -21,6 +21,8 @@ type Start struct {
 	FrameworkRetries bool
 	// Err says why the partition's first records cannot be read. What the scheduler would do is then unknown.
 	Err string
+	// SearchErr says why the search for checkpoints did not finish. A scheduler would wait for it.
+	SearchErr string
 }
 
 // startsWhere returns the names of a source's partitions that match, and the first one's Start.
@@ -47,6 +49,11 @@ func (j *judge) starts() {
 			j.add(IDStart, Unknown, s.Name,
 				fmt.Sprintf("the first records of partitions %s cannot be read, so it is unknown whether they will be sent, held or ignored. In partition %d: %s", partitions, first.Partition, first.Err),
 				"make sure that the partitions have leaders and that READ is granted, and check again")
+		}
+		if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.SearchErr != "" }); ok {
+			j.add(IDStart, Unknown, s.Name,
+				fmt.Sprintf("partitions %s have no usable commit, and the search of the progress topic did not finish, so it is unknown whether they will hold records: %s", partitions, first.SearchErr),
+				"make sure that the progress topic has leaders, and check again; a scheduler waits for this search")
 		}
 		if partitions, _, ok := startsWhere(s, func(st Start) bool { return st.FrameworkRetries }); ok {
 			j.add(IDFrameworkRetries, Warn, s.Name,

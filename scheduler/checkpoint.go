@@ -3,7 +3,7 @@ package scheduler
 import "delay-scheduler/internal/evidence"
 
 // Checkpoints summarises the last accepted commit of each assigned partition that has one, sorted by topic and partition. The
-// caller stores them, and gives them back in Claim.Traces when a commit is missing or was set by hand.
+// caller stores them, and gives them back in Claim.Traces or through Options.Lookups when a commit is missing or was set by hand.
 func (s *Scheduler) Checkpoints() (all []evidence.Checkpoint) {
 	for _, p := range s.all() {
 		stored := p.committer.stored.Load()

@@ -48,11 +48,12 @@ const (
 	DegradedDropped       = "commit_dropped"
 	DegradedResent        = "offset_reset"
 	DegradedUnaccounted   = "unaccounted"
+	DegradedLookup        = "lookup"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
 func DegradedReasons() []string {
-	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted}
+	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted, DegradedLookup}
 }
 
 // Troubles returns the current degraded reasons.
@@ -89,6 +90,9 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 	}
 	if st.Held != nil {
 		out = append(out, Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
+	}
+	if st.lookup != "" {
+		out = append(out, Trouble{DegradedLookup, subject, st.lookup})
 	}
 	if st.foreign != "" {
 		out = append(out, Trouble{DegradedForeign, subject, st.foreign})

@@ -57,6 +57,7 @@ type fakeGroup struct {
 	log        []int64
 	keptFor    time.Duration
 	traces     *evidence.Traces
+	bareClaims bool      // claims have neither keptFor nor traces
 	stamped    time.Time // time of the last accepted commit
 	txn        fakeTransactions
 	// stored, if set, is called under the lock for each accepted commit.
@@ -79,6 +80,15 @@ func (g *fakeGroup) committed() (int64, string, int) {
 }
 
 func (g *fakeGroup) claim() Claim {
+	c := g.tracedClaim()
+	if g.bareClaims {
+		c.KeptFor = 0
+		c.Traces = nil
+	}
+	return c
+}
+
+func (g *fakeGroup) tracedClaim() Claim {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor, Traces: g.traces}

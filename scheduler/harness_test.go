@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
 )
 
 // harness is a scheduler with one partition, and fakes for all its dependencies.
@@ -38,6 +39,7 @@ type harness struct {
 	rebalance         time.Duration // the group's timeout; 0: a minute
 	evictedAfter      time.Duration
 	precision         time.Duration
+	lookups           []evidence.Lookup
 	limiter           Limiter
 	upgraded          func() (all, known bool)
 	metadataLimit     int // 0: 4096
@@ -110,7 +112,7 @@ func (w *harness) start() {
 	w.reportRetention(w.retention)
 	w.s, err = New(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
-		Precision:      w.precision,
+		Precision: w.precision, Lookups: w.lookups,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), EvictedAfter: w.evictedAfter, ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {

@@ -15,7 +15,7 @@ func (p *partition) run(memory []remembered) {
 	defer p.close()
 	timer := time.NewTimer(maxSleep)
 	defer timer.Stop()
-	p.restore(memory)
+	p.restoreAfterSearches(memory)
 	for {
 		sleep := p.turn()
 		if ended := p.awaitEvent(timer, sleep); ended {

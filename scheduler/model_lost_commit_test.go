@@ -55,7 +55,7 @@ func (m *writeModel) loseCommit() {
 // markUnjudgedCopies marks the records with a copy of which no trace says whether it was accepted. Such a copy stays pending
 // if in doubt, even if it had raced a delivery, a cancel or another copy.
 func (m *writeModel) markUnjudgedCopies() {
-	facts := m.group.claim().facts(m.exactlyOnce)
+	facts := m.group.tracedClaim().facts(m.exactlyOnce)
 	facts.FirstWritten = time.Now()
 	m.markCopiesWithout(evidence.Decide(facts).Verdicts)
 }

@@ -389,6 +389,10 @@ func (m *writeModel) pass(d time.Duration) {
 	}
 	m.readReceipts()
 	m.noteLosses()
+	if lostNothing := m.decideAt == 0 && !m.toggles; lostNothing {
+		require.Nil(m.t, m.status().Held, "records need an operator, although neither a commit nor progress was lost")
+		require.False(m.t, m.degraded(DegradedResent))
+	}
 	if h := m.status().Held; h != nil && nowMilli() >= m.decideAt {
 		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due})
 	}
@@ -435,6 +439,7 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel
 			w.carrying(modelRetention)
 		}
 	}
+	m.injectLookupFaults(seed)
 	w.t.Logf("metadata limit %d, budget %d, batch %d, retries %t, switches modes %t, deletes by age %t, gaps %t, traffic 1/%d",
 		w.metadataLimit, w.limit, w.out.batchSize, w.rules.Retry, m.switches, m.byAge, m.gaps, m.sparse)
 	return m

@@ -86,6 +86,7 @@ func (p *partition) outlook(commit bool) figures.Outlook {
 	add(commit && !p.committer.settled(), figures.WaitBusy, "its progress is not committed")
 	// A partition that has not started would judge its records by the moved clock, and might hold them as overdue.
 	starting := !p.intake.start.done() && !p.intake.candidate.undecided
+	add(p.awaited.any(), figures.WaitBusy, "the partition waits for a lookup")
 	add(starting || p.phase != running, figures.WaitBusy, "the partition is not running")
 	return o
 }

@@ -39,6 +39,7 @@ type partition struct {
 	sender    *sender
 	committer *committer
 	progress  *progress
+	awaited   awaitedSearches
 	drains    drains
 	losses    losses
 

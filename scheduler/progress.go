@@ -31,6 +31,9 @@ func newProgress(parts *commitParts, s *Scheduler) *progress {
 
 func (g *progress) newExact() *exact { return &exact{commitParts: g.parts, writer: g.writer} }
 
+// suspend keeps the partition from using its completed set until restore is called.
+func (g *progress) suspend() { g.recorder = &loading{commitParts: g.parts, cancel: func() {}} }
+
 // restore calls apply with the completed records that the group's commit lists (set, which may be nil). If they must first be
 // read from the progress topic, restore returns at once, and the partition's loop calls apply later.
 func (g *progress) restore(set *offset.Set, offsets *offset.Tracker, apply func(*offset.Set)) {

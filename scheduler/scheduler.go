@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,97 +19,6 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
 )
-
-// Options configures a Scheduler. All durations must be above 0.
-type Options struct {
-	CommitInterval   time.Duration
-	MetadataLimit    int // longest commit metadata, in characters
-	SessionTimeout   time.Duration
-	RebalanceTimeout time.Duration
-	// EvictedAfter, if above 0, is how soon after its last commit other members may remove this one from the group. It shortens the
-	// lease and the commit interval, except under exactly-once, where the brokers refuse a removed member's records.
-	EvictedAfter time.Duration
-	// Source returns the settings of a topic. It is called each time the loop of a newly assigned partition starts.
-	Source func(topic string) Source
-	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
-	// calls it a few times a second, so it must not block. It may be nil.
-	Retention func(topic string) time.Duration
-	// Upgraded reports whether every group member can read the newest commit format (ds3), and whether that is known yet.
-	// Every commit calls it, so it must not block. Nil means that all members can.
-	Upgraded func() (all, known bool)
-	// TransactionInterval, if above 0, selects exactly-once delivery. Due records are collected for this long, and then written in
-	// one transaction with the commit. Every Session must then implement Transactor, and every Port must implement Batcher.
-	TransactionInterval time.Duration
-	// ExactProgress reports whether commits may refer to the progress topic, which every group member must be able to read. known is
-	// false until that has been determined. The function must not block. Nil means that the topic is not used.
-	ExactProgress func() (use, known bool)
-	// ProgressRetention returns the progress topic's retention.ms, or 0 if it is unlimited or unknown. It may be nil.
-	ProgressRetention func() time.Duration
-	// Precision rounds send times up: due records are sent only at multiples of it. It must be whole milliseconds; 0 means 1 ms.
-	Precision time.Duration
-}
-
-// groupTimeout is how long the group waits for a member before it reassigns its partitions.
-func (o Options) groupTimeout() time.Duration {
-	timeout := min(o.SessionTimeout, o.RebalanceTimeout)
-	if o.hasShortLease() {
-		return min(timeout, o.EvictedAfter)
-	}
-	return timeout
-}
-
-func (o Options) hasShortLease() bool { return o.EvictedAfter > 0 && o.TransactionInterval == 0 }
-
-// renewEvery returns the longest time between two commits. A short lease is renewed earlier, to leave time for a slow commit.
-func (o Options) renewEvery() time.Duration {
-	if o.hasShortLease() {
-		return o.groupTimeout() / (renewalsPerTimeout + 1)
-	}
-	return o.groupTimeout() / renewalsPerTimeout
-}
-
-func (o Options) commitInterval() time.Duration {
-	if o.hasShortLease() {
-		return min(o.CommitInterval, o.renewEvery())
-	}
-	return o.CommitInterval
-}
-
-func (o Options) retention(topic string) time.Duration {
-	if o.Retention == nil {
-		return 0
-	}
-	return o.Retention(topic)
-}
-
-func (o Options) exactProgress() (use, known bool) {
-	if o.ExactProgress == nil {
-		return false, true
-	}
-	return o.ExactProgress()
-}
-
-func (o Options) validate() error {
-	var errs []error
-	for name, d := range map[string]time.Duration{
-		"CommitInterval": o.CommitInterval, "SessionTimeout": o.SessionTimeout,
-		"RebalanceTimeout": o.RebalanceTimeout,
-	} {
-		if d <= 0 {
-			errs = append(errs, fmt.Errorf("scheduler option %s is %v, must be above 0", name, d))
-		}
-	}
-	if o.MetadataLimit <= 0 {
-		errs = append(errs, fmt.Errorf("scheduler option MetadataLimit is %d, must be above 0", o.MetadataLimit))
-	}
-	if o.Precision < 0 || o.Precision%time.Millisecond != 0 {
-		errs = append(errs, fmt.Errorf("scheduler option Precision is %v, must be whole milliseconds", o.Precision))
-	}
-	if o.Source == nil {
-		errs = append(errs, errors.New("scheduler option Source is missing"))
-	}
-	return errors.Join(errs...)
-}
 
 // Parts are a Scheduler's dependencies.
 type Parts struct {
@@ -300,10 +208,18 @@ func (s *Scheduler) Assign(session Session, claims []Claim) {
 			s.discard(at, p)
 		}
 	}
+	var added []*partition
 	for _, c := range claims {
 		if at := (topicPartition{c.Topic, c.Partition}); !kept[at] && !s.isStopping() {
-			s.start(at, session, c)
+			added = append(added, newPartition(s, c, s.opts.Source(c.Topic)))
 		}
+	}
+	searches := s.planSearches(added)
+	for _, p := range added {
+		s.start(p, session)
+	}
+	for _, one := range searches {
+		s.startSearch(one)
 	}
 	s.forget()
 	s.log.Info("partitions assigned", zap.String("session", session.ID()), zap.Int("claims", len(claims)), zap.Int("kept", len(kept)))
@@ -335,8 +251,8 @@ func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 	}
 }
 
-func (s *Scheduler) start(at topicPartition, session Session, c Claim) {
-	p := newPartition(s, c, s.opts.Source(c.Topic))
+func (s *Scheduler) start(p *partition, session Session) {
+	at := topicPartition{p.claim.Topic, p.claim.Partition}
 	s.mu.Lock()
 	if s.stopping { // Stop or Drain may have begun during Assign, and would not wait for this new loop.
 		s.mu.Unlock()

@@ -53,10 +53,14 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		st.heldBecause = in.heldBecause
 	}
 	p.committer.describe(st, boot)
-	st.leaseOver = st.leaseOver && p.phase == running && in.start.stage != reading
+	// A slow start outlasts the first lease, and the first commit renews it.
+	hasCommitResult := p.committer.accepted.exists() || p.committer.lastErr != nil
+	needsLease := p.phase == running && hasCommitResult
+	st.leaseOver = st.leaseOver && needsLease
 	p.progress.describe(st)
 	p.carrier.describe(st, boot)
 	p.reader.describe(st)
+	p.awaited.describe(st, boot)
 	p.barrier.describe(st, boot)
 	p.canceller.collisions.describe(st, boot)
 	perKey, from := offsets.Readings().Scope()

@@ -17,7 +17,8 @@ type start struct {
 	facts  evidence.Facts // the log's part is added as it is read
 
 	stage     startStage
-	readTo    int64 // in stage reading: the log's end at the decision
+	waited    time.Duration // for lookups
+	readTo    int64         // in stage reading: the log's end at the decision
 	elsewhere evidence.Elsewhere
 	gap       *evidence.Gap // nil until the log's bounds are known
 }
@@ -27,13 +28,28 @@ type start struct {
 type startStage uint8
 
 const (
-	deciding  startStage = iota // the decision waits for the first record
+	deciding  startStage = iota // the decision waits for the lookups, and then for the first record
 	reading                     // the log is read to its end, because no commit says where its last cancel or copy is
 	rereading                   // a record has widened the hold, so those before it must be read again
 	started
 )
 
 func (s *start) done() bool { return s.stage == started }
+
+func (s *start) skipNeedlessDecision() {
+	if s.commit == evidence.Own && len(s.facts.Others) == 0 {
+		s.stage = started
+	}
+}
+
+// sentUntil returns the latest time at which a record may have been sent. While the partition waited for its lookups, only another
+// group could send.
+func (s *start) sentUntil(now time.Time) time.Time {
+	if len(s.facts.Others) > 0 || s.facts.OthersErr != "" {
+		return now
+	}
+	return now.Add(-s.waited)
+}
 
 // factsWith returns the evidence with the log's bounds, as a batch gives them.
 func (s *start) factsWith(b *Batch) evidence.Facts {
@@ -60,9 +76,7 @@ func startOf(c Claim, exactlyOnce bool) (Claim, start) {
 	case evidence.Unstarted:
 		s.from = -1
 	default:
-		if s.commit == evidence.Own && len(s.facts.Others) == 0 {
-			s.stage = started
-		}
+		s.skipNeedlessDecision()
 		return c, s
 	}
 	c.Committed = -1
@@ -111,11 +125,12 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	}
 	in.start.stage = started
 	facts := in.start.factsWith(b)
-	facts.Now = wall
+	facts.Now = in.start.sentUntil(wall)
 	facts.FrameworkBelow = in.candidate.frameworkBelow
 	hasOldRecord := len(b.Records) > 0 && b.Records[0].Offset < in.rebuild.target
 	if hasOldRecord {
-		facts.FirstWritten = time.UnixMilli(b.Records[0].Timestamp)
+		first := &b.Records[0]
+		facts.SetFirstRecord(first.Offset, first.Timestamp, first.AppendTime)
 	}
 	d := evidence.Decide(facts)
 	in.start.elsewhere = d.Elsewhere

@@ -68,9 +68,10 @@ type PartitionStatus struct {
 	Names     string `json:"names"`
 	NamesFrom int64  `json:"names_from,omitempty"`
 	// Progress says how commits describe the completed records: "exact" (by offset, with the progress topic) or "predicted" (by due
-	// time). It is "loading" while the progress topic is read.
+	// time). It is "loading" while the progress topic is read, or the partition waits for a lookup.
 	Progress          string `json:"progress"`
 	progress          string // detail text of DegradedProgress
+	lookup            string // detail text of DegradedLookup
 	barrier           string // detail text of DegradedBarrier
 	commitFull, carry string // detail texts of DegradedCommitFull and DegradedCarry
 	collision         string // detail text of DegradedNameCollision

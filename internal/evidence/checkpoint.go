@@ -18,6 +18,9 @@ type Checkpoint struct {
 	Held      bool  // records waited for an operator's decision
 	// Metadata is the commit's, if it has verdicts on copies, which cannot be derived from the log.
 	Metadata string
+	// Provisional is true if the log has no id and nothing of it was read. Its first record will make the checkpoint look like a
+	// deleted topic's, so the next one must follow at once. The field is not stored.
+	Provisional bool
 }
 
 // CheckpointOf returns the checkpoint of a commit, unless no scheduler wrote that commit for this log.
@@ -27,6 +30,7 @@ func CheckpointOf(topic string, partition int32, id offset.TopicID, committed in
 		return Checkpoint{}, false
 	}
 	c := Checkpoint{Topic: topic, Partition: partition, TopicID: id, Offset: committed, Held: undecided(set.Hold)}
+	c.Provisional = id == offset.TopicID{} && set.Reached() == 0
 	if set.Judged() > 0 {
 		c.Metadata = metadata
 	}

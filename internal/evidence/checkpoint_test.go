@@ -12,7 +12,7 @@ import (
 const storedCheckpoints = `dsc1{"group":"g","topics":[{"name":"a-delay","id":"AQAAAAAAAAAAAAAAAAAAAA==","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.x"}}]}`
 
 func TestCheckpointFormatIsStable(t *testing.T) {
-	all := []Checkpoint{{"a-delay", 0, topicID, 17, false, "ds3.x"}, {"a-delay", 3, topicID, 950, true, ""}}
+	all := []Checkpoint{{"a-delay", 0, topicID, 17, false, "ds3.x", false}, {"a-delay", 3, topicID, 950, true, "", false}}
 	require.Equal(t, [][]byte{[]byte(storedCheckpoints)}, EncodeCheckpoints("g", all))
 	require.ElementsMatch(t, all, DecodeCheckpoints("g", []byte(storedCheckpoints)))
 	require.Empty(t, DecodeCheckpoints("another", []byte(storedCheckpoints)))
@@ -21,7 +21,7 @@ func TestCheckpointFormatIsStable(t *testing.T) {
 func TestManyCheckpointsFitProgressRecords(t *testing.T) {
 	var all, decoded []Checkpoint
 	for i := range 1000 {
-		all = append(all, Checkpoint{fmt.Sprintf("%0249d", i), math.MaxInt32, topicID, math.MaxInt64, true, strings.Repeat("m", i/990*32767)})
+		all = append(all, Checkpoint{fmt.Sprintf("%0249d", i), math.MaxInt32, topicID, math.MaxInt64, true, strings.Repeat("m", i/990*32767), false})
 	}
 	group := strings.Repeat("g", 1000)
 	for _, value := range EncodeCheckpoints(group, all) {

@@ -103,3 +103,41 @@ func TestFindGap(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyStoppedGroupThatReadNothingIsDisregarded(t *testing.T) {
+	behindPending := offset.New(offset.Options{TopicID: topicID})
+	behindPending.Read(0, 900, 1, false)
+	behindPending.Read(1, 100, 1, false)
+	behindPending.Complete(1, 100, 1)
+	for name, tt := range map[string]struct {
+		other OtherCommit
+		want  Action
+	}{
+		"stopped":                     {OtherCommit{Metadata: commitAt(topicID, 0), Stopped: true}, Send},
+		"running":                     {OtherCommit{Metadata: commitAt(topicID, 0)}, Hold},
+		"has read":                    {OtherCommit{Offset: 1, Metadata: commitAt(topicID, 1), Stopped: true}, Hold},
+		"its first record is pending": {OtherCommit{Metadata: behindPending.Encode(4096).Metadata, Stopped: true}, Hold},
+		"later release":               {OtherCommit{Metadata: "ds9.AAAA", Stopped: true}, Hold},
+	} {
+		require.Equal(t, tt.want, Decide(complete(Facts{Committed: -1, Traces: Traces{Others: []OtherCommit{tt.other}}})).Action, name)
+	}
+}
+
+func TestCheckpointWithoutTopicIDIsDisregardedOnlyIfTheLogBeganAfterIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		id               offset.TopicID
+		first, timestamp int64
+		appendTime       bool
+		want             Action
+	}{
+		"recreated":            {timestamp: 101, appendTime: true, want: Send},
+		"same millisecond":     {timestamp: 100, appendTime: true, want: Hold},
+		"offset 0 is deleted":  {first: 1, timestamp: 101, appendTime: true, want: Hold},
+		"producer's timestamp": {timestamp: 101, want: Hold},
+		"with topic ids":       {id: topicID, timestamp: 101, appendTime: true, want: Hold},
+	} {
+		f := Facts{TopicID: tt.id, Committed: -1, LogEnd: 9, Traces: Traces{Checkpoint: &Checkpoint{TopicID: tt.id}, CheckpointAt: time.UnixMilli(100)}}
+		f.SetFirstRecord(tt.first, tt.timestamp, tt.appendTime)
+		require.Equal(t, tt.want, Decide(f).Action, name)
+	}
+}

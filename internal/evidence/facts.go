@@ -7,6 +7,7 @@ package evidence
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"delay-scheduler/offset"
@@ -25,6 +26,8 @@ type Facts struct {
 	Now              time.Time
 	// FirstWritten is the timestamp of the first record to read. It is zero if the log had none at the assignment.
 	FirstWritten time.Time
+	// LogBegan is when the broker appended offset 0. It is zero unless that is the first record to read, and has the broker's time.
+	LogBegan time.Time
 	// KeptFor is the brokers' offsets.retention.minutes, or 0 if it is unknown.
 	KeptFor time.Duration
 	// FrameworkBelow is set if only a pattern matches the topic, and another framework's retries precede the first record that
@@ -32,12 +35,35 @@ type Facts struct {
 	FrameworkBelow int64
 }
 
+// SetFirstRecord adds the first record to read. appendTime is true if the broker has set its timestamp.
+func (f *Facts) SetFirstRecord(at, timestamp int64, appendTime bool) {
+	f.FirstWritten = time.UnixMilli(timestamp)
+	if at == 0 && appendTime {
+		f.LogBegan = f.FirstWritten
+	}
+}
+
+// hasCheckpointOfThisLog is false for the checkpoint of a deleted topic that had the same name. Without topic ids, only the
+// order of the appends shows that.
+func (f *Facts) hasCheckpointOfThisLog() bool {
+	if f.Checkpoint == nil {
+		return false
+	}
+	var none offset.TopicID
+	if f.TopicID != none && f.Checkpoint.TopicID != none {
+		return f.TopicID == f.Checkpoint.TopicID
+	}
+	return f.CheckpointAt.IsZero() || !f.LogBegan.After(f.CheckpointAt)
+}
+
 // Traces are the signs of earlier deliveries that outlast the group's commit.
 type Traces struct {
 	Checkpoint *Checkpoint // the group's latest checkpoint of the partition, or nil
+	// CheckpointAt is when the broker appended the checkpoint, or zero if that is unknown.
+	CheckpointAt time.Time
 	// HasProgress is true if the progress topic has completed offsets of the partition. Release 0.3.0 writes no checkpoints.
 	HasProgress bool
-	// ProgressErr says why the progress topic could not be searched.
+	// ProgressErr says why the progress topic could not be searched. Like OthersErr, it is set only once the search is given up.
 	ProgressErr string
 
 	Others []OtherCommit
@@ -50,6 +76,7 @@ type OtherCommit struct {
 	Group    string
 	Offset   int64
 	Metadata string
+	Stopped  bool // the group is known to have no members
 }
 
 // Commit is a kind of commit.
@@ -88,8 +115,9 @@ func Classify(id offset.TopicID, committed int64, metadata string) Commit {
 	return Damaged
 }
 
-// NeedsCheckpoint reports whether the decision for this kind of commit depends on the progress topic.
-func (c Commit) NeedsCheckpoint() bool { return c == NoCommit || c.moved() }
+// NeedsCheckpoint reports whether the decision for this kind of commit depends on the progress topic. A damaged or mirrored
+// commit leads to a hold in any case, but only the checkpoint says which copies were rejected.
+func (c Commit) NeedsCheckpoint() bool { return c != Own && c != Unstarted }
 
 // moved reports whether something other than a scheduler has set the offset.
 func (c Commit) moved() bool { return c == ByHand || c == Rewritten }
@@ -107,9 +135,10 @@ type situation struct {
 }
 
 func newSituation(f Facts) *situation {
+	f.Others = slices.DeleteFunc(slices.Clone(f.Others), func(c OtherCommit) bool { return c.sentNothing(f.TopicID) })
 	s := &situation{Facts: f, commit: Classify(f.TopicID, f.Committed, f.Metadata), others: decodeOthers(f)}
-	if c := f.Checkpoint; c != nil && c.TopicID.Matches(f.TopicID) {
-		s.last = c
+	if f.hasCheckpointOfThisLog() {
+		s.last = f.Checkpoint
 	}
 	info, err := offset.Inspect(f.Metadata)
 	switch {

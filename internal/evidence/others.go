@@ -10,6 +10,16 @@ type other struct {
 	set   *offset.Set
 }
 
+// sentNothing reports whether the group has stopped without reading a record. Its offset would not show that, because one pending
+// record keeps it at 0.
+func (c OtherCommit) sentNothing(id offset.TopicID) bool {
+	set, err := offset.Decode(c.Metadata, id, c.Offset)
+	if err != nil || !c.Stopped {
+		return false
+	}
+	return set.Reached() == 0 && set.Hold == nil
+}
+
 func decodeOthers(f Facts) (others []other) {
 	for _, c := range f.Others {
 		set, err := offset.Decode(c.Metadata, f.TopicID, c.Offset)

@@ -87,7 +87,7 @@ func (g *gatherer) keepCommits(s *preflight.Source, committed map[int32]kafka.Co
 }
 
 func (g *gatherer) addOldest(rec delay.Record) {
-	g.starts[progress.Source{Topic: rec.Topic, Partition: rec.Partition}].FirstWritten = time.UnixMilli(rec.Timestamp)
+	g.starts[progress.Source{Topic: rec.Topic, Partition: rec.Partition}].SetFirstRecord(rec.Offset, rec.Timestamp, rec.AppendTime)
 	if delay.EffectOf(&rec).Extended {
 		g.facts.Settings.Use(preflight.FeatureHeaders)
 	}

@@ -56,12 +56,16 @@ func (g *gatherer) examineStarts(ctx context.Context) error {
 			wanted[at] = &f.Traces
 		}
 	}
-	progress.FindTraces(ctx, g.config, g.admin, wanted)
+	unsearched := g.findCheckpoints(ctx, wanted)
 	partitions := slices.SortedFunc(maps.Keys(g.starts), compareSources)
 	starts := make([]preflight.Start, len(partitions))
 	var running errgroup.Group
 	running.SetLimit(parallelHeads)
 	for k, at := range partitions {
+		if unsearched != nil && wanted[at] != nil {
+			starts[k] = preflight.Start{Partition: at.Partition, SearchErr: ErrText(unsearched)}
+			continue
+		}
 		running.Go(func() error {
 			starts[k] = g.examineStart(ctx, at)
 			return nil
@@ -75,6 +79,30 @@ func (g *gatherer) examineStarts(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// findCheckpoints searches the progress topic. It drops the start of a partition that has committed since its commit was read,
+// because the checkpoint of that new commit would look like the trace of a lost one.
+func (g *gatherer) findCheckpoints(ctx context.Context, wanted map[progress.Source]*evidence.Traces) error {
+	if err := progress.FindTraces(ctx, g.config, g.admin, wanted); err != nil {
+		return err
+	}
+	topics := map[string]bool{}
+	for at, traces := range wanted {
+		if traces.Checkpoint != nil {
+			topics[at.Topic] = true
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	commits, err := g.admin.LastCommitted(ctx, g.config.Group.ID, slices.Collect(maps.Keys(topics))...)
+	for at := range wanted {
+		if now, read := commits[at.Topic][at.Partition]; read && now.Metadata != g.starts[at].Metadata {
+			delete(g.starts, at)
+		}
+	}
+	return err
 }
 
 func compareSources(a, b progress.Source) int {

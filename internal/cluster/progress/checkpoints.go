@@ -10,7 +10,6 @@ import (
 
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/evidence"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -22,12 +21,11 @@ const (
 	checkpointEvery = 10 * time.Minute
 	// checkpointRenewal is how often unchanged checkpoints are written, so that the topic's retention leaves one.
 	checkpointRenewal = 24 * time.Hour
-	checkpointTimeout = 2 * time.Second
-	// searchTimeout limits the search for checkpoints. All assigned partitions wait for it.
-	searchTimeout = 5 * time.Second
+	// flushTimeout limits the write at a stop. Nothing waits for the others, so checkpointTimeout allows for slow brokers.
+	flushTimeout, checkpointTimeout = 2 * time.Second, 30 * time.Second
 )
 
-// Checkpoints writes the checkpoints of this member's partitions to the progress topic, and finds them again.
+// Checkpoints writes the checkpoints of this member's partitions to the progress topic.
 type Checkpoints struct {
 	member  *Member
 	current func() []evidence.Checkpoint
@@ -66,7 +64,11 @@ func (c *Checkpoints) write(ctx context.Context, always bool) {
 	if !always && !c.due(all) {
 		return
 	}
-	err := c.append(ctx, all)
+	timeout := checkpointTimeout
+	if always {
+		timeout = flushTimeout
+	}
+	err := c.append(ctx, all, timeout)
 	if err != nil && !c.failing && ctx.Err() == nil {
 		c.member.log.Warn("checkpoints cannot be written: after a reset of offsets, more records may be held", zap.Error(err))
 	}
@@ -102,7 +104,9 @@ func (c *Checkpoints) due(all []evidence.Checkpoint) bool {
 	for _, now := range all {
 		before, ok := c.written[sourceOf(now)]
 		sameLog := ok && now.TopicID == before.TopicID
-		if !sameLog || now.Offset < before.Offset || now.Held != before.Held {
+		continues := sameLog && now.Offset >= before.Offset
+		sameState := now.Held == before.Held && now.Provisional == before.Provisional
+		if !continues || !sameState {
 			return true
 		}
 		if now != before {
@@ -112,8 +116,8 @@ func (c *Checkpoints) due(all []evidence.Checkpoint) bool {
 	return time.Since(c.writtenAt) >= interval
 }
 
-func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint) error {
-	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
+func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, value := range evidence.EncodeCheckpoints(c.member.config.Group.ID, all) {
 		// Without a source's name, the record goes to the first partition while that works. The search begins there.
@@ -122,22 +126,4 @@ func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint) err
 		}
 	}
 	return nil
-}
-
-// FindCheckpoints adds what the progress topic knows to the claims whose commit is missing or was set by hand. It implements
-// kafka.GroupOptions.FindCheckpoints.
-func (m *Member) FindCheckpoints(ctx context.Context, claims []scheduler.Claim) {
-	if m.topic.isNew.Load() && !m.isDecided() { // A new group does not wait for the topic that is being created.
-		return
-	}
-	wanted := map[Source]*evidence.Traces{}
-	for i := range claims {
-		c := &claims[i]
-		if evidence.Classify(c.TopicID, c.Committed, c.Metadata).NeedsCheckpoint() {
-			wanted[Source{c.Topic, c.Partition}] = c.Traces
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
-	defer cancel()
-	FindTraces(ctx, m.config, m.topic.admin, wanted)
 }

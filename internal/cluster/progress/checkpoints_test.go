@@ -70,6 +70,8 @@ func TestCheckpointsAreWrittenWhenAResetDependsOnThem(t *testing.T) {
 		require.Empty(t, l.writtenWithin(t, time.Minute, func() { l.current.Offset = 20 }))
 		require.Equal(t, []int64{20}, l.writtenWithin(t, checkpointEvery, nothing))
 		require.Equal(t, []int64{5}, l.writtenWithin(t, time.Second, func() { l.current.Offset = 5 }))
+		require.Len(t, l.writtenWithin(t, time.Second, func() { l.current.Provisional = true }), 1)
+		require.Len(t, l.writtenWithin(t, time.Second, func() { l.current.Provisional = false }), 1, "a log without an id has got its first record")
 		require.Empty(t, l.writtenWithin(t, time.Minute, func() { l.current.Held, l.err = true, errOutage }))
 		require.Equal(t, []int64{5}, l.writtenWithin(t, time.Second, func() { l.err = nil }))
 		require.Equal(t, []int64{5}, l.writtenWithin(t, 90*time.Minute, func() { m.retention.Store(int64(4 * time.Hour)) }), "before retention deletes it")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
@@ -32,38 +33,71 @@ type Source struct {
 }
 
 // FindTraces searches the group's progress topic for the latest checkpoints of the source partitions, and stores what it finds
-// in their Traces. A topic that is missing or forbidden has no traces, because the group has then worked without it.
-func FindTraces(ctx context.Context, c *config.Config, admin *kafka.Admin, wanted map[Source]*evidence.Traces) {
+// in their Traces. After an error they mean nothing.
+func FindTraces(ctx context.Context, c *config.Config, admin *kafka.Admin, wanted map[Source]*evidence.Traces) error {
 	if len(wanted) == 0 {
-		return
+		return nil
 	}
-	s := &search{config: c, wanted: wanted, written: map[Source]int64{}}
-	err := s.run(ctx, admin)
-	if err == nil || kafka.Refused(err) {
-		return
+	s := &search{config: c, admin: admin, wanted: wanted, written: map[Source]int64{}}
+	return s.Continue(ctx)
+}
+
+// CheckpointLookup returns the search for checkpoints, for scheduler.Options.Lookups.
+func (m *Member) CheckpointLookup() evidence.Lookup {
+	return evidence.Lookup{Name: "the search of the progress topic", Needed: m.needsCheckpoint, Begin: m.beginSearch}
+}
+
+func (m *Member) needsCheckpoint(p evidence.Partition) bool {
+	beingCreated := m.topic.isNew.Load() && !m.isDecided()
+	return p.Commit.NeedsCheckpoint() && !beingCreated
+}
+
+func (m *Member) beginSearch(partitions []evidence.Partition) evidence.Search {
+	s := &search{config: m.config, admin: m.topic.admin, wanted: map[Source]*evidence.Traces{}, written: map[Source]int64{}}
+	for _, p := range partitions {
+		s.wanted[Source{p.Topic, p.ID}] = &evidence.Traces{}
 	}
-	for _, traces := range wanted {
-		traces.ProgressErr = err.Error()
-		traces.Checkpoint = nil // A later one may be unread, so this one cannot prove that an offset was set back.
-	}
+	return s
 }
 
 type search struct {
 	config  *config.Config
+	admin   *kafka.Admin
 	wanted  map[Source]*evidence.Traces
 	written map[Source]int64 // the timestamp of each checkpoint found so far
 }
 
-func (s *search) run(ctx context.Context, admin *kafka.Admin) error {
+// Continue implements evidence.Search. A topic that is missing or forbidden has no traces, because the group has then worked
+// without it. Once it reads records, it retries by itself.
+func (s *search) Continue(ctx context.Context) error {
+	if err := s.run(ctx); !kafka.Refused(err) {
+		return err
+	}
+	return nil
+}
+
+// AddTo implements evidence.Search.
+func (s *search) AddTo(f *evidence.Facts, p evidence.Partition, incomplete error) {
+	found := s.wanted[Source{p.Topic, p.ID}]
+	f.HasProgress = found.HasProgress
+	if incomplete != nil { // A later checkpoint may be unread, so none can prove that an offset was set back.
+		f.ProgressErr = incomplete.Error()
+		return
+	}
+	f.Checkpoint = found.Checkpoint
+	f.CheckpointAt = found.CheckpointAt
+}
+
+func (s *search) run(ctx context.Context) error {
 	topic := s.config.ProgressTopic()
-	states, err := admin.DescribeTopics(ctx, topic)
+	states, err := s.admin.DescribeTopics(ctx, topic)
 	if err != nil {
 		return err
 	}
 	if err := states[topic].Err; errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, kafka.ErrForbidden) {
 		return nil
 	}
-	bounds, err := admin.Bounds(ctx, topic)
+	bounds, err := s.admin.Bounds(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -110,6 +144,7 @@ func (s *search) use(w *window) {
 		found, ok := w.checkpoints[at]
 		if ok && (traces.Checkpoint == nil || found.written > s.written[at]) {
 			traces.Checkpoint = &found.Checkpoint
+			traces.CheckpointAt = found.appended
 			s.written[at] = found.written
 		}
 	}
@@ -135,25 +170,14 @@ type window struct {
 type stampedCheckpoint struct {
 	evidence.Checkpoint
 
-	written int64
+	written  int64
+	appended time.Time // zero unless the broker has set the timestamp
 }
 
 func readWindow(ctx context.Context, stream scheduler.Stream, group string) (*window, error) {
 	w := &window{checkpoints: map[Source]stampedCheckpoint{}, progress: map[string]bool{}}
-	var failure error // The stream retries by itself.
-	for b, err := range logread.Batches(ctx, stream) {
-		if err != nil {
-			return nil, errors.Join(err, failure)
-		}
-		failure = b.Err
-		if kafka.Refused(failure) {
-			return nil, failure
-		}
-		for i := range b.Records {
-			w.add(&b.Records[i], group)
-		}
-	}
-	return w, nil
+	err := logread.Search(ctx, stream, kafka.Refused, func(rec *delay.Record) { w.add(rec, group) })
+	return w, err
 }
 
 func (w *window) add(rec *delay.Record, group string) {
@@ -162,8 +186,12 @@ func (w *window) add(rec *delay.Record, group string) {
 	}
 	w.records++
 	w.bytes += len(rec.Value)
+	var appended time.Time
+	if rec.AppendTime {
+		appended = time.UnixMilli(rec.Timestamp)
+	}
 	for _, c := range evidence.DecodeCheckpoints(group, rec.Value) {
-		w.checkpoints[Source{c.Topic, c.Partition}] = stampedCheckpoint{c, rec.Timestamp}
+		w.checkpoints[Source{c.Topic, c.Partition}] = stampedCheckpoint{c, rec.Timestamp, appended}
 	}
 	// The key of a record with completed offsets is TOPIC/PARTITION/CHECKSUM.
 	if end := bytes.LastIndexByte(rec.Key, '/'); end > 0 {

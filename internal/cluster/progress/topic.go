@@ -117,8 +117,11 @@ func describeCluster(ctx context.Context, conf *config.Config, admin *kafka.Admi
 	const key = "offsets.retention.minutes"
 	for _, b := range info.Brokers {
 		if b.Err == nil {
-			// Ignore the error, such as a missing DescribeConfigs ACL. The progress topic then gets its default retention.
-			values, _ := admin.BrokerConfigs(ctx, b, key)
+			// After a refusal, such as a missing DescribeConfigs ACL, the progress topic gets its default retention.
+			values, err := admin.BrokerConfigs(ctx, b, key)
+			if kafka.Unanswered(err) {
+				return c, err
+			}
 			c.OffsetsRetentionMinutes, _ = strconv.ParseInt(values[key], 10, 32)
 			break
 		}
@@ -164,10 +167,13 @@ func (t *topic) probe(ctx context.Context) error {
 }
 
 // settings returns the progress topic's retention. It fails if max.message.bytes is too small for the largest progress record,
-// which a small test write would not reveal. If the topic's settings cannot be read, it returns 0 and no error.
+// which a small test write would not reveal. If the brokers refuse to tell the settings, it returns 0 and no error.
 func (t *topic) settings(ctx context.Context) (time.Duration, error) {
 	name := t.config.ProgressTopic()
 	all, err := topicadmin.Settings(ctx, t.admin, name)
+	if kafka.Unanswered(err) {
+		return 0, err
+	}
 	if err != nil {
 		t.log.Debug("the settings of the progress topic cannot be read", zap.Error(err))
 	}

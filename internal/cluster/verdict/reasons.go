@@ -118,6 +118,10 @@ var explanations = map[string]explanation{
 		Bad, "Too many rate-limited targets are active, so some do not get their rates",
 		"Match fewer targets in `targets.limits`, or spread the targets over more members or groups.", toTargets,
 	},
+	"lookup": {
+		Warn, "A partition without a commit waits to learn whether its records were sent before",
+		"It asks again and goes on by itself. If the detail has an error, restore that broker: after 10 minutes without progress, overdue records may be held.", toPartitions,
+	},
 	"old_member": {
 		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
 		"Finish the upgrade, or stop that member.", toMembers,

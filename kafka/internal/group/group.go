@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/internal/base/instance"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/scheduler"
 )
@@ -42,6 +43,7 @@ type Group struct {
 	client    *saramaClient
 	committer *committer
 	view      coordinatorView
+	lookups   []evidence.Lookup
 	status    statusTracker
 
 	// handlerMu serializes calls to the handler and guards the fields below.
@@ -71,9 +73,6 @@ type Group struct {
 	leaveTimer      *time.Timer // limits the wait for brokers during shutdown
 	cause           error       // why the last session ended
 	began           time.Time
-	// unshared is true for the topics that were searched for other scheduler groups' commits, and had none.
-	// It lets the next rebalance skip that search.
-	unshared map[string]bool
 }
 
 // New returns a group member. It does not connect yet.
@@ -92,6 +91,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 		return nil, fmt.Errorf("configure the group's client: %w", err)
 	}
 	g.client = client
+	g.lookups = g.claimLookups()
 	g.status.lastResponse = client.coordinator.LastResponse
 	g.committer = &committer{
 		coordinator: &connection.Coordinator{Handle: o.Open(connection.Delivery), Key: o.ID, Own: o.Config("commit")},

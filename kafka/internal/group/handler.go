@@ -108,9 +108,6 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	if err != nil {
 		return nil, err
 	}
-	// Read the retention during the search for other groups, because all partitions wait for both.
-	retention := make(chan time.Duration, 1)
-	go func() { retention <- g.offsetsRetention(ctx, found) }()
 	claims := make([]scheduler.Claim, 0, len(keys))
 	for _, p := range keys {
 		state, ok := states[p.Topic]
@@ -122,37 +119,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 		c := scheduler.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
 		claims = append(claims, c)
 	}
-	g.addTraces(ctx, claims)
-	kept := <-retention
-	for i := range claims {
-		if claims[i].Committed < 0 {
-			claims[i].KeptFor = kept
-		}
-	}
-	return claims, nil
-}
-
-// retentionTimeout bounds reading offsets.retention.minutes. It is short because all assigned partitions wait
-// for it.
-const retentionTimeout = 3 * time.Second
-
-// offsetsRetention returns the brokers' offsets.retention.minutes, which helps to tell whether a missing commit may have expired.
-// If every partition has a commit, it sends no request and returns 0.
-func (g *Group) offsetsRetention(ctx context.Context, found map[connection.TopicPartition]connection.Committed) time.Duration {
-	missing := false
-	for _, at := range found {
-		missing = missing || at.Offset < 0
-	}
-	if !missing {
-		return 0
-	}
-	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
-	defer cancel()
-	kept, err := g.client.handle.OffsetsRetention(ctx)
-	if err != nil {
-		g.log.Info("cannot read offsets.retention.minutes: assuming the default", zap.Duration("kept_for", kept), zap.Error(err))
-	}
-	return kept
+	return claims, g.addFacts(ctx, claims)
 }
 
 // awaitStates returns the topics' metadata, retrying until a broker responds. If a topic is missing, it also retries briefly: the

@@ -39,6 +39,7 @@ type Options struct {
 	Announcer        func(context.Context, bool) (map[string]string, <-chan struct{})
 	Joining          func(member string)
 	Joined           func()
+	OmitKeptFor      bool
 	FindOtherGroups  bool
 	FindCheckpoints  func(context.Context, []scheduler.Claim)
 	ExactlyOnce      Transactions

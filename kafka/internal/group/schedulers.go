@@ -8,97 +8,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/IBM/sarama"
-	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
-	"delay-scheduler/scheduler"
 )
-
-// otherGroupsTimeout bounds the search for other scheduler groups. All assigned partitions wait for that search.
-const otherGroupsTimeout = 5 * time.Second
-
-// addTraces adds to the claims what says, beside our commit, which records may have been delivered: other scheduler groups'
-// commits, and our checkpoints. Package evidence decides what follows.
-func (g *Group) addTraces(ctx context.Context, claims []scheduler.Claim) {
-	if !g.opts.FindOtherGroups && g.opts.FindCheckpoints == nil {
-		return
-	}
-	for i := range claims {
-		claims[i].Traces = &evidence.Traces{}
-	}
-	var searching sync.WaitGroup
-	if g.opts.FindCheckpoints != nil {
-		searching.Go(func() { g.opts.FindCheckpoints(ctx, claims) })
-	}
-	if g.opts.FindOtherGroups {
-		g.addOtherGroups(ctx, claims)
-	}
-	searching.Wait()
-}
-
-// needsSearch reports whether to search for other scheduler groups on a claim's partition. Another group may have continued
-// while ours was stopped, so a topic is searched once even if it has commits. It is searched again only while such a group exists.
-func (g *Group) needsSearch(c *scheduler.Claim) bool {
-	kind := evidence.Classify(c.TopicID, c.Committed, c.Metadata)
-	trusted := kind == evidence.Own || kind == evidence.Unstarted
-	return !trusted || !g.unshared[c.Topic]
-}
-
-func (g *Group) addOtherGroups(ctx context.Context, claims []scheduler.Claim) {
-	wanted := map[string][]int32{}
-	var searched []*scheduler.Claim
-	for i := range claims {
-		if c := &claims[i]; g.needsSearch(c) {
-			wanted[c.Topic] = append(wanted[c.Topic], c.Partition)
-			searched = append(searched, c)
-		}
-	}
-	others, err := g.otherGroups(ctx, wanted)
-	if err != nil && ctx.Err() == nil {
-		g.log.Warn("the search for other scheduler groups is incomplete: records that one of them delivered may be delivered again", zap.Error(err))
-	}
-	finished := searchEnded(err)
-	for _, c := range searched {
-		c.Traces.Others = others.CommitsOf(c.Topic, c.Partition)
-		uncommitted := c.Committed < 0 || c.Metadata == offset.Candidate
-		if uncommitted && len(c.Traces.Others) > 0 {
-			c.OtherGroup = c.Traces.Others[0].Group
-		}
-		if !finished {
-			c.Traces.OthersErr = err.Error()
-		}
-	}
-	if g.unshared == nil {
-		g.unshared = map[string]bool{}
-	}
-	for topic := range wanted {
-		shared := slices.ContainsFunc(others.Groups, func(o SchedulerGroup) bool { return len(o.Topics[topic]) > 0 })
-		g.unshared[topic] = finished && !shared
-	}
-}
-
-// searchEnded reports whether another search would find no more than the one that ended with err.
-func searchEnded(err error) bool {
-	return err == nil || errors.Is(err, connection.ErrForbidden) || errors.Is(err, sarama.ErrUnsupportedVersion)
-}
-
-// otherGroups searches for other scheduler groups with commits for the partitions, and returns all that it found, even on an error.
-func (g *Group) otherGroups(ctx context.Context, partitions map[string][]int32) (*SchedulerSearch, error) {
-	ctx, cancel := context.WithTimeout(ctx, otherGroupsTimeout)
-	defer cancel()
-	all := &SchedulerSearch{}
-	err := connection.Retry(ctx, func() error {
-		found, err := FindSchedulers(ctx, g.client.handle, g.opts.ID, partitions)
-		all.add(found)
-		return err
-	})
-	return all, err
-}
 
 const (
 	// groupsPerFetch is how many groups share one OffsetFetch request (KIP-709).
@@ -130,93 +47,109 @@ func (s *SchedulerSearch) CommitsOf(topic string, partition int32) []evidence.Ot
 	return s.commits[connection.TopicPartition{Topic: topic, Partition: partition}]
 }
 
-func (s *SchedulerSearch) addCommits(at connection.TopicPartition, commits ...evidence.OtherCommit) {
-	if s.commits == nil {
-		s.commits = map[connection.TopicPartition][]evidence.OtherCommit{}
-	}
-	s.commits[at] = append(s.commits[at], commits...)
-}
-
-func (s *SchedulerSearch) add(other *SchedulerSearch) {
-	s.Groups = append(s.Groups, other.Groups...)
-	s.Searched += other.Searched
-	for at, commits := range other.commits {
-		s.addCommits(at, commits...)
-	}
-}
-
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
 // See kafka.Admin.SchedulerGroups.
 func FindSchedulers(ctx context.Context, h *connection.Handle, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
-	return FindCommits(ctx, h, own, partitions, writtenByScheduler)
+	return NewCommitSearch(h, own, partitions, writtenByScheduler).Once(ctx)
 }
 
-// FindCommits is like FindSchedulers, for the commits whose metadata wanted accepts. It calls wanted from several goroutines.
-func FindCommits(
-	ctx context.Context, h *connection.Handle, own string, partitions map[string][]int32, wanted func(metadata string) bool,
-) (*SchedulerSearch, error) {
-	all := &SchedulerSearch{}
-	if len(partitions) == 0 {
-		return all, nil
-	}
-	m, err := h.Cluster(ctx)
-	if err != nil {
-		return all, fmt.Errorf("list groups: %w", err)
-	}
-	var searches []*groupSearch
-	var wg sync.WaitGroup
-	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
-		s := &groupSearch{handle: h, addr: m.Brokers[id], own: own, partitions: partitions, wanted: wanted}
-		searches = append(searches, s)
-		wg.Go(func() { s.run(ctx) })
-	}
-	wg.Wait()
-	for _, s := range searches {
-		all.add(&s.found)
-		err = cmp.Or(err, s.err)
-	}
-	slices.SortFunc(all.Groups, func(a, b SchedulerGroup) int { return cmp.Compare(a.ID, b.ID) })
-	return all, err
-}
-
-// groupSearch searches the groups that one broker coordinates.
-type groupSearch struct {
+// CommitSearch searches all groups but one for commits of some partitions. Read its fields between the calls of Continue.
+type CommitSearch struct {
 	handle     *connection.Handle
-	addr       string
-	own        string
 	partitions map[string][]int32
 	wanted     func(metadata string) bool
 
-	found SchedulerSearch
-	err   error // the first error
+	mu    sync.Mutex // guards the fields below while the brokers are searched in parallel
+	Found SchedulerSearch
+	// Refusal says why some groups cannot be searched, however often that is tried.
+	Refusal error
+	done    map[string]bool // by group
 }
 
-func (s *groupSearch) run(ctx context.Context) {
-	types, err := s.handle.ListGroups(ctx, s.addr)
-	if err != nil {
-		s.err = err
-		return
+// NewCommitSearch returns a search for the commits whose metadata wanted accepts. It calls wanted from several goroutines.
+func NewCommitSearch(h *connection.Handle, own string, partitions map[string][]int32, wanted func(metadata string) bool) *CommitSearch {
+	return &CommitSearch{
+		handle: h, partitions: partitions, wanted: wanted, done: map[string]bool{own: true},
+		Found: SchedulerSearch{commits: map[connection.TopicPartition][]evidence.OtherCommit{}},
 	}
-	// Keep consumer groups, and also groups without a protocol type, whose commits were written by a tool such as MirrorMaker.
-	maps.DeleteFunc(types, func(id, kind string) bool { return id == s.own || kind != "consumer" && kind != "" })
-	groups := slices.Sorted(maps.Keys(types))
-	s.found.Searched = len(groups)
+}
+
+// Once makes one attempt. With an error, the result is partial.
+func (s *CommitSearch) Once(ctx context.Context) (*SchedulerSearch, error) {
+	err := s.Continue(ctx)
+	return &s.Found, cmp.Or(err, s.Refusal)
+}
+
+// Continue examines the groups that no earlier call has. It returns an error if another call may find more.
+func (s *CommitSearch) Continue(ctx context.Context) error {
+	if len(s.partitions) == 0 {
+		return nil
+	}
+	m, err := s.handle.Cluster(ctx)
+	if err != nil {
+		return fmt.Errorf("list groups: %w", err)
+	}
+	errs := make([]error, len(m.Brokers))
+	var wg sync.WaitGroup
+	for i, id := range slices.Sorted(maps.Keys(m.Brokers)) {
+		wg.Go(func() { errs[i] = s.unlessRefused(s.searchBroker(ctx, m.Brokers[id])) })
+	}
+	wg.Wait()
+	slices.SortFunc(s.Found.Groups, func(a, b SchedulerGroup) int { return cmp.Compare(a.ID, b.ID) })
+	for _, commits := range s.Found.commits {
+		slices.SortFunc(commits, func(a, b evidence.OtherCommit) int { return cmp.Compare(a.Group, b.Group) })
+	}
+	return cmp.Or(errs...)
+}
+
+// unlessRefused returns err, unless it is a refusal, which it stores instead.
+func (s *CommitSearch) unlessRefused(err error) error {
+	if !errors.Is(err, connection.ErrForbidden) && !errors.Is(err, sarama.ErrUnsupportedVersion) {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Refusal = cmp.Or(s.Refusal, err)
+	return nil
+}
+
+// searchBroker searches the groups that one broker coordinates, and returns the first error.
+func (s *CommitSearch) searchBroker(ctx context.Context, addr string) (first error) {
+	types, err := s.handle.ListGroups(ctx, addr)
+	if err != nil {
+		return err
+	}
+	groups := s.remaining(types)
 	for size := groupsPerFetch; len(groups) > 0; {
 		batch := groups[:min(size, len(groups))]
-		var unsupported sarama.PacketEncodingError
-		switch err := s.fetch(ctx, batch); {
-		case err == nil:
-			groups = groups[len(batch):]
-		case len(batch) > 1 && errors.As(err, &unsupported):
+		offsets, err := s.fetch(ctx, addr, batch)
+		if len(batch) > 1 && errors.As(err, new(sarama.PacketEncodingError)) {
 			size = 1 // Brokers before Kafka 3.0 take one group for each request.
-		default:
-			s.err = fmt.Errorf("read the offsets of other groups: %w", err)
-			return
+			continue
 		}
+		if err != nil {
+			return fmt.Errorf("read the offsets of other groups: %w", err)
+		}
+		for i := range offsets {
+			first = cmp.Or(first, s.examine(ctx, addr, &offsets[i]))
+		}
+		groups = groups[len(batch):]
 	}
+	return first
 }
 
-func (s *groupSearch) fetch(ctx context.Context, groups []string) error {
+// remaining returns the groups that are still to be examined, given their protocol types.
+func (s *CommitSearch) remaining(types map[string]string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(types, func(id, kind string) bool {
+		hasCommits := kind == "consumer" || kind == "" // A tool such as MirrorMaker leaves no protocol type.
+		return s.done[id] || !hasCommits
+	})
+	return slices.Sorted(maps.Keys(types))
+}
+
+func (s *CommitSearch) fetch(ctx context.Context, addr string, groups []string) ([]sarama.OffsetFetchResponseGroup, error) {
 	named, n := s.partitions, 0
 	for _, partitions := range named {
 		n += len(partitions)
@@ -230,26 +163,40 @@ func (s *groupSearch) fetch(ctx context.Context, groups []string) error {
 		req.Groups = append(req.Groups, sarama.OffsetFetchRequestGroup{GroupId: id, Partitions: named})
 	}
 	var resp *sarama.OffsetFetchResponse
-	err := s.handle.Do(ctx, s.addr, connection.LookupTimeout, connection.Call((*sarama.Broker).FetchOffset, req, &resp))
+	err := s.handle.Do(ctx, addr, connection.RequestTimeout, connection.Call((*sarama.Broker).FetchOffset, req, &resp))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if resp.Version < 8 {
 		resp.Groups = []sarama.OffsetFetchResponseGroup{{GroupId: groups[0], Blocks: resp.Blocks, Err: resp.Err}}
 	}
 	if len(resp.Groups) != len(groups) {
-		return sarama.ErrIncompleteResponse
+		return nil, sarama.ErrIncompleteResponse
 	}
-	for i := range resp.Groups {
-		s.examine(&resp.Groups[i])
+	return resp.Groups, nil
+}
+
+func (s *CommitSearch) examine(ctx context.Context, addr string, g *sarama.OffsetFetchResponseGroup) error {
+	topics, err := s.committedTopics(g)
+	if s.unlessRefused(err) != nil {
+		return err
 	}
+	stopped := false
+	if len(topics) > 0 {
+		stopped, err = s.isStopped(ctx, addr, g.GroupId)
+	}
+	if Unanswered(err) {
+		return fmt.Errorf("describe group %q: %w", g.GroupId, err)
+	}
+	s.add(g, topics, stopped)
+	lookup.Advanced(ctx)
 	return nil
 }
 
-func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
+// committedTopics returns a group's SchedulerGroup.Topics.
+func (s *CommitSearch) committedTopics(g *sarama.OffsetFetchResponseGroup) (map[string][]int32, error) {
 	if err := connection.CodeError(g.Err); err != nil && !errors.Is(err, sarama.ErrGroupIDNotFound) {
-		s.err = cmp.Or(s.err, fmt.Errorf("read the offsets of group %q: %w", g.GroupId, connection.WrapForbidden(err)))
-		return
+		return nil, fmt.Errorf("read the offsets of group %q: %w", g.GroupId, connection.WrapForbidden(err))
 	}
 	topics := map[string][]int32{}
 	for topic, blocks := range g.Blocks {
@@ -262,15 +209,41 @@ func (s *groupSearch) examine(g *sarama.OffsetFetchResponseGroup) {
 				candidate = true
 			case s.wanted(b.Metadata):
 				adopted = append(adopted, p)
-				s.found.addCommits(connection.TopicPartition{Topic: topic, Partition: p}, evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata})
 			}
 		}
 		if candidate || len(adopted) > 0 {
 			topics[topic] = adopted
 		}
 	}
+	return topics, nil
+}
+
+func (s *CommitSearch) isStopped(ctx context.Context, addr, group string) (bool, error) {
+	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{group}}
+	var resp *sarama.DescribeGroupsResponse
+	err := s.handle.Do(ctx, addr, connection.RequestTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
+	if err != nil || len(resp.Groups) != 1 {
+		return false, err
+	}
+	err = connection.CodeError(resp.Groups[0].Err)
+	return err == nil && len(resp.Groups[0].Members) == 0, err
+}
+
+func (s *CommitSearch) add(g *sarama.OffsetFetchResponseGroup, topics map[string][]int32, stopped bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.done[g.GroupId] = true
+	s.Found.Searched++
 	if len(topics) > 0 {
-		s.found.Groups = append(s.found.Groups, SchedulerGroup{ID: g.GroupId, Topics: topics})
+		s.Found.Groups = append(s.Found.Groups, SchedulerGroup{ID: g.GroupId, Topics: topics})
+	}
+	for topic, partitions := range topics {
+		for _, p := range partitions {
+			at := connection.TopicPartition{Topic: topic, Partition: p}
+			b := g.Blocks[topic][p]
+			commit := evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata, Stopped: stopped}
+			s.Found.commits[at] = append(s.Found.commits[at], commit)
+		}
 	}
 }
 

@@ -1,0 +1,29 @@
+package kafka
+
+import (
+	"strings"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/internal/evidence"
+	"delay-scheduler/kafka/internal/group"
+)
+
+// OtherGroupsLookup returns the search for scheduler groups other than own, for scheduler.Options.Lookups.
+func (a *Admin) OtherGroupsLookup(own string, log *zap.Logger) evidence.Lookup {
+	return group.OtherGroups(a.handle, own, log)
+}
+
+// RetentionLookup returns the lookup of the brokers' offsets.retention.minutes, for scheduler.Options.Lookups.
+func (a *Admin) RetentionLookup(log *zap.Logger) evidence.Lookup {
+	return group.Retention(a.handle, log)
+}
+
+// NewCommitSearch is like SearchCommits, but returns a search that can be continued after a failure. It sends no request yet.
+func (a *Admin) NewCommitSearch(own string, partitions map[string][]int32, prefix string) *group.CommitSearch {
+	wanted := func(metadata string) bool { return strings.HasPrefix(metadata, prefix) }
+	return group.NewCommitSearch(a.handle, own, partitions, wanted)
+}
+
+// Unanswered reports whether a request has failed without the brokers' answer to it, so that a later one may succeed.
+func Unanswered(err error) bool { return group.Unanswered(err) }
