@@ -12,8 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/logread"
+	starts "delay-scheduler/internal/evidence"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -21,9 +23,6 @@ import (
 )
 
 const (
-	// groupSearchTimeout and sourceSearchTimeout bound the searches for earlier runs, during which new runs wait.
-	groupSearchTimeout  = 5 * time.Second
-	sourceSearchTimeout = 5 * time.Second
 	// searchWindow is how many offsets at the end of a source partition are searched first. Each further window is twice as long.
 	searchWindow = 1000
 	// searchMargin is how much earlier than a time its runs may be stamped in the source, in ms. It covers lead and clock skew.
@@ -49,11 +48,25 @@ func (p *partition) gather(ctx context.Context, c scheduler.Claim, now int64) (*
 	ctx, cancel := p.untilStop(ctx)
 	defer cancel()
 	e := &evidence{own: own, foreign: own == nil && c.Committed >= 0}
-	e.other = p.findOtherCommit(ctx, now)
-	if own == nil {
-		p.gatherRuns(ctx, e, now, c.KeptFor)
+	if own != nil {
+		limited, cancel := context.WithTimeout(ctx, lookup.TrustedWait)
+		defer cancel()
+		e.other = p.findOtherCommit(limited, now)
+	} else {
+		e.other = p.findOtherCommit(ctx, now)
+		p.gatherRuns(ctx, e, now)
 	}
 	return e, context.Cause(ctx)
+}
+
+// lookUp repeats attempt until it has an answer or is given up. Meanwhile the status says what the runs wait for.
+func (p *partition) lookUp(ctx context.Context, name string, attempt func(context.Context) error) {
+	p.status.fail(fmt.Errorf("%s has not ended yet", name))
+	err := lookup.Run(ctx, attempt, func(err error) { p.status.fail(fmt.Errorf("%s has failed, and is repeated: %w", name, err)) })
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		p.log.Warn(name+" is incomplete", zap.Error(err))
+	}
+	p.status.update(func(s *state) { s.err = nil })
 }
 
 // untilStop returns a context that also ends when the partition is given up. cancel waits for its goroutine.
@@ -76,10 +89,15 @@ func (p *partition) untilStop(parent context.Context) (_ context.Context, cancel
 
 // findOtherCommit returns the furthest commit that another group has for the partition, or nil. The ACLs may hide such a group.
 func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *otherCommit) {
-	search, cancel := context.WithTimeout(ctx, groupSearchTimeout)
-	defer cancel()
-	found, failure := p.admin.SearchCommits(search, p.config.ScheduleGroup(), map[string][]int32{p.topic: {p.id}}, spec.ProgressPrefix)
-	for _, commit := range found.CommitsOf(p.topic, p.id) {
+	const name = "the search for other groups that have run these schedules"
+	search := p.admin.NewCommitSearch(p.config.ScheduleGroup(), map[string][]int32{p.topic: {p.id}}, spec.ProgressPrefix)
+	began := time.Now()
+	p.lookUp(ctx, name, search.Continue)
+	if search.Refusal != nil {
+		p.log.Warn(name+" is incomplete", zap.Error(search.Refusal))
+	}
+	now += time.Since(began).Milliseconds()
+	for _, commit := range search.Found.CommitsOf(p.topic, p.id) {
 		progress, _ := spec.ReadProgress(commit.Metadata, p.topicID.String())
 		switch {
 		case progress == nil, !strings.HasSuffix(commit.Group, scheduleGroupSuffix):
@@ -88,14 +106,11 @@ func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *o
 			furthest = &otherCommit{Progress: progress, group: commit.Group, offset: commit.Offset}
 		}
 	}
-	if failure != nil && ctx.Err() == nil {
-		p.log.Warn("the search for other groups that have run these schedules is incomplete", zap.Error(failure))
-	}
 	return furthest
 }
 
-// gatherRuns finds out when a run was last due, and when one was last written. keptFor is how long commits last, or 0.
-func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64, keptFor time.Duration) {
+// gatherRuns finds out when a run was last due, and when one was last written.
+func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 	h, err := p.readHistory(ctx, now)
 	for ; err != nil; h, err = p.readHistory(ctx, now) { // No run can be written without this log in any case.
 		p.status.fail(fmt.Errorf("read the schedules: %w", err))
@@ -108,17 +123,48 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64, kept
 		return
 	}
 	e.lastDue = h.lastDue
-	e.aged = keptFor > 0 && now-h.since > keptFor.Milliseconds()
+	if e.lastDue > 0 {
+		e.aged = now-h.since > p.findKeptFor(ctx).Milliseconds()
+		e.owedFrom = max(p.findRunningSince(ctx), h.since)
+	}
 	s := runSearch{clients: p.clients, source: p.source, history: h, since: h.since}
 	if e.other != nil {
 		s.since, s.known = e.other.Time, e.other.Time
 	}
-	limited, cancel := context.WithTimeout(ctx, sourceSearchTimeout)
-	defer cancel()
-	if e.complete, err = s.run(limited); err != nil && ctx.Err() == nil {
-		p.log.Warn("the search for earlier runs in the source is incomplete", zap.Error(err))
-	}
+	const name = "the search for earlier runs in the source"
+	p.lookUp(ctx, name, func(ctx context.Context) (err error) {
+		e.complete, err = s.run(ctx)
+		if isUnreadable(err) {
+			p.log.Warn(name+" is incomplete", zap.Error(err))
+			return nil
+		}
+		return err
+	})
 	e.lastRun = s.lastRun
+}
+
+// findKeptFor returns how long the brokers keep commits.
+func (p *partition) findKeptFor(ctx context.Context) time.Duration {
+	search := p.admin.RetentionLookup(p.log).Begin(nil)
+	p.lookUp(ctx, "the lookup of offsets.retention.minutes", search.Continue)
+	var facts starts.Facts
+	search.AddTo(&facts, starts.Partition{}, nil)
+	return facts.KeptFor
+}
+
+// findRunningSince returns since when the group is known to run schedules: in this process, or on another partition of the topic.
+func (p *partition) findRunningSince(ctx context.Context) int64 {
+	since := p.now() - time.Since(p.started).Milliseconds()
+	p.lookUp(ctx, "the lookup of the other partitions' commits", func(ctx context.Context) error {
+		commits, err := p.admin.LastCommitted(ctx, p.config.ScheduleGroup(), p.topic)
+		for _, c := range commits[p.topic] {
+			if progress, _ := spec.ReadProgress(c.Metadata, p.topicID.String()); progress != nil {
+				since = min(since, progress.Began)
+			}
+		}
+		return err
+	})
+	return since
 }
 
 // history summarises a schedule partition's log up to a time.
@@ -134,7 +180,7 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 		return nil, err
 	}
 	h, parser := &history{versions: map[uint64]version{}}, &spec.Parser{}
-	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, func(rec *delay.Record) {
+	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
 		if rec.Offset == 0 {
 			h.since = rec.Timestamp
 		}
@@ -191,7 +237,21 @@ type runSearch struct {
 	since   int64 // the search must go back to this time
 	known   int64 // runs up to this time are known to be written, so finding one does not end the search
 
+	ends    map[int32]kafka.Bounds // the source's at the first attempt
 	lastRun int64
+}
+
+// checkVisible returns an error while an open transaction hides records that the source had when the search began.
+func (s *runSearch) checkVisible(now map[int32]kafka.Bounds) error {
+	if s.ends == nil {
+		s.ends = now
+	}
+	for id, b := range now {
+		if b.Stable < min(s.ends[id].End, b.End) {
+			return fmt.Errorf("a transaction is open at offset %d of %s/%d", b.Stable, s.source, id)
+		}
+	}
+	return nil
 }
 
 // run reports whether it has seen all that the source ever had since s.since, or since the run that it found.
@@ -200,6 +260,9 @@ func (s *runSearch) run(ctx context.Context) (complete bool, err error) {
 	if errors.Is(err, kafka.ErrUnknownTopic) {
 		return true, nil
 	} else if err != nil {
+		return false, err
+	}
+	if err := s.checkVisible(all); err != nil {
 		return false, err
 	}
 	recent, why, err := s.admin.BoundsSince(ctx, time.UnixMilli(max(s.since-searchMargin, 0)), s.source)
@@ -225,7 +288,7 @@ func (s *runSearch) searchBack(ctx context.Context, id int32, from, below int64)
 	var found int64
 	for size := int64(searchWindow); from < below && found <= s.known; size *= 2 {
 		window := scheduler.Range{From: max(below-size, from), Below: below}
-		err := s.readRange(ctx, s.source, id, window, func(rec *delay.Record) { found = max(found, s.history.timeOfRun(rec)) })
+		err := s.readRange(ctx, s.source, id, window, isUnreadable, func(rec *delay.Record) { found = max(found, s.history.timeOfRun(rec)) })
 		s.lastRun = max(s.lastRun, found)
 		if err != nil {
 			return err
@@ -235,21 +298,17 @@ func (s *runSearch) searchBack(ctx context.Context, id int32, from, below int64)
 	return nil
 }
 
-// readRange calls each for the committed records in a range of offsets. A record is valid only during that call.
-func (c *clients) readRange(ctx context.Context, topic string, id int32, r scheduler.Range, each func(*delay.Record)) error {
+// readRange calls each for the committed records in a range of offsets. See logread.Search.
+func (c *clients) readRange(ctx context.Context, topic string, id int32, r scheduler.Range, final func(error) bool, each func(*delay.Record)) error {
 	if r.From >= r.Below {
 		return nil
 	}
-	for b, err := range logread.Batches(ctx, c.fetcher.Recall(topic, id, offset.TopicID{}, []scheduler.Range{r})) {
-		if err != nil {
-			return err
-		}
-		if b.Err != nil {
-			return b.Err
-		}
-		for i := range logread.Below(b.Records, r.Below) {
-			each(&b.Records[i])
-		}
-	}
-	return nil
+	return logread.Search(ctx, c.fetcher.Recall(topic, id, offset.TopicID{}, []scheduler.Range{r}), final, each)
+}
+
+func anyError(error) bool { return true }
+
+// isUnreadable reports whether reading again would fail in the same way.
+func isUnreadable(err error) bool {
+	return kafka.Refused(err) || errors.Is(err, scheduler.ErrBatchTooLarge)
 }

@@ -36,6 +36,7 @@ type clients struct {
 	fetcher  *kafka.Fetcher
 	producer forward.Producer
 	metrics  *metrics
+	started  time.Time
 }
 
 // now returns the time by which runs are written, in epoch ms.
@@ -48,7 +49,6 @@ type Runner struct {
 	sources *setup.Sources
 	group   *kafka.Group
 	log     *zap.Logger
-	started time.Time
 
 	mu         sync.Mutex   // guards the fields below
 	partitions []*partition // the slice is replaced on each assignment, never modified in place
@@ -68,8 +68,8 @@ type generation struct {
 // now is the clock by which records fall due.
 func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now func() time.Time, closers *lifecycle.Closers, log *zap.Logger) (*Runner, error) {
 	log = log.Named("schedules")
-	r := &Runner{sources: sources, log: log, started: time.Now(), clients: clients{
-		config: c, limits: c.ScheduleLimits(), clock: &clock{local: now, ask: brokerTime(cluster)}, metrics: newMetrics(),
+	r := &Runner{sources: sources, log: log, clients: clients{
+		config: c, limits: c.ScheduleLimits(), clock: &clock{local: now, ask: brokerTime(cluster)}, metrics: newMetrics(), started: time.Now(),
 	}}
 	var err error
 	if r.admin, err = kafka.NewAdmin(cluster); err != nil {
@@ -90,7 +90,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	group := kafka.GroupOptions{
 		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
-		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics),
+		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics), OmitKeptFor: true,
 		Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}
 	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}

@@ -21,6 +21,7 @@ type evidence struct {
 	lastRun  int64 // the scheduled time of the latest run that was found in the source, or 0
 	complete bool  // the source cannot have had a later run: it was searched, and nothing of that period is deleted
 	aged     bool  // the schedules are older than offsets.retention.minutes, so a commit may have expired before any run
+	owedFrom int64 // since when the group has been running and the partition has had schedules, or 0
 }
 
 // writtenUpTo returns the latest time up to which runs are known to be written, or 0.
@@ -41,11 +42,12 @@ const (
 	resumeOwn    startAction = iota // continue from the group's commit
 	resumeOther                     // continue from the other group's commit, so that schedule-missed applies as after downtime
 	beginNow                        // no run is missing
+	beginEarlier                    // no run was ever written, so write those that fell due while the group was running
 	beginWithGap                    // begin now, and report the period whose runs may be missing
 )
 
-// decideStart chooses how to begin. Only a commit says exactly which runs are written, so only from a commit are runs made up for.
-// A run in the source shows less: its batch may have been cut short, and later runs may have been deleted.
+// decideStart chooses how to begin. Only a commit says exactly which runs are written, so runs are made up for only from a commit,
+// or if none was written. A run in the source shows less: its batch may have been cut short, and later runs may have been deleted.
 func decideStart(e *evidence) startAction {
 	switch {
 	case e.own != nil && e.other != nil && e.other.Compare(e.own) > 0:
@@ -60,6 +62,8 @@ func decideStart(e *evidence) startAction {
 		return beginWithGap // The schedules have run before.
 	case !e.complete, e.aged:
 		return beginWithGap // They may have.
+	case e.owedFrom > 0 && e.lastDue > e.owedFrom:
+		return beginEarlier // The partition or its topic is new, and was assigned after its first runs were due.
 	}
 	return beginNow // This is the first start.
 }
@@ -87,6 +91,11 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 		p.log.Warn("another group has written later runs, so the schedules continue from its commit",
 			zap.String("other_group", e.other.group), zap.Time("written_up_to", time.UnixMilli(e.other.Time)))
 		p.resume(e.other.Progress, e.other.offset)
+	case beginEarlier:
+		fresh.Began = e.owedFrom
+		fresh.Time = e.owedFrom
+		p.log.Info("the partition has had no run, so it starts with those that fell due while the group was running", zap.Time("from", time.UnixMilli(e.owedFrom)))
+		p.reset(fresh, 0)
 	case beginWithGap:
 		fresh.Gap = &spec.Gap{From: e.writtenUpTo(), To: now}
 		p.log.Warn(fresh.Gap.Describe(), zap.Bool("foreign_commit", e.foreign))

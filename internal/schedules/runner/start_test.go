@@ -9,7 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/internal/testing/testkafka"
@@ -21,7 +24,11 @@ func (f *fixture) withTick() {
 	f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
 	f.broker.CreateTopic(f.name+"-delay", 1, nil)
 	f.config.Schedules.MissedAfter = 2 * time.Second
-	testkafka.ProduceTo(f, f.broker, &kgo.Record{Topic: f.name + "-schedule", Key: []byte("tick"), Value: []byte{}, Headers: []kgo.RecordHeader{
+	f.setTick(0, "tick")
+}
+
+func (f *fixture) setTick(partition int32, name string) {
+	testkafka.ProduceTo(f, f.broker, &kgo.Record{Topic: f.name + "-schedule", Partition: partition, Key: []byte(name), Value: []byte{}, Headers: []kgo.RecordHeader{
 		{Key: "target-topic", Value: []byte("t")}, {Key: "schedule-every", Value: []byte("1s")}, {Key: "schedule-missed", Value: []byte("all")},
 	}})
 }
@@ -94,6 +101,8 @@ func TestDecideStart(t *testing.T) {
 		"expired, and nothing due since":  {evidence{lastDue: 50, lastRun: 50}, beginNow},
 		"expired before the first run":    {evidence{lastDue: 90, complete: true, aged: true}, beginWithGap},
 		"reset, and no run in the source": {evidence{foreign: true, lastDue: 90, complete: true}, beginWithGap},
+		"new partition":                   {evidence{lastDue: 90, complete: true, owedFrom: 80}, beginEarlier},
+		"new partition, source unknown":   {evidence{lastDue: 90, owedFrom: 80}, beginWithGap},
 		"first start":                     {evidence{lastDue: 90, complete: true}, beginNow},
 		"first start before a run is due": {evidence{}, beginNow},
 	} {
@@ -197,5 +206,35 @@ func TestFirstStartHasNoEarlierRunsAndReportsNothing(t *testing.T) {
 		times, gap := f.runAs("-a")
 		require.Greater(f, times[0], began)
 		require.Empty(f, gap)
+	})
+}
+
+func TestScheduleInAddedPartitionGetsItsFirstRuns(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		f.withTick()
+		f.runAs("-a")
+		f.broker.AddPartitions(f.name+"-schedule", 2)
+		f.setTick(1, "added")
+		written := time.Now().UnixMilli()
+		f.start() // by its clock, a minute later
+		isAdded := func(r *kgo.Record) bool { return string(r.Key) == "added" }
+		runs := f.await("-delay", isAdded)
+		first, err := strconv.ParseInt(header(runs[slices.IndexFunc(runs, isAdded)], "schedule-time"), 10, 64)
+		require.NoError(f, err)
+		require.LessOrEqual(f, first, written+1000)
+	})
+}
+
+func TestRenamedGroupContinuesTheRunsAfterFailedLookups(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		b := testkafka.Fake(f, kfake.NumBrokers(1))
+		f.broker = b
+		f.config.Kafka.Brokers = b.Addrs()
+		f.withTick()
+		f.runAs("-a")
+		groups := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: f.config.ScheduleGroup(), Err: kerr.CoordinatorLoadInProgress, Count: 2})
+		source := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: f.name + "-delay", Err: kerr.UnknownServerError, Count: 4})
+		f.requireEveryRun("-b")
+		require.EqualValues(f, 6, groups.Hits()+source.Hits())
 	})
 }
