@@ -25,6 +25,10 @@ type Service struct {
 	MaxRequestBytes   int // a larger request closes the connection
 	MaxCommitMetadata int
 	MinProduceTimeout time.Duration
+	// MaxVersions lowers the versions that ApiVersions reports.
+	MaxVersions map[kmsg.Key]int16
+	// Before, if set, is called with each request. It may delay it, or close its connection by returning an error.
+	Before func(kmsg.Request) error
 	// Throttled makes produce requests fail with POLICY_VIOLATION.
 	Throttled atomic.Bool
 
@@ -89,6 +93,11 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 		return nil, err
 	}
 	limited := clientID != "kgo"
+	if limited && s.Before != nil {
+		if err := s.Before(req); err != nil {
+			return nil, err
+		}
+	}
 	if limited {
 		tooLarge := s.MaxRequestBytes > 0 && len(frame) > s.MaxRequestBytes
 		if tooLarge || slices.Contains(s.Lacks, kmsg.Key(req.Key())) {
@@ -202,6 +211,11 @@ func (s *Service) hideRequests(resp *kmsg.ApiVersionsResponse, frame []byte) []b
 		return frame
 	}
 	resp.ApiKeys = slices.DeleteFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return slices.Contains(s.Lacks, kmsg.Key(k.ApiKey)) })
+	for i, k := range resp.ApiKeys {
+		if highest, ok := s.MaxVersions[kmsg.Key(k.ApiKey)]; ok {
+			resp.ApiKeys[i].MaxVersion = min(k.MaxVersion, highest)
+		}
+	}
 	return resp.AppendTo(slices.Clone(frame[:4]))
 }
 
