@@ -42,6 +42,15 @@ func (in *intake) holdIfDoneElsewhere(offsets *offset.Tracker, at, due int64, de
 	in.start.elsewhere = evidence.Elsewhere{}
 }
 
+// heldByTimestamp reports whether a record that is due after its deadline counts as overdue from its timestamp. It does with the
+// progress topic. So does a copy whose hold has ended: after a truncation it would begin a new hold, over delivered copies too.
+func (in *intake) heldByTimestamp(offsets *offset.Tracker, isCopy bool) bool {
+	if isCopy && offsets.Hold() == nil {
+		return true
+	}
+	return in.mayBeExact(offsets)
+}
+
 // mayBeExact reports whether the group uses the progress topic, or that is not known yet.
 func (in *intake) mayBeExact(offsets *offset.Tracker) bool {
 	if offsets.IsExact() {

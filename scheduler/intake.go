@@ -218,7 +218,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if ref != nil {
 		due = rec.Timestamp
 	}
-	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, req.DueTooLate() && in.mayBeExact(store.Offsets()))
+	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, req.DueTooLate() && in.heldByTimestamp(store.Offsets(), effect.Copy))
 	in.holdIfDoneElsewhere(store.Offsets(), rec.Offset, heldBy, deadLetter, now)
 	fate := store.Offsets().Hold().Fate(rec.Offset, heldBy)
 	if effect.Copy {

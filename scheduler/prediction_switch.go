@@ -71,6 +71,18 @@ func (g *progress) mayEnterExact(r *predicted, offsets *offset.Tracker) bool {
 	return decided && g.parts.committer.hasPrevious()
 }
 
+// entersExact reports whether the partition lacks only a commit or a write to the progress topic to start using that topic.
+func (g *progress) entersExact(offsets *offset.Tracker) bool {
+	r, isPredicted := g.recorder.(*predicted)
+	switch {
+	case !isPredicted, !g.wantsExact():
+		return false
+	case r.rulesChanged, offsets.Merging(), g.writer.failures >= maxCommitFailures:
+		return false
+	}
+	return offsets.Journal() != nil
+}
+
 func (g *progress) enterExactIfWritten(offsets *offset.Tracker, j *offset.Journal) {
 	if !offsets.IsExact() && j.Whole() {
 		offsets.UseExact()

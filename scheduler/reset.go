@@ -80,6 +80,7 @@ func (p *partition) truncate(at int64, reset func()) {
 	p.s.forgetFrom(topicPartition{p.claim.Topic, p.claim.Partition}, at)
 	p.truncatedAt = at
 	p.intake.start.readTo = min(p.intake.start.readTo, at)
+	p.canceller.doubtedBelow = min(p.canceller.doubtedBelow, at)
 	p.canceller.copies.forgetEarlierFrom(at)
 	p.reader.setReached(p.reader.reached.Below(at))
 	p.drains.begin(forTruncation, p.clock.Boot()+drainTimeout, reset)
@@ -139,6 +140,9 @@ func (p *partition) decide(d offset.Decision) bool {
 	hold := p.store.Offsets().Hold()
 	ready := p.phase == running && p.intake.start.done() && !p.drains.active(forDecision)
 	if !d.About(hold) || !ready {
+		return false
+	}
+	if p.progress.entersExact(p.store.Offsets()) { // A rebuild would put that off until the released backlog is read.
 		return false
 	}
 	if now := p.clock.Now().UnixMilli(); hold.Due > now && hold.Due != offset.Everything {

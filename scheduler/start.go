@@ -137,6 +137,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	if d.ReadFirst {
 		in.start.stage = reading
 		in.start.readTo = b.LogEnd
+		in.canceller.doubtedBelow = b.LogEnd
 	}
 	if in.start.commit != evidence.Own && in.start.from > b.LogStart {
 		offsets.SkipVerdicts(min(in.start.from, offsets.Next()))

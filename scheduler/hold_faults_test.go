@@ -1,0 +1,68 @@
+package scheduler
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/evidence"
+)
+
+// The scan leaves a named copy of a deleted record to the next scan. A cancel behind that copy must apply before anything is sent.
+func TestCancelBehindUnjudgedCopySurvivesLostCommit(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.limit = small / 4
+		deleted := w.add("first", time.Hour)
+		cancelled := w.add("", 3*time.Second)
+		w.addNamed(8000, time.Hour)
+		w.land(w.copyOf(deleted))
+		w.control(cancelled)
+		w.topic.cut(cancelled)
+		w.topic.fetchTime = 300 * time.Millisecond
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(20 * time.Second)
+		require.Empty(t, w.offsets())
+	})
+}
+
+// A rebuild from a predicted commit stays predicted until it ends, and such a commit cannot list a released backlog.
+func TestDecisionWaitsForExactProgress(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		w.group.refuse(ErrUnavailable)
+		newVerifier(w).startHeld(3)
+		require.False(t, w.decide(0))
+		w.group.refuse(nil)
+		w.after(2 * time.Second)
+		require.True(t, w.decide(0))
+	})
+}
+
+func TestTruncationDoesNotHoldDeliveredCopiesAgain(t *testing.T) {
+	withCarry(t, 40*time.Second, func(t *testing.T, w *verifier) {
+		w.progress.allow(true)
+		deadline := strconv.FormatInt(nowMilli()+time.Minute.Milliseconds(), 10)
+		w.put(append(delayHeaders("b", time.Hour), header("delay-expires-at", deadline))...)
+		w.addNamed(3, time.Second)
+		w.group.keptFor = time.Second
+		w.after(2 * time.Second)
+		w.start()
+		w.after(25 * time.Second) // The held records are carried.
+		require.True(t, w.decide(0))
+		w.after(2 * time.Second)
+		require.Len(t, w.sentTo("a"), 3)
+
+		w.progress.allow(false)
+		pending := w.add("", time.Hour)
+		w.after(3 * time.Second)
+		w.crashAndRestart(time.Second)
+		copied := w.land(w.copyOf(pending))
+		w.after(2 * time.Second)
+		w.topic.truncate(copied)
+		w.after(2 * time.Second)
+		require.Nil(t, w.held())
+		require.Len(t, w.sentTo("a"), 3)
+	})
+}
