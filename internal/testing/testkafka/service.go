@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// ownClientID is the client id of this package's clients.
+const ownClientID = "kgo"
+
 // Service has the limits of a managed Kafka service, which Proxy.Play imposes on a plaintext broker. A zero limit is none.
 // The limits do not apply to this package's own clients.
 type Service struct {
@@ -29,6 +32,13 @@ type Service struct {
 	MaxVersions map[kmsg.Key]int16
 	// Before, if set, is called with each request. It may delay it, or close its connection by returning an error.
 	Before func(kmsg.Request) error
+	// ThrottleTime acts like an exceeded request_percentage quota: each response has this throttle time, during which its
+	// connection is not read.
+	ThrottleTime time.Duration
+	// RefusesFetchesOf is a client id whose fetches get only a short throttle time, as when it keeps exceeding a quota.
+	RefusesFetchesOf string
+	// DropsCommitEpochs removes the leader epoch from each plain offset commit.
+	DropsCommitEpochs bool
 	// Throttled makes produce requests fail with POLICY_VIOLATION.
 	Throttled atomic.Bool
 
@@ -81,9 +91,14 @@ func (s *Service) serve(client, broker net.Conn) {
 			defer s.countConnection(frame)()
 		}
 		response, err := s.exchange(frame, broker)
-		if err != nil || writeFrame(client, response) != nil {
+		if err != nil {
 			return
 		}
+		response, muted := s.throttle(frame, response)
+		if writeFrame(client, response) != nil {
+			return
+		}
+		time.Sleep(muted)
 	}
 }
 
@@ -92,7 +107,7 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	limited := clientID != "kgo"
+	limited := clientID != ownClientID
 	if limited && s.Before != nil {
 		if err := s.Before(req); err != nil {
 			return nil, err
@@ -108,6 +123,9 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 			return resp.AppendTo(responseHeader(frame, resp)), nil
 		}
 	}
+	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && s.DropsCommitEpochs {
+		dropEpochs(commit, frame)
+	}
 	if err := writeFrame(broker, frame); err != nil {
 		return nil, err
 	}
@@ -119,6 +137,39 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 	return response, err
 }
 
+// throttle adds ThrottleTime to a response, and returns for how long the connection is muted.
+func (s *Service) throttle(request, response []byte) ([]byte, time.Duration) {
+	if s.ThrottleTime == 0 {
+		return response, 0
+	}
+	req, clientID, err := parseRequest(request)
+	if err != nil || clientID == ownClientID {
+		return response, 0
+	}
+	resp := req.ResponseKind()
+	header := responseHeader(request, resp)
+	if kmsg.Key(req.Key()) == kmsg.ApiVersions { // Its header is never flexible.
+		header = header[:4]
+	}
+	throttled, ok := resp.(kmsg.SetThrottleResponse)
+	if !ok || resp.ReadFrom(response[len(header):]) != nil {
+		return response, 0
+	}
+	throttled.SetThrottle(int32(s.ThrottleTime.Milliseconds()))
+	return resp.AppendTo(header), s.ThrottleTime
+}
+
+// dropEpochs rewrites the request's frame in place.
+func dropEpochs(r *kmsg.OffsetCommitRequest, frame []byte) {
+	for _, t := range r.Topics {
+		for i := range t.Partitions {
+			t.Partitions[i].LeaderEpoch = -1
+		}
+	}
+	body := r.AppendTo(nil)
+	copy(frame[len(frame)-len(body):], body)
+}
+
 // refuse returns the service's own response to a request that it does not pass on, or nil.
 func (s *Service) refuse(req kmsg.Request, clientID string) kmsg.Response {
 	switch r := req.(type) {
@@ -128,6 +179,10 @@ func (s *Service) refuse(req kmsg.Request, clientID string) kmsg.Response {
 		return s.refuseChange(r)
 	case *kmsg.OffsetCommitRequest:
 		return s.refuseCommit(r)
+	case *kmsg.FetchRequest:
+		if clientID != "" && clientID == s.RefusesFetchesOf {
+			return &kmsg.FetchResponse{Version: r.Version, ThrottleMillis: 10}
+		}
 	case *kmsg.ProduceRequest:
 		if timeout := time.Duration(r.TimeoutMillis) * time.Millisecond; timeout < s.MinProduceTimeout {
 			s.violated("%s sent Produce with a timeout of %v", clientID, timeout)
