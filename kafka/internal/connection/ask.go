@@ -40,7 +40,7 @@ type attempt struct {
 func (h *Handle) ask(ctx context.Context, request Request) (any, error) {
 	addrs := h.candidates()
 	// Once there is a response, the other attempts run to their end, because aborting one would cost its connection.
-	attempts, abort := context.WithCancel(context.Background())
+	attempts, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, abort)()
 	results := make(chan attempt, len(addrs))
 	var errs []error
@@ -131,7 +131,7 @@ func (h *Handle) candidates() []string {
 	}
 	var healthy, failing []string
 	for i, addr := range order {
-		switch p := a.pools[poolKey{addr, h.class == background}]; {
+		switch p := a.pools[h.poolKey(addr)]; {
 		case slices.Index(order, addr) < i:
 		case p != nil && p.empty() && p.backoff.failing():
 			failing = append(failing, addr)

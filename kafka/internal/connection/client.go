@@ -19,16 +19,18 @@ const maintainEvery = 15 * time.Second
 // Client is what the components of a process share about a cluster. It has connections and a goroutine only while a Handle is
 // in use, so it needs no Close.
 type Client struct {
-	config  *sarama.Config // of the pooled connections
-	seeds   []string       // never dropped: they may be the only valid addresses after all brokers have moved
-	refresh time.Duration
+	config      *sarama.Config // of the pooled connections
+	fetchConfig *sarama.Config // of those for refusedFetches
+	seeds       []string       // never dropped: they may be the only valid addresses after all brokers have moved
+	refresh     time.Duration
 	// accepted is set once a broker has accepted a connection, which shows that the TLS settings are right.
 	accepted atomic.Bool
 
-	mu        sync.Mutex // guards the fields below, and the state of activity, Handle and pool; never held during I/O
-	brokers   []string   // from the latest metadata
-	learnedAt time.Time
-	active    *activity // nil while no Handle is in use
+	mu         sync.Mutex // guards the fields below, and the state of activity, Handle and pool; never held during I/O
+	brokers    []string   // from the latest metadata
+	learnedAt  time.Time
+	active     *activity              // nil while no Handle is in use
+	throttling map[string]*Throttling // by client id
 }
 
 // activity is the state that a Client drops when its last Handle is closed.
@@ -47,7 +49,9 @@ type activity struct {
 func NewClient(o Options) *Client {
 	config := o.Config("admin")
 	config.Net.ReadTimeout = time.Hour // Each request has a timeout of its own.
-	return &Client{config: config, seeds: o.Brokers, refresh: o.RefreshInterval()}
+	fetchConfig := o.Config("fetch")
+	fetchConfig.Net.ReadTimeout = config.Net.ReadTimeout
+	return &Client{config: config, fetchConfig: fetchConfig, seeds: o.Brokers, refresh: o.RefreshInterval(), throttling: map[string]*Throttling{}}
 }
 
 // acquire counts a Handle as in use. The caller holds mu.

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
-
-	"delay-scheduler/internal/base/wait"
 )
 
 // Request sends one request. It returns the response, for its throttle time, and only the error that sarama returned: the
@@ -60,13 +58,11 @@ func (c *Conn) Do(ctx context.Context, timeout time.Duration, request Request) e
 }
 
 // AwaitUnmuted waits until the broker's throttle time is over (KIP-219), and returns false if ctx ends first.
-// sarama's own wait is unsuitable: it ignores ctx, and counts towards the request's timeout.
 func (c *Conn) AwaitUnmuted(ctx context.Context) bool {
 	if c.link == nil {
 		return true
 	}
-	d := time.Until(c.link.mutedUntil)
-	return d <= 0 || wait.Sleep(ctx, d)
+	return c.link.awaitUnmuted(ctx) == nil || ctx.Err() == nil // The next request replaces an aborted link.
 }
 
 // Wrapped returns the wrapper of the current socket, and installs it at the first call. Call it in a Request, before sending.

@@ -48,6 +48,7 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 		return nil, err
 	}
 	link := c.Handle.NewLink(c.Own, c.addr)
+	link.throttling = c.Handle.client.throttlingOf(c.Own.ClientID)
 	if !c.activate(link) {
 		return nil, ErrAborted
 	}
@@ -158,6 +159,16 @@ func (c *Coordinator) Addr() string {
 		return ""
 	}
 	return c.active.Addr
+}
+
+// MutedUntil returns the end of the last response's throttle time on the Coordinator's own connection, or zero if it had none.
+func (c *Coordinator) MutedUntil() time.Time {
+	c.activeMu.Lock()
+	defer c.activeMu.Unlock()
+	if c.active == nil || !c.active.ok() {
+		return time.Time{}
+	}
+	return c.active.MutedUntil()
 }
 
 // LastResponse returns when the current coordinator last answered.

@@ -13,6 +13,9 @@
 // A broker serves one request at a time per connection. So a short request borrows a connection for itself (pool.go), and
 // fetches, produce requests, membership and commits have their own (docs/internals/adr/0024-one-client-for-each-process.md).
 //
+// A broker's throttle time counts neither towards a request's timeout nor towards a wait.WithTimeout around it (mute.go).
+// A plain context deadline stays as it is.
+//
 // Every new Link reads the credential files again, so rotation needs no watcher or signal.
 // sarama repeats the login inside a request when the broker's session is about to expire.
 package connection

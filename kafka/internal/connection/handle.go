@@ -74,6 +74,8 @@ func (h *Handle) scope(ctx context.Context) (context.Context, context.CancelFunc
 	}
 }
 
+func (h *Handle) poolKey(addr string) poolKey { return poolKey{addr, h.class == background, h.Config} }
+
 func (h *Handle) pool(addr string) (*pool, error) {
 	h.client.mu.Lock()
 	defer h.client.mu.Unlock()
@@ -81,9 +83,9 @@ func (h *Handle) pool(addr string) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	key := poolKey{addr, h.class == background}
+	key := h.poolKey(addr)
 	if a.pools[key] == nil {
-		a.pools[key] = newPool(h.client, a, addr)
+		a.pools[key] = newPool(h.client, a, key)
 	}
 	a.pools[key].usedAt = time.Now()
 	return a.pools[key], nil
@@ -100,7 +102,7 @@ func (h *Handle) NewLink(config *sarama.Config, addr string) *Link {
 }
 
 // Borrow calls use with a pooled connection to a broker, and a context that also ends with the handle. It waits at most timeout
-// for a free connection, which does not include connecting.
+// for a free connection, which includes neither connecting nor throttle times.
 func (h *Handle) Borrow(ctx context.Context, addr string, timeout time.Duration, use func(context.Context, *Conn) error) error {
 	p, err := h.pool(addr)
 	if err != nil {

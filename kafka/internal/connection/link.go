@@ -40,13 +40,16 @@ type Link struct {
 	served      atomic.Bool  // at least one request has succeeded on this connection
 	broken      atomic.Bool
 
-	// Only the goroutine that sends a request uses these.
-	tracked    *trackedConn
-	mutedUntil time.Time // the end of the broker's throttle time
+	muted      atomic.Pointer[time.Time] // see MutedUntil
+	refusals   atomic.Int32              // fetches in a row that a quota has emptied
+	throttling *Throttling               // nil: the link's owner reports throttling
 
-	mu   sync.Mutex // guards conn and step
-	conn net.Conn
-	step step
+	tracked *trackedConn // only the goroutine that sends a request uses it
+
+	mu       sync.Mutex // guards the fields below
+	conn     net.Conn
+	step     step
+	versions []byte // see received
 }
 
 // NewLink returns a link with its own copy of the configuration and the current credentials. It does not
@@ -65,8 +68,12 @@ func NewLink(config *sarama.Config, addr string) *Link {
 	return l
 }
 
-// do runs one request. It aborts the connection after an error, unless sarama has refused the request before writing it.
+// do runs one request, whose timeout begins after the broker's throttle time. It aborts the connection after an error, unless
+// the request was not written.
 func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) error {
+	if err := l.awaitUnmuted(ctx); err != nil {
+		return err
+	}
 	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	stop := context.AfterFunc(limit, l.Abort)
@@ -79,9 +86,7 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) e
 	switch {
 	case err == nil:
 		l.served.Store(true)
-		if throttle := throttleOf(response); throttle > 0 {
-			l.mutedUntil = time.Now().Add(throttle)
-		}
+		l.mute(throttleOf(response))
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrAborted, context.Cause(ctx))
@@ -176,6 +181,9 @@ type trackedConn struct {
 // Read implements net.Conn.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if c.link.opening.Load() {
+		c.link.received(b[:n])
+	}
 	if n > 0 {
 		c.link.lastRead.Store(time.Now().UnixNano())
 	}

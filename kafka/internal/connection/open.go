@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 const (
@@ -68,6 +70,7 @@ func (l *Link) open(atLeast time.Duration) (aborted bool, err error) {
 		l.Close()
 		return aborted, fmt.Errorf("connect to broker %s: %w", l.Addr, Simplify(err))
 	}
+	l.muteAfterOpen()
 	return false, nil
 }
 
@@ -120,12 +123,12 @@ func (l *Link) endStep() error {
 	return l.step.expired
 }
 
-// WithOpenTimeout is like context.WithTimeout, but adds time for opening the given number of connections: the SASL login timeout,
+// WithOpenTimeout is like wait.WithTimeout, but adds time for opening the given number of connections: the SASL login timeout,
 // and any connect timeout above the default. Otherwise a broker's slow rejection of a login would look like a timeout.
 func WithOpenTimeout(ctx context.Context, config *sarama.Config, timeout time.Duration, connections int) (context.Context, context.CancelFunc) {
 	extra := 2 * max(config.Net.DialTimeout-DefaultConnectTimeout, 0)
 	if s := securityOf(config); s != nil && s.mechanism != "" {
 		extra += s.loginTimeout
 	}
-	return context.WithTimeout(ctx, timeout+time.Duration(connections)*extra)
+	return wait.WithTimeout(ctx, timeout+time.Duration(connections)*extra)
 }

@@ -5,7 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 // Class is a kind of short request. Each has its own limit, so that none queues behind another.
@@ -17,15 +22,17 @@ const (
 	ProgressReads
 	ProgressWrites
 	background
+	refusedFetches // see Conn.BorrowForFetch
 )
 
 // limits bounds the connections that a class uses at one broker. A process runs at most twelve transactions at a time. With a
 // round trip of 1 ms, eight connections serve 8,000 progress records a second.
-var limits = [...]int{Delivery: 24, ProgressReads: 8, ProgressWrites: 8, background: 3}
+var limits = [...]int{Delivery: 24, ProgressReads: 8, ProgressWrites: 8, background: 3, refusedFetches: 2}
 
 // growAfter is how long a request waits for a busy connection before the pool opens another.
 var growAfter = [...]time.Duration{
 	Delivery: 10 * time.Millisecond, ProgressReads: 10 * time.Millisecond, ProgressWrites: 10 * time.Millisecond, background: 100 * time.Millisecond,
+	refusedFetches: 100 * time.Millisecond,
 }
 
 // IdleLimit is how long a connection may be unused. It is longer than the interval of the frequent polls, so that those never log
@@ -35,6 +42,7 @@ const IdleLimit = 2 * time.Minute
 type poolKey struct {
 	addr       string
 	background bool
+	config     *sarama.Config
 }
 
 // pool lends connections to one address. It dials one at a time, and a waiting request takes whichever connection is free
@@ -42,17 +50,19 @@ type poolKey struct {
 type pool struct {
 	client  *Client
 	active  *activity
+	config  *sarama.Config
 	addr    string
 	backoff dialBackoff
 	slots   [len(limits)]chan struct{} // semaphores, which serve the requests of a class in order
 
-	idle     []idleLink // the least recently used is first
-	lent     [len(limits)]int
-	dialing  bool
-	dialErr  error // of the last dial, which ended at dialedAt
-	dialedAt time.Time
-	usedAt   time.Time
-	changed  chan struct{} // closed and replaced when a connection is returned or a dial ends
+	idle       []idleLink // the least recently used is first
+	lent       [len(limits)]int
+	mutedUntil [len(limits)]time.Time // the end of the latest throttle time of each class
+	dialing    bool
+	dialErr    error // of the last dial, which ended at dialedAt
+	dialedAt   time.Time
+	usedAt     time.Time
+	changed    chan struct{} // closed and replaced when a connection is returned or a dial ends
 }
 
 type idleLink struct {
@@ -61,8 +71,8 @@ type idleLink struct {
 	since time.Time
 }
 
-func newPool(c *Client, a *activity, addr string) *pool {
-	p := &pool{client: c, active: a, addr: addr, changed: make(chan struct{})}
+func newPool(c *Client, a *activity, key poolKey) *pool {
+	p := &pool{client: c, active: a, config: key.config, addr: key.addr, changed: make(chan struct{})}
 	for class, limit := range limits {
 		p.slots[class] = make(chan struct{}, limit)
 	}
@@ -76,23 +86,74 @@ type borrower struct {
 	timeout time.Duration
 }
 
-// take returns an open connection that no broker throttles. The caller must call put.
+// take returns an open connection that no broker throttles, or a new one. The caller must call put.
 func (p *pool) take(ctx context.Context, class Class, timeout time.Duration) (*Link, error) {
 	b := borrower{class, time.Now(), timeout}
-	limit := time.NewTimer(timeout)
-	defer limit.Stop()
+	p.client.mu.Lock()
+	throttled := p.mutedUntil[class].After(b.since)
+	p.client.mu.Unlock()
+	if throttled {
+		defer wait.PauseTimeouts(ctx)()
+	}
+	link, err := p.queue(ctx, b)
+	interrupted := err != nil && ctx.Err() != nil
+	if throttled && interrupted {
+		return nil, throttledError(p.config.ClientID, err)
+	}
+	return link, err
+}
+
+// queue waits for the earlier requests of the class, and then for a connection.
+func (p *pool) queue(ctx context.Context, b borrower) (*Link, error) {
 	select {
-	case p.slots[class] <- struct{}{}:
-	case <-limit.C:
-		return nil, p.busyError(b)
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	case p.slots[b.class] <- struct{}{}:
+	default:
+		if err := p.awaitSlot(ctx, b); err != nil {
+			return nil, err
+		}
 	}
 	link, err := p.await(ctx, b)
 	if err != nil {
-		<-p.slots[class]
+		<-p.slots[b.class]
 	}
 	return link, err
+}
+
+// awaitSlot watches the deadline on another goroutine, because a request that woke up for that would lose its place in the queue.
+func (p *pool) awaitSlot(ctx context.Context, b borrower) error {
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watch.Go(func() {
+		for left := b.timeout; left > 0 && wait.Sleep(ctx, left); {
+			p.client.mu.Lock()
+			left = time.Until(p.deadline(b))
+			p.client.mu.Unlock()
+		}
+		cancel(p.busyError(b))
+	})
+	select {
+	case p.slots[b.class] <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// deadline returns when a request stops waiting for a connection. Its timeout begins again after each throttle time, because a
+// broker that throttles still answers.
+func (p *pool) deadline(b borrower) time.Time {
+	if until := p.mutedUntil[b.class]; until.After(b.since) {
+		return until.Add(b.timeout)
+	}
+	return b.since.Add(b.timeout)
+}
+
+func (p *pool) noteThrottle(link *Link, class Class) {
+	if until := link.MutedUntil(); until.After(p.mutedUntil[class]) {
+		p.mutedUntil[class] = until
+	}
 }
 
 func (p *pool) busyError(b borrower) error {
@@ -123,19 +184,21 @@ func (p *pool) await(ctx context.Context, b borrower) (*Link, error) {
 // serve lends a connection, fails the request, or says until when it should wait at most.
 func (p *pool) serve(b borrower) (link *Link, wakeAt time.Time, err error) {
 	now := time.Now()
-	deadline := b.since.Add(b.timeout)
+	deadline := p.deadline(b)
 	wakeAt = deadline
 	free, throttled := -1, 0
 	for i, l := range p.idle {
-		if !l.mutedUntil.After(now) {
+		mutedUntil := l.MutedUntil()
+		lastResort := free < 0 && !l.served.Load() // The broker would throttle another new connection too.
+		if !mutedUntil.After(now) || lastResort {
 			free = i
 			continue
 		}
 		if l.class == b.class {
 			throttled++
 		}
-		if l.mutedUntil.Before(wakeAt) {
-			wakeAt = l.mutedUntil
+		if mutedUntil.Before(wakeAt) {
+			wakeAt = mutedUntil
 		}
 	}
 	hasRoom := p.lent[b.class]+throttled < limits[b.class]
@@ -143,6 +206,7 @@ func (p *pool) serve(b borrower) (link *Link, wakeAt time.Time, err error) {
 		link = p.idle[free].Link
 		p.idle = slices.Delete(p.idle, free, free+1)
 		p.lent[b.class]++
+		p.noteThrottle(link, b.class)
 		return link, wakeAt, nil
 	}
 	growAt := b.since.Add(growAfter[b.class])
@@ -153,9 +217,6 @@ func (p *pool) serve(b borrower) (link *Link, wakeAt time.Time, err error) {
 		return nil, wakeAt, p.dialErr
 	case expired && hasRoom && p.dialing:
 		return nil, time.Time{}, nil
-	case expired && throttled > 0:
-		return nil, wakeAt, fmt.Errorf("broker %s: throttled for over %v: raise the quotas of the Kafka user or the client id %s: %w",
-			p.addr, b.timeout, p.client.config.ClientID, ErrAborted)
 	case expired:
 		return nil, wakeAt, p.busyError(b)
 	case !p.empty() && now.Before(growAt):
@@ -173,8 +234,11 @@ func (p *pool) startDial() error {
 	}
 	p.dialing = true
 	p.active.goroutines.Go(func() {
-		link := NewLink(p.client.config, p.addr)
+		link := NewLink(p.config, p.addr)
 		link.pool = p
+		if p.config == p.client.config { // The fetchers report their client id.
+			link.throttling = p.client.throttlingOf(p.config.ClientID)
+		}
 		stop := context.AfterFunc(p.active.ctx, link.Abort)
 		err := link.Open(0)
 		stop()
@@ -208,6 +272,7 @@ func (p *pool) giveBack(link *Link, class Class, err error) {
 		discarded = p.removeIdle(0)
 	}
 	if !broken && p.active.ctx.Err() == nil {
+		p.noteThrottle(link, class)
 		p.idle = append(p.idle, idleLink{link, class, time.Now()})
 	} else if link != nil {
 		discarded = append(discarded, link)

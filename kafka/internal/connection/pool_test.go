@@ -98,7 +98,9 @@ func TestThrottledConnectionIsNotLent(t *testing.T) {
 		}
 	})
 	require.NoError(t, errors.Join(errs...))
-	require.ErrorContains(t, ping(t.Context(), h, addr, time.Millisecond), "throttled")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*growAfter[background])
+	defer cancel()
+	require.ErrorContains(t, ping(ctx, h, addr, time.Millisecond), "throttled")
 	require.Equal(t, limits[background], proxy.Accepted(), "more connections would evade the quota")
 }
 

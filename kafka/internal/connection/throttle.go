@@ -21,6 +21,9 @@ const (
 	// throttleEndsAfter is how long a broker must go without throttling before it is no longer reported as throttling. It is
 	// about the length of the window over which brokers measure a client's rate.
 	throttleEndsAfter = 10 * time.Second
+
+	// requestQuota is the quota that applies to every request.
+	requestQuota = "request_percentage"
 )
 
 // Throttling counts and reports the time for which brokers hold back one client because of a
@@ -48,7 +51,7 @@ func (t *throttle) reported(now time.Time) bool {
 }
 
 // NewThrottling returns a Throttling for one client. quota names the byte-rate quota that applies to the
-// client.
+// client, or is requestQuota. seconds may be nil.
 func NewThrottling(clientID, quota string, seconds prometheus.Counter, log *zap.Logger) *Throttling {
 	return &Throttling{clientID: clientID, quota: quota, seconds: seconds, log: log, brokers: map[string]*throttle{}}
 }
@@ -69,16 +72,22 @@ func (t *Throttling) Observe(addr string, d time.Duration, now time.Time) {
 	}
 	known := b.reported(now)
 	b.until, b.total = now.Add(d), b.total+added
-	t.seconds.Add(added.Seconds())
+	if t.seconds != nil {
+		t.seconds.Add(added.Seconds())
+	}
 	if !known && b.reported(now) {
 		t.log.Warn(t.Explanation(), zap.String("broker", addr), zap.Duration("throttle", d))
 	}
 }
 
 // Explanation returns a message that advises which quotas to raise.
-// It names two quotas, because brokers do not say which was exceeded.
-func (t *Throttling) Explanation() string {
-	return fmt.Sprintf("throttled by a broker quota: raise %s (or request_percentage) for the Kafka user or the client id %s", t.quota, t.clientID)
+func (t *Throttling) Explanation() string { return explainQuota(t.quota, t.clientID) }
+
+func explainQuota(quota, clientID string) string {
+	if quota != requestQuota { // Brokers do not say which was exceeded.
+		quota += " (or " + requestQuota + ")"
+	}
+	return fmt.Sprintf("throttled by a broker quota: raise %s for the Kafka user or the client id %s", quota, clientID)
 }
 
 // Reported reports whether the broker at addr is throttling the client now, and has done so for at least a second in total.
@@ -122,4 +131,28 @@ func throttleOf(response any) time.Duration {
 		return time.Duration(field.Int())
 	}
 	return 0
+}
+
+// throttlingOf returns what records the throttling of a client id whose owner reports none itself.
+func (c *Client) throttlingOf(clientID string) *Throttling {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.throttling[clientID] == nil {
+		quota := requestQuota
+		if clientID == c.config.ClientID { // The pool also reads and writes progress records.
+			quota = "the byte rates"
+		}
+		c.throttling[clientID] = NewThrottling(clientID, quota, nil, zap.NewNop())
+	}
+	return c.throttling[clientID]
+}
+
+// Troubles lists the brokers that throttle commits or pooled requests.
+func (c *Client) Troubles(now time.Time) (all []forward.Trouble) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, clientID := range slices.Sorted(maps.Keys(c.throttling)) {
+		all = append(all, c.throttling[clientID].Troubles(now)...)
+	}
+	return all
 }

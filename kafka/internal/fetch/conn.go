@@ -52,6 +52,9 @@ func (c Conn) fetch(ctx context.Context, within time.Duration, req *sarama.Fetch
 	if err != nil {
 		return nil, err
 	}
+	if resp.ThrottleTime > 0 && len(resp.Blocks) == 0 {
+		c.FetchRefused(resp.ThrottleTime)
+	}
 	return &response{FetchResponse: resp, buffer: socket.take()}, nil
 }
 

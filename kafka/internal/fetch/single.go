@@ -171,8 +171,15 @@ func (c Conn) fetchPartition(ctx context.Context, topic string, partition int32,
 			return nil, err
 		}
 		p := resp.partition(topic, partition)
+		refused := p == nil && resp.ThrottleTime > 0
 		switch {
-		case p == nil && resp.ThrottleTime > 0:
+		case refused && c.SharesQuota():
+			err := c.BorrowForFetch(ctx, connection.RequestTimeout, func(ctx context.Context, other *connection.Conn) (err error) {
+				p, err = Conn{other}.fetchPartition(ctx, topic, partition, from, isolation, size)
+				return err
+			})
+			return p, err
+		case refused:
 			failure = errThrottled
 		case p == nil:
 			return nil, sarama.ErrIncompleteResponse

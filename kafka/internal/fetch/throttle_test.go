@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -46,4 +47,35 @@ func TestSingleRecordReadWaitsOutThrottle(t *testing.T) {
 	rec, err := conn.RecordAt(t.Context(), "a", 0, 1, connection.DefaultMaxDecompressedBatch)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, rec.Offset)
+}
+
+func TestSingleRecordIsReadWhileOtherRequestsKeepExceedingTheirQuota(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	b.CreateTopic("a", 1, nil)
+	testkafka.WriteBatch(t, b, testkafka.Numbered("a", 0, 0, 3)...)
+	h := connection.Options{Brokers: b.Addrs()}.Open(connection.ProgressReads)
+	defer h.Close()
+	b.Proxy(0).Play(&testkafka.Service{RefusesFetchesOf: h.Config.ClientID})
+	require.NoError(t, h.Borrow(t.Context(), b.Addrs()[0], testkafka.Timeout, func(ctx context.Context, c *connection.Conn) error {
+		_, err := Conn{c}.RecordAt(ctx, "a", 0, 1, connection.DefaultMaxDecompressedBatch)
+		return err
+	}))
+}
+
+// Kafka caps the throttle time of request_percentage, so a client that waits only that long can exceed the quota for ever.
+func TestFetcherPausesUntilItIsWithinItsQuota(t *testing.T) {
+	t.Parallel()
+	const window = 300 * time.Millisecond
+	b := testkafka.Fake(t)
+	b.CreateTopic("a", 1, nil)
+	testkafka.WriteBatch(t, b, testkafka.Numbered("a", 0, 0, 3)...)
+	var last time.Time
+	b.ControlKey(fetchKey, func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		exceeded := last.IsZero() || time.Since(last) < window
+		last = time.Now()
+		return &kmsg.FetchResponse{Version: r.GetVersion(), ThrottleMillis: 10}, nil, exceeded
+	})
+	require.Equal(t, []int64{0, 1, 2}, offsetsOf(readN(t, startFetcher(t, b).Open("a", 0, 0), 3)))
 }

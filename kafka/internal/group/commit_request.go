@@ -1,7 +1,9 @@
 package group
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -29,25 +31,40 @@ func (c *committer) request(s *Session, batch []pendingCommit) *sarama.OffsetCom
 	return req
 }
 
-// commitTo sends a batch of commits to the coordinator. An offset commit names its topic but has no topic id, so commitTo
+// requestTimeout is half the time allowed for retries, because an unresponsive coordinator may have been replaced.
+func (c *committer) requestTimeout() time.Duration { return c.budget / 2 }
+
+// commit sends a batch of commits to the coordinator. An offset commit names its topic but has no topic id, so commit
 // first asks the coordinator for the current ids. Commits for a deleted or recreated topic are not sent; the returned response
-// has UNKNOWN_TOPIC_OR_PARTITION for them.
-func (c *committer) commitTo(b *sarama.Broker, s *Session, batch []pendingCommit) (*sarama.OffsetCommitResponse, error) {
-	current, stale, err := c.splitByTopicID(b, batch)
-	resp := &sarama.OffsetCommitResponse{}
+// has UNKNOWN_TOPIC_OR_PARTITION for them. If reached is true, the commits may have been stored despite an error.
+func (c *committer) commit(ctx context.Context, s *Session, batch []pendingCommit) (resp *sarama.OffsetCommitResponse, reached bool, err error) {
+	current, stale, err := c.splitByTopicID(ctx, batch)
+	resp = &sarama.OffsetCommitResponse{}
 	if err == nil && len(current) > 0 {
-		resp, err = b.CommitOffset(c.request(s, current))
+		reached, err = c.coordinator.Do(ctx, c.requestTimeout(), connection.Call((*sarama.Broker).CommitOffset, c.request(s, current), &resp))
 	}
 	if err != nil {
-		return nil, err
+		return nil, reached, err
 	}
 	for _, p := range stale {
 		resp.AddError(p.Topic, p.Partition, sarama.ErrUnknownTopicOrPartition)
 	}
-	return resp, nil
+	return resp, reached, nil
 }
 
-func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (current, stale []pendingCommit, err error) {
+// metadata asks the coordinator about topics. While the commits' connection is throttled, it borrows another. Otherwise each
+// commit would take two throttle times, and the topic ids would be outdated by one.
+func (c *committer) metadata(ctx context.Context, topics []string) (resp *sarama.MetadataResponse, err error) {
+	request := connection.Call((*sarama.Broker).GetMetadata, sarama.NewMetadataRequest(c.coordinator.Own.Version, topics), &resp)
+	throttled := !c.coordinator.MutedUntil().IsZero()
+	if throttled && c.coordinator.Handle.Do(ctx, c.coordinator.Addr(), c.requestTimeout(), request) == nil {
+		return resp, nil
+	}
+	_, err = c.coordinator.Do(ctx, c.requestTimeout(), request)
+	return resp, err
+}
+
+func (c *committer) splitByTopicID(ctx context.Context, batch []pendingCommit) (current, stale []pendingCommit, err error) {
 	var names []string
 	for _, p := range batch {
 		if p.TopicID != (offset.TopicID{}) {
@@ -58,7 +75,7 @@ func (c *committer) splitByTopicID(b *sarama.Broker, batch []pendingCommit) (cur
 		return batch, nil, nil
 	}
 	slices.Sort(names)
-	resp, err := b.GetMetadata(sarama.NewMetadataRequest(c.coordinator.Own.Version, slices.Compact(names)))
+	resp, err := c.metadata(ctx, slices.Compact(names))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -18,10 +18,12 @@ import (
 // store sends a batch of commits, and retries until each has succeeded, failed or timed out.
 func (c *committer) store(batch []pendingCommit) {
 	s := batch[0].session
-	t := &commitAttempt{session: s, deadline: time.Now().Add(c.budget)}
+	ctx, cancel := wait.WithTimeout(c.ctx, c.budget)
+	defer cancel()
+	t := &commitAttempt{session: s}
 	start := time.Now()
 	for backoff := minCommitBackoff; ; backoff = min(2*backoff, maxCommitBackoff) {
-		batch = c.try(t, batch)
+		batch = c.try(ctx, t, batch)
 		switch {
 		case len(batch) == 0:
 			c.metrics.commitSeconds.Observe(time.Since(start).Seconds())
@@ -36,7 +38,7 @@ func (c *committer) store(batch []pendingCommit) {
 		if connection.Throttled(t.last) {
 			backoff = max(backoff, connection.ThrottlePause)
 		}
-		if time.Now().Add(backoff).After(t.deadline) || !wait.Sleep(c.ctx, backoff) {
+		if !wait.Sleep(ctx, backoff) {
 			c.expire(t, batch)
 			return
 		}
@@ -44,9 +46,8 @@ func (c *committer) store(batch []pendingCommit) {
 }
 
 type commitAttempt struct {
-	session  *Session
-	deadline time.Time
-	last     error
+	session *Session
+	last    error
 	// ambiguous is true if a failed request may have been stored.
 	ambiguous bool
 	// split means that the broker rejected a request as too large, so the commits are resent at once in smaller requests.
@@ -55,13 +56,13 @@ type commitAttempt struct {
 }
 
 // try makes one attempt to send the offset commits, in several requests if necessary. It returns the commits that need a retry.
-func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
+func (c *committer) try(ctx context.Context, t *commitAttempt, batch []pendingCommit) (rest []pendingCommit) {
 	for len(batch) > 0 && !t.session.Lost() {
 		n := len(batch)
 		if t.limit > 0 {
 			n = min(n, t.limit)
 		}
-		resp, ok := c.send(t, batch[:n])
+		resp, ok := c.send(ctx, t, batch[:n])
 		if !ok {
 			return append(rest, batch...)
 		}
@@ -72,15 +73,8 @@ func (c *committer) try(t *commitAttempt, batch []pendingCommit) (rest []pending
 }
 
 // send sends one OffsetCommit request and reports whether a response came.
-// It waits at most half the time allowed for retries, because an unresponsive coordinator may have been replaced.
-func (c *committer) send(t *commitAttempt, batch []pendingCommit) (*sarama.OffsetCommitResponse, bool) {
-	ctx, cancel := context.WithDeadline(c.ctx, t.deadline)
-	defer cancel()
-	var resp *sarama.OffsetCommitResponse
-	reached, err := c.coordinator.Do(ctx, c.budget/2, func(b *sarama.Broker) (_ any, err error) {
-		resp, err = c.commitTo(b, t.session, batch)
-		return resp, err
-	})
+func (c *committer) send(ctx context.Context, t *commitAttempt, batch []pendingCommit) (*sarama.OffsetCommitResponse, bool) {
+	resp, reached, err := c.commit(ctx, t.session, batch)
 	c.metrics.commitRequests.Inc()
 	if err != nil {
 		if t.last == nil || ctx.Err() == nil { // prefer the broker's error to our own timeout
@@ -164,7 +158,7 @@ func (g *deletionCheck) confirmed(topic string, id offset.TopicID) bool {
 	if gone, ok := g.known[topic]; ok {
 		return gone
 	}
-	ctx, cancel := context.WithTimeout(g.c.ctx, g.c.budget/2)
+	ctx, cancel := wait.WithTimeout(g.c.ctx, g.c.budget/2)
 	defer cancel()
 	handle := g.c.coordinator.Handle
 	isMissing := func() bool {
@@ -243,7 +237,7 @@ func (c *committer) confirm(t *commitAttempt, batch []pendingCommit) (rest []pen
 	for i, p := range batch {
 		keys[i] = p.key()
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.budget/2)
+	ctx, cancel := wait.WithTimeout(c.ctx, c.budget/2)
 	defer cancel()
 	found, err := c.coordinator.Offsets(ctx, keys)
 	for err != nil {

@@ -109,6 +109,10 @@ func (c *committer) run() {
 		for batch := c.next(); len(batch) > 0; batch = c.next() {
 			c.store(batch)
 			c.markIdle()
+			// Wait before choosing the next commits, so that those that arrive meanwhile need no throttle time of their own.
+			if throttle := time.Until(c.coordinator.MutedUntil()); throttle > 0 {
+				wait.Sleep(c.ctx, throttle)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -250,8 +251,10 @@ func TestTimedOutCommitReportsEarlierBrokerError(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1)
 	said := sarama.ErrConsumerCoordinatorNotAvailable
-	try := &commitAttempt{session: s.(*Session), deadline: time.Now(), last: said}
-	_, ok := m.group.committer.send(try, []pendingCommit{{Commit: scheduler.Commit{Topic: topic}}})
+	try := &commitAttempt{session: s.(*Session), last: said}
+	expired, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	_, ok := m.group.committer.send(expired, try, []pendingCommit{{Commit: scheduler.Commit{Topic: topic}}})
 	require.False(t, ok)
 	require.ErrorIs(t, try.last, said)
 }

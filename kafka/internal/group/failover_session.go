@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/scheduler"
 )
 
@@ -85,7 +86,7 @@ func (r *runningFailover) leaveIfMute(process context.Context, cause error) {
 	if r == nil || len(r.peers.byID) == 0 || !errors.Is(cause, scheduler.ErrInDoubt) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(process, removeTimeout)
+	ctx, cancel := wait.WithTimeout(process, removeTimeout)
 	defer cancel()
 	if _, err := r.view.remove(ctx, r.peers.self); err != nil {
 		r.log.Info("could not leave before joining again: the rebalance may take a session timeout", zap.Error(err))

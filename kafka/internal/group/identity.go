@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/instance"
+	"delay-scheduler/internal/base/wait"
 )
 
 // membersTimeout bounds reading the group's members. It is short because the first join waits for the answer
@@ -31,7 +32,7 @@ func (g *Group) prepareFirstJoin(ctx context.Context) (newGroup bool) {
 		return false
 	}
 	g.prepared = true
-	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	ctx, cancel := wait.WithTimeout(ctx, membersTimeout)
 	defer cancel()
 	group, err := g.view.describe(ctx)
 	if err != nil {

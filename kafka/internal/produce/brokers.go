@@ -185,6 +185,9 @@ func (bt *brokerTable) handleOpen(c *conn, err error, now time.Time) {
 		}
 		c.lastUse = now
 		c.node.dialFailed, c.node.dialErr = 0, nil
+		if until := c.link.MutedUntil(); until.After(c.node.throttledUntil) {
+			c.node.throttledUntil = until
+		}
 	}
 }
 

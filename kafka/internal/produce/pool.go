@@ -279,6 +279,7 @@ func (c *PoolClient) newSlot(suffix string) *slot {
 func (s *slot) begin(ctx context.Context, group string) error {
 	add, at := s.addGroup(group), time.Now()
 	s.state.open = true
+	var answeredAt time.Time // of the first response, which may have waited for a quota
 	for {
 		busy := false
 		_, err := s.send(ctx, s.coordinator, func(b *sarama.Broker) (any, sarama.KError, error) {
@@ -288,7 +289,10 @@ func (s *slot) begin(ctx context.Context, group string) error {
 			}
 			return resp, code, err
 		})
-		waited := time.Since(at)
+		if answeredAt.IsZero() {
+			answeredAt = time.Now()
+		}
+		waited := time.Since(answeredAt)
 		switch {
 		case err == nil && !busy:
 			s.state.markBegun(at)

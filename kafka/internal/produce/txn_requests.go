@@ -26,7 +26,7 @@ type txnRequest func(*sarama.Broker) (any, sarama.KError, error)
 // send sends a request to a coordinator, and retries it until the retry timeout (Options.Patience). The result ambiguous is
 // true if the coordinator may have applied an attempt that returned an error.
 func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send txnRequest) (ambiguous bool, err error) {
-	limit, cancel := context.WithTimeout(ctx, d.opts.Patience)
+	limit, cancel := wait.WithTimeout(ctx, d.opts.Patience)
 	defer cancel()
 	var busy error // set if the last response said that the coordinator is busy
 	for backoff := minTxnBackoff; ; backoff = min(2*backoff, maxTxnBackoff) {
