@@ -2,6 +2,8 @@ package scheduler
 
 import (
 	"cmp"
+	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +11,18 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
+)
+
+// ErrBatchTooSlow is part of a transaction's error if its records were not written in the time that a transaction may take, as
+// under a quota. The partition's next transactions are smaller.
+var ErrBatchTooSlow = errors.New("not all records were written within transaction.timeout")
+
+const (
+	// shrinkBy is large, because each transaction that is too large costs most of the transaction timeout.
+	shrinkBy = 4
+	// quickTransaction is the duration below which a transaction could have been twice as large.
+	quickTransaction = time.Second
+	anySize          = math.MaxInt32
 )
 
 var batches = sync.Pool{New: func() any { return new([]bucket.Entry) }}
@@ -21,6 +35,7 @@ type transactions struct {
 	sealAt   time.Duration // when to commit the current batch; never: there is no batch
 	cut      bool          // only part of the last batch fitted in its commit's metadata
 	burst    bool          // a batch was full since the partition last had nothing to send
+	limit    int           // the most records of one lane in flight
 }
 
 // fit says how much of a transaction's batch its commit can describe.
@@ -45,12 +60,36 @@ func newTransactions(port Port, interval time.Duration) *transactions {
 	if !ok {
 		panic("scheduler: Options.TransactionInterval needs an Outlet whose ports implement Batcher")
 	}
-	return &transactions{port: batcher, interval: interval, sealAt: never}
+	return &transactions{port: batcher, interval: interval, sealAt: never, limit: anySize}
 }
 
 // lastBatchCut reports whether the last transaction left out records because its commit metadata was full. The caller must then
 // send in due order across all lanes, because sending the earliest records shortens the metadata.
 func (x *transactions) lastBatchCut() bool { return x != nil && x.cut }
+
+// maxInFlight returns how many records of one lane may be in flight.
+func (x *transactions) maxInFlight(r restrictions) int {
+	if x == nil {
+		return r.maxInFlight()
+	}
+	return min(r.maxInFlight(), x.limit)
+}
+
+// resize adapts the transactions to the rate that the brokers allow. Otherwise one that is too large would be repeated for ever.
+func (x *transactions) resize(r commitResult, boot time.Duration) {
+	if x == nil || r.commit.records == 0 {
+		return
+	}
+	size := min(r.commit.records, x.limit)
+	switch {
+	case errors.Is(r.err, ErrBatchTooSlow):
+		x.limit = max(size/shrinkBy, 1)
+	case r.err == nil && boot-r.commit.at < quickTransaction:
+		if size >= x.limit/2 { // The limit has ended the batch.
+			x.limit *= 2
+		}
+	}
+}
 
 // batchDue returns when to begin the next transaction: normally at a multiple of the transaction interval, so that all partitions
 // share one transaction. It returns the current time if further due records wait for the batch's capacity or memory, or if
@@ -60,7 +99,7 @@ func (x *transactions) batchDue(r restrictions, store *pending.Store, now int64,
 		return never
 	}
 	n, full := x.port.Batched()
-	full = full || n >= r.maxInFlight()/2
+	full = full || n >= x.maxInFlight(r)/2
 	burstOver := x.burst && store.NextWork(0) > now
 	x.burst = x.burst || full
 	lacksMemory := store.Full() && store.Refetching() > 0
