@@ -64,6 +64,9 @@ type session struct {
 	open    int // running transactions
 	writing int // records in running transactions
 	ended   bool
+	// reserved holds the taken partitions whose offsets may have been sent. It is used only with fast failover.
+	reserved   map[connection.TopicPartition]bool
+	overtaking *overtaking // nil: none is running
 }
 
 type call struct {
@@ -79,6 +82,7 @@ func (c *call) partition() connection.TopicPartition {
 // If that fails now, the first transaction tries again. It implements group.Transactions.
 func (p *Producer) Begin(ctx context.Context, m group.Membership) group.TransactionalSession {
 	s := &session{producer: p, member: m, wake: make(chan struct{}, 1), done: make(chan struct{}), taken: make(map[connection.TopicPartition]bool)}
+	s.reserved = make(map[connection.TopicPartition]bool)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := s.takeSeat(ctx)
@@ -159,6 +163,9 @@ func (s *session) run() {
 			wait.Sleep(s.ctx, left)
 		}
 		calls := s.take()
+		if s.member.FastFailover { // A quota can delay the records for longer than the member may be silent.
+			txn.BeforeOffsets = func(ctx context.Context) error { return s.reserveOffsets(ctx, calls) }
+		}
 		s.wg.Go(func() { s.settle(calls, s.commit(txn, calls)) })
 	}
 }
@@ -169,7 +176,8 @@ func (s *session) awaitCall() (since time.Time, ok bool) {
 	for {
 		s.mu.Lock()
 		since, ok = s.due()
-		over := s.ended && s.open == 0
+		idle := s.open == 0 && s.overtaking == nil
+		over := s.ended && idle
 		s.mu.Unlock()
 		if ok || over {
 			return since, ok
@@ -200,7 +208,7 @@ func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 		return nil, scheduler.ErrFenced
 	}
 	// Each Transact call is retried for at most Budget. Wait only for what the oldest call has left of that, but at least half.
-	ctx, cancel := context.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
+	ctx, cancel := wait.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
 	defer cancel()
 	if err := s.takeSeat(ctx); err != nil {
 		return nil, err
@@ -286,6 +294,7 @@ func (s *session) settle(calls []*call, result error) {
 	s.queue, s.writing = append(again, s.queue...), s.writing-records
 	for _, c := range calls {
 		delete(s.taken, c.partition())
+		delete(s.reserved, c.partition())
 	}
 	wait.Signal(s.wake)
 }
@@ -296,10 +305,12 @@ func (s *session) giveUp(c *call, err error) error {
 	case s.member.Lost():
 		return scheduler.ErrFenced
 	case produce.Permanent(err), time.Since(c.since) >= s.member.Budget:
-		return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, err)
+		return unavailable(err)
 	}
 	return nil
 }
+
+func unavailable(err error) error { return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, err) }
 
 type topicKey struct {
 	name string
@@ -327,7 +338,7 @@ func (s *session) failure(c *call, deleted map[topicKey]bool) error {
 		}
 		return fmt.Errorf("%w: it does not know topic %s yet", scheduler.ErrUnavailable, c.Topic)
 	}
-	return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, c.Err)
+	return unavailable(c.Err)
 }
 
 // failQueued runs after a transaction could not begin. It fails the queued Transact calls that cannot be retried.

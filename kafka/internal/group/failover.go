@@ -169,7 +169,7 @@ func (f *failover) read(ctx context.Context) error {
 	if err := f.readCommits(ctx); err != nil {
 		return err
 	}
-	if f.fast && f.transactional {
+	if f.fast && f.watchesBrokers() {
 		return f.readBrokers(ctx)
 	}
 	return nil
@@ -188,7 +188,11 @@ func (f *failover) readCommits(ctx context.Context) error {
 	return err
 }
 
-// readBrokers counts a broker that stops or starts as an outage. A peer's transactions may wait for it while ours do not.
+// watchesBrokers reports whether a peer's commits may wait for a broker without this member's own showing it. Transactions use
+// different brokers. A standby only reads, which works while a lost replica of the offsets topic stalls all commits.
+func (f *failover) watchesBrokers() bool { return f.transactional || f.standby }
+
+// readBrokers counts a broker that stops or starts as an outage.
 func (f *failover) readBrokers(ctx context.Context) error {
 	brokers, err := f.view.brokers(ctx)
 	if err != nil {
@@ -231,7 +235,7 @@ func (f *failover) checkCluster(ctx context.Context) error {
 	if !f.committing(now) {
 		return errOwnCommits
 	}
-	if !f.transactional {
+	if !f.watchesBrokers() {
 		return nil
 	}
 	// A broker that has crashed stays in the metadata for some seconds.

@@ -129,6 +129,33 @@ func TestBrokerKeepsEveryVariantOfAPlaceholder(t *testing.T) {
 	})
 }
 
+func TestBrokerThatStoresNoCommitEpochsCausesNoEviction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a member evicts only after ten seconds")
+	}
+	t.Parallel()
+	const partitions = 40
+	b := testkafka.Fake(t)
+	b.Proxy(0).Play(&testkafka.Service{DropsCommitEpochs: true})
+	topic := testkafka.UniqueName(t)
+	b.CreateTopic(topic, partitions, nil)
+	o := groupOptions(b, topic, topic)
+	o.Variant = padded
+	o.FastFailover = true
+	members := []*member{startMember(t, o), startMember(t, o)}
+	awaitOwners(t, partitions, members...)
+	for _, m := range members {
+		s, _ := m.generation()
+		metadata := "the only partition that has had a record"
+		for p := range m.held() {
+			require.NoError(t, commitOne(t, s, topic, p.Partition, 0, metadata))
+			metadata = offset.Candidate
+		}
+	}
+	leaves := watchKeys(b, keyLeaveGroup)
+	require.Never(t, func() bool { return leaves.Hits() > 0 }, steadyFor+2*EvictedAfter, pollFast)
+}
+
 func commitHeld(t *testing.T, m *member, next int64, metadata string) {
 	t.Helper()
 	s, _ := m.generation()

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -130,15 +131,16 @@ func (g *simGroup) removed() map[string]time.Time {
 
 // simMember is a member with one partition and the real failover. It is its own session.
 type simMember struct {
-	g         *simGroup
-	id        string
-	partition connection.TopicPartition
-	announced string
-	metadata  string // of the handler's one commit; "": it makes none
-	fast      bool
-	exact     bool
-	standby   bool
-	logs      *observer.ObservedLogs
+	g            *simGroup
+	id           string
+	partition    connection.TopicPartition
+	announced    string
+	metadata     string // of the handler's one commit; "": it makes none
+	fast         bool
+	exact        bool
+	standby      bool
+	placeholders []int32 // further partitions, whose placeholders the handler commits twice a second
+	logs         *observer.ObservedLogs
 
 	mute     bool // its commits fail
 	storedAt time.Time
@@ -158,7 +160,7 @@ func (m *simMember) Commit(commits []scheduler.Commit) {
 				c.Epoch = offset.Epoch{}
 			}
 			if !m.mute {
-				m.g.stored[m.partition] = connection.Committed{Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}
+				m.g.stored[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = connection.Committed{Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}
 				m.storedAt = time.Now()
 				m.commits++
 				err = nil
@@ -186,7 +188,7 @@ func (m *simMember) description() *sarama.GroupMemberDescription {
 	meta := kmsg.ConsumerMemberMetadata{Topics: []string{m.partition.Topic}, UserData: pairs.addTo(nil)}
 	assignment := kmsg.ConsumerMemberAssignment{}
 	if !m.standby {
-		assignment.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.partition.Topic, Partitions: []int32{m.partition.Partition}}}
+		assignment.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: m.partition.Topic, Partitions: append([]int32{m.partition.Partition}, m.placeholders...)}}
 	}
 	return &sarama.GroupMemberDescription{
 		MemberId: m.id, ClientId: m.id, ClientHost: "/host", MemberMetadata: meta.AppendTo(nil), MemberAssignment: assignment.AppendTo(nil),
@@ -202,11 +204,18 @@ func (m *simMember) run() {
 	m.logs = logs
 	f := &failover{
 		view: m.g, signer: newSigner(m, padded), log: zap.New(core), evictions: newMetrics(nil).evictions,
-		peers: peers{self: m.id, topics: subscription{simTopic: {Partitions: []int32{0, 1, 2}}}, variant: padded, byID: map[string]*peer{}},
+		peers: peers{self: m.id, topics: subscription{simTopic: {Partitions: []int32{0, 1, 2, 3, 4}}}, variant: padded, byID: map[string]*peer{}},
 		fast:  m.fast, transactional: m.exact, standby: m.standby, lost: func() bool { return false }, rejoin: learn,
 	}
 	if m.metadata != "" {
 		f.signer.Commit([]scheduler.Commit{{Topic: m.partition.Topic, Partition: m.partition.Partition, Metadata: m.metadata, Done: func(error) {}}})
+	}
+	for _, n := range m.placeholders {
+		go func() {
+			for wait.Sleep(process, 500*time.Millisecond) {
+				f.signer.Commit([]scheduler.Commit{{Topic: simTopic, Partition: n, Metadata: offset.Candidate, Done: func(error) {}}})
+			}
+		}()
 	}
 	done := make(chan struct{})
 	go func() {
@@ -250,6 +259,13 @@ func fast(a, b, c *simMember) {
 func exact(a, b, c *simMember) {
 	for _, m := range []*simMember{a, b, c} {
 		m.exact = true
+	}
+}
+
+func standbys(a, b, _ *simMember) {
+	for _, m := range []*simMember{a, b} {
+		m.standby = true
+		m.metadata = ""
 	}
 }
 
@@ -357,6 +373,23 @@ func TestPeerWithPlaceholdersIsNotEvictedIfTheBrokerDropsTheirSigns(t *testing.T
 		require.Empty(g.t, g.removed())
 		a.requireOneWarning("no sign of life")
 	})
+	simulate(t, "beside a partition with records, until it dies", func(g *simGroup) {
+		g.dropsEpochs = true
+		a, b, c := g.start(fast, func(_, _, c *simMember) { c.placeholders = []int32{3, 4} })
+		requireWaiting(g.t, time.Minute, a, b, c)
+		c.die()
+		pass(EvictedAfter + 2*pollFast)
+		require.Contains(g.t, g.removed(), c.id)
+	})
+	simulate(t, "beside a partition that it has not committed yet", func(g *simGroup) {
+		g.dropsEpochs = true
+		a, b, c := g.start(fast, func(_, _, c *simMember) {
+			c.placeholders = []int32{3}
+			c.metadata = ""
+			g.stored[c.partition] = connection.Committed{Metadata: "the previous owner's"}
+		})
+		requireWaiting(g.t, time.Minute, a, b, c)
+	})
 }
 
 func TestIdleGroupCommitsNothingMoreWithoutFastFailover(t *testing.T) {
@@ -371,15 +404,10 @@ func TestIdleGroupCommitsNothingMoreWithoutFastFailover(t *testing.T) {
 
 func TestSilentPeerIsEvictedOnceItsLeaseHasEnded(t *testing.T) {
 	for name, change := range map[string]func(a, b, c *simMember){
-		"at-least-once":           fast,
-		"exactly-once":            exact,
-		"before the first record": empty,
-		"by members without partitions": func(a, b, _ *simMember) {
-			for _, m := range []*simMember{a, b} {
-				m.standby = true
-				m.metadata = ""
-			}
-		},
+		"at-least-once":                 fast,
+		"exactly-once":                  exact,
+		"before the first record":       empty,
+		"by members without partitions": standbys,
 	} {
 		simulate(t, name, func(g *simGroup) {
 			a, b, c := g.start(fast, change)
@@ -438,6 +466,8 @@ func TestPeerIsNotEvictedWhileItsSilenceMayHaveAnotherCause(t *testing.T) {
 			a.setMute(false)
 			b.setMute(false)
 		}},
+		"standbys, and a broker has stopped":     {standbys, func(g *simGroup, _, _ *simMember) { g.change(func() { delete(g.brokerList, 2) }) }},
+		"standbys, and a broker has crashed":     {standbys, func(g *simGroup, _, _ *simMember) { g.change(func() { g.brokerDown = true }) }},
 		"exactly-once, and a broker has stopped": {exact, func(g *simGroup, _, _ *simMember) { g.change(func() { delete(g.brokerList, 2) }) }},
 		"exactly-once, and a broker has crashed": {exact, func(g *simGroup, _, _ *simMember) { g.change(func() { g.brokerDown = true }) }},
 	} {

@@ -48,8 +48,8 @@ type peer struct {
 	commits   map[connection.TopicPartition]connection.Committed // nil until they were read
 	changedAt time.Time                                          // when the last change was seen or may have been missed
 	checkedAt time.Time                                          // when the last reading of its commits was requested
-	committed bool                                               // it has committed in this generation
-	canSign   bool                                               // one of its commits has variants
+	committed map[connection.TopicPartition]bool                 // the partitions that it has committed in this generation
+	canSign   bool                                               // one of those commits has variants
 	answered  bool                                               // it has given a sign of life since expectAnswers
 	reported  bool                                               // its current silence was logged
 }
@@ -70,6 +70,7 @@ func (ps *peers) describe(group *sarama.GroupDescription) {
 
 func (ps *peers) newPeer(id string, m *sarama.GroupMemberDescription) *peer {
 	p := &peer{id: id, client: m.ClientId + " at " + strings.TrimPrefix(m.ClientHost, "/")}
+	p.committed = map[connection.TopicPartition]bool{}
 	meta, err := m.GetMemberMetadata()
 	if err != nil || meta == nil {
 		return p
@@ -148,7 +149,9 @@ func (ps *peers) observe(found map[connection.TopicPartition]connection.Committe
 		p.changedAt = now
 		p.reported = false
 		ps.keepsEpochs = ps.keepsEpochs || slices.ContainsFunc(changed, hasSignInEpoch)
-		p.canSign = slices.ContainsFunc(p.partitions, func(at connection.TopicPartition) bool { return ps.hasVariants(found[at].Metadata) })
+		p.canSign = slices.ContainsFunc(p.partitions, func(at connection.TopicPartition) bool {
+			return p.committed[at] && ps.hasVariants(found[at].Metadata)
+		})
 		p.answered = p.answered || slices.ContainsFunc(changed, ps.isSign)
 	}
 }
@@ -161,7 +164,7 @@ func (p *peer) update(found map[connection.TopicPartition]connection.Committed) 
 		p.commits[at] = found[at]
 		if before != nil && before[at] != found[at] {
 			changed = append(changed, found[at])
-			p.committed = true
+			p.committed[at] = true
 		}
 	}
 	return changed
@@ -183,7 +186,7 @@ func hasSignInEpoch(c connection.Committed) bool {
 }
 
 // signs reports whether the peer's silence means anything. A member that is still starting, for example, cannot commit.
-func (p *peer) signs() bool { return p.committed && p.canSign }
+func (p *peer) signs() bool { return p.canSign }
 
 func (p *peer) silence() time.Duration { return p.checkedAt.Sub(p.changedAt) }
 

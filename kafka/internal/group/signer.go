@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"iter"
 	"sync"
 	"time"
 
@@ -17,6 +18,9 @@ const (
 	variants = 4
 	// signRetry is the wait when no partition has a commit that can be repeated.
 	signRetry = 50 * time.Millisecond
+	// overtakeAfter is the time without a stored commit after which a sign no longer waits behind records. It is between
+	// signEvery and maxGap.
+	overtakeAfter = 800 * time.Millisecond
 )
 
 // signer is a session whose commits can show the other members that this one is alive. While it signs, every commit has another
@@ -35,6 +39,9 @@ type signer struct {
 	mu         sync.Mutex // guards the fields below, which the commits' results change
 	partitions map[connection.TopicPartition]*commitHistory
 	stored     streak
+	// hasText is set once a commit has had a sign in its text. A placeholder's sign, which is in the leader epoch, then no longer
+	// delays the next one, because some brokers store no epochs.
+	hasText bool
 }
 
 // commitHistory is what a signer knows of one partition's commits.
@@ -93,8 +100,12 @@ func (s *signer) track(commit scheduler.Commit) scheduler.Commit {
 		h = &commitHistory{}
 		s.partitions[key] = h
 	}
-	sent, _ := s.spell(h, commit)
-	h.inFlight++
+	sent, kind := s.spell(h, commit)
+	s.sending(h, kind)
+	onlySign := kind == signInEpoch && !s.hasText
+	if kind == signInText || onlySign {
+		s.signedAt = time.Now()
+	}
 	sent.Done = func(err error) {
 		s.commitEnded(h, commit, err)
 		commit.Done(err)
@@ -116,23 +127,41 @@ func (s *signer) commitEnded(h *commitHistory, commit scheduler.Commit, err erro
 	}
 }
 
+// signKind says where a commit differs from the last.
+type signKind uint8
+
+const (
+	noSign signKind = iota
+	signInText
+	signInEpoch
+)
+
+func (h *commitHistory) nextVariant() int { return h.variant%variants + 1 }
+
 // spell returns the commit in the partition's next variant, if the signer is signing. The caller holds order and mu.
-func (s *signer) spell(h *commitHistory, commit scheduler.Commit) (varied scheduler.Commit, isSign bool) {
+func (s *signer) spell(h *commitHistory, commit scheduler.Commit) (scheduler.Commit, signKind) {
 	if s.every == 0 {
-		return commit, false
+		return commit, noSign
 	}
-	h.variant = h.variant%variants + 1
-	varied = commit
 	if commit.Metadata == offset.Candidate { // Released versions know only this spelling of the text.
-		varied.Epoch = offset.EpochVariant(h.variant)
-	} else {
-		varied.Metadata = s.variant(commit.Metadata, h.variant)
+		commit.Epoch = offset.EpochVariant(h.nextVariant())
+		return commit, signInEpoch
 	}
-	isSign = varied.Metadata != commit.Metadata || varied.Epoch != commit.Epoch
-	if isSign {
-		s.signedAt = time.Now()
+	varied := s.variant(commit.Metadata, h.nextVariant())
+	if varied == commit.Metadata {
+		return commit, noSign
 	}
-	return varied, isSign
+	commit.Metadata = varied
+	return commit, signInText
+}
+
+// sending records that the result of spell is passed to the session. The caller holds order and mu.
+func (s *signer) sending(h *commitHistory, kind signKind) {
+	h.inFlight++
+	if kind != noSign {
+		h.variant = h.nextVariant()
+	}
+	s.hasText = s.hasText || kind == signInText
 }
 
 // steady reports whether commits have been stored without a gap for steadyFor.
@@ -174,30 +203,71 @@ func (s *signer) signIfDue() {
 	if time.Since(s.signedAt) >= s.every {
 		s.session.Commit(s.repetition())
 	}
-	left := max(s.every-time.Since(s.signedAt), signRetry)
+	left := s.every - time.Since(s.signedAt)
+	if session, ok := s.session.(Overtaker); ok {
+		left = min(left, s.overtakeIfDue(session))
+	}
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	s.timer = time.AfterFunc(left, s.tick)
+	s.timer = time.AfterFunc(max(left, signRetry), s.tick)
 }
 
 // repetition returns one partition's stored commit in its next variant, or nothing if no partition has one. The caller holds order.
 func (s *signer) repetition() []scheduler.Commit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, h := range s.partitions {
-		if !h.repeatable || h.inFlight > 0 {
+	for h := range s.repeatable() {
+		if h.inFlight > 0 {
 			continue
 		}
-		again, isSign := s.spell(h, h.last)
-		if !isSign {
-			continue
+		if again, kind := s.repeat(h); kind != noSign {
+			s.sending(h, kind)
+			s.signedAt = time.Now()
+			return []scheduler.Commit{again}
 		}
-		h.inFlight++
-		again.Done = func(err error) { s.repetitionEnded(h, err) }
-		return []scheduler.Commit{again}
 	}
 	return nil
+}
+
+// overtakeIfDue repeats a commit ahead of the waiting ones, if none was stored for overtakeAfter. It returns the time until that
+// is due. The caller holds order.
+func (s *signer) overtakeIfDue(session Overtaker) time.Duration {
+	s.mu.Lock() // Held during Overtake, so that no newer commit ends between the choice and the session's check.
+	defer s.mu.Unlock()
+	if s.stored.last.IsZero() {
+		return overtakeAfter
+	}
+	if left := overtakeAfter - time.Since(s.stored.last); left > 0 {
+		return left
+	}
+	for h := range s.repeatable() {
+		if again, kind := s.repeat(h); kind != noSign && session.Overtake(again) {
+			s.sending(h, kind)
+			break
+		}
+	}
+	return 0
+}
+
+// repeatable yields the partitions whose stored commit is known, those with a placeholder last. The caller holds mu.
+func (s *signer) repeatable() iter.Seq[*commitHistory] {
+	return func(yield func(*commitHistory) bool) {
+		for _, placeholder := range []bool{false, true} {
+			for _, h := range s.partitions {
+				wanted := h.repeatable && (h.last.Metadata == offset.Candidate) == placeholder
+				if wanted && !yield(h) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s *signer) repeat(h *commitHistory) (scheduler.Commit, signKind) {
+	again, kind := s.spell(h, h.last)
+	again.Done = func(err error) { s.repetitionEnded(h, err) }
+	return again, kind
 }
 
 func (s *signer) repetitionEnded(h *commitHistory, err error) {

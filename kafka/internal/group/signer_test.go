@@ -103,3 +103,33 @@ func TestSignerNeverRepeatsACommitThatANewerOneMayHaveReplaced(t *testing.T) {
 func TestSignerHasTransactionsOnlyIfItsSessionHas(t *testing.T) {
 	require.NotImplements(t, (*scheduler.Transactor)(nil), newSigner(&heldSession{}, padded).forHandler())
 }
+
+// overtakenTransactions keeps the commits that overtake apart from the others.
+type overtakenTransactions struct {
+	heldTransactions
+	ahead heldSession
+}
+
+func (s *overtakenTransactions) Overtake(c scheduler.Commit) bool {
+	s.ahead.Commit([]scheduler.Commit{c})
+	return true
+}
+
+func TestSignsOvertakeASlowTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		session := &overtakenTransactions{}
+		s := newSigner(session, padded)
+		defer s.stop()
+		s.Commit([]scheduler.Commit{commitOf("old")})
+		session.answer(nil)
+		s.Commit([]scheduler.Commit{commitOf("new")})
+		s.start(signEvery)
+		for _, sign := range []string{"old ", "old  "} {
+			pass(overtakeAfter)
+			require.Equal(t, []string{sign}, session.ahead.answer(nil))
+		}
+		require.Equal(t, []string{"new"}, session.answer(scheduler.ErrInDoubt))
+		pass(time.Minute)
+		require.Empty(t, session.ahead.answer(nil), "the new commit may be stored")
+	})
+}

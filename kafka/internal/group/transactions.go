@@ -28,18 +28,28 @@ type Transactions interface {
 type TransactionalSession interface {
 	scheduler.Session
 	scheduler.Transactor
+	Overtaker
 	// End ends the session. It returns once every Commit and Transact call has its result, and no further commit can be sent.
 	End()
+}
+
+// Overtaker is a session whose commits can wait for long behind records, and that can give a sign of life meanwhile.
+type Overtaker interface {
+	// Overtake stores a partition's last commit again, before those that wait. It returns false, and drops the commit, if no
+	// records are being written, or if a newer commit was sent to the broker and its Done has not returned.
+	// It calls Done on another goroutine.
+	Overtake(scheduler.Commit) bool
 }
 
 // Membership is what a TransactionalSession needs to know about this member and its current group generation.
 type Membership struct {
 	*Session
-	Group    string
-	Instance string        // the configured group.instance.id; "" if there is none or it was chosen automatically
-	Budget   time.Duration // how long a commit is retried
-	group    *Group
-	end      context.CancelCauseFunc
+	Group        string
+	Instance     string        // the configured group.instance.id; "" if there is none or it was chosen automatically
+	Budget       time.Duration // how long a commit is retried
+	FastFailover bool
+	group        *Group
+	end          context.CancelCauseFunc
 }
 
 // Lose gives up the current generation: its session can no longer commit, and the member rejoins the group unless it is already
@@ -107,6 +117,7 @@ func (g *Group) beginTransactions(ctx context.Context, s *Session) scheduler.Ses
 	}
 	g.transacting = g.opts.ExactlyOnce.Begin(ctx, Membership{
 		Session: s, Group: g.opts.ID, Instance: g.opts.InstanceID, Budget: g.opts.commitBudget(), group: g, end: g.consumeEnd,
+		FastFailover: g.opts.FastFailover,
 	})
 	return g.transacting
 }

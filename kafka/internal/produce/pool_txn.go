@@ -32,6 +32,8 @@ const (
 // Each Call without an error of its own may be retried.
 var ErrCallFailed = errors.New("a record or offset was refused")
 
+var errOutOfTime = fmt.Errorf("%w: %w", errTooSlow, scheduler.ErrBatchTooSlow)
+
 // Call is the records and the offset that one source partition contributes to a transaction.
 type Call struct {
 	scheduler.Commit
@@ -55,6 +57,10 @@ type Member struct {
 
 // Txn is an open transaction of a Pool.
 type Txn struct {
+	// BeforeOffsets, if set, makes Commit send the offsets after the records are acknowledged. It is called in between, and its
+	// error aborts the transaction.
+	BeforeOffsets func(context.Context) error
+
 	pool  *Pool
 	slot  *slot
 	began time.Time
@@ -74,25 +80,16 @@ func (x *Txn) Commit(ctx context.Context, m Member, calls []*Call) error {
 	return err
 }
 
-// prepare writes the records and offsets without committing. To save time, a second goroutine sends the offsets and checks the
-// source topics' ids while the records are being written.
+// prepare writes the records and offsets without committing.
 func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 	s := x.slot
-	ctx, cancel := context.WithDeadlineCause(ctx, x.began.Add(s.opts.Timeout*3/4), errTooSlow)
+	ctx, cancel := context.WithDeadlineCause(ctx, x.began.Add(s.opts.Timeout*3/4), errOutOfTime)
 	defer cancel()
-	sent, stored := make(chan struct{}), make(chan error, 1)
-	go func() {
-		err := s.storeOffsets(ctx, membership{group: m.Group, member: m.ID, instance: m.Instance, generation: m.Generation}, calls)
-		close(sent)
-		if err == nil {
-			err = s.checkTopicIDs(ctx, m.Group, calls)
-		}
-		stored <- err
-	}()
-	err := x.pool.write(ctx, s, calls, sent)
-	if other := <-stored; err == nil {
-		err = other
+	write := x.writeTogether
+	if x.BeforeOffsets != nil {
+		write = x.writeOffsetsLast
 	}
+	err := write(ctx, membership{group: m.Group, member: m.ID, instance: m.Instance, generation: m.Generation}, calls)
 	switch {
 	case err != nil:
 		return x.pool.client.explain(fmt.Errorf("transaction of %q: %w", s.opts.ID, err))
@@ -100,6 +97,39 @@ func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 		return ErrCallFailed
 	}
 	return nil
+}
+
+// writeTogether saves time: a second goroutine sends the offsets and checks the source topics' ids while the records are written.
+func (x *Txn) writeTogether(ctx context.Context, m membership, calls []*Call) error {
+	s := x.slot
+	sent, stored := make(chan struct{}), make(chan error, 1)
+	go func() {
+		err := s.storeOffsets(ctx, m, calls)
+		close(sent)
+		if err == nil {
+			err = s.checkTopicIDs(ctx, m.group, calls)
+		}
+		stored <- err
+	}()
+	err := x.pool.write(ctx, s, calls, sent)
+	if other := <-stored; err == nil {
+		err = other
+	}
+	return err
+}
+
+func (x *Txn) writeOffsetsLast(ctx context.Context, m membership, calls []*Call) error {
+	err := x.pool.write(ctx, x.slot, calls, nil)
+	if err != nil || slices.ContainsFunc(calls, (*Call).Failed) {
+		return err
+	}
+	if err := x.BeforeOffsets(ctx); err != nil {
+		return err
+	}
+	if err := x.slot.storeOffsets(ctx, m, calls); err != nil {
+		return err
+	}
+	return x.slot.checkTopicIDs(ctx, m.group, calls)
 }
 
 // commit repeats the commit request until the outcome is known, for at most the transaction timeout.
