@@ -39,6 +39,7 @@ func (p *partition) draftCommit(boot time.Duration) draft {
 }
 
 func (p *partition) commitAnswered(r commitResult) {
+	p.transactions.resize(r, p.clock.Boot())
 	if r.err == nil {
 		p.s.lease.renew(r.commit)
 	} else if r.commit.records > 0 {

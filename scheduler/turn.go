@@ -120,7 +120,7 @@ func (p *partition) sendDue(now instant) (moreDue bool) {
 	if p.transactions.lastBatchCut() {
 		p.store.SortLanes()
 	}
-	limits := sendLimits{inFlight: p.progress.maxInFlight(), oneChunk: p.phase == lingering}
+	limits := sendLimits{inFlight: p.transactions.maxInFlight(p.progress), oneChunk: p.phase == lingering}
 	p.sender.send(p.store, limits, now.ms, now.boot)
 	return more && p.phase == running
 }
