@@ -49,7 +49,7 @@ func (l *loading) load(s *Scheduler, set *offset.Set, done func(*offset.Set)) {
 // ReadProgress reads one progress record. It retries until it succeeds, the record is known to be gone, or ctx ends.
 func (l *loading) ReadProgress(ctx context.Context, at offset.Address) ([]byte, error) {
 	for failures := 1; ; failures++ {
-		attempt, cancel := context.WithTimeout(ctx, readTimeout)
+		attempt, cancel := wait.WithTimeout(ctx, readTimeout)
 		value, err := l.from.ReadProgress(attempt, at)
 		cancel()
 		if err == nil || errors.Is(err, offset.ErrProgressGone) {

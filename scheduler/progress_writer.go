@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
 )
 
@@ -121,7 +122,7 @@ func (w *progressWriter) start(j *offset.Journal, write *offset.Write) {
 	}
 	w.state = writing
 	w.s.wg.Go(func() { // The goroutine uses only fields that never change.
-		ctx, cancel := context.WithTimeout(w.s.ctx, progressTimeout)
+		ctx, cancel := wait.WithTimeout(w.s.ctx, progressTimeout)
 		defer cancel()
 		err := write.Run(ctx, w.s.progressLog(), w.claim.Topic, w.claim.Partition)
 		w.results <- func() { w.finish(j.Finish(write), err) }

@@ -170,7 +170,7 @@ func (m *Member) Run(ctx context.Context) {
 		if !m.isDecided() && !m.config.RequiresProgressTopic() {
 			timeout = max(time.Until(began.Add(joinTimeout)), maxPause)
 		}
-		limited, cancel := context.WithTimeout(ctx, timeout)
+		limited, cancel := wait.WithTimeout(ctx, timeout)
 		retention, err := m.check(limited, request{probe: probe, confirm: m.capable.Load() || !m.isDecided()})
 		cancel()
 		if ctx.Err() != nil {
