@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -75,7 +76,9 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		return nil, err
 	}
 	closers.AddFunc("fetcher", fetcher.Close)
-	p.quotas = func() []forward.Trouble { return append(producer.Troubles(), fetcher.Troubles()...) }
+	p.quotas = func() []forward.Trouble {
+		return slices.Concat(cluster.Client.Troubles(), producer.Troubles(), fetcher.Troubles())
+	}
 	brokerClock, err := kafka.NewBrokerClock(cluster, c.Group.ID)
 	if err != nil {
 		return nil, err
