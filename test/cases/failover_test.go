@@ -76,6 +76,27 @@ func TestChaosFastFailoverEvictsOnlySilentMembers(t *testing.T) {
 	}
 }
 
+// A killed follower of the offsets topic stalls all commits, while the coordinator still answers the standby's reads.
+func TestChaosReplacingABrokerRepeatsNothingUnderFastFailover(t *testing.T) {
+	c := startFailoverCluster(t)
+	g := newFailoverGroup(t, c, atLeastOnce)
+	g.createWith("delay", 1, nil)
+	g.join("owner", c.ListenerAddrs(directListener)[0])
+	g.join("standby", c.ListenerAddrs(directListener)[1])
+	stopLoad := g.steady(time.Second/failoverRate, func(int) *kgo.Record { return g.delayed("a", 0, time.Second) })
+	coordinator := g.coordinator()
+	for _, node := range []int32{(coordinator + 1) % 3, coordinator} {
+		g.awaitTraffic(evictAfter + 2*time.Second)
+		g.restartBroker(node, c.Erase)
+	}
+	stopLoad()
+	g.awaitAll("a")
+	g.settle(1, 0, g.started...)
+	g.finish(0, g.started...)
+	require.Empty(t, g.evictions())
+	require.Empty(t, g.duplicates())
+}
+
 // failoverGroup is a group with group.fast_failover on three brokers. A member's name is its kafka.client_id.
 type failoverGroup struct {
 	*verifier
@@ -85,12 +106,22 @@ type failoverGroup struct {
 	started []*process          // includes stopped members
 }
 
-func startFailoverGroup(t *testing.T, delivery string) *failoverGroup {
+func startFailoverCluster(t *testing.T) *testkafka.Cluster {
 	t.Helper()
-	c := testkafka.Start(t, testkafka.WithBrokers(3), testkafka.WithProxy(), testkafka.WithListener(directListener, testkafka.Listener{}),
+	return testkafka.Start(t, testkafka.WithBrokers(3), testkafka.WithProxy(), testkafka.WithListener(directListener, testkafka.Listener{}),
 		testkafka.WithProperty("min.insync.replicas", "2"), testkafka.WithProperty("transaction.state.log.min.isr", "2"),
 		testkafka.WithProperty("auto.leader.rebalance.enable", "false"))
-	g := &failoverGroup{verifier: newVerifier(t, c, delivery), cluster: c, admin: testkafka.Admin(t, c), members: map[string]*process{}}
+}
+
+func newFailoverGroup(t *testing.T, c *testkafka.Cluster, delivery string) *failoverGroup {
+	t.Helper()
+	return &failoverGroup{verifier: newVerifier(t, c, delivery), cluster: c, admin: testkafka.Admin(t, c), members: map[string]*process{}}
+}
+
+func startFailoverGroup(t *testing.T, delivery string) *failoverGroup {
+	t.Helper()
+	c := startFailoverCluster(t)
+	g := newFailoverGroup(t, c, delivery)
 	g.createWith("delay", failoverPartitions, nil)
 	g.join("leaving", c.ListenerAddrs(directListener)[0])
 	g.join("frozen", c.ListenerAddrs(directListener)[1])
