@@ -31,7 +31,7 @@ func (p *publisher) due(boot time.Duration) bool {
 func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	offsets, stats, in := p.store.Offsets(), p.store.Stats(), p.intake
 	st := &PartitionStatus{
-		Topic: p.claim.Topic, Partition: p.claim.Partition, Phase: p.phase.String(), gone: p.phase == gone,
+		Topic: p.claim.Topic, Partition: p.claim.Partition, Phase: p.phase.String(),
 		Pending: offsets.Pending(), InFlight: p.port.InFlight(), LogStart: p.store.LogStart(),
 		Watermark: offsets.Low(), Position: offsets.Next(), CompletedAbove: offsets.Above(),
 		Bytes: stats.Bytes, IndexBytes: stats.IndexBytes, Far: stats.Far, PayloadHorizon: stats.PayloadHorizon,
@@ -74,5 +74,8 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	}
 	st.AtRisk, st.AtRiskDelay = in.risk.count(retention, now)
 	st.AtRisk = min(st.AtRisk, int64(st.Pending))
+	if p.phase == gone {
+		return st.afterDeletion(boot - p.phaseSince)
+	}
 	return st
 }

@@ -61,6 +61,8 @@ type PartitionStatus struct {
 	NameBytes   int64         `json:"name_bytes,omitempty"` // the name index's part of IndexBytes
 	// UnreadSince is the timestamp, in epoch ms, of a hanging transaction that blocks reading; 0 if there is none.
 	UnreadSince int64 `json:"unread_since_ms,omitempty"`
+	// RecentlyDeleted is true for ten minutes after the topic was deleted.
+	RecentlyDeleted bool `json:"-"`
 	// Lifecycle is true once a record with a delay-name, delay-cancel, delay-expires-at or delay-control header was read.
 	Lifecycle bool `json:"lifecycle,omitempty"`
 	// Names is the setting sources[].names in effect: whether a delay-name is unique per "partition" or per "key". If the setting has
