@@ -137,7 +137,7 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 		out = append(out, Trouble{DegradedCarry, subject, st.carry})
 	}
 	if st.gone {
-		out = append(out, Trouble{DegradedGone, subject, "the topic was deleted with records pending"})
+		out = append(out, Trouble{DegradedGone, subject, "the topic was deleted with records pending or unread"})
 	}
 	return out
 }

@@ -156,6 +156,9 @@ func (m *retentionMonitor) oldestOf(st *scheduler.PartitionStatus) *preflight.Pe
 func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
 	carried := map[string]bool{}
 	for st := range m.partitions {
+		if st.Deleted() {
+			continue
+		}
 		retention := m.cache.Of(st.Topic)
 		carry, seen := carried[st.Topic]
 		if !seen {

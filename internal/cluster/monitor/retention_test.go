@@ -177,3 +177,12 @@ func TestMetricShowsTimeUntilDeletionIfCarryFallsBehind(t *testing.T) {
 		})
 	}
 }
+
+func TestDeletedSourceNeedsNoRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := carrying(t, scheduler.PartitionStatus{Phase: "gone"})
+		m.cache.Of("a-delay")
+		pass(2 * staleGrace)
+		require.Empty(t, m.troubles(time.Now()))
+	})
+}

@@ -132,6 +132,9 @@ func (p *Partition) row() []int64 {
 	if p.MarginKnown {
 		row[colFlags] |= flagMargin
 	}
+	if p.RecentlyDeleted {
+		row[colFlags] |= flagRecentlyDeleted
+	}
 	if p.Rebuilding {
 		row[colFlags] |= flagRebuilding
 	}

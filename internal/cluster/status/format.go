@@ -133,6 +133,7 @@ const (
 	flagMargin = 1 << iota
 	flagRebuilding
 	flagHeld
+	flagRecentlyDeleted
 )
 
 // columnBounds has each column's lowest and highest value. A writer clamps to them, and a reader enforces them.

@@ -139,7 +139,8 @@ func (v *validator) partitions(sets []partitionRows) (all []Partition) {
 			}
 			p := Partition{
 				Topic: set.Topic, Partition: int32(row[colNumber]), Phase: set.Phase, Progress: set.Progress,
-				Pending: int(row[colPending]), Bytes: row[colBytes], Committed: row[colCommitted], LogEnd: row[colLogEnd],
+				RecentlyDeleted: row[colFlags]&flagRecentlyDeleted != 0,
+				Pending:         int(row[colPending]), Bytes: row[colBytes], Committed: row[colCommitted], LogEnd: row[colLogEnd],
 				Margin: time.Duration(row[colMarginSeconds]) * time.Second, MarginKnown: row[colFlags]&flagMargin != 0,
 				Overdue: int(row[colOverdue]), OverdueFor: time.Duration(row[colOverdueMillis]) * time.Millisecond,
 				Limited: int(row[colLimited]), AtRisk: row[colAtRisk],

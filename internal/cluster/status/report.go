@@ -87,12 +87,14 @@ type Partition struct {
 	RebuildRecords int64
 	RebuildLeft    time.Duration
 	Held           *scheduler.Held
+
+	RecentlyDeleted bool
 }
 
 // PartitionOf returns the part of a partition's status that is reported, without the retention margin.
 func PartitionOf(st *scheduler.PartitionStatus, now time.Time) Partition {
 	p := Partition{
-		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Progress: st.Progress,
+		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Progress: st.Progress, RecentlyDeleted: st.RecentlyDeleted,
 		Pending: st.Pending, Overdue: st.Overdue, Bytes: st.Bytes, Committed: st.Committed, LogEnd: st.LogEnd, AtRisk: st.AtRisk, Held: st.Held,
 	}
 	if st.OldestOverdue != 0 {

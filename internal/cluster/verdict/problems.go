@@ -166,3 +166,22 @@ func deadLetters(v *status.View) []Problem {
 	}
 	return problems
 }
+
+// deletedSources returns a note about the recently deleted source topics. Records that were lost with them are a degraded reason.
+func deletedSources(v *status.View) []Problem {
+	var topics []string
+	for i := range v.Partitions {
+		if v.Partitions[i].RecentlyDeleted {
+			topics = append(topics, v.Partitions[i].Topic)
+		}
+	}
+	topics = slices.Compact(topics)
+	note := Problem{
+		Severity: Info, Link: toPartitions, Title: human.Plural(len(topics), "source topic was", "source topics were") + " deleted",
+		Remedy: "If that was intended, do nothing. This note ends within 10 minutes.",
+	}
+	for _, topic := range topics {
+		note.add(Part{Subject: topic})
+	}
+	return affecting(note)
+}

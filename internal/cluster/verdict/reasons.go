@@ -232,7 +232,7 @@ var explanations = map[string]explanation{
 	},
 	"topic_deleted": {
 		Bad, "A source topic was deleted with records pending",
-		"Have the producers send the records again. The log gives their number.", toPartitions,
+		"Have the producers send the records again. The log gives their number. This clears within 10 minutes.", toPartitions,
 	},
 	"unaccounted": {
 		Warn, "Offsets were deleted or skipped, and it is unknown whether their records were sent",

@@ -123,7 +123,7 @@ func Judge(v *status.View, o Observer) Verdict {
 			out.Problems = append(out.Problems, p)
 		}
 	}
-	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), deadLetters(v))
+	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), deadLetters(v), deletedSources(v))
 	var down bool
 	if out.Headline, down = unavailable(v, o); !down {
 		out.Problems = slices.Concat(notReady(v), out.Problems, unreadable(v))

@@ -108,6 +108,9 @@ var changes = map[string]struct {
 		v.Services[0].Report.DeadLetters = &status.DeadLetters{Open: 9, Groups: 2}
 		v.Members[0].Report.DeadLetters = &status.DeadLetters{Open: 8, Groups: 2}
 	}, OK, "Records are on time", "9 dead letters are open, in 2 error groups"},
+	"source deleted": {func(v *status.View) {
+		v.Partitions = []status.Partition{{Topic: "t", RecentlyDeleted: true}, {Topic: "t", Partition: 1, RecentlyDeleted: true}}
+	}, OK, "Records are on time", "1 source topic was deleted"},
 	"ingest behind": {
 		func(v *status.View) { v.Services[0].Report.DeadLetters.Behind = "9 offsets" }, Warn, "Records are on time, but something needs attention", "{dlq  9 offsets}",
 	},

@@ -1,0 +1,45 @@
+package scheduler
+
+import (
+	"errors"
+	"time"
+)
+
+// fetchFailsWithin is how soon after a topic's deletion its reader has certainly reported an error.
+const fetchFailsWithin = time.Minute
+
+// errReturned concerns a topic that has come back without a new topic id, which starts no rebalance.
+var errReturned = errors.New("the topic was reported as deleted and exists again, but its records wait for the next rebalance: restart this member")
+
+// Deleted reports whether the partition's topic was deleted. Such a partition stays assigned until the next rebalance.
+func (st *PartitionStatus) Deleted() bool { return st.Phase == gone.String() }
+
+// afterDeletion returns the status of a partition whose topic was deleted some time ago. Its records are no longer pending
+// or overdue, and its errors are only effects of the deletion.
+func (st *PartitionStatus) afterDeletion(ago time.Duration) *PartitionStatus {
+	recent := ago < lossReportedFor
+	after := &PartitionStatus{
+		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Session: st.Session, Names: st.Names, Progress: st.Progress,
+		Bytes: st.Bytes, IndexBytes: st.IndexBytes, Gone: st.Gone, Committed: -1, Fetch: ErrGone.Error(),
+		RecentlyDeleted: recent, gone: recent && st.mayHaveUnsentRecords(),
+	}
+	fetching := st.fetchErr == nil && !st.stalled
+	returned := fetching && ago > fetchFailsWithin
+	if returned && st.Pending > 0 {
+		after.fetchErr = errReturned
+		after.Fetch = errReturned.Error()
+	}
+	return after
+}
+
+func (st *PartitionStatus) mayHaveUnsentRecords() bool {
+	switch {
+	case st.Pending > 0, st.Held != nil:
+		return true
+	case st.foreign != "":
+		return false
+	case st.Rebuilding, st.hanging != nil:
+		return true
+	}
+	return st.Position >= 0 && st.Position < st.LogEnd
+}

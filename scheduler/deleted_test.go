@@ -1,0 +1,63 @@
+package scheduler
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func deleteSource(w *harness) {
+	w.group.refuse(ErrGone)
+	w.topic.notify(Batch{Err: ErrGone})
+	w.after(10 * time.Second)
+}
+
+func TestDeletedSourceWithNothingPendingLeavesProcessHealthy(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.topic.add("a", time.Second)
+		w.start()
+		w.after(5 * time.Second)
+		deleteSource(w)
+		require.Empty(t, w.s.Troubles())
+		require.True(t, w.status().RecentlyDeleted)
+		w.after(lossReportedFor)
+		require.False(t, w.status().RecentlyDeleted)
+	})
+}
+
+func TestLossByDeletedSourceEndsWithoutRebalance(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.topic.add("a", time.Minute)
+		w.start()
+		w.after(5 * time.Second)
+		deleteSource(w)
+		require.True(t, w.degraded(DegradedGone))
+		w.after(lossReportedFor)
+		require.Empty(t, w.s.Troubles())
+		require.Zero(t, w.status().Overdue)
+		require.EqualValues(t, 1, w.status().Gone)
+	})
+}
+
+func TestDeletedSourceWithUnreadRecordsDegradesHealth(t *testing.T) {
+	for name, st := range map[string]PartitionStatus{
+		"rebuilding": {Rebuilding: true}, "behind": {Position: 3, LogEnd: 4}, "held": {Held: &Held{}}, "hanging": {hanging: &Transaction{}},
+	} {
+		troubles := st.afterDeletion(time.Minute).degradations("a")
+		require.Len(t, troubles, 1, name)
+		require.Equal(t, DegradedGone, troubles[0].Reason, name)
+	}
+}
+
+func TestRecordsInSourceThatWasReportedDeletedDegradeHealth(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.start()
+		w.after(5 * time.Second)
+		deleteSource(w)
+		w.after(lossReportedFor)
+		w.topic.add("a", time.Second)
+		w.after(5 * time.Second)
+		require.Equal(t, []Trouble{{DegradedFetch, "a-delay/0", errReturned.Error()}}, w.s.Troubles())
+	})
+}
