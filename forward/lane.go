@@ -114,6 +114,7 @@ type refusals struct {
 	lastAt    time.Duration  // time of the latest missing-or-forbidden error
 	probeOKAt time.Duration  // when a metadata probe last succeeded; cleared by a missing-or-forbidden error
 	reason    *delay.Refusal // the dead-letter reason for the target's records; nil while the forwarder still waits for the target
+	diverted  bool           // records were dead-lettered for that reason
 }
 
 func noRefusals() refusals { return refusals{firstAt: never, probeOKAt: never} }

@@ -88,6 +88,27 @@ func (p *Port) Expect(target string) {
 	p.f.lane(target, p, at)
 }
 
+// StopWaiting says that the records for a target which the port did not accept are gone, as after a cancel. A failing target
+// or dead-letter topic is reported only while records wait for it. The caller must offer its remaining records again.
+func (p *Port) StopWaiting(target string) {
+	f := p.f
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	leave := func(l *lane) {
+		if l != nil && l.state != open {
+			l.waiting.leave(p)
+			f.admission.serve(l, f.boot())
+		}
+	}
+	leave(f.lanes.byName[p.dlqTopic])
+	if l := f.lanes.byName[target]; l != nil {
+		leave(l)
+		for _, part := range l.parts {
+			leave(part)
+		}
+	}
+}
+
 // SendDeadLetters is like Send, but sends to the dead-letter topic. Each entry's Message must contain the
 // reason (a delay.Refusal).
 func (p *Port) SendDeadLetters(entries []bucket.Entry) int {

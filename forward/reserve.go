@@ -91,6 +91,9 @@ func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration
 	}
 	r := f.reserveDLQLocked(p, sizes, at)
 	r.refusal = l.refused.reason
+	if r.n > 0 {
+		l.refused.diverted = true
+	}
 	if r.n < len(sizes) {
 		// Make the port wait for the target's lane as well as the DLQ's, because the target may recover before the DLQ has room.
 		f.admission.enqueue(l, newWaiter(p, sizes))

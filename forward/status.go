@@ -95,7 +95,7 @@ func (f *Forwarder) Degraded() []Trouble {
 		}
 		silence, throttled := f.stalled(l, at)
 		switch {
-		case l.state == parked:
+		case l.state == parked && f.affectsRecords(l, at):
 			all = append(all, Trouble{reason, l.name, l.err.Error()})
 		case silence != "" && !throttled: // The producer reports throttling itself.
 			all = append(all, Trouble{reason, l.name, silence})
@@ -110,6 +110,21 @@ func (f *Forwarder) Degraded() []Trouble {
 		return cmp.Or(strings.Compare(a.Reason, b.Reason), strings.Compare(a.Subject, b.Subject))
 	})
 	return all
+}
+
+// wantedFor is how long a failing target is reported after records were last offered or announced for it. It outlasts the
+// 5 s from Port.Expect to the due time.
+const wantedFor = 6 * time.Second
+
+// affectsRecords reports whether records wait for a failing lane, or were dead-lettered because of it. Called with mu held.
+func (f *Forwarder) affectsRecords(l *lane, at time.Duration) bool {
+	switch {
+	case !l.waiting.empty(), l.inFlight > 0, f.dlq.count(l.name) > 0:
+		return true
+	case l.refused.diverted:
+		return true
+	}
+	return at-l.usedAt < wantedFor
 }
 
 func (f *Forwarder) countLanes(s laneState) int {

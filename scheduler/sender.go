@@ -22,8 +22,14 @@ type sender struct {
 	barrier *barrier
 	limits  *limits // nil: no target is ever paused or limited
 	givenUp givenUp
+	blocked map[*pending.Lane]struct{} // the lanes with due records that could not be sent
 
 	dlqRefusedAt time.Duration // when the DLQ began to refuse expired records, in boot time; the constant never if it accepts them
+}
+
+// waitingPort is a Port that must be told when no records wait for a target any more, to stop reporting that it fails.
+type waitingPort interface {
+	StopWaiting(target string)
 }
 
 type limits struct {
@@ -48,6 +54,7 @@ type sendLimits struct {
 
 func newSender(sc *scope, port Port, b *barrier, limiter Limiter) *sender {
 	s := &sender{scope: sc, port: port, barrier: b, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source), dlqRefusedAt: never}
+	s.blocked = map[*pending.Lane]struct{}{}
 	if limiter != nil {
 		s.limits = &limits{Limiter: limiter}
 	}
@@ -94,7 +101,11 @@ func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot t
 			if len(batch) == 0 {
 				continue
 			}
-			if !s.sendFirst(store, l, batch, now, boot) || limits.oneChunk {
+			if !s.sendFirst(store, l, batch, now, boot) {
+				s.blocked[l] = struct{}{}
+				return
+			}
+			if limits.oneChunk {
 				return
 			}
 		}
@@ -180,10 +191,25 @@ func (s *sender) collect(store *pending.Store) {
 		}
 		store.Finish(e, o)
 	})
+	s.releaseEmptyLanes()
+}
+
+// releaseEmptyLanes tells the port of the blocked lanes that have no due records left, as after a cancel or an expiry.
+func (s *sender) releaseEmptyLanes() {
+	for l := range s.blocked {
+		if l.Waiting() > 0 {
+			continue
+		}
+		delete(s.blocked, l)
+		if port, ok := s.port.(waitingPort); ok {
+			port.StopWaiting(l.Target)
+		}
+	}
 }
 
 // abandon stops waiting for the records in flight. Those without an answer stay pending, although they may have been delivered.
 func (s *sender) abandon(store *pending.Store) {
 	s.port.Abandon()
+	clear(s.blocked)
 	s.collect(store)
 }

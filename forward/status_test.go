@@ -1,0 +1,31 @@
+package forward
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestFailingTargetIsReportedOnlyWhileRecordsWaitForIt(t *testing.T) {
+	inBubble(t, Options{GiveUpAfter: 5 * time.Minute}, nil, func(w *world) {
+		one := w.open("a-delay", 0)
+		two := w.open("a-delay", 1)
+		require.Zero(t, one.Send("typo", entries(0, 1, 5)))
+		require.Zero(t, two.Send("typo", entries(0, 1, 5)))
+		require.Zero(t, one.SendDeadLetters(entries(1, 1, 5)))
+		one.Expect("cancelled-before-due")
+		pass(time.Second)
+		require.Len(t, w.f.Degraded(), 3)
+
+		one.StopWaiting("typo")
+		pass(time.Minute)
+		require.Equal(t, []Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
+
+		two.StopWaiting("typo")
+		require.Empty(t, w.f.Degraded())
+		pass(5 * time.Minute)
+		require.True(t, w.lane("typo").GivenUp)
+		require.Empty(t, w.f.Degraded())
+	})
+}
