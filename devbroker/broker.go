@@ -149,8 +149,10 @@ func (b *Broker) settings(o Options, listener net.Listener) []kfake.Opt {
 		kfake.NumBrokers(1),
 		kfake.ClusterID("delay-scheduler-dev"),
 		kfake.DefaultNumPartitions(o.Partitions),
-		kfake.GroupMinSessionTimeout(minSessionTimeout),
-		kfake.GroupMaxSessionTimeout(maxSessionTimeout),
+		kfake.BrokerConfigs(map[string]string{ // DescribeConfigs would not show kfake's options for these limits.
+			"group.min.session.timeout.ms": fmt.Sprint(minSessionTimeout.Milliseconds()),
+			"group.max.session.timeout.ms": fmt.Sprint(maxSessionTimeout.Milliseconds()),
+		}),
 		kfake.ListenFn(func(string, string) (net.Listener, error) { return listener, nil }),
 		kfake.WithLogger(logger{b.log}),
 	}

@@ -44,6 +44,7 @@ func Judge(f Facts) []Finding {
 	j.allowed()
 	j.clock()
 	j.group()
+	j.sessionTimeout()
 	j.findings = append(j.findings, f.Group.Unassigned()...)
 	j.otherGroups()
 	j.commits()

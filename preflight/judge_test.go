@@ -20,7 +20,7 @@ func healthy() Facts {
 			Allow: []string{"orders", "orders-*"}, Budget: 256 << 20, MaxInFlight: 32 << 20, MemoryNeed: 448 << 20,
 		},
 		Brokers: []Broker{{
-			ID: 1, Addr: "kafka-1:9092", Configs: map[string]string{"offsets.retention.minutes": "10080"},
+			ID: 1, Addr: "kafka-1:9092", Configs: map[string]string{"offsets.retention.minutes": "10080", keyMinSession: "6000", keyMaxSession: "1800000"},
 			Requests: []Request{
 				{Name: "Metadata", Need: 10, Speak: 11, Offered: true, Most: 13},
 				{Name: "FindCoordinator", Need: 2, Speak: 3, Offered: true, Most: 6},
@@ -86,6 +86,12 @@ func TestCheckReportsEachProblemWithAFix(t *testing.T) {
 		"broker": {IDBrokers, "broker 1 (kafka-1:9092)", Fail, "connection refused", func(f *Facts) { f.Brokers[0].Err = "connection refused" }},
 		"request not offered": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "Metadata is not supported", func(f *Facts) {
 			f.Brokers[0].Requests[0].Offered = false
+		}},
+		"session limits hidden": {IDSessionTimeout, "group.session_timeout", Unknown, "does not report", func(f *Facts) {
+			f.Brokers[0].Configs = nil
+		}},
+		"session too short for one broker": {IDSessionTimeout, "group.session_timeout", Fail, "broker 2 (b) has group.min.session.timeout.ms=10001", func(f *Facts) {
+			f.Brokers = append(f.Brokers, Broker{ID: 2, Addr: "b", Configs: map[string]string{keyMinSession: "10001"}})
 		}},
 		"broker too old": {IDVersions, "broker 1 (kafka-1:9092)", Fail, "up to version 9, but the scheduler needs 10", func(f *Facts) {
 			f.Brokers[0].Requests[0].Most = 9

@@ -122,7 +122,7 @@ type gatherer struct {
 	full bool
 }
 
-var brokerSettings = append(preflight.TransactionSettings(), "offsets.retention.minutes", "authorizer.class.name")
+var brokerSettings = slices.Concat(preflight.TransactionSettings(), preflight.SessionSettings(), []string{"offsets.retention.minutes", "authorizer.class.name"})
 
 // step is a part of the check. It returns an error if the cluster cannot be queried, or if its own time limit has passed.
 type step struct {

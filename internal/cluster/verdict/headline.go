@@ -99,6 +99,9 @@ func unavailable(v *status.View, o Observer) (h Headline, is bool) {
 	return Headline{}, false
 }
 
+const noMembers = "The group has no members. Start `scheduler run`, or check that `group.id` is the schedulers'. " +
+	"If a process is running, it cannot join the group: `scheduler check` and its `/readyz` say why."
+
 var loading = Headline{Unknown, "The group's reports are being read", "Figures appear in a moment.", ""}
 
 // working returns the headline that says whether records are delivered on time. worst is the severity of the worst problem.
@@ -114,7 +117,7 @@ func working(v *status.View, worst Severity) Headline {
 	case len(current) == 1 && len(schedulers) == 0 && (v.Selected != "" || v.Local != ""):
 		return dlqHeadline(worst)
 	case len(schedulers) == 0 && v.Selected == "" && isEmpty(v):
-		h := Headline{Unknown, "No scheduler is running", "The group has no members. Start `scheduler run`, or check that `group.id` is the schedulers'.", ""}
+		h := Headline{Unknown, "No scheduler is running", noMembers, ""}
 		if len(v.Uncovered) > 0 {
 			h.Severity = Bad // Critical only if source partitions exist: otherwise the group may be used only for the DLQ service.
 		}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,7 +19,7 @@ import (
 )
 
 // fakeSessionTimeout is the shortest session timeout that the embedded broker allows. Apache Kafka in tests has the same minimum.
-const fakeSessionTimeout = 100 * time.Millisecond
+const fakeSessionTimeout = "100" // ms
 
 // FakeCluster is an embedded broker (kfake) in the test's process. kfake's methods, such as Fault and ControlKey,
 // inject faults that a real broker cannot be made to produce.
@@ -43,7 +42,7 @@ func Fake(t testing.TB, opts ...kfake.Opt) *FakeCluster {
 	fronts := &proxies{}
 	cluster, err := fakecluster.New(append([]kfake.Opt{
 		kfake.NumBrokers(1),
-		kfake.GroupMinSessionTimeout(fakeSessionTimeout),
+		kfake.BrokerConfigs(map[string]string{"group.min.session.timeout.ms": fakeSessionTimeout}),
 		kfake.ListenFn(fronts.listen),
 	}, opts...)...)
 	require.NoError(t, err)
