@@ -34,7 +34,12 @@ type Clock struct {
 	refuted   bool          // the brokers' clocks did not make the same jump
 	brokerErr error         // why the brokers' time is unavailable
 	behind    time.Duration // how far the brokers' clocks are ahead of this machine's; 0: within maxSkew
+	behindAt  time.Duration // the boot time at which that was measured
 }
+
+// behindReportedFor is how long a measurement of skew is reported. Only a new record repeats it, so on idle sources nothing
+// shows that the clocks were corrected. It outlasts the alert's wait.
+const behindReportedFor = 15 * time.Minute
 
 // NewClock returns a Clock that treats a forward step of more than maxSkew as a jump. The function boot returns
 // elapsed time, which must include suspension (CLOCK_BOOTTIME), or a lease could outlast the group session.
@@ -102,13 +107,14 @@ const anyAge = 100 * 365 * 24 * time.Hour
 
 // observeBroker measures skew from a broker's timestamp, which is at most age old, and confirms or refutes a clock jump.
 func (c *Clock) observeBroker(at time.Time, age time.Duration) {
-	wall, _, diff := c.sample()
+	wall, boot, diff := c.sample()
 	lead := at.Sub(c.shift(wall))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.behind, c.brokerErr = 0, nil
 	if lead > c.maxSkew {
 		c.behind = lead
+		c.behindAt = boot
 	}
 	switch {
 	case c.jump == 0:
@@ -138,7 +144,7 @@ func (c *Clock) degradations() []Trouble {
 		return []Trouble{{DegradedJump, "clock", fmt.Sprintf("%s: the jump is ignored until a new LogAppendTime record confirms it (clock.on_jump); cannot read the brokers' time: %v", jump, c.brokerErr)}}
 	case c.jump > 0:
 		return []Trouble{{DegradedJump, "clock", jump + ": the jump is ignored until the brokers confirm it (clock.on_jump)"}}
-	case c.behind > 0:
+	case c.behind > 0 && c.boot()-c.behindAt < behindReportedFor:
 		return []Trouble{{DegradedBehind, "clock", fmt.Sprintf("the brokers' clocks are %v ahead of this machine's (clock.max_skew %v): records are sent late", c.behind.Round(time.Second), c.maxSkew)}}
 	}
 	return nil

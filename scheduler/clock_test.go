@@ -86,3 +86,14 @@ func TestMachineSuspendIsNotTreatedAsClockJump(t *testing.T) {
 		require.Empty(t, w.s.Troubles())
 	})
 }
+
+func TestClockBehindEndsIfNoNewRecordShowsIt(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.start()
+		w.topic.putAt(w.clock.wall().Add(time.Hour).UnixMilli(), header("target-topic", "b"), header("delay-ms", "0"))
+		w.after(14 * time.Minute)
+		require.True(t, w.degraded(DegradedBehind))
+		w.after(2 * time.Minute)
+		require.False(t, w.degraded(DegradedBehind))
+	})
+}
