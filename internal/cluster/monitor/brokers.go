@@ -34,6 +34,7 @@ type BrokerProbe struct {
 
 	mu   sync.Mutex // guards what follows
 	last time.Time
+	took time.Duration // how long the last answer took; it extends the limits, so that slow brokers are no outage
 	err  error
 }
 
@@ -46,9 +47,9 @@ func NewBrokerProbe(ask func(context.Context) error) *BrokerProbe {
 // Run tests repeatedly whether a broker answers, until ctx ends.
 func (p *BrokerProbe) Run(ctx context.Context) {
 	for {
-		err := p.try(ctx, probeTimeout)
+		took, err := p.try(ctx, probeTimeout+p.took) // Only this goroutine writes p.took.
 		if err != nil {
-			err = p.try(ctx, checkTimeout)
+			took, err = p.try(ctx, checkTimeout)
 		}
 		if ctx.Err() != nil {
 			return
@@ -56,16 +57,19 @@ func (p *BrokerProbe) Run(ctx context.Context) {
 		p.mu.Lock()
 		if p.err = err; err == nil {
 			p.last = time.Now()
+			p.took = took
 		}
 		p.mu.Unlock()
 		wait.Sleep(ctx, probeInterval)
 	}
 }
 
-func (p *BrokerProbe) try(ctx context.Context, timeout time.Duration) error {
+func (p *BrokerProbe) try(ctx context.Context, timeout time.Duration) (took time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return p.ask(ctx)
+	began := time.Now()
+	err = p.ask(ctx)
+	return time.Since(began), err
 }
 
 // Contact reports whether the brokers answer. It does not block.
@@ -73,5 +77,5 @@ func (p *BrokerProbe) Contact() Contact {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	silence := min(time.Since(p.last), time.Since(p.created))
-	return Contact{Lost: p.err != nil || silence > maxSilence, Last: p.last, Why: inspect.ErrText(p.err)}
+	return Contact{Lost: p.err != nil || silence > maxSilence+2*p.took, Last: p.last, Why: inspect.ErrText(p.err)}
 }

@@ -59,3 +59,17 @@ func TestOneFrozenBrokerIsNotAClusterOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowBrokersAreNotAClusterOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewBrokerProbe(func(ctx context.Context) error {
+			wait.Sleep(ctx, 3*time.Second)
+			return ctx.Err()
+		})
+		defer start(t, p.Run)()
+		for range 200 {
+			wait.Sleep(t.Context(), 300*time.Millisecond)
+			require.False(t, p.Contact().Lost)
+		}
+	})
+}

@@ -129,8 +129,7 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 	m.mismatch = mismatch
 }
 
-// observeOthers records the other scheduler groups that a search found. If the search failed and found none,
-// it keeps the last result.
+// observeOthers records the other scheduler groups that a search found. A group that it could not examine keeps its last result.
 func (m *groupMonitor) observeOthers(search *preflight.GroupSearch) {
 	var others []scheduler.Trouble
 	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: inspect.Settings(m.config), OtherGroups: search}) {
@@ -138,13 +137,24 @@ func (m *groupMonitor) observeOthers(search *preflight.GroupSearch) {
 			others = append(others, scheduler.Trouble{Reason: reasonOtherGroup, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
-	failed := search.Err != "" && !search.Forbidden || slices.ContainsFunc(search.Found, func(g preflight.OtherGroup) bool { return g.Err != "" })
-	if failed && others == nil {
-		return
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for _, known := range m.others {
+		if !examined(search, known.Subject) {
+			others = append(others, known)
+		}
+	}
 	m.others = others
+}
+
+// examined reports whether a search shows if a group reads our sources, as far as the ACLs ever let it.
+func examined(search *preflight.GroupSearch, group string) bool {
+	for _, g := range search.Found {
+		if g.ID == group {
+			return g.Err == ""
+		}
+	}
+	return search.Err == "" || search.Forbidden
 }
 
 func (m *groupMonitor) troubles() []scheduler.Trouble {

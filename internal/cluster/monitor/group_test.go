@@ -42,3 +42,20 @@ func TestLastingConfigMismatchDegradesHealth(t *testing.T) {
 		}
 	})
 }
+
+func TestIncompleteSearchDecidesOnlyOnGroupsThatItExamined(t *testing.T) {
+	topics := []string{"a-delay"}
+	running := func(id string) preflight.OtherGroup {
+		return preflight.OtherGroup{ID: id, Topics: topics, Reading: topics}
+	}
+	m := newGroupMonitor(config.Default(), nil, nil, zap.NewNop())
+	after := func(err string, found ...preflight.OtherGroup) []string {
+		m.observeOthers(&preflight.GroupSearch{Found: found, Err: err})
+		return subjects(m.troubles())
+	}
+	require.ElementsMatch(t, []string{"a", "b"}, after("", running("a"), running("b")))
+	require.ElementsMatch(t, []string{"a", "b"}, after("timeout", running("a")))
+	require.Equal(t, []string{"b"}, after("timeout", preflight.OtherGroup{ID: "a", Topics: topics}))
+	require.Equal(t, []string{"b"}, after("", preflight.OtherGroup{ID: "b", Topics: topics, Err: "timeout"}))
+	require.Empty(t, after(""))
+}
