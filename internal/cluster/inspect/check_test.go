@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -193,4 +194,40 @@ func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 func check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 	facts, err := Gather(ctx, c)
 	return preflight.Judge(facts), err
+}
+
+func TestRunningCheckIsUnfinishedOnlyIfSettingsMayBeReadableLater(t *testing.T) {
+	for code, want := range map[*kerr.Error]preflight.Severity{kerr.RequestTimedOut: preflight.Warn, kerr.TopicAuthorizationFailed: ""} {
+		fake := testkafka.Fake(t)
+		fake.CreateTopic("a-delay", 1, nil)
+		fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+			resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+			resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName, ErrorCode: code.Code}}
+			return resp, nil, asked.ResourceName == "a-delay"
+		})
+		findings, err := CheckRunning(t.Context(), settings(t, fake.Addrs()...), true)
+		require.NoError(t, err)
+		require.Equal(t, want, about(findings, preflight.IDUnfinished, "check").Severity, code)
+	}
+}
+
+func TestSlowStateTopicLeavesCheckUnfinished(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a timeout")
+	}
+	fake := testkafka.Fake(t)
+	c := settings(t, fake.Addrs()...)
+	fake.CreateTopic(c.StateTopic(), 1, map[string]string{"cleanup.policy": "compact"})
+	fake.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		return nil, nil, true
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+	defer cancel()
+	findings, err := CheckRunning(ctx, c, true)
+	require.NoError(t, err)
+	require.Contains(t, about(findings, preflight.IDUnfinished, "check").Found, "the state topic")
+	require.Empty(t, about(findings, preflight.IDState, c.StateTopic()))
 }

@@ -78,8 +78,12 @@ func SourcePath(c *config.Config, src *config.Source) string {
 
 // TopicConfigs returns each topic's settings, or why they could not be read.
 func TopicConfigs(ctx context.Context, admin *kafka.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
-	settings, why = map[string]map[string]string{}, map[string]string{}
-	all, failed := admin.AllTopicConfigs(ctx, names...)
+	return configTexts(admin.AllTopicConfigs(ctx, names...))
+}
+
+func configTexts(all map[string]map[string]kafka.ConfigValue, failed map[string]error) (settings map[string]map[string]string, why map[string]string) {
+	settings = map[string]map[string]string{}
+	why = map[string]string{}
 	for name, values := range all {
 		settings[name] = topicadmin.Values(values)
 	}
@@ -103,8 +107,11 @@ func Pending(rec delay.Record, sources *setup.Sources) preflight.Pending {
 
 // ExistingConfigs is like TopicConfigs, but asks only about the topics that were described without an error.
 func ExistingConfigs(ctx context.Context, admin *kafka.Admin, states map[string]kafka.TopicState) (settings map[string]map[string]string, why map[string]string) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(name string) bool { return states[name].Err != nil })
-	return TopicConfigs(ctx, admin, names)
+	return TopicConfigs(ctx, admin, existing(states))
+}
+
+func existing(states map[string]kafka.TopicState) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(name string) bool { return states[name].Err != nil })
 }
 
 // TopicNames returns the names of topics.

@@ -28,7 +28,7 @@ func (g *gatherer) progressTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	settings, why := ExistingConfigs(ctx, g.admin, states)
+	settings, why := g.configs(ctx, states)
 	p.Topic, p.Hidden = topicOf(name, states[name], settings[name], why[name]), errors.Is(states[name].Err, kafka.ErrForbidden)
 	if p.Missing {
 		p.NotCreated = g.notCreated(ctx, wanted.Topic(name))

@@ -35,7 +35,7 @@ func (g *gatherer) schedules(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	settings, why := ExistingConfigs(ctx, g.admin, states)
+	settings, why := g.configs(ctx, states)
 	for _, name := range names {
 		t := preflight.ScheduleTopic{Topic: topicOf(name, states[name], settings[name], why[name])}
 		t.Source, _ = c.ScheduleSource(name)

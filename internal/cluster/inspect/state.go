@@ -23,7 +23,7 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	settings, why := ExistingConfigs(ctx, g.admin, states)
+	settings, why := g.configs(ctx, states)
 	s := &preflight.StateTopic{
 		Topic: topicOf(name, states[name], settings[name], why[name]), Required: c.Targets.StateTopic != "", Limits: len(c.Targets.Limits) > 0,
 	}
@@ -31,6 +31,9 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	pauses, resumes, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Decisions(ctx)
+	if err != nil && ctx.Err() != nil {
+		return errOutOfTime
+	}
 	s.Hidden, s.Missing, s.ReadErr = errors.Is(err, state.ErrHidden), errors.Is(err, kafka.ErrUnknownTopic), ErrText(err)
 	g.pauses, g.resumes = pauses, resumes
 	if s.Paused = pausedTargets(pauses); s.Paused != nil {

@@ -19,7 +19,7 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	settings, why := ExistingConfigs(ctx, g.admin, states)
+	settings, why := g.configs(ctx, states)
 	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
 	if g.facts.Status = s; s.Missing {
 		s.NotCreated = g.notCreated(ctx, preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil))

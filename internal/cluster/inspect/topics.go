@@ -39,7 +39,7 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 	for _, t := range all {
 		g.facts.Topics[t.Name] = true
 	}
-	settings, why := ExistingConfigs(ctx, g.admin, g.states)
+	settings, why := g.configs(ctx, g.states)
 	topic := func(name string) preflight.Topic { return topicOf(name, g.states[name], settings[name], why[name]) }
 	for _, name := range sources {
 		g.facts.Sources = append(g.facts.Sources, g.source(topic(name)))
@@ -51,6 +51,19 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 		g.facts.Targets = append(g.facts.Targets, topic(name))
 	}
 	return nil
+}
+
+// configs is like ExistingConfigs. In a running scheduler, a temporary failure leaves the check unfinished, so that it is soon
+// repeated. A wrong setting would otherwise count as corrected.
+func (g *gatherer) configs(ctx context.Context, states map[string]kafka.TopicState) (settings map[string]map[string]string, why map[string]string) {
+	all, failed := g.admin.AllTopicConfigs(ctx, existing(states)...)
+	for topic, err := range failed {
+		if !g.full && kafka.Temporary(err) {
+			g.facts.Unchecked = append(g.facts.Unchecked, "the settings of "+topic)
+			break
+		}
+	}
+	return configTexts(all, failed)
 }
 
 // namedTargets returns the configured business topics, and the allowed targets that are neither
