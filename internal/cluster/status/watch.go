@@ -36,6 +36,8 @@ const (
 	recordOverhead = 512
 )
 
+var errStalled = fmt.Errorf("no fetch has succeeded for %v", readTimeout)
+
 // watch polls DescribeGroups and reads the status topic. A Reader runs one while its View method is in use.
 type watch struct {
 	config     *config.Config
@@ -181,7 +183,7 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	}
 	// Fail if no fetch succeeds for readTimeout. The stream's own errors are not enough: it retries forever, may report a lasting
 	// error only once, and does not notice that the topic was recreated.
-	stalled := time.AfterFunc(readTimeout, func() { stop(fmt.Errorf("no fetch has succeeded for %v", readTimeout)) })
+	stalled := time.AfterFunc(readTimeout, func() { stop(errStalled) })
 	defer stalled.Stop()
 	for b, err := range logread.Batches(ctx, fetcher.Open(name, 0, in.end)) {
 		switch {
@@ -222,7 +224,7 @@ func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bou
 
 // backwardReader reads a partition in chunks, from its end towards its start.
 type backwardReader struct {
-	fetcher *kafka.Fetcher
+	fetcher scheduler.Recaller
 	topic   string
 	bounds  kafka.Bounds // the offsets that are not read yet
 	chunk   int64
@@ -245,14 +247,19 @@ func (r *backwardReader) read(ctx context.Context, span time.Duration, size int)
 }
 
 func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, size int) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	stalled := time.AfterFunc(readTimeout, func() { stop(errStalled) })
+	defer stalled.Stop()
 	for b, err := range logread.Batches(ctx, r.fetcher.Recall(r.topic, 0, offset.TopicID{}, []scheduler.Range{chunk})) {
 		if err == nil && kafka.Refused(b.Err) {
 			err = b.Err
 		}
 		if err != nil {
 			return err
+		}
+		if b.Err == nil {
+			stalled.Reset(readTimeout)
 		}
 		r.each(b)
 		for i := range b.Records {
