@@ -3,6 +3,7 @@ package targets
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"delay-scheduler/internal/base/wait"
@@ -37,10 +38,8 @@ func (m *Member) watchJoins(ctx context.Context) {
 		m.mu.Lock()
 		id := m.id
 		m.mu.Unlock()
-		for !m.catchUp(ctx) {
-			if !wait.Sleep(ctx, firstLoadRetry) {
-				return
-			}
+		if !m.catchUp(ctx, m.topic.Bounds) {
+			return
 		}
 		m.mu.Lock()
 		if m.id == id {
@@ -50,18 +49,32 @@ func (m *Member) watchJoins(ctx context.Context) {
 	}
 }
 
-// catchUp asks for the state topic's end offset, and reports whether the member has read that far within pollInterval.
-func (m *Member) catchUp(ctx context.Context) bool {
-	bounds, err := m.topic.Bounds(ctx)
-	if err != nil {
-		// If the topic is missing or hidden by ACLs, there is nothing to catch up on. Member.interrupted decides whether
-		// the known pauses stay in force.
-		return errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, state.ErrHidden)
+// catchUp waits until the member has read all that the state topic had at the call. It returns false if ctx ends first.
+func (m *Member) catchUp(ctx context.Context, readBounds func(context.Context) (kafka.Bounds, error)) bool {
+	end := int64(math.MaxInt64)
+	for {
+		switch bounds, err := readBounds(ctx); {
+		case errors.Is(err, kafka.ErrUnknownTopic), errors.Is(err, state.ErrHidden):
+			return true // There is nothing to catch up on. Member.interrupted decides whether the known pauses stay in force.
+		case err == nil:
+			// Reports keep moving the end, so a slow reader would never reach the latest. It falls if the topic is recreated.
+			end = min(end, bounds.End)
+			wait.Signal(m.retry)
+			if m.awaitRead(ctx, end) {
+				return true
+			}
+		}
+		if !wait.Sleep(ctx, firstLoadRetry) {
+			return false
+		}
 	}
-	wait.Signal(m.retry)
+}
+
+// awaitRead reports whether the member reads the state topic up to end within pollInterval.
+func (m *Member) awaitRead(ctx context.Context, end int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	for !m.hasRead(bounds.End) {
+	for !m.hasRead(end) {
 		if !wait.Sleep(ctx, catchUpPoll) {
 			return false
 		}

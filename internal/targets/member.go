@@ -155,6 +155,9 @@ func (m *Member) follow(ctx context.Context) error {
 // long to wait before the next attempt.
 func (m *Member) interrupted(err error) (retry time.Duration) {
 	missing, required := errors.Is(err, kafka.ErrUnknownTopic), m.config.Targets.StateTopic != ""
+	if !missing {
+		m.missing = time.Time{} // A failed lookup does not show that the topic is still missing.
+	}
 	if missing && m.exists {
 		if m.missing.IsZero() {
 			m.missing = time.Now()

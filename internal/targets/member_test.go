@@ -1,9 +1,11 @@
 package targets
 
 import (
+	"context"
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -12,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
 )
 
 type alone struct{}
@@ -59,4 +62,43 @@ func TestReadinessWaitsForStateTopic(t *testing.T) {
 		ready, _ := m.Ready()
 		require.Equal(t, []bool{c.ready, c.degraded}, []bool{ready, m.Troubles() != nil}, "%+v", c)
 	}
+}
+
+func TestOutageDoesNotCountAsTimeWithoutStateTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := member("")
+		m.exists = true
+		m.publish(state.Pauses{"a": {}}, 1, true)
+		m.interrupted(kafka.ErrUnknownTopic)
+		m.interrupted(io.EOF)
+		wait.Sleep(t.Context(), deletedAfter)
+		m.interrupted(kafka.ErrUnknownTopic)
+		require.Contains(t, m.Pauses(), "a")
+	})
+}
+
+// The other members write a report every 200 ms, and each takes 3 s to arrive.
+func TestJoiningMemberCatchesUpThroughSlowBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lag = 3 * time.Second
+		m := member("")
+		m.reading = true
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.True(t, m.catchUp(ctx, func(context.Context) (kafka.Bounds, error) {
+			m.position = int64(time.Since(began) / reportInterval)
+			return kafka.Bounds{End: m.position + int64(lag/reportInterval)}, nil
+		}))
+		require.GreaterOrEqual(t, time.Since(began), lag)
+	})
+}
+
+func TestPreviousPauseOutlastsFailedRead(t *testing.T) {
+	m := member("")
+	m.setPrevious([]preflight.PreviousState{{Group: "old", Topic: "t", Paused: []preflight.PausedTarget{{Name: "a", Since: time.Now()}}}})
+	m.setPrevious([]preflight.PreviousState{{Group: "old", Topic: "t", Err: "timeout"}})
+	require.Len(t, m.Troubles(), 1)
+	m.setPrevious(nil)
+	require.Empty(t, m.Troubles())
 }

@@ -42,9 +42,7 @@ func (m *Member) WatchPrevious(ctx context.Context, sources *setup.Sources) {
 		limited, cancel := context.WithTimeout(ctx, searchTimeout)
 		previous, err := inspect.PreviousStates(limited, admin, list, m.config, sources)
 		if err == nil {
-			m.mu.Lock()
-			m.previous = previous
-			m.mu.Unlock()
+			m.setPrevious(previous)
 			err = m.keepResumes(limited, previous)
 		}
 		cancel()
@@ -65,6 +63,21 @@ func (m *Member) WatchPrevious(ctx context.Context, sources *setup.Sources) {
 		if !wait.Sleep(ctx, interval) {
 			return
 		}
+	}
+}
+
+// setPrevious stores the result of a search. A group whose state topic could not be read keeps its known pauses.
+func (m *Member) setPrevious(found []preflight.PreviousState) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known := m.previous
+	m.previous = nil
+	for _, s := range found {
+		i := slices.IndexFunc(known, func(k preflight.PreviousState) bool { return k.Topic == s.Topic })
+		if s.Err != "" && i >= 0 {
+			s = known[i]
+		}
+		m.previous = append(m.previous, s)
 	}
 }
 
