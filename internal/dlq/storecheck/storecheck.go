@@ -59,6 +59,9 @@ func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (
 			log.Warn("cannot tell whether the group has other SQLite incident stores than this one: "+
 				"if several processes run the DLQ service, give all the same dead_letters.store_file", zap.String("why", v.Local))
 		}
+		if v.Local != "" {
+			continue
+		}
 		found := compare(v, own)
 		if c.found.Store(&found); len(found) > 0 {
 			pause = min(pause, degradedPause)

@@ -56,6 +56,7 @@ func TestDegradedWhileIncidentStoresDiffer(t *testing.T) {
 		require.Empty(t, after(status.View{Members: harmless}))
 		require.Contains(t, after(status.View{Members: harmless, Services: other}), `store "a", but "two" has "b". Each`)
 		require.NotEmpty(t, after(status.View{Unreachable: "no broker"}))
+		require.NotEmpty(t, after(status.View{Local: "the status topic is unavailable"}))
 		require.Contains(t, after(status.View{Members: []status.Member{other[0], other[0], other[0], other[0], other[0]}}), "and 2 more differ")
 		require.Empty(t, after(status.View{Members: harmless}))
 
