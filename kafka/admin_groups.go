@@ -22,6 +22,8 @@ type GroupState struct {
 	Next       bool
 	Members    []GroupMember
 	Operations Operations
+	// NextTopics lists the topics that the members read, if Next is true and the ACLs show them. Members is then empty.
+	NextTopics []string
 }
 
 // GroupMember is one member of a group.
@@ -85,21 +87,39 @@ func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, 
 		}
 		state.Members = append(state.Members, member)
 	}
-	if state.State == "" || state.State == "Dead" {
-		// DescribeGroups reports a group with the KIP-848 consumer protocol as nonexistent, so check for that protocol.
-		state.Next = usesConsumerProtocol(ctx, c)
+	if len(state.Members) == 0 && state.State != "Empty" {
+		// DescribeGroups reports a group with the KIP-848 consumer protocol as nonexistent, or without its members.
+		err = describeConsumerProtocol(ctx, c, &state)
 	}
-	return state, nil
+	return state, err
 }
 
-// usesConsumerProtocol reports whether the group uses the consumer protocol of KIP-848. It returns false on brokers that
-// lack the protocol.
-func usesConsumerProtocol(ctx context.Context, c *connection.Coordinator) bool {
+// describeConsumerProtocol sets state.Next and state.NextTopics if the group uses the consumer protocol of KIP-848. It fails only
+// if the answer is still to come: brokers that lack the protocol refuse the request, or close the connection.
+func describeConsumerProtocol(ctx context.Context, c *connection.Coordinator, state *GroupState) error {
 	req := sarama.NewConsumerGroupDescribeRequest(c.Handle.Config.Version)
 	req.GroupIDs = []string{c.Key}
 	var resp *sarama.ConsumerGroupDescribeResponse
 	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
-	return err == nil && len(resp.Groups) == 1 && errors.Is(resp.Groups[0].ErrorCode, sarama.ErrNoError)
+	if err != nil || len(resp.Groups) != 1 {
+		return context.Cause(ctx)
+	}
+	g := resp.Groups[0]
+	if err := c.Check(g.ErrorCode); connection.Temporary(err) {
+		return err
+	}
+	// Brokers hide the members if the caller may not describe one of their topics.
+	hidden := errors.Is(g.ErrorCode, sarama.ErrTopicAuthorizationFailed)
+	state.Next = hidden || errors.Is(g.ErrorCode, sarama.ErrNoError)
+	for _, m := range g.Members {
+		state.NextTopics = append(state.NextTopics, m.SubscribedTopicNames...)
+		for _, t := range m.TargetAssignment.TopicPartitions { // A member may subscribe by a pattern.
+			state.NextTopics = append(state.NextTopics, t.TopicName)
+		}
+	}
+	slices.Sort(state.NextTopics)
+	state.NextTopics = slices.Compact(state.NextTopics)
+	return nil
 }
 
 // Groups returns the sorted names of the groups that the caller may describe.
