@@ -42,6 +42,8 @@ type Facts struct {
 	Unchecked []string
 
 	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
+
+	Redeliveries []RedeliveryBacklog // nil if they were not examined
 }
 
 // Settings are the configuration values that the checks need.

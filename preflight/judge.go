@@ -33,6 +33,7 @@ func Judge(f Facts) []Finding {
 	}
 	j.deadLetters()
 	j.targets()
+	j.redeliveries()
 	j.stateTopic()
 	j.previousPauses()
 	j.progressTopic()

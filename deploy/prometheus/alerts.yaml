@@ -93,7 +93,7 @@ groups:
           runbook_url: docs/alerts.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause|carry|progress"}) > 0
+        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause|carry|progress|redelivery_unread"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -220,6 +220,16 @@ groups:
           summary: "A record in {{ $labels.topic }} has been failing for {{ $value | humanizeDuration }}"
           description: Either its retry policy is longer than this alert's threshold, or its target is failing.
           runbook_url: docs/alerts.md#delayschedulerretrytooold
+
+      # The gauge exists only once the group is deleted, or has stayed away for longer than a deployment.
+      - alert: DelaySchedulerRetriesUnread
+        expr: max by (job, topic) (delay_scheduler_redelivery_unread_records) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No consumer group reads up to {{ $value | humanize }} retries in {{ $labels.topic }}"
+          description: Start the consumer. If its group was renamed, move the records with scheduler dlq replay --scan.
+          runbook_url: docs/alerts.md#delayschedulerretriesunread
 
       # Dead letters written by the scheduler have their own alerts. The longer window in "unless"
       # keeps this alert from firing as those resolve. "max" follows the offset from pod to pod.

@@ -476,6 +476,31 @@ tests:
           - {labels: '{alertname="DelaySchedulerTransactionsAborting", instance="b"}', value: 1}
           - {labels: '{alertname="DelaySchedulerTransactionalIdsBlocked", instance="b"}', value: 1}
 
+  - name: a consumer group was renamed, and the monitor moves to another member
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_redelivery_unread_records{job="ds",instance="a",topic="pay-old-redelivery"}', values: '10x2 stale'}
+      - {series: 'delay_scheduler_redelivery_unread_records{job="ds",instance="b",topic="pay-old-redelivery"}', values: '_x3 10x15 stale'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="b",reason="redelivery_unread"}', values: '0x2 1x15 0'}
+    alert_rule_test:
+      - alertname: DelaySchedulerRetriesUnread
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: DelaySchedulerRetriesUnread
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ds, topic: pay-old-redelivery}
+            exp_annotations:
+              summary: No consumer group reads up to 10 retries in pay-old-redelivery
+              description: Start the consumer. If its group was renamed, move the records with scheduler dlq replay --scan.
+              runbook_url: docs/alerts.md#delayschedulerretriesunread
+      - alertname: DelaySchedulerDegraded
+        eval_time: 16m
+        exp_alerts: []
+      - alertname: DelaySchedulerRetriesUnread
+        eval_time: 20m
+        exp_alerts: []
+
   - name: a second scheduler group
     interval: 1m
     input_series:

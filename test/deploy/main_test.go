@@ -68,10 +68,14 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	if err := writeUncarriable(ctx, broker); err != nil {
 		return nil, err
 	}
+	if err := writeUnreadRetry(ctx, broker); err != nil {
+		return nil, err
+	}
 	// Pauses, rate limits, transactions, carry and schedules have metrics only while they are in use.
 	const settings = `
 targets: {limits: [{topics: [orders], rate: 100}]}
 delivery: exactly-once
+kafka: {metadata_refresh: 1s}
 schedules: {topics: ["*-schedule"]}
 sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
 `
@@ -113,7 +117,7 @@ func start(ctx context.Context, dir string, env []string, line string, args ...s
 }
 
 // whole lists the metrics that appear last. A scrape that has them is complete.
-var whole = []string{"delay_scheduler_watermark_offset", "delay_scheduler_preflight_findings", "delay_scheduler_retention_margin_seconds", "delay_scheduler_stage_end_offset", "delay_scheduler_open_incident_groups", "delay_scheduler_unread_dead_letters", "delay_scheduler_target_paused", "delay_scheduler_uncarried_seconds_left"}
+var whole = []string{"delay_scheduler_watermark_offset", "delay_scheduler_preflight_findings", "delay_scheduler_retention_margin_seconds", "delay_scheduler_stage_end_offset", "delay_scheduler_open_incident_groups", "delay_scheduler_unread_dead_letters", "delay_scheduler_target_paused", "delay_scheduler_uncarried_seconds_left", "delay_scheduler_redelivery_unread_records"}
 
 func await(ctx context.Context, url string) (map[string]*dto.MetricFamily, error) {
 	tick := time.NewTicker(100 * time.Millisecond)

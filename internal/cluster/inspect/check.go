@@ -151,6 +151,7 @@ func (g *gatherer) steps() []step {
 		{"the partitions of named records", g.samplePlacement},
 		{"the retention of all pending records", g.scanPending},
 		{"other readers of the retry topics", g.retryReaders},
+		{"the readers of the redelivery topics", g.redeliveries},
 	}...)
 }
 

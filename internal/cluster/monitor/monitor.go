@@ -31,6 +31,7 @@ const (
 
 	reasonMissedCancel = "missed_cancel"
 	reasonUnassigned   = "unassigned"
+	reasonRedelivery   = "redelivery_unread"
 )
 
 // LateAfter is how overdue a record must be to count as late, as in the alert DelaySchedulerLate.
@@ -38,7 +39,7 @@ const LateAfter = 5 * time.Second
 
 // TroubleReasons lists every reason for which the monitors can report the process as degraded.
 func TroubleReasons() []string {
-	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel, reasonUnassigned}
+	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel, reasonUnassigned, reasonRedelivery}
 }
 
 // Scheduler is the monitored scheduler.
@@ -76,6 +77,7 @@ type Set struct {
 	retention *retentionMonitor
 	group     *groupMonitor
 	missed    *missedMonitor
+	unread    *redeliveryMonitor
 }
 
 // New creates the monitors and registers their metrics.
@@ -98,7 +100,8 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 		missed:    &missedMonitor{partitions: o.Scheduler.EachPartition, holders: o.Scheduler.Holders, source: o.Sources.Of, log: log.Named("cancels")},
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, o.Targets, log),
 	}
-	reg.MustRegister(s.preflight, s.retention, s.Stages)
+	s.unread = &redeliveryMonitor{topics: s.Stages.Redeliveries, interval: min(redeliveryInterval, s.preflight.retryInterval), log: log.Named("redelivery")}
+	reg.MustRegister(s.preflight, s.retention, s.Stages, s.unread)
 	return s
 }
 
@@ -117,6 +120,7 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	start(s.group.search)
 	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
 	start(s.Stages.Run)
+	start(s.unread.run)
 	start(func(ctx context.Context, a *kafka.Admin) { s.missed.runOn(ctx, a, s.o.Config) })
 	start(decisionMonitor{s.o.DecisionGroup, s.o.Scheduler, s.log}.run)
 	start(func(ctx context.Context, a *kafka.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })
@@ -142,5 +146,6 @@ func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (mar
 
 // Troubles lists why the process is degraded.
 func (s *Set) Troubles() []scheduler.Trouble {
-	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(), s.missed.troubles(), s.o.Members.unassigned.troubles())
+	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(),
+		s.missed.troubles(), s.o.Members.unassigned.troubles(), s.unread.troubles())
 }

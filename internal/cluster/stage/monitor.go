@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -36,12 +37,12 @@ type Monitor struct {
 	interval   time.Duration
 
 	list     *inspect.TopicList
-	topics   []string // the last result of list
 	listedAt time.Time
 	lastErr  string // the last failure, so that it is logged once
 
-	mu   sync.Mutex // guards seen
-	seen []Stage    // the result of the last poll
+	mu     sync.Mutex // guards what follows
+	seen   []Stage    // the result of the last poll
+	topics []string   // the last result of list; only Run writes it
 }
 
 // NewMonitor returns a monitor that has not polled yet. targets returns the topics to which the member has sent lately, or is nil.
@@ -62,7 +63,7 @@ func newTopicList(c *config.Config, sources *setup.Sources) *inspect.TopicList {
 		named = append(named, business, sources.Of(source).Rules.DeadLetter(source))
 	}
 	return inspect.NewTopicList(setup.Named(named), func(topic string) bool {
-		_, group := redeliveryOf(topic, businesses)
+		_, group := redelivery.Split(topic, businesses)
 		return group != ""
 	})
 }
@@ -90,10 +91,6 @@ func (m *Monitor) Run(ctx context.Context, admin *kafka.Admin) {
 }
 
 func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error) {
-	claimed := map[string]bool{} // topics whose partition 0 is assigned to this member
-	for _, st := range m.partitions() {
-		claimed[st.Topic] = claimed[st.Topic] || st.Partition == 0
-	}
 	if time.Since(m.listedAt) >= m.config.Kafka.MetadataRefresh {
 		var sentTo []string
 		if m.targets != nil {
@@ -103,13 +100,37 @@ func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error)
 		if err != nil {
 			return nil, err
 		}
-		m.topics, m.listedAt = inspect.TopicNames(topics), time.Now()
+		m.listedAt = time.Now()
+		m.mu.Lock()
+		m.topics = inspect.TopicNames(topics)
+		m.mu.Unlock()
 	}
-	stages := ownedStages(find(m.sources, m.topics), claimed)
+	stages := m.owned()
 	if _, err := readOffsets(ctx, admin, stages, redeliveryGroups(stages)); err != nil {
 		return nil, err
 	}
 	return stages, nil
+}
+
+func (m *Monitor) owned() []Stage {
+	claimed := map[string]bool{} // topics whose partition 0 is assigned to this member
+	for _, st := range m.partitions() {
+		claimed[st.Topic] = claimed[st.Topic] || st.Partition == 0
+	}
+	m.mu.Lock()
+	topics := m.topics
+	m.mu.Unlock()
+	return ownedStages(find(m.sources, topics), claimed)
+}
+
+// Redeliveries returns the redelivery topics that this member monitors. A failed poll does not change them.
+func (m *Monitor) Redeliveries() (topics []redelivery.Topic) {
+	for _, s := range m.owned() {
+		if s.Stage == Redelivery {
+			topics = append(topics, redelivery.Topic{Name: s.Topic, Business: s.Business, Group: s.group})
+		}
+	}
+	return topics
 }
 
 // ownedStages returns the topics whose offsets this member must poll. All topics that belong to one business topic are polled by

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/internal/cluster/setup"
 )
 
@@ -76,7 +77,7 @@ func find(sources *setup.Sources, names []string) []Stage {
 		add(Stage{Business: s.Business, Stage: DeadLetters, Topic: dead, Missing: !exists[dead]})
 	}
 	for _, name := range names {
-		if business, group := redeliveryOf(name, businesses); group != "" && !sources.IsSource(name) {
+		if business, group := redelivery.Split(name, businesses); group != "" && !sources.IsSource(name) {
 			add(Stage{Business: business, Stage: Redelivery, Topic: name, group: group})
 		}
 	}
@@ -94,21 +95,6 @@ func sourceStage(sources *setup.Sources, name string) Stage {
 		s.Stage = Retry
 	}
 	return s
-}
-
-// redeliveryOf splits the name of a redelivery topic into business topic and consumer group. The
-// longest business topic wins: orders-eu-billing-redelivery belongs to orders-eu, not to orders.
-func redeliveryOf(name string, businesses []string) (business, group string) {
-	head, ok := strings.CutSuffix(name, "-redelivery")
-	if !ok {
-		return "", ""
-	}
-	for _, b := range businesses {
-		if g, ok := strings.CutPrefix(head, b+"-"); ok && g != "" && len(b) > len(business) {
-			business, group = b, g
-		}
-	}
-	return business, group
 }
 
 func compare(a, b Stage) int {

@@ -170,6 +170,10 @@ var explanations = map[string]explanation{
 		Bad, "Due records wait, because their cancels may be unread",
 		"End the open transaction, restore the partition's leader, or wait for the rebuild, as the detail says.", toPartitions,
 	},
+	"redelivery_unread": {
+		Warn, "Retries lie in a redelivery topic that no consumer group reads",
+		"Start the consumer before the topic's retention expires. If its group was renamed, move the records with `scheduler dlq replay --scan`, as docs/guides/retries.md shows.", toTargets,
+	},
 	"retention": {
 		Bad, "Kafka may delete pending records before they are sent",
 		"Raise the topic's `retention.ms` now. For delays that are longer than the retention, set `sources[].carry: true`.", toPartitions,

@@ -1,0 +1,44 @@
+package preflight
+
+import "fmt"
+
+// IDRedelivery is the ID of the findings about whether consumer groups read their redelivery topics.
+const IDRedelivery = "redelivery_unread"
+
+// RedeliveryBacklog says whether a redelivery topic has records that no consumer group reads.
+type RedeliveryBacklog struct {
+	Topic, Business, Group string
+
+	Unread    int64 // an upper bound of those records
+	GroupGone bool  // the group does not exist
+	Err       string
+}
+
+// Finding returns the result of the check of the topic.
+func (b RedeliveryBacklog) Finding() Finding {
+	f := Finding{ID: IDRedelivery, Severity: Warn, Subject: b.Topic}
+	switch {
+	case b.Err != "":
+		f.Severity = Unknown
+		f.Found = "whether retries lie unread is unknown: " + b.Err
+		f.Do = "check again, and if access was denied, grant DESCRIBE on the consumer group (scheduler topics acls --group GROUP --checks)"
+		return f
+	case b.Unread == 0:
+		f.Severity = Pass
+		f.Found = "no retries are left without a consumer"
+		return f
+	case b.GroupGone:
+		f.Found = fmt.Sprintf("no group reads up to %d retries: group %q does not exist, and may have handled some before it was deleted", b.Unread, b.Group)
+	default:
+		f.Found = fmt.Sprintf("no group reads up to %d retries: no member of group %q subscribes to the topic", b.Unread, b.Group)
+	}
+	f.Do = fmt.Sprintf("start that consumer; if its group was renamed, move the unhandled records with scheduler dlq replay --scan --to %s-NEWGROUP-redelivery, "+
+		"and then delete this topic (docs/guides/retries.md#rename-a-consumer-group)", b.Business)
+	return f
+}
+
+func (j *judge) redeliveries() {
+	for _, b := range j.Redeliveries {
+		j.findings = append(j.findings, b.Finding())
+	}
+}
