@@ -74,6 +74,7 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 		warnings = addWarnings(warnings, rules.Warnings(t.Name))
 	}
 	p.Warnings = append(p.Warnings, warnings...)
+	p.warnOfUnreadTargets(ctx, c)
 	return nil
 }
 
