@@ -41,8 +41,9 @@ type DeadLetters struct {
 	Server string `mapstructure:"server"`
 	// Retention is how long an incident is kept after its record arrived. Keep it at least as
 	// long as the retention of the dead-letter topics, because a replay from the store selects
-	// incidents. Replay history does not expire.
-	// Default: 30d.
+	// incidents. "scheduler check" warns if it is shorter. The default is what "scheduler topics create"
+	// gives those topics with the default max_delay.
+	// Default: 194d.
 	Retention time.Duration `mapstructure:"retention" range:"1m..36500d"`
 	// ReplayLimit is how many times a record may be replayed, according to its replay-count
 	// header. Further replays must be forced.
@@ -63,7 +64,7 @@ type DeadLetters struct {
 
 func defaultDeadLetters() DeadLetters {
 	return DeadLetters{
-		Topics: []string{"*" + deadLetterSuffix}, DataDir: "data", Retention: 30 * day, ReplayLimit: 3,
+		Topics: []string{"*" + deadLetterSuffix}, DataDir: "data", Retention: 194 * day, ReplayLimit: 3,
 		Alerts: defaultAlerts(),
 	}
 }

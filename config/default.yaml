@@ -527,9 +527,10 @@ dead_letters:
   server: ""
   # retention is how long an incident is kept after its record arrived. Keep it at least as
   # long as the retention of the dead-letter topics, because a replay from the store selects
-  # incidents. Replay history does not expire.
+  # incidents. "scheduler check" warns if it is shorter. The default is what "scheduler topics create"
+  # gives those topics with the default max_delay.
   # Range: 1m to 36500d.
-  retention: 30d
+  retention: 194d
   # replay_limit is how many times a record may be replayed, according to its replay-count
   # header. Further replays must be forced.
   # Range: 1 to 1000.

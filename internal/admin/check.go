@@ -23,12 +23,15 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 		return nil, err
 	}
 	findings := preflight.Judge(facts)
-	if facts.Schedules == nil || facts.Unreachable != "" {
+	if facts.Unreachable != "" {
 		return findings, nil
 	}
-	for _, t := range facts.Schedules.Topics {
-		if t.Err == "" {
-			findings = append(findings, checkStoredSchedules(ctx, c, t.Name)...)
+	findings = append(findings, checkStoreRetention(ctx, c, facts.DeadLetters)...)
+	if facts.Schedules != nil {
+		for _, t := range facts.Schedules.Topics {
+			if t.Err == "" {
+				findings = append(findings, checkStoredSchedules(ctx, c, t.Name)...)
+			}
 		}
 	}
 	rank := func(f preflight.Finding) int { return slices.Index(preflight.Severities(), f.Severity) }
