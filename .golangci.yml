@@ -169,6 +169,7 @@ linters:
             - delay-scheduler/scheduler$
             - delay-scheduler/deadletter/internal/edit$
             - delay-scheduler/deadletter/internal/mask$
+            - delay-scheduler/deadletter/internal/pgdetail$
             - delay-scheduler/internal/schemaregistry$
             - delay-scheduler/internal/cluster/logread$
         # The subpackages of deadletter import it, the data packages and their own libraries.

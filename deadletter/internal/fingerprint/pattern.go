@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/netip"
 	"strings"
+
+	"delay-scheduler/deadletter/internal/pgdetail"
 )
 
 // maxPattern limits a pattern in bytes. Error messages are truncated at 1 KiB, and where that cut falls varies between
@@ -20,10 +22,20 @@ const (
 
 // Pattern replaces the variable parts of a message with placeholders, in linear time.
 func Pattern(message string) string {
+	message = pgdetail.Replace(message, valuesPlaceholder)
 	s := lexer{text: message, end: len(message), out: make([]byte, 0, min(len(message), maxPattern)+32)}
 	s.run(len(message))
 	out := bytes.TrimRight(s.out[:min(len(s.out), maxPattern)], " ")
 	return strings.ToValidUTF8(string(out), "")
+}
+
+// valuesPlaceholder replaces the values in a message of PostgreSQL. Any key counts as an id, so that the stored error groups of
+// numeric keys keep their pattern.
+func valuesPlaceholder(columns, _ string) string {
+	if columns == "" {
+		return placeholderText
+	}
+	return placeholderNumber
 }
 
 type lexer struct {

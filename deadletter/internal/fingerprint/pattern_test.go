@@ -76,6 +76,9 @@ var causes = [][2]string{
 		"ERROR: duplicate key value violates unique constraint \"orders_pkey\"\n  Detail: Key (id)=(4711) already exists.",
 		`ERROR: duplicate key value violates unique constraint "orders_pkey" Detail: Key (id)=(<n>) already exists.`,
 	},
+	{"Key (username)=(jane) already exists.", "Key (username)=(<n>) already exists."},
+	{`{"detail":"Key (name)=(\"jane) already exists."}`, `{"detail":"Key (name)=(<n>) already exists."}`},
+	{"DETAIL:  Failing row contains (7, jane, null).\n", "DETAIL: Failing row contains (<...>)."},
 	{"Duplicate entry 'jane@acme.com' for key 'users.email'", "Duplicate entry <...> for key 'users.email'"},
 	{"Duplicate entry '4711' for key 'users.PRIMARY'", "Duplicate entry <...> for key 'users.PRIMARY'"},
 	{"Error 1213 (40001): Deadlock found when trying to get lock; try restarting transaction", "Error <n> (<n>): Deadlock found when trying to get lock; try restarting transaction"},
@@ -239,7 +242,7 @@ func FuzzFingerprint(f *testing.F) {
 // hostile returns texts on which a naive lexer would take quadratic time.
 func hostile(n int) map[string]string {
 	texts := map[string]string{}
-	for _, s := range []string{"'", "\"", "\"'", "' ", " '", "a'", "\\\"", "@", "a@", "a@b.", "://", "a://", "a:", "1.", "1, ", "-", "a-", "/", "1/", "f", "Dec ", "%", "{\"a\":", "\"error\":\"", "é", "\xff"} {
+	for _, s := range []string{"'", "\"", "\"'", "' ", " '", "a'", "\\\"", "@", "a@", "a@b.", "://", "a://", "a:", "1.", "1, ", "-", "a-", "/", "1/", "f", "Dec ", "%", "{\"a\":", "\"error\":\"", "é", "\xff", "Key (", "Key (a)=(", "Key (a)=(b) already exists", "Failing row contains (). "} {
 		texts[s] = strings.Repeat(s, n/len(s))
 	}
 	return texts

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"delay-scheduler/deadletter/internal/pgdetail"
 	"delay-scheduler/delay"
 )
 
@@ -93,11 +94,12 @@ func (m *Mask) Key(key []byte, limit int) []byte {
 	return key
 }
 
-// Redact hides assigned values in free text, such as card=4242 or "card": "4242".
+// Redact hides assigned values in free text, such as card=4242, "card": "4242" or PostgreSQL's Key (card)=(4242).
 func (m *Mask) Redact(text string) string {
 	if !m.OccursIn(text) {
 		return text
 	}
+	text = pgdetail.Replace(text, m.redactColumns)
 	var b strings.Builder
 	for {
 		at := m.assignment.FindStringIndex(text)
@@ -110,6 +112,15 @@ func (m *Mask) Redact(text string) string {
 	}
 	b.WriteString(text)
 	return b.String()
+}
+
+// redactColumns hides all values of a key if one of its columns is masked, because a value may contain the separator.
+func (m *Mask) redactColumns(columns, values string) string {
+	names := strings.FieldsFunc(columns, func(r rune) bool { return strings.ContainsRune(` ,():"'\`, r) })
+	if slices.ContainsFunc(names, m.Matches) {
+		return "***"
+	}
+	return values
 }
 
 // valueLength returns the length of the value at the start of text. An object, an array or an unterminated

@@ -23,6 +23,8 @@ func TestMaskHidesSecretFieldsInErrorTextAndRecordKeys(t *testing.T) {
 		`{"card":""}`:                                 `{"card":***}`,
 		"GET /x?access_token=abc&y=1":                 "GET /x?access_token=***&y=1",
 		"Card='4242-4242' and CARD = 42":              "Card=*** and CARD = ***",
+		`Key (id, "Card")=(1, 42) already exists.`:    `Key (id, "Card")=(***) already exists.`,
+		"Key (discard)=(1) already exists.":           "Key (discard)=(1) already exists.",
 		"discard=1":                                   "discard=1",
 		"card=":                                       "card=***",
 	} {
