@@ -1,5 +1,6 @@
 // Package alert notifies operators about error groups of dead letters: when a group is new, when a resolved
-// group reopens, and when a group grows fast. It never alerts on single records.
+// group reopens, and when a group grows fast. It never alerts on single records. Beyond a few new or reopened
+// groups of one topic and class, it sends only their number.
 //
 // Each alert is logged and, if a webhook is configured, posted to it. Notify never blocks: the Alerter's
 // goroutines log, post and retry, and Close stops them.
@@ -7,6 +8,8 @@ package alert
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"sync"
 	"time"
 
@@ -26,9 +29,10 @@ const (
 	KindNew      Kind = "new"      // the error group got its first dead letter
 	KindReopened Kind = "reopened" // a resolved group got a new dead letter
 	KindRate     Kind = "rate"     // the group got at least Options.Rate dead letters in a minute
+	KindMany     Kind = "many"     // more groups of one topic and class are new or reopened than get their own alert
 )
 
-// Alert is a notification about one error group.
+// Alert is a notification about one error group or, with KindMany, a count of groups.
 type Alert struct {
 	Kind Kind `json:"kind"`
 	// Text describes the alert in one line, escaped for chat services. The fields of Group are not escaped.
@@ -38,6 +42,27 @@ type Alert struct {
 	// Group is the error group at the time of the alert. Its sample message is removed, because that may hold
 	// data which does not belong in a chat.
 	Group deadletter.Group `json:"group"`
+	// Groups is the number of groups that KindMany counts. Group is then the latest of them, without its pattern.
+	Groups int `json:"groups,omitempty"`
+}
+
+// groups returns the number of error groups that the alert stands for.
+func (a *Alert) groups() int { return max(a.Groups, 1) }
+
+func groupsIn(alerts []Alert) (n int) {
+	for i := range alerts {
+		n += alerts[i].groups()
+	}
+	return n
+}
+
+// subject identifies what the alert is about: an error group, or the topic and class of a count.
+func (a *Alert) subject() string {
+	if a.Kind != KindMany {
+		return string(a.Group.ID)
+	}
+	sum := sha256.Sum256([]byte(a.Group.Topic + "/" + a.Group.Class))
+	return fmt.Sprintf("many-%x", sum[:8])
 }
 
 // Alerter logs alerts about error groups and posts them to a webhook.
@@ -47,7 +72,7 @@ type Alerter struct {
 	metrics *metrics
 	webhook *webhook // nil if no webhook is configured
 
-	told    chan struct{} // signals that the queue a.fresh has alerts to log
+	told    chan struct{} // signals that a.fresh or a.limits has changed
 	ready   chan struct{} // signals that the queue a.outbox has alerts to post; closed when no more will come
 	closing chan struct{}
 	work    sync.WaitGroup
@@ -58,6 +83,7 @@ type Alerter struct {
 	fresh  queue
 	outbox queue // alerts that were logged and are still to be posted
 	rates  groupRates
+	limits limiter
 }
 
 // New starts an Alerter. It refuses an unknown format, and a template whose output is not JSON. If reg is nil,
@@ -72,7 +98,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Alerter, error
 	a := &Alerter{
 		opts: o, log: log.Named("alert"), metrics: newMetrics(reg), webhook: hook, cancel: cancel,
 		told: make(chan struct{}, 1), ready: make(chan struct{}, 1), closing: make(chan struct{}),
-		fresh: queue{}, outbox: queue{}, rates: groupRates{},
+		fresh: queue{}, outbox: queue{}, rates: groupRates{}, limits: limiter{},
 	}
 	a.work.Go(func() { a.write(ctx) })
 	a.work.Go(func() { a.post(ctx) })
@@ -87,13 +113,28 @@ func (a *Alerter) Notify(news []deadletter.News) {
 	if a.closed {
 		return
 	}
+	changed := false
 	for i := range news {
-		if alert, ok := a.alertFor(&news[i], now); ok && !a.fresh.add(alert) {
-			a.metrics.count(outcomeDropped, 1)
+		alert, ok := a.alertFor(&news[i], now)
+		if !ok {
+			continue
 		}
+		if alert.Kind == KindRate || a.limits.admit(alert.Group, now) {
+			a.enqueue(a.fresh, alert)
+		}
+		changed = true
 	}
-	if len(a.fresh) > 0 {
+	if changed {
 		wait.Signal(a.told)
+	}
+}
+
+// enqueue adds alerts to a queue, and counts those that do not fit. The caller holds mu.
+func (a *Alerter) enqueue(q queue, alerts ...Alert) {
+	for _, alert := range alerts {
+		if !q.add(alert) {
+			a.metrics.count(outcomeDropped, alert.groups())
+		}
 	}
 }
 
@@ -140,24 +181,26 @@ func (a *Alerter) Close(ctx context.Context) {
 // write logs new alerts and queues them for the webhook, until the Alerter closes.
 func (a *Alerter) write(ctx context.Context) {
 	defer close(a.ready)
+	untilCount := limitPeriod
+	timer := time.NewTimer(untilCount)
+	defer timer.Stop()
 	for closing := false; !closing; {
 		select {
+		case <-wait.Reset(timer, untilCount):
 		case <-a.told:
 			// Wait for related alerts: one cause often fails records of several topics.
 			closing = !a.pause(ctx, a.opts.Gather)
 		case <-a.closing:
 			closing = true
 		}
+		now := time.Now()
 		a.mu.Lock()
-		alerts := a.fresh.take()
+		alerts := append(a.limits.take(now, closing), a.fresh.take()...)
+		untilCount = a.limits.untilDue(now)
 		a.mu.Unlock()
 		a.lines(alerts)
 		a.mu.Lock()
-		for _, alert := range alerts {
-			if !a.outbox.add(alert) {
-				a.metrics.count(outcomeDropped, 1)
-			}
-		}
+		a.enqueue(a.outbox, alerts...)
 		a.mu.Unlock()
 		wait.Signal(a.ready)
 	}
@@ -167,10 +210,14 @@ func (a *Alerter) write(ctx context.Context) {
 func (a *Alerter) lines(alerts []Alert) {
 	for i := range alerts[:min(len(alerts), maxAlerts)] {
 		g := &alerts[i].Group
+		if alerts[i].Kind == KindMany {
+			a.log.Warn(KindMany.headline(), zap.String("topic", g.Topic), zap.String("class", g.Class), zap.Int("groups", alerts[i].Groups))
+			continue
+		}
 		a.log.Warn(alerts[i].Kind.headline(), zap.String("group", string(g.ID)), zap.String("topic", g.Topic), zap.String("reason", g.Reason),
 			zap.String("class", g.Class), zap.String("pattern", g.Pattern), zap.Int64("open", g.Open))
 	}
-	if more := len(alerts) - maxAlerts; more > 0 {
-		a.log.Warn("dead letters: more error groups have alerts", zap.Int("groups", more))
+	if len(alerts) > maxAlerts {
+		a.log.Warn("dead letters: more error groups have alerts", zap.Int("groups", groupsIn(alerts[maxAlerts:])))
 	}
 }

@@ -92,7 +92,7 @@ func TestBurstOfNewErrorGroupsSendsOneMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, &receiver{})
 		for i := range 500 {
-			b.Notify([]deadletter.News{fresh(deadletter.GroupID(fmt.Sprintf("%016x", i)))})
+			b.Notify([]deadletter.News{ofOwnClass(i)})
 			pass(time.Millisecond)
 		}
 		pass(time.Minute)
@@ -121,7 +121,7 @@ func TestHangingWebhookDoesNotBlockNotify(t *testing.T) {
 		pass(10 * time.Second)
 		began := time.Now()
 		for i := range int64(3 * maxQueued) {
-			n := fresh(deadletter.GroupID(fmt.Sprintf("%016x", i%(2*maxQueued))))
+			n := ofOwnClass(int(i % (2 * maxQueued)))
 			n.Group.Open = i
 			b.Notify([]deadletter.News{n})
 		}

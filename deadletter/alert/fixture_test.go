@@ -3,6 +3,7 @@ package alert
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -127,6 +128,13 @@ func (b *fixture) count(outcome string) float64 {
 
 func group(id deadletter.GroupID) deadletter.Group {
 	return deadletter.Group{ID: id, Topic: "orders-dlq", Reason: "NON_RETRYABLE", Class: "Timeout", Pattern: "no answer", Sample: "no answer to jane@example.org", State: deadletter.GroupOpen, Open: 1}
+}
+
+// ofOwnClass returns the nth of many new groups that each get their own alert.
+func ofOwnClass(n int) deadletter.News {
+	news := fresh(deadletter.GroupID(fmt.Sprintf("%016x", n)))
+	news.Group.Class = fmt.Sprint("Class", n)
+	return news
 }
 
 func fresh(id deadletter.GroupID) deadletter.News {

@@ -11,7 +11,7 @@ import (
 type request struct {
 	id     string
 	body   []byte
-	groups int // how many alerts the request carries, for the metrics
+	groups int // how many error groups the request covers, for the metrics
 }
 
 // format encodes a message as the webhook requests that one service, such as Slack, expects.
@@ -54,7 +54,7 @@ func newFormat(o Options) (format, error) {
 func single(encode func(*Message) ([]byte, error)) format {
 	return func(m *Message) ([]request, error) {
 		body, err := encode(m)
-		return []request{{m.ID, body, len(m.Alerts) + m.More}}, err
+		return []request{{m.ID, body, groupsIn(m.Alerts) + m.More}}, err
 	}
 }
 
@@ -64,7 +64,7 @@ type object = map[string]any
 // bytes. Message.More counts the dropped alerts. The last alert is never dropped.
 func within(limit int, build func(*Message) object) func(*Message) ([]byte, error) {
 	return func(whole *Message) ([]byte, error) {
-		for m := *whole; ; m.Alerts, m.More = m.Alerts[:len(m.Alerts)-1], m.More+1 {
+		for m := *whole; ; m.keep(len(m.Alerts) - 1) {
 			body, err := json.Marshal(build(&m))
 			if err != nil || len(body) <= limit || len(m.Alerts) == 1 {
 				return body, err
@@ -123,7 +123,8 @@ func pagerDutyEvents(m *Message, routingKey string) ([]request, error) {
 		key, groups := m.ID, m.More
 		if i < len(m.Alerts) {
 			a, g := &m.Alerts[i], &m.Alerts[i].Group
-			key, groups = string(g.ID), 1
+			key = a.subject()
+			groups = a.groups()
 			payload["component"] = fit(g.Topic, topicLimit, escapePlain)
 			payload["class"] = fit(cmp.Or(g.Class, g.Reason), nameLimit, escapePlain)
 			payload["custom_details"] = object{

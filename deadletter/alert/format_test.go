@@ -23,13 +23,15 @@ const (
 	routingKey = "0123456789abcdef0123456789abcdef"
 )
 
-// groupsWith returns n new error groups whose reason, class and pattern are all set to text.
+// groupsWith returns n new error groups of different classes, with text in their reason, class and pattern.
 func groupsWith(n int, text string) []deadletter.News {
 	news := make([]deadletter.News, n)
 	for i := range news {
-		news[i] = fresh(deadletter.GroupID(fmt.Sprintf("%016x", i)))
+		news[i] = ofOwnClass(i)
 		g := &news[i].Group
-		g.Reason, g.Class, g.Pattern = text, text, text
+		g.Reason = text
+		g.Class += text
+		g.Pattern = text
 	}
 	return news
 }
@@ -183,12 +185,12 @@ func TestWebhookFormatsEscapeTextAndLimitSize(t *testing.T) {
 
 func TestJSONWebhookEscapesMarkupInTextButNotInErrorClass(t *testing.T) {
 	m := decode[Message](t, posted(t, Options{}, groupsWith(1, hostile))[0])
-	require.Equal(t, hostile, m.Alerts[0].Group.Class)
+	require.Equal(t, "Class0"+hostile, m.Alerts[0].Group.Class)
 	requireInert(t, m.Alerts[0].Text)
 }
 
 func TestTemplatesCanEscapeAndTruncate(t *testing.T) {
-	o := Options{Template: `{{with (index .Alerts 0).Group.Class}}
+	o := Options{Template: `{{with (index .Alerts 0).Group.Pattern}}
 		[{{slack . | json}}, {{plain . | json}}, {{markdown . | json}}, {{. | truncate 6 | slack | json}}]{{end}}`}
 	require.Equal(t, []string{"&lt;!here&gt; a_b", "‹!here› a_b", `‹!here› a\_b`, "&lt;!h…"},
 		decode[[]string](t, posted(t, o, groupsWith(1, "<!here> a_b"))[0]))

@@ -1,8 +1,10 @@
 package alert
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -32,16 +34,21 @@ type Message struct {
 
 func newMessage(source string, alerts []Alert, now time.Time) Message {
 	m := Message{ID: rand.Text(), Source: source, Time: now.UTC().Truncate(time.Millisecond)}
-	if len(alerts) > maxAlerts {
-		alerts, m.More = alerts[:maxAlerts], len(alerts)-maxAlerts
-	}
-	for _, a := range alerts {
+	m.Alerts = slices.Clone(alerts)
+	m.keep(min(len(alerts), maxAlerts))
+	for i := range m.Alerts {
+		a := &m.Alerts[i]
 		a.Group.Sample = ""
 		a.Text = a.line(escapePlain)
-		m.Alerts = append(m.Alerts, a)
 	}
 	m.Text = strings.Join(m.lines(escapePlain), "\n")
 	return m
+}
+
+// keep leaves the first n alerts in the message, and counts the others' groups in More.
+func (m *Message) keep(n int) {
+	m.More += groupsIn(m.Alerts[n:])
+	m.Alerts = m.Alerts[:n]
 }
 
 // lines returns a line of text for each alert, and a last line that counts the error groups left out of the message.
@@ -62,6 +69,8 @@ func (k Kind) headline() string {
 		return "dead letters: reopened error group"
 	case KindRate:
 		return "dead letters: fast-growing error group"
+	case KindMany:
+		return "dead letters: many error groups"
 	}
 	return "dead letters: new error group"
 }
@@ -70,9 +79,13 @@ func (a *Alert) title(escape func(string) string) string {
 	return a.Kind.headline() + " in " + fit(a.Group.Topic, topicLimit, escape)
 }
 
-// line describes an alert in at most lineLimit bytes. It ends in a `dlq list` command, which is never truncated.
+// line describes an alert in at most lineLimit bytes. It ends in a `dlq` command, which is never truncated.
 func (a *Alert) line(escape func(string) string) string {
 	g := &a.Group
+	if a.Kind == KindMany {
+		return fmt.Sprintf("%s: %s (%d more new or reopened; dlq groups %s)",
+			a.title(escape), fit(cmp.Or(g.Class, g.Reason), nameLimit, escape), a.Groups, fit(g.Topic, topicLimit, escape))
+	}
 	what := make([]string, 0, 3)
 	for _, s := range []string{truncate(nameLimit, g.Reason), truncate(nameLimit, g.Class), g.Pattern} {
 		if s != "" {

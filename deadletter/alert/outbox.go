@@ -21,7 +21,7 @@ func (a *Alerter) post(ctx context.Context) {
 			continue
 		}
 		if a.webhook == nil {
-			a.metrics.count(outcomeLogged, len(alerts))
+			a.metrics.count(outcomeLogged, groupsIn(alerts))
 			continue
 		}
 		a.deliver(ctx, alerts)
@@ -34,7 +34,7 @@ func (a *Alerter) deliver(ctx context.Context, alerts []Alert) {
 	m := newMessage(a.opts.Source, alerts, began)
 	requests, err := a.webhook.format(&m)
 	if err != nil {
-		a.finish(request{id: m.ID, groups: len(alerts)}, outcomeRefused, err)
+		a.finish(request{id: m.ID, groups: groupsIn(alerts)}, outcomeRefused, err)
 		return
 	}
 	for _, r := range requests {

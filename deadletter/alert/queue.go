@@ -13,28 +13,31 @@ import (
 // the webhook was unavailable for an hour.
 const maxQueued = 1000
 
-type queue map[deadletter.GroupID]Alert
+// queue holds alerts by their subject.
+type queue map[string]Alert
 
-// add queues an alert in place of any queued alert of the same error group, and returns false if the queue is full.
-// A KindRate alert inherits the Kind of the alert that it replaces, so that "new" and "reopened" are not lost.
+// add queues an alert in place of any queued alert of the same subject, and returns false if the queue is full.
+// A KindRate alert inherits the Kind of the alert that it replaces, so that "new" and "reopened" are not lost. Counts add up.
 func (q queue) add(a Alert) bool {
-	before, waits := q[a.Group.ID]
+	subject := a.subject()
+	before, waits := q[subject]
 	if !waits && len(q) >= maxQueued {
 		return false
 	}
 	if waits && a.Kind == KindRate {
 		a.Kind = before.Kind
 	}
-	q[a.Group.ID] = a
+	a.Groups += before.Groups
+	q[subject] = a
 	return true
 }
 
-// take empties the queue and returns its alerts, those with the most open dead letters first.
+// take empties the queue and returns its alerts: the counts, and then those with the most open dead letters.
 func (q queue) take() []Alert {
 	alerts := slices.Collect(maps.Values(q))
 	clear(q)
 	slices.SortFunc(alerts, func(a, b Alert) int {
-		return cmp.Or(cmp.Compare(b.Group.Open, a.Group.Open), cmp.Compare(a.Group.ID, b.Group.ID))
+		return cmp.Or(cmp.Compare(b.Groups, a.Groups), cmp.Compare(b.Group.Open, a.Group.Open), cmp.Compare(a.Group.ID, b.Group.ID))
 	})
 	return alerts
 }
