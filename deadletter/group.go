@@ -26,7 +26,7 @@ type Group struct {
 	Reason  string     `json:"reason"`
 	Class   string     `json:"class,omitempty"`
 	Pattern string     `json:"pattern"` // the Fingerprint of the error message
-	Sample  string     `json:"sample"`  // the first incident's error message, verbatim
+	Sample  string     `json:"sample"`  // the first incident's error message, verbatim; a later one's once that has expired
 	State   GroupState `json:"state"`
 	First   time.Time  `json:"first_seen"`
 	Last    time.Time  `json:"last_seen"`
@@ -47,6 +47,6 @@ func GroupOf(i *Incident) (id GroupID, pattern string) {
 }
 
 // Fingerprint replaces the parts of a message that vary between records with placeholders:
-// numbers, ids, addresses, times and quoted text. It keeps status and error codes and the names of
-// columns, fields and constraints. It runs in linear time.
+// numbers, ids, addresses, times, quoted text and the values in PostgreSQL's constraint errors.
+// It keeps status and error codes and the names of columns, fields and constraints. It runs in linear time.
 func Fingerprint(message string) string { return fingerprint.Pattern(message) }

@@ -615,7 +615,7 @@ components:
         reason: {type: string}
         class: {type: string, description: The error class}
         pattern: {type: string, description: "The error message, with placeholders for ids, numbers and other variable parts"}
-        sample: {type: string, description: The error message of the first dead letter}
+        sample: {type: string, description: "The error message of the first dead letter, or of a later one once that has expired"}
         state: {$ref: "#/components/schemas/GroupState"}
         first_seen: {type: string, format: date-time}
         last_seen: {type: string, format: date-time}

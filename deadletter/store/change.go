@@ -141,12 +141,27 @@ func (s *Store) Expire(ctx context.Context, before time.Time, most int) (n int, 
 		}
 		return nil
 	})
+	if err == nil && n < most {
+		err = s.sweep(ctx, before)
+	}
 	return n, err
 }
 
-// remove deletes incidents of one partition and updates the counts. If a stopped replay had yet to send a deleted
-// incident, that replay counts the incident as skipped.
+// remove deletes incidents of one partition, and their records' data in error groups and replays.
 func remove(ctx context.Context, t *txn, log int64, offsets []int64) error {
+	q, err := findQuoting(ctx, t, log, offsets)
+	if err != nil {
+		return err
+	}
+	if err := deleteIncidents(ctx, t, log, offsets); err != nil {
+		return err
+	}
+	return q.erase(ctx, t)
+}
+
+// deleteIncidents deletes incidents of one partition and updates the counts. If a stopped replay had yet to send a deleted
+// incident, that replay counts the incident as skipped.
+func deleteIncidents(ctx context.Context, t *txn, log int64, offsets []int64) error {
 	which := " = ? and off in " + ids(offsets)
 	l, err := countByKey(ctx, t, func(q *query) { q.add("log"+which, log) })
 	if err != nil {

@@ -249,13 +249,13 @@ func (x *exercise) compare(f deadletter.Filter) {
 	want := x.m.selected(f)
 	var wanted, got []string
 	for _, i := range want {
-		wanted = append(wanted, fmt.Sprint(i.Position.Offset, i.State))
+		wanted = append(wanted, fmt.Sprint(i.Position.Offset, i.State, i.Message))
 	}
 	for after := ""; ; {
 		l, err := x.s.List(x.Context(), f, deadletter.Order{After: after, Most: 30})
 		require.NoError(x, err)
 		for _, i := range l.Incidents {
-			got = append(got, fmt.Sprint(i.Position.Offset, i.State))
+			got = append(got, fmt.Sprint(i.Position.Offset, i.State, i.Message))
 		}
 		if after = l.Next; after == "" {
 			break
@@ -266,6 +266,9 @@ func (x *exercise) compare(f deadletter.Filter) {
 	require.NoError(x, err)
 	require.EqualValues(x, len(want), n, "%+v", f)
 	x.compareReplays()
+	for sample := range samples(x.T, x.s) {
+		require.True(x, slices.ContainsFunc(x.m.incidents, func(i *modelIncident) bool { return i.Message == sample }), sample)
+	}
 }
 
 func (x *exercise) compareReplays() {

@@ -112,6 +112,7 @@ func (f *sqliteFile) source(patience time.Duration) string {
 			"journal_mode(wal)",
 			// A replay's progress must survive a power cut, or its records could be sent again.
 			"synchronous(full)",
+			"secure_delete(on)",        // overwrite deleted keys and messages
 			"cache_size(-32768)",       // a negative size is in KiB: 32 MiB
 			"wal_autocheckpoint(4000)", // in database pages
 			"journal_size_limit(67108864)",

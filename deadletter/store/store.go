@@ -40,6 +40,7 @@ type Store struct {
 	turn  chan struct{}
 	ended time.Time // when this process's last write ended; guarded by the semaphore Store.turn
 	doubt atomic.Pointer[doubt]
+	swept atomic.Int64 // when this process's last successful sweep began, in epoch ms
 }
 
 var _ deadletter.Store = (*Store)(nil)
