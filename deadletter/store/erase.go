@@ -153,7 +153,7 @@ func eraseTexts(texts ...*string) (changed bool) {
 const (
 	// sweepInterval is long, because a sweep may read every incident.
 	sweepInterval = 24 * time.Hour
-	// sweepBatch is the number of groups or replays in one transaction. It is small, because other writers wait.
+	// sweepBatch is the number of groups or replays that one read examines. It keeps the snapshot short.
 	sweepBatch = 100
 )
 
@@ -192,8 +192,8 @@ func (s *Store) sweepTable(ctx context.Context, table string,
 			}
 			return err
 		})
-		if err == nil && len(chosen) > 0 {
-			err = s.write(ctx, doing, func(t *txn) error { return erase(ctx, t, chosen) })
+		for i := 0; i < len(chosen) && err == nil; i++ { // One row in a transaction, because other writers wait.
+			err = s.write(ctx, doing, func(t *txn) error { return erase(ctx, t, chosen[i:i+1]) })
 		}
 		if err != nil || len(page) < sweepBatch {
 			return err
