@@ -15,7 +15,7 @@ import (
 
 func (d *deployment) deadLetterSaying(key, message string) {
 	d.t.Helper()
-	d.produce(d.record("-dlq", 0, key, "original-topic", d.name, "dlq-reason", "NON_RETRYABLE", "last-error", message))
+	d.produce(d.record("-dlq", 0, key, "original-topic", d.name, "dlq-reason", "NON_RETRYABLE", "last-error-msg", message))
 }
 
 // The group of a numeric key keeps its id, and the release can read what is left after its first incident has expired.

@@ -36,7 +36,7 @@ func (d *deployment) deadLetters(class string, n int) []string {
 	for i := range n {
 		records = append(records, d.record("-dlq", i%2, fmt.Sprint(class, "-", i),
 			"original-topic", d.name, "original-partition", "0", "original-offset", strconv.Itoa(i),
-			"dlq-reason", "NON_RETRYABLE", "last-error-class", class, "last-error", fmt.Sprintf("Zahlung %d: Gebühr 'offen'", i)))
+			"dlq-reason", "NON_RETRYABLE", "last-error-class", class, "last-error-msg", fmt.Sprintf("Zahlung %d: Gebühr 'offen'", i)))
 	}
 	return d.produce(records...)
 }
