@@ -1,6 +1,7 @@
 package delay_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,6 +29,7 @@ func TestF52HeadersNamingTwoOriginalTopicsAreFlaggedAsConflict(t *testing.T) {
 		{"invoices", "original-topic=orders previous-topic=invoices-billing-redelivery", true},
 		{"orders-invoices", "original-topic=orders previous-topic=orders-invoices", true},
 		{"invoices", "previous-topic=invoices original-topic=orders", true},
+		{"orders", "original-topic=orders __streams.errors.topic=invoices", true},
 
 		{"shared", "original-topic=orders", false},
 		{"shared", "original-topic=orders previous-topic=shared-retry", false},
@@ -57,6 +59,53 @@ func TestF52HeadersNamingTwoOriginalTopicsAreFlaggedAsConflict(t *testing.T) {
 			rec.Headers = append(rec.Headers, headers("target-topic", "invoices")...)
 			require.Nil(t, accept(t, rules, rec).Conflict)
 		})
+	}
+}
+
+func TestOneDialectNamingTwoTopicsIsConflict(t *testing.T) {
+	const streams = "__streams.errors."
+	for _, c := range []struct {
+		older, newer      string
+		inStreams, others bool
+	}{
+		{"orders", "invoices", true, true},
+		{"orders", "app-billed-repartition", true, true},
+		{"orders", "flight-delay-billed-repartition", true, false},
+		{"orders", "orders-enriched", true, false},
+		{"orders", "orders", false, false},
+		{"flight-delay-billed-repartition", "flight-delay-billed-repartition", false, false},
+		{"orders", "shared-retry-0", false, false},
+		{"orders", "orders-billing-redelivery", false, false},
+		{"orders-billing-redelivery", "orders", false, false},
+		{"orders", "A.orders", false, false},
+		{"A.orders", "orders", false, false},
+	} {
+		for _, prefix := range []string{streams, "__connect.errors.", "x-original-", "kafka_dlt-original-", "original.", "dead-letter-"} {
+			hs := headers(prefix+"topic", c.older, prefix+"topic", c.newer, prefix+"offset", "7", "delay-ms", "5000")
+			conflict := c.others
+			switch prefix {
+			case streams:
+				conflict = c.inStreams
+			case "dead-letter-": // SmallRye prepends.
+				slices.Reverse(hs)
+			}
+			sources := []string{"shared-retry", "failures"}
+			if c.older == "orders" {
+				sources = append(sources, "orders-retry")
+			}
+			for _, source := range sources {
+				rec := record(source, hs)
+				q := accept(t, retryRules(), rec)
+				require.Equal(t, c.older, q.Target)
+				require.Equal(t, base+5000, q.Due)
+				require.Equal(t, conflict, q.Conflict != nil, "%s in %s: %+v", prefix, source, c)
+				if !conflict {
+					continue
+				}
+				dead := delay.Pack(rec, &q, nil).DeadLetter(retryRules(), delay.Origin{Topic: source}, "all-dlq", refused, base, nil)
+				require.NotEmpty(t, delay.ReadLetter(record(dead.Topic, dead.Headers)).Route.Doubt, "%s in %s: %+v", prefix, source, c)
+			}
+		}
 	}
 }
 

@@ -95,7 +95,7 @@ const (
 )
 
 func TestOtherFrameworksHeadersGiveTargetAttemptAndError(t *testing.T) {
-	read := map[string]bool{}
+	read := map[string]bool{streamsGolden: true}
 	for _, tt := range golden {
 		file := "testdata/" + tt.file + ".json"
 		read[file] = true
@@ -123,6 +123,34 @@ func TestOtherFrameworksHeadersGiveTargetAttemptAndError(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.json")
 	require.NoError(t, err)
 	require.Len(t, read, len(files), "each of %v is read", files)
+}
+
+const streamsGolden = "testdata/streams.json"
+
+func TestRecordsThatKafkaStreamsMadeFromRetryConflict(t *testing.T) {
+	want := map[string]struct{ target, conflict string }{
+		"payment-1":                {"orders", ""},
+		"invoice-repartitioned":    {"orders", "orders-app-billed-repartition"},
+		"invoice-in-another-input": {"orders", "invoices"},
+		"invoice-cleaned":          {"orders-app-cleaned-repartition", ""},
+	}
+	records := readGolden(t, streamsGolden)["orders-retry"]
+	require.Len(t, records, 5)
+	for _, rec := range records {
+		for _, rec.Topic = range []string{"orders-retry", "shared-retry", "failures"} {
+			t.Run(string(rec.Value)+" "+rec.Topic, func(t *testing.T) {
+				w := want[string(rec.Value)]
+				q := accept(t, retryRules(), rec)
+				require.Equal(t, w.target, q.Target)
+				require.Equal(t, illegalState, string(delay.ErrorClass(rec.Headers)))
+				require.Equal(t, w.conflict != "", q.Conflict != nil)
+				require.Equal(t, w.conflict != "", delay.ReadLetter(rec).Route.Doubt != "")
+				if q.Conflict != nil {
+					require.Contains(t, q.Conflict.Detail, `conflicts with __streams.errors.topic "`+w.conflict+`": do not copy failure headers`)
+				}
+			})
+		}
+	}
 }
 
 func TestSpringRetryHeadersGiveDueTimeAndTimeOfFirstFailure(t *testing.T) {

@@ -80,6 +80,11 @@ var makers = []maker{
 		from: "smallrye-reactive-messaging-kafka 4.36.0, the failure strategies dead-letter-queue and delayed-retry-topic",
 	},
 	{
+		file: "streams", main: "Invoicing", jars: []string{"org.apache.kafka:kafka-streams:4.4.0"},
+		into: []wanted{{"orders-retry", 5}, {"invoices", 1}},
+		from: "Kafka Streams 4.4.0, errors.dead.letter.queue.topic.name (KIP-1034), for an order and for records made from its retry",
+	},
+	{
 		file: "share-group", main: "Share", jars: []string{"org.apache.kafka:kafka-clients:4.4.0"},
 		into: []wanted{{"dlq.copies-true", 1}, {"dlq.copies-false", 1}},
 		from: "Apache Kafka 4.4.0, the brokers' dead letters of a share group (KIP-1191), with and without a copy of the record",

@@ -5,6 +5,10 @@ import "bytes"
 // RedeliverySuffix ends the name of a consumer group's redelivery topic.
 const RedeliverySuffix = "-redelivery"
 
+// repartitionSuffix ends the name of a topic in which Kafka Streams regroups records. It is no retry topic, whatever else
+// its name contains.
+const repartitionSuffix = "-repartition"
+
 // failedTopics holds the topics that a record's headers name as the place where it failed. The topics can differ
 // if a service copied a failed record's headers to a new record, and the new record then failed too.
 type failedTopics struct {
@@ -14,7 +18,9 @@ type failedTopics struct {
 }
 
 func (f *failedTopics) add(t *Spec, topic []byte) {
-	if len(topic) == 0 || len(stem(topic)) < len(topic) {
+	repartition := t.Dialect == KafkaStreams && bytes.HasSuffix(topic, []byte(repartitionSuffix))
+	retryTopic := !repartition && len(stem(topic)) < len(topic)
+	if len(topic) == 0 || retryTopic {
 		return // Skip empty names and retry topics, which several business topics may share.
 	}
 	claim := Value{t, topic}
@@ -38,12 +44,15 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	}
 	origin, f := stem(named.Bytes), &h.failedIn
 	for _, claim := range [...]*Value{&f.appended, &f.prepended, &f.other} {
-		if claim.Spec == nil || belongsTo(claim.Bytes, origin) {
+		if claim.Spec == nil || belongsTo(claim.Bytes, origin) || bytes.Equal(claim.Bytes, named.Bytes) {
 			continue
+		}
+		if claim != &f.other && h.failedElsewhere(claim) {
+			return named, claim
 		}
 		here := stem([]byte(topic))
 		confirmed := (business || len(here) < len(topic)) && belongsTo(claim.Bytes, here)
-		// There is no conflict if the record was read from its original topic or a related one, such as its retry topic.
+		// Otherwise there is no conflict if the record was read from its original topic or a related one, such as its retry topic.
 		// If it was read from a topic that is not related to claim's topic either, only the newest headers (f.appended and
 		// f.prepended) can conflict, because older ones may have been copied from another record.
 		if belongsTo(here, origin) || !confirmed && (claim == &f.other || !h.namesAnotherRecord(claim)) {
@@ -54,10 +63,24 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	return nil, nil
 }
 
+// failedElsewhere reports whether claim, the newest header, contradicts the origin wherever the record was read.
+func (h *History) failedElsewhere(claim *Value) bool {
+	named := h.Get(OriginTopic)
+	if h.Origin(OriginOffset) == nil || belongsTo(named.Bytes, claim.Bytes) {
+		return false
+	}
+	// Kafka Streams passes headers on by default, and has one failure topic for all inputs. Similar names prove nothing there.
+	if claim.Spec.Dialect == KafkaStreams {
+		return true
+	}
+	// A name that extends the origin's, such as orders-failed, may be this record's own retry topic.
+	return claim.Spec == named.Spec && !bytes.HasPrefix(claim.Bytes, named.Bytes)
+}
+
 // namesAnotherRecord reports whether claim is a header that gives a different original topic than h.Get(OriginTopic) does, and
 // so must describe another record. It returns false in these cases:
-//   - One framework wrote both headers, or claim's topic extends the other's name, as orders-failed extends orders.
-//     claim's topic may then be this record's own retry topic.
+//   - One framework wrote both headers. failedElsewhere judges those.
+//   - claim's topic extends the other's name, as orders-failed extends orders, and so may be this record's own retry topic.
 //   - The record has no original offset. A producer has then set the original topic on purpose, to route the record.
 func (h *History) namesAnotherRecord(claim *Value) bool {
 	named := h.Get(OriginTopic)
