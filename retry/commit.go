@@ -17,6 +17,9 @@ type sentCommit struct {
 	at       time.Time
 	lease    int64   // if this commit succeeds, the consumer is sure to own the partition until this time (ns on leaseClock)
 	session  Session // nil if no commit was sent
+
+	mark      crashMark
+	completed int64 // progress.completed when it was sent
 }
 
 func (c *sentCommit) is(claim *Claim) bool {
@@ -39,6 +42,7 @@ type committer struct {
 	sent, accepted sentCommit // the last commit that was sent, and the last that succeeded
 	errors         int        // consecutive failed commits
 	notBefore      time.Time  // end of the pause after a failed commit
+	markInDoubt    bool       // no commit has succeeded since sent.mark changed
 }
 
 // begin starts committing in a new group generation. The partition has just been assigned, so begin also
@@ -52,11 +56,31 @@ func (c *committer) begin(s Session) {
 // upToDate reports whether nothing has changed since a successful commit of the current session.
 func (c *committer) upToDate() bool { return !c.dirty && c.accepted.session == c.session }
 
+// setMark sets the crash mark of the following commits.
+func (c *committer) setMark(m crashMark) {
+	c.dirty = c.dirty || m != c.progress.mark
+	c.progress.mark = m
+}
+
+// markStored reports whether the group's commit is known to have the current crash mark.
+func (c *committer) markStored() bool { return c.sent.mark == c.progress.mark && !c.markInDoubt }
+
+// uncommitted counts the records that were completed after the last successful commit was sent.
+func (c *committer) uncommitted() int64 { return c.progress.completed - c.accepted.completed }
+
+// awaited reports whether handlers wait for a commit under MaxCrashes, or soon will.
+func (c *committer) awaited() bool {
+	farAhead := c.progress.mark.crashes > 0 && c.uncommitted() >= maxUncommitted/2
+	return farAhead || !c.markStored()
+}
+
 // dueAt returns when the next commit is due, or false if none is needed. If lingering is set, work is continuing during a
 // slow rebalance, and commits are more frequent. If final is set, the last commit before a rebalance or shutdown is due now.
 func (c *committer) dueAt(now time.Time, lingering, final bool) (time.Time, bool) {
 	due := c.sent.at.Add(c.interval)
 	switch {
+	case c.awaited():
+		due = now
 	case lingering && c.dirty:
 		due = c.sent.at.Add(min(lingerInterval, c.interval))
 	case final:
@@ -83,7 +107,11 @@ func (c *committer) dueAt(now time.Time, lingering, final bool) (time.Time, bool
 func (c *committer) prepare(now time.Time, also map[*task]bool) sentCommit {
 	enc := c.progress.encode(c.limit, also)
 	c.dirty, c.inFlight = false, true
-	c.sent = sentCommit{offset: enc.Offset, metadata: enc.Metadata, at: now, session: c.session, lease: c.lease.endFrom(now)}
+	c.markInDoubt = !c.markStored()
+	c.sent = sentCommit{
+		offset: enc.Offset, metadata: enc.Metadata, at: now, session: c.session, lease: c.lease.endFrom(now),
+		mark: c.progress.mark, completed: c.progress.completed,
+	}
 	return c.sent
 }
 
@@ -96,6 +124,7 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 			c.log.Info("commits succeed again")
 		}
 		c.accepted, c.errors = sent, 0
+		c.markInDoubt = false
 		c.lease.end.Store(sent.lease)
 		return nil
 	}

@@ -51,6 +51,7 @@ type Consumer struct {
 	backoff *Policy
 	nonce   uint64
 	clock   leaseClock
+	calls   *callLock
 	wg      sync.WaitGroup
 
 	waiting   atomic.Int64 // bytes of waiting records in all partitions
@@ -89,6 +90,7 @@ func NewConsumer(o ConsumerOptions, parts Parts, h Handler, log *zap.Logger, reg
 		opts: o, parts: parts, handler: h, log: log.Named("consumer"),
 		routes: routes(&o), backoff: backoff, nonce: binary.BigEndian.Uint64(seed[:]), clock: leaseClock{start: time.Now(), boot: parts.Boot},
 		failed: make(chan error, 1), assigned: map[topicPartition]*partition{}, all: map[*partition]struct{}{},
+		calls: &processCalls,
 	}
 	if o.BusinessTopicInRecord {
 		c.handler = withBusinessTopic(h)
@@ -133,12 +135,16 @@ func (c *Consumer) fenced(s Session) {
 }
 
 func (c *Consumer) noteAbandoned() {
+	c.calls.abandoned.Add(1)
 	if n := c.abandoned.Add(1); n > int64(c.opts.MaxAbandoned) {
 		c.fail(fmt.Errorf("%w: %d", ErrHandlersHang, n))
 	}
 }
 
-func (c *Consumer) returnedLate() { c.abandoned.Add(-1) }
+func (c *Consumer) returnedLate() {
+	c.calls.abandoned.Add(-1)
+	c.abandoned.Add(-1)
+}
 
 // Quiesce is called when a new consumer group generation begins, before Assign. Once it returns, nothing more is sent or
 // committed under the old generation.

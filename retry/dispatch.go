@@ -22,6 +22,9 @@ func (p *partition) enqueueBatch() {
 		return
 	}
 	if p.reader.batch.Truncated {
+		if p.guard != nil {
+			p.guard.count.truncated(p.reader.batch.Next)
+		}
 		p.reader.truncate()
 		return
 	}
@@ -37,6 +40,10 @@ func (p *partition) enqueueBatch() {
 		n++
 		t.rec, t.offset = rec, rec.Offset
 		p.progress.add(t)
+		if p.guard != nil && p.guard.count.exceeded(t.offset) {
+			p.guard.deadLetter(t)
+			continue
+		}
 		p.queues.add(t)
 	}
 	if len(records) == 0 {
@@ -184,6 +191,9 @@ func (p *partition) finish(t *task) {
 	p.waiting.release(t)
 	p.progress.finish(t)
 	p.commits.dirty = true
+	if p.guard != nil {
+		p.guard.count.completed(t.offset)
+	}
 }
 
 // collect marks the records that busy workers have handled so far as complete.

@@ -17,6 +17,7 @@
 //   - progress tracks the completed offsets, so that a crash does not repeat those above a waiting record.
 //   - committer keeps one commit in flight, plain or transactional, and renews the lease.
 //   - drains tracks the rebalances and shutdowns that wait for the partition.
+//   - crashGuard counts crashes in the commits, and finds the record that causes them. Only MaxCrashes adds it.
 //
 // A partition starts handlers only for a limited time after a successful commit (the lease), which proves
 // that this consumer still owns it. A handler's result for a revoked partition is discarded, because the

@@ -89,6 +89,18 @@ func (l *keyQueues) next(full bool) *keyQueue {
 	return q
 }
 
+// hasNext reports whether next would return a queue.
+func (l *keyQueues) hasNext(full bool) bool {
+	mayStart := !full && !l.ready.empty()
+	return mayStart || !l.woken.empty()
+}
+
+// putBack returns a queue that next gave out, and that no worker got.
+func (l *keyQueues) putBack(q *keyQueue) {
+	q.state = queueReady
+	l.woken.push(q)
+}
+
 func (l *keyQueues) pop(q *keyQueue, n int) {
 	q.tasks = q.tasks[n:]
 	l.size -= n
@@ -163,8 +175,10 @@ func (f *fifo) push(q *keyQueue) {
 	f.items = append(f.items, q)
 }
 
+func (f *fifo) empty() bool { return f.head == len(f.items) }
+
 func (f *fifo) pop() *keyQueue {
-	if f.head == len(f.items) {
+	if f.empty() {
 		return nil
 	}
 	q := f.items[f.head]

@@ -115,8 +115,11 @@ func requireKnown(t *testing.T, id offset.TopicID, enc offset.Encoded, end int64
 func TestConsumerLosesNoRecordUnderRandomFaults(t *testing.T) {
 	r := newRand(t)
 	for _, exactly := range []bool{false, true} {
-		for range 15 {
+		for i := range 20 {
 			o := options()
+			if i >= 15 {
+				o.MaxCrashes = 2
+			}
 			o.ExactlyOnce, o.Workers, o.KeepOrder = exactly, 1+r.IntN(4), r.IntN(3) == 0
 			o.HandlerTimeout, o.HandlerGrace = 2*time.Second, time.Second
 			seed := r.Uint64()

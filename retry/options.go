@@ -58,6 +58,10 @@ type ConsumerOptions struct {
 	// MaxAbandoned is how many handler calls may keep running after their timeout and grace period. One more
 	// fails the consumer with ErrHandlersHang, because only a restart can stop those goroutines.
 	MaxAbandoned int
+	// MaxCrashes dead-letters a record that ends the process, as by exhausting its memory. After two crashes at one place,
+	// the consumer handles one record at a time. It dead-letters a record that alone was with a handler at MaxCrashes more
+	// crashes. Set it on all consumers of a process, to a value from 2 to 15. With 0, crashes are not counted.
+	MaxCrashes int
 
 	// Rules classify the errors that the handler has not marked with Permanent, Temporary or
 	// Undecodable.
@@ -182,6 +186,10 @@ func (o ConsumerOptions) validateNumbers() error {
 	var errs []error
 	if n := min(o.Workers, o.QuickAttempts, o.MaxAbandoned, o.MaxWaiting); n < 0 {
 		errs = append(errs, fmt.Errorf("one of Workers, QuickAttempts, MaxAbandoned and MaxWaiting is negative: %d", n))
+	}
+	// One crash proves nothing: the process may have been killed for another reason.
+	if inRange := 2 <= o.MaxCrashes && o.MaxCrashes <= highestMaxCrashes; o.MaxCrashes != 0 && !inRange {
+		errs = append(errs, fmt.Errorf("MaxCrashes is %d: set 2 to %d, or 0 to count no crashes", o.MaxCrashes, highestMaxCrashes))
 	}
 	durations := []time.Duration{o.QuickPause, o.HandlerTimeout, o.HandlerGrace, o.CommitInterval, o.StopTimeout}
 	if d := slices.Min(durations); d < 0 {

@@ -59,6 +59,7 @@ type partition struct {
 	commits  committer
 	lease    lease
 	drains   drains
+	guard    *crashGuard // nil without MaxCrashes
 
 	now      time.Time // when the current iteration of the loop began
 	phase    phase
@@ -92,6 +93,9 @@ func newPartition(c *Consumer, claim Claim) *partition {
 		onReturn: p.jobReturned, jobs: make(chan *job, c.opts.Workers),
 	}
 	p.commits = committer{interval: c.opts.CommitInterval, progress: &p.progress, lease: &p.lease, log: log, limit: metadataLimit}
+	if c.opts.MaxCrashes > 0 {
+		p.guard = newCrashGuard(p, known)
+	}
 	return p
 }
 
@@ -141,6 +145,9 @@ func (p *partition) close() {
 	p.transactions.Wait()
 	p.box.close()
 	p.workers.close()
+	if p.guard != nil {
+		p.guard.unlock()
+	}
 	p.drains.dismiss(true)
 	for t := p.progress.first; t != nil; t = t.after {
 		p.waiting.release(t)
@@ -157,8 +164,13 @@ func (p *partition) turn() time.Duration {
 	p.blockSlowQueues()
 	p.enqueueBatch()
 	active := p.phase == running && p.leased() && !p.c.hasFailed.Load()
-	if active {
+	switch {
+	case p.guard != nil:
+		p.guard.dispatch(active)
+	case active:
 		p.dispatch(p.now)
+	}
+	if active {
 		p.starved = p.starving()
 	} else {
 		p.workers.halt()

@@ -23,10 +23,12 @@ type task struct {
 type progress struct {
 	id    offset.TopicID
 	nonce uint64
+	mark  crashMark // zero without MaxCrashes
 
 	first, last *task // the pending tasks, by offset
 	next        int64 // the reading position
 	done        int64 // the highest completed offset; -1 if none
+	completed   int64 // the number of tasks finished
 
 	known  *offset.Set     // records above the committed offset that the previous owner completed, or nil
 	former *offset.Tracker // says whether the previous owner completed an offset; nil once reading has passed all such offsets
@@ -43,7 +45,7 @@ func newProgress(id offset.TopicID, nonce uint64, start int64, known *offset.Set
 }
 
 func (g *progress) tracker(start int64) *offset.Tracker {
-	t := offset.New(offset.Options{TopicID: g.id, Start: start, Nonce: g.nonce})
+	t := offset.New(offset.Options{TopicID: g.id, Start: start, Nonce: g.mark.nonce(g.nonce, start)})
 	if g.known != nil {
 		t.Restore(g.known)
 	}
@@ -62,6 +64,14 @@ func (g *progress) read(at int64) (done bool) {
 		return true
 	}
 	return false
+}
+
+// watermark returns the offset below which all records are complete.
+func (g *progress) watermark() int64 {
+	if g.first != nil {
+		return g.first.offset
+	}
+	return g.next
 }
 
 func (g *progress) add(t *task) {
@@ -111,6 +121,7 @@ func (g *progress) finish(t *task) {
 		t.after.before = t.before
 	}
 	g.done = max(g.done, t.offset)
+	g.completed++
 	t.rec, t.before, t.after = nil, nil, nil
 }
 

@@ -136,7 +136,11 @@ func (p *partition) adopt(s Session, claim Claim) bool {
 // Comparing with the last commit sent or acknowledged is not enough: a response can be lost, and later commits may fail.
 func (p *partition) wrote(claim *Claim) bool {
 	set, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
-	return err == nil && set.Nonce == p.c.nonce && p.commits.sent.session != nil
+	if err != nil || p.commits.sent.session == nil {
+		return false
+	}
+	marked := p.guard != nil && markedBy(set.Nonce, p.c.nonce)
+	return marked || set.Nonce == p.c.nonce
 }
 
 // beginSession starts work under a new group generation. During a shutdown the partition only commits, and starts no handler.

@@ -47,6 +47,7 @@ func (k *cluster) startLogging(o ConsumerOptions, h Handler, log *zap.Logger) *s
 	boot := func() time.Duration { return time.Since(start) + time.Duration(k.asleep.Load()) }
 	c, err := NewConsumer(o, Parts{Log: s.x, Outlet: s.x, Transactor: s.x, Lease: 7 * time.Second, Boot: boot}, s.handle, log, nil)
 	require.NoError(k.t, err)
+	c.calls = new(callLock) // Each service stands for a process.
 	s.c = c
 	return s
 }
