@@ -72,6 +72,11 @@ def max_poll_interval(config: Config) -> float:
     return int(config.get("max.poll.interval.ms", 300_000)) / 1000
 
 
+def commit_interval(config: Config) -> float:
+    """Return the time between two commits, in seconds."""
+    return int(config.get("auto.commit.interval.ms", 0)) / 1000 or 1.0
+
+
 def for_consumer(config: Config) -> dict[str, Any]:
     defaults = {
         "isolation.level": "read_committed",

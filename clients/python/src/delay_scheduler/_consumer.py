@@ -23,13 +23,14 @@ from ._calls import (
     in_thread,
     warn_if_loop_runs,
 )
-from ._config import Config, for_consumer, for_failures, max_poll_interval
+from ._config import Config, commit_interval, for_consumer, for_failures, max_poll_interval
+from ._crash_guard import CrashGuard, check_max_crashes
 from ._errors import BatchError, deserializer_reason, handler_reason
 from ._failure import Failure, redelivery_topic
 from ._headers import check_name, duration_ms, epoch_ms
 from ._outbox import Outbox, Write
 from ._quick import QuickRetries
-from ._reader import Reader, Rebalance, Task
+from ._reader import AutoCommit, Reader, Rebalance, Task
 from ._record import K, Record, V
 from ._signals import on_signals
 from ._start import StartPositions
@@ -63,6 +64,9 @@ class RetryConsumer(Generic[K, V]):
     on_assign, on_revoke and on_lost get the partitions, including those of redelivery topics. They never run during
     a handler call. Without on_lost, on_revoke also gets the partitions that another member may already own.
 
+    max_crashes, which is at least 2, dead-letters a record that ends the process. After two crashes at one place, the
+    consumer handles one record at a time, and gives up one that alone was being handled at max_crashes more crashes.
+
     clock returns the calendar time, for failure times and deadlines. Timeouts and pauses do not use it.
     """
 
@@ -86,6 +90,7 @@ class RetryConsumer(Generic[K, V]):
         on_revoke: OnRebalance | None = None,
         on_lost: OnRebalance | None = None,
         clock: Callable[[], datetime] = _system_time,
+        max_crashes: int | None = None,
     ) -> None:
         self._group = check_name("group.id", config.get("group.id", ""))
         if isinstance(topics, str) or not topics:
@@ -102,6 +107,9 @@ class RetryConsumer(Generic[K, V]):
         if loop := self._reads.keys() & {name for names in self._writes.values() for name in names}:
             raise ValueError(f"failed records go to {min(loop)!r}, which this consumer reads: remove it from topics")
         self._consumer_config = for_consumer(config)
+        self._max_crashes = check_max_crashes(max_crashes)
+        if self._max_crashes:  # A commit in the background could overwrite a newer count.
+            self._consumer_config["enable.auto.commit"] = False
         self._producer_config = for_failures(config, producer_config or {})
         self._start = StartPositions(config, list(topics), self._is_stopping)
         self._max_poll = max_poll_interval(config)
@@ -188,8 +196,14 @@ class RetryConsumer(Generic[K, V]):
         self._outbox = Outbox(confluent_kafka.Producer(self._producer_config))
         kafka = confluent_kafka.Consumer(self._consumer_config)
         rebalance = Rebalance(self._start.assigned, self._drain, self._notify)
-        self._reader = Reader(kafka, self._outbox, self._reads, rebalance, self._max_poll)
-        with contextlib.closing(self._outbox), contextlib.closing(self._reader):
+        self._guard: CrashGuard | None = None
+        if self._max_crashes:
+            interval = commit_interval(self._consumer_config)
+            self._guard = CrashGuard(kafka, self._max_crashes, interval, size, self._crashed)
+        offsets = self._guard or AutoCommit(kafka)
+        self._reader = Reader(kafka, offsets, self._outbox, self._reads, rebalance, self._max_poll)
+        guard = contextlib.closing(self._guard) if self._guard else contextlib.nullcontext()
+        with guard, contextlib.closing(self._outbox), contextlib.closing(self._reader):
             while not self._stopping:
                 self._reader.poll(size)
                 if not self._outbox.writes:
@@ -198,6 +212,8 @@ class RetryConsumer(Generic[K, V]):
                     except UnfinishedError as error:
                         log.warning("%s: its records stay uncommitted", error)
                     self._reader.check_interval()
+                elif self._guard:
+                    self._guard.idle()
                 self._outbox.wait(_TURN)
                 self._reader.store()
 
@@ -209,10 +225,18 @@ class RetryConsumer(Generic[K, V]):
                 log.warning("%s", error)
 
     def _attempt(self, handler: Callable[[list[Record[K, V]]], object], size: int) -> None:
+        waiting = self._reader.waiting()[:size]
+        with self._guard.attempt(waiting) if self._guard else contextlib.nullcontext(waiting) as tasks:
+            again = self._handle(handler, tasks)
+        if again and not self._stopping:
+            self._quick.pause()
+
+    def _handle(self, handler: Callable[[list[Record[K, V]]], object], tasks: list[Task]) -> bool:
+        """Decode and handle the first of the tasks. Return whether some need another attempt in place."""
         batch: dict[Record[K, V], Task] = {}
         failed: list[Task] = []
         deadline = time.monotonic() + _TURN
-        for task in self._reader.waiting()[:size]:
+        for task in tasks:
             task.attempts += 1
             try:
                 batch[self._decode(task)] = task
@@ -228,8 +252,7 @@ class RetryConsumer(Generic[K, V]):
                 again = True
             else:
                 self._republish(task)
-        if again and not self._stopping:
-            self._quick.pause()
+        return again
 
     def _call(
         self, handler: Callable[[list[Record[K, V]]], object], batch: dict[Record[K, V], Task], failed: list[Task]
@@ -274,6 +297,11 @@ class RetryConsumer(Generic[K, V]):
         log.debug("attempt %d at %s failed", task.attempts, task.position, exc_info=error)
         task.failure = Failure.of(error, self._group, self._now_ms(), reason)
         return task
+
+    def _crashed(self, task: Task, crashes: int) -> None:
+        message = f"the consumer crashed {crashes} times while it handled only this record"
+        task.failure = Failure(self._group, self._now_ms(), "crash", message, "", "NON_RETRYABLE")
+        self._republish(task)
 
     def _republish(self, task: Task) -> None:
         if failure := task.failure:

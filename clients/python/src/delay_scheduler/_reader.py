@@ -5,6 +5,7 @@ import operator
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from typing import Protocol
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
 
@@ -52,13 +53,47 @@ class Rebalance:
     notify: Callable[[str, list[TopicPartition]], None]  # calls the application's callback of that name
 
 
+class Offsets(Protocol):
+    """Commits the reader's progress."""
+
+    def store(self, task: Task) -> None:
+        """Note that task and the records before it in its partition are finished."""
+
+    def release(self, partitions: list[TopicPartition], *, owned: bool) -> None:
+        """Forget the partitions, after a last commit if they are still owned."""
+
+
+@dataclass(frozen=True)
+class AutoCommit:
+    """Leaves the commits to librdkafka."""
+
+    kafka: Consumer
+
+    def store(self, task: Task) -> None:
+        try:
+            self.kafka.store_offsets(task.message)
+        except KafkaException as e:
+            if e.args[0].code() != KafkaError._STATE:  # The partition is no longer assigned.
+                raise
+
+    def release(self, partitions: list[TopicPartition], *, owned: bool) -> None:
+        """librdkafka commits when the rebalance callback returns."""
+
+
 class Reader:
     def __init__(
-        self, kafka: Consumer, outbox: Outbox, reads: Mapping[str, str], rebalance: Rebalance, max_poll: float
+        self,
+        kafka: Consumer,
+        offsets: Offsets,
+        outbox: Outbox,
+        reads: Mapping[str, str],
+        rebalance: Rebalance,
+        max_poll: float,
     ) -> None:
         """reads maps each topic to its business topic. max_poll is max.poll.interval.ms in seconds."""
         self._kafka = kafka
         self._guard = ForkGuard(kafka)
+        self._offsets = offsets
         self._outbox = outbox
         self._reads = reads
         self._rebalance = rebalance
@@ -123,17 +158,13 @@ class Reader:
         last = {}
         for task in self._tasks:
             if task.partition not in blocked and (task.succeeded or (task.write and task.write.acknowledged)):
-                last[task.partition] = task.message
+                last[task.partition] = task
             else:
                 blocked.add(task.partition)
                 unfinished.append(task)
         self._tasks = unfinished
-        for message in last.values():
-            try:
-                self._kafka.store_offsets(message)
-            except KafkaException as e:
-                if e.args[0].code() != KafkaError._STATE:  # The partition is no longer assigned.
-                    raise
+        for task in last.values():
+            self._offsets.store(task)
 
     def close(self) -> None:
         if self._guard.inherited:  # A process that a handler forked is exiting.
@@ -189,10 +220,14 @@ class Reader:
             return
         self._rebalance.drain()
         self._forget(partitions)
-        self._rebalance.notify("on_revoke", partitions)
+        try:
+            self._rebalance.notify("on_revoke", partitions)
+        finally:
+            self._offsets.release(partitions, owned=True)
 
     def _lost(self, _: Consumer, partitions: list[TopicPartition]) -> None:
         self._forget(partitions)
+        self._offsets.release(partitions, owned=False)
         self._rebalance.notify("on_lost", partitions)
 
     def _forget(self, partitions: list[TopicPartition]) -> None:
