@@ -1,0 +1,99 @@
+//go:build clients
+
+package clients
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testproc"
+	"delay-scheduler/kafka"
+)
+
+func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {
+	broker := starterBroker(t)
+	program := testproc.Program(t, "test/clients/testdata/mortal")
+	for _, c := range []struct{ name, options, logged string }{
+		{"go", `{"MaxCrashes": 2}`, `"partition":0,"offset":5,"crashes":1`},
+		{"go with workers and transactions", `{"MaxCrashes": 2, "Workers": 4, "ExactlyOnce": true}`, `"partition":0,"offset":5,"crashes":1`},
+		{"python", `{"max_crashes": 2}`, "/0/5 (1 of 2)"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorkers(t, broker, "crash"+strings.ToLower(rand.Text()[:10]))
+			w.CreateTopic(w.topic+"-dlq", 1, nil)
+			var output string
+			// survives runs a consumer until it dies, or has committed that many records.
+			survives := func(records int64) bool {
+				args := []string{w.Addrs()[0], w.topic, w.billing, c.options}
+				cmd := exec.Command(program, args...)
+				if c.name == "python" {
+					cmd = python(t, append([]string{"testdata/mortal.py"}, args...)...)
+				}
+				cmd.Env = append(cmd.Env, "FATAL_KEY=5")
+				p := testproc.Run(t, cmd)
+				require.Eventually(t, func() bool { return !p.Running() || w.committed(t, w.billing) == records }, patience, 100*time.Millisecond)
+				survived := p.Running()
+				if survived {
+					require.NoError(t, p.Stop(syscall.SIGTERM, patience))
+				} else {
+					require.ErrorContains(t, p.Wait(), "killed")
+				}
+				output += p.Output()
+				w.requireNoSchedulerGroup(t)
+				return survived
+			}
+
+			for i := range 2 {
+				w.produceNumbered(t, i, i+1)
+				require.True(t, survives(int64(i+1)))
+			}
+			w.produceNumbered(t, 2, 40)
+			crashes := 0
+			for !survives(40) {
+				crashes++
+				require.Less(t, crashes, 10)
+			}
+			t.Logf("%d crashes", crashes)
+			// Fewer would mean that the clean stops were counted. A stalled machine can add some.
+			require.GreaterOrEqual(t, crashes, 4)
+			require.Contains(t, output, c.logged)
+			for i := range 40 {
+				require.Equal(t, i != 5, strings.Contains(output, fmt.Sprintf("handled %d.", i)), i)
+			}
+			dead := testkafka.ReadAll(t, w, w.topic+"-dlq", 1, patience)
+			require.Len(t, dead, 1)
+			require.Equal(t, "5", text(dead[0].Key))
+			require.Equal(t, "NON_RETRYABLE", text(value(dead[0], "dlq-reason")))
+			require.Equal(t, "crash: the consumer crashed 2 times while it handled only this record", text(value(dead[0], "dlq-detail")))
+		})
+	}
+}
+
+// produceNumbered writes records whose keys are the numbers in [from, to), 20 to a partition.
+func (w workers) produceNumbered(t *testing.T, from, to int) {
+	var records []*kgo.Record
+	for i := from; i < to; i++ {
+		records = append(records, &kgo.Record{Topic: w.topic, Partition: int32(i / 20), Key: fmt.Append(nil, i), Value: []byte("payment")})
+	}
+	testkafka.ProduceTo(t, w, records...)
+}
+
+func (w workers) requireNoSchedulerGroup(t *testing.T) {
+	admin, err := kafka.NewAdmin(kafka.Options{Brokers: w.Addrs()})
+	require.NoError(t, err)
+	defer admin.Close()
+	found, err := admin.SearchSchedulers(t.Context(), "scheduler", map[string][]int32{w.topic: {0, 1}})
+	require.NoError(t, err)
+	require.Positive(t, found.Searched)
+	require.Empty(t, found.Groups)
+}

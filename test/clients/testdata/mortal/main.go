@@ -1,0 +1,47 @@
+// This consumer is killed by the record with the key in FATAL_KEY. Arguments: brokers, topic, group, and options as JSON.
+// It also compiles against release 0.4.0.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/kafka"
+)
+
+func handle(_ context.Context, rec *delay.Record) error {
+	if string(rec.Key) == os.Getenv("FATAL_KEY") {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {}
+	}
+	fmt.Printf("handled %s.\n", rec.Key)
+	return nil
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	var o kafka.RetryConsumerOptions
+	o.Brokers = os.Args[1:2]
+	o.Topics = os.Args[2:3]
+	o.Group = os.Args[3]
+	o.InstanceID = "only" // A restart need not wait for the session to end.
+	if err := json.Unmarshal([]byte(os.Args[4]), &o); err != nil {
+		log.Fatal(err)
+	}
+	consumer, err := kafka.NewRetryConsumer(o, handle, zap.NewExample(), nil)
+	if err == nil {
+		err = consumer.Run(ctx)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}

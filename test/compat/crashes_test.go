@@ -1,0 +1,69 @@
+//go:build compat
+
+package compat
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testproc"
+)
+
+// mortalConsumer returns the command line of a consumer of test/clients, with the version's library.
+func (v version) mortalConsumer(t *testing.T, language string) []string {
+	programs := filepath.Join(current.dir, "test/clients/testdata")
+	if language == "python" {
+		python := filepath.Join(current.dir, ".cache/clients/venv/bin/python")
+		return []string{"env", "PYTHONPATH=" + filepath.Join(v.dir, "clients/python/src"), python, "-B", filepath.Join(programs, "mortal.py")}
+	}
+	binary := filepath.Join(t.TempDir(), "mortal")
+	_, err := output(v.dir, "go", "build", "-o", binary, filepath.Join(programs, "mortal/main.go"))
+	require.NoError(t, err)
+	return []string{binary}
+}
+
+// The test is not parallel, because it compiles.
+func TestReleasedConsumerContinuesFromCommitThatCountsCrashes(t *testing.T) {
+	release := needRelease(t, "0.4.0")
+	for language, counting := range map[string]string{"go": `{"MaxCrashes": 2}`, "python": `{"max_crashes": 2}`} {
+		t.Run(language, func(t *testing.T) {
+			broker := testkafka.Need(t)
+			topic := testkafka.UniqueName(t)
+			group := "billing-" + topic[len(topic)-8:]
+			broker.CreateTopic(topic, 1, nil)
+			broker.CreateTopic(topic+"-"+group+"-redelivery", 1, nil)
+			for _, key := range strings.Fields("a b c d e f") {
+				testkafka.ProduceTo(t, broker, &kgo.Record{Topic: topic, Key: []byte(key)})
+			}
+			committed := func() int64 { return testkafka.Committed(t, broker, group, topic)[0].Offset }
+			// run returns the keys that a consumer handles before it dies or has committed all.
+			run := func(program []string, options, fatal string) []string {
+				cmd := exec.Command(program[0], program[1:]...)
+				cmd.Args = append(cmd.Args, broker.Addrs()[0], topic, group, options)
+				cmd.Env = []string{"FATAL_KEY=" + fatal}
+				p := testproc.Run(t, cmd)
+				await(t, "the consumer's end", true, func() bool { return !p.Running() || committed() == 6 })
+				if p.Running() {
+					require.NoError(t, p.Stop(syscall.SIGTERM, time.Minute))
+				}
+				return submatches(`handled (\w)\.`, p.Output(), "")
+			}
+
+			upgraded := current.mortalConsumer(t, language)
+			for range 4 {
+				run(upgraded, counting, "d")
+			}
+			require.EqualValues(t, 3, committed())
+			t.Logf("%+v", testkafka.Committed(t, broker, group, topic)[0])
+			require.Equal(t, []string{"d", "e", "f"}, run(release.mortalConsumer(t, language), "{}", "none"))
+		})
+	}
+}
