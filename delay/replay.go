@@ -18,6 +18,8 @@ type Replay struct {
 	// Retry sends the record through the scheduler. To must then be a retry topic, and the record is due after Delay.
 	Retry bool
 	Delay time.Duration
+	// Source has the rules of To if that is a source. It may be nil, and matters only for records with an origin-time.
+	Source *Rules
 }
 
 // ErrNoRecord is the error for a dead letter that has no payload to replay, such as one made by Message.Pointer.
@@ -38,6 +40,7 @@ var (
 func (r Replay) Make(rec *Record) (Outgoing, error) {
 	var h history
 	h.read(rec.Headers)
+	h.dropOwnError()
 	if err := h.checkReplayable(rec); err != nil {
 		return Outgoing{}, err
 	}
@@ -55,6 +58,9 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 	} else {
 		// The headers disagree about the original topic. Drop all failure headers, or the next failure could be misrouted.
 		headers = slices.DeleteFunc(headers, func(h Header) bool { return dialect.Lookup(h.Key) != nil })
+	}
+	if r.dueAtOnce(rec, &h) {
+		headers = r.makeDue(rec, headers)
 	}
 	b := make([]byte, 0, 64+len(r.From.Topic))
 	if r.Retry {
