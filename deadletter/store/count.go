@@ -183,7 +183,7 @@ func (c tallies) list() []deadletter.Tally {
 // Bundles implements deadletter.Bundler.
 func (s *Store) Bundles(ctx context.Context, r deadletter.Request, limit int32) (bundles []deadletter.Bundle, err error) {
 	err = s.read(ctx, "sum up incidents", func(t *txn) error {
-		sc, err := scopeOf(ctx, t, &r.Filter)
+		sc, err := replayScope(ctx, t, &r)
 		if err != nil {
 			return err
 		}

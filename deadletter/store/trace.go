@@ -48,7 +48,7 @@ func (s *Store) Wrote(ctx context.Context, id string, log deadletter.Log, runs [
 			if err != nil {
 				return err
 			}
-			traced += n * int64(len(r.Sources))
+			traced += n * int64(len(r.Sources)+r.Repeats)
 		}
 		err = one(ctx, t, sqlf("update replay set traced = traced + ? where id = ? returning unlinked", traced, p.replay), &unlinked)
 		if err != nil || unlinked == 0 || traced == 0 {
