@@ -797,7 +797,7 @@ components:
         to: {$ref: "#/components/schemas/Target"}
         again: {type: boolean, description: "Include replayed, resolved and discarded dead letters"}
         force: {type: boolean, description: Include dead letters that have reached the replay limit}
-        max: {type: integer, format: int64, minimum: 0, description: "Replay at most this many, oldest first; 0 for all"}
+        max: {type: integer, format: int64, minimum: 0, description: "Replay at most this many, oldest first, but last those that an earlier replay skipped; 0 for all"}
         rate: {type: number, minimum: 0, description: "Records per second; 0 for no limit"}
         by: {type: string, description: "The operator's name, which is stored"}
         note: {type: string}
@@ -847,8 +847,9 @@ components:
         targets: *tallies
         limited: {type: integer, format: int64, description: "Excluded by the replay limit; force includes them"}
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
+        deleted: {type: integer, format: int64, description: "Excluded because Kafka has deleted them; a replay without max reports them as skipped"}
         problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
-        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, or whose target is uncertain or has a rate limit"}
+        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, out of order, repeated, delayed again or early, or whose target is uncertain or has a rate limit"}
         differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: What the request's edit changes}
     Steering:
       type: object
