@@ -128,9 +128,11 @@ func ParseCheckpoint(partition int32, below int64, text string) (Checkpoint, err
 // topic ids.
 func (c Cluster) recreated(ctx context.Context, log Log) (bool, error) {
 	facts, err := c.Topics.Look(ctx, log.Topic)
-	now, noID := facts[log.Topic], offset.TopicID{}
-	return now.Missing || now.ID != noID && log.TopicID != noID && now.ID != log.TopicID, err
+	return facts[log.Topic].replaces(log), err
 }
+
+// replaces reports whether the topic that log belongs to has been deleted or recreated.
+func (f TopicFacts) replaces(log Log) bool { return f.Missing || !f.ID.Matches(log.TopicID) }
 
 // refetcher returns a reader that fetches a partition's records by offset. The caller must set the reader's Found
 // and Missing callbacks.

@@ -85,7 +85,13 @@ func (d *storeOperations) maskGroup(g *Group) {
 }
 
 // Plan implements Operations.
-func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) { return d.plan(ctx, &r) }
+func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
+	p, err := d.plan(ctx, &r)
+	if err == nil {
+		err = d.review(ctx, r, &p)
+	}
+	return p, err
+}
 
 // plan computes the dry run of a replay. If the request has an edit, plan also replaces r.Edit with its stored form, r.Sealed.
 func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
@@ -100,7 +106,7 @@ func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
 	if err := d.checkTopics(ctx, &r.Filter, planOf(d.opts.Layouts, *r, bundles).Total == 0); err != nil {
 		return Plan{}, err
 	}
-	p, err := d.opts.plan(ctx, d.cluster, *r, bundles)
+	p, err := d.planKept(ctx, r, bundles)
 	p.Differences = differences
 	return p, err
 }
@@ -113,6 +119,9 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 	}
 	if err != nil {
 		return Replay{}, err
+	}
+	if r.Max == 0 {
+		r.Deleted = nil // They take no other record's place, so let the replay note on each that it is lost.
 	}
 	return d.replayer.Replay(ctx, r, watch)
 }

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter/internal/edit"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
 )
@@ -48,7 +49,7 @@ type Request struct {
 	To     Target  `json:"to,omitzero"`
 	Again  bool    `json:"again,omitempty"` // include replayed, resolved and discarded incidents
 	Force  bool    `json:"force,omitempty"` // include records that have reached the replay limit
-	Max    int64   `json:"max,omitempty"`   // replay at most this many, oldest first; 0: all
+	Max    int64   `json:"max,omitempty"`   // replay at most this many: oldest first, but those that a replay skipped last; 0: all
 	Rate   float64 `json:"rate,omitempty"`  // records per second; 0: no limit
 	By     string  `json:"by"`
 	Note   string  `json:"note,omitempty"`
@@ -58,6 +59,8 @@ type Request struct {
 	// with its encrypted form, Sealed, so Replay.Request.Edit is always nil.
 	Edit   *Edit       `json:"edit,omitempty"`
 	Sealed *SealedEdit `json:"-"`
+	// Deleted lists the leading offsets of partitions that Kafka has deleted. Operations set it for a Selector.
+	Deleted []Extent `json:"-"`
 }
 
 // PrecheckHelp documents the protocol of Request.Precheck. Its value is part of the released API.
@@ -89,7 +92,7 @@ type Replay struct {
 	Ended   time.Time   `json:"ended,omitzero"`
 	Why     string      `json:"why,omitempty"` // why the replay stopped
 	// Selected is the number of dead letters in the replay: Sent + Skipped + Left. DiedAgain counts the sent
-	// records that were dead-lettered again.
+	// records that were dead-lettered again. Identical dead letters that were merged into one record all count as sent.
 	Selected  int64 `json:"selected"`
 	Sent      int64 `json:"sent"`
 	Skipped   int64 `json:"skipped"`
@@ -127,6 +130,8 @@ type ReplayerOptions struct {
 	// Layouts names the delay and retry topics of each business topic. If it is nil, the conventional names
 	// are used.
 	Layouts Layouts
+	// SourceRules returns the rules of a source topic, or nil for another topic (see delay.Replay.Source). It may be nil.
+	SourceRules func(topic string) *delay.Rules
 	// Prechecks allows Request.Precheck, which runs a command on this machine.
 	Prechecks bool
 	// Edits allows records to be edited, by Request.Edit or by the command in Request.Precheck. The journal must

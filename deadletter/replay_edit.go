@@ -54,7 +54,8 @@ func (l *loader) precheck(ctx context.Context) error {
 			b.skips = append(b.skips, Skip{Position: at, Why: l.editor.Mask.Redact(a.Rejected)})
 			return nil
 		}
-		if b.add(out, at.Offset); b.bytes >= maxBatchBytes { // Edits can make the records much larger.
+		b.add(out, asked.letters[i], sizeOf(out.Key, out.Value, out.Headers))
+		if b.bytes >= maxBatchBytes { // Edits can make the records much larger.
 			return l.handOver(ctx)
 		}
 		return nil

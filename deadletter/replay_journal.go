@@ -79,6 +79,7 @@ type Run struct {
 	First   delay.Position
 	Sources []int64 // for each written record, the offset of its dead letter
 	At      time.Time
+	Repeats int // how many further dead letters were merged into these records
 }
 
 // Tracer is an optional interface of a Journal that remembers the offsets that a replay wrote. By those offsets,

@@ -20,25 +20,6 @@ const (
 	maxLoaders = 3
 )
 
-// replayBatch holds the records of one replay transaction. They come from one dead-letter partition, in offset order.
-type replayBatch struct {
-	log     Log
-	records []delay.Outgoing
-	offsets []int64 // the offset of each record's dead letter
-	bytes   int
-	skips   []Skip
-	edits   []EditedRecord // the edits that the user's precheck command made to these records
-}
-
-func (b *replayBatch) add(out delay.Outgoing, offset int64) {
-	b.records, b.offsets = append(b.records, out), append(b.offsets, offset)
-	b.bytes += sizeOf(out.Key, out.Value, out.Headers)
-}
-
-func (b *replayBatch) below() int64 { return b.offsets[len(b.offsets)-1] + 1 }
-
-func (b *replayBatch) position(i int) delay.Position { return positionIn(b.log, b.offsets[i]) }
-
 // loader fetches the dead letters that a replay has yet to send from one partition, and groups them into batches.
 type loader struct {
 	*replayJob
@@ -46,6 +27,7 @@ type loader struct {
 	log     Log
 	from    int64        // the dead letters below this offset are already loaded or skipped
 	next    *replayBatch // the batch that is being filled
+	lastLen int          // the number of records in the previous batch
 
 	letter delay.Envelope // the decoded headers of the current record; reused to save allocations
 }
@@ -112,12 +94,16 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 	l.from = rec.Offset + 1
 	l.letter.Take(rec)
 	origin, group := l.letter.Home()
-	to, why := l.req.To.destination(l.opts.Layouts, origin, group, l.letter.Route())
+	route := l.letter.Route()
+	to, why := l.req.To.destination(l.opts.Layouts, origin, group, route)
 	if why != "" {
 		l.skip(rec.Offset, why)
 		return nil
 	}
 	how := delay.Replay{To: to, From: positionIn(l.log, rec.Offset), At: l.opts.Now().UnixMilli(), Retry: l.req.To.Retry, Delay: time.Duration(l.req.To.Delay)}
+	if l.opts.SourceRules != nil && how.DueAtOnce(&l.letter) {
+		how.Source = l.opts.SourceRules(to)
+	}
 	out, err := how.Make(rec)
 	if err == nil {
 		err = l.applySealed(rec, &out)
@@ -128,18 +114,25 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 	}
 	out.Placement = l.place(rec, to)
 	b := l.next
-	b.add(out, rec.Offset)
-	if len(b.records) >= l.batchSize() || b.bytes >= maxBatchBytes {
+	if b.records == nil { // Growing the batch step by step would allocate several times its size.
+		b.records = make([]delay.Outgoing, 0, l.lastLen)
+		b.letters = make([]batchLetter, 0, l.lastLen)
+	}
+	// Count the dead letter's size, which a plan knows too. Its memory stays in use until the record is sent.
+	b.add(out, newBatchLetter(&l.letter, route, how), sizeOf(rec.Key, rec.Value, rec.Headers))
+	if l.opts.batchFull(l.req.Rate, len(b.records), b.bytes) {
 		return l.flush(ctx)
 	}
 	return nil
 }
 
-func (l *loader) batchSize() int {
-	if l.req.Rate <= 0 {
-		return l.opts.Batch
+// batchFull reports whether a batch of so many records and bytes is complete. rate is Request.Rate.
+func (o *ReplayerOptions) batchFull(rate float64, records, bytes int) bool {
+	most := o.Batch
+	if rate > 0 {
+		most = int(min(max(rate*paceInterval.Seconds(), 1), float64(o.Batch)))
 	}
-	return int(min(max(l.req.Rate*paceInterval.Seconds(), 1), float64(l.opts.Batch)))
+	return records >= most || bytes >= maxBatchBytes
 }
 
 func (l *loader) skip(offset int64, why string) {
@@ -172,6 +165,7 @@ func (l *loader) handOver(ctx context.Context) error {
 		return err
 	}
 	l.next = &replayBatch{log: b.log}
+	l.lastLen = len(b.records)
 	select {
 	case l.batches <- b:
 		return nil

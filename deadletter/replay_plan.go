@@ -21,19 +21,25 @@ type Plan struct {
 	// counts the incidents that are left out because they are already replayed, resolved or discarded (see Request.Again).
 	Limited int64 `json:"limited"`
 	Taken   int64 `json:"taken"`
+	// Deleted counts the incidents that are left out because Kafka has deleted their records. A replay without Request.Max
+	// reports them as skipped.
+	Deleted int64 `json:"deleted,omitempty"`
 	// Problems lists what prevents the replay, such as a target topic that is missing, paused or a dead-letter
 	// topic.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings describe the records that would be skipped, or whose target topic is uncertain or has a rate limit.
+	// Warnings describe the records that would be skipped, out of order, repeated, delayed again or early, or whose target
+	// topic is uncertain or has a rate limit.
 	Warnings []string `json:"warnings,omitempty"`
 	// Differences lists what Request.Edit changes.
 	Differences []Difference `json:"differences,omitempty"`
 }
 
-// Places identifies the topics that a replay must not send to.
+// Places identifies the topics that a replay must not send to, or only slowly.
 type Places struct {
 	// IsDeadLetter and IsSource match the configured dead-letter and source topics. Nil matches none.
 	IsDeadLetter, IsSource func(topic string) bool
+	// IsRateLimited matches the targets that have a rate limit. Nil matches none.
+	IsRateLimited func(topic string) bool
 }
 
 // Layouts relates business topics to their delay and retry topics. *config.Config implements it.
@@ -184,11 +190,7 @@ func (t Target) topicFor(l Layouts, origin, group string) (topic, why string) {
 	case origin == "":
 		return "", whyNoOrigin
 	}
-	locate := delay.Locate
-	if l != nil {
-		locate = l.Locate
-	}
-	business, role := locate(origin)
+	business, role := locate(l, origin)
 	switch {
 	case t.Retry:
 		return retryTopic(l, business), ""
@@ -197,11 +199,18 @@ func (t Target) topicFor(l Layouts, origin, group string) (topic, why string) {
 	case group != "" && !t.Original:
 		return delay.RedeliveryTopic(business, group), ""
 	case role == delay.RoleDelay:
-		return origin, "" // The record was never delivered and still needs its delay.
+		return origin, "" // The record was never delivered, so the scheduler must check its target and due time.
 	}
 	// If the original topic is a retry topic, replay to its business topic instead. A retry topic appears as the
 	// original only if a producer omitted the original-topic header.
 	return business, ""
+}
+
+func locate(l Layouts, topic string) (business string, role delay.Role) {
+	if l == nil {
+		return delay.Locate(topic)
+	}
+	return l.Locate(topic)
 }
 
 // retryTopic returns the topic for a business topic's first retry. If none is configured here, it returns the

@@ -65,6 +65,8 @@ func (s *sender) pace(ctx context.Context, n int) error {
 // send commits a batch, skipping the records that the target rejects.
 func (s *sender) send(ctx context.Context, b *replayBatch) error {
 	began := time.Now()
+	b.renewDue(s.opts.Now())
+	b.arrange()
 	for backoff := 50 * time.Millisecond; len(b.records) > 0; {
 		var positions []delay.Position
 		// Remember the offsets written, so that a record that fails again can be traced to this replay. Skip retry topics: a dead
@@ -77,7 +79,7 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 		var refused *RefusedError
 		switch {
 		case err == nil:
-			s.count(len(b.records), 0)
+			s.count(b.count(), 0)
 			s.recorder.sent(b.log, b.below(), b.runs(positions, at))
 			return nil
 		case errors.As(err, &refused):
@@ -136,29 +138,6 @@ func (s *sender) resolveInDoubt(ctx context.Context, m Checkpoint, doubt error) 
 
 var errAborted = errors.New("the brokers have aborted the transaction")
 
-// reject removes the records at the given indexes from the batch, and returns a Skip with the reason for each.
-func (b *replayBatch) reject(reasons map[int]string) []Skip {
-	var skips []Skip
-	records, offsets := b.records[:0:0], b.offsets[:0:0]
-	for i := range b.records {
-		if why, ok := reasons[i]; ok {
-			skips = append(skips, Skip{Position: b.position(i), Why: why})
-			continue
-		}
-		records, offsets = append(records, b.records[i]), append(offsets, b.offsets[i])
-	}
-	b.records, b.offsets = records, offsets
-	return skips
-}
-
-func (b *replayBatch) rejectAll(why string) []Skip {
-	skips := make([]Skip, len(b.offsets))
-	for i, o := range b.offsets {
-		skips[i] = Skip{Position: positionIn(b.log, o), Why: why}
-	}
-	return skips
-}
-
 // withGrace returns a context that ends d after ctx.
 func withGrace(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -194,7 +173,8 @@ func (b *replayBatch) runs(positions []delay.Position, at time.Time) []Run {
 		if !ok || len(runs[n].Sources) == MaxRun {
 			n, runs = len(runs), append(runs, Run{First: pos, At: at})
 		}
-		runs[n].Sources = append(runs[n].Sources, b.offsets[i])
+		runs[n].Sources = append(runs[n].Sources, b.letters[i].offset)
+		runs[n].Repeats += len(b.repeats[b.letters[i].offset])
 		pos.Offset++
 		ends[pos] = n
 	}

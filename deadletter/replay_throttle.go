@@ -151,10 +151,3 @@ func (j *replayJob) warn(warnings []string) {
 		j.log.Warn("replay warning", zap.String("replay", j.id), zap.String("warning", w))
 	}
 }
-
-// cut removes the first n records from a batch, and returns them as a batch of their own.
-func (b *replayBatch) cut(n int) *replayBatch {
-	head := &replayBatch{log: b.log, records: b.records[:n], offsets: b.offsets[:n]}
-	b.records, b.offsets = b.records[n:], b.offsets[n:]
-	return head
-}

@@ -35,6 +35,19 @@ func NewScanOperations(o Options, s *Scanner, c Cluster, log *zap.Logger) Operat
 
 // Plan implements Operations.
 func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
+	v := newReview(&d.opts, r)
+	p, err := d.plan(ctx, r, func(i *Incident) { v.add(i, thisReplay) })
+	if err != nil {
+		return p, err
+	}
+	v.sortByAge()
+	v.limit()
+	p.Warnings = append(p.Warnings, v.warnings()...)
+	return p, nil
+}
+
+// plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may select.
+func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*Incident)) (Plan, error) {
 	if r.Edit != nil {
 		return Plan{}, errEditStore
 	}
@@ -48,6 +61,9 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		counts[b]++
+		if !b.Limited || r.Force {
+			visit(i)
+		}
 		return nil
 	})
 	if err == nil {
@@ -69,7 +85,7 @@ func (d *scanOperations) Replay(ctx context.Context, r Request, watch func(Repla
 	if !r.Again {
 		return Replay{}, errScanAgain
 	}
-	p, err := d.Plan(ctx, r)
+	p, err := d.plan(ctx, r, func(*Incident) {})
 	if err == nil {
 		err = problemsError(p.Problems)
 	}

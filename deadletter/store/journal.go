@@ -142,22 +142,15 @@ func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit
 
 // takeItems stores which incidents a new replay will send. Dead letters that arrive later are never added.
 func takeItems(ctx context.Context, t *txn, id int64, r deadletter.Request, limit int32) error {
-	s, err := scopeOf(ctx, t, &r.Filter)
-	if err != nil {
-		return err
-	}
-	q := sqlf(fmt.Sprintf("insert into item (replay, log, off, state) select %d, i.log, i.off, %d from ", id, taken))
-	s.incidents(q)
-	if !r.Again {
-		q.add(" and i.state = ?", open)
-	}
-	if !r.Force {
-		q.add(" and i.replays < ?", limit)
-	}
-	if r.Max > 0 {
-		q.add(" order by i.died, i.log, i.off limit ?", r.Max)
-	}
-	selected, err := do(ctx, t, q)
+	head := fmt.Sprintf("insert into item (replay, log, off, state) select %d, x.log, x.off, %d from (select i.log, i.off from ", id, taken)
+	selected, err := selectForReplay(ctx, t, &r, limit, head, func(q *query) (int64, error) {
+		q.add(") x")
+		if r.Max > 0 {
+			// The selection reads the table "item". Sorting completes it first, or PostgreSQL might scan the new rows for each incident.
+			q.add(" order by x.log, x.off")
+		}
+		return do(ctx, t, q)
+	})
 	if err != nil {
 		return err
 	}

@@ -101,6 +101,9 @@ func TestReplayStripsErrorHeadersOfAllFrameworks(t *testing.T) {
 	d := newDLQCLI(t)
 	d.create("all", "all-dlq")
 	letters := d.sampleDeadLetters("all-dlq")
+	for i, r := range letters {
+		r.Value = []byte(strconv.Itoa(i)) // The samples share an original position, so equal ones would be merged.
+	}
 	d.produce(letters...)
 	d.filled(len(letters))
 	var done deadletter.Replay

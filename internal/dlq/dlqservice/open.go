@@ -79,13 +79,16 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 func deskOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
 	schemas, err := setup.SchemaRegistry(c, log)
 	return deadletter.Options{
-		ReplayerOptions: deadletter.ReplayerOptions{Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c},
+		ReplayerOptions: deadletter.ReplayerOptions{
+			Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c, SourceRules: dueTimeRules(c),
+		},
 		Places: deadletter.Places{
 			IsDeadLetter: c.IsDeadLetter,
 			IsSource: func(topic string) bool {
 				_, ok := c.SourceFor(topic)
 				return ok
 			},
+			IsRateLimited: func(topic string) bool { return c.Targets.LimitFor(topic) >= 0 },
 		},
 		Mask: c.DeadLetters.Mask, Schemas: schemas,
 	}, err

@@ -53,6 +53,17 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 	}, nil
 }
 
+// dueTimeRules returns a function that gives the rules by which a source judges a due time, or nil for another topic.
+func dueTimeRules(c *config.Config) func(topic string) *delay.Rules {
+	return func(topic string) *delay.Rules {
+		s, ok := c.SourceFor(topic)
+		if !ok {
+			return nil
+		}
+		return &delay.Rules{OriginTime: s.Base == "origin-time", MaxDelay: s.MaxDelay, MaxLateness: s.MaxLateness, Integers: delay.IntegersNamed(s.Integers)}
+	}
+}
+
 type replayProducers struct {
 	options kafka.ProducerOptions
 	admin   *kafka.Admin

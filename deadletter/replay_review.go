@@ -1,0 +1,302 @@
+package deadletter
+
+import (
+	"cmp"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// maxReviewed is the most dead letters that a plan checks one by one. It keeps a plan within about a second and 10 MiB.
+const maxReviewed = 100_000
+
+// review predicts a replay's transactions from its incidents, to warn of records that will be out of order, repeated,
+// delayed again or early. It keeps hashes only. It is not safe for concurrent use.
+type review struct {
+	opts    *Options
+	req     Request
+	seed    maphash.Seed
+	logs    []Log
+	logIDs  map[Log]int32
+	letters []reviewed
+	partial bool // there are more than maxReviewed
+	// findings has the number of dead letters that each warning applies to, and one of them.
+	findings map[string]finding
+}
+
+type finding struct {
+	count   int
+	example delay.Position
+}
+
+// turn says which replay sends a dead letter.
+type turn uint8
+
+const (
+	earlierReplay turn = iota
+	thisReplay
+	laterReplay // it is beyond Request.Max
+)
+
+// timing says when a replayed record reaches its consumer.
+type timing uint8
+
+const (
+	atOnce timing = iota
+	afterOwnDelay
+	afterRetryDelay
+	maybeEarly
+	notSent
+)
+
+// reviewed is one dead letter of a review.
+type reviewed struct {
+	offset, originOffset int64
+	died                 int64
+	origin               uint64 // hash of the original position; 0 if it is unknown
+	failure              uint64 // hash of that position, the destination, the group, the replay count and the key
+	sequence             uint64 // hash of the original partition, the destination and the key; 0 if no order applies
+	log, size            int32
+	transaction          int32 // rises with the offset, and differs between partitions
+	turn                 turn
+	timing               timing
+	rateLimited          bool
+}
+
+func newReview(o *Options, r Request) *review {
+	return &review{opts: o, req: r, seed: maphash.MakeSeed(), logIDs: map[Log]int32{}, findings: map[string]finding{}}
+}
+
+// add adds a dead letter to the review. It does not keep i.
+func (v *review) add(i *Incident, t turn) {
+	if len(v.letters) == maxReviewed {
+		v.partial = true
+		return
+	}
+	log, known := v.logIDs[i.Log()]
+	if !known {
+		log = int32(len(v.logs))
+		v.logIDs[i.Log()] = log
+		v.logs = append(v.logs, i.Log())
+	}
+	l := reviewed{offset: i.Position.Offset, originOffset: i.Born.Offset, died: i.Died.UnixMilli(), log: log, size: int32(i.Size), turn: t, timing: notSent}
+	if to, why := v.req.To.destination(v.opts.Layouts, i.Born.Topic, i.TargetGroup, i.Route); why == "" {
+		v.describe(&l, i, to)
+	}
+	v.letters = append(v.letters, l)
+}
+
+func (v *review) describe(l *reviewed, i *Incident, to string) {
+	l.rateLimited = v.opts.IsRateLimited != nil && v.opts.IsRateLimited(to)
+	delayed := refusedByScheduler(i.Reason) && v.opts.isDelayTopic(i.Born.Topic)
+	served := delayed && delay.FailedOnSending(i.Reason, i.Detail)
+	unserved := delayed && !served
+	toSource := to == i.Born.Topic
+	switch {
+	case unserved && toSource:
+		l.timing = afterOwnDelay
+	case unserved:
+		l.timing = maybeEarly
+	case v.req.To.Retry && v.req.To.Delay > 0:
+		l.timing = afterRetryDelay
+	default:
+		l.timing = atOnce
+	}
+	if !knownOrigin(i.Born, i.Route) {
+		return
+	}
+	type identity struct {
+		origin    delay.Position
+		to, group string
+		key       uint64
+		replays   int32
+	}
+	key := maphash.Bytes(v.seed, i.Key)
+	l.origin = maphash.Comparable(v.seed, i.Born)
+	l.failure = maphash.Comparable(v.seed, identity{origin: i.Born, to: to, group: i.TargetGroup, key: key, replays: i.Replays})
+	dueAtOnce := served && toSource
+	if i.Key != nil && !dueAtOnce {
+		partition := delay.Position{Topic: i.Born.Topic, Partition: i.Born.Partition}
+		l.sequence = maphash.Comparable(v.seed, identity{origin: partition, to: to, key: key})
+	}
+}
+
+func (o *Options) isDelayTopic(topic string) bool {
+	_, role := locate(o.Layouts, topic)
+	if role == delay.RoleBusiness && o.IsSource != nil {
+		return o.IsSource(topic)
+	}
+	return role == delay.RoleDelay
+}
+
+// sortByAge puts the dead letters in the order in which a replay without a store selects them (see scanJournal.limit).
+func (v *review) sortByAge() {
+	latest := make([]int64, len(v.logs))
+	for n := range v.letters {
+		l := &v.letters[n]
+		l.died = max(l.died, latest[l.log])
+		latest[l.log] = l.died
+	}
+	slices.SortFunc(v.letters, func(a, b reviewed) int { return cmp.Or(cmp.Compare(a.died, b.died), cmp.Compare(a.offset, b.offset)) })
+}
+
+// limit leaves the dead letters after the first Request.Max to a later replay.
+func (v *review) limit() {
+	for n := v.req.Max; n > 0 && n < int64(len(v.letters)); n++ {
+		v.letters[n].turn = laterReplay
+	}
+}
+
+// The warnings of a review. Each is followed by a count and an example.
+const (
+	warnOwnDelay   = "Records that wait again in their source, because they did not fail on sending (a delay starts anew)"
+	warnRetryDelay = "Records that wait again, for %v in their retry topic"
+	warnEarly      = "Records that may arrive early, because only their source applies their due time"
+	warnOrder      = "Keys that may arrive out of order, because their records are in different transactions"
+	warnOrderRate  = "Keys that may arrive out of order, because a rate limit splits their records into different transactions"
+	warnOrderLimit = "Keys that will be out of order, because the limit leaves out an earlier record"
+	warnMerged     = "Repeats of an original position that are merged if their value and headers are equal, and otherwise sent too"
+	warnSplit      = "Repeats of an original position that may be sent twice, because they are in different transactions"
+	warnDiffering  = "Repeats of an original position that are sent too, because their destination, group, key or replay count differs"
+	warnReplayed   = "Repeats of an original position that an earlier replay has already sent"
+)
+
+// warnings ends the review.
+func (v *review) warnings() (all []string) {
+	v.letters = slices.DeleteFunc(v.letters, func(l reviewed) bool { return l.timing == notSent })
+	slices.SortFunc(v.letters, func(a, b reviewed) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.log, b.log), cmp.Compare(a.offset, b.offset))
+	})
+	v.assignTransactions()
+	v.checkTiming()
+	v.eachSet(func(l *reviewed) uint64 { return l.sequence }, v.checkOrder)
+	v.eachSet(func(l *reviewed) uint64 { return l.origin }, v.checkRepeats)
+	for _, text := range slices.Sorted(maps.Keys(v.findings)) {
+		f := v.findings[text]
+		all = append(all, fmt.Sprintf("%s: %d, such as %s", text, f.count, f.example))
+	}
+	if v.partial {
+		all = append(all, fmt.Sprintf("Only %d dead letters were checked: the others may be out of order, be repeats or wait again. "+
+			"A narrower filter checks them all", maxReviewed))
+	}
+	return all
+}
+
+// note counts a dead letter for a warning. The example is the lowest position, so that a repeated plan has the same text.
+func (v *review) note(warning string, l *reviewed) {
+	f := v.findings[warning]
+	at := positionIn(v.logs[l.log], l.offset)
+	lower := cmp.Or(cmp.Compare(at.Topic, f.example.Topic), cmp.Compare(at.Partition, f.example.Partition), cmp.Compare(at.Offset, f.example.Offset)) < 0
+	if f.count == 0 || lower {
+		f.example = at
+	}
+	f.count++
+	v.findings[warning] = f
+}
+
+// assignTransactions divides the dead letters as the loader does. A target's rate limit can also end a transaction before
+// any record for that target.
+func (v *review) assignTransactions() {
+	var transaction, log int32
+	var records, bytes int
+	for n := range v.letters {
+		l := &v.letters[n]
+		if l.turn != thisReplay {
+			continue
+		}
+		if l.log != log || v.opts.batchFull(v.req.Rate, records, bytes) {
+			transaction++
+			log = l.log
+			records = 0
+			bytes = 0
+		}
+		if l.rateLimited {
+			transaction++
+		}
+		l.transaction = transaction
+		records++
+		bytes += int(l.size)
+	}
+}
+
+func (v *review) checkTiming() {
+	texts := map[timing]string{afterOwnDelay: warnOwnDelay, maybeEarly: warnEarly, afterRetryDelay: fmt.Sprintf(warnRetryDelay, time.Duration(v.req.To.Delay))}
+	for n := range v.letters {
+		if l := &v.letters[n]; l.turn == thisReplay && l.timing != atOnce {
+			v.note(texts[l.timing], l)
+		}
+	}
+}
+
+// eachSet calls check with the indexes of each set of dead letters that share a hash other than 0, in the order of sending.
+func (v *review) eachSet(hash func(*reviewed) uint64, check func(set []int)) {
+	indexes := make([]int, 0, len(v.letters))
+	for n := range v.letters {
+		if hash(&v.letters[n]) != 0 {
+			indexes = append(indexes, n)
+		}
+	}
+	eachEqual(indexes, func(i, j int) int { return cmp.Compare(hash(&v.letters[i]), hash(&v.letters[j])) }, check)
+}
+
+// checkOrder checks the dead letters of one key.
+func (v *review) checkOrder(set []int) {
+	slices.SortStableFunc(set, func(i, j int) int { return cmp.Compare(v.letters[i].originOffset, v.letters[j].originOffset) })
+	var previous *reviewed
+	leftOut := false
+	for _, n := range set {
+		switch l := &v.letters[n]; {
+		case l.turn == earlierReplay:
+		case l.turn == laterReplay:
+			leftOut = true
+		case leftOut:
+			v.note(warnOrderLimit, l)
+			return
+		case previous == nil || !l.overtakes(previous):
+			previous = l
+		case l.log == previous.log && v.paced(l):
+			v.note(warnOrderRate, l)
+			return
+		default:
+			v.note(warnOrder, l)
+			return
+		}
+	}
+}
+
+func (v *review) paced(l *reviewed) bool { return v.req.Rate > 0 || l.rateLimited }
+
+// overtakes reports whether l may be sent before a record that originally preceded it. Partitions are replayed concurrently.
+func (l *reviewed) overtakes(previous *reviewed) bool {
+	sooner := l.log != previous.log || l.transaction < previous.transaction
+	return sooner && l.originOffset > previous.originOffset
+}
+
+// checkRepeats checks the dead letters of one original position.
+func (v *review) checkRepeats(set []int) {
+	last := map[uint64]*reviewed{} // by failure
+	sending := false
+	for _, n := range set {
+		l := &v.letters[n]
+		same := last[l.failure]
+		last[l.failure] = l
+		switch {
+		case l.turn != thisReplay:
+			continue
+		case same == nil && sending:
+			v.note(warnDiffering, l)
+		case same == nil:
+		case same.turn == earlierReplay:
+			v.note(warnReplayed, l)
+		case same.transaction == l.transaction:
+			v.note(warnMerged, l)
+		default:
+			v.note(warnSplit, l)
+		}
+		sending = true
+	}
+}

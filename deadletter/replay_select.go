@@ -1,0 +1,132 @@
+package deadletter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Selector is an optional interface of a Store that shows a plan the incidents of a replay. Such a store also leaves
+// Request.Deleted out of its Bundles and its replays.
+type Selector interface {
+	// Stored returns the range of offsets of each partition that has incidents.
+	Stored(ctx context.Context) ([]Extent, error)
+	// Select calls visit for the incidents that Journal.Begin would select, at most the given number. With Request.Max they come in
+	// the order of selection. An incident is valid only during the call, and has only its position, time, size, key, reason,
+	// detail, origin, route, target group and replay count.
+	Select(ctx context.Context, r Request, limit int32, most int64, visit func(*Incident)) error
+}
+
+// planKept plans a replay without the dead letters that Kafka has deleted, and sets r.Deleted. The parameter all includes those.
+func (d *storeOperations) planKept(ctx context.Context, r *Request, all []Bundle) (Plan, error) {
+	selector, ok := d.store.(Selector)
+	matching := planOf(d.opts.Layouts, *r, all)
+	if !ok || matching.Total == 0 {
+		return d.opts.plan(ctx, d.cluster, *r, all)
+	}
+	stored, err := selector.Stored(ctx)
+	if err != nil {
+		return Plan{}, fmt.Errorf("plan a replay: %w", err)
+	}
+	var unknown error
+	r.Deleted, unknown = d.cluster.deleted(ctx, matching.Topics, stored)
+	kept := all
+	if len(r.Deleted) > 0 {
+		if kept, err = d.store.Bundles(ctx, *r, d.opts.Limit); err != nil {
+			return Plan{}, fmt.Errorf("plan a replay: %w", err)
+		}
+	}
+	p, err := d.opts.plan(ctx, d.cluster, *r, kept)
+	p.Deleted = max(matching.candidates()-p.candidates(), 0)
+	if unknown != nil { // Only warn, or one offline partition would prevent a replay from the others.
+		p.Warnings = append(p.Warnings, fmt.Sprintf("The plan may count records that Kafka has deleted: %v", unknown))
+	}
+	return p, err
+}
+
+// candidates returns what Total would be without Request.Max.
+func (p *Plan) candidates() (n int64) {
+	for _, t := range p.Topics {
+		n += t.Count
+	}
+	return n
+}
+
+// deleted returns the parts of the topics' stored ranges that Kafka no longer has. It cannot see what was compacted away.
+// After an error, the result has the parts that are known.
+func (c Cluster) deleted(ctx context.Context, topics []Tally, stored []Extent) (gone []Extent, err error) {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	timeout := coverageTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/2) // Leave time for the rest of the plan.
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	facts, err := c.Topics.Look(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	starts, err := c.logStarts(ctx, slices.DeleteFunc(names, func(name string) bool { return facts[name].Missing }))
+	for _, e := range stored {
+		if !facts[e.Log.Topic].replaces(e.Log) {
+			e.Below = min(e.Below, starts[Log{Topic: e.Log.Topic, Partition: e.Log.Partition}])
+		}
+		if e.From < e.Below {
+			gone = append(gone, e)
+		}
+	}
+	return gone, err
+}
+
+// logStarts returns the log start offsets of the topics, by topic and partition alone.
+func (c Cluster) logStarts(ctx context.Context, topics []string) (map[Log]int64, error) {
+	if c.Chart == nil || len(topics) == 0 {
+		return nil, nil
+	}
+	extents, err := c.Chart.Extents(ctx, topics, time.Time{})
+	starts := map[Log]int64{}
+	for _, e := range extents {
+		starts[Log{Topic: e.Log.Topic, Partition: e.Log.Partition}] = e.From
+	}
+	return starts, err
+}
+
+// repeatWindow is how long before a replay's oldest dead letter a plan looks for repeats that are already replayed. A crash
+// repeats a dead letter when the consumer restarts.
+const repeatWindow = 24 * time.Hour
+
+// review adds to a plan the warnings that need a look at each incident.
+func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error {
+	selector, ok := d.store.(Selector)
+	if !ok || p.Total == 0 {
+		return nil
+	}
+	v := newReview(&d.opts, r)
+	r.Max = 0
+	if p.Total < p.candidates() {
+		r.Max = p.candidates() // Read on in the order of selection, to see what the limit leaves out.
+	}
+	oldest := d.opts.Now()
+	err := selector.Select(ctx, r, d.opts.Limit, maxReviewed+1, func(i *Incident) {
+		v.add(i, thisReplay)
+		if i.Died.Before(oldest) {
+			oldest = i.Died
+		}
+	})
+	v.limit()
+	if err == nil && p.Taken > 0 {
+		sent := Request{Filter: r.Filter, Again: true, Force: true}
+		sent.Filter.States = []State{Replayed}
+		sent.Filter.Since = oldest.Add(-repeatWindow)
+		err = selector.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, earlierReplay) })
+	}
+	if err != nil {
+		return fmt.Errorf("plan a replay: %w", err)
+	}
+	p.Warnings = append(p.Warnings, v.warnings()...)
+	return nil
+}
