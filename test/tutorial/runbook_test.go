@@ -87,16 +87,17 @@ func (f *follower) incident() {
 		dead = append(dead, payment(unanswered+i, now.Add(-20*time.Minute), "NON_RETRYABLE", "", 1,
 			"com.example.billing.CardDeclined", fmt.Sprintf("card of account %d was reported stolen", 5100+i)))
 	}
-	dead = append(dead, order("order-17", `{"total":3}`, now.Add(-2*time.Hour)), order("order-18", `{"test":true}`, now.Add(-2*time.Hour)))
+	dead = append(dead, order(17, `{"total":3}`, now.Add(-2*time.Hour)), order(18, `{"test":true}`, now.Add(-2*time.Hour)))
 	testkafka.Produce(f.t, f.broker, dead...)
 }
 
 // order is a dead letter as Spring Kafka writes it.
-func order(id, value string, died time.Time) *kgo.Record {
+func order(n byte, value string, died time.Time) *kgo.Record {
+	id := fmt.Sprint("order-", n)
 	return &kgo.Record{
 		Topic: "orders-dlt", Key: []byte(id), Value: []byte(value), Timestamp: died,
 		Headers: headers("kafka_dlt-exception-cause-fqcn", "java.lang.IllegalStateException", "kafka_dlt-exception-message", "Listener failed; no stock for "+id,
-			"kafka_dlt-original-topic", "orders", "kafka_dlt-original-partition", "\x00\x00\x00\x00", "kafka_dlt-original-offset", "\x00\x00\x00\x00\x00\x00\x00\x11"),
+			"kafka_dlt-original-topic", "orders", "kafka_dlt-original-partition", "\x00\x00\x00\x00", "kafka_dlt-original-offset", string([]byte{7: n})),
 	}
 }
 

@@ -46,7 +46,11 @@ repeating or skipping a record. Consumers must use isolation.level=read_committe
 see records from aborted transactions. Keys, values and application headers are unchanged, unless
 --precheck edits them. Records dead-lettered after the replay starts are not included.
 
-The command shows a plan and asks for confirmation. --dry-run only shows the plan.
+Within a transaction, a key's records go in their original order, and identical dead letters of one
+record are sent once. A delayed record that failed on sending is due at once.
+
+The command shows a plan and asks for confirmation. --dry-run only shows the plan. It warns of records
+that will be out of order, as --rate can cause, that are repeated, or that wait again.
 
 A replay to a paused target is refused, and a pause stops one that is running. A replay shares a
 target's rate limit (targets.limits) with the schedulers.
@@ -60,7 +64,8 @@ Destination (--to):
   TOPIC             any other topic, for example one for manual review
 
 Records already replayed, resolved or discarded are excluded unless you pass --again. Records that
-reached dead_letters.replay_limit are excluded unless you pass --force.
+reached dead_letters.replay_limit are excluded unless you pass --force. Except with --scan, --limit
+takes last what an earlier replay skipped, and omits what Kafka has deleted.
 
 ` + filterHelp + `
 
@@ -161,11 +166,11 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 		if err != nil {
 			return err
 		}
-		if plan.Total+plan.Taken+plan.Limited == 0 {
+		if matchesNothing(&plan) {
 			explainMiss(ctx, c, backend, r.Filter)
 		}
 		f.warned = plan.Warnings
-		if proceed, err := f.confirm(c, &r, &plan); !proceed || err != nil {
+		if proceed, err := f.confirm(ctx, c, backend, &r, &plan); !proceed || err != nil {
 			return err
 		}
 	}
@@ -253,7 +258,7 @@ func (f *replayFlags) target() (t deadletter.Target, err error) {
 }
 
 // confirm prints the plan and asks whether to replay. It returns false for a dry run or an empty plan.
-func (f *replayFlags) confirm(c *cobra.Command, r *deadletter.Request, plan *deadletter.Plan) (bool, error) {
+func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, r *deadletter.Request, plan *deadletter.Plan) (bool, error) {
 	if f.output == "json" && f.dryRun {
 		if !r.Filter.Since.IsZero() || !r.Filter.Until.IsZero() {
 			fmt.Fprintln(c.ErrOrStderr(), "note: the plan is for", terminal.Escape(describeFilter(&r.Filter)))
@@ -267,13 +272,15 @@ func (f *replayFlags) confirm(c *cobra.Command, r *deadletter.Request, plan *dea
 	if err := planError(plan); err != nil {
 		return false, err
 	}
-	if plan.Total+plan.Taken+plan.Limited == 0 {
+	if matchesNothing(plan) {
 		fmt.Fprintln(view, f.backend.groupsHint())
 	}
 	if f.dryRun {
 		return false, nil
 	}
-	if plan.Total == 0 {
+	// A script that asks for all records must learn from the exit code that some are lost.
+	reportsDeleted := f.yes && r.Max == 0 && plan.Deleted > 0
+	if plan.Total == 0 && !reportsDeleted {
 		if f.output == "json" {
 			return false, app.EncodeJSON(c.OutOrStdout(), deadletter.Replay{Request: *r, State: deadletter.ReplayDone})
 		}
@@ -283,13 +290,43 @@ func (f *replayFlags) confirm(c *cobra.Command, r *deadletter.Request, plan *dea
 		return true, nil
 	}
 	fmt.Fprintln(view)
-	if err := command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(plan.Total), "dead letter"))); err != nil {
-		return false, err
+	ask := func() error {
+		return command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(plan.Total), "dead letter")))
 	}
-	// Replay no more than the user confirmed, even if more records were dead-lettered since the plan.
+	// Replay no more than the user confirms, even if more records are dead-lettered meanwhile.
 	r.Max = plan.Total
-	return true, nil
+	if f.backend.o.Scan {
+		return true, ask()
+	}
+	return true, excludeArrivals(ctx, backend, &r.Filter, ask)
 }
+
+// excludeArrivals calls ask, and narrows the filter if newer dead letters arrive meanwhile. A limit alone would prefer
+// those to confirmed ones that an earlier replay skipped.
+func excludeArrivals(ctx context.Context, backend deadletter.Operations, f *deadletter.Filter, ask func() error) error {
+	before, err := newestTime(ctx, backend, *f)
+	if err != nil {
+		return err
+	}
+	if err := ask(); err != nil {
+		return err
+	}
+	after, err := newestTime(ctx, backend, *f)
+	if after.After(before) {
+		f.Until = before.Add(time.Millisecond)
+	}
+	return err
+}
+
+func newestTime(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (time.Time, error) {
+	l, err := backend.List(ctx, f, deadletter.Order{Most: 1})
+	if err != nil || len(l.Incidents) == 0 {
+		return time.Time{}, err
+	}
+	return l.Incidents[0].Died, nil
+}
+
+func matchesNothing(p *deadletter.Plan) bool { return p.Total+p.Taken+p.Limited+p.Deleted == 0 }
 
 func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backend deadletter.Operations) error {
 	was, err := backend.ReplayOf(ctx, f.resume)

@@ -26,7 +26,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		// p.Total is capped by --limit, so sum the per-target counts to get the number of all matching dead letters.
 		total, what := max(p.Total, sumOf(p.Targets)), terminal.Count(int(p.Total), "dead letter")
 		if total > p.Total {
-			what = fmt.Sprintf("the oldest %d of %d dead letters", p.Total, total)
+			what = fmt.Sprintf("the first %d of %d dead letters", p.Total, total)
 		}
 		fmt.Fprintf(w, "To replay: %s (%s)\n\n", what, terminal.Escape(describeFilter(&r.Filter)))
 		if err := printCounts(w, []breakdown{{"to", p.Targets}, {"from", p.Topics}, {"class", p.Classes}}, total); err != nil {
@@ -45,6 +45,9 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 	}
 	if p.Limited > 0 {
 		notes = append(notes, fmt.Sprintf("Excluded: %d that reached the replay limit (--force includes them).", p.Limited))
+	}
+	if p.Deleted > 0 {
+		notes = append(notes, fmt.Sprintf("Excluded: %d that Kafka has deleted (they stay open until you discard them).", p.Deleted))
 	}
 	if len(notes) > 0 && p.Total > 0 {
 		fmt.Fprintln(w)

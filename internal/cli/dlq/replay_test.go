@@ -218,3 +218,24 @@ func TestReplaySuggestsCreatingRedeliveryTopic(t *testing.T) {
 	d := &fakeBackend{plan: deadletter.Plan{Total: 1, Problems: []string{"payments-ledger-redelivery does not exist"}}}
 	require.Contains(t, dlq(t, d, "replay", "3f2a", "--dry-run").Stderr, "scheduler topics create --topic TOPIC --group GROUP")
 }
+
+func TestReplayOfOnlyDeletedRecordsFailsUnlessLimited(t *testing.T) {
+	d := &fakeBackend{plan: deadletter.Plan{Deleted: 2}, replay: deadletter.Replay{ID: "r1", State: deadletter.ReplayDone, Selected: 2, Skipped: 2}}
+	require.Equal(t, command.ExitFailure, dlq(t, d, "replay", "3f2a91c0", "--yes").Code)
+	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "replay", "3f2a91c0", "--yes", "--limit", "5")).Stdout, "Excluded: 2 that Kafka has deleted")
+}
+
+func TestConfirmationExcludesDeadLettersThatArriveMeanwhile(t *testing.T) {
+	confirmed := anIncident(1, time.Hour)
+	arrived := anIncident(2, time.Minute)
+	d := &fakeBackend{incidents: []deadletter.Incident{confirmed}}
+	var f deadletter.Filter
+	require.NoError(t, excludeArrivals(t.Context(), d, &f, func() error { return nil }))
+	require.Zero(t, f)
+	require.NoError(t, excludeArrivals(t.Context(), d, &f, func() error {
+		d.incidents = []deadletter.Incident{arrived, confirmed}
+		return nil
+	}))
+	require.True(t, f.Match(&confirmed))
+	require.False(t, f.Match(&arrived))
+}

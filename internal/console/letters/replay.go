@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,8 @@ type replayPreview struct {
 	*preview
 	// seenTo is the target topic that the preview showed.
 	seenTo string
+	// seenLimits is the value of WarnedLimits that the preview had.
+	seenLimits string
 
 	To         string
 	Force      bool
@@ -36,12 +39,15 @@ type replayPreview struct {
 	Send       int64 // how many of the selected dead letters have a target topic
 	Unroutable int64
 	Groups     []deadletter.GroupTrend
+	// WarnedLimits has Max and Rate if they add warnings to the plan.
+	WarnedLimits string
 }
 
 func readReplay(r *request) (*replayPreview, error) {
 	p := actionParameters(r)
 	v := &replayPreview{
-		seenTo: p.Text("seen_to"), To: strings.TrimSpace(p.Text("to")), Force: p.Text("force") == "true",
+		seenTo: p.Text("seen_to"), seenLimits: p.Text("seen_limits"),
+		To: strings.TrimSpace(p.Text("to")), Force: p.Text("force") == "true",
 		Max: strings.TrimSpace(p.Text("max")), Rate: strings.TrimSpace(p.Text("rate")), Errors: map[string]string{},
 	}
 	var err error
@@ -81,7 +87,22 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 		}
 	}
 	v.Unroutable = v.Plan.Total - v.Send
-	return nil
+	return v.planLimits(ctx, r)
+}
+
+// planLimits replaces the plan's warnings by those for the form's record limit and rate, which can put keys out of order.
+func (v *replayPreview) planLimits(ctx context.Context, r *request) error {
+	request := v.request()
+	request.Max, request.Rate = v.limits()
+	if len(v.Errors) > 0 || v.Max+v.Rate == "" {
+		return nil
+	}
+	limited, err := r.desk.Plan(ctx, request)
+	if slices.ContainsFunc(limited.Warnings, func(w string) bool { return !slices.Contains(v.Plan.Warnings, w) }) {
+		v.WarnedLimits = v.Max + "," + v.Rate
+	}
+	v.Plan.Warnings = limited.Warnings
+	return err
 }
 
 // planSoon plans the replay with a short timeout, in case the brokers hang. Planning includes a count of the selected dead
@@ -138,6 +159,10 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 	if total := v.Plan.Total; total > v.seen || total < v.seen && most > 0 || v.Send == 0 || len(v.Plan.Problems) > 0 {
 		v.Warning = changedSince
 		return v.show(ctx, r, http.StatusConflict)
+	}
+	if v.WarnedLimits != "" && v.WarnedLimits != v.seenLimits {
+		v.Warning = "Nothing was sent yet. Check the warnings for this limit and rate."
+		return v.show(ctx, r, http.StatusOK)
 	}
 	request := v.request()
 	request.By, request.Rate, request.Max = r.Viewer.Name, rate, v.seen
