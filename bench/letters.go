@@ -25,6 +25,8 @@ type letters struct {
 	varied bool                       // put the record's number in each error message, as real messages vary
 	groups int                        // the number of error groups, at most 676; 0: one
 	at     func(number int) time.Time // when a record was dead-lettered; nil: all at one time
+	// shuffled puts neighbouring records out of their original order, as jitter does.
+	shuffled bool
 }
 
 func (l letters) headers(number int) []delay.Header {
@@ -39,6 +41,10 @@ func (l letters) headers(number int) []delay.Header {
 	if l.at != nil {
 		at = l.at(number).UnixMilli()
 	}
+	origin := number
+	if l.shuffled {
+		origin ^= 0x2aa
+	}
 	return []delay.Header{
 		header("trace-id", "0123456789abcdef"),
 		header(delay.HeaderRetryCount, "5"),
@@ -46,7 +52,7 @@ func (l letters) headers(number int) []delay.Header {
 		header(delay.HeaderLastErrorMsg, message),
 		header(delay.HeaderOriginalTopic, l.topic),
 		header(delay.HeaderOriginalPartition, "0"),
-		header(delay.HeaderOriginalOffset, strconv.Itoa(number)),
+		header(delay.HeaderOriginalOffset, strconv.Itoa(origin)),
 		header(delay.HeaderDLQReason, string(delay.ReasonMaxRetryExceeded)),
 		header(delay.HeaderDLQDetail, "retry-count 5: max_attempts is 5"),
 		header(delay.HeaderDLQTime, strconv.FormatInt(at, 10)),

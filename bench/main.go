@@ -76,6 +76,7 @@ var measurements = []struct {
 	{"baseline-steady", (*bench).baselineSteady},
 	{"baseline-restart", (*bench).baselineRestart},
 	{"baseline-idle", (*bench).baselineIdle},
+	{"baseline-replay", (*bench).baselineReplay},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
 }

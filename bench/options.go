@@ -107,7 +107,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	}
 	o.brokers, o.only = list(brokers), list(only)
 	if i := slices.Index(o.only, "baseline"); i >= 0 {
-		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle")
+		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle", "baseline-replay")
 	}
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
