@@ -58,7 +58,7 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 func (g *gatherer) configs(ctx context.Context, states map[string]kafka.TopicState) (settings map[string]map[string]string, why map[string]string) {
 	all, failed := g.admin.AllTopicConfigs(ctx, existing(states)...)
 	for topic, err := range failed {
-		if !g.full && kafka.Temporary(err) {
+		if !g.full && kafka.Unanswered(err) {
 			g.facts.Unchecked = append(g.facts.Unchecked, "the settings of "+topic)
 			break
 		}

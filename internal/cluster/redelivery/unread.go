@@ -143,9 +143,7 @@ func (e examiner) otherGroups(ctx context.Context, r *Result) ([]string, error) 
 	groups := map[string]bool{}
 	for p := range bounds {
 		for _, c := range search.CommitsOf(r.Name, p) {
-			if c.Offset >= 0 {
-				groups[c.Group] = true
-			}
+			groups[c.Group] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(groups)), nil

@@ -71,7 +71,7 @@ func ListedOffset(resp *sarama.OffsetResponse, err error, p TopicPartition) (int
 // ListGroups returns the protocol type of each group that one broker coordinates.
 func (h *Handle) ListGroups(ctx context.Context, addr string) (map[string]string, error) {
 	var resp *sarama.ListGroupsResponse
-	err := h.Do(ctx, addr, LookupTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
+	err := h.Do(ctx, addr, RequestTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
 	if err == nil {
 		err = WrapForbidden(CodeError(resp.Err))
 	}

@@ -204,7 +204,7 @@ func (s *CommitSearch) committedTopics(g *sarama.OffsetFetchResponseGroup) (map[
 		candidate := false
 		for _, p := range s.partitions[topic] {
 			switch b := blocks[p]; {
-			case b == nil:
+			case b == nil, b.Offset < 0:
 			case b.Metadata == offset.Candidate:
 				candidate = true
 			case s.wanted(b.Metadata):
