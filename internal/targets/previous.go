@@ -39,7 +39,7 @@ func (m *Member) WatchPrevious(ctx context.Context, sources *setup.Sources) {
 	warned := map[string]bool{}
 	list := inspect.NewTopicList(setup.SourceNames(m.config), inspect.IsDefaultStateTopic)
 	for {
-		limited, cancel := context.WithTimeout(ctx, searchTimeout)
+		limited, cancel := wait.WithTimeout(ctx, searchTimeout)
 		previous, err := inspect.PreviousStates(limited, admin, list, m.config, sources)
 		if err == nil {
 			m.setPrevious(previous)

@@ -53,7 +53,7 @@ func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionSt
 // with an old version or a different configuration.
 func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *Members) {
 	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
-		limited, cancel := context.WithTimeout(ctx, checkTimeout)
+		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 		group := inspect.Group(limited, admin, m.config.Group.ID)
 		m.observeMembers(group)
@@ -77,7 +77,7 @@ func (m *groupMonitor) settings() preflight.Settings {
 func (m *groupMonitor) search(ctx context.Context, admin *kafka.Admin) {
 	var nextSearch time.Time
 	for wait.Sleep(ctx, m.grace/3) {
-		limited, cancel := context.WithTimeout(ctx, checkTimeout)
+		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
 		if !time.Now().Before(nextSearch) {
 			// One partition of each topic is enough to find another scheduler group, because such a group commits all partitions.
 			sample := map[string][]int32{}

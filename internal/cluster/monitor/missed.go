@@ -113,7 +113,7 @@ func (m *missedMonitor) troubles() []scheduler.Trouble {
 func (m *missedMonitor) run(ctx context.Context, r sourceReader, interval time.Duration) {
 	m.topics = map[string]*watchedTopic{}
 	for wait.Sleep(ctx, interval) {
-		limited, cancel := context.WithTimeout(ctx, missedTimeout)
+		limited, cancel := wait.WithTimeout(ctx, missedTimeout)
 		m.poll(limited, r)
 		cancel()
 		var list []scheduler.Trouble

@@ -68,7 +68,7 @@ func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 			all = now
 			clear(polled)
 		}
-		limited, cancel := context.WithTimeout(ctx, retentionTimeout)
+		limited, cancel := wait.WithTimeout(ctx, retentionTimeout)
 		m.poll(limited, admin, func(topic string) bool {
 			retention := m.cache.Of(topic)
 			due := all.Equal(now) || m.carried(topic) && retention > 0 && now.Sub(polled[topic]) >= retention/carryPolls

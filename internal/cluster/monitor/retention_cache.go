@@ -91,7 +91,7 @@ func (r *RetentionCache) run(ctx context.Context, admin *kafka.Admin, c *config.
 		r.Of(t.Name)
 	}
 	r.follow(ctx, c, func(topics []string) (map[string]map[string]string, map[string]string) {
-		limited, cancel := context.WithTimeout(ctx, retentionTimeout)
+		limited, cancel := wait.WithTimeout(ctx, retentionTimeout)
 		defer cancel()
 		settings, failed := inspect.TopicConfigs(limited, admin, topics)
 		for topic, why := range failed {

@@ -72,7 +72,7 @@ func newTopicList(c *config.Config, sources *setup.Sources) *inspect.TopicList {
 func (m *Monitor) Run(ctx context.Context, admin *kafka.Admin) {
 	pause := min(firstPoll, m.interval)
 	for wait.Sleep(ctx, pause) {
-		limited, cancel := context.WithTimeout(ctx, pollTimeout)
+		limited, cancel := wait.WithTimeout(ctx, pollTimeout)
 		var seen []Stage
 		var err error
 		if len(m.partitions()) > 0 {

@@ -105,7 +105,7 @@ func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 	var listed time.Time
 	var subscribed map[string]bool
 	for ; ctx.Err() == nil; wait.Sleep(ctx, describeInterval) {
-		limited, cancel := context.WithTimeout(ctx, readTimeout)
+		limited, cancel := wait.WithTimeout(ctx, readTimeout)
 		d := description{asked: time.Now(), sources: map[string]int{}}
 		var err error
 		d.GroupState, err = admin.DescribeGroup(limited, w.config.Group.ID)
@@ -152,7 +152,7 @@ func subscriptions(members []kafka.GroupMember) map[string]bool {
 // the caller starts over.
 func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	name := w.config.StatusTopic()
-	limited, cancel := context.WithTimeout(ctx, readTimeout)
+	limited, cancel := wait.WithTimeout(ctx, readTimeout)
 	bounds, err := admin.Bounds(limited, name)
 	cancel()
 	if err != nil {

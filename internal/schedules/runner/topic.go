@@ -31,7 +31,7 @@ const (
 func (p *partition) watchTopic(ctx context.Context) {
 	names := placements{limit: p.limits.MaxCount, twice: map[uint64]bool{}}
 	for pause := time.Duration(0); pause == 0 || wait.Sleep(ctx, pause); {
-		checking, cancel := context.WithTimeout(ctx, checkTimeout)
+		checking, cancel := wait.WithTimeout(ctx, checkTimeout)
 		if pause = p.config.Kafka.MetadataRefresh; !p.checkSettings(checking) {
 			pause = recheckAfter
 		}
