@@ -1,15 +1,6 @@
 package scheduler
 
-import (
-	"errors"
-	"time"
-)
-
-// fetchFailsWithin is how soon after a topic's deletion its reader has certainly reported an error.
-const fetchFailsWithin = time.Minute
-
-// errReturned concerns a topic that has come back without a new topic id, which starts no rebalance.
-var errReturned = errors.New("the topic was reported as deleted and exists again, but its records wait for the next rebalance: restart this member")
+import "time"
 
 // Deleted reports whether the partition's topic was deleted. Such a partition stays assigned until the next rebalance.
 func (st *PartitionStatus) Deleted() bool { return st.Phase == gone.String() }
@@ -18,18 +9,11 @@ func (st *PartitionStatus) Deleted() bool { return st.Phase == gone.String() }
 // or overdue, and its errors are only effects of the deletion.
 func (st *PartitionStatus) afterDeletion(ago time.Duration) *PartitionStatus {
 	recent := ago < lossReportedFor
-	after := &PartitionStatus{
+	return &PartitionStatus{
 		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Session: st.Session, Names: st.Names, Progress: st.Progress,
 		Bytes: st.Bytes, IndexBytes: st.IndexBytes, Gone: st.Gone, Committed: -1, Fetch: ErrGone.Error(),
 		RecentlyDeleted: recent, gone: recent && st.mayHaveUnsentRecords(),
 	}
-	fetching := st.fetchErr == nil && !st.stalled
-	returned := fetching && ago > fetchFailsWithin
-	if returned && st.Pending > 0 {
-		after.fetchErr = errReturned
-		after.Fetch = errReturned.Error()
-	}
-	return after
 }
 
 func (st *PartitionStatus) mayHaveUnsentRecords() bool {

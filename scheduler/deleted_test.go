@@ -49,15 +49,3 @@ func TestDeletedSourceWithUnreadRecordsDegradesHealth(t *testing.T) {
 		require.Equal(t, DegradedGone, troubles[0].Reason, name)
 	}
 }
-
-func TestRecordsInSourceThatWasReportedDeletedDegradeHealth(t *testing.T) {
-	withHarness(t, func(t *testing.T, w *harness) {
-		w.start()
-		w.after(5 * time.Second)
-		deleteSource(w)
-		w.after(lossReportedFor)
-		w.topic.add("a", time.Second)
-		w.after(5 * time.Second)
-		require.Equal(t, []Trouble{{DegradedFetch, "a-delay/0", errReturned.Error()}}, w.s.Troubles())
-	})
-}

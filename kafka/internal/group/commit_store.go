@@ -170,6 +170,9 @@ func (g *deletionCheck) confirmed(topic string, id offset.TopicID) bool {
 		handle.Rotate() // Ask a second broker: the first may have been the coordinator.
 		gone = isMissing()
 	}
+	if gone {
+		g.c.deleted.Store(topic, true)
+	}
 	g.known[topic] = gone
 	return gone
 }

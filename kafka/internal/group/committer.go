@@ -34,6 +34,8 @@ type committer struct {
 	log         *zap.Logger
 	metrics     *metrics
 
+	deleted sync.Map // the names of the topics that this generation's commits have found deleted
+
 	requestSize int // current size limit of a request; only run's goroutine uses this field and the next
 	stored      map[connection.TopicPartition]committedState
 

@@ -30,6 +30,7 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	}
 	g.began, g.member = time.Now(), s.MemberID()
 	g.quiesce()
+	g.committer.deleted.Clear()
 	assigned := g.client.strategy.claims
 	if g.mayHaveInherited() && !g.subscribed.includes(assigned) {
 		g.log.Info("joining again: the previous process's assignment has partitions that are no longer sources")

@@ -172,6 +172,10 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 			return
 		case <-time.After(every*9/10 + rand.N(every/10)):
 		}
+		// The handler has given up a deleted topic. It counts as new if it returns, even without another topic id.
+		for topic := range g.committer.deleted.Range {
+			delete(base, topic.(string))
+		}
 		view, err := g.discover(ctx)
 		if err != nil {
 			if ctx.Err() == nil {

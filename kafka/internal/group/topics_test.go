@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler"
 )
 
 func TestF31_NewPartitionsAreAssigned(t *testing.T) {
@@ -193,4 +195,20 @@ func TestInvalidGroupOptionsAreRejected(t *testing.T) {
 			require.ErrorContains(t, err, want)
 		})
 	}
+}
+
+func TestTopicThatReturnsWithoutAnIDIsAssignedAgain(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	b.Proxy(0).Play(&testkafka.Service{MaxVersions: map[kmsg.Key]int16{kmsg.Metadata: 9}})
+	b.CreateTopic("a", 1, nil)
+	o := groupOptions(b, "g", "a")
+	o.MetadataRefresh = 100 * time.Millisecond
+	m := startMember(t, o)
+	m.awaitClaims(1)
+	session, before := m.generation()
+	b.DeleteTopic("a")
+	require.ErrorIs(t, commitOne(t, session, "a", 0, 1, ""), scheduler.ErrGone)
+	b.CreateTopic("a", 1, nil)
+	m.awaitAssign(before + 1)
 }
