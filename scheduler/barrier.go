@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"delay-scheduler/bucket"
@@ -18,6 +19,8 @@ const (
 	barrierSlow  = 250 * time.Millisecond
 	barrierGrace = 2 * time.Second // a longer wait at the read barrier is reported as degraded
 	noTime       = -1              // a time in epoch ms that is before every due time
+
+	maxWatermarkTimeout = 30 * time.Second
 )
 
 var errNoWatermarks = errors.New("the log does not implement scheduler.Watermarker")
@@ -78,12 +81,17 @@ func (b *barrier) reset() {
 // buffered.
 func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) {
 	log, ok := s.parts.Log.(Watermarker)
+	var took atomic.Int64 // by the last request
 	return func(answers chan<- watermark, w watermark) {
 		s.wg.Go(func() {
 			if w.err = errNoWatermarks; ok {
-				ctx, cancel := context.WithTimeout(s.ctx, barrierGrace)
+				// A short timeout finds a new leader soon, but would never let a slow one answer.
+				timeout := min(barrierGrace+time.Duration(took.Load()), maxWatermarkTimeout)
+				began := time.Now()
+				ctx, cancel := context.WithTimeout(s.ctx, timeout)
 				defer cancel()
 				w.offset, w.err = log.HighWatermark(ctx, c.Topic, c.Partition, c.TopicID)
+				took.Store(int64(time.Since(began)))
 			}
 			answers <- w
 		})

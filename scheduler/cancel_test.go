@@ -501,3 +501,14 @@ func TestTruncationIsDetectedWithFullIndex(t *testing.T) {
 		w.once(100)
 	})
 }
+
+func TestSlowHighWatermarksOnlyDelayNamedRecords(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.topic.watermarkTime = 5 * time.Second
+		newVerifier(w).add("order", time.Second)
+		w.start()
+		w.after(time.Minute)
+		require.Len(t, w.out.all(), 1)
+		require.Empty(t, w.s.Troubles())
+	})
+}

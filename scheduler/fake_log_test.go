@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
 )
 
@@ -25,12 +26,13 @@ type fakeTopic struct {
 	recall  recallFaults
 	cuts    []int64 // where each leader epoch ended
 	// openAt, if not 0, is where an open transaction begins.
-	openAt       int64
-	fetchTime    time.Duration // duration of each fetch that returns records
-	fetchSize    int           // records per batch; 0: 500
-	watermarkErr error
-	watermarks   int   // number of high watermark requests
-	staleEnd     int64 // if not 0, a stale high watermark, as from a former leader
+	openAt        int64
+	fetchTime     time.Duration // duration of each fetch that returns records
+	fetchSize     int           // records per batch; 0: 500
+	watermarkTime time.Duration // set before the start
+	watermarkErr  error
+	watermarks    int   // number of high watermark requests
+	staleEnd      int64 // if not 0, a stale high watermark, as from a former leader
 	// retention, if above 0, deletes each record as soon as it is that old.
 	retention time.Duration
 	appends   appendFaults
@@ -56,8 +58,11 @@ func (f fakeLogs) Recall(topic string, partition int32, id offset.TopicID, range
 }
 
 // HighWatermark implements Watermarker.
-func (f fakeLogs) HighWatermark(_ context.Context, topic string, _ int32, _ offset.TopicID) (int64, error) {
+func (f fakeLogs) HighWatermark(ctx context.Context, topic string, _ int32, _ offset.TopicID) (int64, error) {
 	t := f[topic]
+	if t.watermarkTime > 0 && !wait.Sleep(ctx, t.watermarkTime) {
+		return 0, ctx.Err()
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.watermarks++
