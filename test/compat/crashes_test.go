@@ -40,7 +40,7 @@ func TestReleasedConsumerContinuesFromCommitThatCountsCrashes(t *testing.T) {
 			group := "billing-" + topic[len(topic)-8:]
 			broker.CreateTopic(topic, 1, nil)
 			broker.CreateTopic(topic+"-"+group+"-redelivery", 1, nil)
-			for _, key := range strings.Fields("a b c d e f") {
+			for key := range strings.FieldsSeq("a b c d e f") {
 				testkafka.ProduceTo(t, broker, &kgo.Record{Topic: topic, Key: []byte(key)})
 			}
 			committed := func() int64 { return testkafka.Committed(t, broker, group, topic)[0].Offset }
