@@ -31,6 +31,9 @@ type modelIncident struct {
 	sent      []string        // the replays that sent it
 	again     map[string]bool // the replays after which it failed again
 	diedAgain string          // the replay that sent this record before it failed again
+
+	selectedBy int // the number, from 1, of the last replay that selected it
+	skippedBy  int // the same if that replay skipped it, or else 0
 }
 
 func (m *model) selected(f deadletter.Filter) (list []*modelIncident) {
@@ -75,6 +78,7 @@ func (m *model) change(f deadletter.Filter, from []deadletter.State, to deadlett
 				old.Left--
 				old.Skipped++
 				i.waiting = ""
+				i.skippedBy = i.selectedBy
 			}
 			i.State = to
 			n++
@@ -88,6 +92,7 @@ func (m *model) begin(id string, r deadletter.Request, limit int32) *deadletter.
 	m.replays[id] = replay
 	list := m.selected(r.Filter)
 	slices.Reverse(list)
+	slices.SortStableFunc(list, func(a, b *modelIncident) int { return cmp.Compare(a.skippedBy, b.skippedBy) })
 	for _, i := range list {
 		if (i.State == deadletter.Open || r.Again) && (i.Replays < limit || r.Force) && (r.Max == 0 || replay.Selected < r.Max) {
 			if old := m.replays[i.waiting]; old != nil {
@@ -95,6 +100,8 @@ func (m *model) begin(id string, r deadletter.Request, limit int32) *deadletter.
 				old.Skipped++
 			}
 			i.waiting, i.taken[id] = id, true
+			i.selectedBy = len(m.replays)
+			i.skippedBy = 0
 			replay.Selected++
 			replay.Left++
 		}
