@@ -107,7 +107,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 		if c.accept(store, at, cp.Of, verdict); cp.Of >= offsets.Next() {
 			s.noteMove(cp.Of)
 		}
-		s.noteName(name)
+		c.noteHolder(s, name, cp)
 		endOlderHolder(store, name, at)
 	case needsName && (s.blocked || !answered):
 		s.ask(at, name, nil)
@@ -124,12 +124,20 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 			c.doubted.add(name, cp.First)
 			endOlderHolder(store, name, at)
 		} else {
-			s.noteName(name)
+			c.noteHolder(s, name, cp)
 		}
 	default:
 		c.reject(offsets, at, cp.Of, verdict)
 	}
 	return true
+}
+
+// noteHolder tells the scan that an accepted copy has a name, which rejects later copies with that name and an unknown original.
+// A record that was itself accepted in doubt may be the older one, so doubtedNames decides instead.
+func (c *copies) noteHolder(s *scan, name pending.Name, cp delay.Copy) {
+	if first, known := c.doubted.first(name); !known || first < cp.First {
+		s.noteName(name)
+	}
 }
 
 // endOlderHolder cancels the record from which the accepted copy at an offset will take its name. After a loss of the verdicts,

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -64,5 +65,23 @@ func TestTruncationDoesNotHoldDeliveredCopiesAgain(t *testing.T) {
 		w.after(2 * time.Second)
 		require.Nil(t, w.held())
 		require.Len(t, w.sentTo("a"), 3)
+	})
+}
+
+// The older record was replaced, and both originals are deleted. The scan meets a copy of the older one first.
+func TestDoubtedCopyBeyondFullIndexDoesNotEndItsReplacement(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.limit = small / 4
+		older := w.add("order", time.Minute)
+		newer := w.add("order", time.Minute)
+		stale := w.land(w.copyOf(older))
+		w.addNamed(3000, time.Minute)
+		w.land(w.copyOf(stale))
+		w.land(w.copyOf(newer))
+		w.topic.cut(stale)
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(2 * time.Minute)
+		require.True(t, slices.Contains(w.firstOffsets("a"), newer), "the replacement is lost")
 	})
 }
