@@ -201,7 +201,7 @@ func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 	if err := j.checkSameStore(ctx, t, checkpoints); err != nil {
 		return err
 	}
-	batches := make(chan *replayBatch, 1)
+	batches := make(chan *replayBatch) // Each loader keeps a full batch ready, so a buffer would only cost memory.
 	work, ctx := errgroup.WithContext(ctx)
 	work.Go(func() error {
 		defer close(batches)
