@@ -102,6 +102,11 @@ func (t *Tracker) RejectCopy(offset int64) {
 // RejectCopyAhead rejects a copy above the reading position, without moving that position.
 func (t *Tracker) RejectCopyAhead(offset int64) { t.copies.reject(offset) }
 
+// LacksVerdictAt reports whether an offset may hold a copy that an earlier owner has judged, although no commit says how.
+func (t *Tracker) LacksVerdictAt(offset int64) bool {
+	return t.copies.expects() && offset < t.copies.doubtUntil
+}
+
 // IsRejected reports whether an offset holds a rejected copy.
 func (t *Tracker) IsRejected(offset int64) bool { return contains(t.copies.rejected, offset) }
 

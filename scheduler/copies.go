@@ -85,6 +85,17 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, n
 	}
 }
 
+// judgeComplete rejects a copy that a commit without verdicts lists as complete, as the scan does. Later commits would otherwise
+// count it as accepted.
+func (c *copies) judgeComplete(offsets *offset.Tracker, rec *delay.Record) {
+	if !offsets.LacksVerdictAt(rec.Offset) || !delay.EffectOf(rec).Copy {
+		return
+	}
+	if earlier, known := c.earlier.EarlierVerdictOn(rec.Offset); !known || earlier == offset.CopyRejected {
+		offsets.RejectCopyAhead(rec.Offset)
+	}
+}
+
 // applyAhead accepts or rejects a copy that the scan found ahead of the stalled reader. It returns false if the copy was mirrored
 // or moved here from another log. A new copy is accepted only if its original was read before the scan began, because the
 // original's state is unknown otherwise.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/evidence"
+	"delay-scheduler/offset"
 )
 
 // The scan leaves a named copy of a deleted record to the next scan. A cancel behind that copy must apply before anything is sent.
@@ -83,5 +84,34 @@ func TestDoubtedCopyBeyondFullIndexDoesNotEndItsReplacement(t *testing.T) {
 		w.start()
 		w.after(2 * time.Minute)
 		require.True(t, slices.Contains(w.firstOffsets("a"), newer), "the replacement is lost")
+	})
+}
+
+// A commit without verdicts lists a rejected copy as complete. If the next owner skipped it, its verdicts would call it accepted.
+func TestCompleteCopyIsJudgedAfterCommitWithoutVerdicts(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, h *harness) {
+		h.in2003()
+		w := newVerifier(h)
+		older := w.add("order", time.Hour)
+		w.add("order", time.Hour)
+		stale := w.add("", 0)
+		other := w.add("", time.Hour)
+		w.start()
+		w.after(5 * time.Second)
+		w.stopWithCheckpoint()
+		copied := w.copyOf(older)
+		w.topic.change(func() { // The complete offset becomes the copy.
+			rec := &w.topic.records[stale]
+			rec.Key = copied.Key
+			rec.Value = copied.Value
+			rec.Headers = copied.Headers
+		})
+		w.land(w.copyOf(other))
+		w.source.Carry = true
+		w.start()
+		w.after(5 * time.Second)
+		verdict, known := w.committedSet().VerdictOn(stale)
+		require.True(t, known)
+		require.Equal(t, offset.CopyRejected, verdict)
 	})
 }

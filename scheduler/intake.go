@@ -156,7 +156,7 @@ func (in *intake) advancePast(offsets *offset.Tracker, b *Batch) (skipped bool) 
 	in.seen = max(in.seen, seenPosition)
 	next := b.Next
 	// Skipping costs a new fetch, so skip only if that saves more than one batch.
-	if to := offsets.SkipTo(next); to-next > int64(len(b.Records)) {
+	if to := offsets.SkipTo(next); to-next > int64(len(b.Records)) && !offsets.LacksVerdictAt(next) {
 		next = to
 		skipped = true
 	}
@@ -179,6 +179,7 @@ func (in *intake) observeBrokerTime(b *Batch) {
 
 func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
 	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The commit says that this range of offsets has no pending record.
+		in.canceller.copies.judgeComplete(store.Offsets(), rec)
 		return
 	}
 	effect := in.effectOf(store.Offsets(), rec, false)
