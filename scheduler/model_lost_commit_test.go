@@ -46,7 +46,7 @@ func (m *writeModel) loseCommit() {
 	m.t.Logf("%d: the commit is %s", nowMilli(), way)
 	waysToLoseCommit[way](m.harness, earlier, &evidence.Traces{Checkpoint: &checkpoints[0]})
 	m.markUnjudgedCopies()
-	m.decideAt = nowMilli() + m.millis(20_000).Milliseconds()
+	m.decideAt = max(m.decideAt, nowMilli()+m.millis(20_000).Milliseconds())
 	m.lostCommits = append(m.lostCommits, lostCommit{at: nowMilli(), decideAt: m.decideAt, toggles: m.toggles})
 	m.after(time.Millisecond + m.millis(3000))
 	m.begin()
