@@ -88,7 +88,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 	if e.Kind == delay.Cancels && c.answerRequest(store, rec, !s.blocked) {
 		return
 	}
-	s.noteName(name)
+	s.noteName(name, rec.Offset)
 	c.copies.doubted.remove(name)
 	switch e.Kind {
 	case delay.Replaces:

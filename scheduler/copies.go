@@ -97,8 +97,8 @@ func (c *copies) judgeComplete(offsets *offset.Tracker, rec *delay.Record) {
 }
 
 // applyAhead accepts or rejects a copy that the scan found ahead of the stalled reader. It returns false if the copy was mirrored
-// or moved here from another log. A new copy is accepted only if its original was read before the scan began, because the
-// original's state is unknown otherwise.
+// or moved here from another log. Unless the verdicts are lost, a new copy is accepted only if its original was read before the
+// scan began, because the original's state is unknown otherwise.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
 	cp, own := c.read(rec)
 	if !own {
@@ -107,17 +107,23 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	c.free(cp.Of)
 	offsets, at := store.Offsets(), rec.Offset
 	verdict := c.verdict(offsets, rec, cp)
+	unread := cp.Of >= offsets.Next()
+	readDuringScan := cp.Of >= s.below && !unread
+	// A copy in doubt does not wait until its original is read: the reader may need the index space that only carrying frees.
+	doubted := verdict == offset.OriginalUnknown && !readDuringScan
 	// A record that is not read yet may have cancelled or replaced the original, so the scan must look for the original's
 	// delay-name.
-	needsName := verdict == offset.OriginalUnknown && name.Name != nil && cp.Of < s.below
-	used, answered := s.nameUsed(name)
+	needsName := doubted && name.Name != nil
+	var usedFrom int64
+	if unread { // The scan has met the original itself.
+		usedFrom = cp.First + 1
+	}
+	used, answered := s.nameUsed(name, usedFrom)
 	switch {
 	case verdict == offset.CopyRejected:
 	case verdict == offset.CopyAccepted && s.blocked && at >= offsets.Judged(): // Verdicts are stored in log order.
 	case verdict == offset.CopyAccepted:
-		if c.accept(store, at, cp.Of, verdict); cp.Of >= offsets.Next() {
-			s.noteMove(cp.Of)
-		}
+		c.acceptAhead(store, at, cp.Of, verdict, s)
 		c.noteHolder(s, name, cp)
 		endOlderHolder(store, name, at)
 	case needsName && (s.blocked || !answered):
@@ -127,10 +133,10 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 		c.reject(offsets, at, cp.Of, verdict)
 	case verdict == offset.OriginalEnded && cp.Of >= max(offsets.Next(), store.LogStart()):
 		c.judgeUnread(store, at, cp.Of, name, s)
-	case cp.Of >= s.below:
+	case cp.Of >= s.below && !doubted:
 		s.block(cp.Of)
 	case !(needsName && used) && c.acceptable(store, verdict, at, cp, name):
-		c.accept(store, at, cp.Of, verdict)
+		c.acceptAhead(store, at, cp.Of, verdict, s)
 		if needsName {
 			c.doubted.add(name, cp.First)
 			endOlderHolder(store, name, at)
@@ -147,7 +153,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 // A record that was itself accepted in doubt may be the older one, so doubtedNames decides instead.
 func (c *copies) noteHolder(s *scan, name pending.Name, cp delay.Copy) {
 	if first, known := c.doubted.first(name); !known || first < cp.First {
-		s.noteName(name)
+		s.noteName(name, cp.First)
 	}
 }
 
@@ -169,8 +175,14 @@ func (c *copies) judgeUnread(store *pending.Store, at, original int64, name pend
 		c.reject(offsets, at, original, offset.OriginalEnded)
 		return
 	}
-	c.accept(store, at, original, offset.CopyAccepted)
-	s.noteMove(original)
+	c.acceptAhead(store, at, original, offset.CopyAccepted, s)
+}
+
+func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict offset.Verdict, s *scan) {
+	c.accept(store, at, original, verdict)
+	if original >= store.Offsets().Next() {
+		s.noteMove(original)
+	}
 }
 
 // verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still

@@ -40,19 +40,21 @@ type scan struct {
 const maxQuestions = 1 << 14
 
 // questions are the names and offsets that a read-ahead scan must look up among unread records before it can apply a copy
-// or a control record. A value becomes true when the scan finds a matching record.
+// or a control record. A value is zero until the scan finds a matching record.
 type questions struct {
-	used  map[uint64]bool // by each hash of a name: true if an unread record replaces or cancels that name
-	moved map[int64]bool  // by offset: true if that record has an accepted copy
-	last  int64           // the offset of the last copy or control record that waits for these lookups
+	// used has, by each hash of a name, the offset after the newest unread record that replaces or cancels it. A copy counts at the
+	// offset where its record was first written.
+	used  map[uint64]int64
+	moved map[int64]bool // by offset: true if that record has an accepted copy
+	last  int64          // the offset of the last copy or control record that waits for these lookups
 }
 
 func (q *questions) full() bool { return len(q.used)/2+len(q.moved) >= maxQuestions }
 
-// unanswered resets every answer to false, so that a new scan can look up the same names and offsets.
+// unanswered resets every answer, so that a new scan can look up the same names and offsets.
 func (q questions) unanswered() questions {
 	for name := range q.used {
-		q.used[name] = false
+		q.used[name] = 0
 	}
 	for at := range q.moved {
 		q.moved[at] = false
@@ -101,11 +103,12 @@ func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 		return
 	}
 	if q.last == 0 {
-		q.used, q.moved = map[uint64]bool{}, map[int64]bool{}
+		q.used = map[uint64]int64{}
+		q.moved = map[int64]bool{}
 	}
 	if q.last = at; name.Name != nil {
 		for _, hash := range hashesOf(name) {
-			q.used[hash] = false
+			q.used[hash] = 0
 		}
 	}
 	for _, o := range offsets {
@@ -113,24 +116,24 @@ func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	}
 }
 
-func (s *scan) noteName(name pending.Name) {
+func (s *scan) noteName(name pending.Name, first int64) {
 	if name.Name == nil || len(s.answers.used) == 0 {
 		return
 	}
 	for _, hash := range hashesOf(name) {
-		if _, asked := s.answers.used[hash]; asked {
-			s.answers.used[hash] = true
+		if end, asked := s.answers.used[hash]; asked {
+			s.answers.used[hash] = max(end, first+1)
 		}
 	}
 }
 
-// nameUsed reports whether the scan has found a cancel or replacement for this name. answered is false if the scan does not search
-// for the name.
-func (s *scan) nameUsed(name pending.Name) (used, answered bool) {
+// nameUsed reports whether the scan has found a cancel or replacement for this name, at the offset from or later. answered is false
+// if the scan does not search for the name.
+func (s *scan) nameUsed(name pending.Name, from int64) (used, answered bool) {
 	hashes := hashesOf(name)
 	byKey, knowsKey := s.answers.used[hashes[0]]
 	inScope, knowsScope := s.answers.used[hashes[1]]
-	return byKey || inScope, knowsKey && knowsScope
+	return max(byKey, inScope) > from, knowsKey && knowsScope
 }
 
 // noteMove records that the scan has found an accepted copy of a record that the reader has not reached yet.
