@@ -33,10 +33,8 @@ func TestCancelBehindUnjudgedCopySurvivesLostCommit(t *testing.T) {
 // A rebuild from a predicted commit stays predicted until it ends, and such a commit cannot list a released backlog.
 func TestDecisionWaitsForExactProgress(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
-		w.group.refuse(ErrUnavailable)
-		newVerifier(w).startHeld(3)
+		holdWithSlowSnapshot(newVerifier(w))
 		require.False(t, w.decide(0))
-		w.group.refuse(nil)
 		w.after(2 * time.Second)
 		require.True(t, w.decide(0))
 	})
@@ -113,5 +111,70 @@ func TestCompleteCopyIsJudgedAfterCommitWithoutVerdicts(t *testing.T) {
 		verdict, known := w.committedSet().VerdictOn(stale)
 		require.True(t, known)
 		require.Equal(t, offset.CopyRejected, verdict)
+	})
+}
+
+// An owner whose index is full never finishes reading a predicted commit, so it could not change to exact progress.
+func TestFirstCommitOfHoldIsExact(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		var kinds []bool
+		v := newVerifier(w)
+		w.group.stored = func(c Commit) {
+			info, _ := offset.Inspect(c.Metadata)
+			kinds = append(kinds, info.Progress != nil)
+		}
+		holdWithSlowSnapshot(v)
+		w.after(5 * time.Second)
+		w.crash()
+		require.NotEmpty(t, kinds)
+		require.NotContains(t, kinds, false)
+	})
+}
+
+func TestHoldIsCommittedWhileProgressTopicFails(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		w.progress.fail(nil, errLookup)
+		holdWithSlowSnapshot(newVerifier(w))
+		w.after(3 * time.Second)
+		require.NotNil(t, w.committedSet().Hold)
+	})
+}
+
+// holdWithSlowSnapshot starts a scheduler whose held records are too scattered for a commit.
+func holdWithSlowSnapshot(w *verifier) {
+	w.metadataLimit = offset.MinProgressLimit
+	w.progress.latency = 2 * time.Second
+	for range 200 {
+		w.add("", 0)
+		w.topic.cancel("none")
+	}
+	w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+	w.start()
+	w.after(time.Second)
+}
+
+// A commit without verdicts has reached further than the next owner's index. Nothing is carried until the scan has judged every copy.
+func TestDoubtedCopyOfUnreadRecordDoesNotWaitForFullIndex(t *testing.T) {
+	withProgress(t, false, func(t *testing.T, h *harness) {
+		h.in2003()
+		w := newVerifier(h)
+		w.addNamed(3000, time.Minute)
+		unnamed := w.add("", time.Minute)
+		named := w.add("order", time.Minute)
+		replaced := w.add("invoice", time.Minute)
+		w.add("invoice", time.Minute)
+		w.records[replaced].byNameAt = nowMilli()
+		w.add("", 0)
+		w.start()
+		w.after(3 * time.Second)
+		w.stopWithCheckpoint()
+		w.land(w.copyOf(unnamed), w.copyOf(named), w.copyOf(replaced))
+
+		w.limit = small / 4
+		w.source.Carry = true
+		w.start()
+		w.after(10 * time.Second)
+		require.Equal(t, w.topic.logEnd(), w.committedSet().Judged())
+		w.finish(2 * time.Minute)
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -61,14 +62,26 @@ func (g *progress) chooseRecorder(store *pending.Store, mayCommit bool, boot tim
 }
 
 // mayEnterExact reports whether the partition may start using the progress topic. That needs an existing offset commit that is safe
-// to overwrite. During the first write to the topic, the partition keeps its lease by sending that commit again.
+// to overwrite. During the first write to the topic, the partition keeps its lease by sending that commit again. Only a new hold
+// goes without; see delaysFirstCommit.
 func (g *progress) mayEnterExact(r *predicted, offsets *offset.Tracker) bool {
 	if r.rulesChanged || offsets.Merging() {
 		return false
 	}
 	in := g.parts.intake
 	decided := in.start.done() && !in.candidate.undecided
-	return decided && g.parts.committer.hasPrevious()
+	mayWrite := g.parts.committer.hasPrevious() || offsets.Hold() != nil
+	return decided && mayWrite
+}
+
+// delaysFirstCommit reports whether the commit that replaces a lost one waits for one write to the progress topic. An owner that
+// starts from a predicted commit keeps predicting while its index is full, and could not list the backlog that a decision releases.
+func (g *progress) delaysFirstCommit(offsets *offset.Tracker) bool {
+	hasOwnCommit := g.parts.intake.start.commit == evidence.Own || g.parts.committer.accepted.exists()
+	if hasOwnCommit || offsets.Hold() == nil {
+		return false
+	}
+	return g.writer.failures == 0 && g.entersExact(offsets)
 }
 
 // entersExact reports whether the partition lacks only a commit or a write to the progress topic to start using that topic.

@@ -183,7 +183,12 @@ func (p *partition) commit(now instant) (idleUntil int64, wakeAt time.Duration) 
 	idleUntil = p.idleUntil(now.ms)
 	p.idle = idleUntil > now.ms
 	batchAt := p.transactions.batchDue(p.progress, p.store, now.ms, now.boot)
-	if p.committer.due(p.commitMode(), batchAt, now.boot) {
+	mode := p.commitMode()
+	mayWait := mode != commitNever && mode != commitFinal
+	if mayWait && p.progress.delaysFirstCommit(p.store.Offsets()) {
+		mode = commitNever
+	}
+	if p.committer.due(mode, batchAt, now.boot) {
 		p.sendCommit(now.boot)
 		p.idle = false
 	}
