@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/offset"
 )
 
@@ -177,4 +179,46 @@ func TestDoubtedCopyOfUnreadRecordDoesNotWaitForFullIndex(t *testing.T) {
 		require.Equal(t, w.topic.logEnd(), w.committedSet().Judged())
 		w.finish(2 * time.Minute)
 	})
+}
+
+// The backlog is larger than the index, and the commit's latest cutoff lies after all of it, so no read can merge the commit's ranges.
+func TestReleasedBacklogDrainsThroughSmallPredictedCommit(t *testing.T) {
+	slow(t)
+	for seed := range testseed.Range(t, 6) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			withProgress(t, false, func(t *testing.T, h *harness) {
+				r := rand.New(rand.NewPCG(seed, 0))
+				w := newVerifier(h)
+				w.exactlyOnce = true
+				w.in2003()
+				w.metadataLimit = 256
+				w.limit = small / 4
+				w.topic.fetchTime = 150 * time.Millisecond
+				w.topic.recall.wait = 80 * time.Millisecond
+				w.out.ordered = true
+				for i := range 3000 {
+					at := w.topic.logEnd()
+					wait := time.Duration(r.IntN([]int{500, 5000, 150_000}[r.IntN(3)])) * time.Millisecond
+					w.put(append(delayHeaders([]string{"a", "b"}[r.IntN(2)], wait), header("delay-name", strconv.Itoa(i)))...)
+					w.topic.skip(r.Int64N(40))
+					w.after(50 * time.Millisecond)
+					if i%75 == 0 { // The rejected copy takes room in every commit.
+						copied := w.copyOf(at)
+						w.land(copied, copied)
+					}
+				}
+				w.after(3 * time.Minute)
+				w.add("", 3*time.Second)
+				w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+				w.start()
+				w.after(10 * time.Second)
+				require.True(t, w.decide(0))
+				for i := 0; w.status().Committed < w.topic.logEnd(); i++ {
+					require.Less(t, i, 30, "no progress: %+v", w.status())
+					w.after(20 * time.Second)
+				}
+				w.finish(time.Second)
+			})
+		})
+	}
 }

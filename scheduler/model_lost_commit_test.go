@@ -113,8 +113,8 @@ func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 			withHarness(t, func(_ *testing.T, w *harness) {
 				m := newWriteModel(w, seed, exactlyOnce, carry)
 				m.losesCommits = true
-				if exactlyOnce && !w.progress.use { // A small predicted commit cannot list a released backlog, and says commit_full.
-					w.metadataLimit = max(w.metadataLimit, 2048)
+				if exactlyOnce && !w.progress.use { // The verdicts and the hold can fill a smaller commit by themselves.
+					w.metadataLimit = max(w.metadataLimit, 512)
 				}
 				m.run()
 			})

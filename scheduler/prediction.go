@@ -76,8 +76,9 @@ func (r *predicted) observe(offsets *offset.Tracker) {
 		}
 		r.stage = caughtUp
 	}
-	if r.exceptions.active && r.isBackInOrder(offsets) {
-		r.exceptions.active = false
+	restricted := r.exceptions.active || r.exceptions.logOrder
+	if restricted && r.isBackInOrder(offsets) {
+		r.exceptions = exceptionLimit{size: r.exceptions.size}
 	}
 }
 

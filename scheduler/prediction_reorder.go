@@ -16,6 +16,8 @@ const (
 	// restores due order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
 	reorderAfter    = 500 * time.Millisecond
 	maxReorderAfter = time.Minute
+	// Once that wait has grown to logOrderAfter, due order is given up.
+	logOrderAfter = 8 * reorderAfter
 	// Reading pauses while too many records wait to be sent out of due order. It resumes anyway if none of them is sent for
 	// exceptionsTimeout.
 	exceptionsTimeout = 2 * time.Second
@@ -27,6 +29,10 @@ const (
 // exceptionLimit limits how many records may wait to be sent out of due order, after such records have filled the commit metadata.
 type exceptionLimit struct {
 	active bool
+	// logOrder stops all reading ahead, so that records are sent as they are read. That is slow, but needs neither index space nor
+	// more than one new range in the commit.
+	logOrder bool
+	timeout  time.Duration // if longer, it replaces exceptionsTimeout: each named record waits for a scan of the log
 	// size is how many records may wait to be sent out of due order. It halves each time the partition is read again, and grows by
 	// one with each transaction. It is at least 1, because a single record needs no commit metadata.
 	size      int
@@ -44,15 +50,19 @@ func (l *exceptionLimit) readLimit(offsets *offset.Tracker, boot time.Duration) 
 	if !l.active {
 		return readChunk
 	}
-	count := offsets.Exceptions()
-	free := int(min(max(int64(l.size-count), offsets.Described()), readChunk))
+	count := offsets.Open()
+	free := min(l.size-count, readChunk)
+	if !l.logOrder {
+		count = offsets.Exceptions()
+		free = int(min(max(int64(l.size-count), offsets.Described()), readChunk))
+	}
 	if free > 0 || count != l.count {
 		l.count = count
 		l.changedAt = boot
 	}
 	// Resume reading if the records that wait to be sent out of due order are stuck. Their target is paused or failing, and
 	// must not block other targets.
-	if boot-l.changedAt >= exceptionsTimeout {
+	if boot-l.changedAt >= max(l.timeout, exceptionsTimeout) {
 		l.active = false
 		return readChunk
 	}
@@ -79,6 +89,12 @@ func (r *predicted) full() bool { return r.fullSince != never || r.exceptions.ac
 func (r *predicted) isBackInOrder(offsets *offset.Tracker) bool {
 	reader := r.intake.reader
 	if !r.intake.rebuild.done || reader.busy {
+		return false
+	}
+	// The commit's other parts, such as rejected copies, may leave no room even for records in due order.
+	nothingSent := r.rebuildDelay > reorderAfter && offsets.Pending() > 0
+	needsReserve := nothingSent || len(r.committer.previous().metadata) > r.committer.limit*3/4
+	if r.exceptions.logOrder && needsReserve {
 		return false
 	}
 	return offsets.Next() >= reader.logEnd && offsets.Exceptions() == 0
@@ -127,12 +143,17 @@ func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) sna
 	}
 	r.fullSince = never
 	r.rebuildDelay = min(2*r.rebuildDelay, maxReorderAfter)
-	r.exceptions = exceptionLimit{size: max(r.exceptions.size/2, 1)}
+	r.exceptions.size = max(r.exceptions.size/2, 1)
+	r.exceptions.count = 0
+	if r.rebuildDelay >= logOrderAfter {
+		r.exceptions.logOrder = true
+		r.exceptions.timeout = r.rebuildDelay
+	}
 	r.exceptions.activate(boot)
 	r.log.Warn("the commit metadata has no room for more records that are sent out of due order: rebuilding", zap.Int("limit", r.committer.limit))
 	// The last attempt to read the partition again never finished, and a new one would get stuck at the same offset. So first do an
 	// extra read whose only purpose is to shrink the commit.
-	if offsets.Restoring() {
+	if offsets.Restoring() && !r.exceptions.logOrder {
 		r.merge = mergeWatch{changedAt: boot}
 		return (*offset.Tracker).ForMerging
 	}
