@@ -82,6 +82,16 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/offset$
+        decide:
+          list-mode: strict
+          files:
+            - "**/internal/decide/*.go"
+            - "!$test"
+          allow:
+            - $gostd
+            - delay-scheduler/delay$
+            - delay-scheduler/offset$
+            - delay-scheduler/internal/evidence$
         preflight:
           list-mode: strict
           files:
@@ -134,6 +144,7 @@ linters:
             - delay-scheduler/bucket$
             - delay-scheduler/offset$
             - delay-scheduler/scheduler/internal/
+            - delay-scheduler/internal/decide$
             - delay-scheduler/internal/evidence$
             - delay-scheduler/internal/figures$
             - github.com/prometheus/client_model/go$

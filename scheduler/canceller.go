@@ -54,10 +54,7 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 		return true
 	}
 	name := store.NameOf(rec, e)
-	c.copies.doubted.remove(name)
-	if e.Name != nil && store.Offsets().HasDeleted() {
-		c.copies.names.add(name, rec.Offset)
-	}
+	c.copies.NameUsed(store.Offsets(), name, rec.Offset)
 	switch e.Kind {
 	case delay.Replaces:
 		c.countEnded(c.byReplacement, store.Name(name, rec.Offset), name, rec.Offset)
@@ -89,7 +86,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 		return
 	}
 	s.noteName(name, rec.Offset)
-	c.copies.doubted.remove(name)
+	c.copies.EndDoubt(name)
 	switch e.Kind {
 	case delay.Replaces:
 		c.countEnded(c.byReplacement, store.CancelName(name, rec.Offset), name, rec.Offset)

@@ -5,11 +5,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 )
-
-// foreignAfter is how many records without scheduler headers show that a partition belongs to another program.
-const foreignAfter = 1000
 
 // candidate tracks a partition that has no commit and whose topic matches only a wildcard pattern. It may belong to another
 // framework, whose records must not be dead-lettered as malformed. So until a record has scheduler headers, nothing is stored or
@@ -18,10 +15,8 @@ type candidate struct {
 	undecided bool
 	from      int64 // offset of the first record, or the next offset to read if there is none yet; -1: nothing was read
 	skipped   int   // records skipped because they have no scheduler headers
-	examined  bool  // the partition was read to its end at assignment, or for foreignAfter records: enough to tell whose it is
-
-	sawFramework   bool  // a record before the first of ours is another framework's retry
-	frameworkBelow int64 // if so, the offset of that first record
+	examined  bool  // the partition was read to its end at assignment, or for decide.ForeignAfter records: enough to tell whose it is
+	head      decide.Head
 }
 
 func (c *candidate) foreign() bool { return c.undecided && c.examined }
@@ -37,32 +32,16 @@ func (c *candidate) skip(b *Batch, end int64) {
 		}
 	}
 	c.skipped += len(b.Records)
-	c.examined = c.examined || c.skipped >= foreignAfter || b.Next >= min(end, b.LogEnd)
-}
-
-// findOurs reports whether a record has scheduler headers, and notes whether another framework's retries come before it.
-func (c *candidate) findOurs(records []delay.Record, rules *delay.Rules) bool {
-	for i := range records {
-		r := &records[i]
-		if !rules.MeantForUs(r.Headers) {
-			c.sawFramework = c.sawFramework || rules.OfOtherFramework(r.Headers)
-			continue
-		}
-		if c.sawFramework {
-			c.frameworkBelow = r.Offset
-		}
-		return true
-	}
-	return false
+	c.examined = c.examined || c.skipped >= decide.ForeignAfter || b.Next >= min(end, b.LogEnd)
 }
 
 // examine looks for scheduler headers in a batch of a partition that may belong to another program. It reports whether the batch's
 // records may be scheduled.
 func (in *intake) examine(b *Batch) bool {
 	c := &in.candidate
-	ours := c.findOurs(b.Records, in.source.Rules)
+	ours := c.head.Add(in.source.Rules, b.Records...)
 	if !ours {
-		if c.skip(b, in.rebuild.target); c.skipped >= foreignAfter {
+		if c.skip(b, in.rebuild.target); c.skipped >= decide.ForeignAfter {
 			in.reader.close()
 			in.log.Warn("ignoring the topic: none of its first records has scheduler headers; list it by name in sources to read it", zap.Int("records", c.skipped))
 		}

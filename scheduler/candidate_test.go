@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 )
 
 func TestGlobMatchedTopicOfOtherFrameworkIsIgnoredWithWarning(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.candidate = true
-		for range 3 * foreignAfter {
+		for range 3 * decide.ForeignAfter {
 			w.topic.put(header("retry_topic-attempts", "1"))
 		}
 		w.start()
@@ -28,7 +29,7 @@ func TestGlobMatchedTopicOfOtherFrameworkIsIgnoredWithWarning(t *testing.T) {
 		w.candidate = false
 		w.start()
 		w.after(10 * time.Second)
-		require.Len(t, w.out.all(), 3*foreignAfter)
+		require.Len(t, w.out.all(), 3*decide.ForeignAfter)
 	})
 }
 

@@ -1,22 +1,21 @@
 package scheduler
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// copies decides, in log order, whether a copy (a record appended again, to outlast retention or to change its due time) replaces
-// its original. It does not if the original was already replaced, cancelled or sent. So duplicate or late copies are harmless, and
-// writing copies needs no transaction.
+// copies applies the verdicts on copies to the partition's pending records.
 type copies struct {
 	*scope
+	decide.Copies
 
 	port     Port
 	takeBack func() // takes back the records that only wait in the forwarder
@@ -25,11 +24,6 @@ type copies struct {
 	inFlight []int64
 	listed   bool
 	warned   bool
-	names    recentNames // recently cancelled or replaced names; kept only after Kafka has deleted pending records
-	doubted  doubtedNames
-	// earlier is another commit of the partition, from a checkpoint or another group. If ours is lost or outdated, it gives the
-	// verdicts that ours lacks. It may be nil.
-	earlier *offset.Set
 
 	carried, rejected prometheus.Counter
 }
@@ -39,48 +33,36 @@ func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, fals
 
 // forgetEarlierFrom drops the earlier verdicts on offsets that a truncation at end has freed.
 func (c *copies) forgetEarlierFrom(end int64) {
-	if c.earlier != nil {
-		c.earlier = c.earlier.Below(end)
+	if c.Earlier != nil {
+		c.Earlier = c.Earlier.Below(end)
 	}
 }
 
-// read parses the headers of a record's copy. own is false if the copy was mirrored or moved here, so that the offsets in its
-// headers refer to another log.
-func (c *copies) read(rec *delay.Record) (_ delay.Copy, own bool) {
-	cp, _ := delay.ReadCopy(rec) // delay.EffectOf has already validated the headers.
-	return cp, cp.For(c.claim.TopicID, c.claim.Partition) && cp.Of < rec.Offset
+func (c *copies) read(rec *delay.Record) decide.Copy {
+	return decide.ReadCopy(rec, c.claim.TopicID, c.claim.Partition)
 }
 
 // judge decides whether a copy replaces its original, a record in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
-func (c *copies) judge(store *pending.Store, rec *delay.Record, cp delay.Copy, name pending.Name, add func() bool) {
-	c.free(cp.Of)
-	offsets, at := store.Offsets(), rec.Offset
-	verdict := c.verdict(offsets, rec, cp)
-	ok, added := c.acceptable(store, verdict, at, cp, name), false
+func (c *copies) judge(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name, add func() bool) {
+	offsets := store.Offsets()
+	at := rec.Offset
+	verdict, original := c.examine(store, rec, cp, name)
+	ok := c.Accepts(verdict, offsets.Hold(), at, cp, name, original)
+	added := false
 	if ok {
 		offsets.MarkEffect(at)
 		added = add()
+		ok = added || !decide.RejectsComplete(offsets, verdict, at, cp)
 	}
-	// A complete copy must not end a pending original. If the verdicts are lost it may be complete because it was rejected, and
-	// must not keep a later copy from taking the original's place.
-	mayBeNeeded := verdict == offset.OriginalPending || verdict == offset.OriginalUnknown && offsets.VerdictLost(at, cp.Of)
-	if !ok || !added && mayBeNeeded {
+	if !ok {
 		c.reject(offsets, at, cp.Of, verdict)
 		offsets.Advance(at + 1)
 		return
 	}
 	c.accept(store, at, cp.Of, verdict)
-	if name.Name == nil {
-		return
-	}
-	takesName := added // A completed copy would take the delay-name from a pending record.
-	if verdict == offset.OriginalUnknown {
-		_, ordered := c.doubted.first(name)
-		takesName = added && (ordered || !store.HasName(name))
-		c.doubted.add(name, cp.First)
-	}
-	if takesName {
+	takesName := c.Accepted(verdict, cp, name, original)
+	if takesName && added { // A completed copy would take the delay-name from a pending record.
 		store.Name(name, at)
 	}
 }
@@ -91,7 +73,7 @@ func (c *copies) judgeComplete(offsets *offset.Tracker, rec *delay.Record) {
 	if !offsets.LacksVerdictAt(rec.Offset) || !delay.EffectOf(rec).Copy {
 		return
 	}
-	if earlier, known := c.earlier.EarlierVerdictOn(rec.Offset); !known || earlier == offset.CopyRejected {
+	if earlier, known := c.Earlier.EarlierVerdictOn(rec.Offset); !known || earlier == offset.CopyRejected {
 		offsets.RejectCopyAhead(rec.Offset)
 	}
 }
@@ -100,13 +82,13 @@ func (c *copies) judgeComplete(offsets *offset.Tracker, rec *delay.Record) {
 // or moved here from another log. Unless the verdicts are lost, a new copy is accepted only if its original was read before the
 // scan began, because the original's state is unknown otherwise.
 func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
-	cp, own := c.read(rec)
-	if !own {
+	cp := c.read(rec)
+	if !cp.Own {
 		return false
 	}
-	c.free(cp.Of)
-	offsets, at := store.Offsets(), rec.Offset
-	verdict := c.verdict(offsets, rec, cp)
+	offsets := store.Offsets()
+	at := rec.Offset
+	verdict, original := c.examine(store, rec, cp, name)
 	unread := cp.Of >= offsets.Next()
 	readDuringScan := cp.Of >= s.below && !unread
 	// A copy in doubt does not wait until its original is read: the reader may need the index space that only carrying frees.
@@ -135,10 +117,10 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 		c.judgeUnread(store, at, cp.Of, name, s)
 	case cp.Of >= s.below && !doubted:
 		s.block(cp.Of)
-	case !(needsName && used) && c.acceptable(store, verdict, at, cp, name):
+	case !(needsName && used) && c.Accepts(verdict, offsets.Hold(), at, cp, name, original):
 		c.acceptAhead(store, at, cp.Of, verdict, s)
 		if needsName {
-			c.doubted.add(name, cp.First)
+			c.Accepted(verdict, cp, name, original)
 			endOlderHolder(store, name, at)
 		} else {
 			c.noteHolder(s, name, cp)
@@ -150,9 +132,9 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 }
 
 // noteHolder tells the scan that an accepted copy has a name, which rejects later copies with that name and an unknown original.
-// A record that was itself accepted in doubt may be the older one, so doubtedNames decides instead.
-func (c *copies) noteHolder(s *scan, name pending.Name, cp delay.Copy) {
-	if first, known := c.doubted.first(name); !known || first < cp.First {
+// A record that was itself accepted in doubt may be the older one, so the first offsets decide instead.
+func (c *copies) noteHolder(s *scan, name pending.Name, cp decide.Copy) {
+	if !c.InDoubt(cp, name) {
 		s.noteName(name, cp.First)
 	}
 }
@@ -169,7 +151,7 @@ func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
 // may need index space that only later copies free. Normally the copy is rejected: the original stays pending and is copied later.
 func (c *copies) judgeUnread(store *pending.Store, at, original int64, name pending.Name, s *scan) {
 	offsets := store.Offsets()
-	_, rejectedEarlier := c.earlier.EarlierVerdictOn(at)
+	_, rejectedEarlier := c.Earlier.EarlierVerdictOn(at)
 	mayEndReplacement := name.Name != nil // An unread record may have replaced the original, and would lose its name to the copy.
 	if rejectedEarlier || mayEndReplacement || !offsets.AdoptUnread(at, original) {
 		c.reject(offsets, at, original, offset.OriginalEnded)
@@ -185,60 +167,16 @@ func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict o
 	}
 }
 
-// verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still
-// pending. If Kafka has deleted the original, the record's due time decides whether the original may have been sent.
-func (c *copies) verdict(offsets *offset.Tracker, rec *delay.Record, cp delay.Copy) offset.Verdict {
-	if earlier, known := c.earlier.EarlierVerdictOn(rec.Offset); known && rec.Offset >= offsets.Judged() {
-		if earlier == offset.CopyRejected {
-			return offset.OriginalEnded // Unlike CopyRejected, this gets the rejection into our commit.
-		}
-		return offset.CopyAccepted
-	}
-	verdict := offsets.Verdict(rec.Offset, cp.Of)
-	if verdict != offset.OriginalUnknown {
-		return verdict
-	}
-	if c.earlier.WouldReject(rec.Offset, cp.Of) {
-		return offset.OriginalEnded
-	}
-	// A client has rescheduled the record, and it is unknown whether the original was sent. The original's due time could tell, but
-	// the copy has a new one. So assume that the original was sent.
-	if cp.ChangesDue(rec) && !offsets.VerdictLost(rec.Offset, cp.Of) {
-		return offset.OriginalEnded
-	}
-	req, ref := c.source.Judge(c.parser, rec)
-	if ref != nil {
-		req.Due = offset.Refused
-	}
-	if offsets.MayHaveSent(rec.Offset, cp.Of, req.Due) {
-		return offset.OriginalEnded
-	}
-	return verdict
-}
-
-func (c *copies) acceptable(store *pending.Store, verdict offset.Verdict, at int64, cp delay.Copy, name pending.Name) bool {
+// examine takes a copy's original back from the forwarder if it can, and returns what is then known of the two.
+func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name) (offset.Verdict, decide.Original) {
+	free := c.free(cp.Of)
 	offsets := store.Offsets()
-	switch verdict {
-	case offset.CopyAccepted:
-		return true
-	case offset.OriginalPending:
-		return offsets.Hold().Passes(offsets.IsKept(cp.Of), at, cp.Held) && !c.isInFlight(cp.Of)
-	case offset.OriginalUnknown:
-		return name.Name == nil || !c.superseded(store, cp, name)
-	case offset.CopyRejected, offset.OriginalEnded:
+	original := decide.Original{Pending: offsets.IsPending(cp.Of), Held: offsets.IsKept(cp.Of), InFlight: !free}
+	verdict := c.Verdict(offsets, rec, cp, original, func() (delay.Request, *delay.Refusal) { return c.source.Judge(c.parser, rec) })
+	if verdict == offset.OriginalUnknown && name.Name != nil {
+		original.NameTaken = store.HasName(name)
 	}
-	return false
-}
-
-// superseded reports whether a later record with its name is known to have replaced or cancelled a copy's original.
-func (c *copies) superseded(store *pending.Store, cp delay.Copy, name pending.Name) bool {
-	if c.names.usedAfter(name, cp.Of) {
-		return true
-	}
-	if first, known := c.doubted.first(name); known {
-		return first > cp.First
-	}
-	return store.HasName(name) && !c.doubted.full() // If it is full, the holder may be an older record's copy. Both stay pending.
+	return verdict, original
 }
 
 func (c *copies) accept(store *pending.Store, at, original int64, verdict offset.Verdict) {
@@ -301,22 +239,4 @@ func (c *copies) isInFlight(at int64) bool {
 	}
 	_, found := slices.BinarySearch(c.inFlight, at)
 	return found
-}
-
-// holdForeign makes a copy wait for an operator's decision, because it was mirrored or moved here from another log. Its original
-// may have been brought here too, so sending both would be a duplicate. Of several copies of one record, only the last stays
-// pending.
-func (c *copies) holdForeign(store *pending.Store, at int64, cp delay.Copy, logEnd int64) {
-	offsets := store.Offsets()
-	offsets.MarkEffect(at)
-	name := make([]byte, delay.MaxName) // Pad the internal name built below, so that it is longer than any producer's delay-name.
-	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
-	switch h, below := offsets.Hold(), max(logEnd, at+1); {
-	case h == nil:
-		offsets.SetHold(&offset.Hold{From: at, Below: below})
-		c.log.Error("the partition has carried copies from another topic id or partition, whose originals may be delivered too: "+
-			"they are held until you run scheduler offsets accept", zap.Int64("from", at))
-	case !h.Decided && at >= h.Below:
-		offsets.SetHold(&offset.Hold{From: h.From, Below: below, Due: h.Due})
-	}
 }

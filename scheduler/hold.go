@@ -1,11 +1,15 @@
 package scheduler
 
 import (
+	"encoding/binary"
+
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // hold makes the records of h wait for an operator's decision, beside those that are held already.
@@ -17,38 +21,53 @@ func (in *intake) hold(offsets *offset.Tracker, h offset.Hold, why string) {
 		zap.String("cause", why), zap.Int64("from", h.From), zap.Int64("below", h.Below))
 }
 
-// holdIfDoneElsewhere widens the hold over an overdue record that another scheduler group has completed. A commit has no due times
-// for the records below its offset or for dead letters, so only the record can show that the hold is too narrow. due is the time
-// by which the record is held.
-func (in *intake) holdIfDoneElsewhere(offsets *offset.Tracker, at, due int64, deadLetter bool, now int64) {
-	others := in.start.elsewhere
-	if in.start.stage != reading || at >= others.RefusedBelow {
-		return
+// applyHold returns whether a record waits for an operator, was released or dropped by one, or is not held. The record may begin or
+// widen the hold.
+func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy bool, now int64) offset.Fate {
+	if isCopy {
+		r.Copy = new(in.canceller.copies.read(r.Record))
+	} else if offsets.Hold() == nil {
+		return offset.Free
 	}
-	// Under a predicted commit, a record that we cancelled ourselves looks pending until its cancel is read.
-	predicted := offsets.Restoring() && !offsets.IsExact()
-	sent := at < others.Below && !predicted && in.mayBeExact(offsets)
-	if !sent && !deadLetter {
-		return
+	s := decide.Situation{Hold: offsets.Hold(), Offsets: offsets, Exact: in.mayBeExact(offsets), LogEnd: in.reader.logEnd}
+	if wider := decide.DoneElsewhere(s, r, in.start.elsewhere, now); wider != nil && in.start.stage == reading {
+		in.hold(offsets, *wider, "another scheduler group has continued since this group's commit")
+		in.start.stage = rereading
+		in.start.elsewhere = evidence.Elsewhere{}
+		s.Hold = offsets.Hold()
 	}
-	h := offsets.Hold()
-	escapesHold := due <= now && h.Fate(at, due) == offset.Free
-	if h == nil || !escapesHold {
-		return
+	h := decide.Held(s, r)
+	if h.Begins != nil {
+		offsets.SetHold(h.Begins)
+		in.log.Error("the partition has copies of held records, and no commit has a decision about them: "+
+			"they are held until you run scheduler offsets accept", zap.Int64("from", r.Offset))
 	}
-	in.hold(offsets, offset.Hold{From: at, Below: min(others.RefusedBelow, in.reader.logEnd), Due: now},
-		"another scheduler group has continued since this group's commit")
-	in.start.stage = rereading
-	in.start.elsewhere = evidence.Elsewhere{}
+	if h.HeldCopy {
+		offsets.MarkHeldCopy(r.Offset)
+	}
+	if h.HeldRefusal {
+		offsets.MarkHeldRefusal(r.Offset)
+	}
+	return h.Fate
 }
 
-// heldByTimestamp reports whether a record that is due after its deadline counts as overdue from its timestamp. It does with the
-// progress topic. So does a copy whose hold has ended: after a truncation it would begin a new hold, over delivered copies too.
-func (in *intake) heldByTimestamp(offsets *offset.Tracker, isCopy bool) bool {
-	if isCopy && offsets.Hold() == nil {
-		return true
+// holdForeign makes a copy wait for an operator's decision, because it was mirrored or moved here from another log.
+// Of several copies of one record, only the last stays pending.
+func (in *intake) holdForeign(store *pending.Store, at int64, cp decide.Copy) {
+	offsets := store.Offsets()
+	offsets.MarkEffect(at)
+	name := make([]byte, delay.MaxName) // Pad the internal name built below, so that it is longer than any producer's delay-name.
+	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
+	before := offsets.Hold()
+	after := decide.HoldOverForeign(before, at, in.reader.logEnd)
+	offsets.SetHold(after)
+	switch {
+	case before == nil:
+		in.log.Error("the partition has carried copies from another topic id or partition, whose originals may be delivered too: "+
+			"they are held until you run scheduler offsets accept", zap.Int64("from", at))
+	case after != before && in.start.stage == reading: // The records before it would be sent now, and again after the decision.
+		in.start.stage = rereading
 	}
-	return in.mayBeExact(offsets)
 }
 
 // mayBeExact reports whether the group uses the progress topic, or that is not known yet.
@@ -58,46 +77,6 @@ func (in *intake) mayBeExact(offsets *offset.Tracker) bool {
 	}
 	use, known := in.exact()
 	return use || !known
-}
-
-// fateOf applies the partition's hold (records that may have been delivered before) to a copy of a pending record. It returns
-// whether the copy waits for an operator, was released or dropped by one, or is not held. If the copy must be dead-lettered, pass
-// true for refused, and the copy's timestamp as due.
-func (in *intake) fateOf(offsets *offset.Tracker, rec *delay.Record, due int64, refused, fromRules bool) offset.Fate {
-	cp, own := in.canceller.copies.read(rec)
-	switch h := offsets.Hold(); {
-	case !own:
-		return h.FateOfCopy(rec.Offset, due)
-	case !cp.Held:
-		return h.Fate(rec.Offset, due)
-	case h != nil:
-	case offsets.WasReleased(rec.Offset, due, fromRules): // An operator had released this copy; a truncation made us read it again.
-		return offset.Released
-	default:
-		offsets.SetHold(&offset.Hold{From: rec.Offset, Below: max(in.reader.logEnd, rec.Offset+1)})
-		in.log.Error("the partition has copies of held records, and no commit has a decision about them: "+
-			"they are held until you run scheduler offsets accept", zap.Int64("from", rec.Offset))
-	}
-	offsets.MarkHeldCopy(rec.Offset)
-	if refused {
-		due = cp.Timestamp
-	}
-	return offsets.Hold().FateOfHeldCopy(due)
-}
-
-// sentOutsideHold reports whether a record that is due after its deadline was dead-lettered already. Without the progress topic
-// such a record is held by its due time, so the hold may not have covered it.
-func (in *intake) sentOutsideHold(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, isCopy bool) bool {
-	if isCopy {
-		cp, own := in.canceller.copies.read(rec)
-		if cp.Held || !own { // It is held whatever its due time.
-			return false
-		}
-	}
-	if offsets.Hold().Fate(rec.Offset, req.Due) != offset.Free {
-		return false
-	}
-	return offsets.WasSentUnheld(rec.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules)
 }
 
 // liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.

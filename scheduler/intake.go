@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -45,7 +45,7 @@ type intake struct {
 func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, advanced func()) *intake {
 	return &intake{
 		scope: sc, reader: r, canceller: c, advanced: advanced, warnings: &s.warnings, exact: s.opts.exactProgress, start: start,
-		candidate: candidate{undecided: sc.source.Candidate && sc.claim.Committed < 0 && start.commit != evidence.Mirrored, from: -1},
+		candidate: candidate{undecided: sc.source.Candidate && start.commit.Missing(), from: -1},
 		rebuild:   newRebuild(sc, &s.rebuilds),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
 		producers: newProducerFaults(sc),
@@ -55,8 +55,7 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, ad
 func (in *intake) reset() {
 	in.seen = seenRecord
 	in.canceller.repeating = true
-	in.canceller.copies.names = recentNames{}
-	in.canceller.copies.doubted = doubtedNames{}
+	in.canceller.copies.Rewind()
 	if in.start.stage == rereading {
 		in.start.stage = reading
 	}
@@ -139,7 +138,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 	}
 	if rebuilt {
 		in.canceller.repeating = false
-		in.canceller.copies.doubted = doubtedNames{}
+		in.canceller.copies.CaughtUp()
 	}
 	in.producers.endBatch(b, now)
 	in.liftEmptyHold(offsets)
@@ -186,12 +185,12 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	in.lifecycle = in.lifecycle || effect.Extended
 	if copies := in.canceller.copies; effect.Copy {
 		in.advanced()
-		cp, own := copies.read(rec)
-		if own {
+		cp := copies.read(rec)
+		if cp.Own {
 			copies.judge(store, rec, cp, store.NameOf(rec, effect), func() bool { return in.index(store, rec, effect, now, boot) })
 			return
 		}
-		copies.holdForeign(store, rec.Offset, cp, in.reader.logEnd)
+		in.holdForeign(store, rec.Offset, cp)
 	}
 	// Apply a record's cancel or replacement even if the record itself is skipped below, as held, complete or invalid under new
 	// settings. Otherwise the record that it cancelled would become pending again.
@@ -219,22 +218,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if ref != nil {
 		due = rec.Timestamp
 	}
-	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, req.DueTooLate() && in.heldByTimestamp(store.Offsets(), effect.Copy))
-	in.holdIfDoneElsewhere(store.Offsets(), rec.Offset, heldBy, deadLetter, now)
-	fate := store.Offsets().Hold().Fate(rec.Offset, heldBy)
-	if effect.Copy {
-		fate = in.fateOf(store.Offsets(), rec, heldBy, deadLetter, req.FromRules || ref != nil && ref.FromRules)
-	}
-	dueTooLate := ref == nil && deadLetter
-	if dueTooLate && fate != offset.Free && in.sentOutsideHold(store.Offsets(), rec, &req, effect.Copy) {
-		fate = offset.Free
-	}
-	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
-	heldByOtherTime := ref != nil && ref.FromRules || dueTooLate
-	underHold := fate == offset.Kept || fate == offset.Released
-	if heldByOtherTime && underHold {
-		store.Offsets().MarkHeldRefusal(rec.Offset)
-	}
+	fate := in.applyHold(store.Offsets(), decide.Record{Record: rec, Request: &req, Refusal: ref}, effect.Copy, now)
 	switch {
 	case fate == offset.Kept:
 		store.Offsets().Keep(rec.Offset)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/figures"
 )
 
@@ -96,7 +97,7 @@ func (p *partition) readPosition() int64 {
 	switch {
 	case !p.intake.candidate.undecided:
 		return p.store.Offsets().Next()
-	case p.intake.candidate.skipped >= foreignAfter:
+	case p.intake.candidate.skipped >= decide.ForeignAfter:
 		return math.MaxInt64
 	}
 	return p.reader.logEnd

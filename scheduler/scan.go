@@ -107,7 +107,7 @@ func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 		q.moved = map[int64]bool{}
 	}
 	if q.last = at; name.Name != nil {
-		for _, hash := range hashesOf(name) {
+		for _, hash := range name.Hashes() {
 			q.used[hash] = 0
 		}
 	}
@@ -120,7 +120,7 @@ func (s *scan) noteName(name pending.Name, first int64) {
 	if name.Name == nil || len(s.answers.used) == 0 {
 		return
 	}
-	for _, hash := range hashesOf(name) {
+	for _, hash := range name.Hashes() {
 		if end, asked := s.answers.used[hash]; asked {
 			s.answers.used[hash] = max(end, first+1)
 		}
@@ -130,7 +130,7 @@ func (s *scan) noteName(name pending.Name, first int64) {
 // nameUsed reports whether the scan has found a cancel or replacement for this name, at the offset from or later. answered is false
 // if the scan does not search for the name.
 func (s *scan) nameUsed(name pending.Name, from int64) (used, answered bool) {
-	hashes := hashesOf(name)
+	hashes := name.Hashes()
 	byKey, knowsKey := s.answers.used[hashes[0]]
 	inScope, knowsScope := s.answers.used[hashes[1]]
 	return max(byKey, inScope) > from, knowsKey && knowsScope

@@ -69,13 +69,9 @@ func (s *start) observe(position int64) {
 // startOf decides where reading of a newly assigned partition starts. It removes the commit from the returned claim in two cases:
 // the commit is for another topic id, or it is only the marker for a topic that is not scheduled yet (offset.Candidate).
 func startOf(c Claim, exactlyOnce bool) (Claim, start) {
-	s := start{from: c.Committed, commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), facts: c.facts(exactlyOnce)}
-	switch s.commit {
-	case evidence.Mirrored:
-		s.from, _ = offset.Copied(c.Metadata, c.TopicID, c.Committed)
-	case evidence.Unstarted:
-		s.from = -1
-	default:
+	s := start{commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), facts: c.facts(exactlyOnce)}
+	s.from = s.commit.ReadsFrom(c.TopicID, c.Committed, c.Metadata)
+	if s.commit != evidence.Mirrored && s.commit != evidence.Unstarted {
 		s.skipNeedlessDecision()
 		return c, s
 	}
@@ -126,7 +122,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	in.start.stage = started
 	facts := in.start.factsWith(b)
 	facts.Now = in.start.sentUntil(wall)
-	facts.FrameworkBelow = in.candidate.frameworkBelow
+	facts.FrameworkBelow = in.candidate.head.FrameworkBelow
 	hasOldRecord := len(b.Records) > 0 && b.Records[0].Offset < in.rebuild.target
 	if hasOldRecord {
 		first := &b.Records[0]
@@ -143,7 +139,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 		offsets.SkipVerdicts(min(in.start.from, offsets.Next()))
 	}
 	if d.Verdicts != nil {
-		in.canceller.copies.earlier = d.Verdicts
+		in.canceller.copies.Earlier = d.Verdicts
 		offsets.RaiseFloor(min(d.Verdicts.Floor, b.LogEnd))
 	}
 	switch d.Action {

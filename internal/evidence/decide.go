@@ -110,14 +110,7 @@ func (r row) decide(s *situation) Decision {
 
 // readsFrom returns the offset at which reading starts.
 func (s *situation) readsFrom() int64 {
-	from := s.Committed
-	if s.commit.missing() {
-		from = -1
-	}
-	if s.commit == Mirrored {
-		from, _ = offset.Copied(s.Metadata, s.TopicID, s.Committed)
-	}
-	return max(from, s.LogStart)
+	return max(s.commit.ReadsFrom(s.TopicID, s.Committed, s.Metadata), s.LogStart)
 }
 
 func commitIs(kind Commit) func(*situation) bool {

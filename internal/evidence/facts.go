@@ -122,7 +122,20 @@ func (c Commit) NeedsCheckpoint() bool { return c != Own && c != Unstarted }
 // moved reports whether something other than a scheduler has set the offset.
 func (c Commit) moved() bool { return c == ByHand || c == Rewritten }
 
-func (c Commit) missing() bool { return c == NoCommit || c == Unstarted }
+// Missing reports whether no scheduler of the group is known to have read the partition.
+func (c Commit) Missing() bool { return c == NoCommit || c == Unstarted }
+
+// ReadsFrom returns the offset at which reading starts after a commit of this kind, or -1 for the log's start.
+func (c Commit) ReadsFrom(id offset.TopicID, committed int64, metadata string) int64 {
+	switch {
+	case c.Missing():
+		return -1
+	case c == Mirrored:
+		from, _ := offset.Copied(metadata, id, committed)
+		return from
+	}
+	return committed
+}
 
 // situation is the facts with what follows from them.
 type situation struct {

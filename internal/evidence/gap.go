@@ -15,7 +15,7 @@ type Gap struct {
 func FindGap(f Facts) Gap {
 	s := newSituation(f)
 	switch {
-	case s.commit.missing():
+	case s.commit.Missing():
 		return s.deleted()
 	case s.commit.moved():
 		return s.skipped()

@@ -3,6 +3,7 @@ package pending
 import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 )
 
@@ -93,9 +94,9 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 		return e, target
 	}
 	c.commit.Extended = c.commit.Extended || ref != nil && effect.Extended
-	lane, heldRefusal := offset.LaneOf(target), false
-	heldBy, deadLetter := delay.HeldBy(rec, &req, ref, !c.p.predicted)
-	switch c.p.fate(rec.Offset, heldBy, deadLetter, effect) {
+	lane := offset.LaneOf(target)
+	holding := c.holding(rec, &req, ref, &effect)
+	switch holding.Fate {
 	case offset.Kept:
 		if e.flags |= held; c.skips(rec) {
 			e.flags |= done
@@ -105,7 +106,8 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 		e.flags |= dropped
 		return e, target
 	case offset.Released:
-		lane, due, heldRefusal = offset.HeldLane, e.due, ref != nil && fromRules
+		lane = offset.HeldLane
+		due = e.due
 	case offset.Free:
 	}
 	isDone := rec.Offset < c.p.from
@@ -115,7 +117,7 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 		e.flags |= unknown
 	} else if !isDone && rec.Offset < c.reached {
 		t := c.commit.Tracker(rec.Offset)
-		if heldRefusal {
+		if holding.HeldRefusal {
 			t.MarkHeldRefusal(rec.Offset)
 		}
 		c.p.source.MarkReread(t, c.p.hold, c.parser, rec, &req, ref)
@@ -131,6 +133,38 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 		}
 	}
 	return e, target
+}
+
+func (c *classifier) holding(rec *delay.Record, req *delay.Request, ref *delay.Refusal, e *effect) decide.Holding {
+	if c.p.hold == nil && !e.Copy {
+		return decide.Holding{}
+	}
+	record := decide.Record{Record: rec, Request: req, Refusal: ref, Copy: c.p.reader.CopyOf(rec, e.Effect)}
+	return decide.Held(c.situation(rec.Offset, e), record)
+}
+
+func (c *classifier) situation(at int64, e *effect) decide.Situation {
+	p := c.p
+	s := decide.Situation{Hold: p.holdAt(at), Offsets: c.commit.Tracker(max(at, p.from)), Exact: !p.predicted, LogEnd: p.bounds.Stable}
+	if e.verdict == misplaced && at >= p.from {
+		s.Hold = decide.HoldOverForeign(s.Hold, at, s.LogEnd)
+	}
+	return s
+}
+
+// doneElsewhere returns what a scheduler would add to the hold when it reads a record, or nil.
+func (c *classifier) doneElsewhere(rec *delay.Record) *offset.Hold {
+	p := c.p
+	e := p.effectOf(rec)
+	neverSent := e.IsCommand() || e.verdict == rejected
+	if neverSent || c.skips(rec) {
+		return nil
+	}
+	req, ref := p.source.Judge(c.parser, rec)
+	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: p.reader.CopyOf(rec, e.Effect)}
+	s := c.situation(rec.Offset, &e)
+	s.Offsets.Advance(rec.Offset)
+	return decide.DoneElsewhere(s, record, p.decision.Elsewhere, p.now.UnixMilli())
 }
 
 // skips reports whether a restarted scheduler would skip a record without reading it. Such a record counts as

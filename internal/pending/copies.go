@@ -6,6 +6,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 )
 
@@ -36,8 +37,9 @@ type effect struct {
 // unjudgedCopy is a copy of a pending record that the commit neither accepts nor rejects. judgeCopies reads the log to
 // decide whether the copy replaces its original.
 type unjudgedCopy struct {
-	of       int64
-	rejected bool
+	of        int64
+	rejected  bool
+	takesName bool // it ends another pending record that has its delay-name
 }
 
 // effectOf returns which earlier records rec cancels or replaces. Until judgeCopies has run, a copy of a pending record is
@@ -62,10 +64,8 @@ func (p *Partition) effectOf(rec *delay.Record) effect {
 // newVerdicts restores an offset.Tracker from the commit, as a restarted scheduler would. The Tracker says
 // which copies of pending records have replaced their originals.
 func (p *Partition) newVerdicts() *offset.Tracker {
-	start := p.from
-	if p.set != nil { // Start at the committed offset even if Kafka has deleted it: a deleted record may still have a pending copy.
-		start = p.set.Offset
-	}
+	// Start at the committed offset even if Kafka has deleted it: a deleted record may still have a pending copy.
+	start := max(p.kind.ReadsFrom(p.id, p.commit.Offset, p.commit.Metadata), 0)
 	t := p.rebuild(p.set).Restart(start)
 	t.ObserveLog(p.bounds.Start, p.bounds.End)
 	return t
@@ -94,60 +94,99 @@ func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
 		return err
 	}
 	p.unjudged = unjudged
-	w, j, tracker := newMatchSet(p), newClassifier(p), p.newVerdicts()
+	j := &copyJudge{Copies: decide.Copies{Earlier: p.decision.Verdicts}, w: newMatchSet(p), classifier: newClassifier(p), offsets: p.newVerdicts()}
 	_, err = p.read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			rec := &records[i]
 			eff := p.effectOf(rec)
-			if _, found := unjudged[rec.Offset]; found && !w.accepts(tracker, rec.Offset, eff) {
-				unjudged[rec.Offset], eff.verdict = unjudgedCopy{of: eff.Of, rejected: true}, rejected
-			}
-			if w.apply(rec, eff); predecessors[rec.Offset] || eff.Name != nil && names[eff.Scoped.Unscoped()] {
-				e, target := j.entry(rec, eff)
-				w.hasCapacity(math.MaxInt) // Called only for its side effect, which frees the cancelled and replaced entries.
-				w.add(e, target, eff)
-			}
+			hasName := eff.Name != nil && names[eff.Scoped.Unscoped()]
+			j.read(rec, eff, predecessors[rec.Offset] || hasName)
 		}
 		return true
 	})
+	if p.decision.ReadFirst && p.hold != nil { // A scheduler then reads the log again, under the wider hold.
+		p.hold = p.holdAt(p.end)
+	}
 	return err
 }
 
-// accepts reports whether a scheduler would let the record copy at offset at replace its original. It applies the scheduler's
-// rule, but looks up pending records in w instead of in a scheduler's index.
-func (w *matchSet) accepts(t *offset.Tracker, at int64, eff effect) bool {
-	var ok bool
-	if before := w.find(eff.Of); before != nil && !before.is(notPending) {
-		// The original is still pending. The copy replaces it, unless the hold forbids that or the copy lies in a skip range,
-		// which a restarted scheduler does not read.
-		ok = w.p.hold.Passes(before.is(held), at, eff.Held) && t.SkipTo(at) == at
-	} else if t.Verdict(at, eff.Of) == offset.OriginalUnknown {
-		ok = true
-		for holder := range w.names.Holders(eff.Scoped) {
-			ok = ok && (w.find(holder) == nil || w.find(holder).is(notPending))
-		}
-	}
-	if ok {
-		t.AcceptCopy(at, eff.Of)
-	}
-	return ok
+// copyJudge gives decide.Copies the facts that a scheduler has in its index. It keeps only the records that matter to a verdict.
+type copyJudge struct {
+	decide.Copies
+
+	w          *matchSet
+	classifier *classifier
+	offsets    *offset.Tracker
 }
 
-// fate returns whether a record waits for an operator's decision, or was released or dropped by "scheduler offsets accept".
-// A record copy that was mirrored from another cluster may count as waiting before the scheduler has read it and put it on hold.
-func (p *Partition) fate(at, due int64, refused bool, e effect) offset.Fate {
-	switch h := p.hold; {
-	case e.verdict != misplaced && e.Held:
-		if refused {
-			due = e.Origin.Timestamp
-		}
-		return h.FateOfHeldCopy(due)
-	case e.verdict != misplaced:
-		return h.Fate(at, due)
-	case at >= p.from && (h == nil || !h.Decided && at >= h.Below):
-		return offset.Kept
+func (j *copyJudge) read(rec *delay.Record, eff effect, matters bool) {
+	p := j.w.p
+	skipped := j.classifier.skips(rec)
+	if !skipped && p.changesHold(rec.Offset, eff) {
+		p.firstForeign = rec.Offset
 	}
-	return p.hold.FateOfCopy(at, due)
+	isOwnCopy := eff.verdict == accepted || eff.verdict == rejected
+	if !skipped && !isOwnCopy {
+		j.noteCancels(rec, eff)
+	}
+	_, unjudged := p.unjudged[rec.Offset]
+	if !unjudged && !matters {
+		j.w.apply(rec, eff)
+		return
+	}
+	e, target := j.classifier.entry(rec, eff)
+	if unjudged {
+		verdict := unjudgedCopy{of: eff.Of, rejected: true}
+		if !skipped {
+			verdict = j.judge(rec, eff, e)
+		}
+		p.unjudged[rec.Offset] = verdict
+		eff = p.effectOf(rec)
+	}
+	j.w.apply(rec, eff)
+	isPending := eff.verdict != rejected && !e.is(notPending)
+	if matters && isPending {
+		j.w.hasCapacity(math.MaxInt) // Called only for its side effect, which frees the cancelled and replaced entries.
+		j.w.add(e, target, eff)
+	}
+}
+
+func (j *copyJudge) noteCancels(rec *delay.Record, eff effect) {
+	j.NameUsed(j.offsets, eff.NameOf(rec), rec.Offset)
+	for _, at := range eff.Cancelled {
+		j.offsets.CancelDeleted(at)
+	}
+}
+
+// judge gives the verdict on a copy, whose state would be e if it were accepted.
+func (j *copyJudge) judge(rec *delay.Record, eff effect, e entry) unjudgedCopy {
+	p := j.w.p
+	cp := *p.reader.CopyOf(rec, eff.Effect)
+	name := eff.NameOf(rec)
+	original := j.originalOf(eff)
+	parse := func() (delay.Request, *delay.Refusal) { return p.source.Judge(j.classifier.parser, rec) }
+	verdict := j.Verdict(j.offsets, rec, cp, original, parse)
+	useless := e.is(notPending) && decide.RejectsComplete(j.offsets, verdict, rec.Offset, cp)
+	if useless || !j.Accepts(verdict, p.holdAt(rec.Offset), rec.Offset, cp, name, original) {
+		return unjudgedCopy{of: cp.Of, rejected: true}
+	}
+	j.offsets.AcceptCopy(rec.Offset, cp.Of)
+	takesName := j.Accepted(verdict, cp, name, original)
+	return unjudgedCopy{of: cp.Of, takesName: takesName && !e.is(notPending)}
+}
+
+func (j *copyJudge) originalOf(eff effect) decide.Original {
+	original := decide.Original{Pending: j.isPending(eff.Of)}
+	original.Held = original.Pending && j.w.find(eff.Of).is(held)
+	for holder := range j.w.names.Holders(eff.Scoped) {
+		original.NameTaken = original.NameTaken || j.isPending(holder)
+	}
+	return original
+}
+
+func (j *copyJudge) isPending(at int64) bool {
+	e := j.w.find(at)
+	return e != nil && !e.is(notPending)
 }
 
 // trail finds the latest copy of each record that the caller requested by offset. It recognises a record's copies by their

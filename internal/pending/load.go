@@ -7,11 +7,14 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wall"
+	progresstopic "delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 )
@@ -25,28 +28,54 @@ const (
 
 var errNotLoaded = errors.New("the progress topic was not read")
 
-// Loader reads the records in the progress topic that the group's commits refer to.
+// Loader reads the records in the progress topic that the group's commits refer to, and the traces of lost commits.
 type Loader struct {
 	group string
 	admin commitReader
 	cache *Cache
 	open  func() (setup.ProgressReadCloser, error)
+
+	// lookups returns what a scheduler looks up at its start. They remember earlier searches, so each use needs new ones.
+	lookups     func() []evidence.Lookup
+	exactlyOnce bool
+	predicts    bool // the configuration turns the progress topic off
 }
 
 type commitReader interface {
+	DescribeGroup(ctx context.Context, group string) (kafka.GroupState, error)
 	LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
 	Bounds(ctx context.Context, topic string) (map[int32]kafka.Bounds, error)
 }
 
 // NewLoader returns a loader for the configured group. cache may be nil.
 func NewLoader(c *config.Config, admin *kafka.Admin, cache *Cache) Loader {
-	return Loader{c.Group.ID, admin, cache, func() (setup.ProgressReadCloser, error) { return setup.ProgressReader(c) }}
+	return Loader{
+		group: c.Group.ID, admin: admin, cache: cache, exactlyOnce: c.ExactlyOnce(), predicts: !c.UsesProgressTopic(),
+		open: func() (setup.ProgressReadCloser, error) { return setup.ProgressReader(c) },
+		lookups: func() []evidence.Lookup {
+			log := zap.NewNop()
+			return []evidence.Lookup{progresstopic.CheckpointLookup(c, admin), admin.OtherGroupsLookup(c.Group.ID, log), admin.RetentionLookup(log)}
+		},
+	}
 }
 
 // Load reads the progress records that each partition's commit refers to. Call it before scanning
 // the partitions. It connects only if a commit has such records, and Partition.Unreadable says why
 // a read failed. Load may switch a partition to a newer commit, with newer log bounds.
 func (l Loader) Load(ctx context.Context, partitions []*Partition) {
+	l.loadProgress(ctx, partitions)
+	shared := &traces{loader: l, searches: map[string]*traceSearch{}}
+	for _, p := range partitions {
+		shared.partitions = append(shared.partitions, p.identity())
+		p.traces = shared
+		isExact := p.set != nil && p.set.IsExact()
+		if l.predicts && !isExact {
+			p.predicted = true
+		}
+	}
+}
+
+func (l Loader) loadProgress(ctx context.Context, partitions []*Partition) {
 	var (
 		from *failFast
 		g    errgroup.Group
@@ -92,9 +121,8 @@ func (l Loader) load(ctx context.Context, p *Partition, from offset.ProgressRead
 
 // supersede updates p to the group's latest commit, and reports whether that commit differs from the one p had.
 func (l Loader) supersede(ctx context.Context, p *Partition) bool {
-	committed, err := l.admin.LastCommitted(ctx, l.group, p.topic)
-	commit, found := committed[p.topic][p.number]
-	if err != nil || !found || commit.Metadata == p.commit.Metadata {
+	commit, found := l.newerCommit(ctx, p)
+	if !found {
 		return false
 	}
 	all, err := l.admin.Bounds(ctx, p.topic)
@@ -104,6 +132,15 @@ func (l Loader) supersede(ctx context.Context, p *Partition) bool {
 	}
 	*p = *NewPartition(p.source, kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, bounds, commit, wall.Now())
 	return true
+}
+
+func (l Loader) newerCommit(ctx context.Context, p *Partition) (_ kafka.Committed, found bool) {
+	committed, err := l.admin.LastCommitted(ctx, l.group, p.topic)
+	commit, found := committed[p.topic][p.number]
+	if err != nil || !found {
+		return commit, false
+	}
+	return commit, commit.Metadata != p.commit.Metadata
 }
 
 // failFast is a progress reader with a timeout on each read. Once a partition of the progress topic has

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 )
@@ -45,6 +46,10 @@ func (m *memoryProgress) ReadProgress(ctx context.Context, at offset.Address) ([
 
 func (m *memoryProgress) Close() {}
 
+func (m *memoryProgress) DescribeGroup(context.Context, string) (kafka.GroupState, error) {
+	return kafka.GroupState{}, nil
+}
+
 func (m *memoryProgress) LastCommitted(context.Context, string, ...string) (map[string]map[int32]kafka.Committed, error) {
 	return map[string]map[int32]kafka.Committed{modelTopic: {0: m.latest}}, nil
 }
@@ -54,7 +59,7 @@ func (m *memoryProgress) Bounds(context.Context, string) (map[int32]kafka.Bounds
 }
 
 func (m *memoryProgress) loader(cache *Cache) Loader {
-	return Loader{admin: m, cache: cache, open: func() (setup.ProgressReadCloser, error) {
+	return Loader{admin: m, cache: cache, lookups: func() []evidence.Lookup { return nil }, open: func() (setup.ProgressReadCloser, error) {
 		m.opens++
 		return m, nil
 	}}

@@ -149,6 +149,9 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 	case effect.verdict == accepted:
 		w.end(effect.Of, ending{offset: rec.Offset, carried: true})
 		w.names.Remove(effect.Scoped, effect.Of)
+		if w.p.unjudged[rec.Offset].takesName {
+			w.endName(effect.Scoped, by)
+		}
 	case effect.Kind == delay.Controls:
 		for i, at := range effect.Cancelled {
 			if by.index = i; w.current(w.entryOf(at)) == at {

@@ -1,22 +1,18 @@
 package pending
 
 import (
-	"context"
 	"fmt"
-	"slices"
+	"math"
 	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
-
-// foreignAfter is how many records without scheduling headers make the scheduler ignore a partition as not meant for it. It
-// applies only to a topic that is a source solely because it matches a wildcard pattern.
-const foreignAfter = 1000
 
 // These are the ways in which a commit can describe the completed records above its offset.
 const (
@@ -48,11 +44,19 @@ type Partition struct {
 	commit kafka.Committed
 	reader sourcelog.Reader
 
+	now      time.Time // when the commit was read
+	kind     evidence.Commit
+	traces   *traces // nil: none are looked up
+	started  bool    // start has set the next two fields, and the field foreign
+	decision evidence.Decision
+	newHold  *offset.Hold // the hold, if it is not the commit's
+	// firstForeign is the offset of the copy from another log at which a scheduler begins or widens the hold.
+	firstForeign int64
+
 	from, end int64        // the offset range that a restarted scheduler would read
 	set       *offset.Set  // the records that the commit marks as complete, above the offset in the field from; nil if none
 	hold      *offset.Hold // the records that wait for "scheduler offsets accept"; may be nil
 	predicted bool         // the commit describes the completed records by due time
-	candidate bool         // only a wildcard selects the topic, and detectForeign has not yet checked for scheduling headers
 	foreign   bool         // no record has scheduling headers, so the scheduler ignores the topic
 	note      string       // a warning about the commit, for Basis.Notes
 	// unreadable is the reason why the commit's progress records are not loaded, or nil if they are.
@@ -69,8 +73,11 @@ type Partition struct {
 // NewPartition interprets a partition's commit as the scheduler does. Fetch the commit before the log bounds,
 // and pass the new Partition to Loader.Load.
 func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b kafka.Bounds, commit kafka.Committed, now time.Time) *Partition {
-	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, commit: commit, from: max(b.Start, commit.Offset), end: b.Stable}
-	p.interpret(commit, now)
+	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, commit: commit, end: b.Stable, now: now}
+	p.kind = evidence.Classify(t.ID, commit.Offset, commit.Metadata)
+	p.from = max(b.Start, p.kind.ReadsFrom(t.ID, commit.Offset, commit.Metadata))
+	p.firstForeign = math.MaxInt64
+	p.interpret(commit)
 	p.reader = sourcelog.Reader{TopicID: p.id, Readings: p.set.Readings(source.NamesPerKey, b.End)}
 	p.use(p.set)
 	p.carries = source.Carry || offset.Version(commit.Metadata) >= 3
@@ -105,15 +112,12 @@ func (p *Partition) Skippable() int64 {
 	return p.rebuild(p.set).Restart(p.from).Skippable()
 }
 
-func (p *Partition) interpret(commit kafka.Committed, now time.Time) {
-	if from, copied := offset.Copied(commit.Metadata, p.id, commit.Offset); copied {
-		p.from = max(p.bounds.Start, from)
-		p.hold = &offset.Hold{From: p.from, Below: p.end, Due: now.UnixMilli()}
-		p.note = "the commit was copied by a mirror, or its topic was recreated: overdue records will be held"
+func (p *Partition) interpret(commit kafka.Committed) {
+	switch {
+	case p.kind == evidence.Mirrored: // The start's decision has the note.
 		return
-	}
-	if commit.Offset < 0 || commit.Metadata == offset.Candidate {
-		p.candidate, p.note = p.source.Candidate, "the group has no commit: nothing is known to be done"
+	case p.kind.Missing():
+		p.note = "the group has no commit: nothing is known to be done"
 		return
 	}
 	set, err := offset.Decode(commit.Metadata, p.id, commit.Offset)
@@ -162,26 +166,12 @@ func (p *Partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.num
 func (p *Partition) newParser() *delay.Parser { return p.reader.NewParser(p.topic, p.source.Rules) }
 
 func (p *Partition) rebuild(set *offset.Set) *sourcelog.Rebuild {
-	return &sourcelog.Rebuild{TopicID: p.id, Fingerprint: p.source.Fingerprint, Set: set}
+	return &sourcelog.Rebuild{TopicID: p.id, Fingerprint: p.source.Fingerprint, Set: set, Hold: p.newHold}
 }
 
-// detectForeign sets p.foreign if the scheduler ignores the partition. That is the case if only a
-// wildcard pattern matches the topic and the first records have no scheduling headers.
-func (p *Partition) detectForeign(ctx context.Context, log Log) error {
-	if !p.candidate {
-		return nil
+func (p *Partition) addNote(note string) {
+	if p.note != "" {
+		p.note += "; "
 	}
-	ours, skipped := false, 0
-	_, err := p.read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
-		ours = slices.ContainsFunc(records, func(r delay.Record) bool { return p.source.Rules.MeantForUs(r.Headers) })
-		skipped += len(records)
-		return !ours && skipped < foreignAfter
-	})
-	if err != nil {
-		return err
-	}
-	if p.candidate, p.foreign = false, !ours; p.foreign && skipped > 0 {
-		p.note = "not scheduled: only a pattern matches the topic, and its first records have no scheduling headers"
-	}
-	return nil
+	p.note += note
 }

@@ -52,7 +52,7 @@ type scan struct {
 // run calls visit with the matches in offset order. If they do not all fit in memory, it reads the log several times and
 // calls visit after each read. Unless s.offsets is set, all matches are pending.
 func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
-	if err := s.p.detectForeign(ctx, s.log); err != nil {
+	if err := s.p.start(ctx, s.log); err != nil {
 		return err
 	}
 	if s.p.foreign && s.offsets == nil {
@@ -135,7 +135,10 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	}
 	if effect.Copy {
 		s.lastByOffset = max(s.lastByOffset, rec.Offset)
-		s.needsVerdicts = s.needsVerdicts || s.p.unjudged == nil && s.p.isUnjudged(rec.Offset, effect)
+		isNew := s.p.isUnjudged(rec.Offset, effect) || s.p.changesHold(rec.Offset, effect)
+		if isNew && s.p.unjudged == nil {
+			s.needsVerdicts = true
+		}
 	}
 	switch effect.Kind {
 	case delay.Controls:

@@ -6,6 +6,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -69,8 +70,8 @@ func (s *ruleScan) unsure(rec *delay.Record) bool {
 	if ref != nil {
 		due, fromRules = offset.Refused, fromRules || ref.FromRules
 	}
-	heldBy, _ := delay.HeldBy(rec, &req, ref, false)
-	if fate := s.set.Hold.Fate(rec.Offset, heldBy); fate == offset.Kept || fate == offset.Dropped {
+	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: s.reader.CopyOf(rec, effect)}
+	if fate := decide.Held(decide.Situation{Hold: s.set.Hold, Offsets: tracker}, record).Fate; fate == offset.Kept || fate == offset.Dropped {
 		return false
 	}
 	tracker.Read(rec.Offset, due, offset.LaneOf(req.Target), fromRules)

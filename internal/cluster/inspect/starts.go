@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/progress"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -21,8 +22,6 @@ import (
 const (
 	// defaultKeptFor is Kafka's default offsets.retention.minutes, which the scheduler assumes if it may not read the setting.
 	defaultKeptFor = 7 * 24 * time.Hour
-	// foreignAfter is how many records the scheduler reads to find out whether a topic that only a pattern matches is its own.
-	foreignAfter = 1000
 	// parallelHeads is how many partitions are sampled at one time. Those of one broker share their fetches.
 	parallelHeads = 32
 )
@@ -117,7 +116,7 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 		return start
 	}
 	// The scheduler looks at whose records a topic has only without a commit. A hold from then is explained here too.
-	uncommitted := kind == evidence.NoCommit || kind == evidence.Unstarted
+	uncommitted := kind.Missing()
 	candidate := g.sources.Of(at.Topic).Candidate && f.LogStart < f.LogEnd
 	var head logHead
 	if candidate && (uncommitted || holds(f)) {
@@ -127,12 +126,12 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 		start.Err = head.err
 		return start
 	}
-	start.FrameworkRetries = head.framework
-	if candidate && uncommitted && head.firstOurs == nil {
+	start.FrameworkRetries = head.Framework
+	if candidate && uncommitted && !head.Ours {
 		return start // The scheduler ignores the partition so far.
 	}
-	if head.framework && uncommitted {
-		f.FrameworkBelow = *head.firstOurs
+	if uncommitted {
+		f.FrameworkBelow = head.FrameworkBelow
 	}
 	gap := evidence.FindGap(*f)
 	start.Lost, start.Unaccounted = gap.Lost, gap.Unaccounted
@@ -149,22 +148,17 @@ func holds(f *evidence.Facts) bool {
 
 // logHead says whose records a partition begins with.
 type logHead struct {
-	firstOurs *int64 // the offset of the first record with scheduler headers; nil if none was found
-	framework bool   // another framework's retries come before it
-	err       string // why the records could not be read
+	decide.Head
+
+	err string // why the records could not be read
 }
 
 func (g *gatherer) readHead(ctx context.Context, at progress.Source, from int64) (head logHead) {
 	rules := g.sources.Of(at.Topic).Rules
 	read := 0
 	head.err = readStream(ctx, g.fetcher.Open(at.Topic, at.Partition, from), func(rec *delay.Record) bool {
-		if rules.MeantForUs(rec.Headers) {
-			head.firstOurs = new(rec.Offset)
-			return false
-		}
-		head.framework = head.framework || rules.OfOtherFramework(rec.Headers)
 		read++
-		return read < foreignAfter
+		return !head.Add(rules, *rec) && read < decide.ForeignAfter
 	})
 	return head
 }

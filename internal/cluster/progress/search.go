@@ -44,7 +44,18 @@ func FindTraces(ctx context.Context, c *config.Config, admin *kafka.Admin, wante
 
 // CheckpointLookup returns the search for checkpoints, for scheduler.Options.Lookups.
 func (m *Member) CheckpointLookup() evidence.Lookup {
-	return evidence.Lookup{Name: "the search of the progress topic", Needed: m.needsCheckpoint, Begin: m.beginSearch}
+	lookup := CheckpointLookup(m.config, m.topic.admin)
+	lookup.Needed = m.needsCheckpoint
+	return lookup
+}
+
+// CheckpointLookup returns the search for checkpoints, for a process outside the group.
+func CheckpointLookup(c *config.Config, admin *kafka.Admin) evidence.Lookup {
+	return evidence.Lookup{
+		Name:   "the search of the progress topic",
+		Needed: func(p evidence.Partition) bool { return p.Commit.NeedsCheckpoint() },
+		Begin:  func(partitions []evidence.Partition) evidence.Search { return beginSearch(c, admin, partitions) },
+	}
 }
 
 func (m *Member) needsCheckpoint(p evidence.Partition) bool {
@@ -52,8 +63,8 @@ func (m *Member) needsCheckpoint(p evidence.Partition) bool {
 	return p.Commit.NeedsCheckpoint() && !beingCreated
 }
 
-func (m *Member) beginSearch(partitions []evidence.Partition) evidence.Search {
-	s := &search{config: m.config, admin: m.topic.admin, wanted: map[Source]*evidence.Traces{}, written: map[Source]int64{}}
+func beginSearch(c *config.Config, admin *kafka.Admin, partitions []evidence.Partition) evidence.Search {
+	s := &search{config: c, admin: admin, wanted: map[Source]*evidence.Traces{}, written: map[Source]int64{}}
 	for _, p := range partitions {
 		s.wanted[Source{p.Topic, p.ID}] = &evidence.Traces{}
 	}

@@ -4,6 +4,7 @@ package sourcelog
 
 import (
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 )
 
@@ -50,9 +51,9 @@ func (r Reader) EffectOf(rec *delay.Record) Effect {
 	e := Effect{Effect: delay.EffectKeepingNulls(rec, r.Readings.NullsFrom()), Origin: Origin{rec.Offset, rec.Timestamp}}
 	switch {
 	case e.Copy:
-		c, _ := delay.ReadCopy(rec) // This cannot fail: e.Copy is set only if the header is valid.
+		c := decide.ReadCopy(rec, id, rec.Partition)
 		e.Origin, e.Of, e.Held = Origin{c.First, c.Timestamp}, c.Of, c.Held
-		e.Misplaced = !c.For(id, rec.Partition) || c.Of >= rec.Offset
+		e.Misplaced = !c.Own
 	case e.Kind == delay.Controls:
 		if c, err := delay.ReadControl(rec); err == nil && c.For(id.String()) {
 			e.Cancelled = c.Offsets
@@ -62,6 +63,19 @@ func (r Reader) EffectOf(rec *delay.Record) Effect {
 		e.Scoped = newName(e.Name, rec.Key, r.Readings.PerKey(min(e.Origin.Offset, rec.Offset)))
 	}
 	return e
+}
+
+// CopyOf returns the header of a record with the effect e, or nil if it is no copy.
+func (r Reader) CopyOf(rec *delay.Record, e Effect) *decide.Copy {
+	if !e.Copy {
+		return nil
+	}
+	return new(decide.ReadCopy(rec, r.TopicID, rec.Partition))
+}
+
+// NameOf returns the delay-name that rec, the record with this effect, sets or cancels.
+func (e *Effect) NameOf(rec *delay.Record) decide.Name {
+	return decide.Name{Name: e.Name, Key: rec.Key, PerKey: e.Scoped.perKey}
 }
 
 // OriginOf returns the offset and timestamp with which a record was first written. It is cheaper than EffectOf.

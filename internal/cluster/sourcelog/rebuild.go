@@ -15,6 +15,8 @@ type Rebuild struct {
 	// Extended must be set by the caller after it reads an invalid record with a header that version 0.1.0 ignores, such as
 	// delay-name. That version may have treated the record differently, so the tracker is told through MarkExtended.
 	Extended bool
+	// Hold is a hold that a scheduler would add to the commit's at its start, or nil.
+	Hold *offset.Hold
 
 	tracker *offset.Tracker
 	reads   int
@@ -24,6 +26,9 @@ type Rebuild struct {
 func (r *Rebuild) Restart(from int64) *offset.Tracker {
 	r.tracker = offset.New(offset.Options{TopicID: r.TopicID, Start: from, Fingerprint: r.Fingerprint})
 	r.tracker.Restore(r.Set)
+	if r.Hold != nil {
+		r.tracker.WidenHold(*r.Hold)
+	}
 	return r.tracker
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 )
 
 // Removing cancelled records means visiting every record, so Store.Sweep waits until 1/sweepDivisor of them are cancelled. When
@@ -14,12 +15,8 @@ const (
 	sweepDivisorFull = 64
 )
 
-// Name is the value of a delay-name or delay-cancel header, with the record's key. A record cancels or replaces an earlier one with
-// the same name if their keys are equal, or if neither name has PerKey set.
-type Name struct {
-	Name, Key []byte // Name is nil if the record has none
-	PerKey    bool
-}
+// Name is a delay-name with its scope.
+type Name = decide.Name
 
 // NameOf returns the delay-name that a record sets or cancels, according to its parsed headers e. If the record is a copy of an
 // earlier one, Name.PerKey follows the sources[].names setting that applied to the original.
@@ -35,7 +32,7 @@ func (s *Store) NameOf(rec *delay.Record, e delay.Effect) Name {
 	if changedAt > 0 {
 		perKey = readings.PerKey(delay.FirstOffset(rec))
 	}
-	return Name{e.Name, rec.Key, perKey}
+	return Name{Name: e.Name, Key: rec.Key, PerKey: perKey}
 }
 
 // Ended describes the pending records that a cancel or replacement has removed.
@@ -57,7 +54,7 @@ func (s *Store) CancelName(name Name, below int64) Ended {
 
 func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) {
 	for _, h := range holders {
-		if h.offset < by && name.reaches(h) && s.Cancel(h.offset) {
+		if h.offset < by && h.reachedBy(name) && s.Cancel(h.offset) {
 			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
 		}
 	}
@@ -69,7 +66,7 @@ func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) 
 	return e
 }
 
-func (n Name) reaches(h holder) bool { return h.offset != noOffset && (h.sameKey || !n.PerKey) }
+func (h holder) reachedBy(n Name) bool { return h.offset != noOffset && (h.sameKey || !n.PerKey) }
 
 // Cancel cancels a pending or held record, and reports whether there was one. The watermark moves at once. The index
 // entry stays until Sweep runs or the record falls due, because the index cannot be searched by offset. A record in
@@ -88,7 +85,7 @@ func (s *Store) HasName(name Name) bool { return s.pendingHolder(name) != noOffs
 
 func (s *Store) pendingHolder(name Name) int64 {
 	for _, perKey := range [...]bool{true, false} {
-		if h := s.names.get(name, perKey); name.reaches(h) && s.offsets.IsPending(h.offset) {
+		if h := s.names.get(name, perKey); h.reachedBy(name) && s.offsets.IsPending(h.offset) {
 			return h.offset
 		}
 	}

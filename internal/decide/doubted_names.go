@@ -1,6 +1,4 @@
-package scheduler
-
-import "delay-scheduler/scheduler/internal/pending"
+package decide
 
 // maxDoubtedNames bounds the memory of doubtedNames to about 10 MB.
 const maxDoubtedNames = 1 << 18
@@ -12,11 +10,11 @@ type doubtedNames struct {
 	firsts map[uint64]int64 // by the hash of a name, the offset at which its newest record was first written
 }
 
-func scopeHash(name pending.Name) uint64 { return hashesOf(name)[1] }
+func scopeHash(name Name) uint64 { return name.Hashes()[1] }
 
 func (d *doubtedNames) full() bool { return len(d.firsts) >= maxDoubtedNames }
 
-func (d *doubtedNames) add(name pending.Name, first int64) {
+func (d *doubtedNames) add(name Name, first int64) {
 	if d.firsts == nil {
 		d.firsts = map[uint64]int64{}
 	}
@@ -25,7 +23,7 @@ func (d *doubtedNames) add(name pending.Name, first int64) {
 	}
 }
 
-func (d *doubtedNames) first(name pending.Name) (first int64, known bool) {
+func (d *doubtedNames) first(name Name) (first int64, known bool) {
 	if len(d.firsts) == 0 {
 		return 0, false
 	}
@@ -34,7 +32,7 @@ func (d *doubtedNames) first(name pending.Name) (first int64, known bool) {
 }
 
 // remove forgets a name that a producer's record has replaced or cancelled.
-func (d *doubtedNames) remove(name pending.Name) {
+func (d *doubtedNames) remove(name Name) {
 	if len(d.firsts) > 0 && name.Name != nil {
 		delete(d.firsts, scopeHash(name))
 	}
