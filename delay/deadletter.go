@@ -45,7 +45,7 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 		})
 	}
 	past.dropOwnError()
-	detail := oneLine(ref.Detail, maxDetail)
+	detail := fitDetail(ref.Detail, maxDetail)
 	if past.Get(dialect.OriginTopic) != nil || past.HasNativeOrigin() {
 		detail = withPosition(ref.Detail, readAt, o)
 	}
@@ -112,7 +112,7 @@ func isDLQHeader(key []byte) bool {
 // withPosition appends the record's topic/partition/offset to detail, and truncates detail if the result would be too long.
 func withPosition(detail, what string, o Origin) string {
 	position := what + string(appendPosition(nil, o.Topic, o.Partition, o.Offset))
-	return oneLine(detail, max(maxDetail-len(position), leastDetail)) + position
+	return fitDetail(detail, max(maxDetail-len(position), leastDetail)) + position
 }
 
 func appendDLQHeaders(headers []Header, reason Reason, detail string, now int64) []Header {

@@ -134,12 +134,15 @@ func (p *Parser) Parse(rec *Record) (q Request, ref *Refusal) {
 	f.collect(rec.Headers, p.numbers.keepsNulls)
 	if f.lifecycle.none() {
 		ref = p.parse(rec, &f, &q)
-		return q, ref
+	} else if c, ok := copyIn(rec); ok {
+		q, ref = p.parseCopy(rec, c)
+	} else {
+		q, ref = p.parseLifecycle(rec, &f)
 	}
-	if c, ok := copyIn(rec); ok {
-		return p.parseCopy(rec, c)
+	if ref != nil {
+		p.addHint(ref, rec, &f)
 	}
-	return p.parseLifecycle(rec, &f)
+	return q, ref
 }
 
 func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {

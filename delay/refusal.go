@@ -39,7 +39,7 @@ func Reasons() []Reason { return append([]Reason(nil), reasons[:]...) }
 // Refusal says why a record will not be forwarded.
 type Refusal struct {
 	Reason Reason
-	// Detail is one line that names the offending header or setting, and the offending value.
+	// Detail is one line that names the offending header or setting, and the offending value. A likely cause may follow: see WithoutHint.
 	Detail string
 	// FromRules is set if the refusal depends on the configuration, so that another configuration may
 	// accept the record.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"delay-scheduler/deadletter/internal/pgdetail"
+	"delay-scheduler/delay"
 )
 
 // maxPattern limits a pattern in bytes. Error messages are truncated at 1 KiB, and where that cut falls varies between
@@ -22,6 +23,7 @@ const (
 
 // Pattern replaces the variable parts of a message with placeholders, in linear time.
 func Pattern(message string) string {
+	message = delay.WithoutHint(message) // A refusal has the same error group with and without a hint.
 	message = pgdetail.Replace(message, valuesPlaceholder)
 	s := lexer{text: message, end: len(message), out: make([]byte, 0, min(len(message), maxPattern)+32)}
 	s.run(len(message))
