@@ -16,30 +16,33 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// receipts is the group of the Python guide's consumer.
-const receipts = "receipts"
-
-// consumers runs the Python guide's consumer on the payments of docs/guides/consumers.md, and checks each payment's outcome.
+// consumers runs the Python and Node.js guides' consumers on the payments of docs/guides/consumers.md, and checks each
+// payment's outcome in each group.
 func (w world) consumers(t *testing.T) {
-	ended, dir := make(chan outcome, 1), t.TempDir()
-	cmd := runnable["python"](t, dir, pythonExample(t, "receipts.py").text)
-	launch(t, receipts, dir, cmd, ended)
+	groups := []struct {
+		name, success string
+		process       *testproc.Process
+	}{
+		{"receipts", "receipt for ", testproc.Run(t, runnable["python"](t, t.TempDir(), pythonExample(t, "receipts.py").text))},
+		{"billing", "charged ", testproc.Run(t, nodeConsumer(t))},
+	}
 	shell(t, t.TempDir(), "pay()")
 	testkafka.Produce(t, w, burdened())
-	dead := w.read(t, "payments-dlq").exactly(3, patience)
-	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
-	o := <-ended
-	require.NoError(t, o.err, "%s said:\n%s", o.name, o.output)
+	dead := w.read(t, "payments-dlq").exactly(3*len(groups), patience)
 	payments := w.read(t, "payments").exactly(6, patience)
-	t.Run("the group gets its own back", func(t *testing.T) {
-		require.Equal(t, 3, strings.Count(o.output, "receipt for "), o.output)
-		for _, payment := range []string{"fine-1", "flaky-1", "flaky-2"} {
-			require.Contains(t, o.output, "receipt for "+payment+": 1250 cents\n")
-		}
-		w.checkBack(t)
-		w.checkCommitted(t)
-	})
-	t.Run("the group gives up with a reason", func(t *testing.T) { checkDead(t, payments, dead) })
+	for _, g := range groups {
+		require.NoError(t, g.process.Stop(syscall.SIGTERM, patience))
+		t.Run(g.name+" gets its own back", func(t *testing.T) {
+			output := g.process.Output()
+			require.Equal(t, 3, strings.Count(output, g.success), output)
+			for _, payment := range []string{"fine-1", "flaky-1", "flaky-2"} {
+				require.Contains(t, output, g.success+payment+": 1250 cents\n")
+			}
+			w.checkBack(t, g.name)
+			w.checkCommitted(t, g.name)
+		})
+		t.Run(g.name+" gives up with a reason", func(t *testing.T) { checkDead(t, g.name, payments, dead) })
+	}
 	t.Run("the page shows the dead letters", func(t *testing.T) {
 		list := shell(t, t.TempDir(), "payments-dlq -e")
 		require.Equal(t, len(dead), strings.Count(list, "dlq-reason="), list)
@@ -59,12 +62,12 @@ func burdened() *kgo.Record {
 }
 
 // checkBack checks a group's redelivery topic: one retry of each flaky payment, and five of down-1.
-func (w world) checkBack(t *testing.T) {
+func (w world) checkBack(t *testing.T, group string) {
 	t.Helper()
 	times := map[string]int{}
-	for _, r := range w.read(t, "payments-"+receipts+"-redelivery").exactly(7, patience) {
+	for _, r := range w.read(t, "payments-"+group+"-redelivery").exactly(7, patience) {
 		times[string(r.Key)]++
-		require.Equal(t, receipts, string(value(r.Record, "target-group")))
+		require.Equal(t, group, string(value(r.Record, "target-group")))
 		require.Equal(t, "1250", string(r.Value))
 		require.Equal(t, "payments", string(value(r.Record, "original-topic")))
 		if string(r.Key) == "flaky-2" {
@@ -76,11 +79,11 @@ func (w world) checkBack(t *testing.T) {
 }
 
 // checkCommitted checks that the group has committed every record that it handled or republished.
-func (w world) checkCommitted(t *testing.T) {
+func (w world) checkCommitted(t *testing.T, group string) {
 	t.Helper()
-	for topic, want := range map[string]int64{"payments": 6, "payments-" + receipts + "-redelivery": 7} {
+	for topic, want := range map[string]int64{"payments": 6, "payments-" + group + "-redelivery": 7} {
 		var done int64
-		for _, c := range testkafka.Committed(t, w, receipts, topic) {
+		for _, c := range testkafka.Committed(t, w, group, topic) {
 			done += c.Offset
 		}
 		require.Equal(t, want, done, topic)
@@ -88,11 +91,13 @@ func (w world) checkCommitted(t *testing.T) {
 }
 
 // checkDead checks the reasons, headers and values of a group's dead letters.
-func checkDead(t *testing.T, payments, dead []arrival) {
+func checkDead(t *testing.T, group string, payments, dead []arrival) {
 	t.Helper()
 	reasons := map[string]string{}
 	for _, r := range dead {
-		require.Equal(t, receipts, string(value(r.Record, "target-group")))
+		if string(value(r.Record, "target-group")) != group {
+			continue
+		}
 		key := string(r.Key)
 		reasons[key] = string(value(r.Record, "dlq-reason"))
 		for _, name := range []string{
@@ -115,17 +120,16 @@ func checkDead(t *testing.T, payments, dead []arrival) {
 	require.Equal(t, map[string]string{"down-1": "MAX_RETRY_EXCEEDED", "refused-1": "NON_RETRYABLE", "odd-1": "DESERIALIZE_FAILED"}, reasons)
 }
 
-// printed returns the only code block of docs/guides/consumers.md that has the language and contains the
-// text.
-func printed(t *testing.T, language, with string) string {
+// printedIn returns the only code block of a page that has the language and contains the text.
+func printedIn(t *testing.T, page, language, with string) string {
 	t.Helper()
 	var found []string
-	for _, b := range blocks(t, consumers) {
+	for _, b := range blocks(t, page) {
 		if b.language == language && strings.Contains(b.text, with) {
 			found = append(found, b.text)
 		}
 	}
-	require.Len(t, found, 1, "blocks in %s with %q in %s", language, with, consumers)
+	require.Len(t, found, 1, "blocks in %s with %q in %s", language, with, page)
 	return found[0]
 }
 
@@ -137,7 +141,7 @@ func shell(t *testing.T, dir, with string) (said string) {
 	require.NoError(t, os.Symlink(testproc.Scheduler(t), filepath.Join(dir, "bin", "scheduler")))
 	write(t, dir, "scheduler.yaml", smallestConfig(t))
 	done := make(chan outcome, 1)
-	launch(t, with, dir, runnable["sh"](t, dir, printed(t, "sh", with)), done)
+	launch(t, with, dir, runnable["sh"](t, dir, printedIn(t, consumers, "sh", with)), done)
 	o := <-done
 	require.NoError(t, o.err, "%s said:\n%s", with, o.output)
 	return o.output
@@ -146,7 +150,7 @@ func shell(t *testing.T, dir, with string) (said string) {
 // devFlags returns the flags that docs/guides/consumers.md passes to `scheduler dev`.
 func devFlags(t *testing.T) []string {
 	t.Helper()
-	flags, found := strings.CutPrefix(strings.TrimSpace(printed(t, "sh", "scheduler dev")), "bin/scheduler dev ")
+	flags, found := strings.CutPrefix(strings.TrimSpace(printedIn(t, consumers, "sh", "scheduler dev")), "bin/scheduler dev ")
 	require.True(t, found)
 	return strings.Fields(flags)
 }

@@ -20,5 +20,5 @@ fi
 
 git grep -z --untracked -lE '^#(!.*sh| shellcheck shell=.*)$' -- ':!*.md' ':!*.go' | xargs -0 shellcheck --external-sources
 "$(test/tool.sh actionlint)"
-git ls-files -z --cached --others --exclude-standard '*.js' ':!*/vendor/*' |
+git ls-files -z --cached --others --exclude-standard '*.js' '*.mjs' ':!*/vendor/*' |
 	NODE_PATH=$dir/node_modules xargs -0 "$dir/node_modules/.bin/eslint" --config test/lint/eslint.config.cjs
