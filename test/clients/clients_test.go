@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -113,9 +112,9 @@ var cancelled = []string{"order-6", "order-7", "order-9", "order-10"}
 // checkCancels waits until the commits cover the whole delay topic. A named record is due in 30
 // minutes, so its partition's commit can pass it only if it was cancelled.
 func (w world) checkCancels(t *testing.T, target *reader) {
-	names, cancels, ends := map[string]string{}, map[string]string{}, map[int32]int64{}
-	for _, r := range w.source(t) {
-		ends[r.Partition] = r.Offset + 1
+	names, cancels := map[string]string{}, map[string]string{}
+	source := w.source(t)
+	for _, r := range source {
 		if name := value(r.Record, "delay-name"); name != nil {
 			require.Equal(t, "1800000", string(value(r.Record, "delay-ms")))
 			names[string(r.Key)] = string(name)
@@ -126,13 +125,23 @@ func (w world) checkCancels(t *testing.T, target *reader) {
 	}
 	require.ElementsMatch(t, cancelled, slices.Collect(maps.Keys(names)))
 	require.Equal(t, names, cancels)
-	for partition, end := range ends {
-		require.Eventually(t, func() bool {
-			return testkafka.Committed(t, w, config.Default().Group.ID, "orders-delay")[partition].Offset == end
-		}, patience, 100*time.Millisecond, "a record of partition %d is still pending", partition)
-	}
+	w.awaitNothingPending(t, source)
 	for _, r := range target.all() {
 		require.NotContains(t, cancelled, string(r.Key))
+	}
+}
+
+// awaitNothingPending waits until the scheduler's commits cover these records, which are all of orders-delay.
+func (w world) awaitNothingPending(t *testing.T, source []arrival) {
+	t.Helper()
+	ends := map[int32]int64{}
+	for _, r := range source {
+		ends[r.Partition] = r.Offset + 1
+	}
+	for partition, end := range ends {
+		require.Eventually(t, func() bool {
+			return testkafka.Committed(t, w, w.group, "orders-delay")[partition].Offset == end
+		}, patience, 100*time.Millisecond, "a record of partition %d is still pending", partition)
 	}
 }
 

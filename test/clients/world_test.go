@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
@@ -26,7 +27,8 @@ const address = "127.0.0.1:9092"
 // world is the fixture: a broker at the examples' address, and a running scheduler.
 type world struct {
 	real       bool
-	partitions int // of the topics that the tests make
+	partitions int    // of the topics that the tests make
+	group      string // the scheduler's group.id
 }
 
 func (world) Addrs() []string { return []string{address} }
@@ -52,13 +54,13 @@ func onApacheKafka(t *testing.T) world {
 	c := testkafka.Start(t)
 	go forward(l, c.Addrs()[0])
 	t.Cleanup(func() { l.Close() })
-	w := world{real: true, partitions: 12}
+	w := world{real: true, partitions: 12, group: "orders-scheduler"}
 	for _, topic := range topics {
 		c.CreateTopic(topic, w.partitions, testkafka.LogAppendTime())
 	}
 	shell(t, t.TempDir(), "topics create")
-	config := write(t, t.TempDir(), "scheduler.yaml", smallestConfig(t))
-	start(t, "run", "-c", config)
+	file := write(t, t.TempDir(), "scheduler.yaml", smallestConfig(t))
+	start(t, "run", "-c", file)
 	return w
 }
 
@@ -94,7 +96,7 @@ func onDev(t *testing.T) world {
 		args = append(args, "--topic", topic)
 	}
 	start(t, args...)
-	return world{partitions: 4} // dev's default
+	return world{partitions: 4, group: config.Default().Group.ID} // dev's defaults
 }
 
 // start runs the scheduler and waits until it is ready.
