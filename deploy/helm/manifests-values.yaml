@@ -1,5 +1,8 @@
 # The values of the plain manifests in deploy/kubernetes.
 config:
+  sources:
+    - {topics: ["*-delay"], names: key}
+    - {topics: ["*-retry"], retry: {}}
   targets:
     allow: [orders, orders-*-redelivery]
 topics:

@@ -16,7 +16,7 @@ config:
     # A client.properties in one of `secrets`. It replaces the default above (docs/operate/connecting.md).
     # properties_file: /run/secrets/kafka/client.properties
   group:
-    # All processes that share the work have the same id.
+    # All processes that share the work have the same id. Give each installation its own before its first start.
     id: delay-scheduler
     # The pods create __GROUP-progress and __GROUP-status. With false, only the Job of `topics` does.
     # create_topics: false

@@ -25,6 +25,13 @@ data:
       max_in_flight: 32MiB
     shutdown:
       drain_timeout: 20s
+    sources:
+    - names: key
+      topics:
+      - '*-delay'
+    - retry: {}
+      topics:
+      - '*-retry'
     targets:
       allow:
       - orders

@@ -3,6 +3,10 @@
 kafka:
   brokers: [localhost:9092]
 
+# Give each deployment its own id before its first start.
+# group:
+#   id: orders-scheduler
+
 # With names: key, a cancel or replacement reaches only its own key's record.
 # sources:
 #   - {topics: ["*-delay"], names: key}

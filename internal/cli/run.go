@@ -23,7 +23,7 @@ reachable, the scheduler keeps retrying and /readyz reports the reason.
 Settings apply in this order of precedence: flags, environment (SCHEDULER_KAFKA_BROKERS=a:9092),
 file, defaults. "scheduler config default" lists all keys.`,
 		Example: `  scheduler run -c scheduler.yaml
-  scheduler run --brokers kafka-1:9092,kafka-2:9092 --group-id orders-scheduler
+  scheduler run -c scheduler.yaml --brokers kafka-1:9092,kafka-2:9092 --group-id orders-scheduler
   scheduler run -c scheduler.yaml --log-level debug --set forward.linger=20ms`,
 		Args: command.Args(cobra.NoArgs),
 	}

@@ -53,7 +53,7 @@ func TestCustomTopicNamesExampleRunsAsPrinted(t *testing.T) {
 	returned := testkafka.ReadAll(t, f.broker, "brew.payments.v1", 5, patience)
 	require.Len(t, returned, 5)
 	failures := []string{"brew.payments.retry.30s", "brew.payments.retry.5m", "brew.payments.retry.1h", "brew.payments.dlq"}
-	require.ElementsMatch(t, append(failures, "brew.payments.v1", "__delay-scheduler-progress", "__delay-scheduler-status"), f.leftTopics())
+	require.ElementsMatch(t, append(failures, "brew.payments.v1", "__brew-scheduler-progress", "__brew-scheduler-status"), f.leftTopics())
 	for i, topic := range failures {
 		failed := testkafka.ReadExactly(t, f.broker, topic, 1)[0]
 		require.Subset(t, failed.Headers, headers("original.topic", "brew.payments.v1", "original.offset", "0", "retry.count", fmt.Sprint(i+1)), topic)

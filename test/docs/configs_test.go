@@ -1,0 +1,119 @@
+package docs
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+const defaultGroup = "delay-scheduler"
+
+var (
+	yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
+	// runCommand matches a printed command that starts a scheduler, and withFile one that gives it a file.
+	runCommand = regexp.MustCompile(`(?m)^ *((bin/)?scheduler run|docker run .* delay-scheduler( run\b|$)|helm (install|upgrade --install)).*$`)
+	withFile   = regexp.MustCompile(`\.yaml\b`)
+)
+
+// exampleConfig has the checked keys of a scheduler.yaml, or of the Helm values or ConfigMap that contain one.
+type exampleConfig struct {
+	Kafka, Targets any
+	Group          struct{ ID string }
+	Sources        []struct {
+		Topics        []string
+		Names         string
+		Retry, Ladder any
+	}
+	Config *exampleConfig
+	Data   map[string]string
+}
+
+func parseExample(t *testing.T, text string) exampleConfig {
+	t.Helper()
+	var c exampleConfig
+	require.NoError(t, yaml.Unmarshal([]byte(text), &c), text)
+	if c.Config != nil {
+		return *c.Config
+	}
+	if file := c.Data["scheduler.yaml"]; file != "" {
+		return parseExample(t, file)
+	}
+	return c
+}
+
+// complete reports whether the example is a whole file, rather than a section such as a login or a list of sources.
+func (c exampleConfig) complete() bool {
+	hasTopics := c.Sources != nil || c.Targets != nil
+	return c.Kafka != nil && hasTopics
+}
+
+func (c exampleConfig) requireNamesByKey(t *testing.T) {
+	t.Helper()
+	if c.complete() {
+		require.NotEmpty(t, c.Sources, "list the sources: the default ones lack names: key")
+	}
+	for _, s := range c.Sources {
+		if s.Retry == nil && s.Ladder == nil {
+			require.Equal(t, "key", s.Names, "give the source %v names: key", s.Topics)
+		}
+	}
+}
+
+// The defaults must stay as released. With them, the timers of different keys replace each other, and unrelated
+// deployments share a group.
+func TestPrintedConfigsHaveNamesByKeyAndOwnGroup(t *testing.T) {
+	var complete []string
+	for name, text := range load(t, os.DirFS("../..")).text {
+		if !strings.HasSuffix(name, ".md") {
+			continue
+		}
+		for _, block := range yamlBlock.FindAllStringSubmatch(text, -1) {
+			t.Run(name, func(t *testing.T) {
+				c := parseExample(t, block[1])
+				c.requireNamesByKey(t)
+				if c.complete() {
+					complete = append(complete, name)
+					require.NotContains(t, []string{"", defaultGroup}, c.Group.ID, "give this example its own group.id:\n%s", block[1])
+				}
+			})
+		}
+	}
+	require.Subset(t, complete, []string{
+		"README.md", "docs/start/install.md", "docs/start/tutorial.md", "docs/operate/operations.md", "deploy/kubernetes/README.md",
+	})
+}
+
+// These files are deployed as they are, so a change of their group.id would leave the commits behind.
+func TestDeployedExamplesHaveNamesByKeyAndKeepTheirGroup(t *testing.T) {
+	for name, group := range map[string]string{
+		"scheduler.yaml":                    defaultGroup,
+		"kubernetes/configmap.yaml":         defaultGroup,
+		"kubernetes/sidecar-configmap.yaml": "orders-delay-scheduler",
+	} {
+		t.Run(name, func(t *testing.T) {
+			text, err := os.ReadFile("../../deploy/" + name)
+			require.NoError(t, err)
+			c := parseExample(t, string(text))
+			c.requireNamesByKey(t)
+			require.Equal(t, group, c.Group.ID)
+		})
+	}
+}
+
+func TestPrintedCommandsStartSchedulerWithFile(t *testing.T) {
+	commands := 0
+	for name, text := range load(t, os.DirFS("../..")).text {
+		if !strings.HasSuffix(name, ".md") && name != "internal/cli/run.go" {
+			continue
+		}
+		for _, command := range runCommand.FindAllString(strings.ReplaceAll(text, "\\\n", " "), -1) {
+			commands++
+			require.Regexp(t, withFile, command, "%s: only a file can set names: key", name)
+		}
+	}
+	require.GreaterOrEqual(t, commands, 5, "the pattern no longer finds the commands")
+}
