@@ -16,7 +16,7 @@ const (
 	// restores due order, which needs less metadata. The wait doubles, up to maxReorderAfter, while nothing is sent.
 	reorderAfter    = 500 * time.Millisecond
 	maxReorderAfter = time.Minute
-	// Once that wait has grown to logOrderAfter, due order is given up.
+	// Once that wait has grown to logOrderAfter, or the commit has no room for another attempt, due order is given up.
 	logOrderAfter = 8 * reorderAfter
 	// Reading pauses while too many records wait to be sent out of due order. It resumes anyway if none of them is sent for
 	// exceptionsTimeout.
@@ -145,9 +145,10 @@ func (r *predicted) rebuildFrom(offsets *offset.Tracker, boot time.Duration) sna
 	r.rebuildDelay = min(2*r.rebuildDelay, maxReorderAfter)
 	r.exceptions.size = max(r.exceptions.size/2, 1)
 	r.exceptions.count = 0
-	if r.rebuildDelay >= logOrderAfter {
+	reserveUsed := len(r.committer.previous().metadata) > r.committer.limit*7/8
+	if r.rebuildDelay >= logOrderAfter || reserveUsed {
 		r.exceptions.logOrder = true
-		r.exceptions.timeout = r.rebuildDelay
+		r.exceptions.timeout = max(r.rebuildDelay, logOrderAfter)
 	}
 	r.exceptions.activate(boot)
 	r.log.Warn("the commit metadata has no room for more records that are sent out of due order: rebuilding", zap.Int("limit", r.committer.limit))
