@@ -93,9 +93,13 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	readDuringScan := cp.Of >= s.below && !unread
 	// A copy in doubt does not wait until its original is read: the reader may need the index space that only carrying frees.
 	doubted := verdict == offset.OriginalUnknown && !readDuringScan
+	_, judgedEarlier := c.Earlier.EarlierVerdictOn(at)
+	stateUnread := verdict == offset.OriginalEnded && unread
+	verdictLost := offsets.LacksVerdictAt(at) && !judgedEarlier
+	adoptable := stateUnread && verdictLost
 	// A record that is not read yet may have cancelled or replaced the original, so the scan must look for the original's
 	// delay-name.
-	needsName := doubted && name.Name != nil
+	needsName := (doubted || adoptable) && name.Name != nil
 	var usedFrom int64
 	if unread { // The scan has met the original itself.
 		usedFrom = cp.First + 1
@@ -113,8 +117,9 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	case s.blocked:
 	case offsets.ListedAsDone(at): // A commit without verdicts lists the rejected copies in this way.
 		c.reject(offsets, at, cp.Of, verdict)
-	case verdict == offset.OriginalEnded && cp.Of >= max(offsets.Next(), store.LogStart()):
-		c.judgeUnread(store, at, cp.Of, name, s)
+	case adoptable, stateUnread && cp.Of >= store.LogStart():
+		mayEndReplacement := name.Name != nil && (used || !adoptable)
+		c.judgeUnread(store, at, cp, name, judgedEarlier || mayEndReplacement, s)
 	case cp.Of >= s.below && !doubted:
 		s.block(cp.Of)
 	case !(needsName && used) && c.Accepts(verdict, offsets.Hold(), at, cp, name, original):
@@ -149,15 +154,18 @@ func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
 
 // judgeUnread decides about a copy whose original is not read yet. Waiting for the main reader could deadlock, because that reader
 // may need index space that only later copies free. Normally the copy is rejected: the original stays pending and is copied later.
-func (c *copies) judgeUnread(store *pending.Store, at, original int64, name pending.Name, s *scan) {
+// If the verdicts are lost, it is accepted unless it is known to be outdated, because retention may be about to delete the original.
+func (c *copies) judgeUnread(store *pending.Store, at int64, cp decide.Copy, name pending.Name, outdated bool, s *scan) {
 	offsets := store.Offsets()
-	_, rejectedEarlier := c.Earlier.EarlierVerdictOn(at)
-	mayEndReplacement := name.Name != nil // An unread record may have replaced the original, and would lose its name to the copy.
-	if rejectedEarlier || mayEndReplacement || !offsets.AdoptUnread(at, original) {
-		c.reject(offsets, at, original, offset.OriginalEnded)
+	original := decide.Original{NameTaken: name.Name != nil && store.HasName(name)}
+	acceptable := !outdated && c.Accepts(offset.OriginalUnknown, offsets.Hold(), at, cp, name, original)
+	if !acceptable || !offsets.AdoptUnread(at, cp.Of) {
+		c.reject(offsets, at, cp.Of, offset.OriginalEnded)
 		return
 	}
-	c.acceptAhead(store, at, original, offset.CopyAccepted, s)
+	c.acceptAhead(store, at, cp.Of, offset.CopyAccepted, s)
+	c.Accepted(offset.OriginalUnknown, cp, name, original)
+	endOlderHolder(store, name, at)
 }
 
 func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict offset.Verdict, s *scan) {

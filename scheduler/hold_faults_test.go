@@ -222,3 +222,24 @@ func TestReleasedBacklogDrainsThroughSmallPredictedCommit(t *testing.T) {
 		})
 	}
 }
+
+// The original is about to be deleted, so a rejection of its copy would lose the record.
+func TestNamedCopyBeyondFullIndexSurvivesLostVerdicts(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.limit = small / 4
+		w.source.Carry = true
+		w.addNamed(3000, time.Minute)
+		named := w.add("order", time.Minute)
+		replaced := w.add("invoice", time.Minute)
+		w.add("invoice", time.Minute)
+		w.records[replaced].byNameAt = nowMilli()
+		valid := w.land(w.copyOf(named))
+		w.land(w.copyOf(replaced))
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(10 * time.Second)
+		verdict, _ := w.committedSet().VerdictOn(valid)
+		require.Equal(t, offset.CopyAccepted, verdict)
+		w.finish(2 * time.Minute)
+	})
+}
