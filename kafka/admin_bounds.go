@@ -8,6 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -57,7 +58,7 @@ func (a *Admin) addBounds(ctx context.Context, start int64, topics []string, all
 	var partitions []connection.TopicPartition
 	for _, name := range topics {
 		if _, err := m.Topic(name); err != nil {
-			why[name] = err
+			why[name] = connection.Needs(err, acl.Describe, acl.Topic, name)
 			continue
 		}
 		delete(why, name)

@@ -16,6 +16,9 @@ import (
 // Operations are the ACL operations that the caller may perform, such as READ. Nil means that none were reported.
 type Operations []string
 
+// Denies reports whether the broker has reported the operations, and the given one is not among them.
+func (o Operations) Denies(operation string) bool { return o != nil && !slices.Contains(o, operation) }
+
 var operationNames = map[int]string{
 	3: "READ", 4: "WRITE", 5: "CREATE", 6: "DELETE", 7: "ALTER", 8: "DESCRIBE",
 	9: "CLUSTER_ACTION", 10: "DESCRIBE_CONFIGS", 11: "ALTER_CONFIGS", 12: "IDEMPOTENT_WRITE",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/group"
 )
@@ -54,7 +55,7 @@ func (a *Admin) DescribeGroup(ctx context.Context, group string) (state GroupSta
 		return err
 	})
 	if err != nil {
-		return state, fmt.Errorf("describe group %s: %w", group, connection.WrapForbidden(err))
+		return state, fmt.Errorf("describe group %s: %w", group, connection.Needs(err, acl.Describe, acl.Group, group))
 	}
 	return state, nil
 }
@@ -169,7 +170,7 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 		err = ErrNoInstance
 	}
 	if err != nil {
-		return fmt.Errorf("remove instance %s from group %s: %w", instance, group, err)
+		return fmt.Errorf("remove instance %s from group %s: %w", instance, group, connection.Needs(err, acl.Read, acl.Group, group))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 )
@@ -40,7 +41,7 @@ func (a *Admin) committed(ctx context.Context, group string, topics []string, re
 	}
 	found, err := a.committedAt(ctx, group, keys, read)
 	if err != nil {
-		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.Needs(err, acl.Describe, acl.Group, group))
 	}
 	all := make(map[string]map[int32]Committed, len(topics))
 	for _, p := range keys {
@@ -66,7 +67,7 @@ func (a *Admin) partitions(ctx context.Context, topics []string) (all []connecti
 	}
 	for _, name := range topics {
 		if _, err := m.Topic(name); err != nil {
-			return nil, fmt.Errorf("look up topic %s: %w", name, err)
+			return nil, fmt.Errorf("look up topic %s: %w", name, connection.Needs(err, acl.Describe, acl.Topic, name))
 		}
 		all = append(all, partitionsOf(m, name)...)
 	}
@@ -138,7 +139,7 @@ func (a *Admin) commitBatch(ctx context.Context, group string, commits map[strin
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("commit to group %s: %w", group, connection.WrapForbidden(err))
+		return fmt.Errorf("commit to group %s: %w", group, connection.Needs(err, acl.Read, acl.Group, group))
 	}
 	return nil
 }
@@ -165,7 +166,7 @@ func (a *Admin) Lags(ctx context.Context, group string, topics map[string]map[in
 	}
 	found, err := a.committedAt(ctx, group, keys, (*connection.Coordinator).Offsets)
 	if err != nil {
-		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.WrapForbidden(err))
+		return nil, fmt.Errorf("read the offsets of group %s: %w", group, connection.Needs(err, acl.Describe, acl.Group, group))
 	}
 	for p, c := range found {
 		if c.Offset < 0 {

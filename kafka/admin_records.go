@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/fetch"
 )
@@ -34,7 +35,7 @@ func (a *Admin) EachFirstRecord(ctx context.Context, from map[string]map[int32]i
 			_, err = m.Topic(topic)
 		}
 		if err != nil {
-			why[topic] = fmt.Errorf("look up topic %s: %w", topic, err)
+			why[topic] = fmt.Errorf("look up topic %s: %w", topic, connection.Needs(err, acl.Read, acl.Topic, topic))
 			continue
 		}
 		for p := range offsets {
@@ -42,7 +43,7 @@ func (a *Admin) EachFirstRecord(ctx context.Context, from map[string]map[int32]i
 		}
 	}
 	fail := func(p connection.TopicPartition, err error) {
-		err = fmt.Errorf("read %s/%d at offset %d: %w", p.Topic, p.Partition, from[p.Topic][p.Partition], connection.WrapForbidden(err))
+		err = fmt.Errorf("read %s/%d at offset %d: %w", p.Topic, p.Partition, from[p.Topic][p.Partition], connection.Needs(err, acl.Read, acl.Topic, p.Topic))
 		why[p.Topic] = cmp.Or(why[p.Topic], err)
 	}
 	a.atLeaders(ctx, m, partitions, func(ctx context.Context, c *connection.Conn, led []connection.TopicPartition) error {
@@ -60,7 +61,7 @@ func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, o
 		return err
 	})
 	if err != nil {
-		return delay.Record{}, fmt.Errorf("read %s/%d at offset %d: %w", topic, partition, offset, err)
+		return delay.Record{}, fmt.Errorf("read %s/%d at offset %d: %w", topic, partition, offset, connection.Needs(err, acl.Read, acl.Topic, topic))
 	}
 	return record, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 )
@@ -92,7 +93,7 @@ func (a *Admin) createTopic(ctx context.Context, name string, partitions int32, 
 		case errors.Is(result.Err, sarama.ErrTopicAlreadyExists):
 			return ErrTopicExists
 		case result.Err != sarama.ErrNoError:
-			return markRefused(connection.WrapForbidden(result))
+			return markRefused(connection.Needs(result, acl.Create, acl.Topic, name))
 		}
 		return nil
 	})

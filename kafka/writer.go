@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/produce"
 )
@@ -88,7 +89,7 @@ func topicExists(ctx context.Context, o connection.Options, topic string) error 
 	case errors.Is(err, sarama.ErrUnknownTopicOrPartition):
 		return fmt.Errorf("topic %s: %w", topic, ErrUnknownTopic)
 	case err != nil:
-		return fmt.Errorf("look up topic %s: %w", topic, err)
+		return fmt.Errorf("look up topic %s: %w", topic, connection.Needs(err, acl.Write, acl.Topic, topic))
 	}
 	return nil
 }
@@ -123,6 +124,9 @@ func (w *Writer) sink(acks []forward.Ack) {
 		switch {
 		case a.Uncertain:
 			r.Err = fmt.Errorf("write to topic %s: it may or may not have been written: %w", w.topic, a.Err)
+		case a.Err != nil && a.Err.Class == forward.NotAuthorized:
+			// A principal that may write no topic at all is refused its producer id, with the cluster's error code.
+			r.Err = acl.Name(connection.WrapForbidden(a.Err), acl.Write, acl.Topic, w.topic)
 		case a.Err != nil:
 			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, a.Err)
 		case r.Offset == produce.NoOffset:

@@ -119,7 +119,7 @@ func (s *previousSearch) examine(ctx context.Context, id, topic string) (previou
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	pauses, err := state.Topic{Name: topic, Cluster: setup.Cluster(s.config, zap.NewNop()), Admin: s.admin, Log: zap.NewNop()}.Pauses(ctx)
-	foreign := !committed && (errors.Is(err, state.ErrHidden) || errors.Is(err, state.ErrLayout) || kafka.IsForbidden(err))
+	foreign := !committed && (errors.Is(err, state.ErrLayout) || kafka.IsForbidden(err))
 	if err != nil && !foreign && !errors.Is(err, kafka.ErrUnknownTopic) {
 		previous.Err = ErrText(err)
 	}

@@ -18,7 +18,7 @@ import (
 
 // ErrHidden means that the DESCRIBE ACL on the state topic is missing, so it is unknown whether the topic
 // exists.
-var ErrHidden = errors.New("DESCRIBE is not allowed: grant READ and WRITE on it (scheduler topics acls --pause)")
+var ErrHidden = fmt.Errorf("%w: grant READ and WRITE on it (scheduler topics acls --pause)", kafka.ErrForbidden)
 
 // ErrLayout means that the state topic has several partitions, so its records have no total order.
 var ErrLayout = errors.New("delete it, and create it again with one (scheduler topics create --pause)")

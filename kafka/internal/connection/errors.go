@@ -3,7 +3,6 @@ package connection
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+
+	"delay-scheduler/internal/base/acl"
 )
 
 // ErrUnknownTopic means that a topic does not exist. Package kafka exports it.
@@ -22,7 +23,7 @@ var ErrUnknownTopic = errors.New("the topic does not exist")
 var ErrNoLeader = errors.New("the partition has no leader")
 
 // ErrForbidden means that an ACL denies an operation. Package kafka exports it.
-var ErrForbidden = errors.New("not authorized")
+var ErrForbidden = acl.ErrDenied
 
 // ErrLogin means that the SASL login failed. Package kafka exports it.
 var ErrLogin = errors.New("the SASL login failed")
@@ -33,7 +34,7 @@ func WrapForbidden(err error) error {
 		sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed, sarama.ErrGroupAuthorizationFailed,
 	} {
 		if errors.Is(err, code) {
-			return fmt.Errorf("%w (%w)", ErrForbidden, err)
+			return forbidden(err)
 		}
 	}
 	return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/scheduler"
@@ -82,7 +83,7 @@ func (s *stream) fail(ctx context.Context, err error) {
 		return
 	}
 	s.fetcher.metrics.failures.WithLabelValues(causeOf(err)).Inc()
-	s.report(ctx, err)
+	s.report(ctx, connection.Needs(err, acl.Read, acl.Topic, s.topic))
 	wait.Sleep(ctx, s.failure.backoff())
 }
 

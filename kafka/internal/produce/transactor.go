@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 )
@@ -70,6 +71,7 @@ type GroupOffsets struct {
 type Transactor struct {
 	*txnDriver // used only by the goroutine of Transactor.run
 	log        *zap.Logger
+	name       string // the transactional id
 
 	ctx  context.Context //nolint:containedctx // stop cancels it
 	stop context.CancelCauseFunc
@@ -102,7 +104,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 		return nil, err
 	}
 	records.loop.acks.onWritten = reportPositions
-	t := &Transactor{txnDriver: newTxnDriver(o, records, newTxnMetrics(reg)), log: log, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	t := &Transactor{txnDriver: newTxnDriver(o, records, newTxnMetrics(reg)), log: log, name: o.ID, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	t.ctx, t.stop = context.WithCancelCause(context.Background())
 	records.loop.start()
 	return t, nil
@@ -117,12 +119,17 @@ func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, off
 	case len(c.offsets) > 0 && c.session.group == "":
 		return &forward.Error{Class: forward.Rejected, Err: errors.New("offsets have no group: set GroupOffsets.Group")}
 	}
-	return t.call(c)
+	return t.nameACL(t.call(c), offsets.Group)
 }
 
 // Own waits until earlier owners of the transactional id are fenced and their transaction has ended.
 func (t *Transactor) Own(ctx context.Context) error {
-	return t.call(newTxnCall(ctx, nil, GroupOffsets{}))
+	return t.nameACL(t.call(newTxnCall(ctx, nil, GroupOffsets{})), "")
+}
+
+func (t *Transactor) nameACL(err error, group string) error {
+	err = connection.Needs(err, acl.Read, acl.Group, group)
+	return connection.Needs(err, acl.Write, acl.TransactionalID, t.name)
 }
 
 func (t *Transactor) call(c *txnCall) error {

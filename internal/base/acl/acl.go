@@ -1,0 +1,47 @@
+// Package acl words the error for a request that Kafka's ACLs deny. A broker says only that it refuses, so the caller adds which
+// ACL the request needs. It has no state.
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// ErrDenied means that an ACL is missing. Package kafka exports it as ErrForbidden.
+var ErrDenied = errors.New("not authorized")
+
+// The operations, as kafka-acls.sh spells them. Read and Write include Describe.
+const (
+	Read     = "Read"
+	Write    = "Write"
+	Create   = "Create"
+	Describe = "Describe"
+)
+
+// The resource types, as kafka-acls.sh spells them.
+const (
+	Topic           = "topic"
+	Group           = "group"
+	TransactionalID = "transactional-id"
+)
+
+// maxNames is how many resources an error names.
+const maxNames = 10
+
+// Missing returns an error that wraps ErrDenied and names the ACL to grant.
+func Missing(operation, kind string, names ...string) error {
+	return Name(ErrDenied, operation, kind, names...)
+}
+
+// Name adds the ACL to grant to an error that wraps ErrDenied.
+func Name(denied error, operation, kind string, names ...string) error {
+	list := strings.Join(names[:min(len(names), maxNames)], ", ")
+	if more := len(names) - maxNames; more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	if len(names) > 1 {
+		kind += "s"
+	}
+	return fmt.Errorf("%w: grant %s on %s %s", denied, operation, kind, list)
+}
