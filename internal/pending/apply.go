@@ -99,6 +99,9 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	if err != nil {
 		return err
 	}
+	if err := s.requireWrite(ctx, plan); err != nil {
+		return err
+	}
 	began := wall.Now()
 	scans := make([]*scan, len(plan.scans))
 	for i, sc := range plan.scans {

@@ -3,11 +3,13 @@ package pending
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 )
@@ -20,6 +22,25 @@ const typicalRecord = 8 << 10
 type writer interface {
 	write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written
 	Close()
+}
+
+// requireWrite fails before the first write if the ACLs would refuse one. The change is then certainly not made, in any topic.
+func (s *Service) requireWrite(ctx context.Context, plan *Plan) error {
+	if plan.change.DryRun {
+		return nil
+	}
+	var topics []string
+	for i := range plan.scans {
+		topics = append(topics, plan.scans[i].p.topic)
+	}
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+	states, _ := s.admin.DescribeTopics(ctx, topics...) // After an error, the writes themselves say what is wrong.
+	denied := slices.DeleteFunc(topics, func(topic string) bool { return !states[topic].Operations.Denies("WRITE") })
+	if len(denied) > 0 {
+		return fmt.Errorf("nothing was changed: %w", acl.Missing(acl.Write, acl.Topic, denied...))
+	}
+	return nil
 }
 
 type kafkaWriter struct{ *kafka.Writer }
