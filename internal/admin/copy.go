@@ -153,7 +153,7 @@ func (k *copier) requireStopped(ctx context.Context) error {
 		group, err := k.admin.DescribeGroup(ctx, id)
 		switch {
 		case errors.Is(err, kafka.ErrForbidden):
-			return fmt.Errorf("%w: grant Describe on it, even if it does not exist", err)
+			return fmt.Errorf("%w, even if it does not exist", err)
 		case err != nil:
 			return err
 		case group.Next:

@@ -65,10 +65,16 @@ func (k *copier) planCommits(ctx context.Context) error {
 		return err
 	}
 	sources := slices.DeleteFunc(slices.Clone(topics), func(t kafka.TopicInfo) bool { return !k.sources.IsSource(t.Name) })
+	if err := inspect.RequireSources(ctx, k.admin, k.to, nil, sources); err != nil {
+		return err
+	}
 	if k.plan.Partitions, err = k.readPartitions(ctx, k.from.Group.ID, k.to.Group.ID, sources); err != nil {
 		return err
 	}
 	schedules := slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !k.to.IsScheduleTopic(t.Name) })
+	if err := inspect.RequireVisible(ctx, k.admin, k.to.Schedules.Topics, inspect.TopicNames(slices.Concat(sources, schedules))); err != nil {
+		return fmt.Errorf("cannot look at the schedule topics: %w", err)
+	}
 	if k.plan.Schedules, err = k.readPartitions(ctx, k.from.ScheduleGroup(), k.to.ScheduleGroup(), schedules); err != nil {
 		return err
 	}

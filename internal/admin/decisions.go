@@ -25,7 +25,7 @@ var ErrUnrecorded = errors.New("the decision is stored, but not who made it")
 // authorGroup returns the consumer group whose commit metadata says who decided to send or drop held records. The format is an
 // audit entry, a space and the decision. The operator's name cannot be stored with the decision itself, because released
 // schedulers ignore a decision that has extra text.
-func authorGroup(c *config.Config) string { return DecisionGroup(c) + "-by" }
+func authorGroup(c *config.Config) string { return setup.DecisionAuthorGroup(c) }
 
 // Choice is an operator's decision on which held records to send and which to drop. Records are held when they may
 // have been delivered before.
@@ -65,7 +65,7 @@ func ReadHolds(ctx context.Context, c *config.Config, topics []string) (*Holds, 
 	}
 	defer admin.Close()
 	h := &Holds{}
-	found, err := inspect.SourceTopics(ctx, admin, c, topics)
+	found, err := inspect.AllSourceTopics(ctx, admin, c, topics)
 	if err != nil || len(found) == 0 {
 		return h, err
 	}

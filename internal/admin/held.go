@@ -24,7 +24,7 @@ import (
 
 // DecisionGroup returns the consumer group whose committed offsets store an operator's decisions about held records.
 // The scheduler's own group cannot store them, because Kafka lets only members commit to a group that has members.
-func DecisionGroup(c *config.Config) string { return c.Group.ID + "-accepted" }
+func DecisionGroup(c *config.Config) string { return setup.DecisionGroup(c) }
 
 // HeldPartition describes a partition with held records: records in the offsets [From, Below) that may have been
 // delivered before, and wait for an operator to drop or send them.
@@ -55,7 +55,7 @@ func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartiti
 }
 
 func readHeld(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) ([]HeldPartition, error) {
-	found, err := inspect.SourceTopics(ctx, admin, c, topics)
+	found, err := inspect.AllSourceTopics(ctx, admin, c, topics)
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 	}
 	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: wall.Now()}
 	if err := commit(authorGroup(c), func(decision string) string { return authorMetadata(author, decision, c.Commit.MetadataLimit) }); err != nil {
-		return fmt.Errorf("%w: %w; check the ACL Read on that group", ErrUnrecorded, err)
+		return fmt.Errorf("%w: %w", ErrUnrecorded, err)
 	}
 	return nil
 }

@@ -67,6 +67,8 @@ type PartitionOffsets struct {
 	Decision *Decision `json:"decision,omitempty"`
 
 	Counted *Counted `json:"counted,omitempty"` // nil if the partition was not read
+
+	unread error // why the pending records could not be counted
 }
 
 // LaneMark describes a target whose deliveries lag behind those of the partition's other targets. Horizon is the due time up
@@ -117,7 +119,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 		return nil, err
 	}
 	defer admin.Close()
-	topics, err := inspect.SourceTopics(ctx, admin, c, o.Topics)
+	topics, err := inspect.AllSourceTopics(ctx, admin, c, o.Topics)
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +164,7 @@ func describePartition(from *pending.Partition) PartitionOffsets {
 	p := decodeCommit(from.Origin())
 	if err := from.Unreadable(); err != nil {
 		p.Problem = "it is unknown which records were sent: " + err.Error()
+		p.unread = err
 	} else if p.Progress == pending.Exact {
 		p.Skippable = from.Skippable()
 	}

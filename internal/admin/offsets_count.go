@@ -43,6 +43,7 @@ func countAll(ctx context.Context, c *config.Config, partitions []*pending.Parti
 func (p *PartitionOffsets) setCount(c *pending.Count) {
 	if c.Err != nil {
 		p.Problem = "the partition cannot be read: " + c.Err.Error()
+		p.unread = c.Err
 		return
 	}
 	for i := range p.Lanes {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/stage"
 	"delay-scheduler/internal/pending"
+	"delay-scheduler/kafka"
 )
 
 // Stage describes a business topic or one of its delay, retry, redelivery and dead-letter topics. Unknown values are nil.
@@ -46,13 +46,19 @@ var ErrNoStage = stage.ErrNotFound
 // Stages reports how many records wait in each business topic and its delay, retry and dead-letter topics. It needs no
 // running scheduler.
 func Stages(ctx context.Context, c *config.Config, o StagesOptions) ([]Stage, error) {
+	stages, err := ReadStages(ctx, c, o)
+	return ExportStages(stages), err
+}
+
+// ReadStages is like Stages, but its result also says where an ACL is missing.
+func ReadStages(ctx context.Context, c *config.Config, o StagesOptions) ([]stage.Stage, error) {
 	stages, err := stage.Read(ctx, c, o.Topics)
 	for i := range stages { // Count last, because counting may run until ctx's deadline.
 		if s := &stages[i]; s.Stage == stage.Delay || s.Stage == stage.Retry {
 			countPending(ctx, c, o, s)
 		}
 	}
-	return ExportStages(stages), err
+	return stages, err
 }
 
 // ExportStages converts stages to the form that commands and /v1/status print.
@@ -74,11 +80,15 @@ func countPending(ctx context.Context, c *config.Config, o StagesOptions, s *sta
 		}
 	}})
 	if err != nil {
-		s.Unknown = inspect.ErrText(err)
+		s.Fail(err)
 		return
 	}
 	var waiting int64
 	for i := range all {
+		if kafka.IsForbidden(all[i].unread) {
+			s.Fail(all[i].unread)
+			return
+		}
 		n, exact, known := all[i].Estimate()
 		if !known {
 			if s.Unknown = "pending records were not counted"; all[i].Progress == pending.Exact && all[i].Problem != "" {

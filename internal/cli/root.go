@@ -33,7 +33,7 @@ a *-retry topic. The scheduler delivers it when it is due: never early, and at l
 crash it resends records sent since the last commit, with the same delay-id header. Pending records
 are stored only in Kafka and can be lost if Kafka deletes or loses them; see "scheduler check".
 
-Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3 unknown (status).`,
+Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3 partly unknown.`,
 		Example: `  scheduler demo                      # see it work in 20 seconds, nothing to install
   scheduler dev                       # an embedded broker and a scheduler on this machine
   scheduler run -c scheduler.yaml     # the service

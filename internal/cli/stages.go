@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/cluster/stage"
 )
 
 func newStages() *cobra.Command {
@@ -36,7 +38,9 @@ WAITING depends on the stage. ~ marks an estimate; ? is unknown, with the reason
   dlq                   records in the topic
 
 The command only reads from the cluster and needs no running scheduler. A running scheduler reports
-the same for its own partitions in /v1/status and /metrics.`,
+the same for its own partitions in /v1/status and /metrics.
+
+The exit code is 3 if a missing ACL leaves a count unknown.`,
 		Example: `  scheduler stages -c scheduler.yaml
   scheduler stages orders --brokers kafka-1:9092
   scheduler stages orders payments -o json`,
@@ -54,7 +58,7 @@ the same for its own partitions in /v1/status and /metrics.`,
 		p := terminal.NewProgress(c.ErrOrStderr())
 		o.Topics = args
 		o.Progress = func(topic string, read int64) { p.Show("%s: %d records read", topic, read) }
-		all, err := admin.Stages(ctx, cfg, o)
+		stages, err := admin.ReadStages(ctx, cfg, o)
 		p.Clear()
 		if errors.Is(err, admin.ErrNoStage) {
 			err = fmt.Errorf("%w (run scheduler stages without arguments to list the topics, or set business_topic in its source)", err)
@@ -62,10 +66,15 @@ the same for its own partitions in /v1/status and /metrics.`,
 		if err != nil {
 			return err
 		}
-		if output == "json" {
-			return safejson.Encode(c.OutOrStdout(), all)
+		if all := admin.ExportStages(stages); output == "json" {
+			err = safejson.Encode(c.OutOrStdout(), all)
+		} else {
+			err = printStages(c.OutOrStdout(), all, wall.Now())
 		}
-		return printStages(c.OutOrStdout(), all, wall.Now())
+		if err == nil && slices.ContainsFunc(stages, func(s stage.Stage) bool { return s.Denied }) {
+			return command.ErrUnknown
+		}
+		return err
 	})
 	return c
 }

@@ -46,10 +46,10 @@ func TestDocumentedAccessSufficesToCopyAGroup(t *testing.T) {
 		_, err := admin.PlanCopy(t.Context(), &c, admin.CopyOptions{From: old.Group.ID})
 		require.ErrorContains(t, err, why)
 	}
-	refused("grant Describe on it")
+	refused("grant Describe on group " + old.Group.ID)
 	grant(operator, testkafka.Access{Group: old.Group.ID, Prefixed: true}, kadm.OpDescribe)
 	grant(operator, testkafka.Access{Group: c.Group.ID, Prefixed: true}, kadm.OpRead)
-	refused("no commit for a configured source")
+	refused("grant Read on topic " + w.source())
 	grant(operator, testkafka.Access{Topic: w.source()}, kadm.OpRead)
 	refused("grant Read on the topic")
 	grant(operator, testkafka.Access{Topic: old.ProgressTopic()}, kadm.OpRead)

@@ -21,7 +21,7 @@ const (
 	ExitOK      = 0
 	ExitFailure = 1 // the operation failed
 	ExitUsage   = 2 // flags, arguments or configuration are wrong; nothing was tried
-	ExitUnknown = 3 // only "scheduler status": no problem was found, but some members' state is unknown
+	ExitUnknown = 3 // no problem was found, but a part of the answer is unknown
 )
 
 // Root prepares the top-level command: it stops cobra from printing errors and usage, because Execute prints the errors.

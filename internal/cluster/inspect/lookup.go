@@ -33,6 +33,9 @@ func SourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, nam
 			found = append(found, t)
 		}
 	}
+	if err := RequireVisible(ctx, admin, named, TopicNames(found)); err != nil {
+		return nil, err
+	}
 	for _, name := range named {
 		if !slices.ContainsFunc(found, func(t kafka.TopicInfo) bool { return t.Name == name }) {
 			return nil, fmt.Errorf("topic %s: %w", name, kafka.ErrUnknownTopic)

@@ -3,9 +3,10 @@ package stage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
-	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/kafka"
 )
 
@@ -18,7 +19,7 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 	v := offsets{next: map[string]map[int32]int64{}}
 	var topics []string
 	for i := range stages {
-		if s := &stages[i]; !s.Missing && !slices.Contains(topics, s.Topic) {
+		if s := &stages[i]; !slices.Contains(topics, s.Topic) { // A topic that was not listed may only be hidden.
 			topics = append(topics, s.Topic)
 		}
 	}
@@ -31,8 +32,9 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 	for i := range stages {
 		s := &stages[i]
 		bounds, ok := v.bounds[s.Topic]
+		s.Missing = errors.Is(why[s.Topic], kafka.ErrUnknownTopic)
 		if !ok {
-			s.Unknown = inspect.ErrText(cmp.Or(why[s.Topic], kafka.ErrUnknownTopic))
+			s.Fail(s.lookupError(why[s.Topic]))
 			continue
 		}
 		var end, kept int64
@@ -50,6 +52,14 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 	return v, v.lags(ctx, admin, stages, groups, read)
 }
 
+// lookupError asks for Read on a hidden topic whose records are read too, so that one grant is enough.
+func (s *Stage) lookupError(err error) error {
+	if kafka.IsForbidden(err) && s.Stage != Business {
+		return acl.Missing(acl.Read, acl.Topic, s.Topic)
+	}
+	return cmp.Or(err, kafka.ErrUnknownTopic)
+}
+
 // lags fills in the lag of the given consumer groups on each topic in stages. It skips a group whose offsets cannot be read.
 func (v *offsets) lags(ctx context.Context, admin *kafka.Admin, stages []Stage, groups []string, read map[string]map[int32]kafka.Bounds) error {
 	for _, group := range groups {
@@ -60,7 +70,7 @@ func (v *offsets) lags(ctx context.Context, admin *kafka.Admin, stages []Stage, 
 		for i := range stages {
 			s := &stages[i]
 			if s.group == group && err != nil {
-				s.Unknown = inspect.ErrText(err)
+				s.Fail(err)
 			}
 			lag, ok := lags[s.Topic]
 			if !ok || read[s.Topic] == nil {

@@ -36,11 +36,10 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 		return nil, err
 	}
 	defer admin.Close()
-	topics, err := admin.Topics(ctx)
+	names, err := listWithHidden(ctx, admin, c, sources, selected)
 	if err != nil {
 		return nil, err
 	}
-	names := inspect.TopicNames(topics)
 	stages, err := filter(find(sources, names), selected)
 	if err != nil || len(stages) == 0 {
 		return nil, err
@@ -51,6 +50,36 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	}
 	v.readRecords(ctx, admin, stages)
 	return stages, nil
+}
+
+// listWithHidden returns the visible topics, and the hidden ones that the configuration, the group's members or the caller name.
+// It fails if the ACLs leave no source to report on.
+func listWithHidden(ctx context.Context, admin *kafka.Admin, c *config.Config, sources *setup.Sources, selected []string) ([]string, error) {
+	topics, err := admin.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := inspect.TopicNames(topics)
+	group, _ := admin.DescribeGroup(ctx, c.Group.ID) // Counting the pending records reports this error.
+	named := slices.Concat(inspect.SourcePatterns(c), inspect.SubscribedSources(c, group), c.BusinessTopics(), c.Targets.Allow, selected)
+	hidden, err := inspect.Hidden(ctx, admin, named, names)
+	if err != nil {
+		return nil, err
+	}
+	names = append(names, hidden...)
+	if !slices.ContainsFunc(names, sources.IsSource) {
+		return names, inspect.RequireSources(ctx, admin, c, nil, nil)
+	}
+	for _, name := range selected {
+		if _, err := filter(find(sources, names), []string{name}); err == nil {
+			continue
+		}
+		layout := c.Layout(name)
+		if err := inspect.RequireVisible(ctx, admin, slices.Concat(layout.Delay, layout.Retry), nil); err != nil {
+			return nil, fmt.Errorf("cannot look for the delay and retry topics of %q: %w", name, err)
+		}
+	}
+	return names, nil
 }
 
 // filter keeps the stages that belong to the same business topic as one of the given topics. With no topics, it keeps all.

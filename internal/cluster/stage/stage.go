@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/kafka"
 )
 
 // These are the stages of a business topic, in the order in which a failing record passes through them.
@@ -35,9 +37,16 @@ type Stage struct {
 	LastError, Unknown     string
 	Rate                   *float64 // offsets written per second; only a Survey sets it
 	Missing                bool     // the topic does not exist
+	Denied                 bool     // Waiting is unknown because an ACL is missing
 
 	group string        // the consumer group that reads a redelivery topic
 	delay time.Duration // the delay of a fixed-delay retry topic, for sorting
+}
+
+// Fail notes why the stage's waiting records cannot be counted.
+func (s *Stage) Fail(err error) {
+	s.Unknown = inspect.ErrText(err)
+	s.Denied = kafka.IsForbidden(err)
 }
 
 // GroupLag is a consumer group's lag on a topic.

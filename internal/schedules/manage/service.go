@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/kafka"
@@ -82,7 +83,7 @@ func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicI
 		return nil, nil, invalidf("%.60q is not a schedule topic: want a name that ends in %s and matches schedules.topics (%s)",
 			name, config.ScheduleSuffix, strings.Join(s.limits.Topics, ", "))
 	}
-	all, err := s.admin.Topics(ctx) // Asking by name could auto-create the topic with the wrong settings.
+	all, err := s.admin.Topics(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,8 +93,15 @@ func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicI
 			found = append(found, t)
 		}
 	}
+	wanted := s.limits.Topics
+	if name != "" {
+		wanted = []string{name}
+	}
+	if err := inspect.RequireVisible(ctx, s.admin, wanted, inspect.TopicNames(found)); err != nil {
+		return nil, nil, fmt.Errorf("cannot look at the schedule topics: %w", err)
+	}
 	if name != "" && len(found) == 0 {
-		return nil, nil, httpapi.Mark(fmt.Errorf("topic %s does not exist, or access to it is denied: %s", name, createTopic), ErrNotFound)
+		return nil, nil, httpapi.Mark(fmt.Errorf("topic %s does not exist: %s", name, createTopic), ErrNotFound)
 	}
 	slices.SortFunc(found, func(a, b kafka.TopicInfo) int { return strings.Compare(a.Name, b.Name) })
 	return found, exists, nil
