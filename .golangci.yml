@@ -158,6 +158,7 @@ linters:
             - go.uber.org/zap
             - github.com/prometheus/client_golang
             - golang.org/x/sync
+            - delay-scheduler/internal/base/acl$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/internal/base/wall$
@@ -181,6 +182,7 @@ linters:
             - delay-scheduler/deadletter/internal/edit$
             - delay-scheduler/deadletter/internal/mask$
             - delay-scheduler/deadletter/internal/pgdetail$
+            - delay-scheduler/internal/base/acl$
             - delay-scheduler/internal/schemaregistry$
             - delay-scheduler/internal/cluster/logread$
         # The subpackages of deadletter import it, the data packages and their own libraries.

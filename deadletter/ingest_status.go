@@ -78,7 +78,7 @@ const (
 func (d *storeOperations) CheckIngest(ctx context.Context) IngestStatus {
 	ctx, cancel := context.WithTimeout(ctx, IngestCheckTimeout)
 	defer cancel()
-	unread, err := d.deadLetterExtents(ctx)
+	unread, listed, err := d.deadLetterExtents(ctx)
 	if err != nil {
 		return IngestStatus{State: IngestUnknown, Detail: "list the end offsets of dead-letter topics: " + err.Error()}
 	}
@@ -87,24 +87,30 @@ func (d *storeOperations) CheckIngest(ctx context.Context) IngestStatus {
 			return IngestStatus{State: IngestUnknown, Detail: err.Error()}
 		}
 		if len(unread) == 0 {
-			return IngestStatus{State: IngestCurrent}
+			break
 		}
 		if time.Since(began) >= catchUpWait || !wait.Sleep(ctx, catchUpPoll) {
 			return behind(unread)
 		}
 	}
+	if err := checkVisible(ctx, d.cluster.Chart, nil, listed); err != nil {
+		return IngestStatus{State: IngestUnknown, Detail: err.Error()}
+	}
+	return IngestStatus{State: IngestCurrent}
 }
 
-func (d *storeOperations) deadLetterExtents(ctx context.Context) ([]Extent, error) {
+// deadLetterExtents also returns the names of all visible topics.
+func (d *storeOperations) deadLetterExtents(ctx context.Context) (extents []Extent, listed []string, err error) {
 	if d.cluster.Chart == nil || d.opts.IsDeadLetter == nil {
-		return nil, errNoOffsetLister
+		return nil, nil, errNoOffsetLister
 	}
-	topics, err := d.cluster.Chart.Topics(ctx)
-	topics = slices.DeleteFunc(topics, func(t string) bool { return !d.opts.IsDeadLetter(t) })
+	listed, err = d.cluster.Chart.Topics(ctx)
+	topics := slices.DeleteFunc(slices.Clone(listed), func(t string) bool { return !d.opts.IsDeadLetter(t) })
 	if err != nil || len(topics) == 0 {
-		return nil, err
+		return nil, listed, err
 	}
-	return d.cluster.Chart.Extents(ctx, topics, time.Time{})
+	extents, err = d.cluster.Chart.Extents(ctx, topics, time.Time{})
+	return extents, listed, err
 }
 
 var errNoOffsetLister = errors.New("the Desk needs Cluster.Chart and Places.IsDeadLetter")

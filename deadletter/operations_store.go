@@ -297,6 +297,9 @@ func (d *storeOperations) checkTopic(ctx context.Context, name string, known boo
 	if err != nil {
 		return fmt.Errorf("the incident store has no match in %s; check the topic: %w", name, brokerError{err})
 	}
+	if err := checkVisible(ctx, d.cluster.Chart, []string{name}, all); err != nil {
+		return uncoveredError(fmt.Sprintf("the incident store has no match in %s, which may be misspelt; %v", name, err))
+	}
 	topics := matching(name, all)
 	exists, pattern := len(topics) > 0, strings.ContainsAny(name, "*?")
 	if d.opts.IsDeadLetter != nil && (pattern || !known) {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/scheduler"
@@ -33,6 +34,24 @@ type OffsetLister interface {
 	// since to the current end. A zero since means the log start. The error for a missing topic wraps
 	// ErrUnknown.
 	Extents(ctx context.Context, topics []string, since time.Time) ([]Extent, error)
+}
+
+// VisibilityChecker is an optional interface of an OffsetLister whose Topics leaves out what the ACLs hide.
+type VisibilityChecker interface {
+	// CheckVisible returns an error if listed, a result of Topics, lacks selected topics because of an ACL. selected has names and
+	// patterns. If it is empty, all dead-letter topics are meant.
+	CheckVisible(ctx context.Context, selected, listed []string) error
+}
+
+func checkVisible(ctx context.Context, lister OffsetLister, selected, listed []string) error {
+	checker, ok := lister.(VisibilityChecker)
+	if !ok {
+		return nil
+	}
+	if err := checker.CheckVisible(ctx, selected, listed); err != nil {
+		return fmt.Errorf("cannot look at the dead-letter topics: %w", err)
+	}
+	return nil
 }
 
 // scanMargin allows for clock skew between a record's dlq-time header and its timestamp.
@@ -60,6 +79,9 @@ func (s *Scanner) extents(ctx context.Context, f *Filter) ([]Extent, error) {
 func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, error) {
 	all, err := s.lister.Topics(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkVisible(ctx, s.lister, patterns, all); err != nil {
 		return nil, err
 	}
 	var topics []string
@@ -242,6 +264,8 @@ func (w *stallDetector) observe(b *scheduler.Batch, next, below int64) error {
 	switch {
 	case errors.Is(b.Err, scheduler.ErrGone):
 		return b.Err
+	case errors.Is(b.Err, acl.ErrDenied):
+		return brokerError{b.Err}
 	case b.Truncated:
 		return errTruncated
 	case b.Err != nil:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -62,7 +63,7 @@ func (r *Reader) Read(ctx context.Context, offsets []int64, exactly bool) error 
 }
 
 // nextBatch waits for the next batch without a fetch error. Streams retry by themselves, so an error is
-// returned only after Timeout.
+// returned only after Timeout, unless an ACL is missing.
 func (r *Reader) nextBatch(ctx context.Context, stream scheduler.Stream) (*scheduler.Batch, error) {
 	limit := time.NewTimer(r.Timeout)
 	defer limit.Stop()
@@ -72,6 +73,8 @@ func (r *Reader) nextBatch(ctx context.Context, stream scheduler.Stream) (*sched
 		switch {
 		case err == nil && b.Err == nil:
 			return &b, nil
+		case errors.Is(b.Err, acl.ErrDenied):
+			return nil, fmt.Errorf("refetch from partition %d: %w", r.Partition, b.Err)
 		case err == nil, errors.Is(err, logread.ErrEnd):
 			if recreated, err := r.Recreated(ctx); err == nil && recreated {
 				return nil, ErrRecreated

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/kafka"
 )
@@ -62,6 +63,8 @@ func (m metadata) Extents(ctx context.Context, topics []string, since time.Time)
 		switch err := why[topic]; {
 		case errors.Is(err, kafka.ErrUnknownTopic):
 			return nil, fmt.Errorf("topic %s: %w: the cluster has no such topic", topic, deadletter.ErrUnknown)
+		case errors.Is(err, kafka.ErrForbidden):
+			return nil, acl.Missing(acl.Read, acl.Topic, topic)
 		case err != nil:
 			return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
 		}
@@ -81,10 +84,10 @@ func (m metadata) Look(ctx context.Context, names ...string) (map[string]deadlet
 	for name, s := range states {
 		f := deadletter.TopicFacts{ID: s.ID, Missing: errors.Is(s.Err, kafka.ErrUnknownTopic)}
 		switch {
+		case errors.Is(s.Err, kafka.ErrForbidden), s.Operations.Denies("WRITE"):
+			f.Closed = acl.Missing(acl.Write, acl.Topic, name).Error()
 		case s.Err != nil && !f.Missing:
 			f.Closed = s.Err.Error()
-		case s.Operations != nil && !slices.Contains(s.Operations, "WRITE"):
-			f.Closed = "the WRITE permission is missing"
 		}
 		facts[name] = f
 	}

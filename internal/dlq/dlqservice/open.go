@@ -53,7 +53,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 	}
 	scanner := deadletter.NewScanner(deadletter.ScanOptions{
 		Topics: c.DeadLetters.Topics, Optional: c.DeadLetterTopics(), Mask: c.DeadLetters.Mask, Schemas: options.Schemas, Progress: progress,
-	}, scan.fetcher, metadata{scan.admin})
+	}, scan.fetcher, lister{metadata{scan.admin}, c})
 	return deadletter.NewScanOperations(options, scanner, cluster, log), nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
@@ -39,7 +41,7 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 	return deadletter.Cluster{
 		Records: clients.fetcher,
 		Topics:  metadata{clients.admin},
-		Chart:   metadata{clients.admin},
+		Chart:   lister{metadata{clients.admin}, c},
 		Outlets: replayProducers{
 			options: kafka.ProducerOptions{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
@@ -100,6 +102,9 @@ func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, erro
 	if errors.Is(err, kafka.ErrUnknownTopic) {
 		return nil, nil // The checkpoints were deleted with the topic.
 	}
+	if errors.Is(err, kafka.ErrForbidden) {
+		return nil, fmt.Errorf("%w: %w", deadletter.ErrStuck, o.missingACL(ctx))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -113,12 +118,24 @@ func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, erro
 	return marks, nil
 }
 
+// missingACL says why the checkpoints may not be read. Describe would allow that, but a replay also commits them.
+func (o *replayProducer) missingACL(ctx context.Context) error {
+	if err := inspect.RequireVisible(ctx, o.admin, []string{o.topic}, nil); err != nil {
+		return err
+	}
+	return acl.Missing(acl.Read, acl.Group, o.group)
+}
+
 // Send implements deadletter.Producer.
 func (o *replayProducer) Send(ctx context.Context, records []delay.Outgoing, m deadletter.Checkpoint) error {
-	return replayError(o.transactor.Transact(ctx, records, kafka.GroupOffsets{
+	err := o.transactor.Transact(ctx, records, kafka.GroupOffsets{
 		Group:   o.group,
 		Offsets: map[string]map[int32]kafka.Committed{o.topic: {m.Partition: {Offset: m.Below, Metadata: m.Text()}}},
-	}))
+	})
+	if refused, ok := errors.AsType[*kafka.RecordError](err); ok && kafka.IsForbidden(refused.Err) {
+		err = fmt.Errorf("%w: %w", err, acl.Missing(acl.Write, acl.Topic, records[refused.Index].Topic))
+	}
+	return replayError(err)
 }
 
 // Close implements deadletter.Producer.

@@ -1,0 +1,34 @@
+package dlqservice
+
+import (
+	"context"
+	"slices"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/setup"
+)
+
+// lister is a deadletter.OffsetLister that knows from the configuration which dead-letter topics to expect.
+type lister struct {
+	metadata
+	config *config.Config
+}
+
+// CheckVisible implements deadletter.VisibilityChecker.
+func (l lister) CheckVisible(ctx context.Context, selected, listed []string) error {
+	sources, err := setup.NewSources(l.config)
+	if err != nil {
+		return err
+	}
+	expected := inspect.DeadLetterTopics(l.config, sources, listed)
+	if len(selected) == 0 {
+		selected = slices.Concat(l.config.DeadLetters.Topics, l.config.DeadLetterTopics())
+	}
+	unselected := func(topic string) bool {
+		return !slices.ContainsFunc(selected, func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
+	}
+	wanted := slices.Concat(selected, slices.DeleteFunc(expected, unselected))
+	return inspect.RequireVisible(ctx, l.admin, wanted, slices.DeleteFunc(slices.Clone(listed), unselected))
+}
