@@ -40,6 +40,26 @@ func (j *judge) access() {
 	}
 	j.idempotence()
 	j.wildcardTargets()
+	j.actions()
+}
+
+// ActionAccess is an ACL that an operator's action needs, such as a cancel or a replay, and delivery does not.
+type ActionAccess struct {
+	Operation  string // as in Rights
+	Kind, Name string // of the resource
+	Without    string // what fails if the ACL is missing
+	Rights     Rights // zero if the resource does not exist yet, or the broker reports no operations
+}
+
+func (j *judge) actions() {
+	for _, a := range j.Actions {
+		switch {
+		case a.Rights.Known && !a.Rights.Has(a.Operation):
+			j.add(IDAccess, Warn, a.Kind+" "+a.Name, a.Operation+" is not allowed: "+a.Without, "grant "+a.Operation+" on it (scheduler topics export lists every ACL)")
+		case a.Rights.Err != "":
+			j.right(a.Rights, a.Kind, a.Name, a.Operation, a.Without)
+		}
+	}
 }
 
 // toReadConfigs returns the advice for settings that cannot be read: grant, unless no ACL can help.

@@ -44,6 +44,9 @@ type Facts struct {
 	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
 
 	Redeliveries []RedeliveryBacklog // nil if they were not examined
+
+	Actions         []ActionAccess // the ACLs for changes and replays, if the process serves them
+	UnreadSchedules []string       // the sources' schedule topics that exist, and that schedules.topics leaves out
 }
 
 // Settings are the configuration values that the checks need.

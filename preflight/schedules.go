@@ -37,6 +37,9 @@ func PlanScheduleTopic(name string, source PlannedTopic, settings map[string]str
 }
 
 func (j *judge) schedules() {
+	for _, name := range j.UnreadSchedules {
+		j.add(IDSchedules, Warn, name, "schedules.topics does not include this topic, so its schedules have no runs", "add "+name+" to schedules.topics")
+	}
 	s := j.Schedules
 	if s == nil {
 		return

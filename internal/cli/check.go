@@ -32,8 +32,11 @@ pending records, for up to half of --timeout. The command also tries the Schema 
 Run it with a new configuration before you deploy that. It reads the progress records of each
 commit, and warns if the new settings would repeat records or stop a partition.
 
-Nothing is changed, except that with delivery: exactly-once the command initialises the
-transactional id GROUP-forward-:check. No member uses that id, so none is fenced.
+With http.token or access.operators, it warns of the ACLs that changes in the console lack. With
+dead_letters.enabled or the DLQ service's principal, it does so for replays.
+
+Nothing is changed, except that the command initialises the transactional ids GROUP-forward-:check
+for exactly-once delivery and GROUP.replay.:check for replays. Nothing uses them, so none is fenced.
 
   fail     the scheduler will not work, or records will be lost
   warn     the scheduler will work, but there is a risk

@@ -145,6 +145,8 @@ func (g *gatherer) steps() []step {
 		return steps
 	}
 	return append(steps, []step{
+		{"schedule topics that are not configured", g.unreadSchedules},
+		{"the ACLs for changes and replays", g.actions},
 		{"whether a restart can use the commits", g.examineCommits},
 		{"other scheduler groups and how each partition starts", g.examineStarts},
 		{"the pauses of previous groups", g.previousPauses},

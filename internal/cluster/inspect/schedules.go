@@ -3,9 +3,12 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
@@ -44,4 +47,21 @@ func (g *gatherer) schedules(ctx context.Context) error {
 	}
 	g.facts.Schedules = s
 	return nil
+}
+
+// unreadSchedules finds the schedule topics of our delay topics that schedules.topics leaves out.
+func (g *gatherer) unreadSchedules(ctx context.Context) error {
+	c := g.config
+	names := []string{} // Not nil, which would list all topics.
+	for _, s := range g.facts.Sources {
+		business, _ := c.Locate(s.Name)
+		name := business + config.ScheduleSuffix
+		inUse := c.IsScheduleTopic(name) || c.Names(name) || c.IsDeadLetter(name)
+		if source, _ := c.ScheduleSource(name); source == s.Name && !inUse {
+			names = append(names, name)
+		}
+	}
+	found, err := Topics(ctx, g.admin, names)
+	g.facts.UnreadSchedules = TopicNames(slices.DeleteFunc(found, func(t kafka.TopicInfo) bool { return t.Err != nil }))
+	return err
 }
