@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/inspect"
@@ -61,7 +62,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	if err := f.validate(); err != nil {
 		return nil, err
 	}
-	topics, err := s.sourceTopics(ctx, f.Sources)
+	topics, err := s.sourceTopics(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +81,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	if snap.basis.Members, err = s.members(ctx); err != nil {
+	if err := s.describeGroup(ctx, f, topics, &snap.basis); err != nil {
 		return nil, err
 	}
 	logs, err := inspect.Bounds(ctx, s.admin, inspect.TopicNames(topics))
@@ -104,22 +105,43 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	return snap, nil
 }
 
-func (s *Service) members(ctx context.Context) (int, error) {
-	state, err := s.admin.DescribeGroup(ctx, s.config.Group.ID)
-	return len(state.Members), err
+// describeGroup counts the members, and notes the selected sources that they read and the ACLs hide from this principal.
+func (s *Service) describeGroup(ctx context.Context, f *Filter, found []kafka.TopicInfo, b *Basis) error {
+	group, err := s.admin.DescribeGroup(ctx, s.config.Group.ID)
+	if err != nil {
+		return err
+	}
+	b.Members = len(group.Members)
+	read := slices.DeleteFunc(inspect.SubscribedSources(s.config, group), func(topic string) bool { return !matchesAny(f.selectedSources(), topic) })
+	hidden, err := inspect.Hidden(ctx, s.admin, read, inspect.TopicNames(found))
+	if len(hidden) > 0 {
+		b.Notes = append(b.Notes, "some of the group's sources are left out: "+acl.Missing(acl.Read, acl.Topic, hidden...).Error())
+	}
+	return err
 }
 
-func (s *Service) sourceTopics(ctx context.Context, globs []string) ([]kafka.TopicInfo, error) {
+// selectedSources returns the names or patterns of the sources in which the filter can match. None means all.
+func (f *Filter) selectedSources() []string {
+	if f.ID != nil {
+		return []string{f.ID.First.Topic}
+	}
+	return f.Sources
+}
+
+func (s *Service) sourceTopics(ctx context.Context, f *Filter) ([]kafka.TopicInfo, error) {
 	topics, err := inspect.SourceTopics(ctx, s.admin, s.config, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, glob := range globs {
+	if err := inspect.RequireSources(ctx, s.admin, s.config, f.selectedSources(), topics); err != nil {
+		return nil, err
+	}
+	for _, glob := range f.Sources {
 		if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return delay.MatchGlob(glob, t.Name) }) {
 			return nil, invalidf("no source topic matches %q: it must exist and be listed under sources in the configuration", glob)
 		}
 	}
-	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !matchesAny(globs, t.Name) })
+	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !matchesAny(f.Sources, t.Name) })
 	slices.SortFunc(topics, func(a, b kafka.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return topics, nil
 }
