@@ -35,6 +35,9 @@ type inputs struct {
 	self        *Report
 	selfHistory *history
 	selfErr     string // why this process's reports cannot be written
+
+	stored        StoredPauses
+	loadingPauses bool
 }
 
 // merger builds one View.
@@ -53,12 +56,13 @@ type partitionKey struct {
 // merge combines the group's description and the members' reports into a View. It also drops old reports from the inbox.
 func merge(in inputs) *View {
 	d := &in.description
-	v := &View{Group: in.group, Now: time.Now().UTC(), State: d.State, Unreachable: d.err, history: in.selfHistory}
+	v := &View{Group: in.group, Now: time.Now().UTC(), State: d.State, Unreachable: d.err, Stored: in.stored, history: in.selfHistory}
 	if age := time.Since(d.asked); d.err == "" && !d.asked.IsZero() && age >= SilentAfter {
 		v.Unreachable = fmt.Sprintf("the coordinator of group %s has not answered for %v", in.group, age.Round(time.Second))
 	}
 	if v.Unreachable == "" {
 		v.Local, v.Loading = in.local, d.asked.IsZero() || in.inbox == nil && in.local == ""
+		v.Loading = v.Loading || in.loadingPauses
 	}
 	m := merger{inputs: in, view: v, members: map[string]*Member{}, ignored: map[rejection]int{}}
 	m.addMembers()

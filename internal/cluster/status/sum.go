@@ -200,10 +200,16 @@ func (v *View) listTargets(targets targetSet) {
 	for name := range v.Pauses {
 		targets.get(name)
 	}
+	for name := range v.Stored.Pauses {
+		if v.Ignoring(name) != nil {
+			targets.get(name)
+		}
+	}
 	v.Targets = make([]Target, 0, len(targets))
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
 		t := targets[name]
 		_, t.Paused = v.Pauses.Of(name)
+		t.PauseIgnoredBy = v.Ignoring(name)
 		slices.SortFunc(t.Partitions, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
 		t.Partitions, t.FailingOn = slices.Compact(t.Partitions), slices.Compact(t.FailingOn)
 		v.Targets = append(v.Targets, *t)

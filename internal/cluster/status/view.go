@@ -46,6 +46,8 @@ type View struct {
 	Uncovered  []Uncovered
 	// Ignored lists why recent records of the status topic were ignored. It does not affect Complete.
 	Ignored []Ignored
+	// Stored has the pauses that members should obey. Pauses has those that they do obey.
+	Stored StoredPauses
 
 	// The remaining fields combine the data of the members that have a current report.
 
@@ -173,6 +175,7 @@ type Target struct {
 	Pending, Waiting int // all pending records, and those of them that are due but not in flight
 	Limited          int // the due records that wait for a pause or a rate limit
 	Paused           bool
+	PauseIgnoredBy   []string // as View.Ignoring returns them
 
 	Failing    *forward.LaneStatus // set if sends to the whole target fail on some member
 	Partitions []string            // the target's partitions that fail while others work

@@ -49,6 +49,7 @@ type watch struct {
 	description description
 	inbox       *inbox // nil until the recent reports are loaded
 	topicErr    error
+	stored      StoredPauses
 }
 
 func (w *watch) view(self *Report) *View {
@@ -61,6 +62,7 @@ func (w *watch) view(self *Report) *View {
 			in.selfErr = *why
 		}
 	}
+	in.stored, in.loadingPauses = w.storedPauses()
 	return merge(in)
 }
 
@@ -87,6 +89,7 @@ func (w *watch) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { w.describe(ctx, admin) })
+	running.Go(func() { w.watchPauses(ctx, admin) })
 	if !w.config.Status.Enabled {
 		w.update(func() { w.topicErr = errors.New("status.enabled is false; set it to true on every process") })
 		return

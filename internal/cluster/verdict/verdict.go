@@ -129,7 +129,7 @@ func Judge(v *status.View, o Observer) Verdict {
 		out.Problems = slices.Concat(notReady(v), out.Problems, unreadable(v))
 	}
 	if !o.Kafka.Lost && !v.Loading {
-		out.Problems = append(out.Problems, gaps(v)...)
+		out.Problems = slices.Concat(out.Problems, gaps(v), ignoredPauses(v))
 	}
 	slices.SortStableFunc(out.Problems, func(a, b Problem) int { return a.Severity.rank() - b.Severity.rank() })
 	worst := OK
