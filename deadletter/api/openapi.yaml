@@ -1161,6 +1161,7 @@ components:
         limited: {type: integer, description: "Due records that wait for a pause or a rate limit"}
         failure: {type: string, enum: [failing, failing_in_part, breaker_open]}
         failing_on: {type: array, items: {type: string}, description: "The members that see the failure"}
+        pause_ignored_by: {type: array, items: {type: string}, description: "The members that still send to the target, although a pause is stored"}
         failing_partitions: {type: array, items: {type: string}}
         last_error: {type: string, description: "Withheld from callers who may not see record data"}
         last_error_at: {type: string, format: date-time}
@@ -1274,6 +1275,7 @@ components:
         limited: {type: integer, description: "Due records that wait for a pause or a rate limit"}
         failure: {type: string, enum: [failing, failing_in_part, breaker_open]}
         failing_on: {type: array, items: {type: string}, description: "The members that see the failure"}
+        pause_ignored_by: {type: array, items: {type: string}, description: "The members that still send to the target, although a pause is stored"}
         failing_partitions: {type: array, items: {type: string}}
         last_error: {type: string, description: "Withheld from callers who may not see record data"}
         last_error_at: {type: string, format: date-time}
