@@ -45,7 +45,9 @@ func newTargetsList() *cobra.Command {
 		Long: `Show the targets that have pending records, fail, are paused or match targets.limits, and the
 business topics of the sources. Pauses are read from Kafka, and rate limits from this command's
 configuration. Backlogs and failures cover the whole group. They come from the members' reports, as
-in "scheduler status", and are left out if no scheduler reports.`,
+in "scheduler status", and are left out if no scheduler reports.
+
+The exit code is 1 if a pause is not in force, and 3 if the ACLs hide the pauses.`,
 		Example: `  scheduler targets list -c scheduler.yaml
   scheduler targets list -c scheduler.yaml -o json`,
 		Args: command.Args(cobra.NoArgs),
@@ -68,17 +70,31 @@ in "scheduler status", and are left out if no scheduler reports.`,
 		}
 		command.Warn(c, list.Warnings...)
 		if output == "json" {
-			return safejson.Encode(c.OutOrStdout(), list)
+			return cmp.Or(safejson.Encode(c.OutOrStdout(), list), targetsExit(list))
 		}
 		if list.Note != "" {
 			defer fmt.Fprintln(c.ErrOrStderr(), "note:", terminal.Escape(list.Note))
 		}
-		return printTargets(c.OutOrStdout(), list)
+		return cmp.Or(printTargets(c.OutOrStdout(), list), targetsExit(list))
 	})
 	return c
 }
 
+func targetsExit(list targets.List) error {
+	ignored := func(t targets.Target) bool { return t.Status != nil && len(t.Status.PauseIgnoredBy) > 0 }
+	switch {
+	case slices.ContainsFunc(list.Targets, ignored):
+		return command.ErrReported
+	case len(list.Warnings) > 0:
+		return command.ErrUnknown
+	}
+	return nil
+}
+
 func printTargets(w io.Writer, list targets.List) error {
+	if len(list.Targets) == 0 && len(list.Warnings) > 0 {
+		return terminal.Lines(w, "no target is visible, and it is unknown whether any is paused")
+	}
 	if len(list.Targets) == 0 {
 		_, err := fmt.Fprintln(w, "no target is paused or limited, and no source has a business topic")
 		return err
@@ -98,7 +114,11 @@ func printTargets(w io.Writer, list targets.List) error {
 			state = "unknown"
 		}
 		s := cmp.Or(t.Status, &targets.Status{})
-		if state = cmp.Or(s.State(t.Paused), state); !t.Exists {
+		state = cmp.Or(s.State(t.Paused), state)
+		switch {
+		case t.Hidden:
+			state += " (no Describe ACL)"
+		case !t.Exists:
 			state += " (no such topic)"
 		}
 		row := []string{t.Name, state, cmp.Or(t.Limit, "-"), since, by, reason}
@@ -106,6 +126,10 @@ func printTargets(w io.Writer, list targets.List) error {
 			row = slices.Insert(row, backlogColumn, human.Count(s.Pending), human.Count(s.Waiting))
 		}
 		rows = append(rows, row)
+		if len(s.PauseIgnoredBy) > 0 {
+			failures = append(failures, "", fmt.Sprintf("%s: records are still sent by %s: grant the members Read and Write on topic %s",
+				t.Name, targets.Names(s.PauseIgnoredBy), list.StateTopic))
+		}
 		if notes := targetNotes(*s, wall.Now()); notes != nil {
 			failures = append(failures, "", t.Name+": "+strings.Join(notes, "; "))
 		}

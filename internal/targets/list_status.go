@@ -21,7 +21,13 @@ func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (L
 	list, err := s.List(ctx, names...)
 	list.Note = note
 	for i := 0; known && i < len(list.Targets); i++ {
-		list.Targets[i].Status = new(reported[list.Targets[i].Name])
+		t := &list.Targets[i]
+		t.Status = new(reported[t.Name])
+		t.Status.PauseIgnoredBy = v.Ignoring(t.Name) // The view omits an idle redelivery topic.
+	}
+	unreported := v.Unreachable != "" || slices.ContainsFunc(v.Members, func(m status.Member) bool { return m.State != status.Reporting })
+	if unreported && slices.ContainsFunc(list.Targets, func(t Target) bool { return t.Paused }) {
+		list.Note += "; it is unknown whether the pauses are in force: repeat scheduler targets pause to have the members confirm one"
 	}
 	return list, err
 }

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/kafka"
@@ -66,6 +67,7 @@ type Target struct {
 	Limit  string       `json:"limit,omitempty"` // the limit for the whole group, such as 30/m
 	// Status is nil if the members' reports are not known.
 	Status *Status `json:"status,omitempty"`
+	Hidden bool    `json:"-"` // the ACLs hide whether the topic exists; only Service.List sets it
 }
 
 // PerSecond returns the limit in records a second, or 0 if there is none.
@@ -97,7 +99,21 @@ func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 		return list, err
 	}
 	list.Targets, list.Warnings = s.targets(exists, pauses, also), warnings
-	return list, nil
+	return list, s.markHidden(ctx, list.Targets)
+}
+
+func (s *Service) markHidden(ctx context.Context, all []Target) error {
+	var unlisted []string
+	for _, t := range all {
+		if !t.Exists {
+			unlisted = append(unlisted, t.Name)
+		}
+	}
+	hidden, err := inspect.Hidden(ctx, s.topic.Admin, unlisted, nil)
+	for i := range all {
+		all[i].Hidden = slices.Contains(hidden, all[i].Name)
+	}
+	return err
 }
 
 // readPauses reads the paused targets from the state topic. If the ACLs hide that topic and the configuration does not name
@@ -151,8 +167,7 @@ func (c catalog) Permitted(target string) bool {
 	return slices.ContainsFunc(c.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
 }
 
-// existingTopics lists all topics. It does not ask for topics by name, because a broker may then auto-create
-// them.
+// existingTopics lists all visible topics.
 func existingTopics(ctx context.Context, admin *kafka.Admin) (map[string]bool, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {

@@ -18,6 +18,8 @@ type Status struct {
 	Partitions  []string  `json:"failing_partitions,omitempty"`
 	LastError   string    `json:"last_error,omitempty"` // withheld from untrusted callers, as in the console
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	// PauseIgnoredBy names the members that still send to the target, although a pause is stored.
+	PauseIgnoredBy []string `json:"pause_ignored_by,omitempty"`
 }
 
 // The values of Status.Failure.
@@ -30,6 +32,7 @@ const (
 // StatusOf converts the members' merged reports about a target to a Status. LastError is set only if trusted is true.
 func StatusOf(t *status.Target, trusted bool) Status {
 	s := Status{Pending: t.Pending, Waiting: t.Waiting, Limited: t.Limited, Partitions: t.Partitions, LastErrorAt: t.LastErrorAt}
+	s.PauseIgnoredBy = t.PauseIgnoredBy
 	switch {
 	case t.Failing != nil:
 		s.Failure = FailureAll
@@ -51,7 +54,10 @@ func StatusOf(t *status.Target, trusted bool) Status {
 // paused nor failing.
 func (s Status) State(paused bool) string {
 	var words []string
-	if paused {
+	switch {
+	case len(s.PauseIgnoredBy) > 0:
+		words = append(words, "pause not in force")
+	case paused:
 		words = append(words, "paused")
 	}
 	if s.Failure != "" {
