@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/dlq/dlqservice"
 	"delay-scheduler/internal/http/httpapi"
@@ -160,6 +161,9 @@ func (r *request) failure(err error) (web.Response, error) {
 		return nil, web.NotFound(fmt.Errorf("%w. Dead letters and their error groups are deleted after dead_letters.retention", err))
 	case errors.Is(err, deadletter.ErrRunning):
 		return nil, &web.Problem{Status: http.StatusConflict, Title: "A replay is running", Err: err}
+	case errors.Is(err, acl.ErrDenied):
+		o.Title = web.DeniedTitle
+		o.Fix = web.DeniedFix
 	case errors.Is(err, deadletter.ErrBrokers):
 		o.Title, o.Fix = "The brokers do not answer", "A replay needs Kafka. Check the brokers and the network."
 	case errors.Is(err, deadletter.ErrSchemas):

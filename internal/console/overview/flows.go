@@ -144,6 +144,14 @@ func newStep(s *page, counts map[string]sourceCount, st *stage.Stage) step {
 			p.Severity, p.Badge = verdict.Warn, "paused"
 		}
 	}
+	if s.Ignoring(st.Topic) != nil {
+		p.Severity = verdict.Bad
+		p.Badge = "pause not in force"
+	}
+	if st.Denied && st.EndOffset == nil {
+		p.Severity = verdict.Warn
+		p.Badge = "no access"
+	}
 	if st.Missing {
 		p.Severity, p.Badge, p.Count, p.Unit = verdict.Warn, "missing", nil, "no such topic"
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
@@ -76,6 +77,9 @@ func explain(err error, retry string) *problem {
 		p.Title = "The progress of these records cannot be read"
 	case errors.Is(err, pendingservice.ErrBusy):
 		p.Title, p.Fix = "Other requests are still running", "Try again later, or use the scheduler pending commands, which do not wait for them."
+	case errors.Is(err, acl.ErrDenied):
+		p.Title = web.DeniedTitle
+		p.Fix = web.DeniedFix
 	case errors.Is(err, pendingservice.ErrKafka):
 		p.Title, p.Fix = "The request to Kafka failed", "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."
 	}

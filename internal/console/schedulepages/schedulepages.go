@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/internal/schedules/manage"
@@ -55,6 +56,8 @@ func explain(err error) error {
 		return web.Invalid(err)
 	case errors.Is(err, manage.ErrNotFound):
 		return web.NotFound(err)
+	case errors.Is(err, acl.ErrDenied):
+		return &web.Problem{Status: http.StatusServiceUnavailable, Title: web.DeniedTitle, Err: err}
 	case errors.Is(err, manage.ErrConflict):
 		return &web.Problem{Status: http.StatusConflict, Title: "Someone else changed the schedule", Err: err}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/targets"
@@ -113,6 +114,9 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 func explain(err error) *problem {
 	if errors.Is(err, targets.ErrOldMembers) || errors.Is(err, targets.ErrInvalid) {
 		return &problem{Title: "Nothing was changed", Text: err.Error()}
+	}
+	if errors.Is(err, acl.ErrDenied) {
+		return &problem{Title: web.DeniedTitle, Text: err.Error(), Fix: web.DeniedFix}
 	}
 	// The change may have been stored although Kafka did not answer, so tell the user that repeating it is safe.
 	return &problem{Title: "The change failed", Text: err.Error(), Fix: checkKafka + " It is safe to repeat the change."}

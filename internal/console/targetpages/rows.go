@@ -16,7 +16,12 @@ type row struct {
 
 	Reported        status.Target // zero if no member reports a backlog or an error
 	DeadLettersOnly bool          // the topic is a dead-letter topic or no source may send to it, so it cannot be paused
+
+	ignoredBy []string
 }
+
+// IgnoredBy names the members that do not obey the target's pause.
+func (r *row) IgnoredBy() string { return scope.Names(r.ignoredBy) }
 
 // Troubled reports whether the target is paused or failing. A rate limit does not count.
 func (r *row) Troubled() bool {
@@ -90,11 +95,14 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 		}
 	}
 	t.Warnings = list.Warnings
+	if s.Stored.Denied && t.Warnings == nil {
+		t.Warnings = []string{"a pause is not in force on this member, and may not be shown: " + s.Stored.Err}
+	}
 	for _, target := range list.Targets {
 		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // This process may have failed to read the pauses, so use those that the members report.
 			target.Paused, target.Pause = true, &pause
 		}
-		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], DeadLettersOnly: !d.Pausable(target.Name)})
+		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], ignoredBy: s.Ignoring(target.Name), DeadLettersOnly: !d.Pausable(target.Name)})
 	}
 	return t
 }
