@@ -26,6 +26,8 @@ type scan struct {
 	// offsets, if not nil, selects records by offset, in ascending order, and the filter is ignored. The scan returns these
 	// records and their later copies even if they are not pending.
 	offsets []int64
+	// intercept, if not nil, gets each record up to the end of the log, and passes on to take those that matter. It may set offsets.
+	intercept func(context.Context, *matchSet, *delay.Record)
 	// wants is an optional extra filter on records. It may become stricter as the scan goes on.
 	wants func(e entry, target string) bool
 	// ranks limits the matches to a range of the listing's sort order.
@@ -101,10 +103,14 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		w.endings, w.trail = map[int64]ending{}, newTrail(s.p, s.offsets)
 	}
 	s.classifier.rewind()
+	take := s.take
+	if s.intercept != nil {
+		take = s.intercept
+	}
 	counted := from
 	reached, err := s.p.read(ctx, s.log, from, s.p.end, func(records []delay.Record, next int64) bool {
 		for i := range records {
-			s.take(ctx, w, &records[i])
+			take(ctx, w, &records[i])
 		}
 		s.progress.read.Add(next - counted)
 		counted = next
@@ -200,6 +206,9 @@ func (s *scan) selects(ctx context.Context, rec *delay.Record) bool {
 
 // isFinal reports whether reading can stop at the offset next, because no record from there on can change the matches.
 func (s *scan) isFinal(w *matchSet, next int64) bool {
+	if s.intercept != nil {
+		return false
+	}
 	if s.offsets != nil {
 		return w.live == 0 && len(w.trail.deleted) == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
 	}
