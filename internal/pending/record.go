@@ -35,6 +35,14 @@ const (
 	StateDeleted   State = "deleted" // the record is no longer in the log
 )
 
+// Label returns the state as pages and tables show it. "done" would read as a success, but includes dead letters.
+func (s State) Label() string {
+	if s == StateDone {
+		return "not pending"
+	}
+	return string(s)
+}
+
 // Encoding says how a key or name is written in a Record. The empty Encoding means plain text.
 type Encoding string
 

@@ -1,0 +1,197 @@
+package pending
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+// Timeline is the history of one record key.
+type Timeline struct {
+	// Key is in the notation that commands accept, or <masked>. It is empty if a name or delay-id led to no key.
+	Key     string   `json:"key,omitempty"`
+	Summary string   `json:"summary"`
+	Events  []Event  `json:"events"` // oldest first, and then the records that wait
+	Topics  []string `json:"topics"` // the topics of which at least one partition was read
+	Gaps    []Gap    `json:"gaps"`
+	Basis   Basis    `json:"basis"`
+}
+
+// EventKind says what happened in an Event.
+type EventKind string
+
+// These events are records that were written to a source.
+const (
+	EventScheduled   EventKind = "scheduled"
+	EventRun         EventKind = "run"    // a recurring schedule wrote the record
+	EventFailed      EventKind = "failed" // a consumer asked for a retry
+	EventRescheduled EventKind = "rescheduled"
+	EventCarried     EventKind = "carried"
+	EventCancel      EventKind = "cancel" // a cancel that is not known to have ended a record of this key
+	EventIgnored     EventKind = "ignored"
+)
+
+// These events say what became of a record.
+const (
+	EventWaiting      EventKind = "waiting"
+	EventSent         EventKind = "sent"
+	EventCancelled    EventKind = "cancelled"
+	EventReplaced     EventKind = "replaced"
+	EventDropped      EventKind = "dropped"
+	EventDeadLettered EventKind = "dead-lettered"
+	EventUnknown      EventKind = "unknown"
+)
+
+// These events say what became of a dead letter.
+const (
+	EventReplayed  EventKind = "replayed"
+	EventResolved  EventKind = "resolved"
+	EventDiscarded EventKind = "discarded"
+)
+
+// The values of Event.TimeOf.
+const (
+	timeOfDue    = "due"
+	timeOfReplay = "replay_start"
+)
+
+// Event is one line of a Timeline.
+type Event struct {
+	Kind EventKind `json:"kind"`
+	Time time.Time `json:"time,omitzero"`
+	// TimeOf is set if nothing records when the event happened. It says which earlier moment Time is instead.
+	TimeOf   string         `json:"time_of,omitempty"`
+	Position delay.Position `json:"position"`           // the record that shows the event
+	DelayID  string         `json:"delay_id,omitempty"` // the source record that the event is about
+	Detail   string         `json:"detail,omitempty"`
+	Due      time.Time      `json:"due,omitzero"` // the due time that the event set
+	Target   string         `json:"target,omitempty"`
+	Attempt  int32          `json:"attempt,omitempty"`
+	WaitsFor Wait           `json:"waits_for,omitempty"`
+	By       string         `json:"by,omitempty"`
+	Reason   string         `json:"reason,omitempty"` // the operator's, or the dlq-reason
+
+	order int64 // the sort key, in epoch ms; it never falls among the events of one record
+}
+
+// TimeNote returns the words to show beside a Time that is not the event's own.
+func (e Event) TimeNote() string { return strings.ReplaceAll(e.TimeOf, "_", " ") }
+
+// OfDeadLetter reports whether Position is in a dead-letter topic.
+func (e Event) OfDeadLetter() bool { return e.Kind == EventDeadLettered || e.closesDeadLetter() }
+
+func (e Event) closesDeadLetter() bool {
+	switch e.Kind {
+	case EventReplayed, EventResolved, EventDiscarded:
+		return true
+	default:
+		return false
+	}
+}
+
+// GapKind says why a search did not see something.
+type GapKind string
+
+// The kinds of gap.
+const (
+	GapDeleted     GapKind = "deleted"
+	GapCompacted   GapKind = "compacted"
+	GapForbidden   GapKind = "forbidden"
+	GapMissing     GapKind = "missing"
+	GapUnreadable  GapKind = "unreadable"
+	GapTransaction GapKind = "transaction"
+	GapSources     GapKind = "sources"
+	GapPartitions  GapKind = "partitions"
+	GapWindow      GapKind = "window"
+	GapLimit       GapKind = "limit"
+	GapNoKey       GapKind = "no_key"
+	GapStore       GapKind = "store"
+	GapTargets     GapKind = "targets"
+)
+
+// Gap is something that a search did not see.
+type Gap struct {
+	Kind   GapKind  `json:"kind"`
+	Detail string   `json:"detail"`
+	Places []string `json:"places,omitempty"` // topics, partitions or offset ranges
+}
+
+// String returns the detail with the first few places.
+func (g Gap) String() string {
+	if len(g.Places) == 0 {
+		return g.Detail
+	}
+	return g.Detail + " (" + firstFew(g.Places) + ")"
+}
+
+// Scope says what was read, and what no history can show.
+func (t *Timeline) Scope() string {
+	read := "No topic was read."
+	if len(t.Topics) > 0 {
+		read = "Read " + firstFew(t.Topics) + "."
+	}
+	return read + " A pattern finds no topic that the ACLs hide. Targets are not read, so \"sent\" does not say that a consumer succeeded."
+}
+
+func firstFew(all []string) string {
+	const few = 6
+	if len(all) <= few {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:few], ", "), len(all)-few)
+}
+
+// summarize returns the latest outcome among sorted events, and counts the others that may need attention.
+func summarize(events []Event) string {
+	if len(events) == 0 {
+		return "no record was seen"
+	}
+	var last Event
+	counts := map[EventKind]int{}
+	open := map[delay.Position]bool{}
+	for _, e := range events {
+		counts[e.Kind]++
+		switch e.Kind {
+		case EventDeadLettered:
+			open[e.Position] = true
+		case EventReplayed, EventResolved, EventDiscarded:
+			delete(open, e.Position)
+		case EventSent, EventCancelled, EventReplaced, EventDropped, EventUnknown:
+		default:
+			continue
+		}
+		last = e
+	}
+	counts[last.Kind]--
+	delete(open, last.Position)
+	outcome := string(last.Kind)
+	if last.closesDeadLetter() {
+		outcome = "dead-lettered, then " + outcome
+	}
+	summary := join("; ", outcome, counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"),
+		counted(counts[EventUnknown], "earlier with an unknown outcome"))
+	if summary == "" {
+		return "no scheduled record was seen"
+	}
+	return summary
+}
+
+func counted(n int, what string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d %s", n, what)
+}
+
+// join is like strings.Join, but leaves out empty parts.
+func join(separator string, parts ...string) string {
+	var kept []string
+	for _, part := range parts {
+		if part != "" {
+			kept = append(kept, part)
+		}
+	}
+	return strings.Join(kept, separator)
+}
