@@ -42,7 +42,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.AddCommand(newRun(version), newDev(version), newDemo(), newStatus(), newSend(), newExplain(), pending.New(), newTargets(), newSchedules(), newStages(), newOffsets(), newLeave(),
+	root.AddCommand(newRun(version), newDev(version), newDemo(), newStatus(), newSend(), newExplain(), pending.New(), pending.NewHistory(), newTargets(), newSchedules(), newStages(), newOffsets(), newLeave(),
 		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
 	addVersionFlag(root, version)
 	addBuiltins(root)

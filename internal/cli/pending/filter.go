@@ -30,14 +30,19 @@ type filterFlags struct {
 
 func addFilter(c *cobra.Command) *filterFlags {
 	f := &filterFlags{flags: c.Flags()}
-	f.flags.StringArrayVar(&f.form.Sources, "source", nil, "source topic; * and ? are wildcards (repeatable, or a,b)")
+	f.addPartitions()
 	f.flags.StringArrayVar(&f.form.Targets, "target", nil, "target topic; * and ? are wildcards (repeatable, or a,b)")
 	f.addIdentity(c)
 	command.FilterTimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
 	command.FilterTimeVar(c, &f.dueBefore, "due-before", "due before this time")
+	return f
+}
+
+// addPartitions adds the flags that select the partitions to read.
+func (f *filterFlags) addPartitions() {
+	f.flags.StringArrayVar(&f.form.Sources, "source", nil, "source topic; * and ? are wildcards (repeatable, or a,b)")
 	f.flags.BoolVar(&f.form.KeyPartitionOnly, "key-partition-only", false,
 		"read only the key's murmur2 partition; faster, but misses records from other partitioners")
-	return f
 }
 
 // addIdentity adds the flags that find a record by its key, name or delay-id.
@@ -46,6 +51,9 @@ func (f *filterFlags) addIdentity(c *cobra.Command) {
 	command.OnceVar(c, &f.form.Name, "name", "exact name (header delay-name), written like a key")
 	command.OnceVar(c, &f.form.DelayID, "id", "exact delay-id, which carrying does not change")
 }
+
+// identifies reports whether a filter has one of the flags of addIdentity.
+func identifies(f *pending.Filter) bool { return f.Key != nil || f.Name != nil || f.ID != nil }
 
 // parse converts the flags to a filter. A flag with an empty value still counts as given. If it were ignored, an unset shell
 // variable would make the filter select more records.

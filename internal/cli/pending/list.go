@@ -54,7 +54,14 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 		if err != nil {
 			return err
 		}
-		return printListing(c, l, output)
+		if err := printListing(c, l, output); err != nil {
+			return err
+		}
+		isText := output != "json" && output != "csv"
+		if isText && identifies(&q.Filter) {
+			fmt.Fprintln(c.OutOrStdout(), "\nFor sent, cancelled and dead-lettered records too, run scheduler history with the same key, name or id.")
+		}
+		return nil
 	})
 	return c
 }
@@ -122,7 +129,7 @@ func printMiss(w io.Writer, m *pending.Miss) error {
 	}
 	var rows [][]string
 	for _, seen := range m.Records {
-		rows = append(rows, []string{seen.Record.Position.String(), string(seen.Record.State), cmp.Or(seen.Record.PrintedName(), "-"), seen.Why()})
+		rows = append(rows, []string{seen.Record.Position.String(), seen.Record.State.Label(), cmp.Or(seen.Record.PrintedName(), "-"), seen.Why()})
 	}
 	fmt.Fprintln(w)
 	return terminal.WrappedTable(w, []string{"POSITION", "STATE", "NAME", "DETAIL"}, rows)

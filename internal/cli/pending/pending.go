@@ -39,6 +39,7 @@ type session struct {
 	*pending.Service
 
 	c        *cobra.Command
+	config   *config.Config
 	progress *terminal.Progress
 }
 
@@ -51,7 +52,7 @@ func withSession(c *cobra.Command, run func(s *session, args []string) error) {
 			return err
 		}
 		defer service.Close()
-		err = run(&session{Service: service, c: c, progress: terminal.NewProgress(c.ErrOrStderr())}, args)
+		err = run(&session{Service: service, c: c, config: cfg, progress: terminal.NewProgress(c.ErrOrStderr())}, args)
 		if _, invalid := errors.AsType[*pending.InvalidError](err); invalid {
 			return command.Usagef("%w (see %s --help)", err, c.CommandPath())
 		}

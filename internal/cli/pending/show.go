@@ -28,7 +28,7 @@ record that is due first, or else the newest in the log. It says who cancelled, 
 record, as the log has it: whoever may write to the source can write any name there.
 
   pending, held         it waits for its due time, or for scheduler offsets accept
-  done                  it was delivered or dead-lettered
+  not pending           it was delivered or dead-lettered ("done" in JSON): scheduler history says which
   cancelled, replaced   by the later record that is named
   unknown               it may have been sent before its cancel or replacement was read,
                         or the progress topic cannot be read
@@ -46,7 +46,7 @@ record, as the log has it: whoever may write to the source can write any name th
 		if err != nil {
 			return err
 		}
-		if searches := f.Key != nil || f.Name != nil || f.ID != nil; searches == (len(args) > 0) {
+		if identifies(&f) == (len(args) > 0) {
 			return command.Usagef("give either a position or a delay-id, or search with --key, --name or --id (see %s --help)", c.CommandPath())
 		}
 		d, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Detail, error) {
@@ -92,7 +92,7 @@ func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.
 }
 
 func printDetail(w io.Writer, d *pending.Detail) error {
-	state, attempt, now := string(d.State), "", d.Basis.At
+	state, attempt, now := d.State.Label(), "", d.Basis.At
 	if d.Expired {
 		state += ", expired (it goes to the DLQ)"
 	}
@@ -129,6 +129,7 @@ func printDetail(w io.Writer, d *pending.Detail) error {
 			return err
 		}
 	}
+	printHistoryHint(w, &d.Record)
 	if d.State != pending.StatePending {
 		return nil
 	}

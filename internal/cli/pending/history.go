@@ -1,0 +1,130 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"delay-scheduler/internal/admin"
+	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/pending"
+)
+
+// NewHistory returns the history command.
+func NewHistory() *cobra.Command {
+	var since, server, output string
+	c := &cobra.Command{
+		Use:   "history --key KEY | --name NAME | --id DELAY-ID",
+		Short: "Show what happened to the records of a key",
+		Long: fmt.Sprintf(`Show the delays, cancels, retries, dead letters and replays of a key, and what its pending records
+wait for. A name or a delay-id stands for the key of its record.
+
+The command reads the sources, the group's commits, the dead-letter topics and the incident store,
+and lists what it could not see. It changes nothing and needs no running scheduler. It reads no
+target, so "sent" does not say that a consumer succeeded.
+
+It shows a key's newest %d source records and %[1]d dead letters. Ctrl-C ends the search.`, pending.HistoryLimit),
+		Example: `  scheduler history -c scheduler.yaml --key order-4711
+  scheduler history -c scheduler.yaml --key order-4711 --since 2d --key-partition-only
+  scheduler history -c scheduler.yaml --name close-4711 -o json`,
+		Args: command.Args(cobra.NoArgs),
+	}
+	filter := &filterFlags{flags: c.Flags()}
+	filter.addIdentity(c)
+	filter.addPartitions()
+	command.FilterTimeVar(c, &since, "since", "read only what was written since this time: an age (1h, 7d), "+command.TimeFormats)
+	c.Flags().StringVar(&server, "server", "", "URL of a running DLQ service, for replays (default: dead_letters.server); uses http.token (SCHEDULER_HTTP_TOKEN)")
+	command.OutputFlag(c, &output)
+	withSession(c, func(s *session, _ []string) (err error) {
+		var q pending.HistoryQuery
+		if q.Filter, err = filter.parse(wall.Now()); err != nil {
+			return err
+		}
+		if since != "" {
+			if q.Since, err = notation.AgeOrTime(since, wall.Now()); err != nil {
+				return command.Usagef("--since %w", err)
+			}
+		}
+		if !c.Flags().Changed("server") {
+			server = s.config.DeadLetters.Server
+		}
+		lookups := pending.HistoryLookups{Store: func(ctx context.Context, use func(pending.Incidents) error) error {
+			return admin.WithIncidents(ctx, s.config, server, use)
+		}}
+		t, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Timeline, error) {
+			return s.History(ctx, q, lookups, tell)
+		})
+		if err != nil {
+			return err
+		}
+		if output == "json" {
+			return safejson.Encode(c.OutOrStdout(), t)
+		}
+		return printTimeline(c.OutOrStdout(), t)
+	})
+	return c
+}
+
+func printTimeline(w io.Writer, t *pending.Timeline) error {
+	if t.Key != "" {
+		fmt.Fprintf(w, "%s: ", terminal.Escape(t.Key))
+	}
+	fmt.Fprintf(w, "%s\n\n", terminal.Escape(t.Summary))
+	if len(t.Events) > 0 {
+		head := []string{"TIME (" + t.Basis.At.Local().Format("MST") + ")", "EVENT", "RECORD", "DETAIL"}
+		if err := terminal.WrappedTable(w, head, eventRows(t)); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	for _, gap := range t.Gaps {
+		fmt.Fprintln(w, terminal.Wrap("Not seen: "+gap.String(), terminal.TextWidth(w)))
+	}
+	fmt.Fprintln(w, terminal.Wrap(t.Scope(), terminal.TextWidth(w)))
+	return printBasis(w, &t.Basis)
+}
+
+func eventRows(t *pending.Timeline) (rows [][]string) {
+	for _, e := range t.Events {
+		when := shortTime(e.Time, t.Basis.At)
+		if note := e.TimeNote(); note != "" {
+			when += " (" + note + ")"
+		}
+		detail := e.Detail
+		if !e.Due.IsZero() {
+			detail = strings.TrimPrefix(detail+"; due "+shortTime(e.Due, t.Basis.At), "; ")
+		}
+		rows = append(rows, []string{when, string(e.Kind), e.Position.String(), cmp.Or(detail, "-")})
+	}
+	return rows
+}
+
+// shortTime formats a local time. It leaves out the date and the zone if they are those of now.
+func shortTime(t, now time.Time) string {
+	differs := func(layout string) bool { return t.Local().Format(layout) != now.Local().Format(layout) }
+	switch {
+	case t.IsZero():
+		return "-"
+	case differs("MST"):
+		return t.Local().Format(time.DateTime + " MST")
+	case differs(time.DateOnly):
+		return t.Local().Format(time.DateTime)
+	}
+	return t.Local().Format(time.TimeOnly)
+}
+
+// printHistoryHint names the command that tells what became of a record and of the others with its key.
+func printHistoryHint(w io.Writer, r *pending.Record) {
+	if r.DelayID != "" {
+		fmt.Fprintf(w, "\nFor the outcome of each record with this key, run: scheduler history --id %s\n", r.DelayID)
+	}
+}
