@@ -4,7 +4,7 @@ info:
   version: "1"
   description: >-
     Inspect, replay and close dead letters. An incident is a dead letter's metadata, without its payload.
-    Find, cancel and reschedule pending records. Pause and resume targets. List and change recurring schedules. Read the verdict on the whole group.
+    Find, cancel and reschedule pending records. Read the history of a key. Pause and resume targets. List and change recurring schedules. Read the verdict on the whole group.
     Times in responses are RFC 3339; the schemas When and Due list the other forms that requests may use.
     A position is topic/partition/offset.
 # Paths with their own servers entry are below /v1, and need no DLQ service.
@@ -287,6 +287,27 @@ paths:
         "200":
           description: One page of records
           content: {application/json: {schema: {$ref: "#/components/schemas/PendingListing"}}}
+        default: {$ref: "#/components/responses/Problem"}
+  /history:
+    servers: *v1
+    get:
+      operationId: history
+      summary: List what happened to the records of a key
+      description: >-
+        Give exactly one of key, key_hex, name and delay_id. A name or a delay-id stands for the key of its record, and a name that several keys have is refused.
+        Off loopback it needs a token. It counts as a scan, of which a process runs one at a time. Disconnecting ends it.
+      parameters:
+        - {$ref: "#/components/parameters/pending_key"}
+        - {$ref: "#/components/parameters/key_hex"}
+        - {$ref: "#/components/parameters/name"}
+        - {$ref: "#/components/parameters/delay_id"}
+        - {$ref: "#/components/parameters/sources"}
+        - {$ref: "#/components/parameters/key_partition_only"}
+        - {name: since, in: query, description: Read only what was written since this time, schema: {$ref: "#/components/schemas/When"}}
+      responses:
+        "200":
+          description: The events of the key's newest 1000 source records and 1000 dead letters
+          content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}
         default: {$ref: "#/components/responses/Problem"}
   /pending/stats:
     servers: *v1
@@ -905,6 +926,46 @@ components:
         commit_interval_ms: {type: integer, format: int64}
         complete_up_to: {type: string, format: date-time, description: "The latest horizon in the commits"}
         notes: {type: array, items: {type: string}}
+    History:
+      type: object
+      additionalProperties: false
+      required: [summary, events, topics, gaps, basis]
+      properties:
+        key: {type: string, description: "In its printed form, or <masked>. Absent if no record has the name or delay-id"}
+        summary: {type: string, description: "The wording may change"}
+        events: {type: array, items: {$ref: "#/components/schemas/HistoryEvent"}, description: "Oldest first, and then the records that wait"}
+        topics: {type: array, items: {type: string}, description: "The topics of which at least one partition was read"}
+        gaps: {type: array, items: {$ref: "#/components/schemas/HistoryGap"}}
+        basis: {$ref: "#/components/schemas/Basis"}
+    HistoryEvent:
+      type: object
+      description: "position is the record that shows the event, such as a cancel or a dead letter. delay_id is the source record that it is about."
+      additionalProperties: false
+      required: [kind, position]
+      properties:
+        kind:
+          type: string
+          enum: [scheduled, run, failed, rescheduled, carried, cancel, ignored, waiting, sent, cancelled, replaced, dropped, dead-lettered, unknown, replayed, resolved, discarded]
+        time: {type: string, format: date-time, description: "Absent if it is not known"}
+        time_of: {type: string, enum: [due, replay_start], description: "Set if the event's own time is not known, and time is this moment instead"}
+        position: {$ref: "#/components/schemas/Position"}
+        delay_id: {$ref: "#/components/schemas/DelayID"}
+        detail: {type: string, description: "Masked. The wording may change"}
+        due: {type: string, format: date-time, description: "The due time that the event set"}
+        target: {type: string}
+        attempt: {type: integer}
+        waits_for: {type: string, enum: [time, hold, pause, scheduler, failing_target, circuit_breaker, limit, unknown]}
+        by: {type: string, description: "The operator"}
+        reason: {type: string, description: "The operator's reason or note, or the dlq-reason"}
+    HistoryGap:
+      type: object
+      description: "Something that the search did not see."
+      additionalProperties: false
+      required: [kind, detail]
+      properties:
+        kind: {type: string, enum: [deleted, compacted, forbidden, missing, unreadable, transaction, sources, partitions, window, limit, no_key, store, targets]}
+        detail: {type: string, description: "The wording may change"}
+        places: {type: array, items: {type: string}, description: "Topics, partitions or offset ranges"}
     PendingRecord:
       type: object
       additionalProperties: false

@@ -12,19 +12,26 @@ import (
 
 // filterOf takes a filter's parameters from a query, and records their errors in the query.
 func filterOf(q *httpapi.Query, now time.Time) pending.Filter {
-	form := pendingfilter.Form{
-		Sources: q.Take("sources"), Targets: q.Take("targets"),
-		Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Name: q.Optional("name"), DelayID: q.Optional("delay_id"),
-		DueFrom: q.Optional("due_from"), DueBefore: q.Optional("due_before"),
+	form := identityOf(q)
+	form.Targets = q.Take("targets")
+	form.DueFrom = q.Optional("due_from")
+	form.DueBefore = q.Optional("due_before")
+	f, err := parseFilter(form, now)
+	q.Add(err)
+	return f
+}
+
+// identityOf takes the parameters that identify a record and the partitions to read.
+func identityOf(q *httpapi.Query) *pendingfilter.Form {
+	form := &pendingfilter.Form{
+		Sources: q.Take("sources"), Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Name: q.Optional("name"), DelayID: q.Optional("delay_id"),
 	}
 	if s := q.Optional("key_partition_only"); s != nil {
 		if form.KeyPartitionOnly = *s == "true"; *s != "true" && *s != "false" {
 			q.Complain("key_partition_only", fmt.Errorf("is %.40q, must be true or false", *s))
 		}
 	}
-	f, err := parseFilter(&form, now)
-	q.Add(err)
-	return f
+	return form
 }
 
 // parseFilter converts a form to a filter. A time without a zone is in UTC.

@@ -37,7 +37,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"TargetState": targets.Target{}, "Pause": state.Pause{}, "PauseRequest": pauseRequest{}, "ResumeRequest": resumeRequest{},
 		"Schedule": manage.Schedule{}, "ScheduleListing": manage.Listing{}, "ScheduleDetail": manage.Detail{}, "ScheduleForm": manage.Form{},
 		"ScheduleRequest": scheduleRequest{}, "SetSchedules": applyRequest{}, "SchedulePlan": manage.Plan{}, "ScheduleChange": manage.Change{},
-		"Miss": pending.Miss{}, "Seen": pending.Seen{},
+		"Miss": pending.Miss{}, "Seen": pending.Seen{}, "History": pending.Timeline{}, "HistoryEvent": pending.Event{}, "HistoryGap": pending.Gap{},
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},
 		"GroupStatus": verdict.Document{}, "GroupProblem": verdict.ProblemDocument{}, "GroupProblemPart": verdict.Part{}, "GroupTotals": verdict.Totals{},
 		"GroupActivity": verdict.Activity{}, "Lateness": verdict.Lateness{}, "GroupDue": verdict.Due{}, "DueRange": verdict.Range{},

@@ -29,7 +29,7 @@ const (
 
 // Paths returns the path prefixes that a Server handles.
 func Paths() []string {
-	return []string{base + "/pending", base + "/targets", base + "/schedules", base + "/group", base + "/openapi.yaml"}
+	return []string{base + "/pending", base + "/history", base + "/targets", base + "/schedules", base + "/group", base + "/openapi.yaml"}
 }
 
 var codes = httpapi.NewCodes(
@@ -85,6 +85,7 @@ func (s *Server) routes() []httpapi.Route {
 	return []httpapi.Route{
 		route(http.MethodGet, "/openapi.yaml", func(*http.Request) (any, error) { return httpapi.YAML(s.options.OpenAPI), nil }),
 		route(http.MethodGet, "/group", s.group),
+		route(http.MethodGet, "/history", s.history),
 		route(http.MethodGet, "/pending", s.list),
 		route(http.MethodGet, "/pending/stats", s.stats),
 		route(http.MethodGet, "/pending/{topic}/{partition}/{offset}", s.show),

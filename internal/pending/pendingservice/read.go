@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 )
 
@@ -83,5 +84,15 @@ func (s *Service) Show(ctx context.Context, c Caller, at delay.Position) (*pendi
 			d.Record, d.Content, d.Changes = withhold(d.Record), nil, nil
 		}
 		return d, err
+	})
+}
+
+// History returns the history of a key. An untrusted caller gets none, even by delay-id: it would show which records share a key.
+func (s *Service) History(ctx context.Context, c Caller, q pending.HistoryQuery, onProgress pending.Progress) (*pending.Timeline, error) {
+	if !c.Trusted {
+		return nil, httpapi.Mark(errors.New("a history needs a token, except on loopback"), ErrUntrusted)
+	}
+	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*pending.Timeline, error) {
+		return service.History(ctx, q, s.Lookups, onProgress)
 	})
 }

@@ -67,6 +67,7 @@ type Pending interface {
 	connection
 	List(context.Context, pending.Query, pending.Progress) (*pending.Listing, error)
 	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
+	History(context.Context, pending.HistoryQuery, pending.HistoryLookups, pending.Progress) (*pending.Timeline, error)
 	Stats(context.Context, pending.StatsQuery, pending.Progress) (*pending.Stats, error)
 	Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error)
 	Apply(context.Context, *pending.Plan, func(pending.Result), pending.Progress) (pending.Summary, error)
@@ -82,6 +83,8 @@ type connection interface {
 type Service struct {
 	// OpenPending opens the connections for one call. Tests may replace it before the first call.
 	OpenPending func(*zap.Logger) (Pending, error)
+	// Lookups serve History. Set them before the first call.
+	Lookups pending.HistoryLookups
 
 	config *config.Config
 	log    *zap.Logger
