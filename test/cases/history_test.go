@@ -31,6 +31,8 @@ type historyRun struct {
 	uids     int
 	consumed map[string]bool // by position in the target
 	soon     map[string]bool // the uids that are due during the test
+
+	carriedBelow int64 // later records follow a copy, so they are not old to Kafka whatever their timestamps
 }
 
 func TestHistoryOfEachKeyAgreesWithAllTopics(t *testing.T) {
@@ -49,10 +51,12 @@ sources:
   - {topics: [%[1]s-old], names: key, carry: true, dead_letter_topic: %[1]s-dlq}
   - {topics: [%[1]s-retry], retry: {steps: [100ms, 100ms], outage: {share: 0}}}
 dead_letters: {enabled: true, topics: [%[1]s-dlq], data_dir: %[2]q}`, h.name, t.TempDir())
+	h.write(160)
+	h.carriedBelow = h.ends("old")[0]
 	p := h.start(config)
 	h.file = p.cmd.Args[len(p.cmd.Args)-1]
 	for round := range 4 {
-		h.write(80)
+		h.write(40)
 		h.consume()
 		if round%2 == 1 {
 			p.kill()
@@ -104,7 +108,7 @@ func (h *historyRun) write(n int) {
 		records = append(records, r)
 		if h.random.IntN(3) == 0 {
 			r.Topic = h.topic("old")
-			r.Timestamp = time.Now().Add(-6 * time.Hour) // over half of the retention, so it is carried at once
+			r.Timestamp = time.Now().Add(-6 * time.Hour) // over half of the retention
 		}
 		switch kind := h.random.IntN(12); {
 		case kind < 2:
@@ -158,7 +162,8 @@ func (h *historyRun) settle(p *process) {
 		topics := h.readTopics()
 		open := slices.ContainsFunc(topics.sources, func(r *kgo.Record) bool {
 			uid := header(r, "uid")
-			awaitsCopy := r.Topic == h.topic("old") && !topics.copied[uid]
+			isOld := r.Topic == h.topic("old") && r.Offset < h.carriedBelow
+			awaitsCopy := isOld && !topics.copied[uid]
 			return topics.outcome(r) == "waiting" && (h.soon[uid] || awaitsCopy)
 		})
 		return !h.consume() && !open
