@@ -206,6 +206,8 @@ func (k *keySearch) completion(r *keyRecord) Event {
 	switch {
 	case v.Refused != "" || dueTooLate:
 		return r.outcome(EventUnknown, "it is complete and should have been dead-lettered, but no dead letter was seen")
+	case slices.ContainsFunc(r.versions, func(v version) bool { return v.listed }):
+		return r.outcome(EventUnknown, "sent or cancelled: an operator cancelled an earlier offset of it, which counts only if the copy was rejected")
 	case r.entry.is(unsent) || k.notDue(r.entry, k.snap.basis.At):
 		return r.outcome(EventUnknown, "it is complete before its turn, as after a reset of the group's offsets")
 	}

@@ -25,6 +25,7 @@ type version struct {
 	appendTime bool
 	changesDue bool
 	isRun      bool
+	listed     bool         // a control record lists its offset
 	change     audit.Entry  // the last change by an operator
 	failure    delay.Letter // the failure and replay headers
 	follows    string       // the delay-id header, which a consumer has copied from a record that it received
@@ -121,6 +122,19 @@ func (r *keyReader) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	}
 	if matches {
 		r.versions = append(r.versions, r.versionOf(ctx, rec))
+	}
+	if len(w.trail.latest) > 0 {
+		r.noteControl(rec)
+	}
+}
+
+// noteControl marks the versions that a control record lists, even those that a copy seems to have replaced.
+func (r *keyReader) noteControl(rec *delay.Record) {
+	for _, at := range r.w.p.effectOf(rec).Cancelled {
+		i, found := slices.BinarySearchFunc(r.versions, at, func(v version, at int64) int { return cmp.Compare(v.Position.Offset, at) })
+		if found {
+			r.versions[i].listed = true
+		}
 	}
 }
 

@@ -296,3 +296,14 @@ func TestHistorySaysWhatDueRecordsWaitFor(t *testing.T) {
 	got, _ := waitOfDue(breaker, false, 1)
 	require.Equal(t, WaitUnknown, got, "a circuit breaker stops only retries")
 }
+
+// Below the committed offset, nothing says whether the copy or the cancel of its original took effect.
+func TestHistoryDoesNotCallCopySentIfItsOriginalWasCancelledLater(t *testing.T) {
+	f := newHistoryFixture(t)
+	records := spaced(f.timer("", 0))
+	f.produce(records...)
+	f.carry(records...)
+	f.produce(f.controlOf(0))
+	f.completeBelow(3)
+	f.expect(HistoryQuery{}, "scheduled carried unknown", "")
+}
