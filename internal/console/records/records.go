@@ -1,13 +1,14 @@
-// Package records is the console's section for pending records: search, detail view, and cancel, reschedule and release.
+// Package records is the console's section for pending records: search, detail view, the history of a key, and cancel, reschedule and release.
 //
 // The form that confirms a change describes that change completely, so any process of the group can
-// apply it. The only state is the list of changes that this process runs in the background.
+// apply it. The only state is the list of changes that this process runs in the background, and the progress of a search.
 package records
 
 import (
 	"context"
 	"embed"
 	"errors"
+	"sync/atomic"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
@@ -35,6 +36,7 @@ func newTemplate(name string) *web.Template {
 type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
+	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
 	Start(pendingservice.Caller, pending.Change) *pendingservice.Run
 }
@@ -43,6 +45,7 @@ type pages struct {
 	service Service
 	group   scope.Source
 	runs    runs
+	running atomic.Pointer[searchProgress] // of the history that is being read, if any; the Service reads one at a time
 }
 
 // Routes returns the pages.
@@ -51,6 +54,7 @@ func Routes(service Service, group scope.Source) []web.Route {
 	return []web.Route{
 		{Name: listRoute, Get: p.list},
 		{Name: detailRoute, Get: p.detail},
+		{Name: historyRoute, Get: p.history},
 		{Name: changeRoute, Get: p.preview, Post: p.apply},
 		{Name: progressRoute, Get: p.progress, Post: p.stop},
 	}
@@ -76,7 +80,7 @@ func explain(err error, retry string) *problem {
 	case errors.Is(err, pending.ErrUnknownState):
 		p.Title = "The progress of these records cannot be read"
 	case errors.Is(err, pendingservice.ErrBusy):
-		p.Title, p.Fix = "Other requests are still running", "Try again later, or use the scheduler pending commands, which do not wait for them."
+		p.Title, p.Fix = "Other requests are still running", "Try again later, or use the scheduler pending and history commands, which do not wait for them."
 	case errors.Is(err, acl.ErrDenied):
 		p.Title = web.DeniedTitle
 		p.Fix = web.DeniedFix

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/console/duechart"
+	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
 )
@@ -137,6 +139,21 @@ func (s *search) Query() url.Values {
 		query.Set(hexParameter, "1")
 	}
 	return query
+}
+
+// History returns the link to the history of the search's key, delay-id or name, or "" if it has none.
+func (s *search) History() string {
+	f := &s.Filter
+	manyKeys := f.NullKey || f.CutKey
+	switch {
+	case f.Key != nil && !manyKeys:
+		return web.Link(historyRoute, "by", "key", "q", notation.FormatKey(f.Key))
+	case f.ID != nil:
+		return web.Link(historyRoute, "q", f.ID.String())
+	case f.Name != nil:
+		return web.Link(historyRoute, "by", "name", "q", s.Name.Value)
+	}
+	return ""
 }
 
 // resolved returns the search's parameters with absolute times, so that they select the same records later.

@@ -1,0 +1,149 @@
+package records
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+
+	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pending/pendingfilter"
+)
+
+const (
+	historyRoute          = "history"
+	historyProgressRegion = "history-progress"
+	// stoppedParameter shows the form without searching. Going to that page ends the browser's request, and so its search.
+	stoppedParameter = "stopped"
+)
+
+var historyTemplate = newTemplate("history")
+
+// historyForm holds the fields of the search for a history.
+type historyForm struct {
+	Text, By, Since, Source field
+	KeyPartitionOnly        bool
+}
+
+func readHistoryForm(query url.Values) *historyForm {
+	f := &historyForm{
+		Text: newField(query, "q", "Search for", "order-4711"), By: newField(query, "by", "As", ""),
+		Since: newField(query, "since", "Written since", "2h, 2026-12-24"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
+		KeyPartitionOnly: query.Get("key_partition_only") == "true",
+	}
+	if f.By.Value == "" { // The search box of every page has no such field.
+		f.By.Value = "key"
+		if _, err := pending.ParseID(strings.TrimSpace(f.Text.Value)); err == nil {
+			f.By.Value = "delay_id"
+		}
+	}
+	return f
+}
+
+// parse returns the form's query, and marks the fields that are not valid.
+func (f *historyForm) parse(now time.Time) (q pending.HistoryQuery, valid bool) {
+	form := pendingfilter.Form{Sources: f.Source.list(), KeyPartitionOnly: f.KeyPartitionOnly}
+	switch f.By.Value {
+	case "key":
+		form.Key = f.Text.given()
+	case "name":
+		form.Name = f.Text.given()
+	case "delay_id":
+		form.DelayID = f.Text.trimmed()
+	default:
+		f.By.refuse(errors.New("must be key, name or delay_id"))
+	}
+	filter, errs := form.Parse(now, pendingfilter.ServerPatterns)
+	q.Filter = filter
+	for _, e := range errs {
+		if e.Field == "sources" {
+			f.Source.refuse(e.Err)
+		} else {
+			f.Text.refuse(e.Err)
+		}
+	}
+	if since := f.Since.trimmed(); since != nil {
+		var err error
+		q.Since, err = notation.AgeOrTime(*since, now)
+		f.Since.refuse(err)
+	}
+	return q, f.Text.Error+f.By.Error+f.Since.Error+f.Source.Error == ""
+}
+
+// searchProgress says how far a search has read.
+type searchProgress struct {
+	page        string // the URL of the search
+	Read, Total int64
+}
+
+type historyView struct {
+	Form       *historyForm
+	Self, Stop string
+	Limit      int
+	Stopped    bool
+	Searches   bool
+
+	// At most one of these is set.
+	Progress *searchProgress
+	Timeline *pending.Timeline
+	Problem  *problem
+}
+
+// Tone returns the colour of an event. None is green, because no event proves that a consumer succeeded.
+func (*historyView) Tone(e pending.Event) string {
+	switch e.Kind {
+	case pending.EventDeadLettered:
+		return "bad"
+	case pending.EventFailed, pending.EventDropped, pending.EventUnknown:
+		return "warn"
+	case pending.EventSent, pending.EventReplayed:
+		return "info"
+	case pending.EventWaiting:
+		if e.WaitsFor == pending.WaitTime {
+			return "info"
+		}
+		return "warn"
+	default:
+		return "unknown"
+	}
+}
+
+func (p *pages) history(r *web.Request) (web.Response, error) {
+	if !r.Viewer.Trusted {
+		return nil, web.ErrWithheld
+	}
+	v := &historyView{
+		Form: readHistoryForm(r.Form), Limit: pending.HistoryLimit, Stopped: r.Form.Has(stoppedParameter),
+		Self: web.LinkQuery(historyRoute, r.Form), Stop: web.LinkQuery(historyRoute, with(r.Form, stoppedParameter, "1")),
+	}
+	q, valid := v.Form.parse(wall.Now().UTC())
+	asked := v.Form.Text.Value != "" && !v.Stopped
+	v.Searches = asked && valid
+	switch {
+	case !v.Searches || !r.Partial:
+	case r.Header.Get("HX-Target") == historyProgressRegion:
+		if running := p.running.Load(); running != nil && running.page == v.Self {
+			v.Progress = running
+		}
+	default:
+		p.readHistory(r, v, q)
+	}
+	return web.Page{Template: historyTemplate, Title: "History", Data: v}, nil
+}
+
+func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQuery) {
+	var last *searchProgress
+	timeline, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
+		last = &searchProgress{page: v.Self, Read: read, Total: total}
+		p.running.Store(last)
+	})
+	p.running.CompareAndSwap(last, nil)
+	if err != nil {
+		v.Problem = explain(err, v.Self)
+		return
+	}
+	v.Timeline = timeline
+}
