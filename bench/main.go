@@ -57,6 +57,7 @@ var measurements = []struct {
 	{"named-memory", (*bench).namedMemory},
 	{"cancel", (*bench).cancelled},
 	{"find", (*bench).find},
+	{"history", (*bench).history},
 	{"limit", (*bench).limited},
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},

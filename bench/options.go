@@ -83,7 +83,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
 	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console")
-	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, skip, scattered and console, and the larger one for find")
+	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, skip, scattered, history and console, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
 	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, progress, named-steady, exactly-once-steady, carry, baseline, nats-steady, pause and console")
