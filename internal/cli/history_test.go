@@ -20,11 +20,11 @@ func TestHistoryPrintsEventsAndRefusesInvalidFlags(t *testing.T) {
 	}
 	produceTo(t, brokers, delayed("k", "close", time.Hour), delayed("k", "close", 0),
 		&kgo.Record{Topic: "orders-dlq", Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "last-error-msg", Value: []byte(testcli.ControlText)}}})
-	testcli.RequireOK(t, run("targets pause orders --by ops --reason migration"))
+	testcli.RequireOK(t, run("targets pause orders --reason migration"))
 
 	out := testcli.RequireOK(t, run("history --name close --since 1h")).Stdout
 	testcli.RequirePrintable(t, out)
-	for _, want := range []string{"1 waiting", "replaced", "orders-dlq/0/0", "(due)", "paused, by ops, migration", "written before", "no incident store"} {
+	for _, want := range []string{"1 waiting", "replaced", "orders-dlq/0/0", "(due)", "which is paused", "migration", "written before", "no incident store"} {
 		require.Contains(t, strings.Join(strings.Fields(out), " "), want)
 	}
 	require.Contains(t, run("pending show orders-delay/0/0").Stdout, "scheduler history --id orders-delay/0/0/")
