@@ -65,6 +65,8 @@ func TestCommandsSayWhatTheACLsHide(t *testing.T) {
 		{"some", "", "stages ship", 1, "grant Read on topics ship-delay, ship-retry"},
 		{"some", named, "stages", 3, "grant Read on topic ship-delay"},
 		{"some", named, "pending list", 1, "grant Read on topic ship-delay"},
+		{"some", named, "history --key k", 0, "grant Read on them (ship-delay)"},
+		{"none", "", "history --key k", 1, "cannot look"},
 		{"some", named, "pending list --source pay-delay -o json", 0, `"basis"`},
 		{"some", "http: {token: a-token-that-is-long-enough-0123456789}", "check -o json", 1, "the API cannot cancel"},
 	} {

@@ -23,6 +23,8 @@ type Filter struct {
 	// KeyPartitionOnly reads only the partition that the Java client's partitioner chooses for Key. It
 	// misses records from other partitioners, and those written before partitions were added.
 	KeyPartitionOnly bool
+
+	reportsHidden bool // the caller reports the sources that the ACLs hide, so only finding none is an error
 }
 
 func (f *Filter) validate() error {

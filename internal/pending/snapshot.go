@@ -133,8 +133,10 @@ func (s *Service) sourceTopics(ctx context.Context, f *Filter) ([]kafka.TopicInf
 	if err != nil {
 		return nil, err
 	}
-	if err := inspect.RequireSources(ctx, s.admin, s.config, f.selectedSources(), topics); err != nil {
-		return nil, err
+	if !f.reportsHidden || len(topics) == 0 {
+		if err := inspect.RequireSources(ctx, s.admin, s.config, f.selectedSources(), topics); err != nil {
+			return nil, err
+		}
 	}
 	for _, glob := range f.Sources {
 		if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return delay.MatchGlob(glob, t.Name) }) {

@@ -88,7 +88,7 @@ func (s *Service) History(ctx context.Context, q HistoryQuery, lookups HistoryLo
 	}
 	q.limit = cmp.Or(q.limit, HistoryLimit)
 	// The commits come first, so that the dead letter of each complete record is below the end offsets that are listed later.
-	snap, err := s.snapshot(ctx, &Filter{Sources: q.Filter.Sources, Key: q.Filter.Key, KeyPartitionOnly: q.Filter.KeyPartitionOnly})
+	snap, err := s.snapshot(ctx, &Filter{Sources: q.Filter.Sources, Key: q.Filter.Key, KeyPartitionOnly: q.Filter.KeyPartitionOnly, reportsHidden: len(q.Filter.Sources) == 0})
 	if err != nil {
 		return nil, err
 	}
