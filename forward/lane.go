@@ -82,14 +82,16 @@ type lane struct {
 
 // health is the failure and probe state of a lane. The prober maintains it.
 type health struct {
-	err       *Error
-	failed    int           // consecutive failed attempts to recover, which set the backoff
-	nextProbe time.Duration // when the next probe is due
-	probedAt  time.Duration // when the last probe ended
-	probing   bool
-	quit      chan struct{} // closed when the lane is dropped; nil if no probe goroutine runs
-	hurry     wakeup        // wakes the probe goroutine after nextProbe was moved earlier
-	refused   refusals
+	err         *Error
+	failed      int           // consecutive failed attempts to recover, which set the backoff
+	nextProbe   time.Duration // when the next probe is due
+	probedAt    time.Duration // when the last probe ended
+	probing     bool
+	probeFailed bool          // the latest error came from a probe, so a successful probe is a sign of recovery
+	written     bool          // the target has accepted a write
+	quit        chan struct{} // closed when the lane is dropped; nil if no probe goroutine runs
+	hurry       wakeup        // wakes the probe goroutine after nextProbe was moved earlier
+	refused     refusals
 }
 
 func newLane(target string, at time.Duration) *lane {

@@ -12,7 +12,7 @@ const namespace = "delay_scheduler"
 // latenessBuckets are the upper bounds of the lateness histogram, in seconds.
 var latenessBuckets = figures.LatenessBuckets
 
-// metrics holds the forwarder's Prometheus metrics. No label value comes from a record, so cardinality is bounded.
+// metrics holds the forwarder's counters. No label value comes from a record, so cardinality is bounded.
 type metrics struct {
 	forwarded   prometheus.Counter
 	deadLetters *prometheus.CounterVec
@@ -50,7 +50,7 @@ func newMetrics(f *Forwarder, reg prometheus.Registerer) *metrics {
 		m.parks.WithLabelValues(className(c))
 	}
 	if reg != nil {
-		reg.MustRegister(m.forwarded, m.deadLetters, m.lateness, m.returned, m.inDoubt, m.parks)
+		reg.MustRegister(m.forwarded, m.deadLetters, m.lateness, m.returned, m.inDoubt, m.parks, newFailingTargets(f))
 		reg.MustRegister(gauges(f)...)
 	}
 	return m

@@ -219,6 +219,7 @@ func TestMetricsCountForwardedAndDeadLettered(t *testing.T) {
 			"delay_scheduler_lateness_seconds": 1, "delay_scheduler_lanes": int(laneStates),
 			"delay_scheduler_in_flight_bytes": 1, "delay_scheduler_in_flight_limit_bytes": 1,
 			"delay_scheduler_returned_total": 1, "delay_scheduler_in_doubt_total": 1, "delay_scheduler_parks_total": 6,
+			"delay_scheduler_target_failing": 1,
 		}, names)
 	})
 }

@@ -37,6 +37,7 @@ func (pr *prober) parkFor(s *delivery, err *Error, at time.Duration) {
 			l = own
 		}
 	}
+	l.probeFailed = false
 	pr.park(l, err, at)
 }
 
@@ -164,6 +165,7 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 		pr.probeSucceeded(l, at)
 		return true
 	}
+	l.probeFailed = true
 	l.noteError(err, at)
 	if err.Class == Fatal {
 		pr.producer.fail(err)
@@ -205,6 +207,7 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 		l.refused = noRefusals()
 	}
 	l.failed = 0
+	l.written = true
 	if l.state == halfOpen {
 		l.state = open
 		l.since = at

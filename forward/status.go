@@ -93,12 +93,9 @@ func (f *Forwarder) Degraded() []Trouble {
 		if l.isDLQ {
 			reason = DegradedDeadLetterTopic
 		}
-		silence, throttled := f.stalled(l, at)
-		switch {
-		case l.state == parked && f.affectsRecords(l, at):
-			all = append(all, Trouble{reason, l.name, l.err.Error()})
-		case silence != "" && !throttled: // The producer reports throttling itself.
-			all = append(all, Trouble{reason, l.name, silence})
+		switch failure := f.failure(l, at); {
+		case failure != "":
+			all = append(all, Trouble{reason, l.name, failure})
 		case l.stuckAt != never && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Report a rejected dead letter only if the rejection is recent. A lasting problem stays visible, because the
 			// dead letter is sent and rejected again every Options.ProbeMax.
@@ -110,6 +107,21 @@ func (f *Forwarder) Degraded() []Trouble {
 		return cmp.Or(strings.Compare(a.Reason, b.Reason), strings.Compare(a.Subject, b.Subject))
 	})
 	return all
+}
+
+// failure returns why a lane's records wait or are dead-lettered, or "" if they do not. Called with mu held.
+func (f *Forwarder) failure(l *lane, at time.Duration) string {
+	// A topic that denies only writes passes every probe, so only a write shows that it has recovered.
+	deniedWrite := l.refused.ongoing() && !l.probeFailed
+	unconfirmed := l.state == halfOpen && deniedWrite
+	failing := l.state == parked || unconfirmed
+	if failing && f.affectsRecords(l, at) {
+		return l.err.Error()
+	}
+	if silence, throttled := f.stalled(l, at); !throttled { // The producer reports throttling itself.
+		return silence
+	}
+	return ""
 }
 
 // wantedFor is how long a failing target is reported after records were last offered or announced for it. It outlasts the
