@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/decide"
+	"delay-scheduler/internal/figures"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -37,7 +38,8 @@ type intake struct {
 
 	candidate candidate
 	rebuild   rebuild
-	retries   *retries // nil: not a retry source
+	retries   *retries        // nil: not a retry source
+	retried   figures.Retries // the counts of the current batch
 	risk      retentionRisk
 	producers producerFaults
 }
@@ -48,6 +50,7 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, ad
 		candidate: candidate{undecided: sc.source.Candidate && start.commit.Missing(), from: -1},
 		rebuild:   newRebuild(sc, &s.rebuilds),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
+		retried:   figures.Retries{Business: sc.source.Rules.Business(sc.claim.Topic)},
 		producers: newProducerFaults(sc),
 	}
 }
@@ -143,6 +146,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 	in.producers.endBatch(b, now)
 	in.liftEmptyHold(offsets)
 	in.retries.flush(b.Records)
+	in.metrics.recentRetries.take(&in.retried, boot)
 	in.reader.endBatch()
 	if skipped {
 		in.reader.open(offsets.Next())
@@ -237,8 +241,8 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if !in.source.Carry {
 		in.risk.add(rec.Timestamp, due, now)
 	}
-	if in.retries != nil && ref == nil {
-		in.retries.add(rec, &req, effect.Copy, now)
+	if in.retries != nil {
+		in.addRetry(rec, &req, ref, effect.Copy, now)
 	}
 	if effect.Copy { // A copy was not written by a producer and is not a new failure, so skip the checks below.
 		return true
@@ -251,6 +255,15 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
 	return true
+}
+
+func (in *intake) addRetry(rec *delay.Record, req *delay.Request, ref *delay.Refusal, isCopy bool, now int64) {
+	if rec.Offset >= in.retries.counted && !isCopy {
+		countRetry(&in.retried, req, ref)
+	}
+	if ref == nil {
+		in.retries.add(rec, req, isCopy, now)
+	}
 }
 
 // hasProgress reports whether there is anything to commit. Without a trusted commit, the first one waits for the end of the

@@ -14,11 +14,15 @@ type metrics struct {
 	inDoubt, skipped, lost, truncated, future, stalls  prometheus.Counter
 	dropped, commitErrors, metadataRefused, rebalances prometheus.Counter
 	evicted, refetched, gone, passes                   prometheus.Counter
-	swapped, skippedBackoffs                           prometheus.Counter
+	swapped, skippedBackoffs, misspelt                 prometheus.Counter
 	rebuild                                            prometheus.Histogram
 	retries, givenUp                                   *prometheus.CounterVec
 	cancelled, unmatched, lateCancels, collisions      *prometheus.CounterVec
 	carried, copiesRejected, carryErrors               *prometheus.CounterVec
+
+	// These are for the status reports.
+	misspellings  misspellings
+	recentRetries recentRetries
 }
 
 func (m *metrics) carryCounters() []*prometheus.CounterVec {
@@ -47,6 +51,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		future:          counter("future_timestamp_records_total", "Records whose producer timestamp is ahead of our clock by more than clock.max_skew."),
 		swapped:         counter("swapped_integer_records_total", "Records with a binary number that was read as big-endian and looks little-endian."),
 		skippedBackoffs: counter("skipped_backoff_records_total", "Retries that waited too little because their timestamp was old when they arrived."),
+		misspelt:        counter("misspelt_headers_total", "Headers whose name is almost delay-name, delay-cancel or delay-expires-at."),
 		stalls:          counter("budget_stalls_total", "How often a partition stopped reading because memory.budget was used up."),
 		dropped:         counter("completed_set_dropped_records_total", "Completions that did not fit into the commit metadata; they are sent again after a crash."),
 		commitErrors:    counter("commit_errors_total", "Commits that were refused."),
@@ -68,7 +73,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		}, []string{"business", "topic", "why"}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.skippedBackoffs, m.stalls, m.dropped,
+		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls, m.dropped,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
 			m.cancelled, m.unmatched, m.lateCancels, m.collisions, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
 	}

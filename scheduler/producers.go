@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/scheduler/internal/spelling"
 )
 
 const (
@@ -16,8 +17,8 @@ const (
 	batchesAhead = 4
 )
 
-// producerFaults reports records whose due time is probably not the one that their producer meant. It logs each kind of
-// mistake once per assignment. It corrects nothing: a due time must depend on the record alone.
+// producerFaults reports records that are probably not handled as their producer meant. It logs each kind of mistake
+// in a due time once per assignment. It corrects nothing: a due time must depend on the record alone.
 type producerFaults struct {
 	*scope
 
@@ -55,9 +56,14 @@ func (f *producerFaults) endBatch(b *Batch, now int64) {
 	f.batches[batchesAhead-1] = now
 }
 
-// check logs and counts a producer's mistakes in the record just parsed: an integer header in the wrong byte order, a timestamp in
-// the future, or a timestamp so old that a retry skips its backoff.
+// check logs and counts a producer's mistakes in the record just parsed: a misspelt header, an integer in the wrong byte order, a
+// timestamp in the future, or a timestamp so old that a retry skips its backoff.
 func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay.Refusal, now int64, boot time.Duration) {
+	for i := range rec.Headers {
+		if spelling.Suspect(rec.Headers[i].Key) {
+			f.checkSpelling(rec, &rec.Headers[i], boot)
+		}
+	}
 	found := f.parser.Last()
 	if found.Swapped != "" {
 		f.metrics.swapped.Inc()
@@ -78,6 +84,18 @@ func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay
 	backsOff := f.source.Policy != nil && !f.source.Rules.OriginTime && ref == nil && !found.Absolute && req.Due > req.Base
 	if age := f.caughtUp - req.Base; backsOff && age > skew && !f.clock.unconfirmed() {
 		f.skipped(skippedBackoff{offset: rec.Offset, age: time.Duration(age) * time.Millisecond, at: boot})
+	}
+}
+
+func (f *producerFaults) checkSpelling(rec *delay.Record, h *delay.Header, boot time.Duration) {
+	meant := spelling.Meant(h.Key)
+	if meant == "" || h.Value == nil {
+		return
+	}
+	f.metrics.misspelt.Inc()
+	if f.metrics.misspellings.add(&f.claim, rec.Offset, h.Key, meant, boot) {
+		f.log.Warn("a header looks misspelt and has no effect: header names are exact, so fix the producer",
+			zap.Int64("offset", rec.Offset), zap.String("header", string(h.Key)), zap.String("meant", meant))
 	}
 }
 
