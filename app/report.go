@@ -141,5 +141,7 @@ func (p *parts) describe(r *status.Report) {
 			keptBack = append(keptBack, st)
 		}
 	}
+	r.Retries = p.scheduler.RecentRetries()
+	r.Misspellings = p.scheduler.Misspellings()
 	r.Outages = monitor.Outages(p.sources.Guards, keptBack, now)
 }

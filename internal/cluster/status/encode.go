@@ -18,7 +18,7 @@ import (
 // These constants limit the lengths of the lists in a report. Encode halves the limits until the report fits.
 const (
 	maxTargets      = figures.MaxTargets
-	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets
+	maxFailing      = 256 // for each of: targets with errors, open circuit breakers, paused targets, misspelt headers
 	maxSameTroubles = 64  // the most health problems listed for one degraded reason
 	// partitionsShrinkAt is how many times Encode halves an oversized report's other lists before it also halves the list of
 	// partitions. That list is cut last, because readers show an omitted partition's state as unknown.
@@ -81,6 +81,8 @@ func bodyOf(r *Report, shrink int) *body {
 	failingFirst := func(a, b forward.LaneStatus) int { return min(len(b.Error), 1) - min(len(a.Error), 1) }
 	b.Lanes = first(b, "targets with errors", slices.SortedStableFunc(slices.Values(r.Lanes), failingFirst), maxFailing>>shrink)
 	b.Outages = first(b, "outages", r.Outages, maxFailing>>shrink)
+	b.Retries = first(b, "topics with retries", r.Retries, maxTargets>>shrink)
+	b.Misspellings = first(b, "misspelt headers", r.Misspellings, maxFailing>>shrink)
 	largestFirst := func(a, b string) int { return cmp.Or(r.Limited[b]-r.Limited[a], cmp.Compare(a, b)) }
 	for _, target := range first(b, "paused or limited backlogs", slices.SortedFunc(maps.Keys(r.Limited), largestFirst), maxTargets>>shrink) {
 		b.Limited[target] = r.Limited[target]

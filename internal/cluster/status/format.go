@@ -46,27 +46,29 @@ type head struct {
 
 // body is the second line of a status record. It holds the rest of the Report.
 type body struct {
-	Host        string               `json:"host"`
-	Listen      string               `json:"listen,omitempty"`
-	Version     string               `json:"version"`
-	Started     time.Time            `json:"started"`
-	At          time.Time            `json:"at"`
-	Store       string               `json:"store,omitempty"`
-	DeadLetters *DeadLetters         `json:"dead_letters,omitempty"`
-	Ready       bool                 `json:"ready"`
-	NotReady    string               `json:"not_ready,omitempty"`
-	NoSources   bool                 `json:"no_sources,omitempty"`
-	Troubles    []scheduler.Trouble  `json:"degraded,omitempty"`
-	Used        int64                `json:"used_bytes"`
-	Budget      int64                `json:"budget_bytes"`
-	Recent      []int64              `json:"recent"` // the counts of the most recent period, encoded by periodRow
-	Partitions  []partitionRows      `json:"partitions,omitempty"`
-	Forecast    *forecastBody        `json:"forecast,omitempty"`
-	Lanes       []forward.LaneStatus `json:"lanes,omitempty"`
-	Outages     []monitor.Outage     `json:"outages,omitempty"`
-	Limited     map[string]int       `json:"limited,omitempty"`
-	Pauses      map[string]pauseBody `json:"pauses,omitempty"`
-	Truncated   []string             `json:"truncated,omitempty"`
+	Host         string                `json:"host"`
+	Listen       string                `json:"listen,omitempty"`
+	Version      string                `json:"version"`
+	Started      time.Time             `json:"started"`
+	At           time.Time             `json:"at"`
+	Store        string                `json:"store,omitempty"`
+	DeadLetters  *DeadLetters          `json:"dead_letters,omitempty"`
+	Ready        bool                  `json:"ready"`
+	NotReady     string                `json:"not_ready,omitempty"`
+	NoSources    bool                  `json:"no_sources,omitempty"`
+	Troubles     []scheduler.Trouble   `json:"degraded,omitempty"`
+	Used         int64                 `json:"used_bytes"`
+	Budget       int64                 `json:"budget_bytes"`
+	Recent       []int64               `json:"recent"` // the counts of the most recent period, encoded by periodRow
+	Partitions   []partitionRows       `json:"partitions,omitempty"`
+	Forecast     *forecastBody         `json:"forecast,omitempty"`
+	Lanes        []forward.LaneStatus  `json:"lanes,omitempty"`
+	Outages      []monitor.Outage      `json:"outages,omitempty"`
+	Limited      map[string]int        `json:"limited,omitempty"`
+	Pauses       map[string]pauseBody  `json:"pauses,omitempty"`
+	Retries      []figures.Retries     `json:"retries,omitempty"`
+	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`
+	Truncated    []string              `json:"truncated,omitempty"`
 }
 
 // partitionRows holds the partitions that have the same Topic, Phase and Progress. Each partition is one row of numbers;
@@ -187,6 +189,13 @@ func (b *body) cleanText() {
 	}
 	for i := range b.Outages {
 		names = append(names, &b.Outages[i].Target)
+	}
+	for i := range b.Retries {
+		names = append(names, &b.Retries[i].Business)
+	}
+	for i := range b.Misspellings {
+		m := &b.Misspellings[i]
+		names = append(names, &m.Topic, &m.Header, &m.Meant)
 	}
 	for i := range b.Truncated {
 		names = append(names, &b.Truncated[i])

@@ -10,7 +10,7 @@ import (
 
 const (
 	// recentFor is how far back a reader loads status reports. It is also how long the view keeps listing an invalid status
-	// record, or a DLQ service that has stopped reporting.
+	// record, or a DLQ service that has been replaced.
 	recentFor = time.Minute
 
 	// These limits bound the memory for received reports, whatever is written to the status topic.
@@ -28,6 +28,8 @@ type inbox struct {
 	// end is the status topic's log end offset when reading began. Records at or above it are "live": they are read as soon as
 	// they are written.
 	end int64
+	// lastDLQ is the offset of the latest report of a process that runs the DLQ service, or -1.
+	lastDLQ int64
 
 	latest   map[string]*received // each process's latest report, by process id and member id (see reporter)
 	bytes    int
@@ -58,7 +60,7 @@ type rejections struct {
 }
 
 func newInbox(group string, end int64) *inbox {
-	return &inbox{group: group, end: end, history: newHistory(), latest: map[string]*received{}, rejected: map[rejection]rejections{}}
+	return &inbox{group: group, end: end, lastDLQ: -1, history: newHistory(), latest: map[string]*received{}, rejected: map[rejection]rejections{}}
 }
 
 // add parses one record of the status topic. It updates the writer's latest report and the history, or notes why the record is
@@ -85,7 +87,7 @@ func (in *inbox) add(rec *delay.Record) {
 	case err != nil:
 	case old != nil && old.offset > rec.Offset:
 		old.first = min(old.first, rec.Offset)
-	case recent:
+	case recent, h.DLQOnly && rec.Offset > in.lastDLQ:
 		var r *Report
 		if r, err = parseBody(&h, total, line); err == nil {
 			in.keep(&received{Report: r, at: at, untimed: !live && !rec.AppendTime, offset: rec.Offset, first: rec.Offset, bytes: len(rec.Value) + len(r.Partitions)*partitionBytes})
@@ -100,6 +102,9 @@ func (in *inbox) add(rec *delay.Record) {
 }
 
 func (in *inbox) keep(r *received) {
+	if r.DLQOnly || r.DeadLetters != nil {
+		in.lastDLQ = max(in.lastDLQ, r.offset)
+	}
 	if old := in.latest[r.reporter()]; old != nil {
 		r.first, r.verified = old.first, old.verified
 		in.remove(old)
@@ -134,11 +139,16 @@ func (in *inbox) reject(why rejection, at time.Time) {
 }
 
 // expire drops the reports, and the counts of ignored records, that are older than recentFor. It keeps the last report of each
-// current group member, so that the view can show when that member stopped reporting.
+// current group member, so that the view can show when that member stopped reporting. The last report of a DLQ service that
+// nothing has replaced stays for as long as a new reader would find it.
 func (in *inbox) expire(members map[string]*Member) {
 	now := in.clock.now()
 	for _, r := range in.latest {
-		if members[r.Member] == nil && now.Sub(r.at) >= recentFor {
+		keptFor := recentFor
+		if r.DLQOnly && r.offset == in.lastDLQ {
+			keptFor = historyFor
+		}
+		if members[r.Member] == nil && now.Sub(r.at) >= keptFor {
 			in.remove(r)
 		}
 	}

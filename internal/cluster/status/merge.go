@@ -122,7 +122,8 @@ func (m *merger) addReports() {
 		case r.DLQOnly && len(v.Services) >= maxServices:
 			m.ignored[rejection{"", fmt.Sprintf("more than %d DLQ services report", maxServices)}]++
 		case r.DLQOnly:
-			v.Services = append(v.Services, Member{ID: r.Process, Name: r.Host})
+			ceased := age >= SilentAfter && v.Unreachable == ""
+			v.Services = append(v.Services, Member{ID: r.Process, Name: r.Host, Down: ceased && r.offset == in.lastDLQ})
 			m.attach(&v.Services[len(v.Services)-1], r, age)
 		case member == nil:
 			// The process that wrote this report is not in the group. List the report as ignored, unless there is a normal explanation:

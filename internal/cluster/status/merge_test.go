@@ -353,7 +353,7 @@ func TestGroupStatusSumsCountsAndRatesOfAllMembers(t *testing.T) {
 		require.Nil(t, v.Select("nobody"))
 
 		pass(recentFor)
-		require.Empty(t, w.view().Services)
+		require.True(t, w.view().Member("dlq").Down)
 	})
 }
 

@@ -63,7 +63,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 		Ready: b.Ready, NotReady: b.NotReady, NoSources: b.NoSources, Troubles: b.Troubles,
 		Used: v.within(b.Used, maxTotal), Budget: v.within(b.Budget, maxTotal), Recent: v.period(b.Recent), Total: total,
 		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast),
-		Lanes: b.Lanes, Outages: b.Outages, Limited: b.Limited, Truncated: b.Truncated,
+		Lanes: b.Lanes, Outages: b.Outages, Limited: b.Limited, Retries: b.Retries, Misspellings: b.Misspellings, Truncated: b.Truncated,
 	}
 	if d := r.DeadLetters; d != nil {
 		v.within(d.Open, maxTotal)
@@ -72,6 +72,10 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	for _, o := range r.Outages {
 		v.count(o.Waiting)
 		v.require(o.Share >= 0 && o.Share <= 1)
+	}
+	for _, n := range r.Retries {
+		v.within(n.Began, maxCount)
+		v.within(n.Exhausted, maxCount)
 	}
 	for target, n := range r.Limited {
 		v.require(target == clean(target, maxName))
@@ -90,6 +94,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	// A report from a DLQ service must not have a scheduler's figures. The service is not in the consumer group, so a forged
 	// report in its name could not be detected.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
+	v.require(!r.DLQOnly || len(r.Retries)+len(r.Misspellings) == 0)
 	if v.failed {
 		return nil, errRange
 	}

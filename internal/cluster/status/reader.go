@@ -37,7 +37,7 @@ func NewReader(c *config.Config, self *Writer) *Reader {
 	return &Reader{config: c, self: self, wake: make(chan struct{}, 1)}
 }
 
-// Read returns the group's view once, with at most a minute of history. It does not create the status topic. It may wait up to
+// Read returns the group's view once; its history may be partial. It does not create the status topic. It may wait up to
 // Interval for a new report, or SilentAfter if all members have stopped reporting. It fails if the group cannot be described.
 func Read(ctx context.Context, c *config.Config) (*View, error) {
 	r := NewReader(c, nil)

@@ -52,6 +52,8 @@ type Report struct {
 	Outages       []monitor.Outage
 	Limited       map[string]int // by target, the due records that wait for a pause or a rate limit
 	Pauses        state.Pauses
+	Retries       []figures.Retries
+	Misspellings  []figures.Misspelling
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
 	Truncated []string

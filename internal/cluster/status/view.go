@@ -38,7 +38,7 @@ type View struct {
 	Members []Member
 	// Services has the processes that run only the DLQ service. They own no partitions and do not affect Complete. They are not
 	// in the scheduler's consumer group, so their reports cannot be verified. A service that stops reporting stays listed for a
-	// minute.
+	// minute, or for an hour if it is Down.
 	Services []Member
 	// Partitions has the source partitions that appear in a current report, each once. Uncovered has the other source partitions,
 	// whose state is unknown. Both are sorted by topic and number.
@@ -122,6 +122,8 @@ type Member struct {
 	Address    string // the client's address, as the coordinator sees it
 	Self       bool   // it is the process that made the view
 
+	// Down marks a DLQ service that is Silent without a clean stop, while no other process has reported that it runs the service.
+	Down  bool
 	State MemberState
 	Why   string        // explains a State other than Reporting; for Self, why its reports cannot be written
 	Age   time.Duration // the age of Report

@@ -26,6 +26,8 @@ const (
 	describeInterval = time.Second
 	topicsInterval   = 10 * time.Second
 	readTimeout      = 10 * time.Second
+	// searchWait is how long a command waits for the search for a DLQ service's last report.
+	searchWait = 5 * time.Second
 
 	// The status topic is loaded backwards, in chunks that double from firstChunk to lastChunk records. At most about recentBytes
 	// are read for the current reports, and historyBytes for the charts. A member whose report lies further back appears with its
@@ -211,15 +213,32 @@ func (w *watch) add(in *inbox, b *scheduler.Batch) {
 	}
 }
 
-// load reads the status records that existed before the watch began. It reads the recent ones first and publishes the inbox, and
-// then reads older ones for the history charts.
-func (w *watch) load(ctx context.Context, fetcher *kafka.Fetcher, in *inbox, bounds kafka.Bounds) error {
+// load reads the status records that existed before the watch began. It reads the recent ones, searches for the last report of
+// a DLQ service, and publishes the inbox. It then reads older records for the history charts.
+func (w *watch) load(ctx context.Context, fetcher scheduler.Recaller, in *inbox, bounds kafka.Bounds) error {
 	log := backwardReader{fetcher: fetcher, topic: w.config.StatusTopic(), bounds: bounds, chunk: firstChunk, each: func(b *scheduler.Batch) { w.add(in, b) }}
 	if err := log.read(ctx, recentFor, recentBytes); err != nil {
 		return err
 	}
-	w.update(func() { w.inbox, w.topicErr = in, nil })
-	if !w.recentOnly {
+	publish := sync.OnceFunc(func() {
+		w.update(func() {
+			w.inbox = in
+			w.topicErr = nil
+		})
+	})
+	// A group without a DLQ service is searched to the end, so the view waits only for a while.
+	limit := searchWait
+	if w.self != nil {
+		limit = firstWait / 2
+	}
+	defer time.AfterFunc(limit, publish).Stop()
+	err := log.readUntil(ctx, historyFor, historyBytes, func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return in.lastDLQ >= 0
+	})
+	publish()
+	if err == nil && !w.recentOnly {
 		_ = log.read(ctx, historyFor, historyBytes) // An error only makes the charts cover less time.
 	}
 	return nil
@@ -239,7 +258,15 @@ type backwardReader struct {
 
 // read reads further chunks until the timestamps of all records read so far cover span, or their bytes reach size.
 func (r *backwardReader) read(ctx context.Context, span time.Duration, size int) error {
-	for r.bounds.End > r.bounds.Start && r.newest-r.oldest < span.Milliseconds() && r.bytes < size {
+	return r.readUntil(ctx, span, size, func() bool { return false })
+}
+
+// readUntil is like read, but also stops once found returns true.
+func (r *backwardReader) readUntil(ctx context.Context, span time.Duration, size int, found func() bool) error {
+	for r.bounds.End > r.bounds.Start && !found() {
+		if r.newest-r.oldest >= span.Milliseconds() || r.bytes >= size {
+			break
+		}
 		chunk := scheduler.Range{From: max(r.bounds.End-r.chunk, r.bounds.Start), Below: r.bounds.End}
 		if err := r.readChunk(ctx, chunk, size); err != nil {
 			return err

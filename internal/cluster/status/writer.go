@@ -59,6 +59,7 @@ type Writer struct {
 	failure         atomic.Pointer[string]    // why the last write failed
 	acknowledged    atomic.Pointer[time.Time] // when the last write succeeded
 	warned          bool                      // the current write failure has been logged; only Run's goroutine uses this field
+	omitStop        atomic.Bool
 	written, failed prometheus.Counter
 }
 
@@ -84,6 +85,9 @@ func NewWriter(c *config.Config, p Process, log *zap.Logger, reg prometheus.Regi
 
 // Wake asks for a report now. It does not wait.
 func (w *Writer) Wake() { wait.Signal(w.wake) }
+
+// OmitStop keeps Run from reporting a clean stop.
+func (w *Writer) OmitStop() { w.omitStop.Store(true) }
 
 // report returns the process's current report. watched is true if a reader, such as a console page, is waiting for it.
 func (w *Writer) report(ctx context.Context, watched bool) *Report {
@@ -131,7 +135,7 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	if last != nil {
+	if last != nil && !w.omitStop.Load() {
 		_ = w.write(writing, &Report{ // If this write fails, readers only see that the reports have ceased.
 			Group: last.Group, Process: last.Process, Member: last.Member, Generation: last.Generation, DLQOnly: last.DLQOnly, Stopped: true,
 			Host: last.Host, Version: last.Version, Started: last.Started, At: wall.Now(), NotReady: "stopped",

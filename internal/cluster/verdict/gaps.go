@@ -65,6 +65,9 @@ func absent(v *status.View) (problems []Problem) {
 	for _, a := range absences {
 		p := Problem{Severity: Unknown, Remedy: a.remedy, Link: toMembers}
 		for _, m := range processes(v) {
+			if m.Down { // It has its own problem.
+				continue
+			}
 			if m.State == a.state && (!isService(m) || v.Selected != "" || !ingests && m.State != status.Stopped) {
 				p.add(Part{Member: m.Name, Detail: m.Why})
 			}

@@ -167,6 +167,20 @@ func deadLetters(v *status.View) []Problem {
 	return problems
 }
 
+// serviceDown returns a warning if the DLQ service has died.
+func serviceDown(v *status.View) []Problem {
+	p := Problem{
+		Severity: Warn, Link: toMembers, Title: "The DLQ service has stopped reporting, without a clean stop",
+		Remedy: "Dead letters wait in their topics, and no webhook reports them. Read its log, and start `scheduler dlq run` again.",
+	}
+	for _, m := range processes(v) {
+		if m.Down {
+			p.add(Part{Member: m.Name, Detail: m.Why})
+		}
+	}
+	return affecting(p)
+}
+
 // deletedSources returns a note about the recently deleted source topics. Records that were lost with them are a degraded reason.
 func deletedSources(v *status.View) []Problem {
 	var topics []string

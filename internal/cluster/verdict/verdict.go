@@ -123,7 +123,11 @@ func Judge(v *status.View, o Observer) Verdict {
 			out.Problems = append(out.Problems, p)
 		}
 	}
-	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), deadLetters(v), deletedSources(v))
+	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), deadLetters(v), deletedSources(v),
+		exhaustedRetries(v), misspellings(v))
+	if !o.Kafka.Lost {
+		out.Problems = append(out.Problems, serviceDown(v)...)
+	}
 	var down bool
 	if out.Headline, down = unavailable(v, o); !down {
 		out.Problems = slices.Concat(notReady(v), out.Problems, unreadable(v))
@@ -157,6 +161,8 @@ func isComplete(v *status.View) bool {
 // Member returns a severity and a few words about one member or service of v, for a table of members.
 func Member(v *status.View, m *status.Member) (Severity, string) {
 	switch {
+	case m.Down:
+		return Warn, string(m.State)
 	case m.State == status.Silent && (v.Local != "" || v.Unreachable != "" || v.Loading): // The reports cannot be read here, so the member may be fine.
 		return Unknown, "unknown"
 	case m.State != status.Reporting:

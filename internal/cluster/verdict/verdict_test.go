@@ -73,6 +73,14 @@ func lose(s status.MemberState) change {
 	}
 }
 
+// retried lets one member read all first failures, and both read exhausted retries.
+func retried(began, exhaustedEach int64) change {
+	return func(v *status.View) {
+		v.Members[0].Report.Retries = []figures.Retries{{Business: "orders", Began: began, Exhausted: exhaustedEach}}
+		v.Members[1].Report.Retries = []figures.Retries{{Business: "orders", Exhausted: exhaustedEach}}
+	}
+}
+
 func alone(v *status.View)   { v.Members, v.Services = v.Members[:1], nil }
 func noTopic(v *status.View) { v.Local, v.Services = "create the topic", nil }
 func nobody(v *status.View)  { v.State, v.Members, v.Totals = "Empty", nil, status.Totals{} }
@@ -117,6 +125,16 @@ var changes = map[string]struct {
 	"store down": {
 		func(v *status.View) { v.Services[0].Report.DeadLetters.Err = "refused" }, Warn, "Records are on time, but something needs attention", "incident_store",
 	},
+	"DLQ service down": {func(v *status.View) {
+		v.Services[0].State = status.Silent
+		v.Services[0].Down = true
+	}, Warn, "Records are on time, but something needs attention", "without a clean stop"},
+	"retries never help":  {retried(6, 3), Warn, "Records are on time, but something needs attention", "6 records ran out of retries"},
+	"retries mostly help": {retried(100, 3), OK, "Records are on time", "Some records have run out"},
+	"a few bad records":   {retried(2, 1), OK, "Records are on time", "Some records have run out"},
+	"misspelt header": {func(v *status.View) {
+		v.Members[0].Report.Misspellings = []figures.Misspelling{{Topic: "t", Offset: 7, Header: "delay_name", Meant: "delay-name"}}
+	}, OK, "Records are on time", `t/0 offset 7 has "delay_name": write delay-name`},
 	"DLQ service not ready": {
 		func(v *status.View) { v.Services[0].Report.Ready = false }, Bad, "Some records are blocked or at risk", "The DLQ service is not reading dead letters",
 	},
