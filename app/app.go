@@ -62,6 +62,7 @@ func NewDLQService(c *config.Config, version string, log *zap.Logger) (*App, err
 func (a *App) open() (*App, error) {
 	a.started, a.registry, a.health = time.Now(), prometheus.NewRegistry(), newHealth(a.log)
 	a.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newHealthGauges(a.health))
+	a.registry.MustRegister(a.infoGauge())
 	var err error
 	if a.guard, err = httpserver.NewGuard(a.config, a.log); err != nil {
 		return nil, err
@@ -103,6 +104,10 @@ func (a *App) Run(ctx, hurry context.Context) error {
 		err = work(ctx, hurry)
 	}
 	a.health.set("stopping")
+	failed := err != nil && ctx.Err() == nil
+	if a.dlqOnly && failed { // It is no member, so only the missing last report tells the group of the failure.
+		a.reporter.writer.OmitStop()
+	}
 	stopReports()
 	err = errors.Join(err, a.closers.Close(hurry, a.log))
 	a.log.Info("stopped", zap.Error(err))

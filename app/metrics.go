@@ -2,6 +2,7 @@ package app
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -20,6 +21,21 @@ func (a *App) metrics() prometheus.Gatherer {
 		return prometheus.Gatherers{topicmetrics.Gatherer(a.registry), a.dlq}
 	}
 	return prometheus.Gatherers{a.registry, a.dlq}
+}
+
+// infoGauge names the process's service and what it runs, so that alerts can tell apart the services of one scrape job.
+func (a *App) infoGauge() prometheus.Collector {
+	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "delay_scheduler_info", Help: "1 for each role of the process: scheduler, dlq.",
+	}, []string{"group_id", "runs"})
+	group := strings.ToValidUTF8(a.config.Group.ID, "?")
+	if !a.dlqOnly {
+		info.WithLabelValues(group, "scheduler").Set(1)
+	}
+	if a.dlqOnly || a.config.DeadLetters.Enabled {
+		info.WithLabelValues(group, "dlq").Set(1)
+	}
+	return info
 }
 
 // healthGauges exports the process's readiness, and a count for each possible reason for being degraded. A reason
