@@ -21,15 +21,65 @@ groups:
               "counter", "$1", "__name__", "delay_scheduler_(.+)_total")
           )[5m:10s])
 
-      # Not delay_scheduler_ready: a standalone DLQ service exports that too.
+      # A service is a job, a namespace and a group_id (docs/alerts.md#several-services).
+      # Releases up to 0.4.0 do not export their group, and count with an empty group_id.
+      - record: delay_scheduler:processes
+        expr: >-
+          count by (job, namespace, group_id, runs) (
+            delay_scheduler_info
+            or on (job, instance) (
+              label_replace(delay_scheduler_budget_limit_bytes, "runs", "scheduler", "", "")
+              or label_replace(delay_scheduler_open_incident_groups, "runs", "dlq", "", "")
+            )
+          )
+
+      # 0 for what a service ran in the last day and runs no longer. An empty group_id matches
+      # any other, so that neither an upgrade nor a rollback looks like a loss.
+      - record: delay_scheduler:vanished
+        expr: >-
+          0 * (
+            max_over_time(delay_scheduler:processes{group_id!=""}[1d])
+            unless delay_scheduler:processes
+            unless ignoring (group_id) delay_scheduler:processes{group_id=""}
+            or ignoring (group_id) (
+              max_over_time(delay_scheduler:processes{group_id=""}[1d])
+              unless ignoring (group_id) delay_scheduler:processes
+            )
+          )
+
+      # "max" follows the offset from pod to pod.
+      - record: delay_scheduler:dlq_offsets:increase15m
+        expr: sum by (job, business) (increase(max by (job, business, topic) (delay_scheduler_stage_end_offset{stage="dlq"})[15m:10s]))
+
+      - record: delay_scheduler:given_up_records:increase20m
+        expr: >-
+          sum by (job, business) (max without (counter) (
+            delay_scheduler:new_counters{counter="given_up_records"}
+            or increase(delay_scheduler_given_up_records_total[20m])
+          ))
+
+      # absent() covers a Prometheus that has not seen any scheduler for a day.
       - alert: DelaySchedulerAbsent
-        expr: absent(delay_scheduler_budget_limit_bytes)
+        expr: >-
+          max without (runs) (delay_scheduler:vanished{runs="scheduler"})
+          or on () absent(delay_scheduler_budget_limit_bytes)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No scheduler is being scraped
+          summary: "No scheduler{{ with or $labels.group_id $labels.job }} of {{ . }}{{ end }} is being scraped"
           description: No scheduler has reported for 5 minutes. If none is running, pending records wait in Kafka until their retention expires.
           runbook_url: docs/alerts.md#delayschedulerabsent
+
+      - alert: DelaySchedulerDLQServiceAbsent
+        expr: >-
+          max without (runs) (delay_scheduler:vanished{runs="dlq"})
+          unless ignoring (runs) delay_scheduler:vanished{runs="scheduler"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No DLQ service of {{ or $labels.group_id $labels.job }} is being scraped"
+          description: Dead letters wait in their topics, and no webhook reports them.
+          runbook_url: docs/alerts.md#delayschedulerdlqserviceabsent
 
       - alert: DelaySchedulerNotReady
         expr: min by (job, instance) (delay_scheduler_ready) == 0
@@ -40,14 +90,36 @@ groups:
           description: It cannot reach a broker or has not joined its group. See /readyz.
           runbook_url: docs/alerts.md#delayschedulernotready
 
+      # Once it fires, it outlasts a restart or a rebalance. A process without Kafka has its own alert.
+      - alert: DelaySchedulerTargetFailing
+        expr: >-
+          max by (job, namespace, target) (
+            delay_scheduler_target_failing unless on (job, instance) delay_scheduler_ready == 0
+            or max_over_time(delay_scheduler_target_failing[5m])
+            and on (job, namespace, target) ALERTS{alertname="DelaySchedulerTargetFailing", alertstate="firing"}
+          )
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The target {{ $labels.target }} does not accept records"
+          description: Its records wait, or are dead-lettered after forward.give_up_after. Run scheduler status for the error.
+          runbook_url: docs/alerts.md#delayschedulertargetfailing
+
+      # The alert above fires sooner, and replaces this one for the sources that wait for the target.
       # With http.metrics_per: topic there is no partition label, and one alert for each topic.
       - alert: DelaySchedulerOverdue
-        expr: max by (job, topic, partition) (delay_scheduler_oldest_overdue_seconds) > 60
+        expr: >-
+          max by (job, topic, partition) (delay_scheduler_oldest_overdue_seconds
+            unless on (job, instance, topic) (
+              max_over_time(delay_scheduler_source_awaiting_target[2m])
+              and on (job, namespace) ALERTS{alertname="DelaySchedulerTargetFailing", alertstate="firing"}
+            )
+          ) > 60
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.topic }}{{ with $labels.partition }}/{{ . }}{{ end }} has a record {{ $value | humanizeDuration }} overdue"
-          description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+          description: Due records are not being sent. Run scheduler status for the cause.
           runbook_url: docs/alerts.md#delayscheduleroverdue
 
       - alert: DelaySchedulerLate
@@ -93,7 +165,9 @@ groups:
           runbook_url: docs/alerts.md#delayschedulerheld
 
       - alert: DelaySchedulerDegraded
-        expr: sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause|carry|progress|redelivery_unread"}) > 0
+        expr: >-
+          sum by (job, instance, reason) (delay_scheduler_degraded{reason!~"producer|lease|stuck|topic_deleted|clock_jump|dead_letter_topic|held|hanging_transaction|batch_too_large|retention|commit_full|rules_changed|unassigned|previous_pause|carry|progress|redelivery_unread"}) > 0
+          unless on (job, instance, reason) (delay_scheduler_degraded{reason="lane"} and on (job, instance) delay_scheduler_target_failing)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -231,18 +305,20 @@ groups:
           description: Start the consumer. If its group was renamed, move the records with scheduler dlq replay --scan.
           runbook_url: docs/alerts.md#delayschedulerretriesunread
 
-      # Dead letters written by the scheduler have their own alerts. The longer window in "unless"
-      # keeps this alert from firing as those resolve. "max" follows the offset from pod to pod.
+      # Dead letters written by the scheduler have their own alerts, and are subtracted. Their longer
+      # window and an extra quarter allow for scrape times and extrapolation. Under exactly-once each
+      # may take a second offset, for its transaction's marker.
       - alert: DelaySchedulerDeadLettersGrowing
         expr: >-
-          sum by (job, business) (increase(max by (job, business, topic) (delay_scheduler_stage_end_offset{stage="dlq"})[15m:10s])) > 0
-          unless sum by (job, business) (max without (counter) (
-            delay_scheduler:new_counters{counter="given_up_records"}
-            or increase(delay_scheduler_given_up_records_total[20m])
-          )) > 0
+          delay_scheduler:dlq_offsets:increase15m - 1.25 * (
+            2 * delay_scheduler:given_up_records:increase20m and on (job) max_over_time(delay_scheduler_transactional_ids_blocked[20m])
+            or delay_scheduler:given_up_records:increase20m
+            or 0 * delay_scheduler:dlq_offsets:increase15m
+          ) > 0
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Consumers of {{ $labels.business }} dead-lettered {{ $value | humanize }} records"
+          summary: "Consumers of {{ $labels.business }} dead-lettered about {{ $value | humanize }} records"
           description: The records failed permanently or could not be decoded. Run scheduler stages for the latest error.
           runbook_url: docs/alerts.md#delayschedulerdeadlettersgrowing
 
@@ -257,8 +333,13 @@ groups:
           description: Replay, resolve or acknowledge it before the dead-letter topic's retention expires.
           runbook_url: docs/alerts.md#delayschedulerincidentsforgotten
 
+      # The dead letters of a failing target have paged already.
       - alert: DelaySchedulerIncidentsPouring
-        expr: sum by (job, topic) (rate(delay_scheduler_incidents_total[5m])) * 60 > 100
+        expr: >-
+          sum by (job, topic) (
+            rate(delay_scheduler_incidents_total[5m])
+            unless (delay_scheduler_incidents_total{reason=~"NOT_AUTHORIZED|UNKNOWN_TOPIC"} and on () ALERTS{alertname="DelaySchedulerTargetFailing", alertstate="firing"})
+          ) * 60 > 100
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -336,6 +417,9 @@ groups:
         expr: >-
           sum by (job, instance) (rate(delay_scheduler_transactions_total{end="aborted"}[5m]))
           / sum by (job, instance) (rate(delay_scheduler_transactions_total[5m])) > 0.1
+          unless on (job, instance) (
+            delay_scheduler_target_failing and on (job, namespace, target) ALERTS{alertname="DelaySchedulerTargetFailing", alertstate="firing"}
+          )
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -373,16 +457,27 @@ groups:
           description: A restart would resend the records that were left out. The progress topic prevents this.
           runbook_url: docs/alerts.md#delayschedulercompletedsetdropped
 
+      # Each member that is new or gone since 35 minutes ago explains 5 rebalances: 2 for a rollout, 2
+      # for its rollback, and 1 to spare. A crash loop replaces the same member again and again.
       - alert: DelaySchedulerRebalancing
         expr: >-
-          sum by (job, instance) (max without (counter) (
+          max by (job, namespace) (
             delay_scheduler:new_counters{counter="rebalances"}
             or increase(delay_scheduler_rebalances_total[30m])
-          )) > 10
+          ) > 10
+          unless max by (job, namespace) (increase(delay_scheduler_rebalances_total[30m]) or delay_scheduler:new_counters{counter="rebalances"})
+          <= 5 * count by (job, namespace) (
+            (
+              delay_scheduler_rebalances_total and on (job, instance) process_start_time_seconds > time() - 35 * 60
+              or delay_scheduler_rebalances_total offset 35m unless delay_scheduler_rebalances_total
+            )
+            unless on (job, instance) changes(process_start_time_seconds[30m]) > 3
+          )
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: The group has rebalanced {{ $value | humanize }} times in 30 minutes
-          description: Look for a crashing member, an autoscaler or frequent topic creation.
+          description: No deployment explains that many. Look for a crashing member, an autoscaler or frequent topic creation.
           runbook_url: docs/alerts.md#delayschedulerrebalancing
 
       - alert: DelaySchedulerRestarting

@@ -68,7 +68,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay, partition: "3"}
             exp_annotations:
               summary: orders-delay/3 has a record 5m 0s overdue
-              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              description: Due records are not being sent. Run scheduler status for the cause.
               runbook_url: docs/alerts.md#delayscheduleroverdue
 
   # Every alert on a metric that loses its partition label. Two processes share each topic.
@@ -91,7 +91,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay}
             exp_annotations:
               summary: orders-delay has a record 5m 0s overdue
-              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              description: Due records are not being sent. Run scheduler status for the cause.
               runbook_url: docs/alerts.md#delayscheduleroverdue
       - alertname: DelaySchedulerRetentionRisk
         eval_time: 9m
@@ -121,7 +121,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay, partition: "0"}
             exp_annotations:
               summary: orders-delay/0 has a record 5m 0s overdue
-              description: Due records are not being sent. Usually their target is failing. See delay_scheduler_degraded and /v1/status.
+              description: Due records are not being sent. Run scheduler status for the cause.
               runbook_url: docs/alerts.md#delayscheduleroverdue
 
   - name: reasons are divided between two alerts
@@ -572,7 +572,7 @@ tests:
     promql_expr_test:
       - expr: 'count by (alertname, business) (count_over_time(ALERTS[40m]))'
         eval_time: 40m
-        exp_samples: [{labels: '{alertname="DelaySchedulerDeadLettersGrowing", business="orders"}', value: 1}]
+        exp_samples: [{labels: '{alertname="DelaySchedulerDeadLettersGrowing", business="orders"}', value: 2}] # pending, then firing
       - expr: 'ALERTS'
         eval_time: 30m
         exp_samples: []
@@ -602,3 +602,53 @@ tests:
               description: See scheduler schedules list and the dead-letter topic.
               runbook_url: docs/alerts.md#delayschedulerrunsskipped
       - {eval_time: 22m, alertname: DelaySchedulerRunsSkipped, exp_alerts: []}
+
+  # Release 0.4.0 has no delay_scheduler_info. The last two services differ only in their namespace.
+  - name: an upgrade and a rollback lose no service, and each lost one pages once
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="rolled-back",instance="a"}', values: '1x40'}
+      - {series: 'delay_scheduler_info{job="rolled-back",instance="a",group_id="g",runs="scheduler"}', values: '_x5 1x10 stale'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="upgraded",instance="a"}', values: '1x15 stale'}
+      - {series: 'delay_scheduler_info{job="upgraded",instance="a",group_id="g",runs="scheduler"}', values: '_x5 1x10 stale'}
+      - {series: 'delay_scheduler_info{job="upgraded",instance="a",group_id="g",runs="dlq"}', values: '_x5 1x10 stale'}
+      - {series: 'delay_scheduler_budget_limit_bytes{job="old",instance="a"}', values: '1x15 stale'}
+      - {series: 'delay_scheduler_open_incident_groups{job="old",instance="a"}', values: '0x15 stale'}
+      - {series: 'delay_scheduler_info{job="pods",namespace="live",instance="a",group_id="g",runs="scheduler"}', values: '1x15 stale'}
+      - {series: 'delay_scheduler_info{job="pods",namespace="test",instance="b",group_id="g",runs="scheduler"}', values: '1x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname, job, namespace, group_id) (count_over_time(ALERTS{alertstate="firing"}[40m]))'
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="DelaySchedulerAbsent", job="upgraded", group_id="g"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerAbsent", job="old"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerAbsent", job="pods", namespace="live", group_id="g"}', value: 1}
+
+  - name: a failing target pages once for all members, and hides no other source
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1x20'}
+      - {series: 'delay_scheduler_target_failing{job="ds",instance="a",target="orders"}', values: '1x20'}
+      - {series: 'delay_scheduler_target_failing{job="ds",instance="b",target="orders"}', values: '1x20'}
+      - {series: 'delay_scheduler_target_failing{job="ds",instance="b",target="brief"}', values: '1x1 stale'}
+      - {series: 'delay_scheduler_source_awaiting_target{job="ds",instance="a",topic="orders-delay"}', values: '1x20'}
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="orders-delay"}', values: '0+60x20'}
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="mails-delay"}', values: '0+60x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, target, topic) (count_over_time(ALERTS{alertstate="firing"}[20m]))'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DelaySchedulerTargetFailing", target="orders"}', value: 1}
+          - {labels: '{alertname="DelaySchedulerOverdue", topic="mails-delay"}', value: 1}
+
+  - name: a target that fails on and off does not hide its overdue records
+    interval: 1m
+    input_series:
+      - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1x10'}
+      - {series: 'delay_scheduler_target_failing{job="ds",instance="a",target="orders"}', values: '1 stale 1 stale 1 stale 1 stale 1'}
+      - {series: 'delay_scheduler_source_awaiting_target{job="ds",instance="a",topic="orders-delay"}', values: '1 stale 1 stale 1 stale 1 stale 1'}
+      - {series: 'delay_scheduler_oldest_overdue_seconds{job="ds",instance="a",topic="orders-delay"}', values: '0+60x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="DelaySchedulerOverdue"}', value: 1}]

@@ -60,11 +60,7 @@ http: {listen: %q, metrics_per: topic}
 // startPrometheus loads the shipped rules and scrapes only the target.
 func startPrometheus(t *testing.T, target server) server {
 	t.Helper()
-	find := exec.Command("../deploy/prometheus.sh", "prometheus")
-	find.Stderr = os.Stderr
-	binary, err := find.Output()
-	require.NoError(t, err, "install Prometheus")
-	rules, err := filepath.Abs("../../deploy/prometheus/alerts.yaml")
+	rules, err := filepath.Abs(rulesFile)
 	require.NoError(t, err)
 	config := write(t, fmt.Sprintf(`
 global: {scrape_interval: 1s, evaluation_interval: 1s}
@@ -72,7 +68,7 @@ rule_files: [%q]
 scrape_configs: [{job_name: scheduler, static_configs: [{targets: [%q]}]}]
 `, rules, target.addr))
 	addr := freeAddress(t)
-	cmd := exec.Command(strings.TrimSpace(string(binary)), "--config.file", config, "--web.listen-address", addr, "--storage.tsdb.path", t.TempDir())
+	cmd := exec.Command(program(t, "prometheus"), "--config.file", config, "--web.listen-address", addr, "--storage.tsdb.path", t.TempDir())
 	return server{testproc.Run(t, cmd), t, addr}
 }
 

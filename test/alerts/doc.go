@@ -1,3 +1,3 @@
-// Package alerts tests the shipped alert rules on a Prometheus server that scrapes the scheduler
-// binary. The rules' unit tests are in deploy/prometheus and test/deploy.
+// Package alerts tests the shipped alert rules on the series that the scheduler binary exports in an incident,
+// with promtool and with a Prometheus server. The rules' unit tests are in deploy/prometheus and test/deploy.
 package alerts

@@ -97,7 +97,15 @@ sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
 		return nil, err
 	}
 	defer stop()
-	return await(ctx, "http://"+address+"/metrics")
+	url := "http://" + address + "/metrics"
+	if _, err := await(ctx, url, whole); err != nil {
+		return nil, err
+	}
+	// Only now, because a new group holds the records that are overdue at its start.
+	if err := sendToMissingTarget(ctx, broker); err != nil {
+		return nil, err
+	}
+	return await(ctx, url, append(whole, "delay_scheduler_source_awaiting_target"))
 }
 
 // start runs the scheduler until it prints a matching line, and returns the pattern's first submatch.
@@ -119,12 +127,12 @@ func start(ctx context.Context, dir string, env []string, line string, args ...s
 // whole lists the metrics that appear last. A scrape that has them is complete.
 var whole = []string{"delay_scheduler_watermark_offset", "delay_scheduler_preflight_findings", "delay_scheduler_retention_margin_seconds", "delay_scheduler_stage_end_offset", "delay_scheduler_open_incident_groups", "delay_scheduler_unread_dead_letters", "delay_scheduler_target_paused", "delay_scheduler_uncarried_seconds_left", "delay_scheduler_redelivery_unread_records"}
 
-func await(ctx context.Context, url string) (map[string]*dto.MetricFamily, error) {
+func await(ctx context.Context, url string, names []string) (map[string]*dto.MetricFamily, error) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		families, err := read(ctx, url)
-		missing := slices.DeleteFunc(slices.Clone(whole), func(name string) bool { return families[name] != nil })
+		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return families[name] != nil })
 		if err == nil && len(missing) == 0 {
 			return families, nil
 		}

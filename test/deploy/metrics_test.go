@@ -32,6 +32,29 @@ type rule struct {
 
 func alerts(t *testing.T) []rule {
 	t.Helper()
+	return slices.DeleteFunc(allRules(t), func(r rule) bool { return r.Alert == "" })
+}
+
+// derived has the labels of the series that Prometheus itself writes, by name.
+type derived map[string]map[string]bool
+
+// recorded checks the recording rules in their order, and returns their series.
+func recorded(t *testing.T) derived {
+	t.Helper()
+	series := derived{"ALERTS": {"alertname": true, "alertstate": true}}
+	for _, r := range allRules(t) {
+		if r.Record != "" {
+			known, problems := series.check(r.Expr)
+			require.Empty(t, problems, r.Record)
+			series[r.Record] = known
+		}
+	}
+	return series
+}
+
+// allRules returns the rules after newCounters.
+func allRules(t *testing.T) []rule {
+	t.Helper()
 	var rules struct {
 		Groups []struct {
 			Name  string
@@ -79,7 +102,7 @@ func family(name string) (f *dto.MetricFamily, le bool) {
 
 // check lists the unknown metrics, labels and label values in a PromQL expression. It also returns the
 // labels that the expression's result may have.
-func check(expr string) (known map[string]bool, problems []string) {
+func (d derived) check(expr string) (known map[string]bool, problems []string) {
 	complain := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	parsed, err := parser.NewParser(parser.Options{}).ParseExpr(expr)
 	if err != nil {
@@ -98,6 +121,15 @@ func check(expr string) (known map[string]bool, problems []string) {
 		if i := slices.IndexFunc(matchers, func(m *labels.Matcher) bool { return m.Name == "counter" }); name == newCounters && i >= 0 {
 			name, matchers = "delay_scheduler_"+matchers[i].Value+"_total", slices.Delete(slices.Clone(matchers), i, i+1)
 			known["counter"] = true
+		}
+		if own := d[name]; own != nil {
+			maps.Copy(known, own)
+			for _, m := range matchers {
+				if m.Name != model.MetricNameLabel && !own[m.Name] {
+					complain("%s has no label %s", name, m.Name)
+				}
+			}
+			return nil
 		}
 		f, le := family(name)
 		if f == nil {
@@ -143,8 +175,11 @@ func wrong(name string, f *dto.MetricFamily, own map[string]bool, m *labels.Matc
 	if !own[m.Name] {
 		return []string{fmt.Sprintf("%s has no label %s", name, m.Name)}
 	}
-	if slices.Contains([]string{"topic", "partition", "le"}, m.Name) {
+	if slices.Contains([]string{"topic", "partition", "le", "group_id"}, m.Name) {
 		return nil
+	}
+	if name == "delay_scheduler_incidents_total" && m.Name == "reason" { // It has only the reasons that have occurred.
+		f = exposed["delay_scheduler_dead_letters_total"]
 	}
 	values := valuesOf(f, m.Name)
 	for v := range strings.SplitSeq(m.Value, "|") {
@@ -166,17 +201,18 @@ func TestPromQLLinterReportsUnknownMetricsAndLabels(t *testing.T) {
 		`delay_scheduler_pending_records_bucket`:                              "metric delay_scheduler_pending_records_bucket does not exist",
 		`delay_scheduler_ready and on (target) delay_scheduler_pending_bytes`: "label target does not exist",
 	} {
-		_, problems := check(expr)
+		_, problems := derived{}.check(expr)
 		require.Equal(t, []string{problem}, problems, expr)
 	}
-	_, problems := check(`histogram_quantile(0.5, sum by (job, le) (rate(delay_scheduler_lateness_seconds_bucket[5m])))`)
+	_, problems := derived{}.check(`histogram_quantile(0.5, sum by (job, le) (rate(delay_scheduler_lateness_seconds_bucket[5m])))`)
 	require.Empty(t, problems)
 }
 
 func TestAlertsUseOnlyMetricsThatExist(t *testing.T) {
 	template := regexp.MustCompile(`\$labels\.(\w+)`)
+	series := recorded(t)
 	for _, r := range alerts(t) {
-		known, problems := check(r.Expr)
+		known, problems := series.check(r.Expr)
 		require.Empty(t, problems, "%s: %s", r.Alert, r.Expr)
 		for key, text := range r.Annotations {
 			for _, m := range template.FindAllStringSubmatch(text, -1) {
@@ -191,6 +227,7 @@ func TestAlertsUseOnlyMetricsThatExist(t *testing.T) {
 
 func TestDashboardUsesOnlyMetricsThatExist(t *testing.T) {
 	legend := regexp.MustCompile(`\{\{\s*(\w+)\s*\}\}`)
+	series := recorded(t)
 	ids := map[int]bool{}
 	for _, p := range panels(t) {
 		require.False(t, ids[p.ID], "panel id %d is there twice", p.ID)
@@ -201,7 +238,7 @@ func TestDashboardUsesOnlyMetricsThatExist(t *testing.T) {
 		require.NotEmpty(t, p.Description, p.Title)
 		require.NotEmpty(t, p.Targets, p.Title)
 		for _, target := range p.Targets {
-			known, problems := check(strings.ReplaceAll(target.Expr, "$__rate_interval", "5m"))
+			known, problems := series.check(strings.ReplaceAll(target.Expr, "$__rate_interval", "5m"))
 			require.Empty(t, problems, "%s: %s", p.Title, target.Expr)
 			for _, m := range legend.FindAllStringSubmatch(target.LegendFormat, -1) {
 				require.True(t, known[m[1]], "%s: label %s does not exist", p.Title, m[1])
