@@ -2,6 +2,7 @@ package devbroker
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/zap"
@@ -11,6 +12,9 @@ import (
 type logger struct{ log *zap.Logger }
 
 func (l logger) Logf(level kfake.LogLevel, format string, args ...any) {
+	if strings.HasPrefix(format, "txn: EndTxn slow") { // It warns above 5 ms, which a sync to disk often takes.
+		return
+	}
 	switch level {
 	case kfake.LogLevelError:
 		l.log.Error(fmt.Sprintf(format, args...))
