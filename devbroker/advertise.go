@@ -86,19 +86,19 @@ func newListener(o Options) (*listener, error) {
 	if l.local, err = listen("127.0.0.1:0"); err != nil {
 		return nil, errors.Join(err, public.Close())
 	}
-	l.accepting.Go(func() { l.accept(l.public, func(c net.Conn) net.Conn { return c }) })
-	l.accepting.Go(func() { l.accept(l.local, newLocalConn) })
+	l.accepting.Go(func() { l.accept(l.public) })
+	l.accepting.Go(func() { l.accept(l.local) })
 	return l, nil
 }
 
-func (l *listener) accept(from net.Listener, wrap func(net.Conn) net.Conn) {
+func (l *listener) accept(from net.Listener) {
 	for {
 		conn, err := from.Accept()
 		if err != nil {
 			return
 		}
 		select {
-		case l.accepted <- wrap(conn):
+		case l.accepted <- newConn(conn, from == l.local):
 		case <-l.closed:
 			_ = conn.Close() // Nothing was written.
 			return
@@ -109,7 +109,11 @@ func (l *listener) accept(from net.Listener, wrap func(net.Conn) net.Conn) {
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	if l.local == nil {
-		return l.public.Accept()
+		conn, err := l.public.Accept()
+		if err != nil {
+			return nil, err
+		}
+		return newConn(conn, false), nil
 	}
 	select {
 	case conn := <-l.accepted:

@@ -58,11 +58,15 @@ type Options struct {
 	Topics []Topic
 	// TopicConfigs has the settings with which Start creates Topics, by topic name. An existing topic is not changed.
 	TopicConfigs map[string]map[string]string
+	// DefaultConfigs returns the settings of a new topic that is not in TopicConfigs, also one that is created on first use.
+	// It may be nil.
+	DefaultConfigs func(topic string) map[string]string
 	// AutoCreate creates a missing topic when a client's metadata request allows it, like Kafka's
 	// auto.create.topics.enable.
 	AutoCreate bool
 	// AutoCreateAlways creates a missing topic even if the client's metadata request forbids auto-creation. The scheduler
-	// always forbids it, because on a real cluster a mistyped target must not become a topic.
+	// always forbids it, because on a real cluster a mistyped target must not become a topic. The repartition topics of
+	// Kafka Streams are an exception.
 	AutoCreateAlways bool
 	// Partitions is the partition count of a topic that is created without one. Default 4.
 	Partitions int
@@ -80,7 +84,8 @@ type Broker struct {
 	lock       *dirLock // nil without a data directory
 	log        *zap.Logger
 	// hasClock is true with Options.Clock. A topic that the broker creates without settings then has unlimited retention.
-	hasClock bool
+	hasClock       bool
+	defaultConfigs func(topic string) map[string]string // may be nil
 
 	closeOnce sync.Once
 }
@@ -94,11 +99,12 @@ func Start(o Options) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		addr:       listener.public.Addr().String(),
-		listener:   listener,
-		partitions: o.Partitions,
-		log:        o.Log.Named("devbroker"),
-		hasClock:   o.Clock != nil,
+		addr:           listener.public.Addr().String(),
+		listener:       listener,
+		partitions:     o.Partitions,
+		log:            o.Log.Named("devbroker"),
+		hasClock:       o.Clock != nil,
+		defaultConfigs: o.DefaultConfigs,
 	}
 	if o.DataDir != "" {
 		if b.lock, err = openDataDir(o.DataDir); err != nil {

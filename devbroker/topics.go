@@ -25,6 +25,10 @@ func legal(name string) bool { return legalName.MatchString(name) && name != "."
 // internal reports whether a name belongs to an internal topic, which is never created automatically.
 func internal(name string) bool { return strings.HasPrefix(name, "__") }
 
+// repartitionName matches the repartition topics of Kafka Streams, including those of foreign-key joins. Streams subscribes to
+// them before it creates them, and stops if they then have another partition count than it needs.
+var repartitionName = regexp.MustCompile(`(?i)-(repartition|subscription-(registration|response)(-\d+)?-topic)$`)
+
 // CreateTopic creates a topic unless it exists. With 0 partitions it gets the broker's default.
 func (b *Broker) CreateTopic(name string, partitions int) error {
 	return b.createTopic(Topic{name, partitions}, nil)
@@ -48,17 +52,13 @@ func (b *Broker) createTopics(partitions int, configs map[string]string, names .
 	if partitions <= 0 {
 		partitions = b.partitions
 	}
-	if configs == nil && b.hasClock {
-		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
-		configs = map[string]string{"retention.ms": "-1"}
-	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	for _, name := range names {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic = name
 		topic.NumPartitions = int32(partitions)
 		topic.ReplicationFactor = 1
-		for key, value := range configs {
+		for key, value := range b.configsOf(name, configs) {
 			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 		}
 		req.Topics = append(req.Topics, topic)
@@ -74,6 +74,18 @@ func (b *Broker) createTopics(partitions int, configs map[string]string, names .
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// configsOf returns the settings of a new topic: the given ones, or else the defaults.
+func (b *Broker) configsOf(name string, configs map[string]string) map[string]string {
+	if configs == nil && b.defaultConfigs != nil {
+		configs = b.defaultConfigs(name)
+	}
+	if configs == nil && b.hasClock {
+		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
+		configs = map[string]string{"retention.ms": "-1"}
+	}
+	return configs
 }
 
 // createOnFirstUse makes the broker create the missing topics that a metadata request names. With always=true, it does so even if
@@ -96,8 +108,16 @@ func (b *Broker) missing(req *kmsg.MetadataRequest, always bool) []string {
 	}
 	var names []string
 	for _, topic := range req.Topics {
-		if topic.Topic != nil && legal(*topic.Topic) && !internal(*topic.Topic) && b.cluster.LeaderFor(*topic.Topic, 0) < 0 {
-			names = append(names, *topic.Topic)
+		if topic.Topic == nil {
+			continue
+		}
+		name := *topic.Topic
+		if !req.AllowAutoTopicCreation && repartitionName.MatchString(name) {
+			continue
+		}
+		creatable := legal(name) && !internal(name)
+		if creatable && b.cluster.LeaderFor(name, 0) < 0 {
+			names = append(names, name)
 		}
 	}
 	return names

@@ -62,7 +62,7 @@ func (w world) checkKeys(t *testing.T) {
 // it from the list in docs/guides/producers.md.
 func (w world) checkGaps(t *testing.T, said string) {
 	for name, onDev := range map[string]bool{
-		"createTopics": false, "describeTopics": false, "the topic": true, "LogAppendTime": false, "transactions": true,
+		"createTopics": true, "describeTopics": true, "the topic": true, "LogAppendTime": false, "transactions": true,
 	} {
 		want := "gap: " + name + " does not work\n"
 		if w.real || onDev {

@@ -16,24 +16,27 @@ const (
 	responseHeader = sizeBytes + 4 // then comes the correlation id
 )
 
-// localConn is a connection on which responses give the connection's own address as the broker's. kfake has one address for
-// all clients, and its hooks see neither a request's connection nor its response.
-type localConn struct {
+// conn is a client's connection, on which some of kfake's responses are corrected. kfake's hooks see neither a request's
+// connection nor its response.
+type conn struct {
 	net.Conn
+
+	// local makes responses give the connection's own address as the broker's. kfake has one address for all clients.
+	local bool
 
 	in     *bufio.Reader
 	unread int // bytes left of the current request
 
 	mu       sync.Mutex               // guards expected
-	expected map[uint32]kmsg.Response // by correlation id, the responses that have an address
+	expected map[uint32]kmsg.Response // by correlation id, the responses to correct
 }
 
-func newLocalConn(c net.Conn) net.Conn {
-	return &localConn{Conn: c, in: bufio.NewReader(c), expected: map[uint32]kmsg.Response{}}
+func newConn(c net.Conn, local bool) net.Conn {
+	return &conn{Conn: c, local: local, in: bufio.NewReader(c), expected: map[uint32]kmsg.Response{}}
 }
 
-// Read passes requests on unchanged, and notes those that ask for an address.
-func (c *localConn) Read(p []byte) (int, error) {
+// Read passes requests on unchanged, and notes those whose responses need a correction.
+func (c *conn) Read(p []byte) (int, error) {
 	if c.unread == 0 {
 		header, err := c.in.Peek(requestHeader)
 		if err != nil {
@@ -47,9 +50,9 @@ func (c *localConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *localConn) expect(header []byte) {
+func (c *conn) expect(header []byte) {
 	key := kmsg.Key(binary.BigEndian.Uint16(header))
-	if key != kmsg.Metadata && key != kmsg.FindCoordinator && key != kmsg.DescribeCluster {
+	if !c.corrects(key) {
 		return
 	}
 	response := key.Response()
@@ -59,8 +62,19 @@ func (c *localConn) expect(header []byte) {
 	c.expected[binary.BigEndian.Uint32(header[4:])] = response
 }
 
+func (c *conn) corrects(key kmsg.Key) bool {
+	switch key {
+	case kmsg.CreateTopics, kmsg.DescribeTopicPartitions:
+		return true
+	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster:
+		return c.local
+	default:
+		return false
+	}
+}
+
 // Write sends one response. kfake writes each with a single call.
-func (c *localConn) Write(p []byte) (int, error) {
+func (c *conn) Write(p []byte) (int, error) {
 	id := binary.BigEndian.Uint32(p[sizeBytes:])
 	c.mu.Lock()
 	response := c.expected[id]
@@ -77,6 +91,7 @@ func (c *localConn) Write(p []byte) (int, error) {
 		return 0, fmt.Errorf("read the broker's own response: %w", err)
 	}
 	setAddress(response, c.LocalAddr().(*net.TCPAddr))
+	fillForJava(response)
 	out := response.AppendTo(p[:body:body])
 	binary.BigEndian.PutUint32(out, uint32(len(out)-sizeBytes))
 	if _, err := c.Conn.Write(out); err != nil {
@@ -101,6 +116,26 @@ func setAddress(response kmsg.Response, to *net.TCPAddr) {
 		r.Host, r.Port = host, port
 		for i := range r.Coordinators {
 			r.Coordinators[i].Host, r.Coordinators[i].Port = host, port
+		}
+	}
+}
+
+// fillForJava sets the fields that Kafka always sets and kfake does not. Java's admin client, and so Kafka Streams, throws on
+// the config source -1 and on a null list of eligible leaders.
+func fillForJava(response kmsg.Response) {
+	switch r := response.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, topic := range r.Topics {
+			for i := range topic.Configs { // kfake lists only those of the request.
+				topic.Configs[i].Source = int8(kmsg.ConfigSourceDynamicTopicConfig)
+			}
+		}
+	case *kmsg.DescribeTopicPartitionsResponse:
+		for _, topic := range r.Topics {
+			for i := range topic.Partitions {
+				topic.Partitions[i].EligibleLeaderReplicas = []int32{}
+				topic.Partitions[i].LastKnownELR = []int32{}
+			}
 		}
 	}
 }
