@@ -33,13 +33,11 @@ func Load(path string, overrides map[string]string) (*Config, error) {
 
 // Overridden returns the defaults with overrides applied. Unlike Load, it ignores the SCHEDULER_* environment variables.
 func Overridden(overrides map[string]string) (*Config, error) {
-	v := viper.New()
-	for _, path := range settable(configType, "") {
-		if value, ok := overrides[path]; ok {
-			v.Set(path, value)
-		}
+	values, err := override(nil, overrides)
+	if err != nil {
+		return nil, err
 	}
-	c, found := new(decoder).decode(v.AllSettings(), unknownOverrides(overrides))
+	c, found := new(decoder).decode(values, unknownOverrides(overrides))
 	for _, e := range found {
 		e.Where = cmp.Or(e.Where, "flag")
 	}
@@ -49,11 +47,22 @@ func Overridden(overrides map[string]string) (*Config, error) {
 	return c, nil
 }
 
-func build(path string, text []byte, overrides map[string]string) (*Config, error) {
-	doc, err := parseDocument(path, text)
-	if err != nil || len(doc.problems) > 0 {
-		err = cmp.Or(mistakenProperties(path, text), err)
+// override is like merge, without the environment.
+func override(file map[string]any, overrides map[string]string) (map[string]any, error) {
+	v := viper.New()
+	if err := v.MergeConfigMap(file); err != nil {
+		return nil, fmt.Errorf("merge the configuration file: %w", err)
 	}
+	for _, path := range settable(configType, "") {
+		if value, ok := overrides[path]; ok {
+			v.Set(path, value)
+		}
+	}
+	return v.AllSettings(), nil
+}
+
+func build(path string, text []byte, overrides map[string]string) (*Config, error) {
+	doc, err := parseFile(path, text)
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +70,25 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	if err != nil {
 		return nil, err
 	}
+	c, err := decodeFile(doc, values, overrides, os.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	c.warnings = append(unknownEnvironment(os.Environ()), c.warnings...)
+	return c, nil
+}
+
+// parseFile is like parseDocument, and also recognizes a properties file that was given by mistake.
+func parseFile(path string, text []byte) (*document, error) {
+	doc, err := parseDocument(path, text)
+	if err != nil || len(doc.problems) > 0 {
+		err = cmp.Or(mistakenProperties(path, text), err)
+	}
+	return doc, err
+}
+
+// decodeFile decodes the values that were merged from doc, overrides and getenv. Each problem says which of them is its origin.
+func decodeFile(doc *document, values map[string]any, overrides map[string]string, getenv func(string) string) (*Config, error) {
 	d := &decoder{}
 	c, found := d.decode(values, slices.Concat(doc.problems, unknownOverrides(overrides)))
 	if len(found) > 0 && len(doc.problems) == 0 {
@@ -74,13 +102,12 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	warnings := slices.Concat(doc.warnings, d.warnings)
 	for _, e := range slices.Concat(found, warnings) {
 		if e.Where == "" {
-			e.Where = whereSet(e.Path, doc, overrides)
+			e.Where = whereSet(e.Path, doc, overrides, getenv)
 		}
 	}
 	if len(found) > 0 {
 		return nil, found.explain(doc.lookalikes).err()
 	}
-	c.warnings = unknownEnvironment(os.Environ())
 	for _, w := range slices.Concat(warnings, doc.lookalikes) {
 		c.warnings = append(c.warnings, w.Error())
 	}
@@ -196,12 +223,12 @@ func envName(path string) string {
 }
 
 // whereSet returns where a key was set: "flag", the name of an environment variable, or file:line.
-func whereSet(path string, doc *document, overrides map[string]string) string {
+func whereSet(path string, doc *document, overrides map[string]string, getenv func(string) string) string {
 	whole, _, _ := strings.Cut(path, "[")
 	if _, ok := overrides[whole]; ok {
 		return "flag"
 	}
-	if os.Getenv(envName(whole)) != "" && slices.Contains(settable(configType, ""), whole) {
+	if getenv(envName(whole)) != "" && slices.Contains(settable(configType, ""), whole) {
 		return envName(whole)
 	}
 	return doc.where(path)
