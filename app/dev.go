@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -14,10 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/config"
-	"delay-scheduler/delay"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/dev/sample"
-	"delay-scheduler/internal/schedules/spec"
 )
 
 // DevOptions configure scheduler dev, which runs a broker and a scheduler in one process.
@@ -39,9 +36,11 @@ type DevOptions struct {
 	TestClock bool
 	// Advertise is the broker's address for clients, as host:port, if it is not Listen.
 	Advertise string
+	// File, if not nil, replaces the built-in sources and topics. It excludes Sample, Carry and RetrySteps.
+	File *config.DevFile
 }
 
-// These topics are always created by "scheduler dev".
+// These topics are created by "scheduler dev", unless it has a configuration file.
 const (
 	DevDelayTopic  = "orders-delay"
 	DevRetryTopic  = "orders-retry"
@@ -79,7 +78,8 @@ func (o DevOptions) Config() (*config.Config, error) {
 		"log.level":              "warn",
 		"log.format":             "console",
 	}
-	if _, own := o.Set["sources"]; !own { // The example schedules write to orders-delay, which custom sources may lack.
+	builtIn := o.File == nil
+	if builtIn {
 		settings["schedules.topics"] = devScheduleTopic
 	}
 	if o.Data != "" {
@@ -88,13 +88,14 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		settings["log.level"] = "error" // Warnings about the sample's dead letters would push the login link off the screen.
 	}
-	if o.TestClock && o.Set["delivery"] == "exactly-once" {
-		settings["transaction.interval"] = "1ms" // A step waits for a transaction at each due time.
-	}
 	maps.Copy(settings, o.Set)
-	c, err := config.Overridden(settings)
+	c, err := o.load(settings)
 	if err != nil {
 		return nil, err
+	}
+	stepsTransact := o.TestClock && c.ExactlyOnce()
+	if _, set := o.Set["transaction.interval"]; stepsTransact && !set {
+		c.Transaction.Interval = time.Millisecond // A step waits for a transaction at each due time.
 	}
 	if _, set := o.Set["dead_letters.data_dir"]; !set && o.Data != "" {
 		c.DeadLetters.DataDir = o.Data // Set directly, because an override would expand ${NAME} in the path.
@@ -102,13 +103,13 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if o.Sample {
 		sample.Configure(c)
 	}
-	if _, own := o.Set["schedules.topics"]; o.TestClock && !own {
+	if builtIn && o.TestClock {
 		o.addScheduleTopics(c)
 	}
-	_, ownSources := o.Set["sources"]
 	for i := range c.Sources {
 		s := &c.Sources[i]
-		if s.Carry = s.Carry || o.Carry; !ownSources {
+		if builtIn {
+			s.Carry = o.Carry
 			s.Names = "key"
 		}
 		if s.Retry != nil {
@@ -120,6 +121,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 
 // addScheduleTopics makes the scheduler run the schedules in o.Topics, which a step would otherwise pass over in silence.
 func (o DevOptions) addScheduleTopics(c *config.Config) {
+	if _, set := o.Set["schedules.topics"]; set {
+		return
+	}
 	for _, name := range o.Topics {
 		if strings.HasSuffix(name, config.ScheduleSuffix) && !c.IsScheduleTopic(name) {
 			c.Schedules.Topics = append(c.Schedules.Topics, name)
@@ -175,35 +179,6 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 		log.Warn("--http can be reached from other machines, and without --set http.token_file=FILE anyone can read " + what)
 	}
 	return d, nil
-}
-
-func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options {
-	b := devbroker.Options{
-		Listen: o.Listen, DataDir: o.Data, TopicConfigs: map[string]map[string]string{}, AutoCreateAlways: true, Log: log,
-		Advertise: o.Advertise,
-	}
-	if o.Sample {
-		for _, t := range sample.Topics(c) {
-			b.Topics = append(b.Topics, devbroker.Topic{Name: t.Name, Partitions: t.Partitions})
-			b.TopicConfigs[t.Name] = t.Configs
-		}
-	}
-	b.Topics = append(b.Topics, []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}...)
-	// Create the status topic with a short retention and small segments. An auto-created topic would keep reports for a week, and
-	// retention frees only whole segments.
-	if c.Status.Enabled {
-		b.Topics = append(b.Topics, devbroker.Topic{Name: c.StatusTopic(), Partitions: 1})
-		b.TopicConfigs[c.StatusTopic()] = map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "3600000", "segment.bytes": "4194304"}
-	}
-	for _, name := range slices.Concat([]string{devScheduleTopic}, c.Schedules.Topics, o.Topics) {
-		if delay.ValidTopic(name) && c.IsScheduleTopic(name) && b.TopicConfigs[name] == nil {
-			b.Topics, b.TopicConfigs[name] = append(b.Topics, devbroker.Topic{Name: name, Partitions: 1}), spec.TopicSettings()
-		}
-	}
-	for _, t := range o.Topics {
-		b.Topics = append(b.Topics, devbroker.Topic{Name: t})
-	}
-	return b
 }
 
 // devHTTPError rewrites a listen error to name the --http flag instead of a configuration key.

@@ -57,7 +57,7 @@ func (o DevOptions) file(name string) string {
 }
 
 const devConfigHeader = `# The configuration of "scheduler dev", for other commands: scheduler dlq groups -c THIS_FILE
-# Each start overwrites this file. To change a key, start dev with --set.
+# Each start overwrites this file. To change a key, start dev with --set or with -c and your own file.
 # Secrets are not stored here. Pass them to each command, for example in SCHEDULER_HTTP_TOKEN.
 `
 

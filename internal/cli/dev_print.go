@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,18 +9,36 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
+	"delay-scheduler/internal/cli/terminal"
 )
 
 // printDevJSON prints one line, so that a program can find it in a container's log.
 func printDevJSON(out io.Writer, d *app.Dev) {
 	line, _ := json.Marshal(map[string]string{"brokers": d.Brokers(), "http": d.URL(), "config": d.ConfigFile()}) // Strings cannot fail.
 	fmt.Fprintf(out, "%s\n", line)
+}
+
+// printDevFileNotes says how dev differs from the file of -c. It writes to stderr, because -o json allows one line on stdout.
+func printDevFileNotes(c *cobra.Command, o app.DevOptions, cfg *config.Config) {
+	note := fmt.Sprintf("left out of %s: %s", o.File.Path(), cmp.Or(strings.Join(o.File.LeftOut(), ", "), "nothing"))
+	if o.TestClock {
+		note += "; the test clock turns retry jitter off"
+	}
+	fmt.Fprintln(c.ErrOrStderr(), "note:", terminal.Escape(note))
+	command.Warn(c, cfg.Warnings()...)
+	for _, name := range o.Topics {
+		if strings.HasSuffix(name, config.ScheduleSuffix) && !cfg.IsScheduleTopic(name) {
+			command.Warn(c, fmt.Sprintf("the schedules in %s will not run: add the topic to schedules.topics in %s", name, o.File.Path()))
+		}
+	}
 }
 
 func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
@@ -30,6 +49,9 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	}
 	if o.Sample {
 		topics = append([]string{"those of the sample shop"}, o.Topics...)
+	}
+	if o.File != nil {
+		topics = o.FileTopics(cfg)
 	}
 	field := func(name, value string) { fmt.Fprintf(w, "  %-7s %s\n", name, value) }
 	fmt.Fprintln(w, "ready")
@@ -54,6 +76,7 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	// Use the invoked path, so that the examples work if the binary is not in PATH.
 	self, file := notation.ShellQuote(os.Args[0]), notation.ShellQuote(d.ConfigFile())
 	switch {
+	case o.File != nil: // The examples need the built-in sources.
 	case !o.Sample:
 		printDevExamples(w, d, o, self)
 	case console != "":

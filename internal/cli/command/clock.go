@@ -17,6 +17,9 @@ import (
 
 const machineClockOnly = "machine-clock-only"
 
+// OwnClock is the annotation of "scheduler dev", whose clock is that of its data directory, whatever file it is given.
+const OwnClock = "own-clock"
+
 // MachineClockOnly marks a command that never follows the test clock, and so refuses to run if that clock is moved.
 func MachineClockOnly(c *cobra.Command) {
 	if c.Annotations == nil {
@@ -40,7 +43,7 @@ type testClock struct {
 func (t *testClock) follow(c *cobra.Command, _ []string) error {
 	file := givenFile(c)
 	t.path = clockfile.Beside(file)
-	if t.path == "" {
+	if t.path == "" || c.Annotations[OwnClock] != "" {
 		return nil
 	}
 	ahead, err := clockfile.Read(t.path)
