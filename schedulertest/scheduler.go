@@ -33,6 +33,9 @@ type Options struct {
 	// An image needs a blank import of delay-scheduler/schedulertest/container.
 	Binary string
 	Image  string
+	// Config is the path of the configuration file that you deploy. Its addresses and secrets are not used. Without it, the
+	// scheduler has the built-in sources of "scheduler dev". It excludes RetrySteps.
+	Config string
 	// Topics are created at the start. Others are created on first use, except for schedule topics.
 	Topics []string
 	// RetrySteps are the waits before the retries of a record, which is then dead-lettered. Default: the scheduler's backoff.
@@ -91,7 +94,11 @@ func (s *Scheduler) start(o Options) error {
 }
 
 func (s *Scheduler) runBinary(ctx context.Context, o Options) error {
-	addresses, err := launch.Binary(ctx, s.t, o.Binary, s.args(o))
+	args := s.args(o)
+	if o.Config != "" {
+		args = append(args, "-c", o.Config)
+	}
+	addresses, err := launch.Binary(ctx, s.t, o.Binary, args)
 	s.use(addresses)
 	return err
 }
@@ -100,7 +107,7 @@ func (s *Scheduler) runImage(ctx context.Context, o Options) error {
 	if launch.Container == nil {
 		return fmt.Errorf(`the image %s needs Testcontainers: add import _ "delay-scheduler/schedulertest/container" to a test file`, o.Image)
 	}
-	addresses, err := launch.Container(ctx, s.t, o.Image, s.args(o))
+	addresses, err := launch.Container(ctx, s.t, o.Image, o.Config, s.args(o))
 	if err != nil {
 		return err
 	}

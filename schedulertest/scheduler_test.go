@@ -49,9 +49,10 @@ func TestFailedStartNamesTheFix(t *testing.T) {
 	for want, o := range map[string]Options{
 		`"no-such-scheduler".* set DELAY_SCHEDULER_BINARY`:   {},
 		`import _ "delay-scheduler/schedulertest/container"`: {Image: "delay-scheduler"},
-		`choose one`:                               {Binary: "scheduler", Image: "delay-scheduler"},
-		`not ready: no answer within 1ms`:          {Binary: silent, Timeout: time.Millisecond},
-		`(?s)ended before it was ready.*sometimes`: {Binary: testproc.Scheduler(t), Settings: map[string]string{"delivery": "sometimes"}},
+		`read configuration: .*missing.yaml`:                 {Binary: testproc.Scheduler(t), Config: "missing.yaml"},
+		`choose one`:                                         {Binary: "scheduler", Image: "delay-scheduler"},
+		`not ready: no answer within 1ms`:                    {Binary: silent, Timeout: time.Millisecond},
+		`(?s)ended before it was ready.*sometimes`:           {Binary: testproc.Scheduler(t), Settings: map[string]string{"delivery": "sometimes"}},
 	} {
 		test := &failingTest{TB: t}
 		require.Regexp(t, want, test.failure(func() { Start(test, o) }))
@@ -105,6 +106,21 @@ func TestKitMovesTheClockListsRecordsAndCleansUp(t *testing.T) {
 	require.ErrorContains(t, err, "paused")
 	require.Equal(t, "orders", step.Blocked[0].Subject)
 	require.False(t, s.Now().Before(step.Now), "a blocked step moves the clock too")
+}
+
+func TestKitRunsTheConfigurationFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "scheduler.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("sources: [{topics: [pay.retry.1h], business_topic: pay, ladder: [1h]}]"), 0o600))
+	s := Start(t, Options{Binary: testproc.Scheduler(t), Config: file})
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers()...))
+	require.NoError(t, err)
+	defer client.Close()
+
+	failure := &kgo.Record{Topic: "pay.retry.1h", Headers: []kgo.RecordHeader{{Key: "retry-count", Value: []byte("1")}}}
+	require.NoError(t, client.ProduceSync(t.Context(), failure).FirstErr())
+
+	require.Equal(t, time.Hour, s.AwaitRetry(0).Delay())
+	require.Equal(t, map[string]int{"pay": 1}, s.Advance(time.Hour).Sent)
 }
 
 func delayed(key, delayMS string) *kgo.Record {

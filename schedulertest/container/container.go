@@ -6,10 +6,12 @@
 package container
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -23,17 +25,29 @@ import (
 const (
 	brokerPort = "9092"
 	httpPort   = "8080"
+	configPath = "/scheduler.yaml"
 	// logTimeout bounds reading the log of a failed test.
 	logTimeout = 10 * time.Second
 )
 
 func init() { launch.Container = start }
 
-func start(ctx context.Context, t testing.TB, image string, args []string) (launch.Addresses, error) {
+func start(ctx context.Context, t testing.TB, image, config string, args []string) (launch.Addresses, error) {
+	var files []testcontainers.ContainerFile
+	if config != "" {
+		text, err := os.ReadFile(config)
+		if err != nil {
+			return launch.Addresses{}, fmt.Errorf("read configuration: %w", err)
+		}
+		// Unlike a mount, a copy works with a remote Docker, and the image's user can read it.
+		files = append(files, testcontainers.ContainerFile{Reader: bytes.NewReader(text), ContainerFilePath: configPath, FileMode: 0o644})
+		args = slices.Concat(args, []string{"-c", configPath})
+	}
 	deadline, _ := ctx.Deadline()
 	ready := wait.ForLog(`{"brokers":"`).WithPollInterval(20 * time.Millisecond)
 	c, err := testcontainers.Run(ctx, image,
 		testcontainers.WithCmd(slices.Concat(args, []string{"--listen", "0.0.0.0:" + brokerPort, "--http", "0.0.0.0:" + httpPort})...),
+		testcontainers.WithFiles(files...),
 		testcontainers.WithExposedPorts(brokerPort+"/tcp", httpPort+"/tcp"),
 		testcontainers.WithWaitStrategyAndDeadline(time.Until(deadline), ready.WithStartupTimeout(time.Until(deadline))),
 	)

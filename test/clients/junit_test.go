@@ -21,12 +21,12 @@ func TestJavaTestingGuideRunsAsPrinted(t *testing.T) {
 	t.Run(boot3, func(t *testing.T) { runJUnit(t, boot3, 1, tests) })
 }
 
-// The sources cover Spring's context cache, an application's own Clock, use without Spring, and the errors.
+// The sources cover Spring's context cache, an application's own Clock, use without Spring, a ladder, and the errors.
 func TestJUnitExtension(t *testing.T) {
-	const tests = 9
+	const tests = 10
 	for _, starter := range []string{boot3, boot4} {
 		t.Run(starter, func(t *testing.T) {
-			runJUnit(t, starter, 1, tests, "testdata/junit/Contexts.java", "testdata/junit/PlainTest.java")
+			runJUnit(t, starter, 1, tests, "testdata/junit/Contexts.java", "testdata/junit/PlainTest.java", "testdata/junit/LadderTest.java")
 		})
 	}
 }

@@ -48,6 +48,7 @@ func TestPythonGuideTestPassesTwentyTimesInARow(t *testing.T) {
 	code := pythonGuideTest(t)
 	require.NotContains(t, code, "sleep")
 	dir := t.TempDir()
+	write(t, dir, "scheduler.yaml", guideConfig(t))
 	for run := range runs {
 		write(t, dir, fmt.Sprintf("test_shop_%02d.py", run), code)
 	}

@@ -14,6 +14,14 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
+// guideConfig returns the scheduler.yaml of "Test your service", which is that page's first block.
+func guideConfig(t *testing.T) string {
+	t.Helper()
+	first := blocks(t, root+"/docs/guides/testing.md")[0]
+	require.Equal(t, "yaml", first.language)
+	return first.text
+}
+
 func TestTestingGuideGoTestPassesTwentyTimes(t *testing.T) {
 	printed := map[string][]string{}
 	for _, b := range blocks(t, root+"/docs/guides/testing.md") {
@@ -26,6 +34,7 @@ func TestTestingGuideGoTestPassesTwentyTimes(t *testing.T) {
 	require.NoError(t, os.Symlink(path(t, root), filepath.Join(dir, "../delay-scheduler")))
 	write(t, dir, "shop_test.go", test)
 	write(t, dir, "shop.go", service)
+	write(t, dir, "scheduler.yaml", guideConfig(t))
 
 	cmd := exec.CommandContext(t.Context(), "bash", "-euc", commands)
 	cmd.Dir = dir

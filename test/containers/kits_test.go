@@ -41,6 +41,8 @@ func newProject(t *testing.T) project {
 	p := project{t: t, dir: filepath.Join(t.TempDir(), "shop")}
 	require.NoError(t, os.Mkdir(p.dir, 0o755))
 	require.NoError(t, os.Symlink(os.Getenv("CLONE"), filepath.Join(p.dir, "../delay-scheduler")))
+	// Only its owner can read the file, and the image has another user.
+	p.write("scheduler.yaml", guideBlocks(t, "Your configuration", "yaml")[0])
 	return p
 }
 
@@ -108,6 +110,8 @@ func TestGoKitRunsTheGuidesTestInAContainer(t *testing.T) {
 	output := p.pass(image, `export GOFLAGS="${GOFLAGS:-} -v"; `+guideBlocks(t, "In a container", "sh")[0])
 	require.Equal(t, 4, strings.Count(output, "--- PASS"), output)
 	p.requireMissingImageError("go test -run Unpaid")
+	require.Contains(t, p.fail(image, "echo 'delivery: sometimes' >scheduler.yaml; go test -run Unpaid"), "/scheduler.yaml:1")
+	require.Contains(t, p.fail(image, "rm scheduler.yaml; go test -run Unpaid"), "read configuration")
 }
 
 func TestPythonKitRunsTheGuidesTestInAContainer(t *testing.T) {
@@ -121,6 +125,7 @@ func TestPythonKitRunsTheGuidesTestInAContainer(t *testing.T) {
 
 	require.Contains(t, p.pass(image, pytest), "4 passed")
 	p.requireMissingImageError(pytest + " -k unpaid")
+	require.Contains(t, p.fail(image, "echo 'delivery: sometimes' >scheduler.yaml; "+pytest+" -k unpaid"), "/scheduler.yaml:1")
 }
 
 func TestJavaKitRunsTheGuidesTestInAContainer(t *testing.T) {

@@ -152,6 +152,8 @@ def test_options_become_arguments(script, monkeypatch):
     ("options", "message"),
     [
         ({"topics": "orders"}, "pass a list"),
+        ({"config": "missing.yaml"}, "missing.yaml is not a file"),
+        ({"config": ""}, "is not a file"),
         ({"binary": "a", "image": "b"}, "only one"),
         ({"settings": {"http.token": "a"}}, "remove it"),
         ({"retry_steps": ["30s"]}, "no unit"),
@@ -284,7 +286,7 @@ def test_blocked_step_raises_with_its_result(scheduler, api):
 def test_waits_return_each_record_once_and_then_say_what_there_is(scheduler, api):
     api.records = [
         pending("orders-delay/0/0", key=None),
-        pending("payments-retry/0/0", attempt=1),
+        pending("payments.retry.30s/0/0", attempt=1),
         pending("payments-retry/0/1", key="ff00", key_encoding="hex"),
     ]
     api.incidents = [incident("payments-dlq/0/1"), incident("payments-dlq/0/0")]
@@ -302,6 +304,14 @@ def test_container_advertises_its_mapped_port(container, api, monkeypatch):
         assert scheduler.bootstrap_servers == "127.0.0.1:32768"
     assert api.requests[0] == ("/v1/dev/advertise", {"address": "127.0.0.1:32768"})
     container.stop.assert_called_once()
+
+
+def test_container_gets_a_copy_of_the_configuration(container, tmp_path):
+    file = tmp_path / "production.yaml"
+    file.write_text("delivery: exactly-once")
+    DevScheduler(image="delay-scheduler", config=file).close()
+    container.with_copy_into_container.assert_called_once_with(b"delivery: exactly-once", "/scheduler.yaml", 0o644)
+    assert container.with_command.call_args.args[0][-2:] == ["-c", "/scheduler.yaml"]
 
 
 def test_missing_image(container):

@@ -15,8 +15,9 @@ type Addresses struct {
 }
 
 // Container starts an image with the arguments, and returns the addresses of its mapped ports once it is ready.
-// It is nil unless package schedulertest/container is imported, which keeps Testcontainers out of the main module.
-var Container func(ctx context.Context, t testing.TB, image string, args []string) (Addresses, error)
+// config is the path of a configuration file on this machine, or empty.
+// Container is nil unless package schedulertest/container is imported, which keeps Testcontainers out of the main module.
+var Container func(ctx context.Context, t testing.TB, image, config string, args []string) (Addresses, error)
 
 // Ready returns the addresses in the line that "scheduler dev -o json" prints when it is ready, if output has that line.
 func Ready(output string) (Addresses, bool) {

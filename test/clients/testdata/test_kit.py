@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 from datetime import timedelta
+from pathlib import Path
 
 import pytest
 
@@ -45,6 +46,15 @@ def test_worker_process_sees_later_steps(scheduler, method):
     finally:
         worker.kill()
         worker.join()
+
+
+def test_ladder_of_the_configuration_file():
+    with DevScheduler(config=Path(__file__).with_name("ladder.yaml")) as scheduler:
+        producer = DelayProducer({"bootstrap.servers": scheduler.bootstrap_servers})
+        producer.kafka.produce("payments.retry.1h", "1999", headers={"retry-count": "1"})
+        producer.flush()
+        assert scheduler.await_retry().delay == timedelta(hours=1)
+        assert scheduler.advance(DAY).sent == {"payments": 1}
 
 
 def test_async_producer_and_handler(scheduler):

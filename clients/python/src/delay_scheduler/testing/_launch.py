@@ -19,6 +19,7 @@ _POLL = 0.01  # seconds
 _LOG_LINES = 20
 _BROKER_PORT = 9092
 _HTTP_PORT = 8080
+_CONFIG_PATH = "/scheduler.yaml"
 
 
 @dataclass(frozen=True)
@@ -30,7 +31,7 @@ class Server:
     log: Callable[[], bytes]
 
 
-def start_binary(stack: ExitStack, binary: str, arguments: list[str], timeout: float) -> Server:
+def start_binary(stack: ExitStack, binary: str, config: Path | None, arguments: list[str], timeout: float) -> Server:
     program = shutil.which(binary)
     if program is None:
         raise SchedulerError(
@@ -44,6 +45,8 @@ def start_binary(stack: ExitStack, binary: str, arguments: list[str], timeout: f
     stderr = directory / "stderr"
     command = [program, *arguments, "--data", str(directory / "data"), "--stop-with-stdin"]
     command += ["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]
+    if config:
+        command += ["-c", str(config)]
     # These variables configure the developer's own scheduler, and must not change a test.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("SCHEDULER_")}
     with stdout.open("wb") as out, stderr.open("wb") as err:
@@ -57,15 +60,19 @@ def start_binary(stack: ExitStack, binary: str, arguments: list[str], timeout: f
     return Server(ready["brokers"], urlsplit(ready["http"]).netloc, stderr.read_bytes)
 
 
-def start_image(stack: ExitStack, image: str, arguments: list[str], timeout: float) -> Server:
+def start_image(stack: ExitStack, image: str, config: Path | None, arguments: list[str], timeout: float) -> Server:
     """The caller must have the broker advertise the address that this returns."""
     try:
         from testcontainers.core.container import DockerContainer
     except ImportError as error:
         raise SchedulerError(f"the image {image!r} needs Testcontainers: run pip install testcontainers") from error
     command = [*arguments, "--listen", f"0.0.0.0:{_BROKER_PORT}", "--http", f"0.0.0.0:{_HTTP_PORT}"]
+    if config:
+        command += ["-c", _CONFIG_PATH]
     try:
         container = DockerContainer(image).with_command(command).with_exposed_ports(_BROKER_PORT, _HTTP_PORT)
+        if config:  # Unlike a mount, a copy works with a remote Docker, and the image's user can read it.
+            container.with_copy_into_container(config.read_bytes(), _CONFIG_PATH, 0o644)
         stack.callback(container.stop)
         container.start()
     except Exception as error:  # Docker's client and Testcontainers have no common base class.

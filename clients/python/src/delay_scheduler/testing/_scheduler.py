@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any, Self, TypeVar
 
 from .._calls import is_async
@@ -35,6 +36,9 @@ class DevScheduler:
     It runs binary, or image through Testcontainers. Without either, it runs DELAY_SCHEDULER_IMAGE, or else
     DELAY_SCHEDULER_BINARY, or else `scheduler` in PATH.
 
+    config is the path of the configuration file that you deploy. Its addresses and secrets are not used. Without it,
+    the scheduler has the built-in sources of `scheduler dev`. It excludes retry_steps.
+
     topics are created at the start, which schedule topics need. retry_steps are the intervals before each retry,
     after which a record is dead-lettered. settings maps configuration keys to values, as --set does.
     timeout limits the start, each request, and the stop of each consumer.
@@ -43,6 +47,7 @@ class DevScheduler:
     def __init__(
         self,
         *,
+        config: str | os.PathLike[str] | None = None,
         topics: Sequence[str] = (),
         retry_steps: Sequence[timedelta] = (),
         settings: Mapping[str, object] | None = None,
@@ -55,6 +60,9 @@ class DevScheduler:
         if not binary:
             image = image or os.environ.get("DELAY_SCHEDULER_IMAGE")
         program = os.fspath(binary or os.environ.get("DELAY_SCHEDULER_BINARY") or "scheduler")
+        file = None if config is None else Path(config).absolute()
+        if file and not file.is_file():
+            raise ValueError(f"config is {config!r}, but {file} is not a file: pass the path of your scheduler.yaml")
         token = secrets.token_hex()
         arguments = _arguments(topics, retry_steps, settings or {}, token)
         self._timeout = duration_ms("timeout", timeout) / 1000
@@ -64,9 +72,9 @@ class DevScheduler:
         self._consumers: list[Future[None]] = []
         with ExitStack() as stack:
             if image:
-                self._server = start_image(stack, image, arguments, self._timeout)
+                self._server = start_image(stack, image, file, arguments, self._timeout)
             else:
-                self._server = start_binary(stack, program, arguments, self._timeout)
+                self._server = start_binary(stack, program, file, arguments, self._timeout)
             self._api = Api(self._server.http, token, self._timeout)
             if image:
                 self._api.call("PUT", "/v1/dev/advertise", {"address": self._server.brokers})
@@ -144,8 +152,8 @@ class DevScheduler:
         return newest_first[::-1]
 
     def await_retry(self, timeout: timedelta = _WAIT) -> PendingRecord:
-        """Wait for a pending record in a *-retry topic that no earlier call has returned, or raise TimeoutError."""
-        return self._await("retry", lambda: [r for r in self.pending() if r.source.endswith("-retry")], timeout)
+        """Wait for a pending retry that no earlier call has returned, or raise TimeoutError."""
+        return self._await("retry", lambda: [r for r in self.pending() if _is_retry(r)], timeout)
 
     def await_dead_letter(self, timeout: timedelta = _WAIT) -> DeadLetter:
         """Wait for a dead letter that no earlier call has returned, or raise TimeoutError."""
@@ -198,6 +206,10 @@ class DevScheduler:
             lines.append(f"{title}: {len(records)}")
             lines += [f"  {record}" for record in records[:_LISTED]]
         return "\n".join(lines)
+
+
+def _is_retry(record: PendingRecord) -> bool:
+    return record.attempt > 0 or record.source.endswith("-retry")
 
 
 def _arguments(

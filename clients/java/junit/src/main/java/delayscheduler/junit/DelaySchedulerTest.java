@@ -22,6 +22,12 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @Target(ElementType.TYPE)
 @ExtendWith(SchedulerExtension.class)
 public @interface DelaySchedulerTest {
+    /**
+     * The configuration file that you deploy, as a path from the working directory. Its addresses and secrets are not used.
+     * Without it, the scheduler has the built-in sources of "scheduler dev". It excludes {@link #retrySteps}.
+     */
+    String config() default "";
+
     /** Topics to create at the start. Only schedule topics need this: others are created on first use. */
     String[] topics() default {};
 

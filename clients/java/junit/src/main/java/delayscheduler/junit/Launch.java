@@ -20,7 +20,10 @@ final class Launch {
         List<String> arguments = arguments(settings, token);
         if (!image.isEmpty()) {
             requireTestcontainers(image);
-            return ContainerServer.start(image, arguments, token);
+            return ContainerServer.start(image, settings.config(), arguments, token);
+        }
+        if (!settings.config().isEmpty()) {
+            arguments.addAll(List.of("-c", Path.of(settings.config()).toAbsolutePath().toString()));
         }
         return BinaryServer.start(binary.isEmpty() ? "scheduler" : binary, arguments, Path.of(System.getProperty("java.io.tmpdir")));
     }

@@ -26,7 +26,7 @@ final class SchedulerBeans implements BeanDefinitionRegistryPostProcessor {
             "spring.kafka.", "spring.kafka.consumer.", "spring.kafka.producer.", "spring.kafka.admin.", "spring.kafka.streams.");
     private static final Map<String, Object> DEFAULTS = Map.of(
             "spring.kafka.consumer.auto-offset-reset", "earliest", // A test may write before the listener has joined its group.
-            "spring.kafka.admin.auto-create", "false"); // The embedded broker creates topics on first use, and KafkaAdmin fails on it.
+            "spring.kafka.admin.auto-create", "false"); // The broker creates topics on first use, and refuses more than one replica.
 
     private final DelaySchedulerTest settings;
     private final ConfigurableApplicationContext context;
