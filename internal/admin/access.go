@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/admin/provision"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/preflight"
@@ -23,12 +24,60 @@ type AccessOptions struct {
 	Pause  bool     // include the topic that stores pauses, even if the configuration does not use it
 	// Operator selects the ACLs for the commands "scheduler pending" and "scheduler targets", instead of the service's ACLs.
 	Operator bool
+	// Changes includes the ACLs for changes from the console and the API, such as a cancel.
+	Changes bool
 }
 
 // Access returns the minimal Kafka ACLs that the scheduler needs, and notes about them. It contacts the cluster only
 // if a source pattern cannot be written as an ACL, such as *-delay. It then lists the topics that match the pattern.
 func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight.AccessRule, []string, error) {
-	a := accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks, OtherGroups: o.Checks}}
+	o.Pause = o.Pause || o.Changes
+	a, err := newAccessList(c, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range o.Topics {
+		if err := a.addNamed(name, o); err != nil {
+			return nil, nil, err
+		}
+	}
+	if len(o.Topics) == 0 {
+		if err := a.addConfigured(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
+	a.addSchedules()
+	if o.Operator {
+		return preflight.OperatorAccess(a.request), a.notes, nil
+	}
+	rules := preflight.Access(a.request)
+	if o.Changes {
+		for _, acl := range slices.Concat(a.changes(), a.views()) {
+			if !slices.ContainsFunc(rules, func(r preflight.AccessRule) bool { return provision.ACL{AccessRule: r}.Implies(acl) }) {
+				rules = append(rules, acl.AccessRule)
+			}
+		}
+	}
+	return rules, a.notes, nil
+}
+
+// accessList has the resources from which Access and Export derive their ACLs.
+type accessList struct {
+	config        *config.Config
+	sources       *setup.Sources
+	request       preflight.AccessRequest
+	notes         []string
+	operator      bool
+	servesChanges bool // the console and the API make changes
+
+	// Only Export lists these.
+	business, redelivery []preflight.Resource
+	otherDeadLetters     []preflight.Resource // the entries of dead_letters.topics
+}
+
+// newAccessList returns a list with the group's own resources, and no sources or targets.
+func newAccessList(c *config.Config, o AccessOptions) (*accessList, error) {
+	a := &accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks, OtherGroups: o.Checks}}
 	if c.DeadLetters.Enabled {
 		a.request.Desk, a.request.Replays = setup.DLQGroup(c), setup.ReplayGroup(c)
 	}
@@ -45,33 +94,12 @@ func Access(ctx context.Context, c *config.Config, o AccessOptions) ([]preflight
 	a.operator = o.Operator
 	var err error
 	if a.sources, err = setup.NewSources(c); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	a.request.Consumers = o.Groups
-	for _, name := range o.Topics {
-		if err := a.addNamed(name, o); err != nil {
-			return nil, nil, err
-		}
-	}
-	if len(o.Topics) == 0 {
-		if err := a.addConfigured(ctx); err != nil {
-			return nil, nil, err
-		}
-	}
-	a.addSchedules()
 	a.request.DecisionAuthors = authorGroup(c)
-	if o.Operator {
-		return preflight.OperatorAccess(a.request), a.notes, nil
-	}
-	return preflight.Access(a.request), a.notes, nil
-}
-
-type accessList struct {
-	config   *config.Config
-	sources  *setup.Sources
-	request  preflight.AccessRequest
-	notes    []string
-	operator bool
+	a.servesChanges = o.Changes
+	return a, nil
 }
 
 // addNamed adds the ACL resources of one business topic, or of one source.

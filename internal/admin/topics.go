@@ -57,31 +57,21 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 		return preflight.TopicPlan{}, err
 	}
 	addOldest(ctx, admin, c.Group.ID, &request)
-	plan, err := preflight.PlanTopics(request)
+	plan, err := listTopics(c, request, o.Pause, topicFacts{
+		offsetsRetentionMinutes: func() (int64, error) {
+			cluster, err := admin.Cluster(ctx)
+			return brokerSetting(ctx, admin, cluster, "offsets.retention.minutes"), err
+		},
+		describe: func(topic string) (*preflight.ExistingTopic, error) { return describeTopic(ctx, admin, topic) },
+	})
 	if err != nil {
-		return plan, fmt.Errorf("%w: %w", ErrTopics, err)
-	}
-	plan.Notes = append(notes, plan.Notes...)
-	if err := planSchedules(ctx, admin, c, request.Delay, &plan); err != nil {
 		return plan, err
 	}
-	var state *preflight.ExistingTopic
-	if e, ok := request.Existing[c.StateTopic()]; ok {
-		state = &e
-	}
-	if state != nil || o.Pause || c.UsesStateTopic() {
-		plan.Topics = append(plan.Topics, preflight.PlanStateTopic(c.StateTopic(), request.Brokers, state))
-	}
-	if c.UsesProgressTopic() {
-		err = planProgress(ctx, admin, c, &plan)
-	}
-	if c.Status.Enabled && err == nil {
-		err = planStatus(ctx, admin, c.StatusTopic(), request.Brokers, &plan)
-	}
+	plan.Notes = append(notes, plan.Notes...)
 	for i := range plan.Topics {
 		topicadmin.MarkRefused(ctx, admin, &plan.Topics[i])
 	}
-	return plan, err
+	return plan, nil
 }
 
 // topicRequest derives the names of a business topic's delay, retry and dead-letter topics, and checks that the scheduler is
@@ -102,6 +92,12 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 	if err != nil {
 		return r, nil, fmt.Errorf("%w: %w", ErrTopics, err)
 	}
+	notes = append(notes, applySourceSettings(c, sources, &r)...)
+	return r, notes, nil
+}
+
+// applySourceSettings completes a request from the configuration of its sources, and returns notes on where the two differ.
+func applySourceSettings(c *config.Config, sources *setup.Sources, r *preflight.TopicRequest) []string {
 	var longest time.Duration
 	for _, name := range r.Sources() {
 		src, _ := c.SourceFor(name)
@@ -114,20 +110,20 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 			r.DeadLetters = append(r.DeadLetters, d)
 		}
 	}
-	notes = append(notes, refusedTargetNotes(sources, r)...)
+	notes := refusedTargetNotes(sources, *r)
 	switch {
 	case longest == 0:
-		if o.MaxDelay > 0 {
+		if r.MaxDelay > 0 {
 			notes = append(notes, "--max-delay has no effect: with carry, the retention does not depend on the delay")
 		}
-	case o.MaxDelay == 0:
+	case r.MaxDelay == 0:
 		r.MaxDelay = longest
-	case o.MaxDelay < longest:
-		notes = append(notes, fmt.Sprintf("the configuration allows delays of up to %s (max_delay), but the topics are planned for %s: lower max_delay of their source to match", preflight.Long(longest), preflight.Long(o.MaxDelay)))
-	case o.MaxDelay > longest:
-		notes = append(notes, fmt.Sprintf("the topics are planned for delays of %s, but the configuration refuses those above %s (max_delay)", preflight.Long(o.MaxDelay), preflight.Long(longest)))
+	case r.MaxDelay < longest:
+		notes = append(notes, fmt.Sprintf("the configuration allows delays of up to %s (max_delay), but the topics are planned for %s: lower max_delay of their source to match", preflight.Long(longest), preflight.Long(r.MaxDelay)))
+	case r.MaxDelay > longest:
+		notes = append(notes, fmt.Sprintf("the topics are planned for delays of %s, but the configuration refuses those above %s (max_delay)", preflight.Long(r.MaxDelay), preflight.Long(longest)))
 	}
-	return r, notes, nil
+	return notes
 }
 
 // addSources adds a business topic's delay and retry topics to the request: the configured ones, and those in o.Ladder.

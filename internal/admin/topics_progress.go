@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
@@ -14,17 +12,13 @@ import (
 
 // planProgress adds the progress topic to a plan. If the topic is optional and access is denied, it adds a note instead of
 // failing. The denial is expected after an upgrade, because ACLs that were granted for an earlier release do not cover the topic.
-func planProgress(ctx context.Context, admin *kafka.Admin, c *config.Config, plan *preflight.TopicPlan) error {
+func (f topicFacts) planProgress(c *config.Config, brokers int, plan *preflight.TopicPlan) error {
 	name := c.ProgressTopic()
-	cluster, err := admin.Cluster(ctx)
+	minutes, err := f.offsetsRetentionMinutes()
 	if err != nil {
 		return err
 	}
-	states, err := admin.DescribeTopics(ctx, name)
-	if err != nil {
-		return err
-	}
-	facts := progress.Cluster{Brokers: len(cluster.Brokers), OffsetsRetentionMinutes: brokerSetting(ctx, admin, cluster, "offsets.retention.minutes")}
+	facts := progress.Cluster{Brokers: brokers, OffsetsRetentionMinutes: minutes}
 	for _, t := range plan.Topics {
 		if _, source := c.SourceFor(t.Name); source {
 			facts.SourceReplication = max(facts.SourceReplication, t.Replication)
@@ -35,20 +29,19 @@ func planProgress(ctx context.Context, admin *kafka.Admin, c *config.Config, pla
 		Name: name, Required: c.RequiresProgressTopic(), Partitions: wanted.Partitions, Replication: wanted.Replication, Configs: wanted.Configs,
 		LeastSize: progress.LeastMessageBytes, OffsetsRetentionMinutes: facts.OffsetsRetentionMinutes,
 	}
-	switch state := states[name]; {
-	case errors.Is(state.Err, kafka.ErrUnknownTopic):
-	case errors.Is(state.Err, kafka.ErrForbidden) && !r.Required:
-		plan.Notes = append(plan.Notes, fmt.Sprintf("the progress topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, or set progress.enabled: false", name))
+	switch existing, err := f.describe(name); {
+	case errors.Is(err, kafka.ErrForbidden) && !r.Required:
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the progress topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, request it with scheduler topics export, or set progress.enabled: false", name))
 		return nil
-	case state.Err != nil:
-		return fmt.Errorf("describe topic %s: %w", name, state.Err)
-	default:
-		settings, _ := inspect.ExistingConfigs(ctx, admin, states)
-		if settings[name] == nil {
+	case err != nil:
+		return err
+	case existing != nil:
+		if existing.Configs == nil {
 			plan.Notes = append(plan.Notes, fmt.Sprintf("the settings of %s cannot be read, so they were not checked: grant DESCRIBE_CONFIGS on it", name))
 		}
 		// For an existing progress topic, require only as many replicas as the source topics have.
-		r.Existing, r.Replication = new(existingTopic(state, settings[name])), facts.SourceReplication
+		r.Existing = existing
+		r.Replication = facts.SourceReplication
 	}
 	plan.Topics = append(plan.Topics, preflight.PlanProgressTopic(r))
 	return nil

@@ -23,12 +23,12 @@ func scheduleTopicOf(c *config.Config, source string) (string, bool) {
 }
 
 // planSchedules adds to a plan the schedule topic whose runs go to source, if there is one.
-func planSchedules(ctx context.Context, admin *kafka.Admin, c *config.Config, source string, plan *preflight.TopicPlan) error {
+func (f topicFacts) planSchedules(c *config.Config, source string, plan *preflight.TopicPlan) error {
 	name, used := scheduleTopicOf(c, source)
 	if !used {
 		return nil
 	}
-	existing, err := describeTopic(ctx, admin, name)
+	existing, err := f.describe(name)
 	if err != nil {
 		return err
 	}

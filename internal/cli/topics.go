@@ -19,22 +19,31 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
 // topicsTimeout limits each step that talks to the cluster.
 const topicsTimeout = time.Minute
 
+// The help of flags that several topics commands have.
+const (
+	pauseUsage    = "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)"
+	maxDelayUsage = "longest delay that retention must cover, such as 7d (default: the sources' max_delay)"
+	changesUsage  = "include the ACLs for changes from the console and the API, such as Write on the sources"
+)
+
 func newTopics() *cobra.Command {
 	c := command.Group(&cobra.Command{
 		Use:   "topics",
-		Short: "Plan and create topics, change their retention, and print the ACLs they need",
+		Short: "Plan, create and export topics, change their retention, and print the ACLs they need",
 		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
   scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
+  scheduler topics export -c scheduler.yaml --topic orders --partitions 12 --format terraform
   scheduler topics retention -c scheduler.yaml --topic orders-delay --to 1d
   scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders`,
 	})
-	c.AddCommand(newTopicsPlan(), newTopicsCreate(), newTopicsRetention(), newTopicsACLs())
+	c.AddCommand(newTopicsPlan(), newTopicsCreate(), newTopicsExport(), newTopicsRetention(), newTopicsACLs())
 	return c
 }
 
@@ -53,8 +62,8 @@ func (f *topicsFlags) add(c *cobra.Command) {
 	c.Flags().Int32Var(&f.partitions, "partitions", 0, "partitions per topic (default: same as the business topic)")
 	c.Flags().Int16Var(&f.replication, "replication", 0, "replication factor (default: same as the business topic)")
 	f.retries.add(c)
-	c.Flags().StringVar(&f.maxDelay, "max-delay", "", "longest delay that retention must cover, such as 7d (default: the sources' max_delay)")
-	c.Flags().BoolVar(&f.pause, "pause", false, "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)")
+	c.Flags().StringVar(&f.maxDelay, "max-delay", "", maxDelayUsage)
+	c.Flags().BoolVar(&f.pause, "pause", false, pauseUsage)
 	command.OutputFlag(c, &f.output)
 }
 
@@ -73,21 +82,37 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 	if o.Ladder, err = f.retries.parseLadder(); err != nil {
 		return nil, preflight.TopicPlan{}, command.Usage(err)
 	}
-	if f.maxDelay != "" {
-		ms, err := command.ParseDelay(f.maxDelay)
-		if err == nil && (ms <= 0 || ms > math.MaxInt64/int64(2*time.Millisecond)) {
-			err = fmt.Errorf("is %q, must be above 0 and below 146 years", f.maxDelay)
-		}
-		if err != nil {
-			return nil, preflight.TopicPlan{}, command.Usagef("--max-delay %w", err)
-		}
-		o.MaxDelay = time.Duration(ms) * time.Millisecond
+	if o.MaxDelay, err = parseMaxDelay(f.maxDelay); err != nil {
+		return nil, preflight.TopicPlan{}, err
 	}
 	plan, err := admin.PlanTopics(ctx, cfg, o)
 	if errors.Is(err, admin.ErrTopics) {
 		err = command.Usage(err)
 	}
-	return cfg, plan, err
+	return cfg, plan, suggestExport(err)
+}
+
+// suggestExport adds the fix to an error that a missing ACL has caused.
+func suggestExport(err error) error {
+	if errors.Is(err, kafka.ErrForbidden) {
+		return fmt.Errorf(`%w; "scheduler topics export" needs no access, and prints the topics and ACLs for an administrator to apply`, err)
+	}
+	return err
+}
+
+// parseMaxDelay parses --max-delay. It returns 0 if the flag is empty.
+func parseMaxDelay(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	ms, err := command.ParseDelay(text)
+	if err != nil {
+		return 0, command.Usagef("--max-delay %w", err)
+	}
+	if ms <= 0 || ms > math.MaxInt64/int64(2*time.Millisecond) {
+		return 0, command.Usagef("--max-delay is %q, must be above 0 and below 146 years", text)
+	}
+	return time.Duration(ms) * time.Millisecond, nil
 }
 
 func newTopicsPlan() *cobra.Command {
@@ -187,7 +212,7 @@ func (f *topicsFlags) create(c *cobra.Command, yes, fix bool) error {
 		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 		defer cancel()
 		if err := admin.CreateTopics(ctx, cfg, plan, fix, func(s string) { fmt.Fprintln(view, terminal.Escape(s)) }); err != nil {
-			return err
+			return suggestExport(err)
 		}
 	}
 	return f.verify(ctx, c, view)

@@ -41,7 +41,9 @@ same ACLs, unless status.enabled is false. schedules.topics adds the schedule to
 group, and Write on the sources that get their runs.
 
 Add --pause if you will pause targets: a scheduler without access to the state topic ignores pauses.
---operator prints the ACLs for a user of "pending", "targets" and "schedules" instead.
+Add --changes for the whole console and API: cancels, pauses, decisions on held records, and replays
+to a source. --operator prints the ACLs for a user of "pending", "targets" and "schedules" instead.
+"topics export" prints the topics and the ACLs of all principals at once.
 
 --msk-cluster prints the same access as an IAM policy for Amazon MSK, in JSON.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders
@@ -58,7 +60,8 @@ Add --pause if you will pause targets: a scheduler without access to the state t
 	c.Flags().StringArrayVar(&f.access.Topics, "topic", nil, "business topic or source topic (repeatable; default: all sources)")
 	f.retries.add(c)
 	c.Flags().BoolVar(&f.access.Checks, "checks", false, "include the ACLs for check, stages, offsets accept and the retention margin")
-	c.Flags().BoolVar(&f.access.Pause, "pause", false, "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)")
+	c.Flags().BoolVar(&f.access.Pause, "pause", false, pauseUsage)
+	c.Flags().BoolVar(&f.access.Changes, "changes", false, changesUsage)
 	c.Flags().BoolVar(&f.access.Operator, "operator", false, "print the ACLs for the pending, targets and schedules commands instead of the scheduler's")
 	c.Flags().BoolVar(&f.access.Old, "before-3.0", false, "include IdempotentWrite on the cluster, for brokers older than 3.0")
 	command.OutputFlag(c, &f.output)
@@ -76,6 +79,9 @@ func (f *aclFlags) rules(c *cobra.Command) (cfg *config.Config, rules []prefligh
 	o := f.access
 	if o.Operator && o.Checks {
 		return nil, nil, nil, command.Usagef("--checks applies to the scheduler's ACLs: run the command once with it and once with --operator")
+	}
+	if o.Operator && o.Changes {
+		return nil, nil, nil, command.Usagef("--changes applies to the scheduler's ACLs: run the command once with it and once with --operator")
 	}
 	if cfg, err = f.config.Load(); err != nil {
 		return nil, nil, nil, err
@@ -132,10 +138,14 @@ func (f *aclFlags) printPolicy(c *cobra.Command) error {
 
 // encodeWithNotes prints v as JSON on standard output, and the notes on standard error.
 func encodeWithNotes(c *cobra.Command, v any, notes []string) error {
+	printNotes(c, notes)
+	return safejson.Encode(c.OutOrStdout(), v)
+}
+
+func printNotes(c *cobra.Command, notes []string) {
 	for _, n := range notes {
 		fmt.Fprintln(c.ErrOrStderr(), "note:", terminal.Escape(n))
 	}
-	return safejson.Encode(c.OutOrStdout(), v)
 }
 
 // ruleOutput is the JSON form of an ACL rule, with the kafka-acls.sh command that grants it.
