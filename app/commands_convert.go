@@ -23,7 +23,7 @@ func toHeld(h admin.HeldPartition) HeldPartition      { return HeldPartition(h) 
 func (o AccessOptions) toAdmin() admin.AccessOptions {
 	return admin.AccessOptions{
 		Topics: o.Topics, Groups: o.Groups, Ladder: convertAll(o.Ladder, toAdminRung), Old: o.Old, Checks: o.Checks, Pause: o.Pause,
-		Operator: o.Operator,
+		Operator: o.Operator, Changes: o.Changes,
 	}
 }
 

@@ -52,6 +52,7 @@ type AccessOptions struct {
 	Checks   bool
 	Pause    bool
 	Operator bool
+	Changes  bool
 }
 
 // TopicsOptions describe the topics to plan for one business topic.
