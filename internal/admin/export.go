@@ -143,11 +143,7 @@ func (e *exporter) setConsumers(business []string) error {
 // requestFor is topicRequest with the options that apply to one business topic.
 func (e *exporter) requestFor(name string) (preflight.TopicRequest, []string, error) {
 	o := TopicsOptions{Topic: name, Partitions: e.options.Partitions, Replication: e.options.Replication, MaxDelay: e.options.MaxDelay}
-	layout := e.config.Layout(name)
-	retries := len(layout.Retry) + len(layout.Ladder)
-	business, _ := e.config.Locate(name)
-	standsAlone := business == name && retries+len(layout.Delay) == 0
-	if standsAlone && e.sources.IsSource(name) {
+	if e.standsAlone(name) {
 		r := preflight.TopicRequest{Topic: name, Delay: name, Partitions: o.Partitions, Replication: o.Replication, MaxDelay: o.MaxDelay}
 		notes := applySourceSettings(e.config, e.sources, &r)
 		return r, notes, nil
@@ -155,14 +151,25 @@ func (e *exporter) requestFor(name string) (preflight.TopicRequest, []string, er
 	if len(e.options.Topics) == 0 || slices.Contains(e.options.Topics, name) {
 		o.Ladder = e.options.Ladder
 	}
+	layout := e.config.Layout(name)
+	retries := len(layout.Retry) + len(layout.Ladder) + len(o.Ladder)
 	for _, entry := range e.options.Groups {
 		topic, group := splitGroup(entry)
-		implied := topic == "" && retries+len(o.Ladder) > 0
+		implied := topic == "" && retries > 0
 		if implied || topic == name {
 			o.Groups = append(o.Groups, group)
 		}
 	}
 	return topicRequest(e.config, o)
+}
+
+// standsAlone reports whether a topic is a source that is listed by name, and neither has nor is a business topic.
+func (e *exporter) standsAlone(name string) bool {
+	members := slices.DeleteFunc(e.sourcePatterns(), func(source string) bool {
+		business, _ := e.config.Locate(source)
+		return business != name
+	})
+	return e.sources.IsSource(name) && slices.Equal(slices.Compact(members), []string{name})
 }
 
 func (e *exporter) addBusinessTopic(name string) error {
