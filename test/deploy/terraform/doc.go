@@ -1,0 +1,2 @@
+// Package terraform reads the output of "scheduler topics export --format terraform" with HashiCorp's HCL library.
+package terraform
