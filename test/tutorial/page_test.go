@@ -136,6 +136,8 @@ type follower struct {
 
 	// transcript holds the commands still to run, each with its full output, for a page that abridges the output.
 	transcript []string
+	// adapt, if set, rewrites each command, file and expected output of a page.
+	adapt func(string) string
 }
 
 func newFollower(t *testing.T, b *testkafka.Cluster) *follower {
@@ -153,6 +155,9 @@ func newFollower(t *testing.T, b *testkafka.Cluster) *follower {
 
 // here replaces the page's broker address and replay ids with the actual ones.
 func (f *follower) here(text string) string {
+	if f.adapt != nil {
+		text = f.adapt(text)
+	}
 	text = replayID.ReplaceAllStringFunc(text, func(printed string) string { return cmp.Or(f.replays[printed], printed) })
 	return strings.ReplaceAll(text, "localhost:9092", f.broker.Addrs()[0])
 }
@@ -244,9 +249,12 @@ func (f *follower) plain(text string) string {
 	return strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(text), "..."))
 }
 
-// build runs the build commands in the repository, and links its bin directory into the follower's.
+// build runs the build commands in the repository, and links its bin directory into the follower's, unless that has one.
 func (f *follower) build(commands string) {
 	f.t.Helper()
+	if _, err := os.Stat(filepath.Join(f.dir, "bin")); err == nil {
+		return
+	}
 	clone, err := filepath.Abs(root)
 	require.NoError(f.t, err)
 	_, err = f.run(clone, commands)

@@ -76,6 +76,11 @@ func (f *follower) incident() {
 	for _, topic := range []string{"payments", "payments-retry", "payments-billing-redelivery", "payments-dlq", "orders", "orders-dlt"} {
 		f.broker.CreateTopic(topic, 1, nil)
 	}
+	f.writeDeadLetters()
+}
+
+func (f *follower) writeDeadLetters() {
+	f.t.Helper()
 	now := time.Now()
 	var dead []*kgo.Record
 	for i := range unanswered {
