@@ -60,7 +60,7 @@ func (s *secured) console(t *testing.T) {
 		{"scheduler status -c scheduler.yaml || [ $? = 1 ]", "MEMBER"}, // 1 is a warning, here of lateness; 3 would be unknown
 		{"scheduler pending show -c scheduler.yaml --key dlq-cancel", "cancelled"},
 		{"scheduler offsets show -c scheduler.yaml", "payments-delay"},
-		{"scheduler stages -c scheduler.yaml payments", "(billing)"},
+		{"scheduler stages -c scheduler.yaml payments", "EXPIRED"},
 		{"scheduler dlq list -c scheduler.yaml --scan --key dlq-expired", "payments-dlq/0/"},
 		{"scheduler targets pause -c scheduler.yaml orders; scheduler targets resume -c scheduler.yaml orders", "paused"},
 		{"SCHEDULER_KAFKA_SASL_USERNAME=scheduler scheduler check -c scheduler.yaml", " pass"},
