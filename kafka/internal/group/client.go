@@ -263,6 +263,7 @@ type strategy struct {
 	subscribed subscription       // the topics of the current join
 	assigned   []byte             // the assignor's user data from the last assignment
 	claims     map[string][]int32 // partitions assigned in the current join, by topic
+	excused    map[string]bool    // if this member is the group leader: the result of excusedStandbys
 }
 
 // SubscriptionUserData implements sarama.SubscriptionUserDataBalanceStrategy.
@@ -275,7 +276,9 @@ func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, t
 	s.client.onNewGeneration()
 	addAnnounced(topics, members, s.subscribed)
 	s.client.setPlanned(topics)
-	return s.BalanceStrategy.Plan(members, topics)
+	plan, err := s.BalanceStrategy.Plan(members, topics)
+	s.excused = excusedStandbys(members, plan)
+	return plan, err
 }
 
 // OnAssignment runs when the join is complete. It saves the assigned partitions and hides them from sarama.

@@ -26,10 +26,15 @@ const (
 	// introduction is how long after an assignment the members show each other that they can commit.
 	introduction = 3 * time.Second
 
-	// The group is read at these intervals.
+	// The commits are read at these intervals.
 	pollRebalancing = 40 * time.Millisecond  // during a rebalance, which waits for it
 	pollFast        = 200 * time.Millisecond // with fast failover, and during the introduction
 	pollSlow        = 10 * time.Second       // otherwise; a static member gets a new id without a rebalance
+
+	// A description grows with the group, so not every poll asks for one.
+	describeEvery = time.Second
+	// describePerMember times the number of members replaces describeEvery during a rebalance, up to pollFast.
+	describePerMember = 4 * time.Millisecond
 )
 
 var (
@@ -60,18 +65,23 @@ type failover struct {
 	fast          bool
 	transactional bool
 	standby       bool        // this member has no partitions, and so no commits
+	excused       bool        // this member is a standby, and enough others watch
 	lost          func() bool // whether this member's session can commit no more
 	rejoin        func()      // ends this member's generation
 
-	state    string // the group's, at the last poll
-	polls    streak
-	brokers  map[int32]string
-	warnings obstacleLog
+	state       string    // the group's, in the last description
+	describedAt time.Time // zero if the next poll must describe the group
+	polls       streak
+	brokers     map[int32]string
+	warnings    obstacleLog
 }
 
 // run watches the group until generation ends. It then returns as soon as the member should join again, or when ctx ends.
 // Only the end of process interrupts an eviction.
 func (f *failover) run(process, ctx, generation context.Context) {
+	if f.excused {
+		return
+	}
 	f.watch(process, ctx, generation)
 	if !f.peers.alone() && ctx.Err() == nil {
 		f.awaitPeers(process, ctx)
@@ -81,7 +91,7 @@ func (f *failover) run(process, ctx, generation context.Context) {
 func (f *failover) watch(process, ctx, generation context.Context) {
 	began := time.Now()
 	if f.fast {
-		f.signer.start(signEvery)
+		f.sign(signEvery)
 	}
 	for introduced := false; ; {
 		ok := f.poll(ctx)
@@ -109,7 +119,7 @@ func (f *failover) watch(process, ctx, generation context.Context) {
 			pause = pollSlow
 		case !introduced && f.peers.known:
 			introduced = true
-			f.signer.start(signEvery)
+			f.sign(signEvery)
 		}
 		if !wait.Sleep(generation, pause) {
 			return
@@ -117,13 +127,21 @@ func (f *failover) watch(process, ctx, generation context.Context) {
 	}
 }
 
+// sign starts the signs of life, unless the member has no commit to give them with.
+func (f *failover) sign(every time.Duration) {
+	if !f.standby {
+		f.signer.start(every)
+	}
+}
+
 // awaitPeers returns when every peer has answered the rebalance or has gone, or if that cannot be told. Meanwhile the member keeps
 // its partitions, because the rebalance cannot end without it. If it joined at once, it would stop sending until a dead peer's
 // session has expired.
 func (f *failover) awaitPeers(process, ctx context.Context) {
+	f.describedAt = time.Time{}
 	pending := len(f.peers.watched()) > 0 && f.pollRebalance(ctx)
 	f.peers.expectAnswers()
-	f.signer.start(answerEvery) // This goes on during the join, for the peers that learn of the rebalance later.
+	f.sign(answerEvery) // This goes on during the join, for the peers that learn of the rebalance later.
 	for awaited := f.peers.awaited(); pending && awaited > 0; {
 		pending = wait.Sleep(ctx, pollRebalancing) && f.pollRebalance(ctx)
 		if pending && f.fast {
@@ -131,7 +149,7 @@ func (f *failover) awaitPeers(process, ctx context.Context) {
 		}
 		left := f.peers.awaited()
 		if left < awaited {
-			f.signer.start(answerEvery) // The peer that has just answered waits for a sign of ours.
+			f.sign(answerEvery) // The peer that has just answered waits for a sign of ours.
 		}
 		awaited = left
 	}
@@ -150,6 +168,7 @@ func (f *failover) poll(ctx context.Context) bool {
 	if err := f.read(ctx); err != nil {
 		f.log.Debug("the other members could not be watched", zap.Error(err))
 		f.polls.fail(err)
+		f.describedAt = time.Time{}
 		return false
 	}
 	f.polls.succeed(time.Now())
@@ -157,6 +176,36 @@ func (f *failover) poll(ctx context.Context) bool {
 }
 
 func (f *failover) read(ctx context.Context) error {
+	describes := f.descriptionDue()
+	if describes {
+		if err := f.readMembers(ctx); err != nil {
+			return err
+		}
+	}
+	if err := f.readCommits(ctx); err != nil || !f.fast {
+		return err
+	}
+	// Only a current member may evict, and the silent peer may have gone or restarted.
+	if !describes && len(f.peers.evictable()) > 0 {
+		if err := f.readMembers(ctx); err != nil {
+			return err
+		}
+	}
+	if f.watchesBrokers() {
+		return f.readBrokers(ctx)
+	}
+	return nil
+}
+
+func (f *failover) descriptionDue() bool {
+	every := describeEvery
+	if f.state != stateStable {
+		every = min(time.Duration(len(f.peers.byID))*describePerMember, pollFast)
+	}
+	return time.Since(f.describedAt) >= every
+}
+
+func (f *failover) readMembers(ctx context.Context) error {
 	group, err := f.view.describe(ctx)
 	if err != nil {
 		return err
@@ -165,13 +214,8 @@ func (f *failover) read(ctx context.Context) error {
 		return sarama.ErrUnknownMemberId
 	}
 	f.state = group.State
+	f.describedAt = time.Now()
 	f.peers.describe(group)
-	if err := f.readCommits(ctx); err != nil {
-		return err
-	}
-	if f.fast && f.watchesBrokers() {
-		return f.readBrokers(ctx)
-	}
 	return nil
 }
 
@@ -219,6 +263,7 @@ func (f *failover) evictSilent(ctx context.Context) bool {
 	for _, p := range silent {
 		f.evict(ctx, p)
 	}
+	f.describedAt = time.Time{}
 	if !f.stayedSilent(ctx, silent) {
 		// A last commit may have renewed a lease. No other member gets its partitions before this one has joined.
 		wait.Sleep(ctx, EvictedAfter)

@@ -49,7 +49,7 @@ func (g *Group) prepareFailover(s *Session, session scheduler.Session, claims []
 		view: g.view, signer: newSigner(session, g.opts.Variant), log: g.log, evictions: g.metrics.evictions,
 		peers: peers{self: s.Member, topics: g.subscribed, variant: g.opts.Variant, byID: map[string]*peer{}},
 		fast:  g.opts.FastFailover, transactional: g.opts.ExactlyOnce != nil, standby: len(claims) == 0,
-		lost: s.Lost, rejoin: func() { end(nil) },
+		excused: g.client.strategy.isExcused(), lost: s.Lost, rejoin: func() { end(nil) },
 	}}
 	return g.failover.signer.forHandler()
 }

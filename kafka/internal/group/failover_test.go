@@ -50,10 +50,13 @@ type simGroup struct {
 	removedAt    map[string]time.Time
 	brokerList   map[int32]string
 	brokerDown   bool
-	describeErr  error
+	readErr      error
+	reads        simReads
 	dropsEpochs  bool
 	beforeRemove func()
 }
+
+type simReads struct{ descriptions, commits int }
 
 func simulate(t *testing.T, name string, test func(g *simGroup)) {
 	t.Run(name, func(t *testing.T) {
@@ -75,8 +78,9 @@ func (g *simGroup) change(f func()) {
 func (g *simGroup) describe(context.Context) (*sarama.GroupDescription, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.describeErr != nil {
-		return nil, g.describeErr
+	g.reads.descriptions++
+	if g.readErr != nil {
+		return nil, g.readErr
 	}
 	members := maps.Clone(g.members)
 	if g.state != stateStable {
@@ -90,7 +94,8 @@ func (g *simGroup) describe(context.Context) (*sarama.GroupDescription, error) {
 func (g *simGroup) commits(context.Context, []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return maps.Clone(g.stored), nil
+	g.reads.commits++
+	return maps.Clone(g.stored), g.readErr
 }
 
 func (g *simGroup) remove(_ context.Context, member string) (bool, error) {
@@ -139,12 +144,14 @@ type simMember struct {
 	fast         bool
 	exact        bool
 	standby      bool
+	excused      bool
 	placeholders []int32 // further partitions, whose placeholders the handler commits twice a second
 	logs         *observer.ObservedLogs
 
 	mute     bool // its commits fail
 	storedAt time.Time
 	commits  int
+	calls    int // of Commit
 	joinedAt time.Time
 
 	learn, kill context.CancelFunc
@@ -153,6 +160,7 @@ type simMember struct {
 func (m *simMember) ID() string { return m.id }
 
 func (m *simMember) Commit(commits []scheduler.Commit) {
+	m.g.change(func() { m.calls++ })
 	for _, c := range commits {
 		err := scheduler.ErrUnavailable
 		m.g.change(func() {
@@ -205,7 +213,7 @@ func (m *simMember) run() {
 	f := &failover{
 		view: m.g, signer: newSigner(m, padded), log: zap.New(core), evictions: newMetrics(nil).evictions,
 		peers: peers{self: m.id, topics: subscription{simTopic: {Partitions: []int32{0, 1, 2, 3, 4}}}, variant: padded, byID: map[string]*peer{}},
-		fast:  m.fast, transactional: m.exact, standby: m.standby, lost: func() bool { return false }, rejoin: learn,
+		fast:  m.fast, transactional: m.exact, standby: m.standby, excused: m.excused, lost: func() bool { return false }, rejoin: learn,
 	}
 	if m.metadata != "" {
 		f.signer.Commit([]scheduler.Commit{{Topic: m.partition.Topic, Partition: m.partition.Partition, Metadata: m.metadata, Done: func(error) {}}})
@@ -217,10 +225,14 @@ func (m *simMember) run() {
 			}
 		}()
 	}
+	if m.fast {
+		go m.sendHeartbeats(generation)
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f.run(process, process, generation)
+		<-generation.Done()
 		m.g.change(func() { m.joinedAt = time.Now() })
 	}()
 	m.g.t.Cleanup(func() {
@@ -228,6 +240,18 @@ func (m *simMember) run() {
 		<-done
 		f.signer.stop()
 	})
+}
+
+// sendHeartbeats ends the generation once the group rebalances.
+func (m *simMember) sendHeartbeats(generation context.Context) {
+	every := Options{FastFailover: true, SessionTimeout: time.Minute}.saramaConfig().Consumer.Group.Heartbeat.Interval
+	for wait.Sleep(generation, every) {
+		m.g.change(func() {
+			if m.g.state == statePreparing {
+				m.learn()
+			}
+		})
+	}
 }
 
 // start runs three members, and returns once they may evict.

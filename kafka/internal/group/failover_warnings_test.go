@@ -26,7 +26,7 @@ func (m *simMember) requireOneWarning(parts ...string) {
 	}
 }
 
-func (g *simGroup) failDescribe(err error) { g.change(func() { g.describeErr = err }) }
+func (g *simGroup) failReads(err error) { g.change(func() { g.readErr = err }) }
 
 func TestMemberWarnsOfAPeerThatItCouldNotEvict(t *testing.T) {
 	for reason, change := range map[string]func(a, b, c *simMember){
@@ -63,23 +63,23 @@ func TestMemberWarnsOfStandbysThatWouldNotEvictIt(t *testing.T) {
 func TestMemberWarnsWhileItCouldEvictNobody(t *testing.T) {
 	simulate(t, "it cannot read the group", func(g *simGroup) {
 		a, _, _ := g.start(fast)
-		g.failDescribe(errOutage)
+		g.failReads(errOutage)
 		pass(2 * time.Minute)
 		a.requireOneWarning("read the group", errOutage.Error())
 
-		g.failDescribe(nil)
+		g.failReads(nil)
 		pass(steadyFor + time.Second)
 		require.Equal(g.t, 1, a.logs.FilterMessageSnippet("no longer").Len())
-		g.failDescribe(errOutage)
+		g.failReads(errOutage)
 		pass(time.Minute)
 		require.Len(g.t, a.warnings(), 2)
 	})
 	simulate(t, "some of its reads fail", func(g *simGroup) {
 		a, _, _ := g.start(fast)
 		for range 20 {
-			g.failDescribe(errOutage)
+			g.failReads(errOutage)
 			pass(2 * pollFast)
-			g.failDescribe(nil)
+			g.failReads(nil)
 			pass(steadyFor / 2)
 		}
 		a.requireOneWarning("read the group", errOutage.Error())
@@ -113,9 +113,9 @@ func TestMemberWarnsAtOnceOfASilentPeerThatItDoesNotEvict(t *testing.T) {
 	simulate(t, "each time that it falls silent after a failed read", func(g *simGroup) {
 		a, _, c := g.start(fast)
 		for i := range 2 {
-			g.failDescribe(errOutage)
+			g.failReads(errOutage)
 			pass(2 * pollFast)
-			g.failDescribe(nil)
+			g.failReads(nil)
 			c.setMute(true)
 			pass(2 * EvictedAfter)
 			c.setMute(false)
@@ -146,9 +146,9 @@ func TestMemberDoesNotWarnWithoutCause(t *testing.T) {
 		simulate(t, name, func(g *simGroup) {
 			a, _, _ := g.start(fast, change)
 			pass(time.Minute)
-			g.failDescribe(errOutage) // A short outage is no cause.
+			g.failReads(errOutage) // A short outage is no cause.
 			pass(5 * time.Second)
-			g.failDescribe(nil)
+			g.failReads(nil)
 			pass(time.Minute)
 			require.Empty(g.t, a.warnings())
 		})

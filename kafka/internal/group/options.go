@@ -15,6 +15,8 @@ import (
 const (
 	// heartbeatEvery is the heartbeat interval. It also bounds how late a rebalance is noticed.
 	heartbeatEvery = time.Second
+	// heartbeatFast replaces it with fast failover, where every member must learn of an eviction soon.
+	heartbeatFast = 200 * time.Millisecond
 	// coordinatorRetries limits consecutive heartbeat failures. It is high, because the member keeps its partitions until the
 	// broker expires its session, so giving up earlier gains nothing.
 	coordinatorRetries = 40
@@ -105,6 +107,9 @@ func (o Options) saramaConfig() *sarama.Config {
 	g := &c.Consumer.Group
 	g.Session.Timeout = o.SessionTimeout
 	g.Heartbeat.Interval = min(heartbeatEvery, o.SessionTimeout/3)
+	if o.FastFailover {
+		g.Heartbeat.Interval = heartbeatFast
+	}
 	g.Rebalance.Timeout = o.RebalanceTimeout
 	g.Rebalance.Retry.Max = joinRetries
 	g.Rebalance.Retry.Backoff = joinBackoff
