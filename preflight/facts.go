@@ -263,6 +263,8 @@ type Subscription struct {
 	// Limited has the patterns of the member's targets.limits, if LimitedKnown is true.
 	Limited      []string
 	LimitedKnown bool
+	// Standby means that the member needs no part of a rate limit while it has no partitions. Releases up to 0.4.0 need one.
+	Standby bool
 }
 
 // GroupSearch is the result of a search for other scheduler groups on the sources.

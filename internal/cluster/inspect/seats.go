@@ -25,6 +25,28 @@ func Seats(group preflight.Group, id string, limited []string) (names []string, 
 	return names, slices.Index(names, ownName)
 }
 
+// Owners returns those of the names from Seats whose members have partitions. It returns none if every member needs a part of the
+// limits: one of a release up to 0.4.0 uses its part as soon as it gets a partition.
+func Owners(group preflight.Group, names []string) (owners []string) {
+	for _, m := range group.Members {
+		name := cmp.Or(m.InstanceID, m.ID)
+		switch _, shares := slices.BinarySearch(names, name); {
+		case !shares:
+		case m.Subscription == nil || !m.Subscription.Standby:
+			return nil
+		case m.Subscription.Partitions > 0:
+			owners = append(owners, name)
+		}
+	}
+	slices.Sort(owners)
+	return owners
+}
+
+// Rebalancing reports whether a group's assignments are missing or outdated.
+func Rebalancing(group preflight.Group) bool {
+	return group.State == "PreparingRebalance" || group.State == "CompletingRebalance"
+}
+
 // sharers returns the members that may limit the same targets as the patterns, directly or through other members. All of them
 // get the same result, so that their shares add up to the limit.
 //

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ const (
 	// limits or as another release changes who shares them, without a rebalance. The others must notice that within the 250 ms
 	// that it waits beyond the limit's window.
 	seatsInterval = 200 * time.Millisecond
+	// smallGroup is the size up to which a member without partitions describes the group as often as any other.
+	smallGroup = 10
 )
 
 // Members tracks the size of the consumer group and which features its members support. No exported method blocks.
@@ -33,6 +36,7 @@ type Members struct {
 	partitions atomic.Int64
 	verdict    atomic.Pointer[verdict]
 	unassigned unassignedMonitor
+	troubled   atomic.Bool // the last description showed a problem, whose end must be noticed soon
 }
 
 // verdict records which features all members of the consumer group support. It is valid for only one group generation, because a
@@ -44,7 +48,8 @@ type verdict struct {
 	withoutProgress []string // the members that cannot use the progress topic
 	seats           []string // the sorted names of the members that share our rate limits; seat is this process's index, or -1
 	seat            int
-	limitsDiffer    bool // this process has rate limits, and some member announces other patterns or none
+	owners          []string // see inspect.Owners
+	limitsDiffer    bool     // this process may send under rate limits, and some member announces other patterns or none
 }
 
 // NewMembers returns an empty Members. Pass it in Options.Members, and Set.Run keeps it up to date.
@@ -58,13 +63,13 @@ func (m *Members) MemberID() string { return m.membership().Member }
 // Size returns the last known number of members, or 0.
 func (m *Members) Size() int { return int(m.size.Load()) }
 
-// Seats returns the sorted names of the members that share this process's rate limits, and its index among them. After a
-// rebalance, known is false until DescribeGroups has returned the new members.
-func (m *Members) Seats() (names []string, own int, known bool) {
+// Seats returns the sorted names of the members that share this process's rate limits, those of them that have partitions, and its
+// index in names. After a rebalance, known is false until DescribeGroups has returned the new members.
+func (m *Members) Seats() (names, owners []string, own int, known bool) {
 	if v := m.current(); v != nil && v.seat >= 0 {
-		return v.seats, v.seat, true
+		return v.seats, v.owners, v.seat, true
 	}
-	return nil, -1, false
+	return nil, nil, -1, false
 }
 
 // Partitions returns the last known number of partitions that the members own, or 0.
@@ -112,11 +117,9 @@ func (m *Members) verdictFor(st kafka.Status) *verdict {
 // because a static member can restart without a rebalance.
 func (m *Members) run(ctx context.Context, usual time.Duration, describe func(context.Context) preflight.Group) {
 	for last := time.Now(); ctx.Err() == nil; {
-		interval := usual
-		if v := m.verdict.Load(); v != nil && v.limitsDiffer {
-			interval = min(usual, seatsInterval)
-		}
-		if st := m.membership(); st.Joined && m.verdictFor(st) == nil || time.Since(last) >= interval {
+		st := m.membership()
+		interval := m.interval(st, usual)
+		if m.needsVerdict(st) || time.Since(last) >= interval {
 			m.observe(st, describe(ctx))
 			last = time.Now()
 			wait.Sleep(ctx, describeGap)
@@ -130,6 +133,29 @@ func (m *Members) run(ctx context.Context, usual time.Duration, describe func(co
 	}
 }
 
+// mayLag reports whether this member can do with an old description: it has no partitions in a large and healthy group.
+func (m *Members) mayLag(st kafka.Status) bool {
+	standby := st.Joined && st.Claims == 0
+	return standby && m.Size() > smallGroup && !m.troubled.Load()
+}
+
+// needsVerdict reports whether the current generation must be described now. With rate limits, a standby follows the owners too.
+func (m *Members) needsVerdict(st kafka.Status) bool {
+	unknown := st.Joined && m.verdictFor(st) == nil
+	return unknown && (len(m.limited) > 0 || !m.mayLag(st))
+}
+
+// interval returns the time between two descriptions. A standby's grows like their size, so that its cost stays the same.
+func (m *Members) interval(st kafka.Status, usual time.Duration) time.Duration {
+	if m.mayLag(st) {
+		return usual * time.Duration(m.Size()) / smallGroup
+	}
+	if v := m.verdict.Load(); v != nil && v.limitsDiffer {
+		return min(usual, seatsInterval)
+	}
+	return usual
+}
+
 // observe stores the consumer group's size and its members' capabilities from a DescribeGroups response. st is this
 // process's member id and generation when the request was sent.
 func (m *Members) observe(st kafka.Status, group preflight.Group) {
@@ -138,10 +164,14 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 	}
 	m.size.Store(int64(len(group.Members)))
 	m.unassigned.observe(group, time.Now())
-	if st.Joined && group.MembersKnown() {
+	assigned := group.MembersKnown() && !inspect.Rebalancing(group)
+	if st.Joined && assigned {
 		v := &verdict{member: st.Member, generation: st.Generation, upgraded: group.OldMembers() == nil}
 		v.seats, v.seat = inspect.Seats(group, st.Member, m.limited)
-		v.limitsDiffer = len(m.limited) > 0 && slices.ContainsFunc(group.Members, func(other preflight.Member) bool {
+		v.owners = inspect.Owners(group, v.seats)
+		standby := st.Claims == 0 && v.owners != nil
+		sends := len(m.limited) > 0 && !standby
+		v.limitsDiffer = sends && slices.ContainsFunc(group.Members, func(other preflight.Member) bool {
 			return !slices.Equal(other.Subscription.Limited, m.limited)
 		})
 		partitions := 0
@@ -153,6 +183,16 @@ func (m *Members) observe(st kafka.Status, group preflight.Group) {
 		}
 		slices.Sort(v.withoutProgress)
 		m.verdict.Store(v)
+		m.troubled.Store(membersDiffer(group) || group.Unassigned() != nil)
 		m.partitions.Store(int64(partitions))
 	}
+}
+
+// membersDiffer reports whether the members announce different settings or features.
+func membersDiffer(group preflight.Group) bool {
+	features := func(s *preflight.Subscription) [3]bool { return [3]bool{s.Upgraded, s.Progress, s.Standby} }
+	first := group.Members[0].Subscription
+	return slices.ContainsFunc(group.Members, func(m preflight.Member) bool {
+		return features(m.Subscription) != features(first) || !maps.Equal(m.Subscription.Rules, first.Rules)
+	})
 }

@@ -121,7 +121,7 @@ func TestStaticMemberThatRestartsWithOtherLimitsIsNoticedBeforeItSends(t *testin
 		})
 		seats := func() []string {
 			wait.Sleep(t.Context(), seatsInterval+time.Millisecond)
-			names, _, _ := m.Seats()
+			names, _, _, _ := m.Seats()
 			return names
 		}
 		require.Equal(t, []string{"a", "b"}, seats())

@@ -25,6 +25,7 @@ const (
 	// one missing ACL would force the whole group back to the oldest commit format.
 	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
 	canStatus   = "can.status"   // the member's version writes reports to the status topic
+	canStandby  = "can.standby"  // the member needs no part of a rate limit while it has no partitions
 )
 
 const (
@@ -67,6 +68,9 @@ func hashValues(values []string) string {
 
 // WritesStatus reports whether a member is of a version that writes status reports.
 func WritesStatus(pairs map[string]string) bool { return pairs[canStatus] != "" }
+
+// CanStandBy reports whether a member does without a part of the rate limits while it has no partitions.
+func CanStandBy(pairs map[string]string) bool { return pairs[canStandby] != "" }
 
 // UsesProgress reports whether a member announces that it can use the progress topic. A group uses
 // the topic only while every member does.
@@ -129,7 +133,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := map[string]string{canDS2: "1", canDS3: "1", canStatus: "1"}
+	pairs := map[string]string{canDS2: "1", canDS3: "1", canStatus: "1", canStandby: "1"}
 	for key, list := range values {
 		// If all sources have the same value for this setting, hash the value once. Adding a source then keeps the hash.
 		if len(set(list)) == 1 {
