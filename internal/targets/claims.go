@@ -46,6 +46,8 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
 	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
 	switch {
+	case l.seats.standby():
+		return 0
 	case !reporting && lim.needsReports() && (lent || l.unreported):
 		return 0
 	case l.usesSlots(lim, now):
@@ -73,10 +75,14 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 func (w window) needsReports() bool { return w.length > startWait }
 
 // maxInFlight returns the most unacknowledged records that this process may have for a target: the rate limit divided by the
-// number of members. If a slow broker holds up this member's reports, the other members reserve only that share for it. More
+// number of owners. If a slow broker holds up this member's reports, the other members reserve only that share for it. More
 // unacknowledged records could then exceed the limit when the broker appends them.
-func (l *Limiter) maxInFlight(lim *limit) int {
-	return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), lim.n)
+func (l *Limiter) maxInFlight(lim *limit, now time.Duration) int {
+	most := cmp.Or(l.seats.ownerPart(lim, l.seats.own), lim.n)
+	if l.besideOlder(now) {
+		return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), most)
+	}
+	return most
 }
 
 // claims returns the pages of this member's next report, with the shares of the rate limits that it requests, or nil if it
@@ -98,8 +104,14 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	for i := range l.limits {
 		l.noteSharing(&l.limits[i], now)
 	}
+	role := l.role(now)
+	promoted := l.quiet && now-l.seats.joined > startWait
+	l.quiet = !l.mustReport(role, now)
+	if l.quiet {
+		return nil, false
+	}
 	l.sequence++
-	pages = l.newPages()
+	pages = l.newPages(role, promoted)
 	for target, b := range l.buckets {
 		c, soon := l.claim(target, b, now)
 		b.claimed, b.granted, b.announced = c.Count, min(l.allowance(b, now), c.Count), c.Need > 0
@@ -125,15 +137,16 @@ func (l *Limiter) written(failed bool, now time.Duration) {
 	defer l.mu.Unlock()
 	if l.lentUntil = now + lendTime; failed {
 		l.unread = never
+		l.owesReports = true
 	}
 }
 
-// noteSharing handles a rate limit that allows fewer records per time window than the group has members. Members normally share
+// noteSharing handles a rate limit that allows fewer records per time window than the group has owners. Members normally share
 // it by requests in the state topic, but take turns by the clock if one member stops reporting. noteSharing sets the waits that
 // keep the two methods from overlapping.
 func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	was := lim.blocked
-	lim.blocked = lim.n < len(l.seats.names) && len(l.silent) > 0
+	lim.blocked = lim.n < len(l.seats.owners) && len(l.silent) > 0
 	switch {
 	case lim.blocked && l.sequence > 0:
 		// Count the wait before members take turns from the last report of the member that stopped reporting, not from now. After
@@ -149,26 +162,29 @@ func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 }
 
 // capacity returns how much of a target's limit the reporting members may divide among themselves. That is the whole limit,
-// minus the default share of each member that does not report (l.silent).
-func (l *Limiter) capacity(target string, lim *limit) int {
-	members := len(l.seats.names)
-	if len(l.silent) == 0 {
-		return lim.n
-	}
-	if _, demanded := l.demanded[target]; demanded || lim.n < members {
-		// Use only our equal part of the limit: a member of release 0.2.0 that sends to this target may exceed its own part.
-		return lim.part(l.seats.own, members)
-	}
-	n := lim.n
+// minus the part of each owner that does not report (l.silent), and what else is reserved.
+func (l *Limiter) capacity(target string, lim *limit, now time.Duration) int {
+	n := lim.n - l.reserved(lim, now)
 	for _, i := range l.silent {
-		n -= lim.part(i, members)
+		n -= l.seats.ownerPart(lim, i)
 	}
-	return n
+	switch _, demanded := l.demanded[target]; {
+	case len(l.silent) == 0:
+	case lim.n < len(l.seats.owners), demanded && l.seats.own < 0:
+		return 0
+	case demanded:
+		// Use only our equal part of the limit: a member of release 0.2.0 that sends to this target may exceed its own part.
+		n = min(n, max(lim.part(l.seats.own, len(l.seats.names)), 1))
+	}
+	return max(n, 0)
 }
 
 // claim computes the share of one target's limit that this member requests in its next report. soon says that the member is
 // sending or about to send, and so must report at the short interval.
 func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Claim, soon bool) {
+	if l.seats.standby() {
+		return c, false
+	}
 	lim := b.limit
 	used, waiting := b.used(now), b.queue.waiting(lim.n, now)
 	if c.Need = waiting; lim.n > 1 {
@@ -189,11 +205,11 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 			needs = append(needs, need{min(other.Need, lim.n), other.Ticket, p.Process})
 		}
 	}
-	share, spare := fairShare(l.capacity(target, lim), needs, l.process)
+	share, spare := fairShare(l.capacity(target, lim, now), needs, l.process)
 	if c.Count = share; now-b.asked <= idleAfter && lim.n > 1 {
 		// Add only this member's fraction of the spare capacity, which no member needs now. The rest stays free, so that a member
 		// that begins to send gets a share at once.
-		c.Count += spare / max(len(needs), len(l.seats.names))
+		c.Count += spare / max(len(needs), len(l.seats.owners))
 	}
 	soon = c.Count > 0 || c.Need > 0
 	if lim.n == 1 {
@@ -249,7 +265,7 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 			continue
 		}
 		claimed, over, until := l.held(target, b.limit, now)
-		free := int64(l.capacity(target, b.limit)) - claimed
+		free := int64(l.capacity(target, b.limit, now)) - claimed
 		b.granted = max(b.at(now), int(max(min(int64(b.claimed), free-over), 0)))
 		b.later, b.laterAt = int(max(min(int64(b.claimed), free), 0)), until
 	}

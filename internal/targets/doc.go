@@ -12,7 +12,8 @@
 //   - Members that can use the state topic instead write a request (claim) for the share that they need (claims.go).
 //     A member gets its share when it reads its own request back, as far as the earlier requests leave room. The
 //     default share of a member that writes no requests (a silent member) stays reserved for it.
-//   - If there are more members than n and one is silent, they take turns in time slots of the wall clock. Only this
+//   - Members without partitions write no requests, and nothing is reserved for them (standby.go).
+//   - If there are more owners than n and one is silent, they take turns in time slots of the wall clock. Only this
 //     method needs their clocks to agree.
 //
 // A share shrinks at once, but grows only when the records of the process that had it before have left the window. Within a

@@ -30,25 +30,27 @@ type Guest struct {
 type guestGroup struct {
 	id      string
 	limited []string // the patterns of the rate limits
-	seats   atomic.Pointer[[]string]
+	seats   atomic.Pointer[seats]
 }
 
 func (g *guestGroup) MemberID() string { return g.id }
 
-func (g *guestGroup) Seats() (names []string, own int, known bool) {
+func (g *guestGroup) Seats() (names, owners []string, own int, known bool) {
 	if p := g.seats.Load(); p != nil {
-		return *p, -1, true
+		return p.names, p.owners, -1, true
 	}
-	return nil, -1, false
+	return nil, nil, -1, false
 }
 
 // watch polls the list of the consumer group's members until ctx ends. If listing never succeeds, the Guest knows only the
 // members that write reports to the state topic.
 func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID string) {
 	for {
-		if group, err := inspect.StableGroup(ctx, admin, groupID); err == nil || g.seats.Load() == nil {
+		group, err := inspect.StableGroup(ctx, admin, groupID)
+		described := err == nil && !inspect.Rebalancing(group)
+		if described || g.seats.Load() == nil {
 			names, _ := inspect.Seats(group, g.id, g.limited)
-			g.seats.Store(&names)
+			g.seats.Store(&seats{names: names, owners: inspect.Owners(group, names)})
 		}
 		if !wait.Sleep(ctx, pollInterval) {
 			return
@@ -96,14 +98,14 @@ func (g *Guest) Shared() bool {
 	return reading && !l.fallback
 }
 
-// Silent returns the members that have not recently written a rate-limit report, such as those of release 0.2.0. Each keeps an
-// equal part of every limit, which can leave nothing for the Guest. Just after the Guest starts, Silent returns all members.
+// Silent returns the owners that have not recently written a rate-limit report, such as those of release 0.2.0. Each keeps an
+// equal part of every limit, which can leave nothing for the Guest. Just after the Guest starts, Silent returns all owners.
 func (g *Guest) Silent() (names []string) {
 	l := g.member.Limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := kafka.BootTime()
-	for _, name := range l.seats.names {
+	for _, name := range l.seats.owners {
 		if !l.hears(name, now) {
 			names = append(names, name)
 		}

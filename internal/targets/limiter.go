@@ -47,10 +47,19 @@ type Limiter struct {
 	seats    seats
 
 	peers    map[string]*peer         // the last report of each other process, by process id
-	silent   []int                    // the indexes in seats.names of the members with no recent rate-limit report
+	silent   []int                    // the indexes in seats.names of the owners with no recent rate-limit report
 	demanded map[string]time.Duration // by target: when a member that requests no shares (0.2.0) last reported sending to it
 	relayed  map[string]time.Duration // by target without a limit here: until when a stopped process's record counts against its limit
 	offset   int64                    // the state topic offset of the last report read
+
+	senders      map[string]sender // by member
+	silentFormer []int             // the indexes in seats.names of the senders that have neither partitions nor a recent report
+	unheardAt    time.Duration     // when any member, even a standby, was last found without a recent report
+	olderAt      time.Duration     // when a process of a release up to 0.4.0 last reported
+	olderInSlots int               // how many owners of such a release may be using time slots, although they report
+	owesReports  bool              // the others may keep a part free for this member until it reports as a standby
+	reportUntil  time.Duration     // until when this member reports even as a standby
+	quiet        bool              // this member writes no reports, because it is a standby
 
 	sequence   int64         // the sequence number of this process's last report with share requests
 	unread     time.Duration // when this process began to write a report that it has not read back yet; if none, the constant never
@@ -67,6 +76,7 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
 		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
 		unread: never, readBack: never, lentUntil: never,
+		senders: map[string]sender{}, unheardAt: never, olderAt: never, reportUntil: never,
 	}
 	for i := range l.limits {
 		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: never, sharedAt: never}
@@ -183,7 +193,7 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
 	l.observe(now)
 	allowance := l.allowance(b, now)
-	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit), now)
+	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit, now), now)
 	if allowance == 0 && !b.announced {
 		b.announced = true
 		l.signal()

@@ -46,9 +46,10 @@ const (
 // Group is what a Member needs to know of its consumer group. No method may block.
 type Group interface {
 	MemberID() string // empty before the first join
-	// Seats returns the sorted names of the members that share the rate limits, and this member's index among them. known is
-	// false until they are known for the current group generation.
-	Seats() (names []string, own int, known bool)
+	// Seats returns the sorted names of the members that share the rate limits, those of them that have partitions, and this
+	// member's index in names. known is false until they are known for the current group generation.
+	// owners is empty if all members must count as owners.
+	Seats() (names, owners []string, own int, known bool)
 }
 
 // Member reads the pauses and rate reports in the state topic for one scheduler process, and writes that

@@ -19,8 +19,8 @@ import (
 
 type alone struct{}
 
-func (alone) MemberID() string             { return "m" }
-func (alone) Seats() ([]string, int, bool) { return []string{"m"}, 0, true }
+func (alone) MemberID() string                       { return "m" }
+func (alone) Seats() ([]string, []string, int, bool) { return []string{"m"}, []string{"m"}, 0, true }
 
 func member(stateTopic string) *Member {
 	c := config.Default()

@@ -38,10 +38,10 @@ func (s *pageSizes) used() int {
 }
 
 // newPages returns the pages of this process's next report, without claims.
-func (l *Limiter) newPages() []*state.Limits {
+func (l *Limiter) newPages(role state.Role, promoted bool) []*state.Limits {
 	pages := make([]*state.Limits, l.pages.used())
 	for i := range pages {
-		page := &state.Limits{Process: l.process, Sequence: l.sequence, Claims: map[string]state.Claim{}}
+		page := &state.Limits{Process: l.process, Sequence: l.sequence, Claims: map[string]state.Claim{}, Role: role, Promoted: promoted}
 		if i > 0 {
 			page.Process += pageSeparator + strconv.Itoa(i)
 		}

@@ -23,6 +23,7 @@ const (
 type peer struct {
 	*state.Limits
 
+	offset  int64
 	read    time.Duration // the latest time at which the report can have been written
 	heard   time.Duration // the earliest time at which the report can have been written
 	sending time.Duration // until when the process may use the shares that the report requests
@@ -49,7 +50,7 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 		l.grant(r.Sequence, now)
 	case l.isFurtherPage(r.Process):
 	default:
-		l.notePeer(&peer{Limits: r, read: read, heard: heard, sending: read + grantTime}, now)
+		l.notePeer(&peer{Limits: r, offset: e.Offset, read: read, heard: heard, sending: read + grantTime}, now)
 	}
 }
 
@@ -73,8 +74,9 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 		if len(l.peers) >= maxPeers {
 			delete(l.peers, slices.MinFunc(slices.Collect(maps.Values(l.peers)), func(a, b *peer) int { return int((a.read - b.read) / time.Second) }).Process)
 		}
-		l.signal() // Report at once: the new process gets only a small share until it has a report from every member.
-		if p.heard != never && p.Seat != "" && !l.hears(p.Seat, now) {
+		live := p.heard != never || l.quiet
+		mayHaveRestarted := p.Seat != "" && !p.Promoted && p.Role != state.RoleStandby
+		if live && mayHaveRestarted && !l.hears(p.Seat, now) {
 			l.awaitPredecessor(now)
 		}
 	case p.Sequence <= old.Sequence:
@@ -89,15 +91,20 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 			}
 		}
 	}
+	begins := old == nil || old.Role == state.RoleStandby
+	if begins && p.Role != state.RoleStandby {
+		l.signal() // Report at once: the process gets only a small share until it has a report from every owner.
+	}
 	l.peers[p.Process] = p
+	l.noteRole(p)
 }
 
 // awaitPredecessor keeps this member's shares of the rate limits from growing for one time window. It is called when another
 // member begins to report from a new process. That member's previous process may have sent records that no report mentions.
 func (l *Limiter) awaitPredecessor(now time.Duration) {
 	for i := range l.limits {
-		if lim := &l.limits[i]; lim.n > 1 && lim.n >= len(l.seats.names) {
-			lim.raiseAt = max(lim.raiseAt, now+lim.length)
+		if lim := &l.limits[i]; lim.n >= len(l.seats.owners) {
+			lim.raiseAt = max(lim.raiseAt, now+lim.unreportedFor())
 		}
 	}
 }
@@ -127,15 +134,40 @@ func (l *Limiter) silentSince() time.Duration {
 	return since
 }
 
-// survey sets l.silent to the members with no recent rate-limit report, and deletes old reports that no longer
-// affect any limit.
-func (l *Limiter) survey(now time.Duration) {
+// findSilent finds the members with no recent rate-limit report.
+func (l *Limiter) findSilent(now time.Duration) {
+	maps.DeleteFunc(l.senders, func(_ string, s sender) bool { return now-s.at > formerOwnerFor })
 	l.silent = l.silent[:0]
-	for i, name := range l.seats.names {
-		if i != l.seats.own && !l.hears(name, now) {
-			l.silent = append(l.silent, i)
+	l.silentFormer = l.silentFormer[:0]
+	heard := map[string]bool{}
+	for _, p := range l.peers {
+		if now-p.heard < silentAfter {
+			heard[p.Seat] = true
 		}
 	}
+	for i, name := range l.seats.names {
+		if i == l.seats.own || heard[name] {
+			continue
+		}
+		l.unheardAt = now
+		if l.seats.owns(name) {
+			l.silent = append(l.silent, i)
+		} else if _, former := l.senders[name]; former {
+			l.silentFormer = append(l.silentFormer, i)
+		}
+	}
+	// An older release takes to time slots even for a silent standby. Afterwards it needs time to report what it sent in them.
+	l.olderInSlots = 0
+	viewsDiffer := l.besideOlder(now) && !l.seats.mixed
+	if viewsDiffer && now-l.unheardAt < 2*grantTime {
+		l.olderInSlots = l.ownersIn("")
+	}
+}
+
+// survey finds the members with no recent rate-limit report, and deletes old reports that no longer
+// affect any limit.
+func (l *Limiter) survey(now time.Duration) {
+	l.findSilent(now)
 	for _, b := range l.buckets {
 		b.inherited = never // Count stopped processes' sends anew below, because one of them may have reported again.
 	}

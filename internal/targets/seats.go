@@ -22,10 +22,18 @@ const (
 // default share of each rate limit.
 type seats struct {
 	names    []string // sorted
+	owners   []string // those of names that have partitions
+	mixed    bool     // some member is of a release up to 0.4.0, so this process acts like one, and owners has all names
 	own      int      // the index of this process in names, or -1 if it is not a member (a Guest)
 	member   string   // this process's member id
 	known    bool     // names is up to date for the group's current generation
 	observed time.Duration
+	joined   time.Duration // when member was first observed
+}
+
+func (s *seats) same(other *seats) bool {
+	sameMembers := slices.Equal(s.names, other.names) && slices.Equal(s.owners, other.owners)
+	return sameMembers && s.member == other.member && s.mixed == other.mixed
 }
 
 // limit is one entry of targets.limits, with the state that all targets under that entry share.
@@ -39,6 +47,9 @@ type limit struct {
 	raiseAt   time.Duration // no share may grow before this time, because unreported sends may still count against the limit
 	sharedAt  time.Duration // when the members could last divide this limit through the state topic
 	blocked   bool          // the state topic cannot divide this limit now: a silent member may be using time slots
+
+	left      int // how many records of former owners may count against the limit until leftUntil; see reserveLeft
+	leftUntil time.Duration
 }
 
 // observe refreshes the cached list of the group's members. After a change, this member's shares of the rate limits may not
@@ -48,32 +59,74 @@ func (l *Limiter) observe(now time.Duration) {
 	if s.known && now-s.observed < observeInterval {
 		return
 	}
-	names, own, known := l.group.Seats()
-	member := l.group.MemberID()
-	s.known, s.observed = known, now
-	if !known || member == s.member && slices.Equal(names, s.names) {
+	names, owners, own, known := l.group.Seats()
+	s.known = known
+	s.observed = now
+	next := seats{names: names, owners: owners, own: own, member: l.group.MemberID(), known: true, observed: now, joined: s.joined}
+	if len(owners) == 0 && len(names) > 0 {
+		next.owners = names
+		next.mixed = true
+	}
+	if !known || next.same(s) {
 		return
 	}
-	first := member != s.member
-	silentLeft := slices.ContainsFunc(s.names, func(name string) bool { return !slices.Contains(names, name) && !l.hears(name, now) })
-	for i := range l.limits {
-		lim := &l.limits[i]
-		settled := now + lim.length + settleMargin
-		switch {
-		case l.usesSlots(lim, now), !first && silentLeft && lim.n >= len(s.names):
-			lim.raiseAt = settled
-		case first:
-			lim.raiseAt = max(lim.raiseAt, min(settled, now+startWait+settleMargin))
+	if next.member != s.member {
+		next.joined = now
+	}
+	if next.member != s.member || !s.standby() { // A new process's predecessor may have been an owner.
+		l.owesReports = true
+	}
+	var silentLeft []int
+	for i, name := range s.names {
+		if !s.owns(name) || next.owns(name) {
+			continue
 		}
-		switch {
-		case first:
-			lim.settling, lim.settledAt = 0, settled
-		case own != s.own || len(names) != len(s.names):
-			lim.settling, lim.settledAt = min(l.ownPart(lim, now), lim.part(own, len(names))), settled
+		former := l.senders[name]
+		former.at = now
+		l.senders[name] = former
+		if i != s.own && !l.hears(name, now) {
+			silentLeft = append(silentLeft, i)
 		}
 	}
-	s.names, s.own, s.member = names, own, member
+	for i := range l.limits {
+		l.delayClaims(&l.limits[i], &next, silentLeft, now)
+		l.delayPart(&l.limits[i], &next, now)
+	}
+	*s = next
 	l.signal()
+}
+
+// delayClaims keeps this member from claiming what may have been sent without reports before the group changed. silentLeft has the
+// indexes of the silent owners that are no longer owners.
+func (l *Limiter) delayClaims(lim *limit, next *seats, silentLeft []int, now time.Duration) {
+	s := &l.seats
+	settled := now + lim.length + settleMargin
+	hadParts := lim.n >= len(s.owners)
+	switch {
+	case l.usesSlots(lim, now):
+		lim.raiseAt = settled
+	case next.member != s.member, s.standby() && !hadParts:
+		lim.raiseAt = max(lim.raiseAt, min(settled, now+startWait+settleMargin))
+	case s.standby():
+		l.reserveLeft(lim, silentLeft, now)
+	case len(silentLeft) > 0 && hadParts:
+		lim.raiseAt = settled
+	}
+}
+
+// delayPart keeps this member's default share from growing until the others' records from before the change have left the window.
+func (l *Limiter) delayPart(lim *limit, next *seats, now time.Duration) {
+	s := &l.seats
+	mayHaveStoodBy := s.standby() || s.mixed && !next.mixed
+	switch {
+	case next.member != s.member, mayHaveStoodBy:
+		lim.settling = 0
+	case next.own != s.own || len(next.names) != len(s.names):
+		lim.settling = min(l.ownPart(lim, now), lim.part(next.own, len(next.names)))
+	default:
+		return
+	}
+	lim.settledAt = now + lim.length + settleMargin
 }
 
 // part returns the default share of the rate limit for the member at an index. The limit's w.n records are divided among the

@@ -49,7 +49,12 @@ type simulation struct {
 	log       []state.Entry
 	compacted int // a new reader starts at this index of log
 
+	partitions  int  // 0: one for each member
+	startsOlder bool // new processes act as release 0.4.0
+	olderSeats  map[string]bool
+
 	seats     []string
+	owners    []string
 	processes []*process
 	sent      []batch // the target's log
 }
@@ -63,11 +68,14 @@ type batch struct {
 type process struct {
 	s        *simulation
 	name, id string // name is empty for a guest
+	older    bool   // like release 0.4.0, it neither writes nor reads roles, and takes all members for owners
 	reporter reporter
 	lanes    []*lane
 
-	seats                []string      // the group as this process knows it
+	seats, owners        []string      // the group as this process knows it
 	noticesAt, knowsAt   time.Duration // when it notices the last change of the group, and learns the new members
+	mixed                bool          // it knows of a member of release 0.4.0
+	describesAt          time.Duration
 	stalledUntil         time.Duration
 	blockedUntil         time.Duration // the broker appends none of the process's records and reports before this time
 	inFlight, answered   []batch       // the first have the time at which they are appended
@@ -93,14 +101,15 @@ type lane struct {
 func newSimulation(t *testing.T, seed uint64, rate string, topic bool) *simulation {
 	c := config.Default()
 	c.Targets.Limits = []config.TargetLimit{limitOf(t, rate)}
-	return &simulation{t: t, r: rand.New(rand.NewPCG(seed, 1)), config: c, step: minRetry, topic: topic, latency: 15 * time.Millisecond}
+	return &simulation{t: t, olderSeats: map[string]bool{}, r: rand.New(rand.NewPCG(seed, 1)), config: c, step: minRetry, topic: topic, latency: 15 * time.Millisecond}
 }
 
 func (s *simulation) upTo(d time.Duration) time.Duration { return time.Duration(s.r.Int64N(int64(d))) }
 
 // start starts a process with one lane for each arrival rate. It joins the group, unless its name is empty or is there already.
 func (s *simulation) start(name string, arrivals ...float64) *process {
-	p := &process{s: s, name: name, id: name + "-" + strconv.Itoa(s.r.Int())}
+	p := &process{s: s, name: name, older: s.startsOlder, id: name + "-" + strconv.Itoa(s.r.Int())}
+	s.olderSeats[name] = p.older
 	m := NewMember(s.config, kafka.Options{}, nil, p, zap.NewNop())
 	skew := s.upTo(minSlot / 4)
 	m.Limiter.process, m.Limiter.wall = p.id, func() time.Time { return epoch.Add(s.now + skew) }
@@ -127,10 +136,19 @@ func (p *process) addLane(target string, arrivals float64) {
 func (s *simulation) rebalance(seats []string) {
 	slices.Sort(seats)
 	s.seats = seats
+	s.owners = slices.DeleteFunc(slices.Clone(s.owners), func(name string) bool { return !slices.Contains(seats, name) })
+	for _, name := range seats {
+		vacant := s.partitions == 0 || len(s.owners) < s.partitions
+		if vacant && !slices.Contains(s.owners, name) {
+			s.owners = append(s.owners, name)
+		}
+	}
+	slices.Sort(s.owners)
 	for _, p := range s.processes {
 		if p.noticesAt <= s.now {
 			p.noticesAt = s.now + s.upTo(100*time.Millisecond)
 		}
+		p.describesAt = 0
 		p.knowsAt = p.noticesAt + s.upTo(100*time.Millisecond)
 	}
 }
@@ -146,16 +164,29 @@ func (s *simulation) leave(name string) {
 
 func (p *process) MemberID() string { return p.id }
 
-func (p *process) Seats() ([]string, int, bool) {
+func (p *process) Seats() ([]string, []string, int, bool) {
 	if p.s.now >= p.knowsAt {
 		p.seats = p.s.seats
+		p.owners = p.s.owners
+		// A restart in place shows only in the next description of the group.
+		if p.s.now >= p.describesAt {
+			p.describesAt = p.s.now + 10*time.Second
+			p.mixed = slices.ContainsFunc(p.seats, func(name string) bool { return p.s.olderSeats[name] })
+		}
 	}
-	return p.seats, slices.Index(p.seats, p.name), p.s.now >= p.knowsAt || p.s.now < p.noticesAt && p.seats != nil
+	owners := p.owners
+	if p.older || p.mixed {
+		owners = nil
+	}
+	return p.seats, owners, slices.Index(p.seats, p.name), p.s.now >= p.knowsAt || p.s.now < p.noticesAt && p.seats != nil
 }
 
 func (p *process) write(_ context.Context, e state.Entry) (int64, error) {
 	if p.cannotWrite || p.writesOneRecord && p.writing != nil {
 		return 0, io.EOF
+	}
+	if p.older && e.Report.Limits != nil {
+		e.Report.Limits.Role = ""
 	}
 	e.Timestamp = epoch.Add(p.s.now).UnixMilli()
 	p.writing, p.writtenAt = append(p.writing, e), p.s.now+p.s.upTo(p.s.latency)
@@ -168,6 +199,10 @@ func (p *process) receive(live bool) {
 	if e.Report = &report; report.Limits != nil {
 		limits := *report.Limits
 		report.Limits, limits.Claims = &limits, maps.Clone(limits.Claims)
+		if p.older {
+			limits.Role = state.RoleOwner
+			limits.Promoted = false
+		}
 	}
 	p.reporter.Limiter.receive(e, live, p.s.now)
 }
@@ -208,8 +243,11 @@ func (p *process) appendWrites() {
 
 func (p *process) turn() {
 	s := p.s
+	p.Seats() // A member learns of its partitions without the Limiter.
+	standby := s.partitions > 0 && p.name != "" && !slices.Contains(p.owners, p.name)
 	for _, l := range p.lanes { // first, so that a process that has stalled sends before it has caught up
-		if l.waiting >= 1 && s.now >= l.askAt {
+		due := l.waiting >= 1 && s.now >= l.askAt
+		if due && !standby {
 			l.ask(p)
 		}
 	}

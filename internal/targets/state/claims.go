@@ -18,7 +18,20 @@ type Limits struct {
 	Seat     string           `json:"seat,omitempty"` // the member's instance id, or else its member id; empty for a non-member
 	Sequence int64            `json:"seq"`            // increases by one with each report of the process
 	Claims   map[string]Claim `json:"claims,omitempty"`
+	Role     Role             `json:"role,omitempty"`
+	// Promoted marks the first report of a process that has been a standby for a while, and so has not just replaced another.
+	Promoted bool `json:"promoted,omitempty"`
 }
+
+// Role says how many records a process may have in flight if its reports stop. Releases up to 0.4.0 leave it empty and ignore it.
+type Role string
+
+// The roles of a process.
+const (
+	RoleOwner   Role = "owner"   // each limit divided by the members that have partitions
+	RoleMember  Role = "member"  // each limit divided by all members, as those releases expect
+	RoleStandby Role = "standby" // none
+)
 
 // Claim is a process's request for a share of one target's rate limit. Counts are records in the limit's sliding
 // time window.

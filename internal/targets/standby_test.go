@@ -1,0 +1,232 @@
+package targets
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testseed"
+)
+
+// simulateStandbys returns an idle group whose first members own the partitions, and whose standbys have stopped reporting.
+func simulateStandbys(t *testing.T, seed uint64, rate string, partitions, members int) *simulation {
+	s := newSimulation(t, seed, rate, true)
+	s.partitions = partitions
+	s.group(make([]float64, members)...)
+	s.run(2 * silentAfter)
+	return s
+}
+
+func (s *simulation) floodAll() {
+	for _, p := range s.processes {
+		p.lanes[0].arrivals = flood
+	}
+}
+
+// reportsIn runs for a time, and returns how many reports were written in it.
+func (s *simulation) reportsIn(d time.Duration) int {
+	before := len(s.log)
+	s.run(d)
+	return len(s.log) - before
+}
+
+func TestStandbysWriteNoReportsAndTakeNothingOfALimit(t *testing.T) {
+	for _, members := range []int{30, 300} {
+		if testing.Short() && members > 30 {
+			continue
+		}
+		s := simulateStandbys(t, 1, "100/s", 12, members)
+		require.Equal(t, 12*5, s.reportsIn(5*time.Second), "%d members", members)
+		s.produce = 100 * time.Millisecond
+		s.processes[0].lanes[0].arrivals = flood
+		require.GreaterOrEqual(t, s.measure(5*time.Second), 85*5, "%d members", members)
+	}
+}
+
+func TestDeadStandbyDelaysNoLimitedRecord(t *testing.T) {
+	for rate, want := range map[string]int{"2/s": 20, "100/s": 1000} {
+		s := simulateStandbys(t, 1, rate, 3, 5)
+		s.kill(s.processes[4])
+		s.floodAll()
+		require.InEpsilon(t, want, s.measure(10*time.Second), 0.1, rate)
+	}
+}
+
+func TestStandbyThatTakesOverSendsAtOnce(t *testing.T) {
+	for _, partitions := range []int{1, 3} {
+		s := simulateStandbys(t, 1, "100/s", partitions, 5)
+		s.kill(s.processes[0])
+		s.leave("0")
+		s.processes[partitions-1].lanes[0].arrivals = flood
+		require.Positive(t, s.measure(300*time.Millisecond), "%d partitions", partitions)
+		s.run(2 * time.Second)
+		require.InEpsilon(t, 500, s.measure(5*time.Second), 0.02)
+	}
+}
+
+func TestStandbyThatTakesOverKeepsASlowLimit(t *testing.T) {
+	s := simulateStandbys(t, 1, "1/5m", 1, 3)
+	s.step = maxRetry
+	s.floodAll()
+	require.Equal(t, 1, s.measure(10*time.Second))
+	s.kill(s.processes[0])
+	s.run(2 * time.Minute)
+	s.leave("0")
+	require.Equal(t, 1, s.measure(3*time.Minute))
+}
+
+func TestStandbyThatTakesOverAllowsForUnreportedRecords(t *testing.T) {
+	for _, rate := range []string{"1/s", "100/s"} {
+		for offset := range 3 {
+			s := simulateStandbys(t, 1, rate, 1, 2)
+			s.processes[0].cannotWrite = true
+			s.floodAll()
+			require.Positive(t, s.measure(12*time.Second+time.Duration(offset)*time.Second))
+			s.kill(s.processes[0])
+			s.leave("0")
+			require.Positive(t, s.measure(3*time.Second))
+		}
+	}
+}
+
+func TestFormerOwnerCountsUntilItsWindowIsEmpty(t *testing.T) {
+	for name, fault := range map[string]func(s *simulation){
+		"slow target":     func(s *simulation) { s.produce = 12 * time.Second },
+		"blocked reports": func(s *simulation) { s.processes[0].blockedUntil = s.now + 12*time.Second },
+	} {
+		s := simulateStandbys(t, 1, "100/s", 1, 3)
+		s.floodAll()
+		s.run(2 * time.Second)
+		fault(s)
+		s.run(time.Second)
+		s.produce = 0
+		s.movePartition(0, "1")
+		s.run(20 * time.Second)
+		require.InEpsilon(t, 500, s.measure(5*time.Second), 0.02, name)
+		require.Equal(t, "1", s.log[len(s.log)-1].Report.Limits.Seat)
+		require.True(t, s.processes[0].reporter.Limiter.quiet, name)
+	}
+}
+
+func TestOwnerThatReturnsAsStandbyKeepsNoPart(t *testing.T) {
+	s := simulateStandbys(t, 1, "100/s", 1, 2)
+	s.kill(s.processes[0])
+	s.leave("0")
+	s.start("0", 0)
+	s.floodAll()
+	s.run(warmUp)
+	require.InEpsilon(t, 1000, s.measure(10*time.Second), 0.02)
+}
+
+// Neither a rollback in place nor a replay causes a rebalance.
+func TestStandbysReportWhileAnOlderProcessDoes(t *testing.T) {
+	for rate, want := range map[string]int{"3/s": 30, "100/s": 1000} {
+		for _, name := range []string{"0", ""} {
+			s := simulateStandbys(t, 1, rate, 2, 5)
+			if name != "" {
+				s.kill(s.processes[0])
+			}
+			old := s.startOlder(name, flood)
+			s.run(warmUp)
+			require.InEpsilon(t, want, s.measure(10*time.Second), 0.1, "%s, seat %q", rate, name)
+			s.kill(old)
+			s.dropDead()
+			s.run(olderFor + time.Second)
+			require.Equal(t, 2*5, s.reportsIn(5*time.Second))
+		}
+	}
+}
+
+func TestLimitHoldsWhileASilentStandbyPutsAnOlderOwnerInTimeSlots(t *testing.T) {
+	s := simulateStandbys(t, 1, "3/s", 2, 5)
+	s.kill(s.processes[4])
+	s.kill(s.processes[0])
+	old := s.startOlder("0", flood)
+	for _, p := range s.processes {
+		p.describesAt = s.now + time.Minute
+	}
+	s.floodAll()
+	s.measure(20 * time.Second)
+	require.Positive(t, old.lanes[0].sent)
+}
+
+func TestLimitHoldsIfASilentStandbyOfAnOlderReleaseTakesOver(t *testing.T) {
+	s := simulateStandbys(t, 1, "100/s", 2, 3)
+	old := s.startOlder("old", flood)
+	old.cannotWrite = true
+	s.floodAll()
+	s.run(10 * time.Second)
+	s.movePartition(0, "old")
+	s.measure(5 * time.Second)
+	require.Positive(t, old.lanes[0].sent)
+}
+
+func TestLimitHoldsIfAnOlderProcessStartsWhileAnOwnersWritesAreBlocked(t *testing.T) {
+	for _, name := range []string{"1", ""} {
+		s := simulateStandbys(t, 1, "100/s", 2, 6)
+		s.floodAll()
+		s.run(2 * time.Second)
+		s.processes[0].blockedUntil = s.now + 20*time.Second
+		if name != "" {
+			s.kill(s.processes[1])
+		}
+		old := s.startOlder(name, flood)
+		s.measure(30 * time.Second)
+		require.Positive(t, old.lanes[0].sent)
+	}
+}
+
+// In every second run, a third of the processes start as release 0.4.0.
+func TestRateLimitHoldsWithStandbysUnderRandomFaults(t *testing.T) {
+	rates := []string{"1/s", "2/s", "3/s", "30/m", "2.5/s", "40/s", "1000/s"}
+	for seed := range testseed.Range(t, 28) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := newSimulation(t, seed, rates[seed%7], seed%5 > 0)
+			s.step = 4 * minRetry
+			s.partitions = 1 + s.r.IntN(3)
+			for i := range 4 {
+				s.start(strconv.Itoa(i), flood, flood)
+			}
+			s.run(warmUp)
+			for range 25 {
+				s.startsOlder = seed%2 == 1 && s.r.IntN(3) == 0
+				s.disturb()
+				if len(s.seats) > 0 && s.r.IntN(4) == 0 {
+					s.movePartition(s.r.IntN(len(s.owners)), s.seats[s.r.IntN(len(s.seats))])
+				}
+				s.run(s.upTo(4 * time.Second))
+			}
+			s.requireCeiling()
+
+			s.topic = true
+			s.latency = s.step
+			for _, p := range s.processes {
+				p.cannotWrite = false
+				p.lanes[0].refuses = false
+			}
+			s.floodAll()
+			s.dropDead()
+			s.run(formerOwnerFor + 12*time.Second)
+			require.GreaterOrEqual(t, float64(s.measure(10*time.Second)), 8*s.config.Targets.Limits[0].PerSecond()-1)
+		})
+	}
+}
+
+// movePartition gives the i-th owner's partition to a member, if that is a standby.
+func (s *simulation) movePartition(i int, to string) {
+	if !slices.Contains(s.owners, to) {
+		s.owners = slices.Clone(s.owners)
+		s.owners[i] = to
+		s.rebalance(s.seats)
+	}
+}
+
+func (s *simulation) startOlder(name string, arrivals ...float64) *process {
+	s.startsOlder = true
+	defer func() { s.startsOlder = false }()
+	return s.start(name, arrivals...)
+}
