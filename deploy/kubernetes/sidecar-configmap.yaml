@@ -25,9 +25,10 @@ data:
       # Records are up to this much later, for a fraction of the CPU time (docs/operate/operations.md).
       precision: 20ms
     memory:
+      # Enough for about 3 million pending records in a pod, or 750,000 named ones.
       # Raise the container's memory limit along with these (docs/operate/memory.md).
-      budget: 256MiB
-      max_in_flight: 32MiB
+      budget: 32MiB
+      max_in_flight: 8MiB
     shutdown:
       # terminationGracePeriodSeconds must exceed this plus 10 s for leaving the group.
       drain_timeout: 20s

@@ -48,10 +48,11 @@ spec:
           # No readinessProbe: it would apply to the whole pod, so a broker outage would remove the
           # service from its load balancer. Rely on the alerts.
           resources:
-            requests: {cpu: 100m, memory: 512Mi}
-            # Sized for memory.budget as in docs/operate/memory.md. Do not set GOMEMLIMIT: the process
-            # computes its own. No CPU limit, because throttling makes records late.
-            limits: {memory: 512Mi}
+            requests: {cpu: 100m, memory: 192Mi}
+            # Sized for memory.budget and one search in the console, as in docs/operate/memory.md.
+            # Do not set GOMEMLIMIT: the process computes its own. No CPU limit, because throttling
+            # makes records late.
+            limits: {memory: 192Mi}
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
