@@ -31,7 +31,8 @@ const (
 	pollFast        = 200 * time.Millisecond // with fast failover, and during the introduction
 	pollSlow        = 10 * time.Second       // otherwise; a static member gets a new id without a rebalance
 
-	// A description grows with the group, so not every poll asks for one.
+	// A description grows with the group, so not every poll asks for one. With fast failover, somebody must soon learn the new id
+	// of a peer that has restarted in place, in case it dies again. That is left to the standbys if there are enough.
 	describeEvery = time.Second
 	// describePerMember times the number of members replaces describeEvery during a rebalance, up to pollFast.
 	describePerMember = 4 * time.Millisecond
@@ -198,9 +199,13 @@ func (f *failover) read(ctx context.Context) error {
 }
 
 func (f *failover) descriptionDue() bool {
-	every := describeEvery
-	if f.state != stateStable {
+	every := pollSlow
+	switch {
+	case f.state != stateStable:
 		every = min(time.Duration(len(f.peers.byID))*describePerMember, pollFast)
+	case !f.fast:
+	case f.standby, f.peers.fastStandbys() < standbyWatchers:
+		every = describeEvery
 	}
 	return time.Since(f.describedAt) >= every
 }

@@ -127,6 +127,18 @@ func (ps *peers) watchedByAnother(p *peer) bool {
 	return false
 }
 
+// fastStandbys counts the peers without partitions that have fast failover and this member's topics.
+func (ps *peers) fastStandbys() (n int) {
+	topics := ps.topics.topics()
+	for _, p := range ps.byID {
+		fastStandby := p.announced == mayEvict && len(p.assigned) == 0
+		if fastStandby && slices.Equal(p.subscribed, topics) {
+			n++
+		}
+	}
+	return n
+}
+
 func (ps *peers) partitions() (all []connection.TopicPartition) {
 	for _, p := range ps.watched() {
 		all = append(all, p.partitions...)

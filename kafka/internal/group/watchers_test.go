@@ -46,7 +46,7 @@ func TestOnlyOwnersAndTwoStandbysReadTheGroup(t *testing.T) {
 			g.change(func() { g.reads = simReads{} })
 			requireWaiting(g.t, seconds*time.Second, all...)
 			g.change(func() {
-				require.Equal(g.t, simReads{descriptions: (owners + 2) * seconds, commits: (owners + 2) * 5 * seconds}, g.reads)
+				require.Equal(g.t, simReads{descriptions: owners + 2*seconds, commits: (owners + 2) * 5 * seconds}, g.reads)
 				for _, m := range all[owners:] {
 					require.Zero(g.t, m.calls, "a standby wakes its committer")
 				}
@@ -65,6 +65,25 @@ func TestOnlyOwnerIsEvictedInTimeAmongManyStandbys(t *testing.T) {
 			requireJoinedWithin(g.t, EvictedAfter+2*pollFast, all...)
 			require.Len(g.t, g.removed(), 1)
 			require.GreaterOrEqual(g.t, g.removed()[all[0].id].Sub(all[0].storedAt), EvictedAfter)
+		})
+	}
+}
+
+func TestPeerThatDiesSoonAfterARestartInPlaceIsEvicted(t *testing.T) {
+	for _, size := range []int{2, 3, 30} {
+		simulate(t, fmt.Sprint(size), func(g *simGroup) {
+			first := g.startSidecars(2, size)[0]
+			first.die()
+			next := &simMember{g: g, id: "next", partition: first.partition, metadata: "next", announced: mayEvict, fast: true}
+			g.change(func() {
+				delete(g.members, first.id)
+				g.members[next.id] = next.description()
+			})
+			next.run()
+			pass(describeEvery + signEvery + pollFast)
+			next.die()
+			pass(EvictedAfter + 2*pollFast)
+			require.Contains(g.t, g.removed(), next.id)
 		})
 	}
 }
