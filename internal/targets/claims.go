@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/targets/state"
 )
 
@@ -105,11 +106,15 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 		l.noteSharing(&l.limits[i], now)
 	}
 	role := l.role(now)
-	promoted := l.quiet && now-l.seats.joined > startWait
+	wasQuiet := l.quiet
 	l.quiet = !l.mustReport(role, now)
 	if l.quiet {
 		return nil, false
 	}
+	if wasQuiet {
+		wait.Signal(l.resumed)
+	}
+	promoted := wasQuiet && now-l.seats.joined > startWait
 	l.sequence++
 	pages = l.newPages(role, promoted)
 	for target, b := range l.buckets {

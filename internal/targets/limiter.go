@@ -38,6 +38,7 @@ type Limiter struct {
 	pauses  atomic.Pointer[state.Pauses]
 	behind  atomic.Bool   // the member has joined its group, and may not have read the latest pauses
 	wake    chan struct{} // signalled when this member has something new to report to the group
+	resumed chan struct{} // signalled when a standby begins to report again
 
 	mu       sync.Mutex // guards what follows
 	limits   []limit    // one for each entry of targets.limits
@@ -76,7 +77,7 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
 		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
 		unread: never, readBack: never, lentUntil: never,
-		senders: map[string]sender{}, unheardAt: never, olderAt: never, reportUntil: never,
+		senders: map[string]sender{}, unheardAt: never, olderAt: never, reportUntil: never, resumed: make(chan struct{}, 1),
 	}
 	for i := range l.limits {
 		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: never, sharedAt: never}

@@ -148,6 +148,7 @@ func (m *Member) follow(ctx context.Context) error {
 		m.position = reader.Position
 		m.checkpoint = checkpoint
 		m.mu.Unlock()
+		m.Limiter.delayRead(ctx)
 	}
 	return err
 }

@@ -258,7 +258,11 @@ func (p *process) turn() {
 		p.reporter.Limiter.Meter(b.target).End(b.n, true)
 	}
 	p.answered = p.answered[:0]
-	if s.now >= p.readAt {
+	readAt := p.readAt
+	if p.reporter.Limiter.quiet {
+		readAt += 2 * quietReadGap
+	}
+	if s.now >= readAt {
 		for p.readAt = s.now + s.upTo(s.latency); p.position < len(s.log); p.position++ {
 			p.receive(true)
 		}

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	// formerOwnerFor is how long a part stays free for a member that has lost its partitions, unless it reports that it has no
 	// records in flight. It is longer than a broker takes to answer or time out a write.
 	formerOwnerFor = time.Minute
+	// quietReadGap is the time between a standby's reads of the state topic. It confirms a pause up to twice that much later.
+	quietReadGap = 250 * time.Millisecond
 )
 
 // sender is a member that may have sent records, and has not reported as a standby since.
@@ -96,6 +99,21 @@ func (l *Limiter) mustReport(role state.Role, now time.Duration) bool {
 		return true
 	}
 	return l.besideOlder(now) && lowered()
+}
+
+// delayRead waits if this member writes no reports, so that it fetches the others' together and not one by one.
+func (l *Limiter) delayRead(ctx context.Context) {
+	l.mu.Lock()
+	quiet := l.quiet
+	l.mu.Unlock()
+	if !quiet {
+		return
+	}
+	select {
+	case <-time.After(quietReadGap):
+	case <-l.resumed:
+	case <-ctx.Done():
+	}
 }
 
 // ownersIn counts the other owners whose last report has the given role.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -68,6 +69,27 @@ func TestStandbyThatTakesOverSendsAtOnce(t *testing.T) {
 	}
 }
 
+func TestStandbyDelaysItsReadsOnlyUntilItTakesOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := simulateStandbys(t, 1, "100/s", 1, 2)
+		l := s.processes[1].reporter.Limiter
+		waited := make(chan time.Duration)
+		go func() {
+			for range 3 {
+				began := time.Now()
+				l.delayRead(t.Context())
+				waited <- time.Since(began)
+			}
+		}()
+		require.Equal(t, quietReadGap, <-waited)
+		synctest.Wait()
+		s.movePartition(0, "1")
+		s.run(2 * time.Second)
+		require.Zero(t, <-waited)
+		require.Zero(t, <-waited)
+	})
+}
+
 func TestStandbyThatTakesOverKeepsASlowLimit(t *testing.T) {
 	s := simulateStandbys(t, 1, "1/5m", 1, 3)
 	s.step = maxRetry
@@ -81,15 +103,16 @@ func TestStandbyThatTakesOverKeepsASlowLimit(t *testing.T) {
 
 func TestStandbyThatTakesOverAllowsForUnreportedRecords(t *testing.T) {
 	for _, rate := range []string{"1/s", "100/s"} {
-		for offset := range 3 {
-			s := simulateStandbys(t, 1, rate, 1, 2)
-			s.processes[0].cannotWrite = true
-			s.floodAll()
-			require.Positive(t, s.measure(12*time.Second+time.Duration(offset)*time.Second))
-			s.kill(s.processes[0])
-			s.leave("0")
-			require.Positive(t, s.measure(3*time.Second))
+		s := simulateStandbys(t, 1, rate, 1, 2)
+		s.processes[0].cannotWrite = true
+		s.floodAll()
+		s.run(12 * time.Second)
+		for s.measure(s.step) == 0 {
+			require.Less(t, s.now, time.Minute, "the owner sends without reports")
 		}
+		s.kill(s.processes[0])
+		s.leave("0")
+		require.Positive(t, s.measure(3*time.Second))
 	}
 }
 
@@ -145,12 +168,12 @@ func TestLimitHoldsWhileASilentStandbyPutsAnOlderOwnerInTimeSlots(t *testing.T) 
 	s := simulateStandbys(t, 1, "3/s", 2, 5)
 	s.kill(s.processes[4])
 	s.kill(s.processes[0])
-	old := s.startOlder("0", flood)
+	old := s.startOlder("0", 0.2) // It seldom waits, so the other owner sees no need to share.
 	for _, p := range s.processes {
-		p.describesAt = s.now + time.Minute
+		p.describesAt = s.now + time.Hour
 	}
-	s.floodAll()
-	s.measure(20 * time.Second)
+	s.processes[0].lanes[0].arrivals = flood
+	s.measure(3 * time.Minute)
 	require.Positive(t, old.lanes[0].sent)
 }
 
@@ -168,9 +191,10 @@ func TestLimitHoldsIfASilentStandbyOfAnOlderReleaseTakesOver(t *testing.T) {
 func TestLimitHoldsIfAnOlderProcessStartsWhileAnOwnersWritesAreBlocked(t *testing.T) {
 	for _, name := range []string{"1", ""} {
 		s := simulateStandbys(t, 1, "100/s", 2, 6)
-		s.floodAll()
+		s.processes[0].lanes[0].arrivals = flood
 		s.run(2 * time.Second)
 		s.processes[0].blockedUntil = s.now + 20*time.Second
+		s.run(time.Second)
 		if name != "" {
 			s.kill(s.processes[1])
 		}

@@ -13,6 +13,8 @@ func parse(key, value []byte) (Entry, error) { return Parse(&delay.Record{Key: k
 
 const claimsReport = `{"v":1,"member":"m","applied":0,"limits":{"process":"p","seat":"s","seq":1,"claims":{"a":{"count":2,"need":3,"over":4,"over_ms":5,"ticket":6}}}}`
 
+const promotedReport = `{"v":1,"member":"m","applied":0,"limits":{"process":"p","seat":"s","seq":1,"role":"owner","promoted":true}}`
+
 func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	for _, c := range []struct {
 		key   string
@@ -24,7 +26,8 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{Member: "m", Applied: 7, Demand: map[string]float64{"a": Backlog, "b": 2.5}}}},
 		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
 		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
-		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}}}}},
+		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, "", false}}}},
+		{"report", []byte(promotedReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, true}}}},
 	} {
 		got, err := parse([]byte(c.key), c.value)
 		require.NoError(t, err)
