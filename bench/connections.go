@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/dev/load"
@@ -28,27 +29,34 @@ const (
 	topicsPerRequest = 100
 )
 
-// countedCluster is a broker behind a proxy that counts each client's connections and metadata.
+// countedCluster is a broker behind a proxy that counts each client's connections and bytes.
 type countedCluster struct {
 	*bench
 	counts *testkafka.Service
 	topics *kadm.Client
 }
 
-// connections counts what members and "scheduler check" cost a broker.
-func (b *bench) connections(ctx context.Context) {
-	server := must(testkafka.Launch(testkafka.WithProxy(), testkafka.WithOptimizer(), testkafka.WithHeap(heap)))
-	defer func() { _ = server.Close() }()
+// countedCluster starts a broker, which runs until the fixture is closed.
+func (f *fixture) countedCluster(options ...testkafka.Option) countedCluster {
+	server := must(testkafka.Launch(append(options, testkafka.WithProxy())...))
+	f.onClose(func() { _ = server.Close() })
 	check(server.AwaitTransactions())
 	client := must(kgo.NewClient(kgo.SeedBrokers(server.InternalAddrs()...)))
-	defer client.Close()
-	own := *b
+	f.onClose(client.Close)
+	own := *f.b
 	own.cluster = must(openCluster(server.InternalAddrs()))
-	defer func() { _ = own.cluster.close() }()
+	f.onClose(func() { _ = own.cluster.close() })
 	own.cluster.brokers = server.Addrs()
 	c := countedCluster{bench: &own, counts: &testkafka.Service{}, topics: kadm.NewClient(client)}
 	server.Proxy(0).Play(c.counts)
+	return c
+}
 
+// connections counts what members and "scheduler check" cost a broker.
+func (b *bench) connections(ctx context.Context) {
+	f := &fixture{b: b}
+	defer f.close()
+	c := f.countedCluster(testkafka.WithOptimizer(), testkafka.WithHeap(heap))
 	alone := c.members(ctx, "at-least-once")
 	exact := c.members(ctx, "exactly-once")
 	b.report.judge(goalStandbySockets, countFigure("connections: a member without partitions", alone.standby))
@@ -100,7 +108,7 @@ func (c countedCluster) members(ctx context.Context, delivery string) (costs mem
 		}
 		after := c.counts.Usage(name)
 		costs.opened = float64(after.Opened-before.Opened) / length.Seconds()
-		costs.metadata = float64(after.MetadataBytes-before.MetadataBytes) / length.Seconds()
+		costs.metadata = float64(after.Bytes[kmsg.Metadata]-before.Bytes[kmsg.Metadata]) / length.Seconds()
 	})
 	if len(must(standby.status(ctx)).Partitions) > 0 {
 		check(errors.New("count connections: the partition has moved to the standby"))

@@ -98,6 +98,12 @@ var (
 	goalCheckTime      = goal{must: 10, unit: " s"}
 	goalForeignTopics  = goal{must: 1.2}
 
+	goalIdleLimit    = goal{must: 340, unit: " kB/s"}
+	goalIdleFailover = goal{must: 600, unit: " kB/s"}
+	goalJoin         = goal{must: 6, unit: " MB"}
+	goalOneBacklog   = goal{must: 85, atLeast: true, unit: "/s"}
+	goalExactBacklog = goal{must: 70, atLeast: true, unit: "/s"}
+
 	goalRunLate  = goal{must: 2, aim: 1.1}
 	goalRunBurst = goal{must: 3, aim: 1.5}
 	goalSchedule = goal{must: 400, aim: 200, unit: " B"}

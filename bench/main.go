@@ -64,6 +64,7 @@ var measurements = []struct {
 	{"group", (*bench).groupView},
 	{"partitions", (*bench).manyPartitions},
 	{"connections", (*bench).connections},
+	{"sidecars", (*bench).sidecars},
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
 	{"carry", (*bench).carrying},

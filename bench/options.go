@@ -90,7 +90,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
 	f.IntVar(&o.limitRate, "limit-rate", 2000, "rate limit for limit, in records per second")
-	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, exactly-once-steady, baseline, nats-steady, cancel, pause and console last a multiple of it")
+	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, exactly-once-steady, baseline, nats-steady, cancel, pause, sidecars and console last a multiple of it")
 	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast, progress and retry send")
 	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
 	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")

@@ -8,28 +8,29 @@ import (
 
 // Usage is what clients have cost a broker that plays a Service.
 type Usage struct {
-	Open, Opened  int // connections now, and so far
-	Requests      int
-	MetadataBytes int // of Metadata requests and responses
+	Open, Opened int // connections now, and so far
+	Requests     int
+	Bytes        map[kmsg.Key]int // of requests and responses, by their type
 }
 
 func (u *Usage) add(key kmsg.Key, bytes int) {
 	u.Requests++
-	if key == kmsg.Metadata {
-		u.MetadataBytes += bytes
-	}
+	u.Bytes[key] += bytes
 }
 
 // Usage adds up the usage of the client ids that begin with prefix.
 func (s *Service) Usage(prefix string) (sum Usage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	sum.Bytes = map[kmsg.Key]int{}
 	for clientID, u := range s.usage {
 		if strings.HasPrefix(clientID, prefix) {
 			sum.Open += u.Open
 			sum.Opened += u.Opened
 			sum.Requests += u.Requests
-			sum.MetadataBytes += u.MetadataBytes
+			for key, n := range u.Bytes {
+				sum.Bytes[key] += n
+			}
 		}
 	}
 	return sum
@@ -42,7 +43,7 @@ func (s *Service) count(clientID string, change func(*Usage)) {
 		s.usage = map[string]*Usage{}
 	}
 	if s.usage[clientID] == nil {
-		s.usage[clientID] = &Usage{}
+		s.usage[clientID] = &Usage{Bytes: map[kmsg.Key]int{}}
 	}
 	change(s.usage[clientID])
 }
