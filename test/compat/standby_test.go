@@ -57,8 +57,8 @@ func TestRateLimitHoldsWithStandbysBesideOldRelease(t *testing.T) {
 			members["standby-1"].Kill()
 			sendOn(8)
 			rolledBack.stop()
-			d.cli(current, "leave", "--instance-id", "standby-1")
-			d.cli(current, "leave", "--instance-id", "two")
+			d.cli(current, "leave", "--yes", "--instance-id", "standby-1")
+			d.cli(current, "leave", "--yes", "--instance-id", "two")
 			sendOn(3)
 			for i, last := range arrived[rate:] {
 				require.GreaterOrEqual(t, last.Timestamp.Sub(arrived[i].Timestamp), 995*time.Millisecond, "from record %d", i)
