@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,13 +48,13 @@ func (t wireTraffic) size() (bytes float64) {
 
 // String lists the bytes of each type of request, the largest first.
 func (t wireTraffic) String() string {
-	text := fmt.Sprintf("%.0f requests, %.0f B", t.requests, t.size())
+	parts := []string{fmt.Sprintf("%.0f requests, %.0f B", t.requests, t.size())}
 	for _, key := range slices.SortedFunc(maps.Keys(t.bytes), func(a, b kmsg.Key) int { return cmp.Compare(t.bytes[b], t.bytes[a]) }) {
 		if t.bytes[key] >= 1 {
-			text += fmt.Sprintf(", %s %.0f", key.Name(), t.bytes[key])
+			parts = append(parts, fmt.Sprintf("%s %.0f", key.Name(), t.bytes[key]))
 		}
 	}
-	return text
+	return strings.Join(parts, ", ")
 }
 
 // groupTraffic is the traffic of each member.

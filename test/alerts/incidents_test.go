@@ -84,7 +84,7 @@ func TestRevokedWriteACLPagesOnceUntilItIsGranted(t *testing.T) {
 			s.settings += "\nforward: {give_up_after: 1ms}"
 			member = s.start("second", "run")
 			member.awaitSum(`degraded{reason="preflight"}`, 1) // Its check at the start also finds the missing ACL.
-			const perMinute = 200 // enough for DelaySchedulerIncidentsPouring
+			const perMinute = 200                              // enough for DelaySchedulerIncidentsPouring
 			for minute := range 12 {
 				s.schedule(perMinute, 0)
 				dead := partitions + (minute+1)*perMinute

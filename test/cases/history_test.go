@@ -78,7 +78,7 @@ dead_letters: {enabled: true, topics: [%[1]s-dlq], data_dir: %[2]q}`, h.name, t.
 		h.compare(fmt.Sprint("order-", n), topics, seen)
 	}
 	t.Log(seen)
-	for _, kind := range strings.Fields("scheduled failed carried rescheduled sent cancelled replaced waiting replayed EXPIRED MALFORMED_HEADER MAX_RETRY_EXCEEDED") {
+	for kind := range strings.FieldsSeq("scheduled failed carried rescheduled sent cancelled replaced waiting replayed EXPIRED MALFORMED_HEADER MAX_RETRY_EXCEEDED") {
 		require.Positive(t, seen[kind], kind)
 	}
 }

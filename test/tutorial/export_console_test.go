@@ -59,6 +59,7 @@ func (s *secured) console(t *testing.T) {
 	for _, c := range [][2]string{
 		{"scheduler status -c scheduler.yaml || [ $? = 1 ]", "MEMBER"}, // 1 is a warning, here of lateness; 3 would be unknown
 		{"scheduler pending show -c scheduler.yaml --key dlq-cancel", "cancelled"},
+		{"scheduler history -c scheduler.yaml --key dlq-expired", "EXPIRED"},
 		{"scheduler offsets show -c scheduler.yaml", "payments-delay"},
 		{"scheduler stages -c scheduler.yaml payments", "EXPIRED"},
 		{"scheduler dlq list -c scheduler.yaml --scan --key dlq-expired", "payments-dlq/0/"},
