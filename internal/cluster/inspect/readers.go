@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -50,7 +51,8 @@ func (g *gatherer) retryTopics() (topics []string) {
 
 // isSchedulerGroup reports whether a group is ours, or another scheduler's, which has a finding of its own.
 func (g *gatherer) isSchedulerGroup(id string) bool {
-	if id == g.config.Group.ID {
+	switch id {
+	case g.config.Group.ID, setup.DecisionGroup(g.config), setup.DecisionAuthorGroup(g.config):
 		return true
 	}
 	others := g.facts.OtherGroups

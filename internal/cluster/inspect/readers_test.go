@@ -53,6 +53,8 @@ func TestCheckReportsRetryTopicThatAnotherGroupReads(t *testing.T) {
 		}
 
 		commit(c.Group.ID)
+		commit(setup.DecisionGroup(c))
+		commit(setup.DecisionAuthorGroup(c))
 		commit(name + "-migrated")
 		subscribe(t, b, name+"-migrated", name)
 		subscribe(t, b, name+"-audit", delay)
