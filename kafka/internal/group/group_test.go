@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -273,4 +274,19 @@ func TestStaticMemberSendsNoLeaveGroup(t *testing.T) {
 	dynamic, _, _ := joinedMember(t, b, 1)
 	dynamic.stop()
 	require.Positive(t, leaves.Hits())
+}
+
+func TestRebalanceDuringSetupIsNoJoinError(t *testing.T) {
+	b := testkafka.Fake(t)
+	core, warned := observer.New(zap.WarnLevel)
+	g, err := New(groupOptions(b, "group", "topic"), &recorder{t: t}, zap.New(core), nil)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(sarama.ErrRebalanceInProgress)
+
+	_, err = g.claims(ctx, map[string][]int32{"topic": {0}})
+
+	require.ErrorIs(t, err, sarama.ErrRebalanceInProgress)
+	require.Empty(t, warned.All())
+	require.NoError(t, g.Run(ctx)) // It closes the group's connections.
 }

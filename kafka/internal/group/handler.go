@@ -105,7 +105,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	if err != nil {
 		return nil, err
 	}
-	found, err := g.committer.coordinator.AwaitOffsets(ctx, keys, g.reportJoinError)
+	found, err := g.committer.coordinator.AwaitOffsets(ctx, keys, func(err error) { g.reportSetupError(ctx, err) })
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +123,13 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	return claims, g.addFacts(ctx, claims)
 }
 
+// reportSetupError ignores a request that the next rebalance or a stop has cancelled.
+func (g *Group) reportSetupError(ctx context.Context, err error) {
+	if ctx.Err() == nil {
+		g.reportJoinError(err)
+	}
+}
+
 // awaitStates returns the topics' metadata, retrying until a broker responds. If a topic is missing, it also retries briefly: the
 // group leader has just assigned that topic, so the broker that we asked may merely be behind.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
@@ -132,7 +139,7 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]co
 		missing := slices.ContainsFunc(topics, func(name string) bool { return states[name].Err != nil })
 		switch {
 		case err != nil:
-			g.reportJoinError(err)
+			g.reportSetupError(ctx, err)
 		case !missing || time.Now().After(deadline):
 			return states, nil
 		default:
