@@ -59,7 +59,9 @@ func TestGuaranteesHoldThroughKillsAndStops(t *testing.T) {
 // Memory holds a fifth of the pending records, so most payloads are evicted and refetched, in a due order unrelated to
 // log order. No process may exceed the container size in docs/operate/memory.md. The last 24 MiB are for pages of the executable:
 // they count as resident, but the kernel reclaims them before it kills a container.
-func TestGuaranteesHoldWhenBacklogExceedsMemory(t *testing.T) {
+//
+// The name makes it run alone, in `make chaos-kills`. Go exceeds its memory limit when other tests take the collector's CPU time.
+func TestChaosGuaranteesHoldWhenBacklogExceedsMemory(t *testing.T) {
 	v := largeRun(t, "-n", "150000", "-size", "1000", "-delay", "25s", "-parts", "12", "-targets", "4", "-procs", "2", "-kill", "4", "-term", "2",
 		"-config", `memory:\n  budget: 32MiB\n  max_in_flight: 8MiB`, "-rss", strconv.Itoa((32*6/5+8+80+24)*11/10), "-used", "delay_scheduler_payloads_read_back_total")
 	require.True(t, v.Kept(), v)
