@@ -84,8 +84,8 @@ type Broker struct {
 	lock       *dirLock // nil without a data directory
 	log        *zap.Logger
 	// hasClock is true with Options.Clock. A topic that the broker creates without settings then has unlimited retention.
-	hasClock       bool
-	defaultConfigs func(topic string) map[string]string // may be nil
+	hasClock bool
+	options  *Options // a pointer, so that Broker stays comparable
 
 	closeOnce sync.Once
 }
@@ -99,12 +99,12 @@ func Start(o Options) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		addr:           listener.public.Addr().String(),
-		listener:       listener,
-		partitions:     o.Partitions,
-		log:            o.Log.Named("devbroker"),
-		hasClock:       o.Clock != nil,
-		defaultConfigs: o.DefaultConfigs,
+		addr:       listener.public.Addr().String(),
+		listener:   listener,
+		partitions: o.Partitions,
+		log:        o.Log.Named("devbroker"),
+		hasClock:   o.Clock != nil,
+		options:    &o,
 	}
 	if o.DataDir != "" {
 		if b.lock, err = openDataDir(o.DataDir); err != nil {

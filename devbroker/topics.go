@@ -78,8 +78,8 @@ func (b *Broker) createTopics(partitions int, configs map[string]string, names .
 
 // configsOf returns the settings of a new topic: the given ones, or else the defaults.
 func (b *Broker) configsOf(name string, configs map[string]string) map[string]string {
-	if configs == nil && b.defaultConfigs != nil {
-		configs = b.defaultConfigs(name)
+	if configs == nil && b.options.DefaultConfigs != nil {
+		configs = b.options.DefaultConfigs(name)
 	}
 	if configs == nil && b.hasClock {
 		// kfake would report 7 days, whatever the broker's retention is, and the scheduler would warn of every longer delay.
