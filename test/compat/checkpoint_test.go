@@ -67,6 +67,9 @@ func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
 		require.NoError(t, testkafka.Admin(t, d.broker).CommitAllOffsets(t.Context(), d.name, reset))
 
 		s = d.start(to, "run")
+		await(t, "the held partitions", 2, func() int { // A hold also covers what is written before the partition's first fetch.
+			return len(slices.DeleteFunc(s.degraded(), func(reason string) bool { return reason != "held" }))
+		})
 		d.deliver(append(want, "set back"), "after", 3)
 		await(t, "the held records", 2, s.pending)
 		s.stop()
