@@ -26,6 +26,8 @@ type Finding struct {
 	Subject  string   `json:"subject"`      // the topic, broker, group or setting concerned
 	Found    string   `json:"found"`        // what the check found
 	Do       string   `json:"do,omitempty"` // how to fix it; empty if no action is needed
+	// Note marks a finding with the severity Pass that the user should read anyway. It changes no exit code.
+	Note bool `json:"note,omitempty"`
 }
 
 // IDs of the findings.

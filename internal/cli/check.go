@@ -39,6 +39,7 @@ Nothing is changed, except that the command initialises the transactional ids GR
 for exactly-once delivery and GROUP.replay.:check for replays. Nothing uses them, so none is fenced.
 
   fail     the scheduler will not work, or records will be lost
+  note     something that may be a mistake; it counts as passed
   warn     the scheduler will work, but there is a risk
   unknown  the check could not be completed; the reason is shown
 

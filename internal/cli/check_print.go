@@ -13,11 +13,23 @@ import (
 // subjectPlaceholder stands for each subject's name in a row that has several.
 const subjectPlaceholder = "SUBJECT"
 
+// noteResult is printed in place of a note's severity.
+const noteResult preflight.Severity = "note"
+
+var resultOrder = []preflight.Severity{preflight.Fail, noteResult, preflight.Warn, preflight.Unknown, preflight.Pass}
+
+func resultOf(f preflight.Finding) preflight.Severity {
+	if f.Note {
+		return noteResult
+	}
+	return f.Severity
+}
+
 // printFindings prints the findings worst first. Unless all is set, a finding that several subjects share is one row.
 func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
 	worstFirst := slices.Clone(findings)
 	slices.SortStableFunc(worstFirst, func(a, b preflight.Finding) int {
-		return slices.Index(preflight.Severities(), a.Severity) - slices.Index(preflight.Severities(), b.Severity)
+		return slices.Index(resultOrder, resultOf(a)) - slices.Index(resultOrder, resultOf(b))
 	})
 	groups := slices.Collect(slices.Chunk(worstFirst, 1))
 	if !all {
@@ -47,8 +59,8 @@ type rowKey struct {
 }
 
 func rowKeyOf(f preflight.Finding) rowKey {
-	key := rowKey{severity: f.Severity, id: f.ID}
-	if f.Severity == preflight.Pass {
+	key := rowKey{severity: resultOf(f), id: f.ID}
+	if key.severity == preflight.Pass {
 		return key
 	}
 	_, consequence := splitFound(f)
@@ -95,12 +107,12 @@ func groupFindings[K comparable](findings []preflight.Finding, keyOf func(prefli
 // findingRow returns the cells for findings with one rowKey. Those after the third are paragraphs of the last column.
 func findingRow(group []preflight.Finding) []string {
 	first := group[0]
-	row := []string{string(first.Severity), first.ID}
+	row := []string{string(resultOf(first)), first.ID}
 	if len(group) == 1 {
 		return withFix(append(row, first.Subject, first.Found), first.Do)
 	}
 	row = append(row, terminal.Count(len(group), "subject"))
-	if first.Severity == preflight.Pass {
+	if resultOf(first) == preflight.Pass {
 		return append(row, "ok (--all lists them)")
 	}
 	key := rowKeyOf(first)

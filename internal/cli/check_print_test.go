@@ -104,3 +104,16 @@ func TestCheckGroupsTextButNotJSON(t *testing.T) {
 	}
 	require.Subset(t, subjects, topics)
 }
+
+func TestCheckPrintsNotesInFullBeforeWarnings(t *testing.T) {
+	t.Parallel()
+	note := func(subject string) preflight.Finding {
+		return preflight.Finding{ID: preflight.IDSources, Severity: preflight.Pass, Note: true, Subject: subject, Found: "unusual", Do: "look"}
+	}
+	require.Equal(t, []string{
+		"note sources 2 subjects unusual",
+		"on a-delay, b-delay",
+		"-> look",
+		"warn retention c-delay too short",
+	}, printedFindings(t, false, retentionWarning("c-delay", "too short", ""), note("a-delay"), note("b-delay")))
+}
