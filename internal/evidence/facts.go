@@ -33,6 +33,8 @@ type Facts struct {
 	// FrameworkBelow is set if only a pattern matches the topic, and another framework's retries precede the first record that
 	// was written for the scheduler. It is that record's offset.
 	FrameworkBelow int64
+	// LeftTo names the running scheduler group to which the whole topic is left. The partition does not start while it is set.
+	LeftTo string
 }
 
 // SetFirstRecord adds the first record to read. appendTime is true if the broker has set its timestamp.
@@ -41,6 +43,11 @@ func (f *Facts) SetFirstRecord(at, timestamp int64, appendTime bool) {
 	if at == 0 && appendTime {
 		f.LogBegan = f.FirstWritten
 	}
+}
+
+// WasRead reports whether our group has a real commit or a checkpoint of the partition.
+func (f *Facts) WasRead() bool {
+	return !Classify(f.TopicID, f.Committed, f.Metadata).Missing() || f.hasCheckpointOfThisLog()
 }
 
 // hasCheckpointOfThisLog is false for the checkpoint of a deleted topic that had the same name. Without topic ids, only the
