@@ -57,6 +57,8 @@ type copies struct {
 	// doubtBelow and doubtUntil are used if the restored commit does not say which copies were accepted. An earlier owner may then
 	// have accepted any copy whose offset is below doubtUntil (the log's end at assignment) and whose original is below doubtBelow.
 	doubtBelow, doubtUntil int64
+	// doubtFrom is positive if the restored commit has the verdicts below that offset, and later ones may be lost; see Set.Outdated.
+	doubtFrom int64
 	// adopted has the offsets of records that were cancelled or replaced by a copy while the tracker did not know their state,
 	// usually because Kafka had deleted them. A further copy of such a record must not be accepted.
 	adopted map[int64]struct{}
@@ -104,7 +106,7 @@ func (t *Tracker) RejectCopyAhead(offset int64) { t.copies.reject(offset) }
 
 // LacksVerdictAt reports whether an offset may hold a copy that an earlier owner has judged, although no commit says how.
 func (t *Tracker) LacksVerdictAt(offset int64) bool {
-	return t.copies.expects() && offset < t.copies.doubtUntil
+	return t.copies.expects() && t.copies.inDoubt(offset)
 }
 
 // IsRejected reports whether an offset holds a rejected copy.
@@ -217,8 +219,13 @@ func (c *copies) unknown(offset, original int64) bool {
 
 // doubts reports whether an earlier owner may have accepted the copy at offset without the restored commit saying so.
 func (c *copies) doubts(offset, original int64) bool {
-	return offset < c.doubtUntil && original < c.doubtBelow
+	if c.doubtFrom > 0 { // The commit says which originals had ended.
+		return c.inDoubt(offset) && contains(c.deleted.pending, original)
+	}
+	return c.inDoubt(offset) && original < c.doubtBelow
 }
+
+func (c *copies) inDoubt(offset int64) bool { return c.doubtFrom <= offset && offset < c.doubtUntil }
 
 func (c *copies) markUnsure(offset int64) {
 	if c.expects() {
@@ -248,12 +255,23 @@ func (c *copies) restore(primary *Set, start int64) {
 		return
 	}
 	c.verdicts = primary.copies
-	c.doubtUntil = 0
+	if primary.outdated {
+		c.doubtFrom = primary.Reached()
+	} else {
+		c.doubtUntil = 0
+	}
 	c.rejected = slices.Clip(primary.copies.rejected)
 	c.restoreDeleted(primary.copies)
 	if start < primary.Offset {
 		c.deleted.add(span{0, start})
 	}
+}
+
+// Outdated returns the set to use if later commits may have been lost. Their owners may have accepted copies that s has not judged.
+func (s *Set) Outdated() *Set {
+	r := *s
+	r.outdated = true
+	return &r
 }
 
 // agreesWith reports whether every copy of a record that s accepts is also accepted by primary, the set from the group's commit.

@@ -37,6 +37,9 @@ func (t *Tracker) AdoptUnread(offset, original int64) bool {
 	if _, adopted := c.adopted[original]; adopted || offset >= c.doubtUntil {
 		return false
 	}
+	if c.doubtFrom > 0 && t.ListedAsDone(original) { // It had ended before any owner read the copy.
+		return false
+	}
 	c.adopt(original)
 	return true
 }

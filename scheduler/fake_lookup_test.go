@@ -34,6 +34,7 @@ func (s *fakeSearch) AddTo(f *evidence.Facts, _ evidence.Partition, incomplete e
 	switch s.name {
 	case "checkpoints":
 		f.Checkpoint = found.Checkpoint
+		f.CheckpointAge = found.CheckpointAge
 		f.HasProgress = found.HasProgress
 		f.ProgressErr = found.ProgressErr
 	case "groups":

@@ -48,6 +48,9 @@ type row struct {
 var table = []row{
 	{when: otherGroupIsAhead, action: Hold, why: whyBehind, hold: sentByOthers},
 	{when: commitIs(Own), action: Send},
+	{when: restoredAfterCrash, action: Hold, why: text(whyExpired + "the last run did not stop cleanly" + onlyIncomplete)},
+	{when: restoredUnderExactlyOnce, action: Hold, why: text(whyExpired + "exactly-once cannot rule out a later run" + onlyIncomplete)},
+	{when: commitIs(Restored), action: Send},
 	{when: commitIs(Mirrored), action: Hold, why: text("the commit was written for another topic id: a mirror copied it, or the topic was recreated")},
 	{when: commitIs(Damaged), action: Hold, why: text("the commit metadata is damaged, or a later release wrote it")},
 	{when: rewrittenUnderExactlyOnce, action: Hold, why: text("another program wrote the commit, and delivery is exactly-once")},
@@ -90,12 +93,15 @@ func (r row) decide(s *situation) Decision {
 	if r.action == Send {
 		// A record may show that the hold is too narrow. An operator decides only after the whole log was checked for that.
 		undecided := s.own.Hold != nil && !s.own.Hold.Decided
-		d.ReadFirst = undecided && d.Elsewhere.RefusedBelow > s.Committed
+		mayBeTooNarrow := undecided && d.Elsewhere.RefusedBelow > s.Committed
+		d.ReadFirst = mayBeTooNarrow || s.commit == Restored
 		return d
 	}
 	d.Why = r.why(s)
 	d.ReadFirst = true
-	d.Verdicts = s.latestVerdicts()
+	if s.commit != Restored { // That commit has them itself.
+		d.Verdicts = s.latestVerdicts()
+	}
 	if r.action == Hold {
 		d.OtherGroup = s.leadingGroup()
 	}

@@ -21,6 +21,7 @@ type Facts struct {
 	Committed   int64 // the group's committed offset; -1: none
 	Metadata    string
 	ExactlyOnce bool
+	restored    bool // Committed and Metadata are the checkpoint's; see RestoreCommit
 
 	LogStart, LogEnd int64
 	Now              time.Time
@@ -68,6 +69,8 @@ type Traces struct {
 	Checkpoint *Checkpoint // the group's latest checkpoint of the partition, or nil
 	// CheckpointAt is when the broker appended the checkpoint, or zero if that is unknown.
 	CheckpointAt time.Time
+	// CheckpointAge is how old the checkpoint was when it was found.
+	CheckpointAge time.Duration
 	// HasProgress is true if the progress topic has completed offsets of the partition. Release 0.3.0 writes no checkpoints.
 	HasProgress bool
 	// ProgressErr says why the progress topic could not be searched. Like OthersErr, it is set only once the search is given up.
@@ -98,6 +101,7 @@ const (
 	Rewritten               // another program wrote the metadata, or changed the offset and kept ours
 	Damaged                 // a scheduler wrote it, and it cannot be decoded
 	Mirrored                // it was written for another topic id
+	Restored                // it has expired, and the checkpoint has a copy; only Facts.Commit returns this kind
 )
 
 // Classify returns the kind of a partition's commit.
@@ -156,7 +160,7 @@ type situation struct {
 
 func newSituation(f Facts) *situation {
 	f.Others = slices.DeleteFunc(slices.Clone(f.Others), func(c OtherCommit) bool { return c.sentNothing(f.TopicID) })
-	s := &situation{Facts: f, commit: Classify(f.TopicID, f.Committed, f.Metadata), others: decodeOthers(f)}
+	s := &situation{Facts: f, commit: f.Commit(), others: decodeOthers(f)}
 	if f.hasCheckpointOfThisLog() {
 		s.last = f.Checkpoint
 	}

@@ -97,6 +97,7 @@ func (s *search) AddTo(f *evidence.Facts, p evidence.Partition, incomplete error
 	}
 	f.Checkpoint = found.Checkpoint
 	f.CheckpointAt = found.CheckpointAt
+	f.CheckpointAge = found.CheckpointAge
 }
 
 func (s *search) run(ctx context.Context) error {
@@ -156,7 +157,11 @@ func (s *search) use(w *window) {
 		if ok && (traces.Checkpoint == nil || found.written > s.written[at]) {
 			traces.Checkpoint = &found.Checkpoint
 			traces.CheckpointAt = found.appended
+			traces.CheckpointAge = time.Since(time.UnixMilli(found.written))
 			s.written[at] = found.written
+			if !s.config.UsesProgressTopic() { // The group may have run for weeks since, without writing checkpoints.
+				traces.Checkpoint.Commit = ""
+			}
 		}
 	}
 }
