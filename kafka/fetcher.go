@@ -84,6 +84,15 @@ func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from 
 	return (*fetch.Fetcher)(f).Resume(topic, partition, id, from, reached)
 }
 
+// ResumeSparse is like Resume, but leaves out unwanted offsets below reached, and fetches few of them. skipTo returns the first
+// wanted offset from a given one on, and is called on the stream's goroutine. Nothing is left out if skipTo is nil, if reached
+// has no leader epoch, or after a truncation.
+func (f *Fetcher) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position,
+	skipTo func(offset int64) int64,
+) scheduler.Stream {
+	return (*fetch.Fetcher)(f).ResumeSparse(topic, partition, id, from, reached, skipTo)
+}
+
 // Recall reads offset ranges of a partition again, on a separate connection. It implements
 // scheduler.Recaller.
 func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {

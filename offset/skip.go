@@ -1,5 +1,7 @@
 package offset
 
+import "sort"
+
 // A skip range is a run of offsets above the watermark that has no pending record, so that the next owner need not read it.
 // Two rules keep that safe:
 //
@@ -42,6 +44,31 @@ func (t *Tracker) SkipTo(offset int64) int64 {
 		return min(x.restored.nextFrom(offset), x.end)
 	}
 	return t.skips.skipTo(offset)
+}
+
+// Skipper returns a snapshot of SkipTo, which one other goroutine may call with offsets in any order. It returns nil if every
+// offset must be read.
+func (t *Tracker) Skipper() (skipTo func(offset int64) int64) {
+	if t.Skippable() == 0 || t.LacksVerdictAt(t.next) {
+		return nil
+	}
+	var pending offsetSet
+	var exactEnd int64
+	if t.exact.readsPending() {
+		pending = t.exact.restored.clone()
+		exactEnd = t.exact.end
+	}
+	ranges := t.skips.ahead
+	return func(offset int64) int64 {
+		if offset < exactEnd {
+			return min(pending.nextFrom(offset), exactEnd)
+		}
+		i := sort.Search(len(ranges), func(i int) bool { return ranges[i].to > offset })
+		if covers(ranges[i:], offset) {
+			return ranges[i].to
+		}
+		return offset
+	}
 }
 
 // Skippable counts the offsets from the reading position on that need not be read.

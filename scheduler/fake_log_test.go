@@ -20,7 +20,7 @@ type fakeTopic struct {
 	end     int64
 	changed chan struct{}
 	last    *fakeStream
-	opened  []int64 // the offsets at which streams were opened
+	opened  []int64 // the offsets at which streams were opened, or continued after leaving out more than a batch
 	start   int64   // the log start offset
 	keys    int64   // number of distinct keys; 0: one
 	recall  recallFaults
@@ -49,7 +49,15 @@ func (f fakeLogs) Open(topic string, partition int32, from int64) Stream {
 
 // Resume implements Resumer.
 func (f fakeLogs) Resume(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position) Stream {
-	return f[topic].open(from, reached)
+	return f[topic].open(from, reached, nil)
+}
+
+// ResumeSparse implements sparseResumer.
+func (f fakeLogs) ResumeSparse(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) Stream {
+	if !reached.Epoch.Known() {
+		skipTo = nil
+	}
+	return f[topic].open(from, reached, skipTo)
 }
 
 // Recall implements Recaller.
@@ -174,8 +182,8 @@ func (f *fakeTopic) notify(b Batch) {
 	f.last.batches <- b
 }
 
-func (f *fakeTopic) open(from int64, reached offset.Position) Stream {
-	s := &fakeStream{batches: make(chan Batch, 1), quit: make(chan struct{})}
+func (f *fakeTopic) open(from int64, reached offset.Position, skipTo func(int64) int64) Stream {
+	s := &fakeStream{batches: make(chan Batch, 1), quit: make(chan struct{}), skipTo: skipTo}
 	f.mu.Lock()
 	f.opened = append(f.opened, from)
 	f.last = s
@@ -188,6 +196,22 @@ type fakeStream struct {
 	batches chan Batch
 	quit    chan struct{}
 	once    sync.Once
+	skipTo  func(int64) int64 // nil: all offsets are wanted
+}
+
+// skipUnwanted removes the unwanted records from a batch, and lets it end at the next wanted offset.
+func (s *fakeStream) skipUnwanted(f *fakeTopic, b *Batch) {
+	if s.skipTo == nil {
+		return
+	}
+	b.Records = slices.DeleteFunc(b.Records, func(r delay.Record) bool { return s.skipTo(r.Offset) > r.Offset })
+	next := min(s.skipTo(b.Next), b.LogEnd)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if next-b.Next > int64(f.batchSize()) {
+		f.opened = append(f.opened, next)
+	}
+	b.Next = next
 }
 
 func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
@@ -215,6 +239,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 		}
 		if cut < reached.Next || next > end {
 			next, reached = cut, reached.Below(cut)
+			s.skipTo = nil
 			if !s.give(Batch{Next: cut, LogStart: start, LogEnd: end, Truncated: true, Reached: reached}) {
 				return
 			}
@@ -233,6 +258,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 			if len(recs) == f.batchSize() {
 				b.Next = recs[len(recs)-1].Offset + 1
 			}
+			s.skipUnwanted(f, &b)
 			if next = b.Next; next > reached.Next {
 				reached = offset.Position{Next: next, Epoch: offset.EpochOf(int32(len(cuts)))}
 			}

@@ -61,7 +61,7 @@ func whenIdle(t *testing.T, f func(t *testing.T, b *idleHarness)) {
 }
 
 func (b *idleHarness) Open(_ string, partition int32, from int64) Stream {
-	return b.logs[partition].open(from, offset.Position{})
+	return b.logs[partition].open(from, offset.Position{}, nil)
 }
 
 func (b *idleHarness) Recall(topic string, partition int32, id offset.TopicID, ranges []Range) Stream {

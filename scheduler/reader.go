@@ -51,12 +51,18 @@ func (c *cursor) close() {
 	c.endBatch()
 }
 
+// sparseResumer is a Resumer whose streams can leave out the offsets below reached that skipTo passes over. skipTo may be nil.
+type sparseResumer interface {
+	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) Stream
+}
+
 // reader owns the stream of a partition's new records, and the last known state of its log.
 type reader struct {
 	*scope
 	cursor
 
-	from Log
+	from    Log
+	offsets func() *offset.Tracker // the current tracker, which says what need not be read
 	// reached is the furthest offset read, with its leader epoch. Commits include that epoch, so that the next owner can detect a log
 	// truncation. No completed record is beyond this offset.
 	reached offset.Position
@@ -72,6 +78,10 @@ type reader struct {
 // open starts reading at an offset, or at the log's start for -1. The stream first checks for a truncation below r.reached.
 func (r *reader) open(at int64) {
 	r.close()
+	if log, ok := r.from.(sparseResumer); ok {
+		r.stream = log.ResumeSparse(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached, r.offsets().Skipper())
+		return
+	}
 	r.stream = r.resume(at, r.reached)
 }
 

@@ -17,6 +17,9 @@
 //
 // While no partition changes, the tail poller uses an incremental fetch session and no stream wakes up.
 //
+// A sparse stream leaves out the offsets that a commit lists as complete. It reads through a gap only if that is faster than
+// another request, and decodes nothing in it.
+//
 // # Memory
 //
 // The interceptor takes the raw records out of a response before sarama decodes it. Each stream decodes its records in steps

@@ -115,9 +115,19 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 // Resume starts a stream at offset from. The stream also checks that the log was not truncated below reached, the furthest
 // position that the caller has read before. It implements scheduler.Resumer.
 func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
+	return f.ResumeSparse(topic, partition, id, from, reached, nil)
+}
+
+// ResumeSparse is like Resume, but leaves out the offsets below reached that skipTo passes over.
+func (f *Fetcher) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position,
+	skipTo func(offset int64) int64,
+) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, from, cancel)
 	s.id, s.validation.reached = id, reached
+	if skipTo != nil && reached.Epoch.Known() { // Without an epoch, new records could take those offsets unnoticed.
+		s.sparse = newSparse(skipTo, reached.Next)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {

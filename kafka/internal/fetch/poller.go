@@ -35,6 +35,7 @@ type poller struct {
 	// same size might time out again, and each success doubles them.
 	shrink  int
 	session fetchSession
+	latency fetchLatency
 	// lateAt is when the broker last answered a fetch after it had been declared unresponsive.
 	// Each stream then gets one reply even without records, so that it can tell its reader that the broker is back.
 	lateAt time.Time
@@ -71,6 +72,7 @@ func (p *poller) run(ctx context.Context) {
 		watchdog := time.AfterFunc(p.maxWait+unresponsiveAfter, p.announceOverdue)
 		resp, err := p.fetch(ctx, requests, maxWait)
 		watchdog.Stop()
+		p.latency.observe(time.Since(began), resp)
 		resp.onRelease(release)
 		p.distribute(requests, resp, err, time.Now())
 		if interval := p.node.opts.PollInterval; p.tail && interval > 0 {

@@ -55,6 +55,7 @@ type stream struct {
 	data       *sharedData // the fetched bytes that are being delivered, or nil
 
 	refetch *refetch // nil unless the stream reads offset ranges again
+	sparse  *sparse  // nil unless there are offsets ahead to leave out
 }
 
 func newStream(f *Fetcher, topic string, partition int32, from int64, cancel context.CancelFunc) *stream {
@@ -146,7 +147,7 @@ func (s *stream) detach() {
 // the broker is unresponsive and the leader has changed.
 func (s *stream) fetch(ctx context.Context) (result, bool) {
 	w := s.request
-	w.poll, w.from, w.bytes = s.poll, s.next, s.bytes
+	w.poll, w.from, w.bytes = s.poll, s.next, s.requestBytes()
 	if s.validation.needed {
 		w.from = s.validation.reached.Next - 1
 	}
@@ -201,6 +202,7 @@ func (s *stream) leaderChanged(ctx context.Context) bool {
 // handleData decodes and delivers a partition's fetched data in steps of up to Options.PartitionBytes. Decoding it all at once
 // could use too much memory, because the data of every partition may grow many times larger when decompressed.
 func (s *stream) handleData(ctx context.Context, part *partitionData) {
+	s.sparse.measure(part.records)
 	if !s.validate(ctx, part) {
 		part.release()
 		return
@@ -244,7 +246,7 @@ func (s *stream) releaseData() {
 func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) (p page) {
 	step := pageLimit(min(max(len(part.records), minStepBytes), int(s.fetcher.opts.PartitionBytes)))
 	s.fetcher.decoders.run(part, func() {
-		p = decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), nil, step)
+		p = decodeInto(into, s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.sparse.filter(), step)
 	})
 	return p
 }
@@ -255,6 +257,7 @@ func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	if s.next = p.next; progress {
 		s.validation.advance(p.next, p.epoch)
 	}
+	s.skipUnwanted()
 	s.bytes = s.fetcher.opts.PartitionBytes
 	s.poll = pollTail
 	if s.next < s.end {

@@ -107,6 +107,7 @@ func (s *stream) findTruncation(ctx context.Context) {
 			cut, v.reached.Epoch = bounds.Stable, offset.Epoch{}
 		}
 		v.reached, v.needed = v.reached.Below(cut), false
+		s.sparse = nil // New records take the offsets that were to be left out.
 		s.resetPosition(ctx, bounds, cut, scheduler.Batch{Truncated: true})
 	}
 }
