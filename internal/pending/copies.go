@@ -77,9 +77,9 @@ func (p *Partition) isUnjudged(at int64, e effect) bool {
 
 // judgeCopies decides which copies of pending records replace their originals, as a restarted scheduler would. It handles
 // only the copies that the scheduler had not read at its last commit.
-func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
+func (p *Partition) judgeCopies(ctx context.Context, log Log, read readFunc) error {
 	unjudged, predecessors, names := map[int64]unjudgedCopy{}, map[int64]bool{}, map[sourcelog.Name]bool{}
-	_, err := p.read(ctx, log, max(p.from, p.judged), p.end, func(records []delay.Record, _ int64) bool {
+	_, err := read(ctx, log, max(p.from, p.judged), p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			if e := p.effectOf(&records[i]); p.isUnjudged(records[i].Offset, e) && len(unjudged) < maxUnjudged {
 				unjudged[records[i].Offset], predecessors[e.Of] = unjudgedCopy{of: e.Of}, true
@@ -95,7 +95,7 @@ func (p *Partition) judgeCopies(ctx context.Context, log Log) error {
 	}
 	p.unjudged = unjudged
 	j := &copyJudge{Copies: decide.Copies{Earlier: p.decision.Verdicts}, w: newMatchSet(p), classifier: newClassifier(p), offsets: p.newVerdicts()}
-	_, err = p.read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
+	_, err = read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			rec := &records[i]
 			eff := p.effectOf(rec)

@@ -57,7 +57,7 @@ func (c *loopCluster) Commit(commits []scheduler.Commit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, commit := range commits {
-		c.progress.latest = kafka.Committed{Offset: commit.Offset, Metadata: commit.Metadata}
+		c.progress.latest = kafka.Committed{Offset: commit.Offset, Metadata: commit.Metadata, Epoch: commit.Epoch}
 		commit.Done(nil)
 	}
 }

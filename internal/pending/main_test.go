@@ -42,7 +42,7 @@ func newSourceFixture(t *testing.T, b testkafka.Broker, topicConfig map[string]s
 	topic := testkafka.UniqueName(t) + "-delay"
 	b.CreateTopic(topic, 2, topicConfig)
 	cfg, err := config.Load(testcli.File(t, "c.yaml", fmt.Sprintf(
-		"kafka: {brokers: [%q]}\ngroup: {id: %s}\nsources: [{topics: [%[2]s], max_delay: 2d, %s}]\n", strings.Join(b.Addrs(), `", "`), topic, setting)), nil)
+		"kafka: {brokers: [\"%s\"]}\ngroup: {id: %s}\nsources: [{topics: [%[2]s], max_delay: 2d, %s}]\n", strings.Join(b.Addrs(), `", "`), topic, setting)), nil)
 	require.NoError(t, err)
 	s, err := New(cfg, Options{})
 	require.NoError(t, err)

@@ -51,6 +51,16 @@ func (l memoryLog) OpenLog(_ string, partition int32, _ offset.TopicID, from int
 	return s
 }
 
+func (l memoryLog) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, _ offset.Position, skipTo func(int64) int64) scheduler.Stream {
+	s := l.OpenLog(topic, partition, id, from).(memoryStream)
+	for range len(s) {
+		b := <-s
+		b.Records = slices.DeleteFunc(slices.Clone(b.Records), func(r delay.Record) bool { return skipTo(r.Offset) > r.Offset })
+		s <- b
+	}
+	return s
+}
+
 func (l memoryLog) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
 	s := l.OpenLog(topic, partition, id, ranges[0].From).(memoryStream)
 	close(s)

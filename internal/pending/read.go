@@ -17,6 +17,7 @@ var errTruncated = errors.New("the log was truncated while it was read: try agai
 // Log reads partitions with read_committed isolation. *kafka.Fetcher implements it.
 type Log interface {
 	OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream
+	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) scheduler.Stream
 	Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream
 }
 

@@ -42,6 +42,7 @@ type scan struct {
 	keyErr error // set if keys cannot be compared with the filter for now, because the Schema Registry is unavailable
 	unread unreadKeys
 
+	read       readFunc
 	classifier *classifier
 	// surveyed is set once the whole log has been read. The next two fields then hold the offsets of the last
 	// cancel by offset and the last cancel by name, so that further reads of the log can stop there.
@@ -63,6 +64,7 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 	if s.classifier = newClassifier(s.p); s.offsets != nil {
 		s.classifier.detectUnsent()
 	}
+	s.read = s.chooseRead()
 	for from := s.from; ; {
 		w, err := s.judgedPass(ctx, from)
 		if err != nil && !(s.partial && ctx.Err() != nil) {
@@ -88,7 +90,7 @@ func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 	if err != nil || !s.needsVerdicts {
 		return w, err
 	}
-	if err := s.p.judgeCopies(ctx, s.log); err != nil {
+	if err := s.p.judgeCopies(ctx, s.log, s.read); err != nil {
 		return w, err
 	}
 	s.offsets, s.needsVerdicts, s.surveyed = offsets, false, false
@@ -108,7 +110,7 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		take = s.intercept
 	}
 	counted := from
-	reached, err := s.p.read(ctx, s.log, from, s.p.end, func(records []delay.Record, next int64) bool {
+	reached, err := s.read(ctx, s.log, from, s.p.end, func(records []delay.Record, next int64) bool {
 		for i := range records {
 			take(ctx, w, &records[i])
 		}

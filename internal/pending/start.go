@@ -72,7 +72,7 @@ func (p *Partition) holdDoneElsewhere(ctx context.Context, log Log) error {
 		return nil
 	}
 	c := newClassifier(p)
-	if err := p.judgeCopies(ctx, log); err != nil {
+	if err := p.judgeCopies(ctx, log, p.read); err != nil {
 		return err
 	}
 	_, err := p.read(ctx, log, p.from, min(p.decision.Elsewhere.RefusedBelow, p.end), func(records []delay.Record, _ int64) bool {
