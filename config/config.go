@@ -150,6 +150,15 @@ type Memory struct {
 	// higher value raises throughput. It must not exceed budget.
 	// Default: 32MiB.
 	MaxInFlight Bytes `mapstructure:"max_in_flight" range:"256KiB..1TiB"`
+	// CacheDir turns on the payload cache, in this directory on a local disk (not a tmpfs). Set it if records fall
+	// due in another order than they were written, and do not fit in budget: see docs/operate/memory.md.
+	// The cache takes an eighth of budget. Kafka stays the only storage, so the directory need not outlast the process.
+	// Default: empty.
+	CacheDir string `mapstructure:"cache_dir"`
+	// CacheSize limits the disk space of the payload cache. If the pending records are larger, it keeps those that
+	// are due first. It has no effect without cache_dir.
+	// Default: 1GiB.
+	CacheSize Bytes `mapstructure:"cache_size" range:"1MiB..1TiB" optional:"true"`
 }
 
 // Commit configures how progress is stored in the consumer group.

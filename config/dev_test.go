@@ -24,7 +24,7 @@ var notForDev = map[string]string{
 	"group":               "id instance_id derive_instance_id session_timeout fast_failover rebalance_timeout rebalance_drain create_topics",
 	"targets":             "state_topic",
 	"transaction":         "interval timeout",
-	"memory":              "budget max_in_flight",
+	"memory":              "budget max_in_flight cache_dir cache_size",
 	"commit":              "interval metadata_limit",
 	"progress":            "enabled topic",
 	"status":              "enabled topic",

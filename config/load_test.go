@@ -102,7 +102,7 @@ shutdown: {drain_timeout: 3s}
 		}},
 	}, c.Sources)
 	require.Equal(t, Targets{Allow: []string{"orders"}, Deny: []string{"secret*"}, AllowSources: true, MaxHops: 3}, c.Targets)
-	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib}, c.Memory)
+	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib, CacheSize: gib}, c.Memory)
 	require.Equal(t, Forward{Timestamp: "source", Partitioner: "murmur2", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", Precision: time.Millisecond, RequestTimeout: 10 * time.Second}, c.Forward)
 	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
@@ -136,7 +136,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"progress.enabled": "true", "progress.topic": "x", "group.create_topics": "false", "status.enabled": "false", "status.topic": "x",
 		"schedules.topics": "*-schedule", "schedules.max_count": "9", "schedules.max_bytes": "1GiB", "schedules.missed_after": "5s", "schedules.max_missed": "9",
 		"delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
-		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB",
+		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB", "memory.cache_dir": "/var/cache/scheduler", "memory.cache_size": "2GiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms", "forward.precision": "20ms",
 		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",
@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 154, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 72 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 156, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 74 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {
