@@ -111,7 +111,7 @@ func (d *storeOperations) Backlog(ctx context.Context) ([]Backlog, error) {
 func (d *storeOperations) GroupPage(ctx context.Context, q GroupQuery) (GroupPage, error) {
 	page, err := browse(d, func(b Browser) (GroupPage, error) { return b.GroupPage(ctx, q) })
 	for n := range page.Groups {
-		d.maskGroup(&page.Groups[n].Group)
+		d.mask.applyToGroup(&page.Groups[n].Group)
 	}
 	return page, err
 }

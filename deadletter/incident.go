@@ -119,21 +119,10 @@ func sizeOf(key, value []byte, headers []delay.Header) int {
 // Cause returns the text that explains the failure. That is Detail if the scheduler refused the record, and
 // otherwise Message, the consumer's last error. If the preferred field is empty, Cause returns the other.
 func (i *Incident) Cause() string {
-	if refusedByScheduler(i.Reason) {
+	if i.Reason.IsRefusal() {
 		return cmp.Or(i.Detail, i.Message)
 	}
 	return cmp.Or(i.Message, i.Detail)
-}
-
-// refusedByScheduler reports whether a dead-letter reason comes from the scheduler rather than from a
-// consumer's failure.
-func refusedByScheduler(r delay.Reason) bool {
-	switch r {
-	case delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused, delay.ReasonUnknownTopic,
-		delay.ReasonNotAuthorized, delay.ReasonRecordTooLarge, delay.ReasonLoop, delay.ReasonExpired:
-		return true
-	}
-	return false
 }
 
 // Log returns the dead-letter partition that the incident was read from.

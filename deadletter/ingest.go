@@ -87,7 +87,7 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 	o.Memory = cmp.Or(o.Memory, readerMemory)
 	r := &Reader{opts: o, mask: NewMask(o.Mask), logs: logs, store: in, log: log.Named("deadletter"), buffer: newIngestBuffer(o.Memory)}
 	r.metrics = newReaderMetrics(r, reg)
-	r.writer = &ingestWriter{buffer: r.buffer, store: in, metrics: r.metrics, notify: notify}
+	r.writer = &ingestWriter{buffer: r.buffer, store: in, metrics: r.metrics, mask: r.mask, notify: notify}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.cancel = cancel
 	r.work.Go(func() { r.writer.run(ctx) })

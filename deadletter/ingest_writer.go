@@ -107,6 +107,7 @@ type ingestWriter struct {
 	buffer  *ingestBuffer
 	store   IngestStore
 	metrics *readerMetrics
+	mask    *Mask
 	notify  func([]News)
 	err     atomic.Pointer[string] // set while writes find the store unavailable
 }
@@ -186,6 +187,9 @@ func (w *ingestWriter) written(buffered []*bufferedPage, news []News) {
 		p.storeErr.Store(nil)
 		w.metrics.written(&s.page)
 		w.buffer.memory.Release(s.size)
+	}
+	for i := range news {
+		w.mask.applyToGroup(&news[i].Group)
 	}
 	if len(news) > 0 {
 		w.notify(news)

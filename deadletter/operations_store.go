@@ -75,13 +75,19 @@ func (d *storeOperations) List(ctx context.Context, f Filter, o Order) (Listing,
 func (d *storeOperations) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
 	groups, err := d.store.Groups(ctx, f, states)
 	for n := range groups {
-		d.maskGroup(&groups[n])
+		d.mask.applyToGroup(&groups[n])
 	}
 	return groups, err
 }
 
-func (d *storeOperations) maskGroup(g *Group) {
-	g.Sample, g.Pattern = d.mask.rules().Redact(g.Sample), d.mask.rules().Redact(g.Pattern)
+// Stats implements Querier.
+func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
+	s, err := d.store.Stats(ctx, f)
+	if err == nil && d.mask.rules().HidesClass() {
+		s.Classes = d.mask.classes(s.Classes)
+		s.Judge() // The advice names classes.
+	}
+	return s, err
 }
 
 // Plan implements Operations.
@@ -107,6 +113,7 @@ func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
 		return Plan{}, err
 	}
 	p, err := d.planKept(ctx, r, bundles)
+	p.Classes = d.mask.classes(p.Classes)
 	p.Differences = differences
 	return p, err
 }

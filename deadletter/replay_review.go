@@ -92,7 +92,7 @@ func (v *review) add(i *Incident, t turn) {
 
 func (v *review) describe(l *reviewed, i *Incident, to string) {
 	l.rateLimited = v.opts.IsRateLimited != nil && v.opts.IsRateLimited(to)
-	delayed := refusedByScheduler(i.Reason) && v.opts.isDelayTopic(i.Born.Topic)
+	delayed := i.Reason.IsRefusal() && v.opts.isDelayTopic(i.Born.Topic)
 	served := delayed && delay.FailedOnSending(i.Reason, i.Detail)
 	unserved := delayed && !served
 	toSource := to == i.Born.Topic

@@ -57,7 +57,7 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		return false
 	}
 	m.rec = rec
-	m.Take(rec)
+	m.Take(m.mask.rules().Errors(rec))
 	if !m.headersMatch() {
 		return false
 	}
@@ -184,7 +184,7 @@ func (m *matcher) matchesClass(class string) bool {
 
 // read returns the current record's incident, valid until the next call, or nil if it does not match.
 func (m *matcher) read() *Incident {
-	m.incident = incidentOf(m.log, m.rec, m.Letter())
+	m.incident = incidentOf(m.log, m.rec, m.unmaskedLetter())
 	m.mask.applyToRead(&m.incident, m.rec)
 	if len(m.filter.Groups) > 0 {
 		m.incident.Group = m.cause().group.id
@@ -197,6 +197,14 @@ func (m *matcher) read() *Incident {
 		}
 	}
 	return &m.incident
+}
+
+// unmaskedLetter decodes the current record. The Envelope has its masked dlq-detail, which may lack the previous position.
+func (m *matcher) unmaskedLetter() delay.Letter {
+	if m.mask == nil {
+		return m.Letter()
+	}
+	return delay.ReadLetter(m.rec)
 }
 
 // causeCache remembers the error group of each message in a partition, because fingerprinting is slow. Many
@@ -248,7 +256,7 @@ func (m *matcher) cause() cachedCause {
 // causeText returns the current record's error message. It must agree with Incident.Cause.
 func (m *matcher) causeText() string {
 	first, second := m.Message, m.Detail
-	if refusedByScheduler(m.Reason()) {
+	if m.Reason().IsRefusal() {
 		first, second = second, first
 	}
 	if text := first(); text != "" {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"delay-scheduler/deadletter/internal/display"
-	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
 )
 
@@ -107,36 +106,4 @@ func (s Shown) ForPage() Shown {
 
 func shownOf(f display.Field) Shown {
 	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated, Withheld: f.Withheld}
-}
-
-// Mask hides the values of headers and JSON fields by name. Names are case-insensitive patterns
-// with * and ?. A nil Mask hides nothing.
-type Mask mask.Mask
-
-// NewMask compiles patterns. It returns nil if there are none.
-func NewMask(patterns []string) *Mask { return (*Mask)(mask.New(patterns)) }
-
-func (m *Mask) rules() *mask.Mask { return (*mask.Mask)(m) }
-
-// Apply hides masked values that appear in an incident's message, detail or key. If that changes the incident,
-// its error group is recomputed.
-func (m *Mask) Apply(i *Incident) {
-	if m == nil {
-		return
-	}
-	message, detail := m.rules().Redact(i.Message), m.rules().Redact(i.Detail)
-	key := m.rules().Key(i.Key, MaxKey)
-	if message == i.Message && detail == i.Detail && string(key) == string(i.Key) {
-		return
-	}
-	i.Message, i.Detail, i.Key = message, detail, key
-	i.Group, _ = GroupOf(i)
-}
-
-// applyToStored masks an incident that was read from the store. Unlike Apply, it keeps the error group under which
-// the incident is stored.
-func (m *Mask) applyToStored(i *Incident) {
-	group := i.Group
-	m.Apply(i)
-	i.Group = group
 }

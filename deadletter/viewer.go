@@ -133,7 +133,10 @@ func (v Viewer) decodeKey(ctx context.Context, i *Incident) {
 
 // detail builds the detail view of a dead letter.
 func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) DetailView {
-	v.Mask.applyToStored(&i)
+	group := i.Group
+	v.Mask.applyHeaders(&i, rec)
+	v.Mask.Apply(&i)
+	i.Group = group
 	var hidden bool
 	if i.KeyJSON, hidden = v.Key(ctx, rec.Key, rec.Headers); hidden {
 		i.Key = []byte(mask.Hidden)
@@ -150,12 +153,4 @@ func (m *Mask) hidesBareKey(rec *delay.Record) bool {
 		return false
 	}
 	return delay.Find(rec.Headers, schemaregistry.Key.Header()) != nil || schemaregistry.IsForeign(schemaregistry.Key, rec.Key, rec.Headers)
-}
-
-// applyToRead hides sensitive values in an incident that was just built from rec. It does not call the Schema Registry.
-func (m *Mask) applyToRead(i *Incident, rec *delay.Record) {
-	if m.hidesBareKey(rec) {
-		i.Key = []byte(mask.Hidden)
-	}
-	m.Apply(i)
 }

@@ -42,8 +42,12 @@ type Field struct {
 // Record masks and formats the key, value and headers of a record.
 func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field) {
 	budget := maxHeaders
-	for _, h := range rec.Headers {
+	for n, h := range m.Errors(rec).Headers {
 		f := header(m, h, min(maxHeader, budget))
+		if unmasked := rec.Headers[n].Value; string(unmasked) != string(h.Value) {
+			f.Size = len(unmasked)
+			f.Masked = true
+		}
 		budget -= len(f.Text)
 		headers = append(headers, f)
 	}
@@ -64,7 +68,7 @@ func header(m *mask.Mask, h delay.Header, limit int) Field {
 	switch {
 	case h.Value == nil:
 		f.Form = Null
-	case m.Matches(string(h.Key)):
+	case m.MatchesHeader(string(h.Key)):
 		f.Masked = true
 	case isNumber:
 		f.Form, f.Text = Number, strconv.FormatInt(n, 10)

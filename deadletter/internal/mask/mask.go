@@ -16,9 +16,10 @@ import (
 // Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides nothing.
 type Mask struct {
 	names      []string
-	within     []string        // the name patterns with * on both sides, to match a substring
-	assignment *regexp.Regexp  // matches a masked name and the = or : before its value
-	opaque     map[string]bool // the names of one record's bytes fields that are hidden too; see ForValue
+	within     []string         // the name patterns with * on both sides, to match a substring
+	assignment *regexp.Regexp   // matches a masked name and the = or : before its value
+	opaque     map[string]bool  // the names of one record's bytes fields that are hidden too; see ForValue
+	errorParts delay.ErrorParts // hidden in every record
 }
 
 // New compiles patterns. It returns nil if there are none.
@@ -30,6 +31,7 @@ func New(patterns []string) *Mask {
 			continue
 		}
 		m.names = append(m.names, p)
+		m.errorParts |= errorPartsOf(p)
 		m.within = append(m.within, "*"+strings.Trim(p, "*")+"*")
 		names = append(names, strings.NewReplacer(`\*`, `[\w.$-]*`, `\?`, `[\w.$-]`).Replace(regexp.QuoteMeta(p)))
 	}

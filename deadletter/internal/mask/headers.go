@@ -1,0 +1,172 @@
+package mask
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"delay-scheduler/delay"
+)
+
+// Stars replaces a hidden text.
+const Stars = "***"
+
+var errorHeaders = delay.ErrorHeaders()
+
+// copies maps a header to those whose value it repeats.
+var copies = map[string][]string{
+	delay.HeaderDelayCancel:  {delay.HeaderDelayName},
+	delay.HeaderDLQName:      {delay.HeaderDelayName},
+	delay.HeaderDLQCancel:    {delay.HeaderDelayName, delay.HeaderDelayCancel},
+	delay.HeaderDLQExpiresAt: {delay.HeaderDelayExpiresAt},
+}
+
+// fieldNames are common names of JSON fields that also occur in other frameworks' error headers.
+var fieldNames = []string{"name", "message", "reason", "key", "trace"}
+
+// errorPartsOf returns the parts of an error that a pattern hides in every record, whichever header they came from. A pattern
+// such as *name* hides none: it matches some framework's error header only by accident.
+func errorPartsOf(pattern string) (parts delay.ErrorParts) {
+	matches := func(name string) bool { return delay.MatchGlob(pattern, name) }
+	if slices.ContainsFunc(fieldNames, matches) && !matches(delay.HeaderLastErrorMsg) {
+		return 0
+	}
+	for name, part := range errorHeaders {
+		if matches(name) {
+			parts |= part
+		}
+	}
+	return parts
+}
+
+// MatchesHeader reports whether a header is masked, under its own name or that of the header which it repeats.
+func (m *Mask) MatchesHeader(name string) bool {
+	return m != nil && (m.Matches(name) || slices.ContainsFunc(copies[name], m.Matches))
+}
+
+// Failure holds the texts of a dead letter's error.
+type Failure struct {
+	Reason                 delay.Reason
+	Class, Message, Detail string
+}
+
+// HidesClass reports whether the error class of every record is masked.
+func (m *Mask) HidesClass() bool { return m != nil && m.errorParts&delay.PartClass != 0 }
+
+// Failure masks an error whose record is not at hand.
+func (m *Mask) Failure(f Failure) Failure {
+	if m == nil {
+		return f
+	}
+	hidden := f.withQuoting(m.errorParts)
+	for part, text := range map[delay.ErrorParts]*string{delay.PartClass: &f.Class, delay.PartMessage: &f.Message, delay.PartDetail: &f.Detail} {
+		if hidden&part != 0 && *text != "" {
+			*text = Stars
+		}
+	}
+	f.Message = m.Redact(f.Message)
+	f.Detail = m.Redact(f.Detail)
+	return f
+}
+
+// withQuoting adds to the hidden parts of an error those that quote them. A stack trace and a consumer's detail have both the
+// class and the message.
+func (f *Failure) withQuoting(hidden delay.ErrorParts) delay.ErrorParts {
+	if hidden&(delay.PartClass|delay.PartMessage) == 0 {
+		return hidden
+	}
+	if !f.Reason.IsRefusal() || f.detailQuotes(f.Class) || f.detailQuotes(f.Message) {
+		hidden |= delay.PartDetail
+	}
+	return hidden | delay.PartStack
+}
+
+func (f *Failure) detailQuotes(text string) bool {
+	return text != "" && text != Stars && strings.Contains(f.Detail, text[:min(len(text), truncatedQuote)])
+}
+
+const (
+	// truncatedQuote is how many bytes of a long header a refusal quotes.
+	truncatedQuote = 64
+	// minSecret is the shortest value that is hidden without quotes around it. Shorter ones occur in a text by chance.
+	minSecret = 6
+	// maxSecrets bounds the work for one record. With more masked headers, its whole error is hidden.
+	maxSecrets = 32
+)
+
+// Errors returns rec, or a copy of it, whose error headers show nothing of any masked header.
+func (m *Mask) Errors(rec *delay.Record) *delay.Record {
+	if m == nil {
+		return rec
+	}
+	hidden, secrets := m.secretsOf(rec)
+	if hidden == 0 && len(secrets) == 0 {
+		return rec
+	}
+	masked := *rec
+	masked.Headers = slices.Clone(rec.Headers)
+	for i := range masked.Headers {
+		h := &masked.Headers[i]
+		switch part := errorHeaders[string(h.Key)]; {
+		case part == 0 || len(h.Value) == 0:
+		case hidden&part == delay.PartStack:
+			h.Value = []byte{} // Stars would be read as the root cause.
+		case hidden&part != 0:
+			h.Value = []byte(Stars)
+		case part != delay.PartClass:
+			h.Value = withoutSecrets(h.Value, secrets)
+		}
+	}
+	return &masked
+}
+
+// secretsOf returns the parts of a record's error that are hidden whole, and the values of its masked headers, longest first.
+func (m *Mask) secretsOf(rec *delay.Record) (hidden delay.ErrorParts, secrets [][]byte) {
+	hidden = m.errorParts
+	for _, h := range rec.Headers {
+		if len(h.Value) > 0 && m.MatchesHeader(string(h.Key)) {
+			hidden |= errorHeaders[string(h.Key)]
+			secrets = append(secrets, h.Value)
+		}
+	}
+	if len(secrets) > maxSecrets {
+		return hidden | delay.PartMessage | delay.PartStack | delay.PartDetail, nil
+	}
+	if hidden != 0 {
+		l := delay.ReadLetter(rec)
+		f := Failure{Reason: l.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail}
+		hidden = f.withQuoting(hidden)
+	}
+	slices.SortFunc(secrets, func(a, b []byte) int { return cmp.Compare(len(b), len(a)) })
+	return hidden, secrets
+}
+
+func withoutSecrets(text []byte, secrets [][]byte) []byte {
+	for _, secret := range secrets {
+		if len(secret) < minSecret {
+			text = bytes.ReplaceAll(text, []byte(`"`+string(secret)+`"`), []byte(Hidden))
+		} else {
+			text = withoutSecret(text, secret)
+		}
+	}
+	return text
+}
+
+// withoutSecret also hides a long secret whose end the text has cut off.
+func withoutSecret(text, secret []byte) (masked []byte) {
+	start := secret[:min(len(secret), truncatedQuote)]
+	for {
+		at := bytes.Index(text, start)
+		if at < 0 {
+			return append(masked, text...)
+		}
+		masked = append(append(masked, text[:at]...), Stars...)
+		text = text[at:]
+		n := len(start)
+		for n < min(len(text), len(secret)) && text[n] == secret[n] {
+			n++
+		}
+		text = text[n:]
+	}
+}

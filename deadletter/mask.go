@@ -1,0 +1,106 @@
+package deadletter
+
+import (
+	"delay-scheduler/deadletter/internal/mask"
+	"delay-scheduler/delay"
+)
+
+// Mask hides the values of headers and JSON fields by name. Names are case-insensitive patterns
+// with * and ?. A nil Mask hides nothing.
+type Mask mask.Mask
+
+// NewMask compiles patterns. It returns nil if there are none.
+func NewMask(patterns []string) *Mask { return (*Mask)(mask.New(patterns)) }
+
+func (m *Mask) rules() *mask.Mask { return (*mask.Mask)(m) }
+
+// Letter is like delay.ReadLetter, but masks the error's class, message and detail.
+func (m *Mask) Letter(rec *delay.Record) delay.Letter {
+	l := delay.ReadLetter(rec)
+	shown := l
+	if masked := m.rules().Errors(rec); masked != rec {
+		shown = delay.ReadLetter(masked)
+	}
+	l.Class = shown.Class
+	l.Message = m.rules().Redact(shown.Message)
+	l.Detail = m.rules().Redact(shown.Detail)
+	return l
+}
+
+// Apply hides masked values in an incident's class, message, detail and key. If that changes the error, the incident's
+// error group is recomputed.
+func (m *Mask) Apply(i *Incident) {
+	if m == nil {
+		return
+	}
+	i.Key = m.rules().Key(i.Key, MaxKey)
+	i.setFailure(m.rules().Failure(i.failure()))
+}
+
+func (i *Incident) failure() mask.Failure {
+	return mask.Failure{Reason: i.Reason, Class: i.Class, Message: i.Message, Detail: i.Detail}
+}
+
+func (i *Incident) setFailure(f mask.Failure) {
+	if f == i.failure() {
+		return
+	}
+	i.Class = f.Class
+	i.Message = f.Message
+	i.Detail = f.Detail
+	i.Group, _ = GroupOf(i)
+}
+
+// applyToRead masks the incident of rec. It does not call the Schema Registry.
+func (m *Mask) applyToRead(i *Incident, rec *delay.Record) {
+	if m.hidesBareKey(rec) {
+		i.Key = []byte(mask.Hidden)
+	}
+	m.applyHeaders(i, rec)
+	m.Apply(i)
+}
+
+// applyHeaders hides what an incident's error quotes from the masked headers of its record.
+func (m *Mask) applyHeaders(i *Incident, rec *delay.Record) {
+	if masked := m.rules().Errors(rec); masked != rec {
+		l := delay.ReadLetter(masked)
+		i.setFailure(mask.Failure{Reason: i.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail})
+	}
+}
+
+// applyToStored masks an incident that was read from the store. Unlike Apply, it keeps the error group under which
+// the incident is stored.
+func (m *Mask) applyToStored(i *Incident) {
+	group := i.Group
+	m.Apply(i)
+	i.Group = group
+}
+
+// applyToGroup masks an error group, which may have been stored before the mask was configured.
+func (m *Mask) applyToGroup(g *Group) {
+	sample := Incident{Reason: delay.Reason(g.Reason), Class: g.Class}
+	if sample.Reason.IsRefusal() {
+		sample.Detail = g.Sample
+	} else {
+		sample.Message = g.Sample
+	}
+	m.Apply(&sample)
+	g.Class = sample.Class
+	g.Sample = sample.Cause()
+	g.Pattern = m.rules().Redact(g.Pattern)
+	if g.Sample == mask.Stars {
+		g.Pattern = mask.Stars
+	}
+}
+
+// classes masks counts by error class.
+func (m *Mask) classes(tallies []Tally) []Tally {
+	if !m.rules().HidesClass() {
+		return tallies
+	}
+	counts := map[string]int64{}
+	for _, t := range tallies {
+		counts[m.rules().Failure(mask.Failure{Class: t.Name}).Class] += t.Count
+	}
+	return talliesOf(counts)
+}
