@@ -17,9 +17,7 @@ func (p *partition) sendCommit(boot time.Duration) {
 		p.committer.commit(d.Encoded, p.reader.reached.Epoch, d.records, boot)
 		p.committer.markDirty()
 	case draftWaits:
-		if p.committer.hasPrevious() { // Otherwise there is no commit to repeat meanwhile.
-			p.committer.postpone(boot)
-		}
+		p.committer.postpone(boot)
 	case noDraft:
 		p.committer.repeat(boot)
 	}

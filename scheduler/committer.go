@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
@@ -67,6 +68,7 @@ type committer struct {
 	inFlight       bool // a commit is unanswered
 	sent, accepted sentCommit
 	stored         atomic.Pointer[sentCommit] // accepted, for other goroutines
+	expired        *evidence.Checkpoint       // has the commit from which the partition started, if that had expired
 	results        chan commitResult
 	wakeAt         time.Duration
 	failures       int // consecutive failed commits
@@ -83,7 +85,8 @@ type sentCommit struct {
 	offset   int64
 	metadata string
 	epoch    offset.Epoch
-	records  int // number of records in the commit's transaction
+	records  int  // number of records in the commit's transaction
+	drained  bool // it was the last of a clean stop; set only in committer.stored
 	at       time.Duration
 	session  Session // nil: there is no commit
 }
@@ -176,6 +179,9 @@ func (c *committer) previous() sentCommit {
 	if c.accepted.exists() {
 		return c.accepted
 	}
+	if c.expired != nil { // Its metadata lacks the start's hold. Without any, the next owner holds the overdue records.
+		return sentCommit{offset: c.expired.Offset}
+	}
 	return sentCommit{offset: max(c.claim.Committed, 0), metadata: c.claim.Metadata, epoch: c.claim.Epoch}
 }
 
@@ -208,6 +214,9 @@ func (c *committer) nextCommitAt(mode commitMode, batchAt, boot time.Duration) t
 		return never
 	}
 	if mode == commitFinal && c.saved() {
+		return never
+	}
+	if c.postponed && !c.hasPrevious() { // There is no commit to repeat meanwhile.
 		return never
 	}
 	at := c.renewAt()
@@ -271,7 +280,11 @@ func (c *committer) allUpgraded() bool {
 	if all, known := c.upgraded(); known {
 		return all
 	}
-	return offset.Version(cmp.Or(c.sent.metadata, c.claim.Metadata)) >= 2
+	inherited := c.claim.Metadata
+	if c.expired != nil {
+		inherited = c.expired.Commit
+	}
+	return offset.Version(cmp.Or(c.sent.metadata, inherited)) >= 2
 }
 
 // commit sends a commit. Under exactly-once, records go in the same transaction. The result arrives on c.results and must be passed
@@ -285,7 +298,7 @@ func (c *committer) commit(enc offset.Encoded, epoch offset.Epoch, records []del
 
 // postpone delays a commit that cannot be encoded yet. Meanwhile the previous commit is repeated, to renew the lease.
 func (c *committer) postpone(boot time.Duration) {
-	if boot >= c.renewAt() {
+	if c.hasPrevious() && boot >= c.renewAt() {
 		c.repeat(boot)
 	}
 	c.markDirty()

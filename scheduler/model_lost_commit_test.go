@@ -15,41 +15,66 @@ import (
 // lostCommit is a loss of the group's commit. What was sent before may be repeated only once the operator decides so.
 type lostCommit struct {
 	at, decideAt int64
-	toggles      bool // the progress topic may be switched off afterwards
+	since        int64 // a checkpoint has the records that were sent before
+	toggles      bool  // the progress topic may be switched off afterwards
 }
 
-// loseCommit ends the process and takes its commit away in one of the ways that leave a trace. It moves no offset forward, because
-// that skips records on purpose.
-func (m *writeModel) loseCommit() {
+// endBeforeLoss stops or crashes the process, unless it has no checkpoint yet or holds records.
+func (m *writeModel) endBeforeLoss() (end processEnd, ok bool) {
 	m.stopZombies()
 	m.calm()
 	m.after(2 * time.Second)
-	checkpoints := m.s.Checkpoints() // After a crash they lag behind the last commit.
-	if len(checkpoints) == 0 || m.status().Held != nil {
-		return
+	if len(m.s.Checkpoints()) == 0 || m.status().Held != nil {
+		return end, false
 	}
-	earlier := m.group.save()
+	end = processEnd{earlier: m.group.save(), traces: m.latestCheckpoint(), checkpointAt: nowMilli()}
 	m.produce(m.r.IntN(200))
 	m.after(m.millis(2000))
+	if m.onlyExpiry { // After a crash, the checkpoint lacks these.
+		m.cancelByPosition()
+		m.advanceChanges()
+		m.after(m.millis(1000))
+		m.readReceipts()
+		m.advanceChanges()
+	}
 	crash := m.r.IntN(3) == 0
 	if !crash {
 		<-m.stopping(3 * time.Second)
-		checkpoints = m.s.Checkpoints()
+		end.traces = m.latestCheckpoint()
 	}
 	m.ending(crash)
 	m.crash()
 	clear(m.controls) // Their clients time out.
 	m.commands = nil
+	m.lostVerdicts = m.committedSet()
+	return end, true
+}
 
+// loseCommit ends the process and takes its commit away in one of the ways that leave a trace. It moves no offset forward, because
+// that skips records on purpose.
+func (m *writeModel) loseCommit() {
+	if m.onlyExpiry {
+		m.letCommitExpire()
+		return
+	}
+	end, ok := m.endBeforeLoss()
+	if !ok {
+		return
+	}
 	ways := slices.DeleteFunc(slices.Sorted(maps.Keys(waysToLoseCommit)), func(way string) bool { return way[:5] == "shift" })
 	way := ways[m.r.IntN(len(ways))]
 	m.t.Logf("%d: the commit is %s", nowMilli(), way)
-	waysToLoseCommit[way](m.harness, earlier, &evidence.Traces{Checkpoint: &checkpoints[0]})
-	m.markUnjudgedCopies()
-	m.decideAt = max(m.decideAt, nowMilli()+m.millis(20_000).Milliseconds())
-	m.lostCommits = append(m.lostCommits, lostCommit{at: nowMilli(), decideAt: m.decideAt, toggles: m.toggles})
+	waysToLoseCommit[way](m.harness, end.earlier, end.traces)
+	m.allowRepeats(0)
 	m.after(time.Millisecond + m.millis(3000))
 	m.begin()
+}
+
+// allowRepeats notes a lost commit, after which the operator's decision may repeat the records that were sent since a time.
+func (m *writeModel) allowRepeats(since int64) {
+	m.markUnjudgedCopies()
+	m.decideAt = max(m.decideAt, nowMilli()+m.millis(20_000).Milliseconds())
+	m.lostCommits = append(m.lostCommits, lostCommit{since: since, at: nowMilli(), decideAt: m.decideAt, toggles: m.toggles})
 }
 
 // markUnjudgedCopies marks the records with a copy of which no trace says whether it was accepted. Such a copy stays pending
@@ -92,7 +117,8 @@ func (l *verifier) repeatsAfterLostCommit(first, second sent) bool {
 	return slices.ContainsFunc(l.lostCommits, func(lost lostCommit) bool {
 		// Without the progress topic, a record that is due after its deadline is not overdue before its due time.
 		expiredEarly := lost.toggles && first.target == "dlq" && first.at.UnixMilli() < second.due
-		return first.at.UnixMilli() <= lost.at && (second.at.UnixMilli() >= lost.decideAt || expiredEarly)
+		forgotten := lost.since <= first.at.UnixMilli() && first.at.UnixMilli() <= lost.at
+		return forgotten && (second.at.UnixMilli() >= lost.decideAt || expiredEarly)
 	})
 }
 

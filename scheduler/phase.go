@@ -141,6 +141,7 @@ func (p *partition) advancePhase(boot time.Duration) {
 		}
 	}
 	if p.released(forStop, boot) {
+		p.noteCleanStop(boot)
 		p.drains.end(forStop)
 		p.setPhase(quiet)
 	}

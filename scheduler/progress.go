@@ -31,23 +31,19 @@ func newProgress(parts *commitParts, s *Scheduler) *progress {
 
 func (g *progress) newExact() *exact { return &exact{commitParts: g.parts, writer: g.writer} }
 
-// suspend keeps the partition from using its completed set until restore is called.
+// suspend keeps the partition from using its completed set until continueAs is called.
 func (g *progress) suspend() { g.recorder = &loading{commitParts: g.parts, cancel: func() {}} }
 
-// restore calls apply with the completed records that the group's commit lists (set, which may be nil). If they must first be
-// read from the progress topic, restore returns at once, and the partition's loop calls apply later.
-func (g *progress) restore(set *offset.Set, offsets *offset.Tracker, apply func(*offset.Set)) {
-	finish := func(loaded *offset.Set) {
-		apply(loaded)
-		g.continueAs(offsets)
-	}
+// load calls apply with the completed records that a commit lists (set, which may be nil), or with the reason why they are gone. If
+// they must first be read from the progress topic, load returns at once, and the partition's loop calls apply later.
+func (g *progress) load(set *offset.Set, apply func(loaded *offset.Set, gone error)) {
 	if set == nil || !set.NeedsLoad() {
-		finish(set)
+		apply(set, nil)
 		return
 	}
 	l := &loading{commitParts: g.parts}
 	g.recorder = l
-	l.load(g.writer.s, set, func(loaded *offset.Set) { g.results <- func() { finish(loaded) } })
+	l.load(g.writer.s, set, func(loaded *offset.Set, gone error) { g.results <- func() { apply(loaded, gone) } })
 }
 
 func (g *progress) close() {

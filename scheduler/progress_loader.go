@@ -28,20 +28,14 @@ type loading struct {
 
 // load reads the progress records on another goroutine and calls done with the completed set, unless it is cancelled
 // first.
-func (l *loading) load(s *Scheduler, set *offset.Set, done func(*offset.Set)) {
+func (l *loading) load(s *Scheduler, set *offset.Set, done func(loaded *offset.Set, gone error)) {
 	var ctx context.Context
 	ctx, l.cancel = context.WithCancel(s.ctx)
 	l.from = s.progressLog()
 	s.wg.Go(func() {
 		loaded, err := set.Load(ctx, l)
-		if errors.Is(err, offset.ErrProgressGone) {
-			loaded = set.WithoutProgress(l.source.Fingerprint, l.clock.Now().UnixMilli())
-			l.metrics.metadataRefused.Inc()
-			l.log.Error("the commit's progress records are gone: records are held unless the commit itself says which were sent",
-				zap.Bool("held", loaded.Hold != nil && !loaded.Hold.Decided), zap.Error(err))
-		}
 		if ctx.Err() == nil {
-			done(loaded)
+			done(loaded, err)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 type start struct {
 	from   int64 // -1: the log's start
 	commit evidence.Commit
+	epoch  offset.Epoch   // of the commit
 	facts  evidence.Facts // the log's part is added as it is read
 
 	stage     startStage
@@ -69,7 +70,7 @@ func (s *start) observe(position int64) {
 // startOf decides where reading of a newly assigned partition starts. It removes the commit from the returned claim in two cases:
 // the commit is for another topic id, or it is only the marker for a topic that is not scheduled yet (offset.Candidate).
 func startOf(c Claim, exactlyOnce bool) (Claim, start) {
-	s := start{commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), facts: c.facts(exactlyOnce)}
+	s := start{commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), epoch: c.Epoch, facts: c.facts(exactlyOnce)}
 	s.from = s.commit.ReadsFrom(c.TopicID, c.Committed, c.Metadata)
 	if s.commit != evidence.Mirrored && s.commit != evidence.Unstarted {
 		s.skipNeedlessDecision()
@@ -135,7 +136,8 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 		in.start.readTo = b.LogEnd
 		in.canceller.doubtedBelow = b.LogEnd
 	}
-	if in.start.commit != evidence.Own && in.start.from > b.LogStart {
+	hasOwnCommit := in.start.commit == evidence.Own || in.start.commit == evidence.Restored
+	if !hasOwnCommit && in.start.from > b.LogStart {
 		offsets.SkipVerdicts(min(in.start.from, offsets.Next()))
 	}
 	if d.Verdicts != nil {
@@ -164,20 +166,36 @@ func (in *intake) warn(reason, detail string) {
 // restore loads the completed set from the commit and from this process's uncommitted completions,
 // and then starts reading.
 func (p *partition) restore(memory []remembered) {
+	if set := p.intake.start.facts.ExpiredCommit(); set != nil {
+		p.restoreExpired(set, memory)
+		return
+	}
 	set, usable := p.intake.decode()
 	// If the commit's metadata is unusable, assume that the offset was set by hand or by another program. Start at that offset, and
 	// forget which records this process had completed but not committed.
 	if !usable {
 		memory = nil
 	}
-	offsets := p.store.Offsets()
-	p.progress.restore(set, offsets, func(set *offset.Set) {
-		p.intake.restore(offsets, set, memory)
-		if !p.stopping {
-			p.reader.open(p.intake.start.from)
+	p.progress.load(set, func(loaded *offset.Set, gone error) {
+		if gone != nil {
+			loaded = set.WithoutProgress(p.source.Fingerprint, p.clock.Now().UnixMilli())
+			p.metrics.metadataRefused.Inc()
+			p.log.Error("the commit's progress records are gone: records are held unless the commit itself says which were sent",
+				zap.Bool("held", loaded.Hold != nil && !loaded.Hold.Decided), zap.Error(gone))
 		}
-		p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", offsets.Restoring()))
+		p.startFrom(loaded, memory)
 	})
+}
+
+// startFrom starts reading with a loaded completed set, which may be nil.
+func (p *partition) startFrom(set *offset.Set, memory []remembered) {
+	offsets := p.store.Offsets()
+	p.intake.restore(offsets, set, memory)
+	if !p.stopping {
+		p.reader.open(p.intake.start.from)
+	}
+	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", offsets.Restoring()))
+	p.progress.continueAs(offsets)
 }
 
 // decode returns the completed set in the group's commit, or nil. If the metadata is unusable, no record above the
@@ -200,12 +218,12 @@ func (in *intake) decode() (_ *offset.Set, usable bool) {
 func (in *intake) restore(offsets *offset.Tracker, set *offset.Set, memory []remembered) {
 	var reached offset.Position
 	if set != nil {
-		if !in.claim.Epoch.Known() {
+		if !in.start.epoch.Known() {
 			set = set.Unverified()
 		}
 		offsets.SetHold(set.Hold)
 		in.retries.countFrom(set.Reached())
-		reached = offset.Position{Next: set.Reached(), Epoch: in.claim.Epoch}
+		reached = offset.Position{Next: set.Reached(), Epoch: in.start.epoch}
 	}
 	var also []*offset.Set
 	for _, r := range slices.Backward(memory) {

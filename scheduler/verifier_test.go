@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 )
 
 // producedRecord is what the producer knows of a record. Times are in epoch ms.
@@ -45,7 +46,9 @@ type verifier struct {
 	togglingTruncations []int64 // when the log was truncated, in a run that switches the progress topic off and on
 
 	lostCommits    []lostCommit
-	lossReportedAt int64 // when a process last reported lost records
+	lostVerdicts   *offset.Set // the commit that was lost last
+	onlyExpiry     bool        // commits are lost in no other way
+	lossReportedAt int64       // when a process last reported lost records
 }
 
 func newVerifier(w *harness) *verifier {
