@@ -26,11 +26,13 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// measurements lists every measurement, in the order in which they run.
-var measurements = []struct {
+type measurement struct {
 	name string
 	run  func(*bench, context.Context)
-}{
+}
+
+// measurements lists every measurement, in the order in which they run.
+var measurements = append([]measurement{
 	{"burst", (*bench).burst},
 	{"producer", (*bench).producers},
 	{"steady", (*bench).steady},
@@ -81,7 +83,7 @@ var measurements = []struct {
 	{"baseline-replay", (*bench).baselineReplay},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
-}
+}, readsMeasurements()...)
 
 func measurementNames() []string {
 	var names []string
@@ -188,8 +190,10 @@ func runAll(ctx context.Context, o options, stderr io.Writer) (r *report, err er
 	machine.Kafka = b.cluster.version
 	b.say("Kafka %s on %s", b.cluster.version, strings.Join(b.cluster.brokers, ","))
 	b.report = &report{Machine: machine, Command: strings.Join(append([]string{"go run ./bench"}, o.args...), " "), Records: o.records, Quick: o.quick}
-	if err := try(func() { b.warmUp(ctx); b.probeIdle(ctx) }); err != nil {
-		return nil, fmt.Errorf("warm up and probe the broker: %w", err)
+	if o.needsWarmUp() {
+		if err := try(func() { b.warmUp(ctx); b.probeIdle(ctx) }); err != nil {
+			return nil, fmt.Errorf("warm up and probe the broker: %w", err)
+		}
 	}
 	var errs []error
 	for _, m := range measurements {

@@ -20,7 +20,7 @@ const leastLoadRate = 100_000
 
 // sizeFlags are the flags that change the workload. Setting one disables -write, because the published results must be those of
 // the default workload.
-var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate limit-rate window for least-delay most-delay scattered-span")
+var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate limit-rate window for least-delay most-delay scattered-span reads-scale reads-time")
 
 // options are the command's flags, and the durations derived from them.
 type options struct {
@@ -35,6 +35,8 @@ type options struct {
 	span, farLead         time.Duration
 	probe, settle, idle   time.Duration
 	window                time.Duration
+	readsScale, readsTime float64
+	readsLead             time.Duration
 	only                  []string
 	profile               string
 	jsonOut, quick, write bool
@@ -74,6 +76,13 @@ func (o *options) buildPairs() int {
 // longRuns returns the number of runs for a measurement that takes several minutes.
 func (o *options) longRuns() int { return max(o.runs, 1) }
 
+func isReads(name string) bool { return strings.HasPrefix(name, "reads-") }
+
+// needsWarmUp is false if the run only counts bytes. Writing those workloads warms the broker enough.
+func (o *options) needsWarmUp() bool {
+	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool { return !isReads(name) })
+}
+
 func parse(args []string, stderr io.Writer) (options, error) {
 	o := options{args: args}
 	var brokers, only string
@@ -97,6 +106,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.lead, "lead", 0, "time to produce a burst before it is due (default: derived from -n)")
 	f.DurationVar(&o.span, "scattered-span", aimSpan, "range of due times for scattered; the requirement assumes 1500s, the goal 500s")
 	f.DurationVar(&o.farLead, "scattered-lead", 0, "time to produce the records of scattered before the first is due (default: derived from -far)")
+	f.Float64Var(&o.readsScale, "reads-scale", 1, "factor for the records and the memory budget of the reads measurements")
+	f.Float64Var(&o.readsTime, "reads-time", 1, "factor for the period in which their records are due")
+	f.DurationVar(&o.readsLead, "reads-lead", 0, "time to produce their records before the first is due (default: derived from their number)")
 	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
 	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
 	f.BoolVar(&o.write, "write", false, "update "+resultsFile+" and the pages that show it; with -only, just those rows; ignored with -quick")
@@ -108,6 +120,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	o.brokers, o.only = list(brokers), list(only)
 	if i := slices.Index(o.only, "baseline"); i >= 0 {
 		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle", "baseline-replay")
+	}
+	if i := slices.Index(o.only, "reads"); i >= 0 {
+		o.only = slices.Replace(o.only, i, i+1, per(readsMeasurements(), func(m measurement) string { return m.name })...)
 	}
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -138,6 +153,8 @@ func (o *options) fill(given map[string]bool) {
 			"for":            func() { o.length = 3 * time.Second },
 			"window":         func() { o.window = 2 * time.Second },
 			"most-delay":     func() { o.mostDelay = 3 * time.Second },
+			"reads-scale":    func() { o.readsScale = 0.02 },
+			"reads-time":     func() { o.readsTime = 0.05 },
 			"scattered-span": func() { o.span = 10 * time.Second },
 		} {
 			if !given[name] {
@@ -182,6 +199,9 @@ func (o *options) validate(rest []string) error {
 	}
 	if o.limitRate < 1 || o.window < time.Second {
 		errs = append(errs, errors.New("-limit-rate has to be at least 1, -window at least 1s"))
+	}
+	if !(o.readsScale > 0 && o.readsTime > 0) {
+		errs = append(errs, errors.New("-reads-scale and -reads-time have to be above 0"))
 	}
 	if o.runs < 0 {
 		errs = append(errs, fmt.Errorf("-runs is %d, must not be negative", o.runs))

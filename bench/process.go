@@ -47,6 +47,11 @@ type settings struct {
 	interval  time.Duration // transaction.interval; 0: the default
 	precision time.Duration // forward.precision; 0: the default
 
+	clientID  string // kafka.client_id; "": the default
+	cacheDir  string // memory.cache_dir; "": no cache
+	cacheSize int64
+	inFlight  int64 // memory.max_in_flight; 0: the default
+
 	defaultGroup bool // leave group.instance_id unset
 	exactlyOnce  bool
 	carry        bool
@@ -118,7 +123,18 @@ func (p *process) usualConfig() string {
 	if p.defaultGroup {
 		instance = ""
 	}
-	text := fmt.Sprintf(`kafka:
+	client := ""
+	if p.clientID != "" {
+		client = "\n  client_id: " + p.clientID
+	}
+	memory := cmp.Or(p.budget, largeBudget)
+	if p.inFlight > 0 {
+		memory += fmt.Sprintf("\n  max_in_flight: %dKiB", p.inFlight>>10)
+	}
+	if p.cacheDir != "" {
+		memory += fmt.Sprintf("\n  cache_dir: %q\n  cache_size: %dMiB", p.cacheDir, p.cacheSize>>20)
+	}
+	text := fmt.Sprintf(`kafka:%s
   brokers: ["%s"]
   tls: {enabled: %t, ca_file: %q}
 group:
@@ -131,7 +147,7 @@ memory:
 http:
   listen: %q
   pprof: true
-`, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.source, instance, p.source, source, cmp.Or(p.budget, largeBudget), p.Addr)
+`, client, strings.Join(p.brokers, `", "`), p.ca != "", p.ca, p.source, instance, p.source, source, memory, p.Addr)
 	if p.exactlyOnce {
 		text += "delivery: exactly-once\n"
 	}

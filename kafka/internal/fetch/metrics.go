@@ -6,11 +6,12 @@ import (
 )
 
 type metrics struct {
-	requests  *prometheus.CounterVec
-	records   prometheus.Counter
-	refetched prometheus.Counter
-	throttled prometheus.Counter
-	failures  *prometheus.CounterVec
+	requests       *prometheus.CounterVec
+	records        prometheus.Counter
+	refetched      prometheus.Counter
+	refetchedBytes prometheus.Counter
+	throttled      prometheus.Counter
+	failures       *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -27,6 +28,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		refetched: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_recall_read_records_total",
 			Help: "Records scanned to refetch evicted payloads. Divide by delay_scheduler_payloads_read_back_total for the read amplification.",
+		}),
+		refetchedBytes: f.NewCounter(prometheus.CounterOpts{
+			Name: "delay_scheduler_recall_read_bytes_total",
+			Help: "Bytes of record batches that brokers sent to refetch evicted payloads.",
 		}),
 		throttled: f.NewCounter(prometheus.CounterOpts{
 			Name: "delay_scheduler_fetch_throttle_seconds_total",

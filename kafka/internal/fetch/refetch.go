@@ -142,6 +142,7 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	})
 	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))
+	s.fetcher.metrics.refetchedBytes.Add(float64(len(part.records)))
 	r.measure(part, p.scanned)
 	part.release()
 	switch {

@@ -1,0 +1,197 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/kafka"
+)
+
+const (
+	// javaBatchBytes is the default batch.size of Kafka's Java producer.
+	javaBatchBytes = 16 << 10
+	// readsLoadRate is a low estimate of how many records of 1 kB are written and indexed in a second.
+	readsLoadRate  = 40_000
+	refetchedBytes = "delay_scheduler_recall_read_bytes_total"
+)
+
+// reads delivers one workload whose payloads exceed the memory budget, and counts the bytes that are fetched again.
+func (b *bench) reads(ctx context.Context, w readsRow) {
+	w = w.scaled(b.o.readsScale, b.o.readsTime)
+	b.say("%s", w.title())
+	if w.simulated {
+		b.simulateReads(ctx, w)
+		return
+	}
+	outer := &fixture{b: b}
+	defer outer.close()
+	brokers := b.cluster.brokers
+	if w.roundTrip > 0 {
+		b, brokers = outer.distantCluster(w.roundTrip)
+	}
+	f := b.withExactProgress().fixture(ctx)
+	defer f.close()
+	p := f.startForReads(ctx, w, brokers)
+	size, first := f.loadForReads(ctx, w, p)
+
+	before := p.usage()
+	readBefore := p.bytesRead()
+	if w.paused {
+		p.setTarget(ctx, "resume", f.target)
+	}
+	sleep(ctx, time.Until(first))
+	profiled := b.profileCPU(ctx, p, w.name(), w.span/4)
+	during(ctx, func(ctx context.Context) {
+		if w.exceedsQuota() {
+			b.report.judge(goalReadsExplained, countFigure(w.title()+": status names the cause and the cure", p.countExplanations(ctx)))
+		}
+	}, func(ctx context.Context) { b.awaitAppended(ctx, f.target, w.records) })
+	profiled()
+
+	read := p.bytesRead() - readBefore
+	metrics := must(p.Metrics(ctx))
+	fetched, counted := metrics[refetchedBytes]
+	if !counted { // Releases up to 0.5.0 have neither the metric nor a cache file.
+		fetched = read
+	}
+	after := p.usage()
+	documented := must(p.status(ctx)).Budget.Process
+	p.stop()
+	b.say("  %.0f fetch requests in all; after indexing, %.0f MB from sockets and files, and %v of CPU time",
+		metrics["delay_scheduler_fetch_requests_total"], read/1e6, after.cpu-before.cpu)
+	b.reportFetched(w, fetched, float64(size))
+	b.reportReadsTiming(w, b.cluster.read(ctx, f.target))
+	b.report.judge(goalOverBudget, quotientFigure(w.title()+": peak RSS / documented total", float64(after.peak)/float64(documented)).
+		detail("%d MiB of %d MiB", after.peak>>20, documented>>20))
+}
+
+// distantCluster starts a broker that the returned bench reaches directly. At the returned addresses, its answers are delayed.
+func (f *fixture) distantCluster(roundTrip time.Duration) (_ *bench, delayed []string) {
+	server := must(testkafka.Launch(testkafka.WithOptimizer(), testkafka.WithHeap(heap), testkafka.WithProxy()))
+	f.onClose(func() { _ = server.Close() })
+	server.Proxy(0).Delay(roundTrip)
+	own := *f.b
+	own.cluster = must(openCluster(server.InternalAddrs()))
+	f.onClose(func() { _ = own.cluster.close() })
+	return &own, server.Addrs()
+}
+
+func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []string) *process {
+	s := settings{budget: fmt.Sprintf("%dKiB", w.budget>>10), clientID: f.source}
+	s.inFlight = min(w.budget/4, load.InFlight) // as in the sidecar example, or the default
+	if w.cache {
+		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
+		s.cacheSize = w.cacheSize()
+	}
+	p := f.process(s)
+	p.brokers = brokers
+	if w.quota > 0 {
+		f.limitFetches(ctx, s.clientID+"-fetch", w.quota)
+	}
+	if w.paused {
+		p.setTarget(ctx, "pause", f.target)
+	}
+	p.start()
+	p.awaitReady(ctx)
+	return p
+}
+
+// limitFetches gives a client id a consumer_byte_rate until the fixture is closed.
+func (f *fixture) limitFetches(ctx context.Context, clientID string, rate float64) {
+	client := must(kgo.NewClient(kgo.SeedBrokers(f.b.cluster.brokers...)))
+	f.onClose(client.Close)
+	alter := func(remove bool) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminWait)
+		defer cancel()
+		check(must(kadm.NewClient(client).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &clientID}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: rate, Remove: remove}},
+		}}))[0].Err)
+	}
+	alter(false)
+	f.onClose(func() { alter(true) })
+}
+
+// loadForReads writes the records and waits until they are pending. It returns their size and the first due time.
+func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (size int64, first time.Time) {
+	began := time.Now()
+	first = began.Add(cmp.Or(f.b.o.readsLead, w.lead()))
+	if w.paused {
+		first = began.Add(-w.span)
+	}
+	records := recipe{target: f.target, due: dueWithin(first, w.span), size: func(int) int { return smallValue }}
+	if w.ordered {
+		records.due = func(number int) time.Time {
+			return first.Add(w.span / time.Duration(w.records) * time.Duration(number))
+		}
+	}
+	sender := must(load.NewSender(kafka.ProducerOptions{Options: f.b.cluster.options(), Linger: linger, MaxBatchBytes: javaBatchBytes}))
+	defer func() { _ = sender.Close(ctx) }() // The sender is already closed unless writing failed.
+	must(load.Plan{Count: w.records}.Run(ctx, began, func(_ time.Time, from, n int) error {
+		batch := records.make(from, n)
+		size += load.Payload(batch)
+		return sender.Send(ctx, f.source, batch)
+	}))
+	check(sender.Close(ctx))
+	if w.paused {
+		p.await(ctx, timeoutFor(w.records), slowPoll, "the backlog to be paused", func(s status) bool { return s.limited(f.target) == w.records })
+	} else if err := try(func() { p.awaitPendingBefore(ctx, w.records, first) }); err != nil {
+		check(fmt.Errorf("%w: give it more time with -reads-lead", err))
+	}
+	f.b.say("  written and indexed in %v", time.Since(began).Round(100*time.Millisecond))
+	return size, first
+}
+
+// bytesRead returns the kernel's count of what the process has read from sockets and files.
+func (p *process) bytesRead() float64 {
+	return float64(must(must(procfs.NewProc(p.Pid())).IO()).RChar)
+}
+
+// countExplanations repeats `scheduler status`. It returns 1 once that names the quota, the refetches and the cache, or 0 if ctx ends.
+func (p *process) countExplanations(ctx context.Context) int {
+	for wait.Sleep(ctx, 3*time.Second) {
+		out, _ := exec.CommandContext(ctx, p.Binary, "status", "-c", p.ConfigFile()).Output() // It fails while records are late.
+		says := func(text string) bool { return bytes.Contains(out, []byte(text)) }
+		namesCause := says("consumer_byte_rate") && says("scattered")
+		if namesCause && says("memory.cache_dir") {
+			return 1
+		}
+	}
+	return 0
+}
+
+func (b *bench) reportFetched(w readsRow, fetched, delivered float64) {
+	f := quotientFigure(w.title()+": bytes refetched / delivered", fetched/delivered).detail("%.2f GB", fetched/1e9)
+	if w.exceedsQuota() {
+		b.report.add(f)
+		return
+	}
+	b.report.judge(w.goal(), f)
+}
+
+func (b *bench) reportReadsTiming(w readsRow, delivered deliveries) {
+	reportFaults(b.report, w.title(), delivered.faults(w.records))
+	late := spreadOf(delivered.lateness())
+	f := valueFigure(w.title()+": p99 lateness", wholeMillis, late.P99).detail("p50: %.0f ms, max: %.0f ms", late.P50, late.Max)
+	switch {
+	case w.paused:
+		first, last := delivered.appendSpan()
+		b.report.add(valueFigure(w.title()+": time to deliver", seconds, last.Sub(first).Seconds()))
+	case w.exceedsQuota():
+		b.report.add(f)
+	default:
+		b.report.judge(goalScattered, f)
+	}
+}

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+const (
+	usualBudget = 256 << 20 // defaultBudget in bytes
+	// cachedReads is the most bytes that may be refetched for each one delivered, with the payload cache.
+	cachedReads = 2
+	// networkRoundTrip is about the latency between distant availability zones.
+	networkRoundTrip = 5 * time.Millisecond
+)
+
+var goalReadsExplained = goal{must: 1, atLeast: true}
+
+// readsRow is a workload of 1 kB records whose payloads exceed the memory budget.
+type readsRow struct {
+	id, what string
+	records  int
+	span     time.Duration // the period in which the records are due
+	budget   int64
+	most     float64 // bytes refetched for each one delivered, without the cache
+	quota    float64 // consumer_byte_rate; 0: none
+
+	ordered   bool // the records are due in log order, not at random
+	paused    bool // the target is resumed when all records are due
+	simulated bool // it runs under synctest, with batches of 1 MB
+
+	cache     bool
+	roundTrip time.Duration
+}
+
+var readsRows = []readsRow{
+	{id: "fixed", what: "in due order", records: 500_000, span: time.Minute, budget: leastBudget, most: 1.6, ordered: true},
+	{id: "50k", what: "scattered", records: 50_000, span: time.Minute, budget: leastBudget, most: 2.1},
+	{id: "500k", what: "scattered", records: 500_000, span: time.Minute, budget: leastBudget, most: 25},
+	{id: "quota", what: "under a quota", records: 500_000, span: time.Minute, budget: leastBudget, most: 25, quota: 50e6},
+	{id: "pause", what: "after a pause", records: 500_000, span: time.Minute, budget: leastBudget, most: 19, paused: true},
+	{id: "2m", what: "scattered", records: 2_000_000, span: 2 * time.Minute, budget: usualBudget, most: 12},
+	{id: "import", what: "imported", records: 500_000, span: 48 * time.Hour, budget: usualBudget, most: 10, simulated: true},
+	{id: "5m", what: "scattered", records: 5_000_000, span: 2 * time.Minute, budget: usualBudget, most: cachedReads, cache: true},
+}
+
+// readsMeasurements returns each row without and with the cache, on loopback and with a network's round trip.
+func readsMeasurements() (all []measurement) {
+	add := func(w readsRow) {
+		for _, roundTrip := range []time.Duration{0, networkRoundTrip} {
+			variant := w
+			variant.roundTrip = roundTrip
+			all = append(all, measurement{variant.name(), func(b *bench, ctx context.Context) { b.reads(ctx, variant) }})
+		}
+	}
+	for _, w := range readsRows {
+		if !w.cache {
+			add(w)
+		}
+		w.cache = true
+		add(w)
+	}
+	return all
+}
+
+// name is what the flag -only selects.
+func (w readsRow) name() string { return "reads-" + w.id + w.variant("-") }
+
+func (w readsRow) title() string { return short(w.records) + " " + w.what + w.variant(", ") }
+
+func (w readsRow) variant(separator string) (text string) {
+	if w.cache {
+		text += separator + "cache"
+	}
+	if w.roundTrip > 0 {
+		text += fmt.Sprint(separator, w.roundTrip)
+	}
+	return text
+}
+
+// scaled returns a smaller or shorter workload. The budget keeps its proportion to the records, and the quota to their rate.
+func (w readsRow) scaled(size, length float64) readsRow {
+	w.records = max(int(float64(w.records)*size), partitions)
+	w.budget = max(int64(float64(w.budget)*size), smallestBudget)
+	w.span = max(time.Duration(float64(w.span)*length), time.Second)
+	w.quota = float64(int64(w.quota * size / length)) // Brokers take only whole numbers.
+	return w
+}
+
+// lead returns the time for writing and indexing the records before the first is due.
+func (w readsRow) lead() time.Duration {
+	needed := float64(w.records) / readsLoadRate
+	if w.quota > 0 {
+		needed += float64(w.records) * smallValue / w.quota
+	}
+	return 5*time.Second + time.Duration(needed*float64(time.Second))
+}
+
+// cacheSize returns a memory.cache_size that holds all records.
+func (w readsRow) cacheSize() int64 { return max(2*int64(w.records)*smallValue, 256<<20) }
+
+// exceedsQuota reports whether the refetches need more than the quota, so that records must be late.
+func (w readsRow) exceedsQuota() bool { return w.quota > 0 && !w.cache }
+
+func (w readsRow) goal() goal {
+	if w.cache {
+		return goal{must: min(w.most, cachedReads)}
+	}
+	return goal{must: w.most}
+}

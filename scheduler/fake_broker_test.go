@@ -1,0 +1,151 @@
+package scheduler
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/offset"
+)
+
+const (
+	countedValue  = 1000 // bytes of a record's value
+	countedRecord = 1050 // bytes of a record in the log
+	// fetchedRecords is about how many records fit in a fetch of 1 MiB.
+	fetchedRecords = 1000
+)
+
+// countingBroker is a Log and Recaller that counts refetched bytes. Like Kafka, it sends only whole batches, and all partitions
+// share its bandwidth. It reads every range in full, which is the most that the real fetcher does.
+type countingBroker struct {
+	dues         [][]int64 // by partition and offset, in epoch ms
+	written      time.Time // the logs are empty until then
+	batchRecords int64
+	roundTrip    time.Duration
+	bandwidth    float64 // of refetches, in bytes a second
+
+	mu        sync.Mutex // guards the fields below
+	busyUntil time.Time
+	fetched   int64
+	passes    []int // by partition
+}
+
+type countedStream struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	batches chan Batch
+}
+
+func startCountedStream(feed func(*countedStream)) Stream {
+	s := &countedStream{batches: make(chan Batch)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	go feed(s)
+	return s
+}
+
+func (s *countedStream) Batches() <-chan Batch { return s.batches }
+func (s *countedStream) Close()                { s.cancel() }
+
+func (s *countedStream) give(after time.Duration, b Batch) bool {
+	if after > 0 && !wait.Sleep(s.ctx, after) {
+		return false
+	}
+	select {
+	case s.batches <- b:
+		return true
+	case <-s.ctx.Done():
+		return false
+	}
+}
+
+var countedPayload = make([]byte, countedValue)
+
+func (c *countingBroker) record(partition int32, at int64) delay.Record {
+	return delay.Record{
+		Topic: "a-delay", Partition: partition, Offset: at, Timestamp: c.written.UnixMilli(), AppendTime: true, Value: countedPayload,
+		Headers: []delay.Header{header("target-topic", "a"), header("delay-ms", strconv.FormatInt(c.dues[partition][at]-c.written.UnixMilli(), 10))},
+	}
+}
+
+// Open implements Log.
+func (c *countingBroker) Open(_ string, partition int32, from int64) Stream {
+	return startCountedStream(func(s *countedStream) {
+		if time.Now().Before(c.written) && !s.give(0, Batch{}) {
+			return
+		}
+		end := int64(len(c.dues[partition]))
+		for at := max(from, 0); at < end; {
+			b := Batch{Next: min(at+fetchedRecords, end), LogEnd: end}
+			for ; at < b.Next; at++ {
+				b.Records = append(b.Records, c.record(partition, at))
+			}
+			if !s.give(max(time.Until(c.written), 50*time.Millisecond), b) {
+				return
+			}
+		}
+	})
+}
+
+// Recall implements Recaller.
+func (c *countingBroker) Recall(_ string, partition int32, _ offset.TopicID, ranges []Range) Stream {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.passes[partition]++
+	return startCountedStream(func(s *countedStream) {
+		for next := int64(0); len(ranges) > 0; {
+			b := c.fetch(partition, max(next, ranges[0].From), ranges)
+			if !s.give(c.transfer(int64(b.Passed)*countedRecord), b) {
+				return
+			}
+			next = b.Next
+			for len(ranges) > 0 && ranges[0].Below <= next {
+				ranges = ranges[1:]
+			}
+		}
+		close(s.batches)
+	})
+}
+
+// fetch reads whole batches towards the end of the first range, and keeps the wanted records of all ranges.
+func (c *countingBroker) fetch(partition int32, from int64, ranges []Range) Batch {
+	start := from - from%c.batchRecords
+	batches := min((ranges[0].Below-start-1)/c.batchRecords+1, max(fetchedRecords/c.batchRecords, 1))
+	b := Batch{From: from, LogEnd: int64(len(c.dues[partition]))}
+	b.Next = min(start+batches*c.batchRecords, b.LogEnd)
+	b.Passed = int(b.Next - start)
+	for _, r := range ranges {
+		if r.From >= b.Next {
+			break
+		}
+		for at := max(r.From, from); at < min(r.Below, b.Next); at++ {
+			if _, wanted := slices.BinarySearch(r.Only, at); wanted || r.Only == nil {
+				b.Records = append(b.Records, c.record(partition, at))
+			}
+		}
+	}
+	return b
+}
+
+// transfer counts a response and returns how long it takes.
+func (c *countingBroker) transfer(bytes int64) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.fetched += bytes
+	takes := max(time.Until(c.busyUntil), 0) + time.Duration(float64(bytes)/c.bandwidth*float64(time.Second))
+	c.busyUntil = time.Now().Add(takes)
+	return takes + c.roundTrip
+}
+
+// ID implements Session.
+func (c *countingBroker) ID() string { return "1" }
+
+// Commit implements Session.
+func (c *countingBroker) Commit(commits []Commit) {
+	for _, commit := range commits {
+		commit.Done(nil)
+	}
+}

@@ -1,0 +1,130 @@
+package scheduler
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"delay-scheduler/bucket"
+)
+
+var (
+	readsWorkloadFlag = flag.String("reads.workload", "", "a readsWorkload as JSON, for TestCountReads")
+	readsResultFlag   = flag.String("reads.result", "", "the file to which TestCountReads writes its result")
+)
+
+// readsLead is the time from writing a workload to its first due time.
+const readsLead = time.Minute
+
+// readsWorkload describes records of 1 kB that are written at once, and fall due in random order.
+type readsWorkload struct {
+	Partitions, Records int
+	BatchRecords        int64
+	Span                time.Duration
+	Budget, CacheSize   int64
+	RoundTrip           time.Duration
+	Bandwidth           float64 // bytes a second; 0: 1 GB
+	Precision           time.Duration
+
+	// due, if set, moves a random time within Span to another.
+	due func(partition int, random time.Duration) time.Duration
+}
+
+type readsResult struct {
+	Fetched, Delivered int64 // bytes
+	P99, Max           int64 // lateness in ms
+	Peak               int64 // the most bytes charged to the budget at any delivery
+	Passes             []int // by partition
+}
+
+func (r readsResult) amplification() float64 { return float64(r.Fetched) / float64(r.Delivered) }
+
+func (l readsWorkload) broker() *countingBroker {
+	c := &countingBroker{
+		dues: make([][]int64, l.Partitions), passes: make([]int, l.Partitions), written: time.Now().Add(time.Second),
+		batchRecords: l.BatchRecords, roundTrip: l.RoundTrip, bandwidth: cmp.Or(l.Bandwidth, 1e9),
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range l.Records {
+		p := i % l.Partitions
+		after := time.Duration(random.Int64N(int64(l.Span)))
+		if l.due != nil {
+			after = l.due(p, after)
+		}
+		c.dues[p] = append(c.dues[p], c.written.Add(readsLead+after).UnixMilli())
+	}
+	return c
+}
+
+func (l readsWorkload) start(w *harness, c *countingBroker, budget *bucket.Budget) {
+	o := Options{
+		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
+		Source: func(string) Source { return Source{Rules: w.rules} }, ExactProgress: w.progress.allowed, Precision: l.Precision,
+	}
+	if l.CacheSize > 0 {
+		w.t.Fatal("the scheduler has no payload cache")
+	}
+	var err error
+	w.s, err = New(o, Parts{
+		Log: c, Recaller: c, Outlet: w.out, Progress: w.progress, Budget: budget,
+		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, JumpSend),
+	}, zap.NewNop(), nil)
+	require.NoError(w.t, err)
+	var claims []Claim
+	for p := range l.Partitions {
+		claims = append(claims, Claim{Topic: "a-delay", Partition: int32(p), Committed: -1})
+	}
+	w.s.Assign(c, claims)
+}
+
+// countReads delivers a workload under fake time. Every record must be sent once, and none early.
+func countReads(t *testing.T, l readsWorkload) (r readsResult) {
+	t.Helper()
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		c := l.broker()
+		budget := bucket.NewBudget(l.Budget)
+		var late []int64
+		w.out.arrive = func(_ string, e bucket.Entry) {
+			late = append(late, time.Now().UnixMilli()-e.Due)
+			r.Peak = max(r.Peak, budget.Used())
+			w.out.sent = w.out.sent[:0] // The payloads would take gigabytes.
+		}
+		l.start(w, c, budget)
+		w.after(readsLead + l.Span + 10*time.Minute)
+		for _, st := range w.s.Partitions() {
+			require.EqualValues(t, len(c.dues[st.Partition]), st.Watermark)
+		}
+		require.Equal(t, l.Records, len(late))
+		slices.Sort(late)
+		require.GreaterOrEqual(t, late[0], int64(0), "a record left early")
+		r.P99 = late[len(late)*99/100]
+		r.Max = late[len(late)-1]
+		r.Fetched = c.fetched
+		r.Delivered = int64(l.Records) * countedRecord
+		r.Passes = c.passes
+	})
+	t.Logf("%.2f bytes refetched for each one delivered: %+v", r.amplification(), r)
+	return r
+}
+
+// The benchmark runs this for workloads that last days.
+func TestCountReads(t *testing.T) {
+	if *readsWorkloadFlag == "" {
+		t.Skip("it needs -reads.workload")
+	}
+	var l readsWorkload
+	require.NoError(t, json.Unmarshal([]byte(*readsWorkloadFlag), &l))
+	result, err := json.Marshal(countReads(t, l))
+	require.NoError(t, err)
+	if *readsResultFlag != "" {
+		require.NoError(t, os.WriteFile(*readsResultFlag, result, 0o600))
+	}
+}
