@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,6 +22,7 @@ type ExportOptions struct {
 	Principals      Principals
 	Consumers       []string // consumer groups without a redelivery topic
 	Partitions      int32
+	PartitionsOf    map[string]int32 // overrides Partitions for one topic, or for all topics of a business topic
 	Replication     int16
 	MaxDelay        time.Duration // 0 means the source's max_delay
 	MaxMessageBytes int64         // that of the business topics; 0 means Kafka's default
@@ -53,6 +55,9 @@ func Export(c *config.Config, o ExportOptions) (*provision.List, error) {
 		if err := e.addBusinessTopic(name); err != nil {
 			return nil, err
 		}
+	}
+	if err := e.applyPartitionCounts(names); err != nil {
+		return nil, err
 	}
 	e.addAllowedTargets()
 	e.addOtherDeadLetters()
@@ -142,7 +147,11 @@ func (e *exporter) setConsumers(business []string) error {
 
 // requestFor is topicRequest with the options that apply to one business topic.
 func (e *exporter) requestFor(name string) (preflight.TopicRequest, []string, error) {
-	o := TopicsOptions{Topic: name, Partitions: e.options.Partitions, Replication: e.options.Replication, MaxDelay: e.options.MaxDelay}
+	partitions := cmp.Or(e.options.PartitionsOf[name], e.options.Partitions)
+	if partitions < 1 {
+		return preflight.TopicRequest{}, nil, fmt.Errorf("the topics of %[1]s have no partition count: give --partitions N or --partitions %[1]s=N", name)
+	}
+	o := TopicsOptions{Topic: name, Partitions: partitions, Replication: e.options.Replication, MaxDelay: e.options.MaxDelay}
 	if e.standsAlone(name) {
 		r := preflight.TopicRequest{Topic: name, Delay: name, Partitions: o.Partitions, Replication: o.Replication, MaxDelay: o.MaxDelay}
 		notes := applySourceSettings(e.config, e.sources, &r)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,7 @@ type exportFlags struct {
 	retries          retryTopicFlags
 	strimzi          provision.StrimziOptions
 	format, maxDelay string
+	partitions       []string
 }
 
 // principalFlag is the flag that names one role's principal. The default is User:, group.id and the suffix.
@@ -63,7 +65,7 @@ Pauses, checks and changes from the console are included: turn them off as in --
 Roles may share a principal. The principal "none" leaves a role out.`,
 		Example: `  scheduler topics export -c scheduler.yaml --partitions 12 --group billing > request.sh
   scheduler topics export -c scheduler.yaml --partitions 12 --topic orders --format terraform --app-principal User:shop
-  scheduler topics export -c scheduler.yaml --partitions 12 --format strimzi --strimzi-cluster main`,
+  scheduler topics export -c scheduler.yaml --partitions 12 --partitions mail=4 --format strimzi --strimzi-cluster main`,
 		Args: command.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
@@ -75,7 +77,7 @@ Roles may share a principal. The principal "none" leaves a role out.`,
 	command.Choices(c, "format", exportFormats...)
 	command.Choices(c, "output", exportFormats...)
 	flags.StringArrayVar(&o.Topics, "topic", nil, "business topic whose sources match a pattern, such as orders (repeatable)")
-	flags.Int32Var(&o.Partitions, "partitions", 0, "partitions per topic, usually as many as the business topic has (required)")
+	flags.StringSliceVar(&f.partitions, "partitions", nil, "partitions per topic: N, or TOPIC=N for one topic or business topic (required, repeatable)")
 	flags.Int16Var(&o.Replication, "replication", 3, "replication factor")
 	f.retries.add(c)
 	flags.StringArrayVar(&o.Consumers, "consumer-group", nil, "consumer group of the application that has no redelivery topic (repeatable)")
@@ -114,10 +116,13 @@ func (f *exportFlags) run(c *cobra.Command) error {
 	if len(assumed) > 0 {
 		list.Notef("check these principals, which are defaults: %s", strings.Join(assumed, ", "))
 	}
+	list.Command = commandLine(c, f.config.File)
+	list.Warnings = f.warnings(cfg)
 	text, err := f.render(c, cfg, list)
 	if err != nil {
 		return command.Usage(err)
 	}
+	command.Warn(c, list.Warnings...)
 	printNotes(c, list.Notes)
 	_, err = io.WriteString(c.OutOrStdout(), text)
 	return err
@@ -132,12 +137,15 @@ func (f *exportFlags) parse(c *cobra.Command) (err error) {
 		return command.Usagef("--format is %q, must be one of %s", f.format, strings.Join(exportFormats, ", "))
 	case forStrimzi && f.format != "strimzi":
 		return command.Usagef("--strimzi-cluster and --strimzi-api require --format strimzi")
-	case o.Partitions < 1:
+	case len(f.partitions) == 0:
 		return command.Usagef("give --partitions of at least 1, usually as many as the business topic has")
 	case o.Replication < 1:
 		return command.Usagef("--replication is %d, must be at least 1", o.Replication)
 	case o.MaxMessageBytes < 0 || o.MaxMessageBytes > maxMessageBytes:
 		return command.Usagef("--max-message-bytes is %d, must be from 1 to %d", o.MaxMessageBytes, maxMessageBytes)
+	}
+	if err := f.parsePartitions(); err != nil {
+		return err
 	}
 	o.Groups = f.retries.groups
 	if o.Ladder, err = f.retries.parseLadder(); err != nil {
@@ -147,17 +155,52 @@ func (f *exportFlags) parse(c *cobra.Command) (err error) {
 	return err
 }
 
+func (f *exportFlags) parsePartitions() error {
+	o := &f.options
+	o.PartitionsOf = map[string]int32{}
+	for _, entry := range f.partitions {
+		topic, number, named := strings.Cut(entry, "=")
+		if !named {
+			number = entry
+		}
+		count, err := strconv.ParseInt(number, 0, 32)
+		earlier, repeated := o.PartitionsOf[topic]
+		switch {
+		case err != nil, count < 1, topic == "":
+			return command.Usagef("--partitions has %q, must be N or TOPIC=N, with N at least 1", entry)
+		case !named:
+			o.Partitions = int32(count)
+		case repeated && earlier != int32(count):
+			return command.Usagef("--partitions has two counts for %q, %d and %d: remove one", topic, earlier, count)
+		default:
+			o.PartitionsOf[topic] = int32(count)
+		}
+	}
+	return nil
+}
+
+// logsInByCertificate reports whether the brokers take the scheduler's principal from its client certificate.
+func logsInByCertificate(cfg *config.Config) bool {
+	hasCertificate := cfg.Kafka.TLS.CertFile != "" || cfg.Kafka.TLS.KeystoreFile != ""
+	return hasCertificate && cfg.Kafka.SASL.Mechanism == "none"
+}
+
 // resolvePrincipals checks the principals and fills in the defaults, which it returns as flags.
 func (f *exportFlags) resolvePrincipals(c *cobra.Command, cfg *config.Config) (assumed []string, err error) {
 	sasl := cfg.Kafka.SASL
 	userIsPrincipal := sasl.Mechanism == "plain" || strings.HasPrefix(sasl.Mechanism, "scram-")
+	prefix := "User:"
+	// Elsewhere the brokers' ssl.principal.mapping.rules are unknown, and the principals of an earlier export must stay.
+	if f.format == "strimzi" && logsInByCertificate(cfg) {
+		prefix = "User:CN="
+	}
 	for _, p := range f.principals() {
 		if *p.value == "none" {
 			*p.value = ""
 			continue
 		}
 		if !c.Flags().Changed(p.name) {
-			*p.value = "User:" + cfg.Group.ID + p.suffix
+			*p.value = prefix + cfg.Group.ID + p.suffix
 			if p.name == "principal" && userIsPrincipal {
 				*p.value = "User:" + sasl.Username
 			}
@@ -176,16 +219,12 @@ func (f *exportFlags) resolvePrincipals(c *cobra.Command, cfg *config.Config) (a
 
 // render returns the list in the chosen format, after adding that format's notes to it.
 func (f *exportFlags) render(c *cobra.Command, cfg *config.Config, list *provision.List) (string, error) {
-	const existing = "an existing topic gets these settings too, and a shorter retention deletes records: compare them first"
 	switch f.format {
 	case "sh":
 		return provision.Shell(list, cfg.Kafka.Brokers), nil
 	case "terraform":
-		list.Notef("once imported, " + existing)
 		return provision.Terraform(list)
 	case "strimzi":
-		list.Notef(existing)
-		list.Notef("a KafkaUser replaces its user's ACLs and credentials: for an existing user, copy the ACLs into its own resource")
 		if !c.Flags().Changed("strimzi-cluster") {
 			list.Notef("Strimzi ignores these resources unless its Kafka resource is named %s: set --strimzi-cluster", f.strimzi.Cluster)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"delay-scheduler/internal/admin/provision"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/testing/testcli"
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/preflight"
 )
 
@@ -158,6 +160,11 @@ func TestExportRejectsBadInputAndPrintsNothing(t *testing.T) {
 	refuses("not a valid topic name", topicsCommand(t, allFeatures, "export", "--partitions 1 --topic *"))
 	for _, c := range [][]string{
 		{"must be one of sh", "--format=xml"},
+		{"must name a business topic", "--partitions=order-delay=2"},
+		{"must be N or TOPIC=N", "--partitions=orders=0"},
+		{"must be N or TOPIC=N", "--partitions==2"},
+		{"two counts", "--partitions=orders=2,orders=3"},
+		{"must have 1", "--partitions=__g-targets=2"},
 		{"at least 1", "--replication=0"},
 		{"must be from 1", "--max-message-bytes=-1"},
 		{"no source of the configuration belongs", "--topic=other"},
@@ -192,4 +199,49 @@ func TestChangesFlagAddsACLsOfConsole(t *testing.T) {
 		require.Equal(t, 1, strings.Count(with, acl), acl)
 	}
 	require.Equal(t, command.ExitUsage, topicsCommand(t, namedSources, "acls", flags+"--changes --operator").Code)
+}
+
+func TestExportTakesPartitionCountForEachTopic(t *testing.T) {
+	t.Parallel()
+	list := exportList(t, "sources: [{topics: [a-delay, b-delay, c-delay]}]", "--partitions a=12 --partitions b-delay=4,a-dlq=2")
+	counts := map[string]int32{}
+	for _, topic := range list.Topics {
+		counts[topic.Name] = topic.Partitions
+	}
+	require.Subset(t, counts, map[string]int32{"a-delay": 12, "a-dlq": 2, "b-delay": 4, "b-dlq": 3, "c-delay": 3})
+	testcli.RequireOK(t, topicsCommand(t, namedSources, "export", "--partitions orders=4"))
+}
+
+func TestExportBeginsWithItsCommandAndWhatItCanDestroy(t *testing.T) {
+	t.Parallel()
+	for format, own := range map[string]string{"strimzi": "replaces its user's ACLs", "terraform": "prevent_destroy does not stop that"} {
+		r := testcli.RequireOK(t, topicsCommand(t, namedSources, "export", "--partitions 3 --pause=false --format "+format,
+			"--consumer-group", "a b", "--set", "http.token=hunter2-hunter2-hunter2"))
+		head := strings.Join(strings.Split(r.Stdout, "\n")[:5], "\n")
+		require.Regexp(t, `scheduler topics export --config=\S+ --brokers=127.0.0.1:1 --consumer-group='a b' --format=`+format+
+			` --partitions=3 --pause=false --set=http.token=SECRET\n`, head)
+		for _, want := range []string{own, "cancels miss the pending records", "loses all others"} {
+			require.Contains(t, head, want)
+			require.Contains(t, r.Stderr, want)
+		}
+	}
+}
+
+func TestExportWarnsOfDefaultGroupID(t *testing.T) {
+	t.Parallel()
+	const flags = "--partitions 3 --format strimzi"
+	require.Contains(t, topicsCommand(t, "sources: [{topics: [a-delay]}]", "export", flags).Stdout, "# warning: group.id has its default value")
+	require.NotContains(t, testcli.RequireOK(t, topicsCommand(t, namedSources, "export", flags)).Stdout, "group.id has")
+}
+
+func TestExportGivesTLSUsersForClientCertificateWithoutSASL(t *testing.T) {
+	t.Parallel()
+	cert, key := testkafka.NewAuthority(t).Issue(t, "g").Files(t)
+	export := func(sasl, flags string) string {
+		file := fmt.Sprintf("%skafka: {tls: {enabled: true, cert_file: %q, key_file: %q}, %s}", namedSources, cert, key, sasl)
+		return testcli.RequireOK(t, topicsCommand(t, file, "export", "--partitions 3 --format strimzi "+flags)).Stdout
+	}
+	require.Equal(t, 4, strings.Count(export("", ""), "type: tls\n"))
+	require.Equal(t, 4, strings.Count(export("sasl: {mechanism: scram-sha-512, username: u, password: p}", ""), "type: scram-sha-512\n"))
+	require.Contains(t, export("", "--principal User:a"), "pass it as in --principal User:CN=NAME")
 }

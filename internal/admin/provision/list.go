@@ -19,6 +19,8 @@ type List struct {
 	Topics     []Topic     `json:"topics"`
 	Principals []Principal `json:"principals"`
 	Notes      []string    `json:"notes"`
+	Warnings   []string    `json:"warnings,omitempty"` // what applying the list can destroy
+	Command    string      `json:"command,omitempty"`  // the command line that made the list
 }
 
 // Topic is a topic to create.
@@ -118,7 +120,11 @@ func (d *document) comment(indent, text string) {
 }
 
 func (d *document) header(l *List) {
-	d.comment("", `Topics and ACLs for the Delay Scheduler, from "scheduler topics export".`)
+	d.comment("", "Topics and ACLs for the Delay Scheduler, from:")
+	d.comment("", "  "+l.Command)
+	for _, warning := range l.Warnings {
+		d.comment("", "warning: "+warning)
+	}
 	for _, p := range l.Principals {
 		d.comment("", strings.Join(p.Roles, ", ")+": "+p.Name)
 	}
