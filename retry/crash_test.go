@@ -236,7 +236,6 @@ func TestStopOrRebalanceIsNoCrash(t *testing.T) {
 					o.StopTimeout = time.Second
 					for range 5 {
 						s, _ := k.startMortal(o, zap.NewNop())
-						s.c.nonce = 1 // A random one could look like a mark.
 						s.join(0)
 						after(time.Second)
 						require.Len(t, s.called(), 1)
@@ -365,6 +364,7 @@ func FuzzCrashMarkNamesNoOtherRecord(f *testing.F) {
 	f.Add(^uint64(0), uint32(3), int32(suspectOffsetMask), uint8(14))
 	f.Add(uint64(7), uint32(3), int32(suspectOffsetMask+1), uint8(1))
 	f.Add(uint64(7), uint32(3), int32(-1), uint8(1))
+	f.Add(crashMark{isolateAfter, suspect{5, 2}}.nonce(7, 3), uint32(3), int32(1), uint8(1))
 	f.Fuzz(func(t *testing.T, writer uint64, committed uint32, distance int32, crashes uint8) {
 		at := int64(committed)
 		m := crashMark{isolateAfter, suspect{at + int64(distance), 1 + int(crashes%highestMaxCrashes)}}
@@ -374,6 +374,18 @@ func FuzzCrashMarkNamesNoOtherRecord(f *testing.F) {
 		}
 		require.Equal(t, m, markOf(&offset.Set{Offset: at, Nonce: nonce}))
 		require.True(t, markedBy(nonce, writer))
-		require.Equal(t, writer, crashMark{}.nonce(writer, at))
+		unmarked := crashMark{}.nonce(writer, at)
+		require.Zero(t, markOf(&offset.Set{Offset: at, Nonce: unmarked}))
+		require.Equal(t, writer<<1, unmarked<<1, "it still tells the writers apart")
 	})
+}
+
+// Releases up to 0.5.0 can leave a random nonce that looks like a mark. Its suspect is millions of offsets ahead.
+func TestSuspectThatIsolationDoesNotReachIsForgotten(t *testing.T) {
+	o := crashOptions().WithDefaults()
+	for next, blamed := range map[int64]bool{crashRecords: false, 1e6 + 1: true} {
+		c := crashCount{opts: &o, crashMark: crashMark{isolateAfter, suspect{1e6, o.MaxCrashes}}, cleared: crashRecords}
+		c.review(time.Now(), &progress{next: next, first: &task{offset: 1}})
+		require.Equal(t, blamed, c.exceeded(1e6))
+	}
 }

@@ -56,9 +56,14 @@ func (c *crashCount) review(now time.Time, g *progress) {
 	if c.suspect.offset < g.watermark() { // Kafka has deleted it.
 		c.suspect = suspect{}
 	}
-	if c.crashes > 0 && c.passed(now, g) {
-		c.reset()
+	if c.crashes == 0 || !c.passed(now, g) {
+		return
 	}
+	// No crash is that far ahead of its commit. Releases up to 0.5.0 can leave a random nonce that reads as such a suspect.
+	if c.suspect.offset >= g.next {
+		c.suspect = suspect{}
+	}
+	c.reset()
 }
 
 func (c *crashCount) passed(now time.Time, g *progress) bool {

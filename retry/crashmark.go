@@ -42,7 +42,7 @@ const (
 // nonce returns the nonce for a commit of the given offset. It leaves out a suspect whose offset would be ambiguous.
 func (m crashMark) nonce(writer uint64, committed int64) uint64 {
 	if m.crashes == 0 {
-		return writer
+		return unmarked(writer)
 	}
 	nonce := markTag<<tagShift | uint64(m.crashes)<<crashesShift | writer&writerMask
 	if distance := m.suspect.offset - committed; 0 <= distance && distance <= suspectOffsetMask {
@@ -51,6 +51,9 @@ func (m crashMark) nonce(writer uint64, committed int64) uint64 {
 	}
 	return nonce
 }
+
+// unmarked returns a writer's nonce for a commit without a mark. It lacks the highest bit of markTag, so it never looks like one.
+func unmarked(writer uint64) uint64 { return writer &^ (1 << 63) }
 
 // markOf returns the mark of a commit, which may be nil.
 func markOf(commit *offset.Set) crashMark {

@@ -140,7 +140,7 @@ func (p *partition) wrote(claim *Claim) bool {
 		return false
 	}
 	marked := p.guard != nil && markedBy(set.Nonce, p.c.nonce)
-	return marked || set.Nonce == p.c.nonce
+	return marked || set.Nonce == unmarked(p.c.nonce)
 }
 
 // beginSession starts work under a new group generation. During a shutdown the partition only commits, and starts no handler.
