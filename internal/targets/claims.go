@@ -116,6 +116,9 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	}
 	promoted := wasQuiet && now-l.seats.joined > startWait
 	l.sequence++
+	if !l.beyondPart(now) {
+		l.reportedOwners = len(l.seats.owners)
+	}
 	pages = l.newPages(role, promoted)
 	for target, b := range l.buckets {
 		c, soon := l.claim(target, b, now)
@@ -171,7 +174,8 @@ func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 func (l *Limiter) capacity(target string, lim *limit, now time.Duration) int {
 	n := lim.n - l.reserved(lim, now)
 	for _, i := range l.silent {
-		n -= l.seats.ownerPart(lim, i)
+		reported := l.senders[l.seats.names[i]].reportedPart(lim, len(l.seats.owners))
+		n -= max(l.seats.ownerPart(lim, i), reported)
 	}
 	switch _, demanded := l.demanded[target]; {
 	case len(l.silent) == 0:

@@ -53,14 +53,15 @@ type Limiter struct {
 	relayed  map[string]time.Duration // by target without a limit here: until when a stopped process's record counts against its limit
 	offset   int64                    // the state topic offset of the last report read
 
-	senders      map[string]sender // by member
-	silentFormer []int             // the indexes in seats.names of the senders that have neither partitions nor a recent report
-	unheardAt    time.Duration     // when any member, even a standby, was last found without a recent report
-	olderAt      time.Duration     // when a process of a release up to 0.4.0 last reported
-	olderInSlots int               // how many owners of such a release may be using time slots, although they report
-	owesReports  bool              // the others may keep a part free for this member until it reports as a standby
-	reportUntil  time.Duration     // until when this member reports even as a standby
-	quiet        bool              // this member writes no reports, because it is a standby
+	senders        map[string]sender // by member
+	silentFormer   []int             // the indexes in seats.names of the senders that have neither partitions nor a recent report
+	unheardAt      time.Duration     // when any member, even a standby, was last found without a recent report
+	reportedOwners int               // see state.Limits.Owners
+	olderAt        time.Duration     // when a process of a release up to 0.4.0 last reported
+	olderInSlots   int               // how many owners of such a release may be using time slots, although they report
+	owesReports    bool              // the others may keep a part free for this member until it reports as a standby
+	reportUntil    time.Duration     // until when this member reports even as a standby
+	quiet          bool              // this member writes no reports, because it is a standby
 
 	sequence   int64         // the sequence number of this process's last report with share requests
 	unread     time.Duration // when this process began to write a report that it has not read back yet; if none, the constant never

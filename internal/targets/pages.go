@@ -47,6 +47,7 @@ func (l *Limiter) newPages(role state.Role, promoted bool) []*state.Limits {
 		}
 		if l.seats.own >= 0 {
 			page.Seat = l.seats.names[l.seats.own]
+			page.Owners = l.reportedOwners
 		}
 		pages[i] = page
 	}

@@ -29,6 +29,17 @@ type sender struct {
 	at       time.Duration // when it last reported or had partitions
 	wasOwner bool          // its last report had state.RoleOwner
 	older    bool          // its last report had no role
+	owners   int           // as in its last report
+}
+
+// reportedPart returns the most records that the member may have in flight by its last report. That exceeds its present part if
+// the group has gained owners since.
+func (s sender) reportedPart(lim *limit, owners int) int {
+	hasGrown := 0 < s.owners && s.owners < owners
+	if !s.wasOwner || !hasGrown {
+		return 0
+	}
+	return lim.part(0, s.owners)
 }
 
 // owns reports whether the named member has partitions.
@@ -60,16 +71,26 @@ func (l *Limiter) noteRole(p *peer) {
 	case p.Role == state.RoleStandby:
 		delete(l.senders, p.Seat)
 	case known || len(l.senders) < maxPeers:
-		l.senders[p.Seat] = sender{at: p.read, wasOwner: p.Role == state.RoleOwner, older: p.Role == ""}
+		l.senders[p.Seat] = sender{at: p.read, wasOwner: p.Role == state.RoleOwner, older: p.Role == "", owners: p.Owners}
 	}
+}
+
+// beyondPart reports whether records that were handed over under a larger part are still in flight.
+func (l *Limiter) beyondPart(now time.Duration) bool {
+	for _, b := range l.buckets {
+		if b.taken > l.maxInFlight(b.limit, now) {
+			return true
+		}
+	}
+	return false
 }
 
 // role returns the role for this process's next report.
 func (l *Limiter) role(now time.Duration) state.Role {
-	var counting, beyondPart bool
+	beyondPart := l.beyondPart(now)
+	counting := false
 	for _, b := range l.buckets {
 		counting = counting || b.used(now) > 0
-		beyondPart = beyondPart || b.taken > l.maxInFlight(b.limit, now)
 	}
 	switch {
 	case l.seats.mixed && !beyondPart:
@@ -140,7 +161,7 @@ func (l *Limiter) reserved(lim *limit, now time.Duration) (n int) {
 	for _, i := range l.silentFormer {
 		switch s := l.senders[l.seats.names[i]]; {
 		case s.wasOwner:
-			n += lim.part(0, len(l.seats.owners))
+			n += max(lim.part(0, len(l.seats.owners)), s.reportedPart(lim, len(l.seats.owners)))
 		case s.older: // It would use its part or its time slot as soon as it got a partition.
 			n += max(lim.part(i, len(l.seats.names)), 1)
 		default:

@@ -254,3 +254,34 @@ func (s *simulation) startOlder(name string, arrivals ...float64) *process {
 	defer func() { s.startsOlder = false }()
 	return s.start(name, arrivals...)
 }
+
+func TestLimitHoldsIfMembersJoinWhileAnOwnersWritesAreBlocked(t *testing.T) {
+	for _, c := range []struct {
+		owners, joiners int
+		blocked         time.Duration
+	}{{1, 1, 3 * time.Second}, {1, 3, 3 * time.Second}, {1, 3, 10 * time.Second}, {2, 2, 20 * time.Second}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			s := simulateStandbys(t, 1, "100/s", 12, c.owners)
+			s.floodAll()
+			s.run(2 * time.Second)
+			s.processes[0].blockedUntil = s.now + c.blocked
+			s.run(time.Second)
+			for i := range c.joiners {
+				s.start("joiner"+strconv.Itoa(i), flood)
+			}
+			s.measure(c.blocked + 3*time.Second)
+			require.GreaterOrEqual(t, s.measure(3*time.Second), 3*90)
+		})
+	}
+}
+
+func TestJoinerGetsItsPartBesideAnOwnerThatNeverReportsAgain(t *testing.T) {
+	s := simulateStandbys(t, 1, "100/s", 12, 1)
+	s.floodAll()
+	s.run(2 * time.Second)
+	s.processes[0].cannotWrite = true
+	joiner := s.start("joiner", flood)
+	s.run(formerOwnerFor + 2*time.Second)
+	s.measure(3 * time.Second)
+	require.GreaterOrEqual(t, joiner.lanes[0].sent, 3*45)
+}

@@ -19,6 +19,8 @@ type Limits struct {
 	Sequence int64            `json:"seq"`            // increases by one with each report of the process
 	Claims   map[string]Claim `json:"claims,omitempty"`
 	Role     Role             `json:"role,omitempty"`
+	// Owners is the number by which a process with RoleOwner divides the limits. Releases up to 0.5.0 leave it zero and ignore it.
+	Owners int `json:"owners,omitempty"`
 	// Promoted marks the first report of a process that has been a standby for a while, and so has not just replaced another.
 	Promoted bool `json:"promoted,omitempty"`
 }
