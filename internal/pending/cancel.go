@@ -194,7 +194,9 @@ func (c *changer) outcome(a *cancelResult, e entry) (Outcome, string) {
 	switch {
 	case !found:
 		return NotConfirmed, "the scheduler has read the cancel, but its commit does not say whether the record was sent first"
-	case !e.is(held) && (c.p.set == nil || c.p.set.Nonce != a.set.Nonce):
+	case !e.is(held) && c.p.set == nil:
+		return NotConfirmed, "the partition had no commit when the record was found, so it may have been sent; it will not be sent from now on"
+	case !e.is(held) && c.p.set.Nonce != a.set.Nonce:
 		return NotConfirmed, "the partition has a new owner, and the previous one may have sent the record; it will not be sent from now on"
 	case receipt == offset.Cancelled:
 		return Cancelled, ""

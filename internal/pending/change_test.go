@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/offset"
+	"delay-scheduler/preflight"
 )
 
 func TestRecordsCanBeCancelledWhileNoSchedulerRuns(t *testing.T) {
@@ -195,4 +197,16 @@ func TestRescheduleAndCancelReachMoreRecordsThanFitInMemory(t *testing.T) {
 	require.Equal(t, map[Outcome]int64{Cancelled: n}, sum.Outcomes)
 	require.True(t, sum.Complete)
 	require.Zero(t, pendingFrom(time.Time{}))
+}
+
+func TestCancelWaitsForFirstCommitOfNewGroup(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		f := newFixture(t, b, nil)
+		f.produce(f.delayed("", "due", 0))
+		f.stableGroup = func(context.Context) (preflight.Group, error) {
+			f.own() // It commits after the plan has looked for a commit.
+			return f.stableGroup(t.Context())
+		}
+		require.Equal(t, map[int64]Outcome{0: Cancelled}, f.outcomes(Change{Action: Cancel, All: true}))
+	})
 }

@@ -81,13 +81,18 @@ func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]audit
 func (c *changer) awaitCommit(ctx context.Context, wanted func(*offset.Set) bool) (set *offset.Set, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+	return c.pollCommit(ctx, c.p, wanted)
+}
+
+// pollCommit is like changer.awaitCommit, but polls until ctx ends.
+func (s *Service) pollCommit(ctx context.Context, p *Partition, wanted func(*offset.Set) bool) (set *offset.Set, found bool) {
 	for pause := firstPoll; wait.Sleep(ctx, pause); pause = min(pause*3/2, lastPoll) {
-		committed, err := c.admin.LastCommitted(ctx, c.config.Group.ID, c.p.topic)
+		committed, err := s.admin.LastCommitted(ctx, s.config.Group.ID, p.topic)
 		if err != nil {
 			continue // Try again: the group coordinator may be moving.
 		}
-		commit := committed[c.p.topic][c.p.number]
-		if set, _ = offset.Decode(commit.Metadata, c.p.id, commit.Offset); wanted(set) {
+		commit := committed[p.topic][p.number]
+		if set, _ = offset.Decode(commit.Metadata, p.id, commit.Offset); wanted(set) {
 			return set, true
 		}
 	}

@@ -105,6 +105,8 @@ type Plan struct {
 	expiring int64 // how many of the matched records expire before their new due time
 	change   Change
 	scans    []scan // lets Apply find the same records again
+
+	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
 }
 
 // Changeable returns the most records that the action can change: all matches or, if WhyReplace is set, those with a delay-name.
@@ -115,12 +117,21 @@ func (p *Plan) Changeable() int64 {
 	return p.Matched
 }
 
-// Plan counts the records that a change applies to. It writes nothing.
+// Plan counts the records that a change applies to. It writes nothing. A cancel just after a group's start waits for its first commits.
 func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
 	if err := c.validate(wall.Now()); err != nil {
 		return nil, err
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	plan, err := s.newPlan(ctx, c, onProgress)
+	if err != nil || len(plan.starting) == 0 || c.DryRun {
+		return plan, err
+	}
+	s.awaitFirstCommits(ctx, &c, plan.starting)
+	return s.newPlan(ctx, c, onProgress)
+}
+
+func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
 	plan := &Plan{change: c}
 	snap, scans, err := s.selection(ctx, &plan.change)
 	if err != nil {
@@ -159,6 +170,9 @@ func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Pla
 					mu.Lock()
 					defer mu.Unlock()
 					plan.count(w)
+					if len(group.Members) > 0 && s.needsFirstCommit(&c, w) {
+						plan.starting = append(plan.starting, w.p)
+					}
 				}
 				return nil
 			})

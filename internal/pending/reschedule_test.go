@@ -70,9 +70,18 @@ func (o *fakeOwner) read() {
 		case effect.Copy && (!isPending || o.inFlight):
 			t.RejectCopy(rec.Offset)
 		case effect.IsCommand():
+			var outcomes []offset.Outcome
 			for _, at := range effect.Cancelled {
+				outcome := offset.NotPending
+				if _, found := o.dues[at]; found {
+					outcome = offset.Cancelled
+				}
+				outcomes = append(outcomes, outcome)
 				t.Cancel(at)
 				delete(o.dues, at)
+			}
+			if len(outcomes) > 0 {
+				t.AddReceipt(offset.NewReceipt(rec.Offset, outcomes))
 			}
 		default:
 			req, _ := p.source.Judge(delay.NewParser(f.topic, p.source.Rules), rec)
