@@ -239,7 +239,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		return false
 	}
 	if !in.source.Carry {
-		in.risk.add(rec.Timestamp, due, now)
+		in.risk.add(rec.Offset, rec.Timestamp, due, now)
 	}
 	if in.retries != nil {
 		in.addRetry(rec, &req, ref, effect.Copy, now)

@@ -15,16 +15,19 @@ const (
 )
 
 // retentionRisk counts the records of a partition that Kafka may delete before they are due. It is a histogram by delay and due
-// time, so it takes at most 52 KiB, needs no call when a record completes, and can apply a new retention.ms without reading the log
+// time, so it takes at most 112 KiB, needs no call when a record completes, and can apply a new retention.ms without reading the log
 // again. The zero value is ready to use.
 //
-// The count is never too low, but can be too high. A record is counted until all at-risk records in its histogram slot are due.
+// The count is never too low, but can be too high. A record that has ended is counted until a riskRecount removes it.
 // After retention.ms changes, a slot with delays on both sides of the new value is counted whole.
 type retentionRisk struct {
 	retention int64 // ms; 0: unlimited or unknown
 	// classes has a ring buffer for each range of delays, which counts records by due time. A ring spans at least twice its delay,
 	// so a slot's records are due before the slot is reused.
 	classes [riskClasses]*[riskSlots]riskSlot
+
+	reported int64 // the last count
+	recount  riskRecount
 }
 
 // riskSlot summarizes records with similar delays and due times. Times are in ms.
@@ -33,13 +36,28 @@ type riskSlot struct {
 	longest     int64
 }
 
-type dueCount struct{ n, last int64 }
+// dueCount counts records, and bounds their due times and offsets.
+type dueCount struct {
+	n               int64
+	first, last     int64
+	lowest, highest int64
+}
 
-func (c *dueCount) add(due int64) { c.n, c.last = c.n+1, max(c.last, due) }
+func (c *dueCount) add(offset, due int64) {
+	if c.n == 0 {
+		c.first = due
+		c.lowest = offset
+	}
+	c.n++
+	c.first = min(c.first, due)
+	c.last = max(c.last, due)
+	c.lowest = min(c.lowest, offset)
+	c.highest = max(c.highest, offset)
+}
 
 // add counts a pending record that is not due yet. Overdue records are left out, because retention.ms must already exceed the
 // longest delay by enough to allow for lateness.
-func (r *retentionRisk) add(timestamp, due, now int64) {
+func (r *retentionRisk) add(offset, timestamp, due, now int64) {
 	if due <= now || timestamp < 0 || due <= timestamp {
 		return
 	}
@@ -49,10 +67,10 @@ func (r *retentionRisk) add(timestamp, due, now int64) {
 		r.classes[class] = new([riskSlots]riskSlot)
 	}
 	s := &r.classes[class][(due>>shift)%riskSlots]
-	s.all.add(due)
+	s.all.add(offset, due)
 	s.longest = max(s.longest, delay)
 	if r.exceeded(delay) {
-		s.atRisk.add(due)
+		s.atRisk.add(offset, due)
 	}
 }
 
@@ -69,7 +87,7 @@ func riskClass(delay int64) (class, shift int) {
 	return 1 + 4*(n-1-riskMinBits) + int(leading-4), n - 3
 }
 
-func (r *retentionRisk) reset() { clear(r.classes[:]) }
+func (r *retentionRisk) reset() { *r = retentionRisk{retention: r.retention} }
 
 // count returns how many records Kafka may delete before they are due under this retention, and their longest delay in
 // ms. It forgets the records that are due by now.

@@ -21,7 +21,7 @@ func TestRecordsOutlivingRetentionAreRecountedWhenItChanges(t *testing.T) {
 	}
 	require.Zero(t, count(day, 0))
 	for _, d := range []time.Duration{30 * time.Minute, day, day + time.Millisecond, 3 * day} {
-		r.add(start, start+d.Milliseconds(), start)
+		r.add(0, start, start+d.Milliseconds(), start)
 	}
 	n, longest := r.count(day, start)
 	require.EqualValues(t, 2, n)
@@ -33,9 +33,9 @@ func TestRecordsOutlivingRetentionAreRecountedWhenItChanges(t *testing.T) {
 	require.Zero(t, count(time.Hour, 3*day))
 	require.Zero(t, r.classes, "memory is released")
 
-	r.add(-1, start+1, start) // no timestamp
-	r.add(0, start, start)    // overdue
-	r.add(0, math.MaxInt64, start)
+	r.add(0, -1, start+1, start) // no timestamp
+	r.add(0, 0, start, start)    // overdue
+	r.add(0, 0, math.MaxInt64, start)
 	require.EqualValues(t, 1, count(day, 0))
 	r.reset()
 	require.Zero(t, count(day, 0))
@@ -54,7 +54,7 @@ func TestRecordsOutlivingRetentionAreNeverUndercounted(t *testing.T) {
 			if step < 400 {
 				timestamp := now - random.Int64N(scale/10)
 				records = append(records, record{timestamp, timestamp + random.Int64N(scale)})
-				r.add(timestamp, records[step].due, now)
+				r.add(int64(step), timestamp, records[step].due, now)
 			}
 			changing := seed%2 == 1
 			if changing && random.IntN(30) == 0 {
@@ -80,6 +80,6 @@ func BenchmarkRetentionRiskAdd(b *testing.B) {
 	r := retentionRisk{retention: 1 << 26}
 	b.ReportAllocs()
 	for i := int64(0); b.Loop(); i++ {
-		r.add(now, now+i*2654435761&(1<<30-1), now)
+		r.add(i, now, now+i*2654435761&(1<<30-1), now)
 	}
 }

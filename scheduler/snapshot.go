@@ -72,8 +72,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	if of := p.s.opts.Retention; of != nil {
 		retention = of(st.Topic)
 	}
-	st.AtRisk, st.AtRiskDelay = in.risk.count(retention, now)
-	st.AtRisk = min(st.AtRisk, int64(st.Pending))
+	in.risk.describe(st, p.store, retention, now, boot)
 	if p.phase == gone {
 		return st.afterDeletion(boot - p.phaseSince)
 	}
