@@ -84,6 +84,7 @@ type Request struct {
 	FromRules bool
 	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time. Due
 	// and Target are still set: older releases forward the record, and their commits say what was sent by due time and target.
+	// The scheduler also sets it for a pending record that changed rules refuse.
 	Conflict *Refusal
 	// Named is set if the record has a valid delay-name, even if the record is invalid for another reason.
 	Named bool
@@ -104,6 +105,7 @@ type Parser struct {
 	history       history // failure history of the current record
 	numbers       numbers // number parser for the current record
 	released      *Parser
+	lenient       *Parser
 	nullsFrom     int64 // null headers count as absent from this offset on; see KeepNullsBelow
 	// untrusted is set if the current record's delay-carry header may be forged, because it says that the original is newer than
 	// this copy. max_delay is then also measured from copiedAt, the current record's own timestamp.

@@ -9,9 +9,12 @@ import (
 
 var keyReplayDue = []byte(HeaderDeliverAt)
 
-// FailedOnSending reports whether a dead letter's reason and detail say that the brokers rejected the record. The scheduler
-// sends only due records, so such a record has served its delay.
+// FailedOnSending reports whether a dead letter's reason and detail say that the brokers rejected the record, or that the rules
+// refused it when it was to be sent. The scheduler sends only due records, so such a record has served its delay.
 func FailedOnSending(reason Reason, detail string) bool {
+	if reason.Deferrable() && strings.HasPrefix(detail, whenDuePrefix) {
+		return true
+	}
 	switch reason {
 	case ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge:
 		return true

@@ -62,11 +62,14 @@ func TestTimerThatFailedOnSendingIsDueAtOnce(t *testing.T) {
 func TestOnlyFailureOnSendingEndsDelay(t *testing.T) {
 	rules := &delay.Rules{MaxDelay: timerDelay, Deny: []string{"denied"}, Dialect: delay.SpringKafka}
 	denied := refuse(t, rules, record(origin.Topic, headers("target-topic", "denied", "delay-ms", "5")))
+	tooLong := refuse(t, rules, record(origin.Topic, headers("target-topic", "orders", "delay-ms", "9999999999")))
 	for why, wait := range map[delay.Refusal]int64{
 		missingTarget:                        0,
 		{Reason: delay.ReasonNotAuthorized}:  0,
 		{Reason: delay.ReasonRecordTooLarge}: 0,
 		{Reason: delay.ReasonTargetRefused, Detail: `target-topic "orders": invalid record (a record of 9 bytes)`}: 0,
+		*denied.WhenDue():                     0,
+		*tooLong.WhenDue():                    0,
 		denied:                                5000,
 		{Reason: delay.ReasonTargetRefused}:   5000,
 		{Reason: delay.ReasonExpired}:         5000,

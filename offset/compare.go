@@ -34,6 +34,8 @@ func orderOf(c int) Order {
 // If both list their completed offsets, the lists decide, and how far each has read only breaks a tie. Otherwise the watermarks,
 // the reading positions and the due-time cutoffs must agree on the order.
 func (s *Set) Compare(other *Set) Order {
+	s = s.Completions()
+	other = other.Completions()
 	ours, oursListed := s.listedPending()
 	theirs, theirsListed := other.listedPending()
 	switch {

@@ -66,7 +66,8 @@ type exact struct {
 	segments    []segment
 	predictable bool
 
-	open      offsetSet // the pending records that are due
+	open      offsetSet // the pending records that are due or deferred
+	deferred  offsetSet // the pending records that the rules refuse; see MarkDeferred
 	expired   offsetSet // the records that are dead-lettered before their due time, or will be; see MarkExpired
 	postponed bool      // the caller has not passed some overdue records to Due, so the field open lacks them; see Postpone
 }
@@ -195,6 +196,9 @@ func (x *exact) remove(offset int64) {
 		return
 	}
 	x.open.remove(offset)
+	if x.deferred.len() > 0 {
+		x.deferred.remove(offset)
+	}
 	if x.restoring() {
 		x.restored.remove(offset)
 	}
@@ -228,7 +232,7 @@ func (x *exact) bytes() int64 {
 	if x == nil {
 		return 0
 	}
-	return x.restored.bytes() + x.open.bytes() + x.expired.bytes()
+	return x.restored.bytes() + x.open.bytes() + x.deferred.bytes() + x.expired.bytes()
 }
 
 func (enc *encoder) exactSet() *exactSet {
@@ -277,6 +281,21 @@ func (enc *encoder) exactMemory() *Set {
 
 // IsExact reports whether the set lists its completed offsets exactly, instead of describing them by due time.
 func (s *Set) IsExact() bool { return s.exact != nil }
+
+// listsCompleted reports whether a commit has completed offsets above its watermark.
+func (x *exactSet) listsCompleted() bool { return len(x.tail) > 0 || x.chain.records > 0 }
+
+// Completions returns a decoded commit without its reading position, if nothing above its watermark is complete. Use it to ask
+// what a group has sent: having read further is no sign of that.
+func (s *Set) Completions() *Set {
+	decoded := s.exact != nil && s.exact.decoded
+	if !decoded || s.exact.listsCompleted() {
+		return s
+	}
+	plain := *s
+	plain.exact = nil
+	return &plain
+}
 
 // Unverified returns the set to use when a truncation of the log cannot be detected. A tracker restored from it
 // reads every record again, and uses due times to recognise new records that reuse completed offsets.

@@ -71,6 +71,7 @@ func Inspect(metadata string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
+	s = s.Completions()
 	info := Info{
 		Version: Version(metadata), TopicID: s.TopicID, Offset: s.Offset, Nonce: s.Nonce, Fingerprint: s.Fingerprint, Hold: s.Hold, Floor: s.Floor,
 		Judged: s.Judged(), RejectedCopies: length(clip(s.copies.rejected, s.Offset, maxOffset)),

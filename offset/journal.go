@@ -380,15 +380,20 @@ func (j *Journal) Encode(limit int, batch []int64, now int64) (Encoded, bool) {
 	return s.encodeProgress(limit, now)
 }
 
-// encodeProgress encodes a set that lists exact offsets. If nothing above the watermark is
-// completed, it encodes only the header.
+// encodeProgress encodes a set that lists exact offsets. If nothing above the watermark is completed, it encodes only the header
+// and the reading position, which tells the next owner the pending records from new ones.
 func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
-	if x := s.exact; len(x.tail) > 0 || x.chain.records > 0 {
+	if s.exact.listsCompleted() {
 		return s.encodeExact(limit, now)
 	}
 	plain := *s
 	plain.segments = nil
 	plain.skips = nil
+	if s.exact.end > s.Offset {
+		if e, fits := plain.encodeWith(s.pointerSegment(false), limit); fits {
+			return e, true
+		}
+	}
 	plain.exact = nil
 	metadata, _ := plain.encode(limit)
 	return Encoded{Offset: s.Offset, Metadata: metadata}, metadata != ""

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
 
@@ -238,7 +239,7 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 			break
 		}
 		if rec.Offset >= r.next && c.knownPending(offsets, rec.Offset) {
-			if cp, ok := c.copyOf(rec, offsets.IsKept(rec.Offset), cautious, now, boot); ok {
+			if cp, ok := c.copyOf(offsets, rec, cautious, now, boot); ok {
 				out, bytes = append(out, cp), bytes+len(cp.Key)+len(cp.Value)+headerBytes(cp.Headers)
 			}
 		}
@@ -270,13 +271,13 @@ func (c *carrier) pace(age int64) time.Duration {
 }
 
 // copyOf returns a pending record's copy, unless the record is about to be sent or cannot be copied.
-func (c *carrier) copyOf(rec *delay.Record, held, cautious bool, now int64, boot time.Duration) (_ delay.Outgoing, ok bool) {
-	req, ref := c.source.Judge(c.parser, rec)
+func (c *carrier) copyOf(offsets *offset.Tracker, rec *delay.Record, cautious bool, now int64, boot time.Duration) (_ delay.Outgoing, ok bool) {
+	req, ref := c.judgeAgain(offsets, rec)
 	half := rec.Timestamp + c.retention/2
 	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
 	late, write := now >= half+c.retention/graceDivisor || now >= half && c.commitFull, delay.CopyOf
 	switch {
-	case held:
+	case offsets.IsKept(rec.Offset):
 		write = delay.HeldCopyOf
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),

@@ -109,10 +109,20 @@ type result struct {
 }
 
 func (p *fakePort) Send(target string, entries []bucket.Entry) int {
-	if entries[0].Message.Refused() && p.out.isRefusing("dlq") { // Like the real port, report AwaitingDLQ while the DLQ is down.
+	refused := entries[0].Message.Refused()
+	if end := slices.IndexFunc(entries, func(e bucket.Entry) bool { return e.Message.Refused() != refused }); end > 0 {
+		if n := p.Send(target, entries[:end]); n < end {
+			return n
+		}
+		return end + p.Send(target, entries[end:])
+	}
+	switch {
+	case !refused:
+		return p.take(target, entries, delay.Sent)
+	case p.out.isRefusing("dlq"): // Like the real port, report AwaitingDLQ while the DLQ is down.
 		return p.take("condemned", entries, delay.AwaitingDLQ)
 	}
-	return p.take(target, entries, delay.Sent)
+	return p.SendDeadLetters(entries)
 }
 
 func (o *fakeOut) isRefusing(target string) bool {
@@ -150,7 +160,7 @@ func (p *fakePort) SendPart(target string, part delay.Part, entries []bucket.Ent
 			panic("a record of another partition")
 		}
 	}
-	return p.take(target, entries, delay.Sent)
+	return p.Send(target, entries)
 }
 
 func (p *fakePort) SendDeadLetters(entries []bucket.Entry) int {

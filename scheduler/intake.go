@@ -125,6 +125,10 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 		in.add(store, &records[i], now, boot)
 	}
 	store.RefundPrepaid()
+	commitsPosition := offsets.IsExact() && !offsets.Restoring()
+	if commitsPosition && len(records) > 0 {
+		in.advanced()
+	}
 	if len(r.unread) > 0 {
 		return false
 	}
@@ -215,6 +219,10 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		store.Offsets().MarkExtended()
 	}
 	in.source.MarkReread(store.Offsets(), store.Offsets().Hold(), in.parser, rec, &req, ref)
+	deferred := ref != nil && in.deferRefusal(store.Offsets(), rec, &req, ref, effect.Copy)
+	if deferred {
+		ref = nil
+	}
 	if n := len(rec.Headers); faultDropHeader && n > 0 {
 		rec.Headers = rec.Headers[:n-1]
 	}
@@ -237,6 +245,9 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if !store.Add(rec, &req, ref, due, fate == offset.Released) {
 		in.metrics.skipped.Inc()
 		return false
+	}
+	if deferred {
+		in.markDeferred(store.Offsets(), rec.Offset, req.Conflict)
 	}
 	if !in.source.Carry {
 		in.risk.add(rec.Offset, rec.Timestamp, due, now)

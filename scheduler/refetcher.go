@@ -219,7 +219,7 @@ func (r *refetcher) releaseKept() {
 // restore gives the next fetched record's payload to the store. It returns false if the refetch must wait for memory.
 func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
 	rec := &r.unread[0]
-	req, ref := r.source.Judge(r.parser, rec)
+	req, ref := r.judgeAgain(store.Offsets(), rec)
 	switch store.Restore(w, rec, &req, ref) {
 	case pending.Mismatch:
 		// The log was truncated and the offset reused. Give the main reader time to report that, because it learns the exact offset.

@@ -36,7 +36,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		Watermark: offsets.Low(), Position: offsets.Next(), CompletedAbove: offsets.Above(),
 		Bytes: stats.Bytes, IndexBytes: stats.IndexBytes, Far: stats.Far, PayloadHorizon: stats.PayloadHorizon,
 		NextDue: stats.NextDue, Overdue: stats.Overdue, OldestOverdue: stats.OldestOverdue, KeptBack: stats.KeptBack,
-		Limited: stats.Limited, NameBytes: stats.NameBytes, Lifecycle: in.lifecycle,
+		Limited: stats.Limited, NameBytes: stats.NameBytes, Lifecycle: in.lifecycle, Refused: offsets.Deferred(),
 		AwaitingPayload: p.store.Refetching(), payloadLate: stats.OldestRefetching <= now-overdueGrace,
 		ReadBack: p.refetcher.restored, payloadErr: p.refetcher.err, Gone: p.losses.records,
 		Rebuilding: !in.rebuild.done && !in.candidate.foreign(), RebuildRecords: in.rebuild.records,

@@ -47,6 +47,8 @@ type PartitionStatus struct {
 	// longest of their delays, in ms.
 	AtRisk      int64 `json:"at_risk"`
 	AtRiskDelay int64 `json:"at_risk_delay_ms,omitempty"`
+	// Refused counts the pending records that a target rule or max_delay now refuses. They are dead-lettered when due.
+	Refused int `json:"refused,omitempty"`
 	// OldestRetry is the earliest first failure of the pending retries, in epoch ms; 0: none.
 	OldestRetry int64 `json:"oldest_retry_ms,omitempty"`
 	// LastError is the latest error class read from a retry source, while any retry is pending.

@@ -17,7 +17,7 @@ func (c OtherCommit) sentNothing(id offset.TopicID) bool {
 	if err != nil || !c.Stopped {
 		return false
 	}
-	return set.Reached() == 0 && set.Hold == nil
+	return set.Completions().Reached() == 0 && set.Hold == nil
 }
 
 func decodeOthers(f Facts) (others []other) {
@@ -62,7 +62,7 @@ func (o other) aheadOf(own offset.Info, ownSet *offset.Set) bool {
 	}
 	// It may have sent only a part of a backlog. Two predictions that cannot be ordered leave that open.
 	order := o.set.Compare(ownSet)
-	return order == offset.Ahead || order == offset.Diverged && !ownSet.IsExact()
+	return order == offset.Ahead || order == offset.Diverged && own.Progress == nil
 }
 
 // coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o

@@ -66,7 +66,7 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 			found := &s.Commits[k]
 			found.Partition = c.partition
 			running.Go(func() error {
-				if c.set.IsExact() {
+				if c.info.Progress != nil {
 					*found = c.load(ctx, reader)
 				} else if scan := newRuleScan(s.Name, g.sources.Of(s.Name), c.set); scan.needed(c.info) {
 					found.OtherRules, found.RulesErr = scan.run(ctx, g.fetcher.Open(s.Name, c.partition, c.start))

@@ -141,7 +141,9 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	l.pending++
 	s.expiry.seen = s.expiry.seen || req.Expires > 0
 	s.hours.add(due, 1)
-	l.soonest = min(l.soonest, due)
+	if req.Conflict == nil { // Otherwise the record will not need its target's metadata.
+		l.soonest = min(l.soonest, due)
+	}
 	e := bucket.Entry{Due: due, Offset: rec.Offset, Lane: l.id}
 	if l.paused {
 		s.index.AddPaused(e, s.now)

@@ -1,0 +1,61 @@
+package offset
+
+import "iter"
+
+// A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
+// a due-time cutoff counts every refused record as complete.
+
+// MayDefer reports whether an unread record may be deferred: the restored commit lists it as pending, or it is an accepted copy
+// that this commit does not cover.
+func (t *Tracker) MayDefer(offset int64, acceptedCopy bool) bool {
+	switch x := t.exact; {
+	case t.Ordered():
+		return false
+	case offset < x.end:
+		return x.restored.has(offset)
+	}
+	return acceptedCopy
+}
+
+// MarkDeferred marks the pending record that was just given to Read. MayDefer must have allowed it.
+func (t *Tracker) MarkDeferred(offset int64) {
+	x := t.exact
+	x.deferred.insert(offset)
+	x.markOpen(offset) // Whoever falls back on the due-time cutoff must find the record among its exceptions.
+	if t.RulesMayHaveChanged(t.low) {
+		x.markUnpredicted(offset) // That also holds for a copy, once its original is gone.
+	}
+}
+
+// IsDeferred reports whether a pending record was passed to MarkDeferred.
+func (t *Tracker) IsDeferred(offset int64) bool {
+	return t.Deferred() > 0 && t.exact.deferred.has(offset)
+}
+
+// Deferred counts the pending records that were passed to MarkDeferred.
+func (t *Tracker) Deferred() int {
+	if t.exact == nil {
+		return 0
+	}
+	return t.exact.deferred.len()
+}
+
+// RulesMayHaveChanged reports whether an earlier owner may have read an offset under other settings. Only exact progress tells.
+func (t *Tracker) RulesMayHaveChanged(offset int64) bool {
+	return t.exact != nil && offset < t.exact.unpredictedEnd
+}
+
+// Unread yields the ranges [from, to) of unread offsets below end that no exact commit lists as complete.
+func (t *Tracker) Unread(end int64) iter.Seq2[int64, int64] {
+	return func(yield func(from, to int64) bool) {
+		position := t.position()
+		for run := range t.knownPending().runs(t.next, min(position, end)) {
+			if !yield(run.from, run.to) {
+				return
+			}
+		}
+		if position < end {
+			yield(position, end)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package scheduler
+
+import (
+	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
+	"delay-scheduler/offset"
+)
+
+// JudgePending is like Judge, for a record that was pending before the rules changed. If only a target rule or max_delay refuses
+// it, the refusal is deferred: the record keeps its due time and target, and Request.Conflict dead-letters it when it is due.
+func (s Source) JudgePending(p *delay.Parser, rec *delay.Record) (delay.Request, *delay.Refusal) {
+	req, ref := s.Judge(p, rec)
+	if ref == nil || !ref.Reason.Deferrable() {
+		return req, ref
+	}
+	deferred, otherRefusal := s.Judge(p.Lenient(), rec)
+	if otherRefusal != nil || deferred.DueTooLate() {
+		return req, ref
+	}
+	if deferred.Conflict == nil {
+		deferred.Conflict = ref.WhenDue()
+	}
+	return deferred, nil
+}
+
+// judgeAgain returns what intake made of a pending record.
+func (sc *scope) judgeAgain(offsets *offset.Tracker, rec *delay.Record) (delay.Request, *delay.Refusal) {
+	if offsets.IsDeferred(rec.Offset) {
+		return sc.source.JudgePending(sc.parser, rec)
+	}
+	return sc.source.Judge(sc.parser, rec)
+}
+
+// deferRefusal gives a refused record its due time and target, if it may stay pending. It reports whether it did.
+func (in *intake) deferRefusal(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal, isCopy bool) bool {
+	r := decide.Record{Record: rec, Request: req, Refusal: ref}
+	if isCopy {
+		r.Copy = new(in.canceller.copies.read(rec))
+	}
+	if !decide.MayDefer(decide.Situation{Hold: offsets.Hold(), Offsets: offsets, Exact: true}, r) {
+		return false
+	}
+	*req, ref = in.source.JudgePending(in.parser, rec)
+	return ref == nil
+}
+
+func (in *intake) markDeferred(offsets *offset.Tracker, at int64, why *delay.Refusal) {
+	if offsets.Deferred() == 0 {
+		in.log.Warn("the configuration refuses pending records: they are dead-lettered when due, unless you correct it and restart",
+			zap.Int64("first_offset", at), zap.Error(why))
+	}
+	offsets.MarkDeferred(at)
+}
