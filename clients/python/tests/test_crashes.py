@@ -221,3 +221,23 @@ def test_other_metadata_counts_no_crash(metadata):
 def test_wrong_limit_is_refused(value):
     with pytest.raises((TypeError, ValueError), match="at least 2"):
         RetryConsumer({"group.id": "billing"}, ["payments"], max_crashes=value)
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_start_at_the_end_is_committed_although_the_first_commit_fails(kafka, group, end):
+    group.logs = [[b"old"]]
+    group.failures = 1
+    group.offsets_for_times = lambda *_, **__: [TopicPartition("payments", 0, 1)]
+    group.assign = group.incremental_assign = group.store_offsets = lambda *_, **__: None
+    kafka.script = [lambda: kafka.on_assign(group, [TopicPartition("payments", 0)])]
+    if end == "kill":
+        kafka.script += [lambda: kafka.sleep(2), group.kill]
+    consumer = RetryConsumer({"group.id": "billing", "auto.offset.reset": "latest"}, ["payments"], max_crashes=2)
+    with contextlib.suppress(Killed):
+        kafka.run(consumer, group.handle, 1)
+    assert group.commits[0].offset == 1
+    assert group.mark() == Mark()
+
+    group.logs[0].append(b"during the restart")
+    group.supervise()
+    assert group.calls == [[b"during the restart"]]

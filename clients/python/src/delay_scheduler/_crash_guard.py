@@ -73,6 +73,7 @@ class CrashGuard:
         self._dead_letter = dead_letter
         self._writer = secrets.token_hex(4)
         self._partitions: dict[Key, _Partition] = {}  # the assigned ones that have had a record
+        self._starts: dict[Key, int] = {}  # the uncommitted starts of those that have had none
         self._released: dict[Key, Mark] = {}  # the true marks, in case a partition's last commit failed
         self._blaming: Key | None = None  # whose commit may count an isolated call
         self._commit_at = time.monotonic() + interval
@@ -96,6 +97,9 @@ class CrashGuard:
         self._commit_due([])
         self._unlock()
 
+    def store_starts(self, starts: list[TopicPartition]) -> None:
+        self._starts |= {(p.topic, p.partition): p.offset for p in starts}
+
     def store(self, task: Task) -> None:
         partition = self._partitions[task.partition]
         partition.offset = task.raw.offset + 1
@@ -113,6 +117,8 @@ class CrashGuard:
         except KafkaException as e:
             log.warning("the last commit failed, which another member takes for a crash: %s", e.args[0].str())
         self._released |= marks
+        for p in partitions:
+            self._starts.pop((p.topic, p.partition), None)
         for key in keys:
             del self._partitions[key]
         if self._blaming in keys:
@@ -198,6 +204,7 @@ class CrashGuard:
                 log.warning("the consumer has crashed repeatedly near %s: handling one record at a time", task.position)
             epoch = task.message.leader_epoch()
             self._partitions[task.partition] = _Partition(mark, task.raw.offset, epoch, time.monotonic())
+            self._starts.pop(task.partition, None)
         return True
 
     def _commit_due(self, tasks: list[Task]) -> bool:
@@ -225,7 +232,7 @@ class CrashGuard:
         return True
 
     def _commit(self, marks: dict[Key, Mark]) -> None:
-        offsets = []
+        offsets = [TopicPartition(*key, offset) for key, offset in self._starts.items()]
         for key, mark in marks.items():
             partition = self._partitions[key]
             partition.stored_mark = None
@@ -233,6 +240,7 @@ class CrashGuard:
             offsets.append(TopicPartition(*key, partition.offset, mark.metadata(self._writer), epoch))
         if offsets:
             _checked(self._kafka.commit(offsets=offsets, asynchronous=False))
+        self._starts.clear()
         for key, mark in marks.items():
             partition = self._partitions[key]
             partition.stored_mark = mark

@@ -48,13 +48,17 @@ class Task:
 class Rebalance:
     """What the reader calls during a rebalance."""
 
-    position: Callable[[Consumer, list[TopicPartition]], None]  # chooses where assigned partitions start
+    # chooses where assigned partitions start, and returns the starts that are still to be committed
+    position: Callable[[Consumer, list[TopicPartition]], list[TopicPartition]]
     drain: Callable[[], None]  # finishes what it can before partitions are revoked
     notify: Callable[[str, list[TopicPartition]], None]  # calls the application's callback of that name
 
 
 class Offsets(Protocol):
     """Commits the reader's progress."""
+
+    def store_starts(self, starts: list[TopicPartition]) -> None:
+        """Commit these offsets with the next commit, even if their partitions get no record."""
 
     def store(self, task: Task) -> None:
         """Note that task and the records before it in its partition are finished."""
@@ -68,6 +72,12 @@ class AutoCommit:
     """Leaves the commits to librdkafka."""
 
     kafka: Consumer
+
+    def store_starts(self, starts: list[TopicPartition]) -> None:
+        try:
+            self.kafka.store_offsets(offsets=starts)
+        except KafkaException as e:
+            log.warning("cannot store the start for the next commit: %s", e.args[0].str())
 
     def store(self, task: Task) -> None:
         try:
@@ -211,7 +221,8 @@ class Reader:
         return self._tasks[-1]
 
     def _assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
-        self._rebalance.position(kafka, partitions)
+        if starts := self._rebalance.position(kafka, partitions):
+            self._offsets.store_starts(starts)
         self._rebalance.notify("on_assign", partitions)
 
     def _revoked(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:

@@ -26,14 +26,16 @@ class StartPositions:
         self._business = business
         self._stopping = stopping
 
-    def assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
+    def assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
+        """Return the chosen starts whose commit has failed."""
         business = [p for p in partitions if p.topic in self._business]
         if not business:
-            return
+            return []
         if self._reset is None:
             _warn_of_history(kafka, business)
         elif self._reset == "latest" and (new := self._await_uncommitted(kafka, business)):
-            self._start_at_end(kafka, partitions, new)
+            return self._start_at_end(kafka, partitions, new)
+        return []
 
     def _await_uncommitted(self, kafka: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
         # A guess would either skip records or replay the topic.
@@ -46,24 +48,27 @@ class StartPositions:
                 log.warning("cannot read the group's offsets, so the consumer waits: %s", e.args[0].str())
                 time.sleep(_LOOKUP_PAUSE)
 
-    def _start_at_end(self, kafka: Consumer, assigned: list[TopicPartition], new: list[TopicPartition]) -> None:
+    def _start_at_end(
+        self, kafka: Consumer, assigned: list[TopicPartition], new: list[TopicPartition]
+    ) -> list[TopicPartition]:
         ends = _bounds(kafka, new, OFFSET_END)
         starts = {(p.topic, p.partition): OFFSET_END for p in new} | ends
         assign = kafka.incremental_assign if self._incremental else kafka.assign
         assign([TopicPartition(p.topic, p.partition, starts.get((p.topic, p.partition), p.offset)) for p in assigned])
         # Without this commit, a restart would go to the new end, past records that have arrived or failed since.
         commit = [TopicPartition(*partition, offset) for partition, offset in ends.items()]
-        if not (_commit(kafka, commit) and len(commit) == len(new)):
+        committed = _commit(kafka, commit)
+        if not committed or len(commit) < len(new):
             log.warning(
                 "the start of %s may not be committed: a restart before the next commit skips records", _names(new)
             )
+        return [] if committed else commit
 
 
 def _commit(kafka: Consumer, offsets: list[TopicPartition]) -> bool:
     if not offsets:
         return False
     try:
-        kafka.store_offsets(offsets=offsets)  # The periodic commit then repeats one that fails.
         return not any(p.error for p in kafka.commit(offsets=offsets, asynchronous=False))
     except KafkaException:
         return False
