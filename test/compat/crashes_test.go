@@ -32,7 +32,12 @@ func (v version) mortalConsumer(t *testing.T, language string) []string {
 
 // The test is not parallel, because it compiles.
 func TestReleasedConsumerContinuesFromCommitThatCountsCrashes(t *testing.T) {
-	release := needRelease(t, "0.4.0")
+	for _, release := range needReleases(t, since("0.4.0")) {
+		t.Run(release.name, func(t *testing.T) { continueAfterCrashes(t, release) })
+	}
+}
+
+func continueAfterCrashes(t *testing.T, release version) {
 	for language, counting := range map[string]string{"go": `{"MaxCrashes": 2}`, "python": `{"max_crashes": 2}`} {
 		t.Run(language, func(t *testing.T) {
 			broker := testkafka.Need(t)
@@ -58,12 +63,22 @@ func TestReleasedConsumerContinuesFromCommitThatCountsCrashes(t *testing.T) {
 			}
 
 			upgraded := current.mortalConsumer(t, language)
+			released := release.mortalConsumer(t, language)
+			if release.since("0.5.0") { // Each adds to the other's count.
+				broker.CreateTopic(topic+"-dlq", 1, nil)
+				for _, program := range [][]string{released, upgraded, released, upgraded} {
+					run(program, counting, "d")
+				}
+				require.Equal(t, []string{"e", "f"}, run(released, counting, "d"))
+				require.Equal(t, "d", string(testkafka.ReadAll(t, broker, topic+"-dlq", 1, timeout)[0].Key))
+				return
+			}
 			for range 4 {
 				run(upgraded, counting, "d")
 			}
 			require.EqualValues(t, 3, committed())
 			t.Logf("%+v", testkafka.Committed(t, broker, group, topic)[0])
-			require.Equal(t, []string{"d", "e", "f"}, run(release.mortalConsumer(t, language), "{}", "none"))
+			require.Equal(t, []string{"d", "e", "f"}, run(released, "{}", "none"))
 		})
 	}
 }

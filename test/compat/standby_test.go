@@ -18,8 +18,10 @@ import (
 // Release 0.4.0 keeps a part for each standby that does not report, and uses time slots if the parts are below one record. One of two
 // owners is rolled back in place, which causes no rebalance. Then a standby dies, and another takes over from the old owner.
 func TestRateLimitHoldsWithStandbysBesideOldRelease(t *testing.T) {
-	t.Parallel()
-	old := needRelease(t, "0.4.0")
+	eachRelease(t, since("0.4.0"), rateLimitHoldsWithStandbys)
+}
+
+func rateLimitHoldsWithStandbys(t *testing.T, old version) {
 	for _, rate := range []int{3, 100} {
 		t.Run(fmt.Sprint(rate), func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +54,7 @@ func TestRateLimitHoldsWithStandbysBesideOldRelease(t *testing.T) {
 
 			members["two"].stop()
 			rolledBack := d.inGroup(d, "two").start(old, "run")
-			await(t, "reports of standbys", true, d.standbysReport)
+			await(t, "reports of standbys", !old.since("0.5.0"), d.standbysReport)
 			sendOn(2)
 			members["standby-1"].Kill()
 			sendOn(8)
@@ -84,8 +86,7 @@ func (d *deployment) standbysReport() bool {
 
 // The owner is the first leader. If it is of this release, it excuses standbys of 0.4.0, which pass that note on to the next leader.
 func TestStandbysOfBothReleasesTakeOverFromTheOnlyOwner(t *testing.T) {
-	t.Parallel()
-	bothWays(t, needRelease(t, "0.4.0"), func(t *testing.T, owner, standby version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, owner, standby version) {
 		d := deploy(t, 1, "")
 		d = d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", "")
 		d = d.with("group: {", "group: {fast_failover: true, session_timeout: 10m, ") // Only an eviction is in time.
