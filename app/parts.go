@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/ownership"
 	"delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/evidence"
@@ -123,7 +124,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
-		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), adminClient.OtherGroupsLookup(c.Group.ID, log), adminClient.RetentionLookup(log)},
+		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: out, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter, Appender: appender, Progress: p.progress,

@@ -273,7 +273,11 @@ type GroupSearch struct {
 	Searched  int    // the number of groups examined
 	Err       string // why the search is incomplete
 	Forbidden bool   // the search is incomplete because an ACL is missing
+	Left      []LeftTopic
 }
+
+// LeftTopic is a source or schedule topic that our group leaves alone, because another group runs it.
+type LeftTopic struct{ Name, Why, Do string }
 
 // OtherGroup is another scheduler's consumer group that has commits for our sources.
 type OtherGroup struct {

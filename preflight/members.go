@@ -132,15 +132,24 @@ func (j *judge) otherGroups() {
 	if search == nil {
 		return
 	}
+	left := map[string]bool{}
+	for _, t := range search.Left {
+		left[t.Name] = true
+		j.add(IDOtherGroup, Fail, t.Name, t.Why, t.Do)
+	}
+	isLeft := func(topic string) bool { return left[topic] }
 	for _, g := range search.Found {
+		g.Topics = slices.DeleteFunc(slices.Clone(g.Topics), isLeft)
+		g.Reading = slices.DeleteFunc(slices.Clone(g.Reading), isLeft)
 		switch {
+		case len(left) > 0 && len(g.Topics) == 0:
 		case g.Err != "":
 			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s, and whether it is running is unknown: %s", g.ID, listNames(g.Topics), g.Err), "make sure that it is stopped")
 		case len(g.Reading) > 0:
 			j.add(IDOtherGroup, Fail, g.ID, fmt.Sprintf("scheduler group %q also reads %s: with group %q, every record is delivered twice", g.ID, listNames(g.Reading), j.Settings.Group),
 				"stop one of the groups, or give them sources that do not overlap")
 		case j.continues(g.ID):
-			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: this group lacks its progress and holds the overdue records, and running both delivers records twice", g.ID, listNames(g.Topics)),
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: this group lacks its progress and holds the overdue records, and running both delivers records twice", g.ID, listNames(g.Topics))+j.whileRunning(),
 				continueGroup(g.ID))
 		default:
 			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: running both delivers records twice", g.ID, listNames(g.Topics)),
@@ -157,4 +166,12 @@ func (j *judge) otherGroups() {
 	case len(search.Found) == 0:
 		j.add(IDOtherGroup, Pass, "groups", "no other scheduler group has commits for the sources", "")
 	}
+}
+
+// whileRunning returns how running members differ from a new one after another group's stop. Only they remember that it ran.
+func (j *judge) whileRunning() string {
+	if len(j.Group.Members) == 0 {
+		return ""
+	}
+	return ". If only a pattern matches these topics, running members may leave them alone until 10 minutes after that group's stop: see scheduler status"
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
@@ -49,11 +50,12 @@ const (
 	DegradedResent        = "offset_reset"
 	DegradedUnaccounted   = "unaccounted"
 	DegradedLookup        = "lookup"
+	DegradedOtherGroup    = "other_group"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
 func DegradedReasons() []string {
-	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted, DegradedLookup}
+	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted, DegradedLookup, DegradedOtherGroup}
 }
 
 // Troubles returns the current degraded reasons.
@@ -93,6 +95,9 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 	}
 	if st.lookup != "" {
 		out = append(out, Trouble{DegradedLookup, subject, st.lookup})
+	}
+	if st.LeftAlone() {
+		out = append(out, Trouble{DegradedOtherGroup, subject, st.Fetch + ": " + evidence.LeftAdvice})
 	}
 	if st.foreign != "" {
 		out = append(out, Trouble{DegradedForeign, subject, st.foreign})

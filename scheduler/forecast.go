@@ -103,7 +103,9 @@ func (p *partition) askForecast(ctx context.Context, now time.Time, limit int) <
 				return
 			}
 			f, fill = p.store.Forecast(now, limit)
-			if f.Partitions = 1; p.reader.stalled || !p.intake.rebuild.done && !p.intake.candidate.foreign() {
+			f.Partitions = 1
+			ignored := p.intake.candidate.foreign() || p.awaited.leftAlone()
+			if p.reader.stalled || !p.intake.rebuild.done && !ignored {
 				f.Incomplete = 1
 			}
 		},

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/lookup"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/evidence"
 )
 
@@ -23,6 +24,7 @@ type search struct {
 	evidence.Search
 
 	name       string
+	begin      func([]evidence.Partition) evidence.Search
 	log        *zap.Logger
 	partitions map[*partition]evidence.Partition
 	failure    atomic.Pointer[error] // the latest
@@ -31,7 +33,7 @@ type search struct {
 // planSearches returns the searches that new partitions need, and makes those partitions wait. Their loops must not run yet.
 func (s *Scheduler) planSearches(partitions []*partition) (all []*search) {
 	for _, l := range s.opts.Lookups {
-		one := &search{name: l.Name, log: s.log.With(zap.String("lookup", l.Name)), partitions: map[*partition]evidence.Partition{}}
+		one := &search{name: l.Name, begin: l.Begin, log: s.log.With(zap.String("lookup", l.Name)), partitions: map[*partition]evidence.Partition{}}
 		for _, p := range partitions {
 			at := evidence.Partition{Topic: p.claim.Topic, ID: p.claim.Partition, Commit: p.intake.start.commit}
 			if l.Needed(at) {
@@ -75,15 +77,28 @@ func (s *search) run(ctx context.Context) {
 	if !complete {
 		err = lookup.Run(ctx, s.Continue, s.failed)
 	}
-	if ctx.Err() != nil {
-		return
+	for waiting := s.partitions; ctx.Err() == nil; {
+		waiting = s.answerAll(waiting, err)
+		if len(waiting) == 0 || !wait.Sleep(ctx, evidence.LeftToInterval) {
+			return
+		}
+		s.Search = s.begin(slices.Collect(maps.Values(waiting)))
+		err = lookup.Run(ctx, s.Continue, s.failed)
 	}
-	if err != nil {
-		s.log.Warn("giving up a lookup: its partitions go on without the answer", zap.Error(err))
+}
+
+// answerAll returns the partitions that go on waiting, because their topic is left to another group.
+func (s *search) answerAll(partitions map[*partition]evidence.Partition, incomplete error) map[*partition]evidence.Partition {
+	left := map[*partition]evidence.Partition{}
+	for p, at := range partitions {
+		if s.answer(p, incomplete) {
+			left[p] = at
+		}
 	}
-	for p := range s.partitions {
-		s.answer(p, err)
+	if incomplete != nil && len(left) < len(partitions) {
+		s.log.Warn("giving up a lookup: its partitions go on without the answer", zap.Error(incomplete))
 	}
+	return left
 }
 
 // runForOwnCommits searches for as long as a partition with an intact commit may wait. If that is not enough, it lets those
@@ -113,15 +128,20 @@ func (s *search) failed(err error) {
 }
 
 // answer gives a partition the result so far. It waits for the loop, which reads the search's state.
-func (s *search) answer(p *partition, incomplete error) {
-	p.s.ask(p, func(p *partition) bool {
+func (s *search) answer(p *partition, incomplete error) (leftAlone bool) {
+	return p.s.ask(p, func(p *partition) bool {
 		facts := &p.intake.start.facts
 		before := *facts
+		facts.LeftTo = "" // Another search may have set it.
 		s.AddTo(facts, s.partitions[p], incomplete)
+		if facts.LeftTo != "" {
+			p.awaited.leftTo = facts.LeftTo
+			return true
+		}
 		if awaited := p.awaited.remove(s); !awaited {
 			p.intake.warnOfLateEvidence(before)
 		}
-		return true
+		return false
 	})
 }
 
@@ -130,9 +150,12 @@ type awaitedSearches struct {
 	searches []*search
 	since    time.Duration // boot time
 	then     func()        // starts the partition
+	leftTo   string        // the group to which the topic is or was left
 }
 
 func (a *awaitedSearches) any() bool { return len(a.searches) > 0 }
+
+func (a *awaitedSearches) leftAlone() bool { return a.any() && a.leftTo != "" }
 
 // remove reports whether the partition has waited for s. It starts the partition after the last search.
 func (a *awaitedSearches) remove(s *search) bool {
@@ -152,6 +175,12 @@ func (a *awaitedSearches) describe(st *PartitionStatus, boot time.Duration) {
 	if !a.any() {
 		return
 	}
+	if a.leftAlone() {
+		st.Phase = phaseLeftAlone
+		st.Fetch = evidence.WhyLeft(a.leftTo)
+		st.Rebuilding = false
+		return
+	}
 	names := make([]string, len(a.searches))
 	for i, s := range a.searches {
 		names[i] = s.name
@@ -165,6 +194,11 @@ func (a *awaitedSearches) describe(st *PartitionStatus, boot time.Duration) {
 	}
 }
 
+const phaseLeftAlone = "left_alone"
+
+// LeftAlone reports whether the partition is not read, because another scheduler group runs its topic.
+func (st *PartitionStatus) LeftAlone() bool { return st.Phase == phaseLeftAlone }
+
 // restoreAfterSearches calls restore now, or when the partition's last search has ended.
 func (p *partition) restoreAfterSearches(memory []remembered) {
 	if !p.awaited.any() {
@@ -177,6 +211,9 @@ func (p *partition) restoreAfterSearches(memory []remembered) {
 	p.awaited.since = p.clock.Boot()
 	p.awaited.then = func() {
 		start.waited = p.clock.Boot() - p.awaited.since
+		if group := p.awaited.leftTo; group != "" && len(start.facts.Others) == 0 { // Its commits may have been deleted since.
+			start.facts.Others = []evidence.OtherCommit{{Group: group, Offset: -1}}
+		}
 		start.skipNeedlessDecision()
 		p.intake.rebuild = newRebuild(p.scope, &p.s.rebuilds) // Its duration is the estimate for refetches.
 		p.restore(memory)

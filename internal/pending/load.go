@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cluster/ownership"
 	progresstopic "delay-scheduler/internal/cluster/progress"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/evidence"
@@ -54,7 +55,7 @@ func NewLoader(c *config.Config, admin *kafka.Admin, cache *Cache) Loader {
 		open: func() (setup.ProgressReadCloser, error) { return setup.ProgressReader(c) },
 		lookups: func() []evidence.Lookup {
 			log := zap.NewNop()
-			return []evidence.Lookup{progresstopic.CheckpointLookup(c, admin), admin.OtherGroupsLookup(c.Group.ID, log), admin.RetentionLookup(log)}
+			return []evidence.Lookup{progresstopic.CheckpointLookup(c, admin), ownership.Sources(c, admin, log), admin.RetentionLookup(log)}
 		},
 	}
 }

@@ -26,6 +26,11 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 	if err := p.traces.addTo(ctx, &facts, p); err != nil {
 		p.addNote("it is unknown whether a scheduler will hold the overdue records: " + err.Error())
 	}
+	if facts.LeftTo != "" {
+		p.foreign = true
+		p.note = "not scheduled: " + evidence.WhyLeft(facts.LeftTo)
+		return nil
+	}
 	p.decision = evidence.Decide(facts)
 	switch p.decision.Action {
 	case evidence.Hold:

@@ -46,6 +46,8 @@ func (g *gatherer) keptFor() time.Duration {
 // examineStarts decides for each source partition what a scheduler would decide if it started now.
 func (g *gatherer) examineStarts(ctx context.Context) error {
 	others := g.otherGroups(ctx)
+	g.leftSources(ctx)
+	g.leftSchedules(ctx)
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	wanted := map[progress.Source]*evidence.Traces{}

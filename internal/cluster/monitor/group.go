@@ -82,7 +82,9 @@ func (m *groupMonitor) search(ctx context.Context, admin *kafka.Admin) {
 			// One partition of each topic is enough to find another scheduler group, because such a group commits all partitions.
 			sample := map[string][]int32{}
 			for _, st := range m.partitions() {
-				sample[st.Topic] = []int32{st.Partition}
+				if !st.LeftAlone() {
+					sample[st.Topic] = []int32{st.Partition}
+				}
 			}
 			search := inspect.SearchGroups(limited, admin, m.config.Group.ID, sample)
 			m.observeOthers(search)
@@ -134,7 +136,7 @@ func (m *groupMonitor) observeOthers(search *preflight.GroupSearch) {
 	var others []scheduler.Trouble
 	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: inspect.Settings(m.config), OtherGroups: search}) {
 		if f.Severity == preflight.Fail {
-			others = append(others, scheduler.Trouble{Reason: reasonOtherGroup, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+			others = append(others, scheduler.Trouble{Reason: scheduler.DegradedOtherGroup, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
 	m.mu.Lock()

@@ -22,12 +22,11 @@ import (
 )
 
 const (
-	reasonPreflight  = "preflight"
-	reasonRetention  = "retention"
-	reasonRules      = "rules_mismatch"
-	reasonOtherGroup = "other_group"
-	reasonOutage     = "outage"
-	reasonOldMember  = "old_member"
+	reasonPreflight = "preflight"
+	reasonRetention = "retention"
+	reasonRules     = "rules_mismatch"
+	reasonOutage    = "outage"
+	reasonOldMember = "old_member"
 
 	reasonMissedCancel = "missed_cancel"
 	reasonUnassigned   = "unassigned"
@@ -39,7 +38,7 @@ const LateAfter = 5 * time.Second
 
 // TroubleReasons lists every reason for which the monitors can report the process as degraded.
 func TroubleReasons() []string {
-	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOtherGroup, reasonOutage, reasonOldMember, reasonMissedCancel, reasonUnassigned, reasonRedelivery}
+	return []string{reasonPreflight, reasonRetention, reasonRules, reasonOutage, reasonOldMember, reasonMissedCancel, reasonUnassigned, reasonRedelivery}
 }
 
 // Scheduler is the monitored scheduler.

@@ -127,8 +127,8 @@ var explanations = map[string]explanation{
 		"Finish the upgrade, or stop that member.", toMembers,
 	},
 	"other_group": {
-		Bad, "Another scheduler group reads the same sources, so records are delivered twice",
-		"Stop one of the groups, or give them sources that do not overlap.", toChecks,
+		Bad, "Another scheduler group reads the same sources",
+		"Records are delivered twice, unless the detail says that the topic is left alone. Stop one of the groups, or give them sources that do not overlap.", toChecks,
 	},
 	"outage": {
 		Warn, "Retries for a target keep failing, so its circuit breaker is open",

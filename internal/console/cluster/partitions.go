@@ -110,6 +110,8 @@ func (p partition) Phase() string {
 	switch {
 	case p.Report == nil:
 		return ""
+	case p.Report.Phase == "left_alone":
+		return "left to another group"
 	case p.Report.Progress == "loading":
 		return "reading the progress topic"
 	case p.Report.Phase == "running":

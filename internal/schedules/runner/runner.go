@@ -17,7 +17,9 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/internal/cluster/ownership"
 	"delay-scheduler/internal/cluster/setup"
+	starts "delay-scheduler/internal/evidence"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
@@ -37,6 +39,8 @@ type clients struct {
 	producer forward.Producer
 	metrics  *metrics
 	started  time.Time
+
+	ownership starts.Lookup
 }
 
 // now returns the time by which runs are written, in epoch ms.
@@ -76,6 +80,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 		return nil, err
 	}
 	closers.AddFunc("schedules' admin client", r.admin.Close)
+	r.ownership = ownership.Schedules(c, r.admin)
 	background := cluster
 	background.Background = true
 	if r.watcher, err = kafka.NewAdmin(background); err != nil {

@@ -74,6 +74,9 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 	if err := p.awaitTopic(ctx); err != nil || p.table != nil {
 		return err
 	}
+	if err := p.awaitOwnership(ctx, c); err != nil {
+		return err
+	}
 	p.checkClock(ctx)
 	now := p.now()
 	e, err := p.gather(ctx, c, now)

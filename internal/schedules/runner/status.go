@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/lifecycle"
+	starts "delay-scheduler/internal/evidence"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/scheduler"
 )
@@ -47,6 +48,7 @@ type state struct {
 	warning   string // the last logged warning about those settings
 	twice     int    // how many schedule names are in more than one partition
 	letters   string // why dead letters cannot be written
+	leftTo    string // the group to which the topic is left
 	busySince time.Time
 	err       error // the latest error in checking the topic, reading it or writing runs; cleared when partition.round succeeds
 	counts    counts
@@ -114,6 +116,7 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 			why = s.err.Error()
 		}
 		add(!s.stopped && !s.busySince.IsZero() && time.Since(s.busySince) > stalledAfter, ReasonRunner, subject, "runs are waiting: "+why)
+		add(s.leftTo != "", scheduler.DegradedOtherGroup, p.topic, starts.WhyLeft(s.leftTo)+": "+starts.LeftAdvice)
 		add(s.settings != "", ReasonTopic, p.topic, s.settings)
 		add(s.letters != "", ReasonLetters, subject, s.letters)
 		if s.gap != nil {
