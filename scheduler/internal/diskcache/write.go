@@ -1,0 +1,140 @@
+package diskcache
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+)
+
+const (
+	sortEntryBytes = 24
+	tagBytes       = 16 // what encryption adds to a block
+	// A block grows by another page if ending it would leave more than 1/paddingDivisor of it unused.
+	paddingDivisor = 8
+	writeTimeout   = 10 * time.Second
+)
+
+// builder collects the records of one run.
+type builder struct {
+	data    []byte // stored records, in offset order
+	entries []sortEntry
+	block   []byte
+}
+
+type sortEntry struct {
+	key      bucket.Key
+	from, to int32 // the record's place in builder.data
+}
+
+func (b *builder) reset() {
+	b.data = b.data[:0]
+	b.entries = b.entries[:0]
+}
+
+func (b *builder) add(s *section, rec *delay.Record, due int64) {
+	if cap(b.data) < s.bytes {
+		b.data = make([]byte, 0, s.bytes)
+	}
+	if cap(b.entries) < s.records {
+		b.entries = make([]sortEntry, 0, s.records)
+	}
+	from := len(b.data)
+	if from+storedSize(rec) > s.bytes { // A truncation has put larger records at these offsets.
+		return
+	}
+	b.data = appendRecord(b.data, rec)
+	b.entries = append(b.entries, sortEntry{bucket.Key{Due: due, Offset: rec.Offset}, int32(from), int32(len(b.data))})
+}
+
+// layOut sorts the records and divides them into blocks.
+func (b *builder) layOut(pageBytes int) (pages []page) {
+	slices.SortFunc(b.entries, func(x, y sortEntry) int { return compareKeys(x.key, y.key) })
+	var start, free int // the current block's first page and unused bytes
+	for _, e := range b.entries {
+		size := int(e.to - e.from)
+		blockBytes := (len(pages) - start) * pageBytes
+		if size > free && free <= blockBytes/paddingDivisor {
+			start = len(pages)
+			pages = append(pages, page{first: e.key, number: noPage})
+			free = pageBytes - tagBytes
+		}
+		for ; size > free; free += pageBytes {
+			pages = append(pages, page{first: pages[start].first, number: noPage})
+		}
+		free -= size
+		pages[start].live++
+	}
+	return slices.Clone(pages) // without spare capacity
+}
+
+// store writes the records in b as the run of s. If the disk fails, it returns false and the section stays requested.
+func (c *Cache) store(s *section, b *builder) bool {
+	r := run{id: c.runs.Add(1), pages: b.layOut(c.sizes.page), end: bucket.Endless}
+	if shortage := c.allocate(s, &r); shortage != "" {
+		c.full(shortage)
+	}
+	hanging := time.AfterFunc(writeTimeout, func() { c.failed(opWrite, fmt.Errorf("no answer within %v", writeTimeout)) })
+	err := c.write(&r, b)
+	hanging.Stop()
+	if err != nil {
+		c.failed(opWrite, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.freeLocked(r.pages)
+		c.health.writes.fail(time.Now())
+		return false
+	}
+	c.health.writes.last = 0
+	c.publishLocked(s, r, b.entries)
+	return true
+}
+
+func (c *Cache) write(r *run, b *builder) error {
+	if len(r.pages) == 0 {
+		return nil
+	}
+	f, err := c.openFile()
+	if err != nil {
+		return err
+	}
+	for entries := b.entries; len(entries) > 0 && entries[0].key.Less(r.end); {
+		block := r.find(entries[0].key)
+		size := len(block) * c.sizes.page
+		b.block = slices.Grow(b.block[:0], size)
+		for _, e := range entries[:block[0].live] {
+			b.block = append(b.block, b.data[e.from:e.to]...)
+		}
+		entries = entries[block[0].live:]
+		clear(b.block[len(b.block):size])
+		sealed := c.aead.Seal(b.block[:0], nonce(r.id, block[0].first), b.block[:size-tagBytes], nil)
+		for i, p := range block {
+			if _, err := f.WriteAt(sealed[i*c.sizes.page:][:c.sizes.page], c.position(p.number)); err != nil {
+				return err
+			}
+		}
+		c.metrics.written.Add(float64(size))
+	}
+	return nil
+}
+
+// publishLocked makes a written run available to lookups. It leaves out the records that have ended meanwhile, and forgets those
+// that the log did not have.
+func (c *Cache) publishLocked(s *section, r run, entries []sortEntry) {
+	found := offsetSet{from: s.pending.from, words: make([]uint64, len(s.pending.words))}
+	for _, e := range entries {
+		if s.pending.has(e.key.Offset) {
+			found.add(e.key.Offset)
+		} else if block := r.find(e.key); block != nil {
+			c.releaseLocked(&r, block)
+		}
+	}
+	s.pending = found
+	s.run = r
+	s.endFill()
+	c.chargeLocked(s)
+}
