@@ -44,6 +44,7 @@ type harness struct {
 	upgraded          func() (all, known bool)
 	metadataLimit     int // 0: 4096
 	exactlyOnce       bool
+	cache             fakeCache
 	progress          *fakeProgress
 	retention         time.Duration // retention.ms as reported to the scheduler; see fakeTopic.retention
 	reportedRetention atomic.Int64  // a copy of retention that the loops may read
@@ -110,7 +111,7 @@ func (w *harness) start() {
 		interval, w.out.batchSize = transactionInterval, cmp.Or(w.out.batchSize, 4096)
 	})
 	w.reportRetention(w.retention)
-	w.s, err = New(Options{
+	w.s, err = New(w.cache.addTo(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
 		Precision: w.precision, Lookups: w.lookups,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
@@ -120,7 +121,7 @@ func (w *harness) start() {
 			src.Rules, src.Candidate, src.Policy, src.Attempts = w.rules, w.candidate, w.policy, w.attempts
 			return src
 		},
-	}, Parts{
+	}), Parts{
 		Log: w.logs(), Recaller: w.logs(), Outlet: w.out, Budget: bucket.NewBudget(w.limit),
 		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, w.jump), Witness: w.brokerClock, Limiter: w.limiter,
 		Appender: w.logs(), Progress: w.progress,

@@ -305,6 +305,7 @@ func TestTimelyCancelWinsUnderRandomFaults(t *testing.T) {
 					records: map[int64]*modelRecord{}, names: map[string][]*nameUse{}, controls: map[int64][]int64{},
 				}
 				w.in2003()
+				w.maybeFaultyCache(seed)
 				w.topic.keys, w.limit = 20, []int64{small / 2, small, 2 * small, 64 << 20}[r.IntN(4)]
 				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(300), m.millis(100), time.Millisecond+m.millis(300)
 				m.starts = append(m.starts, m.now())

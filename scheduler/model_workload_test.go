@@ -177,6 +177,7 @@ func TestRandomWorkloadsLoseNoRecordAndBoundDuplicates(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				w.in2003()
+				w.maybeFaultyCache(seed)
 				r := rand.New(rand.NewPCG(seed, 33))
 				m := &workloadModel{
 					harness: w, r: r, limits: w.limits(), targets: 4 << r.IntN(5), exact: w.progress.use,

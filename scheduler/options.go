@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/evidence"
+	"delay-scheduler/scheduler/internal/diskcache"
 )
 
 // Options configures a Scheduler. All durations must be above 0.
@@ -37,6 +38,12 @@ type Options struct {
 	Precision time.Duration
 	// Lookups find the signs of earlier deliveries that the claims lack. Only a newly assigned partition waits for them.
 	Lookups []evidence.Lookup
+	// CacheDir, if set, is the directory of a payload cache. It takes up to CacheSize bytes there, and CacheMemory bytes of memory
+	// in addition to Parts.Budget.
+	CacheDir               string
+	CacheSize, CacheMemory int64
+
+	openCacheFile func(dir string) (diskcache.File, error) // nil, except in tests
 }
 
 // groupTimeout is how long the group waits for a member before it reassigns its partitions.
@@ -94,6 +101,9 @@ func (o Options) validate() error {
 	}
 	if o.Precision < 0 || o.Precision%time.Millisecond != 0 {
 		errs = append(errs, fmt.Errorf("scheduler option Precision is %v, must be whole milliseconds", o.Precision))
+	}
+	if o.CacheDir != "" && min(o.CacheSize, o.CacheMemory) < minCacheBytes {
+		errs = append(errs, fmt.Errorf("scheduler options CacheSize and CacheMemory are %d and %d, must be at least %d", o.CacheSize, o.CacheMemory, minCacheBytes))
 	}
 	if o.Source == nil {
 		errs = append(errs, errors.New("scheduler option Source is missing"))

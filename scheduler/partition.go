@@ -73,7 +73,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p := &partition{
 		scope: sc, name: fmt.Sprintf("%s/%d", c.Topic, c.Partition), s: s, port: port,
 		reader:    &reader{scope: sc, from: s.parts.Log},
-		refetcher: &refetcher{scope: sc, from: s.parts.Recaller, limits: s.passes},
+		refetcher: &refetcher{scope: sc, from: s.parts.Recaller, limits: s.passes, cache: s.openCache(sc), lookups: &s.wg},
 		barrier:   newBarrier(sc, s.requestWatermark(c)),
 		committer: newCommitter(sc, s.opts, port.SetLease),
 		drains:    drains{port: port, log: sc.log},
@@ -91,7 +91,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
 	p.store = pending.New(pending.Config{
-		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching,
+		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Cache: p.refetcher.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
@@ -140,5 +140,6 @@ func (p *partition) close() {
 	p.progress.close()
 	p.intake.rebuild.release()
 	p.store.Close()
+	p.refetcher.cache.Close()
 	p.status.latest.Store(nil)
 }

@@ -64,13 +64,23 @@ func (l readsWorkload) broker() *countingBroker {
 	return c
 }
 
+// cacheMemory returns the cache's part of the budget, as in a real process.
+func (l readsWorkload) cacheMemory() int64 {
+	if l.CacheSize == 0 {
+		return 0
+	}
+	return l.Budget / 8
+}
+
 func (l readsWorkload) start(w *harness, c *countingBroker, budget *bucket.Budget) {
 	o := Options{
 		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
 		Source: func(string) Source { return Source{Rules: w.rules} }, ExactProgress: w.progress.allowed, Precision: l.Precision,
 	}
 	if l.CacheSize > 0 {
-		w.t.Fatal("the scheduler has no payload cache")
+		o.CacheDir = w.t.TempDir()
+		o.CacheSize = l.CacheSize
+		o.CacheMemory = l.cacheMemory()
 	}
 	var err error
 	w.s, err = New(o, Parts{
@@ -90,7 +100,7 @@ func countReads(t *testing.T, l readsWorkload) (r readsResult) {
 	t.Helper()
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		c := l.broker()
-		budget := bucket.NewBudget(l.Budget)
+		budget := bucket.NewBudget(l.Budget - l.cacheMemory())
 		var late []int64
 		w.out.arrive = func(_ string, e bucket.Entry) {
 			late = append(late, time.Now().UnixMilli()-e.Due)

@@ -3,11 +3,13 @@ package scheduler
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/diskcache"
 	"delay-scheduler/scheduler/internal/pending"
 )
 
@@ -26,13 +28,15 @@ const (
 )
 
 // refetcher reads payloads from Kafka again after they were dropped from memory. It runs one pass, a single read through the log in
-// offset order, at a time. Times are on the boot clock.
+// offset order, at a time. A pass first takes what the payload cache has. Times are on the boot clock.
 type refetcher struct {
 	*scope
 	pass
 
-	from   Recaller
-	limits *passLimits
+	from    Recaller
+	limits  *passLimits
+	cache   *diskcache.Partition // nil: none
+	lookups *sync.WaitGroup      // counts the goroutines that read the cache
 	// unconfirmed has the wanted records that a pass did not find; the next pass asks for them again. Only a fetch at
 	// exactly a record's offset, or a log that starts above it, proves that the record was deleted.
 	unconfirmed []bucket.Wanted
@@ -49,6 +53,7 @@ type pass struct {
 	cursor
 
 	wanted   []bucket.Wanted // the records that the pass has still to find, in offset order
+	hits     []bool          // which of wanted the cache has returned; nil while the pass reads Kafka
 	began    time.Duration
 	prefetch bool  // the pass includes records that are not due yet
 	blocked  bool  // the next payload waits for memory
@@ -67,7 +72,7 @@ type mismatch struct {
 
 func (r *refetcher) reset(store *pending.Store) {
 	r.endPass(store)
-	*r = refetcher{scope: r.scope, from: r.from, limits: r.limits, passTime: r.passTime}
+	*r = refetcher{scope: r.scope, from: r.from, limits: r.limits, cache: r.cache, lookups: r.lookups, passTime: r.passTime}
 }
 
 func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
@@ -88,6 +93,7 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 }
 
 func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
+	store.FillCache()
 	if r.stream != nil || boot < r.notBefore {
 		return
 	}
@@ -113,7 +119,14 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}, nil
 	r.limits.running.Add(1)
-	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(offsetsOf(wanted), r.exact, store.RecordBytes()))
+	if !r.beginLookup() {
+		r.fetch(store)
+	}
+}
+
+// fetch begins to read the pass's records from Kafka.
+func (r *refetcher) fetch(store *pending.Store) {
+	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(offsetsOf(r.wanted), r.exact, store.RecordBytes()))
 	r.metrics.passes.Inc()
 }
 
@@ -145,7 +158,11 @@ func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Ran
 func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 	switch {
 	case !open:
-		r.endPass(store)
+		if missed := r.endLookup(); missed {
+			r.fetch(store)
+		} else {
+			r.endPass(store)
+		}
 		return
 	case b.Err != nil && r.err == nil:
 		r.log.Warn("payloads cannot be refetched", zap.Error(b.Err))
@@ -163,6 +180,23 @@ func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 // truncation has put a different record at a pending offset.
 func (r *refetcher) apply(store *pending.Store) *mismatch {
 	r.blocked, r.mismatch = false, nil
+	if r.inLookup() {
+		r.applyHits(store)
+	} else {
+		r.applyFetched(store)
+	}
+	mismatch := r.mismatch
+	if r.blocked && r.kept == 0 {
+		// Count twice the batch's size, because the stream has already fetched the next batch too.
+		if r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes(); !r.limits.keep(r.kept) {
+			r.endPass(store)
+			r.suspended = true
+		}
+	}
+	return mismatch
+}
+
+func (r *refetcher) applyFetched(store *pending.Store) {
 	for n := 0; r.runnable() && n < readChunk; {
 		next := r.batch.Next
 		if len(r.wanted) > 0 {
@@ -184,15 +218,6 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 			r.unread, r.wanted, n = r.unread[1:], r.wanted[1:], n+1
 		}
 	}
-	mismatch := r.mismatch
-	if r.blocked && r.kept == 0 {
-		// Count twice the batch's size, because the stream has already fetched the next batch too.
-		if r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes(); !r.limits.keep(r.kept) {
-			r.endPass(store)
-			r.suspended = true
-		}
-	}
-	return mismatch
 }
 
 // age stops counting a slow refetch against the limit on concurrent refetches, so that another partition can start one.
@@ -218,25 +243,32 @@ func (r *refetcher) releaseKept() {
 
 // restore gives the next fetched record's payload to the store. It returns false if the refetch must wait for memory.
 func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
-	rec := &r.unread[0]
-	req, ref := r.judgeAgain(store.Offsets(), rec)
-	switch store.Restore(w, rec, &req, ref) {
-	case pending.Mismatch:
+	if r.offer(store, w) == pending.Mismatch {
 		// The log was truncated and the offset reused. Give the main reader time to report that, because it learns the exact offset.
 		boot := r.clock.Boot()
 		if r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout); boot >= r.reportAt && r.mismatch == nil {
 			r.mismatch = &mismatch{w, max(r.matched, store.Offsets().Low())}
 		}
 		return true
+	}
+	r.matched = w.Offset + 1
+	return !r.blocked
+}
+
+// offer passes the next record to Store.Restore, and notes the result.
+func (r *refetcher) offer(store *pending.Store, w bucket.Wanted) pending.Result {
+	rec := &r.unread[0]
+	req, ref := r.judgeAgain(store.Offsets(), rec)
+	result := store.Restore(w, rec, &req, ref)
+	switch result {
 	case pending.OK:
 		r.restored++
 		r.metrics.refetched.Inc()
 	case pending.NoMemory:
 		r.blocked = true
-	case pending.Skipped:
+	case pending.Skipped, pending.Mismatch:
 	}
-	r.matched = w.Offset + 1
-	return !r.blocked
+	return result
 }
 
 func (r *refetcher) notFound(store *pending.Store, w bucket.Wanted) {
@@ -256,6 +288,7 @@ func (r *refetcher) endPass(store *pending.Store) {
 	if r.stream == nil {
 		return
 	}
+	r.endLookup()
 	r.close()
 	r.releaseKept()
 	r.uncount()

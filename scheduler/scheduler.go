@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/diskcache"
 )
 
 // Parts are a Scheduler's dependencies.
@@ -67,6 +68,7 @@ type Scheduler struct {
 	indexBytes atomic.Int64 // index memory of all partitions
 	refetching atomic.Int64 // due records of all partitions that wait for payloads
 	passes     *passLimits
+	cache      *diskcache.Cache // nil: none
 	lease      sharedLease
 	losses     recentLosses
 	warnings   startWarnings
@@ -98,6 +100,9 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 		nonce:  binary.BigEndian.Uint64(seed[:]),
 		loops:  map[topicPartition]*partition{},
 		memory: map[topicPartition][]remembered{},
+	}
+	if err := s.startCache(reg); err != nil {
+		return nil, err
 	}
 	s.forecasts = make(chan forecast, 1)
 	s.forecasts <- forecast{}
@@ -341,4 +346,7 @@ func (s *Scheduler) Stop() {
 	}
 	s.wg.Wait()
 	s.alarm.Close()
+	if s.cache != nil {
+		s.cache.Close()
+	}
 }

@@ -105,7 +105,7 @@ func (s *Store) cancelled(offset int64) bool { return s.hasCancelled() && !s.off
 func (s *Store) discard(l *Lane, k bucket.Key) {
 	s.offsets.Discard(k.Offset, l.trackedDue(k.Due), l.hash)
 	delete(s.deleted, k.Offset)
-	s.remove(l)
+	s.remove(l, k)
 }
 
 // discardDue removes a due entry and frees its memory if its record is cancelled, and reports whether it was.

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/diskcache"
 )
 
 const (
@@ -32,7 +33,7 @@ const (
 	DeliveredCancelled // the record was cancelled while in flight, and was delivered
 )
 
-// Config configures a Store, and is kept across a Reset. All fields are required.
+// Config configures a Store, and is kept across a Reset. All fields except Cache are required.
 type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
@@ -45,6 +46,8 @@ type Config struct {
 	Completed func(e bucket.Entry, target string, why Reason)
 	Evictions interface{ Add(float64) }
 	Log       *zap.Logger
+	// Cache is told which records are pending.
+	Cache *diskcache.Partition
 }
 
 // Store holds a partition's pending records.
@@ -97,6 +100,7 @@ func (s *Store) Reset(offsets *offset.Tracker) *Store {
 // Close returns all memory to the budget.
 func (s *Store) Close() {
 	s.index.Clear()
+	s.cfg.Cache.Reset()
 	s.due.countRefetching(0)
 	s.mem.close()
 }
@@ -137,6 +141,9 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	}
 	if tooLate {
 		l, due, ref = s.expireOnRead(l, rec.Offset, req)
+	}
+	if ref == nil { // A refused record does not wait for a due time.
+		s.cfg.Cache.Add(rec, due)
 	}
 	l.pending++
 	s.expiry.seen = s.expiry.seen || req.Expires > 0
@@ -278,11 +285,12 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 	s.mem.release(&e)
 	l.due--
 	s.unpurged++
-	s.remove(l)
+	s.remove(l, e.Key())
 	s.cfg.Completed(e, l.Target, why)
 }
 
-func (s *Store) remove(l *Lane) {
+func (s *Store) remove(l *Lane, k bucket.Key) {
+	s.cfg.Cache.Remove(k)
 	s.entries--
 	if l.pending--; l.due == 0 {
 		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))

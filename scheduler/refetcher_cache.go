@@ -1,0 +1,96 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+	"delay-scheduler/scheduler/internal/pending"
+)
+
+// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
+const maxFillWait = 2 * time.Second
+
+// lookupStream is the Stream of a cache lookup. Its batches have only Records, in no order: the absence of one means nothing.
+type lookupStream struct {
+	batches chan Batch
+	cancel  context.CancelFunc
+}
+
+func (s lookupStream) Batches() <-chan Batch { return s.batches }
+
+func (s lookupStream) Close() { s.cancel() }
+
+// beginLookup begins the pass in the payload cache, and reports whether that may have any of its records.
+func (r *refetcher) beginLookup() bool {
+	lookup := r.cache.Find(r.wanted)
+	if lookup == nil {
+		return false
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	stream := lookupStream{batches: make(chan Batch), cancel: cancel}
+	timeout := fillWait(r.wanted, r.clock.Now())
+	r.stream = stream
+	r.hits = make([]bool, len(r.wanted))
+	r.lookups.Go(func() {
+		defer close(stream.batches)
+		lookup.Read(ctx, timeout, func(records []delay.Record) {
+			select {
+			case stream.batches <- Batch{Records: records, Passed: len(records)}:
+			case <-ctx.Done():
+			}
+		})
+	})
+	return true
+}
+
+// fillWait returns how long a pass may wait for the cache: half the time that any record has left, or by which it is overdue.
+func fillWait(wanted []bucket.Wanted, now time.Time) time.Duration {
+	timeout := maxFillWait
+	for _, w := range wanted {
+		timeout = min(timeout, time.UnixMilli(w.Due).Sub(now).Abs()/2)
+	}
+	return timeout
+}
+
+func (r *refetcher) inLookup() bool { return r.hits != nil }
+
+// applyHits gives pending records their payloads from the next part of the cache's batch.
+func (r *refetcher) applyHits(store *pending.Store) {
+	for range min(len(r.unread), readChunk) {
+		rec := &r.unread[0]
+		rec.Topic = r.claim.Topic
+		rec.Partition = r.claim.Partition
+		i, _ := slices.BinarySearchFunc(r.wanted, rec.Offset, func(w bucket.Wanted, at int64) int { return cmp.Compare(w.Offset, at) })
+		result := r.offer(store, r.wanted[i])
+		if r.blocked {
+			return
+		}
+		r.hits[i] = result != pending.Mismatch // Only Kafka can tell whether the log has changed.
+		r.unread = r.unread[1:]
+	}
+	if len(r.unread) == 0 {
+		r.endBatch()
+		r.releaseKept()
+	}
+}
+
+// endLookup ends the pass's lookup, if it has one, and reports whether that leaves records to read from Kafka.
+func (r *refetcher) endLookup() (missed bool) {
+	if !r.inLookup() {
+		return false
+	}
+	r.stream.Close()
+	var misses []bucket.Wanted // a new slice, because the lookup's goroutine may still read the old one
+	for i, w := range r.wanted {
+		if !r.hits[i] {
+			misses = append(misses, w)
+		}
+	}
+	r.wanted = misses
+	r.hits = nil
+	return len(misses) > 0
+}
