@@ -50,7 +50,8 @@ type parts struct {
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
 // closers.Close, even if newParts fails.
 func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
-	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget))}
+	cacheSize, cacheMemory := setup.CacheBytes(c)
+	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget) - cacheMemory)}
 	cluster := setup.Delivery(c, log)
 	clock := newClock(&c.Clock)
 	if test != nil {
@@ -122,6 +123,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
+		CacheDir: c.Memory.CacheDir, CacheSize: cacheSize, CacheMemory: cacheMemory,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
 		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, log), adminClient.RetentionLookup(log)},
