@@ -23,6 +23,9 @@ const (
 	signEvery = 600 * time.Millisecond
 	// answerEvery replaces signEvery during a rebalance. Azure Event Hubs takes four commits a second.
 	answerEvery = 300 * time.Millisecond
+	// stalledAfter is the silence of all owners that a standby takes for an outage. Their last commits before an outage are up
+	// to signEvery apart, so all reach it before the first reaches EvictedAfter.
+	stalledAfter = EvictedAfter / 2
 	// introduction is how long after an assignment the members show each other that they can commit.
 	introduction = 3 * time.Second
 
@@ -40,6 +43,7 @@ const (
 
 var (
 	errBrokersChanged = errors.New("a broker has stopped or started")
+	errAllSilent      = errors.New("all members with partitions were silent at once")
 	errOwnCommits     = fmt.Errorf("this member's own commits had a gap in the last %v", steadyFor)
 )
 
@@ -185,6 +189,9 @@ func (f *failover) read(ctx context.Context) error {
 	}
 	if err := f.readCommits(ctx); err != nil || !f.fast {
 		return err
+	}
+	if f.standby && f.peers.allSilent(stalledAfter) { // It has no commits of its own that would show the outage.
+		f.polls.fail(errAllSilent)
 	}
 	// Only a current member may evict, and the silent peer may have gone or restarted.
 	if !describes && len(f.peers.evictable()) > 0 {

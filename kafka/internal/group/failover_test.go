@@ -507,6 +507,45 @@ func TestPeerIsNotEvictedWhileItsSilenceMayHaveAnotherCause(t *testing.T) {
 	}
 }
 
+func oneStandby(a, _, _ *simMember) {
+	a.standby = true
+	a.metadata = ""
+}
+
+func TestStandbyEvictsNobodyWhileAllOwnersAreSilent(t *testing.T) {
+	for name, apart := range map[string]struct{ stop, resume time.Duration }{
+		"they stop and resume together": {},
+		"one stops a commit later":      {stop: signEvery},
+		"one resumes much later":        {resume: 5 * time.Second},
+	} {
+		simulate(t, name, func(g *simGroup) {
+			a, b, c := g.start(fast, oneStandby)
+			b.setMute(true)
+			pass(apart.stop)
+			c.setMute(true)
+			pass(3 * time.Second)
+			b.setMute(false)
+			pass(apart.resume)
+			c.setMute(false)
+			require.Empty(g.t, g.removed())
+			requireWaiting(g.t, time.Minute, a, b, c)
+		})
+	}
+}
+
+func TestStandbyEvictsASilentOwnerWhileAnotherCommits(t *testing.T) {
+	simulate(t, "the other owner cannot evict", func(g *simGroup) {
+		a, b, c := g.start(fast, oneStandby, func(_, b, _ *simMember) { b.excused = true })
+		c.die()
+		for n := range int64(5) {
+			b.Commit([]scheduler.Commit{{Topic: simTopic, Partition: b.partition.Partition, Offset: n + 1, Metadata: "b", Done: func(error) {}}})
+			pass(signEvery)
+		}
+		require.Contains(g.t, g.removed(), c.id)
+		require.Equal(g.t, 1, a.logs.FilterMessage("evicted a silent member").Len())
+	})
+}
+
 func TestMemberLeavesBeforeRejoiningOnlyIfItCannotSign(t *testing.T) {
 	for cause, leaves := range map[error]bool{scheduler.ErrInDoubt: true, errTopicsChanged: false} {
 		simulate(t, cause.Error(), func(g *simGroup) {

@@ -228,3 +228,10 @@ func (ps *peers) evictable() (list []*peer) {
 	}
 	return list
 }
+
+// allSilent reports whether several peers give signs of life, and none has committed for the given time.
+func (ps *peers) allSilent(d time.Duration) bool {
+	signing := slices.DeleteFunc(ps.watched(), func(p *peer) bool { return !p.signs() })
+	committing := slices.ContainsFunc(signing, func(p *peer) bool { return p.silence() < d })
+	return len(signing) > 1 && !committing
+}
