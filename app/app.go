@@ -86,9 +86,15 @@ func (a *App) open() (*App, error) {
 // Address returns the address of the HTTP server.
 func (a *App) Address() string { return a.server.Address() }
 
-// Run runs the process until ctx ends or the group membership fails. It then reports not ready, waits for in-flight
-// records, commits, leaves the group and closes all components. Cancelling the context hurry cuts these waits short.
+// Run runs the process until ctx ends, the group membership fails or another cluster has replaced its own. It then reports not ready,
+// waits for in-flight records, commits, leaves the group and closes all components. Cancelling the context hurry cuts these waits short.
 func (a *App) Run(ctx, hurry context.Context) error {
+	err := a.inOneCluster(ctx, hurry, a.run)
+	a.log.Info("stopped", zap.Error(err))
+	return err
+}
+
+func (a *App) run(ctx, hurry context.Context) error {
 	a.log.Info("starting", zap.String("version", a.version), zap.Strings("brokers", a.config.Kafka.Brokers),
 		zap.String("group", a.config.Group.ID), zap.String("http", a.Address()))
 	kafka.SetLogger(a.log)
@@ -109,9 +115,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 		a.reporter.writer.OmitStop()
 	}
 	stopReports()
-	err = errors.Join(err, a.closers.Close(hurry, a.log))
-	a.log.Info("stopped", zap.Error(err))
-	return err
+	return errors.Join(err, a.closers.Close(hurry, a.log))
 }
 
 // runScheduler runs the scheduler, its monitors and, if enabled, the DLQ service.
@@ -121,7 +125,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 		return err
 	}
 	a.parts.Store(p)
-	a.health.attach(p.ready, troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
+	a.health.attach(p.ready, troubles(a.client().OtherClusters), troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
 		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(p.scheduleTroubles), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
@@ -161,7 +165,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 }
 
 func (a *App) runDLQ(ctx, hurry context.Context) error {
-	a.health.attach(a.dlq.Ready, troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
+	a.health.attach(a.dlq.Ready, troubles(a.client().OtherClusters), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()

@@ -65,11 +65,13 @@ const (
 	DegradedDeadLetterTopic = "dead_letter_topic"
 	// DegradedQuota means that a broker throttles produce or fetch requests, so records may be late.
 	DegradedQuota = "quota"
+	// DegradedOtherCluster means that a broker address leads to another cluster than the process began with, and is not used.
+	DegradedOtherCluster = "other_cluster"
 )
 
 // DegradedReasons lists all reasons, so that a metric can export zeros for them.
 func DegradedReasons() []string {
-	return []string{DegradedProducer, DegradedLane, DegradedDeadLetterTopic, DegradedQuota}
+	return []string{DegradedProducer, DegradedLane, DegradedDeadLetterTopic, DegradedQuota, DegradedOtherCluster}
 }
 
 // Trouble is one reason why the process is degraded: a problem that impairs the process without stopping it.

@@ -24,3 +24,10 @@ func sharedClient(o kafka.Options) *kafka.Client {
 	}
 	return client.(*kafka.Client)
 }
+
+// ForgetClient gives later components a new client, which may belong to another cluster.
+func ForgetClient(client *kafka.Client) {
+	for key := range clients.Range {
+		clients.CompareAndDelete(key, client)
+	}
+}

@@ -2,6 +2,7 @@ package testkafka
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"sync"
 	"time"
@@ -45,7 +46,8 @@ func (l *link) run() {
 }
 
 func (l *link) dial() bool {
-	broker, err := net.Dial("tcp", l.proxy.target)
+	target := cmp.Or(l.proxy.redirect.Load(), &l.proxy.target)
+	broker, err := net.Dial("tcp", *target)
 	if err != nil {
 		return false // The broker is down; the client sees its connection closed.
 	}

@@ -22,6 +22,7 @@ type Proxy struct {
 	work   sync.WaitGroup // every goroutine of the proxy
 
 	service  atomic.Pointer[Service] // nil unless Play was called
+	redirect atomic.Pointer[string]  // replaces target; nil unless Redirect was called
 	accepted atomic.Int64
 
 	mu       sync.Mutex // protects everything below
@@ -108,6 +109,16 @@ func (p *Proxy) Drop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closeLinks(func(*link) bool { return true })
+}
+
+// Redirect closes all connections and passes new ones to another address, as if a DNS name had changed.
+func (p *Proxy) Redirect(target string) (undo func()) {
+	p.redirect.Store(&target)
+	p.Drop()
+	return func() {
+		p.redirect.Store(nil)
+		p.Drop()
+	}
 }
 
 // Refuse closes all connections and refuses new ones, as if the broker were down.

@@ -108,7 +108,7 @@ func (h *Handle) askAt(ctx context.Context, addr string, request Request) (r att
 	return r, reused
 }
 
-// candidates returns the addresses that Ask tries, in order: the one that answered last, the other brokers, the bootstrap
+// candidates returns the addresses that Ask tries, in order: the broker that answered last, the other brokers, the bootstrap
 // addresses, and at last those that have just refused a connection.
 func (h *Handle) candidates() []string {
 	c := h.client
@@ -118,17 +118,13 @@ func (h *Handle) candidates() []string {
 	if err != nil {
 		return c.seeds
 	}
-	last := cmp.Or(h.last, a.last)
-	next := slices.Index(c.brokers, last) + 1
-	var order []string
-	switch {
-	case last == "": // Brokers from before a pause may be gone.
-		order = slices.Concat(c.seeds, c.brokers)
-	case h.rotate:
-		order = slices.Concat(c.brokers[next:], c.brokers[:next], c.seeds)
-	default:
-		order = slices.Concat([]string{last}, c.brokers[next:], c.brokers[:next], c.seeds)
+	first := slices.Index(c.brokers, cmp.Or(h.last, a.last))
+	if first < 0 { // A bootstrap alias is not asked again while a broker answers, because it may be pointed elsewhere.
+		first = c.spread % max(len(c.brokers), 1)
+	} else if h.rotate {
+		first++
 	}
+	order := slices.Concat(c.brokers[first:], c.brokers[:first], c.seeds)
 	var healthy, failing []string
 	for i, addr := range order {
 		switch p := a.pools[h.poolKey(addr)]; {

@@ -3,6 +3,7 @@ package connection
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,8 @@ type Client struct {
 	fetchConfig *sarama.Config // of those for refusedFetches
 	seeds       []string       // never dropped: they may be the only valid addresses after all brokers have moved
 	refresh     time.Duration
+	identity    *identity
+	spread      int // chooses the first broker to ask, so that processes with one bootstrap alias ask different ones
 	// accepted is set once a broker has accepted a connection, which shows that the TLS settings are right.
 	accepted atomic.Bool
 
@@ -51,7 +54,10 @@ func NewClient(o Options) *Client {
 	config.Net.ReadTimeout = time.Hour // Each request has a timeout of its own.
 	fetchConfig := o.Config("fetch")
 	fetchConfig.Net.ReadTimeout = config.Net.ReadTimeout
-	return &Client{config: config, fetchConfig: fetchConfig, seeds: o.Brokers, refresh: o.RefreshInterval(), throttling: map[string]*Throttling{}}
+	return &Client{
+		config: config, fetchConfig: fetchConfig, seeds: o.Brokers, refresh: o.RefreshInterval(),
+		identity: newIdentity(), spread: rand.Int(), throttling: map[string]*Throttling{},
+	}
 }
 
 // acquire counts a Handle as in use. The caller holds mu.

@@ -81,9 +81,7 @@ func (c *Conn) open(ctx context.Context) error {
 	}
 	c.Close()
 	l := c.handle.NewLink(c.Config, c.Addr)
-	stop := context.AfterFunc(ctx, l.Abort)
-	defer stop()
-	if err := l.Open(0); err != nil {
+	if err := l.openFor(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	c.link = l

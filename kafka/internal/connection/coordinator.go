@@ -52,9 +52,7 @@ func (c *Coordinator) Connect(ctx context.Context) (*Link, error) {
 	if !c.activate(link) {
 		return nil, ErrAborted
 	}
-	stop := context.AfterFunc(ctx, link.Abort)
-	defer stop()
-	if err := link.Open(0); err != nil {
+	if err := link.openFor(ctx); err != nil {
 		c.forget()
 		return nil, err
 	}

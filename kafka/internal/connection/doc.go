@@ -16,6 +16,8 @@
 // A broker's throttle time counts neither towards a request's timeout nor towards a wait.WithTimeout around it (mute.go).
 // A plain context deadline stays as it is.
 //
+// A Client belongs to the first cluster that tells its id, and no Link to another one opens (identity.go).
+//
 // Every new Link reads the credential files again, so rotation needs no watcher or signal.
 // sarama repeats the login inside a request when the broker's session is about to expire.
 package connection

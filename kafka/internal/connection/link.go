@@ -24,20 +24,21 @@ type Link struct {
 	Broker *sarama.Broker
 	config sarama.Config
 	dialer Dialer
-	pool   *pool           // has the backoff between dials; nil: none
+	pool   *pool           // has the backoff between dials and the cluster's identity; nil: neither applies
 	ctx    context.Context //nolint:containedctx // ends with the link, which also interrupts dialling
 	cancel context.CancelFunc
 
 	security       *Security // nil: neither TLS nor SASL
 	tokens         linkTokens
-	connectTimeout time.Duration // set by Open
+	connectTimeout time.Duration          // set by Open
+	pauseTimeouts  func() (resume func()) // of those who wait for Open, during a throttle time; may be nil
 	opening        atomic.Bool
 	loginBegun     atomic.Bool
 
 	readTimeout atomic.Int64 // ns; 0: the configured read timeout
 	lastRead    atomic.Int64 // Unix ns
 	written     atomic.Int64 // bytes
-	served      atomic.Bool  // at least one request has succeeded on this connection
+	served      atomic.Bool  // at least one request has succeeded since Open
 	broken      atomic.Bool
 
 	muted      atomic.Pointer[time.Time] // see MutedUntil
@@ -74,6 +75,14 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) e
 	if err := l.awaitUnmuted(ctx); err != nil {
 		return err
 	}
+	err := l.roundTrip(ctx, timeout, request)
+	if err == nil {
+		l.served.Store(true)
+	}
+	return err
+}
+
+func (l *Link) roundTrip(ctx context.Context, timeout time.Duration, request Request) error {
 	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	stop := context.AfterFunc(limit, l.Abort)
@@ -85,17 +94,32 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) e
 	}
 	switch {
 	case err == nil:
-		l.served.Store(true)
 		l.mute(throttleOf(response))
-		return nil
+		return l.checkCluster(response)
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", ErrAborted, context.Cause(ctx))
 	case limit.Err() != nil:
 		return fmt.Errorf("no answer within %v: %w", timeout, ErrAborted)
-	case !l.served.Load():
-		err = explainFirst(l.security, err)
 	}
 	return cmp.Or(l.ReauthenticationError(err), err)
+}
+
+// checkCluster aborts the connection if a response has the id of another cluster. That also covers a gateway that changes the
+// cluster behind an open connection, though only from its next metadata.
+func (l *Link) checkCluster(response any) error {
+	if l.pool == nil {
+		return nil
+	}
+	identity := l.pool.client.identity
+	if m, ok := response.(*sarama.MetadataResponse); ok && m.ClusterID != nil {
+		if err := identity.check(l.Addr, *m.ClusterID, time.Now()); err != nil {
+			l.Abort()
+			l.lastRead.Store(0) // It was no answer of our coordinator.
+			return err
+		}
+	}
+	identity.ownAnswered.Store(true)
+	return nil
 }
 
 // ReauthenticationError handles a failure of the login that sarama repeats before a SASL session expires (KIP-368).

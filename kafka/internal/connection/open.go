@@ -21,8 +21,9 @@ const (
 	saslHandshakeKey = 17
 )
 
-// Open connects and authenticates; if that fails, it closes the connection. The dial with TLS and the broker's first response each
-// get the connect timeout, or atLeast if that is longer. The SASL login then has a long timeout of its own.
+// Open connects, authenticates and checks that the broker belongs to the client's cluster; if that fails, it closes the connection.
+// The dial with TLS and the broker's first response each get the connect timeout, or atLeast if that is longer. The SASL login then
+// has a long timeout of its own.
 // While dials to the address fail, Open first waits for its turn.
 func (l *Link) Open(atLeast time.Duration) error {
 	if l.pool == nil {
@@ -35,6 +36,9 @@ func (l *Link) Open(atLeast time.Duration) error {
 	}
 	began := time.Now()
 	aborted, err := l.open(atLeast)
+	if err == nil {
+		aborted, err = l.identify()
+	}
 	if !aborted {
 		l.pool.backoff.record(began, err)
 	}
@@ -42,6 +46,13 @@ func (l *Link) Open(atLeast time.Duration) error {
 		l.pool.client.accepted.Store(true)
 	}
 	return err
+}
+
+// openFor is like Open, for one request. The end of ctx aborts the attempt.
+func (l *Link) openFor(ctx context.Context) error {
+	l.pauseTimeouts = func() func() { return wait.PauseTimeouts(ctx) }
+	defer context.AfterFunc(ctx, l.Abort)()
+	return l.Open(0)
 }
 
 // open also reports whether this process has aborted the attempt, which then says nothing about the broker.
@@ -72,6 +83,33 @@ func (l *Link) open(atLeast time.Duration) (aborted bool, err error) {
 	}
 	l.muteAfterOpen()
 	return false, nil
+}
+
+// identify asks for the cluster id, which roundTrip checks. Its results are those of open.
+func (l *Link) identify() (aborted bool, err error) {
+	if err = l.awaitUnmutedInOpen(); err != nil {
+		l.Close()
+		return true, err
+	}
+	timeout := max(l.connectTimeout, AskTimeout)
+	began := time.Now()
+	err = l.roundTrip(context.Background(), timeout, func(b *sarama.Broker) (any, error) {
+		resp, err := b.GetMetadata(sarama.NewMetadataRequest(l.config.Version, []string{OffsetsTopic}))
+		aborted = l.ctx.Err() != nil && time.Since(began) < timeout
+		return resp, err
+	})
+	if err != nil {
+		l.Close()
+		return aborted, fmt.Errorf("connect to broker %s: %w", l.Addr, Simplify(explainFirst(l.security, err)))
+	}
+	return false, nil
+}
+
+func (l *Link) awaitUnmutedInOpen() error {
+	if l.pauseTimeouts != nil && !l.MutedUntil().IsZero() {
+		defer l.pauseTimeouts()()
+	}
+	return l.awaitUnmuted(context.Background())
 }
 
 // dialled is called when the dial has succeeded. It starts the timeout for the broker's first response.

@@ -59,6 +59,7 @@ type pool struct {
 	lent       [len(limits)]int
 	mutedUntil [len(limits)]time.Time // the end of the latest throttle time of each class
 	dialing    bool
+	dialMuted  bool  // the dial waits for the end of a throttle time
 	dialErr    error // of the last dial, which ended at dialedAt
 	dialedAt   time.Time
 	usedAt     time.Time
@@ -165,10 +166,15 @@ func (p *pool) await(ctx context.Context, b borrower) (*Link, error) {
 		p.client.mu.Lock()
 		link, wakeAt, err := p.serve(b)
 		changed := p.changed
+		dialMuted := p.dialMuted
 		p.client.mu.Unlock()
 		switch {
 		case err != nil:
 			return nil, err
+		case link == nil && dialMuted:
+			resume := wait.PauseTimeouts(ctx)
+			awaitChange(ctx, changed, wakeAt)
+			resume()
 		case link == nil:
 			awaitChange(ctx, changed, wakeAt)
 		case link.PeerClosed():
@@ -236,6 +242,7 @@ func (p *pool) startDial() error {
 	p.active.goroutines.Go(func() {
 		link := NewLink(p.config, p.addr)
 		link.pool = p
+		link.pauseTimeouts = p.pauseBorrowers
 		if p.config == p.client.config { // The fetchers report their client id.
 			link.throttling = p.client.throttlingOf(p.config.ClientID)
 		}
@@ -254,6 +261,18 @@ func (p *pool) startDial() error {
 		p.notify()
 	})
 	return nil
+}
+
+// pauseBorrowers stops the timeouts of the requests that wait for the dial.
+func (p *pool) pauseBorrowers() (resume func()) {
+	set := func(muted bool) {
+		p.client.mu.Lock()
+		defer p.client.mu.Unlock()
+		p.dialMuted = muted
+		p.notify()
+	}
+	set(true)
+	return func() { set(false) }
 }
 
 // put ends a loan. link is nil if the borrower has closed it, and err is how its requests ended.

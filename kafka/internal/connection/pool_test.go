@@ -39,6 +39,9 @@ func ping(ctx context.Context, h *Handle, addr string, timeout time.Duration) er
 	return h.Do(ctx, addr, timeout, func(b *sarama.Broker) (any, error) { return b.GetMetadata(&sarama.MetadataRequest{Version: 3}) })
 }
 
+// isPing tells the request of ping from that for the cluster id.
+func isPing(r kmsg.Request) bool { return r.GetVersion() == 3 }
+
 func awaitConnections(t *testing.T, b *testkafka.FakeCluster, n int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return b.Proxy(0).Connections() == n }, testkafka.Timeout, time.Millisecond)
@@ -88,7 +91,7 @@ func TestThrottledConnectionIsNotLent(t *testing.T) {
 		b.KeepControl()
 		resp := r.ResponseKind().(*kmsg.MetadataResponse)
 		resp.ThrottleMillis = int32(time.Hour.Milliseconds())
-		return resp, nil, true
+		return resp, nil, isPing(r)
 	})
 	h := open(t, Options{Brokers: b.Addrs()}, background)
 	var errs []error
@@ -121,9 +124,11 @@ func TestAbortedConnectionIsDiscarded(t *testing.T) {
 	addr := b.Addrs()[0]
 	h := open(t, Options{Brokers: b.Addrs()}, Delivery)
 	ctx, cancel := context.WithCancel(t.Context())
-	b.ControlKey(int16(kmsg.Metadata), func(kmsg.Request) (kmsg.Response, error, bool) {
-		cancel()
-		return nil, nil, true
+	b.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if isPing(r) {
+			cancel()
+		}
+		return nil, nil, isPing(r)
 	})
 	require.ErrorIs(t, ping(ctx, h, addr, testkafka.Timeout), context.Canceled)
 	awaitConnections(t, b, 0)

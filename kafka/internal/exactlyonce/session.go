@@ -132,7 +132,7 @@ func (s *session) End() {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
-	s.member.MarkFenced()
+	s.member.MarkFenced(scheduler.ErrFenced)
 	wait.Signal(s.wake)
 	late := time.AfterFunc(endGrace, s.cancel)
 	defer late.Stop()
@@ -324,7 +324,7 @@ func (s *session) failure(c *call, deleted map[topicKey]bool) error {
 		first := slices.IndexFunc(c.Refusals, func(e *forward.Error) bool { return e != nil })
 		return fmt.Errorf("%w: %w", scheduler.ErrAborted, c.Refusals[first])
 	case errors.Is(c.Err, scheduler.ErrFenced):
-		s.member.MarkFenced()
+		s.member.MarkFenced(c.Err)
 		return c.Err
 	case errors.Is(c.Err, scheduler.ErrMetadataTooLarge):
 		return c.Err

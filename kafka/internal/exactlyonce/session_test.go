@@ -261,6 +261,20 @@ func TestTxnOffsetCommitErrorCodesMapToSchedulerErrors(t *testing.T) {
 	}
 }
 
+func TestMemberWithFencedTransactionsJoinsAgainWhileItsHeartbeatsSucceed(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	w := newWorld(t, b, 1)
+	m := w.join()
+	refusal := b.Fault(kfake.Fault{Keys: keys(kmsg.TxnOffsetCommit), Err: kerr.UnknownMemberID, Count: -1})
+	require.ErrorIs(t, m.call(scheduler.Commit{Offset: 1}, record(w.out, "aborted"))().err, scheduler.ErrFenced)
+	refusal.Remove()
+
+	m.awaitAssign(2)
+	m.mustCommit(1, record(w.out, "sent"))
+	w.requireVisible(w.out, "sent")
+}
+
 func TestOffsetCommitFailsIfSourceTopicWasRecreated(t *testing.T) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {

@@ -96,7 +96,7 @@ func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp
 		case connection.CommitStored:
 			c.markStored(p)
 		case connection.CommitFenced:
-			if t.session.lost.CompareAndSwap(false, true) {
+			if t.session.markRejected(code) {
 				c.log.Info("the broker has ended the generation", zap.String("session", t.session.ID()), zap.Error(code))
 			}
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrFenced, code))

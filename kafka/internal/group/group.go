@@ -67,6 +67,7 @@ type Group struct {
 	reannounce      <-chan struct{} // closed when the key-value pairs that this member sent on joining have changed
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
+	fenceWatch      sync.WaitGroup
 	idling          bool // the warning that no topic matches has been logged
 	coverageChecked bool
 	leaveTimeout    time.Duration
@@ -105,7 +106,7 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 // Run stays in the group until ctx ends or an error occurs that rejoining cannot fix.
 func (g *Group) Run(ctx context.Context) error {
 	g.committer.start()
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := g.opts.Client.UntilReplaced(ctx)
 	g.running = ctx
 	interrupted := make(chan struct{})
 	go func() {
@@ -118,6 +119,9 @@ func (g *Group) Run(ctx context.Context) error {
 		err = g.loop(ctx)
 	}
 	cancel()
+	if cause := context.Cause(ctx); errors.Is(cause, connection.ErrClusterReplaced) {
+		err = cause
+	}
 	<-interrupted
 	g.failover.stop()
 	g.endTransactions()

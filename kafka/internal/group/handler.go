@@ -36,7 +36,7 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		g.log.Info("joining again: the previous process's assignment has partitions that are no longer sources")
 		return errTopicsChanged
 	}
-	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID()}
+	next := &Session{committer: g.committer, Member: s.MemberID(), Generation: s.GenerationID(), rejected: make(chan error, 1)}
 	session := g.beginTransactions(ctx, next)
 	claims, err := g.claims(ctx, assigned)
 	if err != nil {
@@ -57,6 +57,7 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	}
 	g.log.Info("joined the group", zap.String("member", next.Member), zap.Int32("generation", next.Generation), zap.Int("partitions", len(claims)))
 	g.failover.start(g.running, ctx)
+	g.fenceWatch.Go(func() { g.rejoinIfFenced(ctx, next) })
 	g.watchDone = make(chan struct{})
 	go g.watch(ctx, g.baseline(assigned, claims), g.watchDone)
 	return nil
@@ -179,8 +180,9 @@ func (h *saramaHandler) Cleanup(s sarama.ConsumerGroupSession) error {
 	return nil
 }
 
-// endWatch waits for the goroutine that watches for new topics and partitions. That goroutine ends with the session's context.
+// endWatch waits for the goroutines that watch for new topics and fenced commits. They end with the session's context.
 func (g *Group) endWatch() {
+	g.fenceWatch.Wait()
 	if g.watchDone != nil {
 		<-g.watchDone
 		g.watchDone = nil

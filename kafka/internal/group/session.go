@@ -16,6 +16,7 @@ type Session struct {
 	Generation int32
 	initial    map[connection.TopicPartition]committedState // the commits at the start of the generation
 	lost       atomic.Bool
+	rejected   chan error // capacity 1: why the broker has fenced a commit
 }
 
 var _ scheduler.Session = (*Session)(nil)
@@ -28,3 +29,12 @@ func (s *Session) ID() string { return fmt.Sprintf("%s/%d", s.Member, s.Generati
 
 // Lost reports whether the session has been fenced or ended, so that it can commit no more.
 func (s *Session) Lost() bool { return s.lost.Load() }
+
+// markRejected records that the broker has fenced a commit, and reports whether that ends the session.
+func (s *Session) markRejected(cause error) bool {
+	select {
+	case s.rejected <- cause:
+	default:
+	}
+	return s.lost.CompareAndSwap(false, true)
+}

@@ -59,9 +59,9 @@ func (m Membership) Lose(cause error) {
 	m.end(cause)
 }
 
-// MarkFenced records that the broker has rejected the generation. It does not force a rejoin, because the
-// next heartbeat gets the same error.
-func (m Membership) MarkFenced() { m.lost.Store(true) }
+// MarkFenced records that the generation can commit no more. The member joins again at the next heartbeat, or soon after if that
+// does not get the same error.
+func (m Membership) MarkFenced(cause error) { m.markRejected(cause) }
 
 // Deleted reports whether two brokers confirm that a topic was deleted or recreated.
 func (m Membership) Deleted(topic string, id offset.TopicID) bool {
