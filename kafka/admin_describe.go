@@ -103,7 +103,11 @@ func stateOf(t *sarama.TopicMetadata) TopicState {
 func (a *Admin) ClusterOperations(ctx context.Context) (Operations, error) {
 	req := sarama.NewDescribeClusterRequest(a.handle.Config.Version)
 	req.IncludeClusterAuthorizedOperations = true
-	resp, err := connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeCluster, req)
+	var resp *sarama.DescribeClusterResponse
+	err := a.handle.Optional(ctx, "DescribeCluster", func() (err error) {
+		resp, err = connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeCluster, req)
+		return err
+	})
 	if err == nil {
 		err = connection.CodeError(resp.Err)
 	}

@@ -63,7 +63,7 @@ func (a *Admin) DescribeGroup(ctx context.Context, group string) (state GroupSta
 func describeGroup(ctx context.Context, c *connection.Coordinator) (GroupState, error) {
 	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{c.Key}, IncludeAuthorizedOperations: true}
 	var resp *sarama.DescribeGroupsResponse
-	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
+	err := c.DoOptional(ctx, "DescribeGroups", connection.OffsetsTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
 	switch {
 	case err != nil:
 		return GroupState{}, err
@@ -101,7 +101,7 @@ func describeConsumerProtocol(ctx context.Context, c *connection.Coordinator, st
 	req := sarama.NewConsumerGroupDescribeRequest(c.Handle.Config.Version)
 	req.GroupIDs = []string{c.Key}
 	var resp *sarama.ConsumerGroupDescribeResponse
-	_, err := c.Do(ctx, connection.OffsetsTimeout, connection.Call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
+	err := c.DoOptional(ctx, "ConsumerGroupDescribe", connection.OffsetsTimeout, connection.Call((*sarama.Broker).ConsumerGroupDescribe, req, &resp))
 	if err != nil || len(resp.Groups) != 1 {
 		return context.Cause(ctx)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -23,7 +22,7 @@ var ErrTopicExists = errors.New("the topic already exists")
 var ErrConfigRefused = errors.New("a setting is refused")
 
 // ErrUnsupported means that the cluster does not implement a request, as some managed services do not.
-var ErrUnsupported = errors.New("the cluster does not support the request")
+var ErrUnsupported = connection.ErrUnsupported
 
 const metadataLimit = "offset.metadata.max.bytes"
 
@@ -79,6 +78,12 @@ func (a *Admin) ValidateTopic(ctx context.Context, name string, partitions int32
 }
 
 func (a *Admin) createTopic(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string, validateOnly bool) error {
+	return a.handle.OptionalChange(ctx, "CreateTopics", validateOnly, func(validateOnly bool) error {
+		return a.sendCreate(ctx, name, partitions, replication, configs, validateOnly)
+	})
+}
+
+func (a *Admin) sendCreate(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string, validateOnly bool) error {
 	detail := &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: replication, ConfigEntries: map[string]*string{}}
 	for k, v := range configs {
 		detail.ConfigEntries[k] = &v
@@ -156,7 +161,7 @@ func (a *Admin) AllTopicConfigs(ctx context.Context, topics ...string) (all map[
 		for _, name := range chunk {
 			req.Resources = append(req.Resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: name})
 		}
-		resp, err := a.describeConfigs(ctx, req)
+		resp, err := a.handle.TopicSettings(ctx, req)
 		if err != nil {
 			for _, name := range chunk {
 				why[name] = fmt.Errorf("describe topics: %w", err)
@@ -175,37 +180,6 @@ func (a *Admin) AllTopicConfigs(ctx context.Context, topics ...string) (all map[
 		}
 	}
 	return all, why
-}
-
-// describeConfigs sends a request. A cluster that lacks it omits it from ApiVersions, answers with an error code, or closes
-// the connection.
-func (a *Admin) describeConfigs(ctx context.Context, req *sarama.DescribeConfigsRequest) (resp *sarama.DescribeConfigsResponse, err error) {
-	unsupported := fmt.Errorf("%w DescribeConfigs", ErrUnsupported)
-	resp, err = connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeConfigs, req)
-	if errors.Is(err, io.EOF) && a.answers(ctx) {
-		resp, err = connection.Ask(ctx, a.handle, (*sarama.Broker).DescribeConfigs, req)
-		if errors.Is(err, io.EOF) && a.answers(ctx) {
-			return nil, fmt.Errorf("%w: it closes the connection, and answers other requests", unsupported)
-		}
-	}
-	notImplemented := func(r *sarama.ResourceResponse) bool {
-		code := sarama.KError(r.ErrorCode)
-		return code == sarama.ErrUnsupportedVersion || code == sarama.ErrInvalidRequest
-	}
-	switch {
-	case errors.Is(err, sarama.ErrUnsupportedVersion):
-		return nil, unsupported
-	case err != nil:
-		return nil, connection.Unreachable(err)
-	case slices.ContainsFunc(resp.Resources, notImplemented):
-		return nil, unsupported
-	}
-	return resp, nil
-}
-
-func (a *Admin) answers(ctx context.Context) bool {
-	_, err := a.handle.Cluster(ctx)
-	return err == nil
 }
 
 // MetadataLimit returns the brokers' offset.metadata.max.bytes.
@@ -231,6 +205,16 @@ func (a *Admin) ValidateAlter(ctx context.Context, name string, configs map[stri
 }
 
 func (a *Admin) alterTopic(ctx context.Context, name string, configs map[string]string, validateOnly bool) error {
+	err := a.handle.OptionalChange(ctx, "IncrementalAlterConfigs", validateOnly, func(validateOnly bool) error {
+		return a.sendAlter(ctx, name, configs, validateOnly)
+	})
+	if err != nil {
+		return fmt.Errorf("change the settings of topic %s: %w", name, err)
+	}
+	return nil
+}
+
+func (a *Admin) sendAlter(ctx context.Context, name string, configs map[string]string, validateOnly bool) error {
 	entries := make(map[string]sarama.IncrementalAlterConfigsEntry, len(configs))
 	for k, v := range configs {
 		entries[k] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &v}
@@ -239,7 +223,7 @@ func (a *Admin) alterTopic(ctx context.Context, name string, configs map[string]
 		{Type: sarama.TopicResource, Name: name, ConfigEntries: entries},
 	}}
 	var resp *sarama.IncrementalAlterConfigsResponse
-	err := a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp), func() error {
+	return a.atController(ctx, connection.Call((*sarama.Broker).IncrementalAlterConfigs, req, &resp), func() error {
 		if len(resp.Resources) != 1 {
 			return sarama.ErrIncompleteResponse
 		}
@@ -249,8 +233,4 @@ func (a *Admin) alterTopic(ctx context.Context, name string, configs map[string]
 		}
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("change the settings of topic %s: %w", name, err)
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -99,6 +100,51 @@ func TestMissingDescribeConfigsIsToldFromAnOutage(t *testing.T) {
 			_, err := startAdmin(t, b).TopicConfigs(t.Context(), "a")
 			require.Error(t, err)
 			require.Equal(t, tt.unsupported, errors.Is(err, ErrUnsupported), "%v", err)
+		})
+	}
+}
+
+func TestClosedConnectionMeansUnsupportedOnlyIfItRecurs(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	onlyError := func(_ any, err error) error { return err }
+	for key, request := range map[kmsg.Key]func(*Admin) error{
+		kmsg.DescribeConfigs:         func(a *Admin) error { return onlyError(a.MetadataLimit(ctx)) },
+		kmsg.ListGroups:              func(a *Admin) error { return onlyError(a.Groups(ctx)) },
+		kmsg.DescribeGroups:          func(a *Admin) error { return onlyError(a.DescribeGroup(ctx, "g")) },
+		kmsg.DescribeCluster:         func(a *Admin) error { return onlyError(a.ClusterOperations(ctx)) },
+		kmsg.CreateTopics:            func(a *Admin) error { return a.CreateTopic(ctx, "b", 1, 1, nil) },
+		kmsg.IncrementalAlterConfigs: func(a *Admin) error { return a.AlterTopic(ctx, "a", map[string]string{"retention.ms": "-1"}) },
+	} {
+		t.Run(key.Name(), func(t *testing.T) {
+			b := testkafka.Fake(t, kfake.SeedTopics(1, "a"))
+			proxy := b.Proxy(0)
+			admin := startAdmin(t, b)
+			closing := func(closes func() bool) error {
+				proxy.Play(&testkafka.Service{Before: func(r kmsg.Request) error {
+					if r.Key() == key.Int16() && closes() {
+						return io.EOF
+					}
+					return nil
+				}})
+				proxy.Drop()
+				return request(admin)
+			}
+
+			err := closing(func() bool { return true })
+			require.ErrorIs(t, err, ErrUnsupported)
+			require.ErrorContains(t, err, key.Name())
+			require.False(t, Unanswered(err))
+			require.True(t, Refused(err))
+
+			var requests atomic.Int32
+			require.NotErrorIs(t, closing(func() bool { return requests.Add(1) <= 2 }), ErrUnsupported)
+
+			err = closing(func() bool {
+				proxy.Refuse()
+				return true
+			})
+			require.True(t, Unanswered(err), "the broker has stopped: %v", err)
 		})
 	}
 }

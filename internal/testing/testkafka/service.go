@@ -28,6 +28,8 @@ type Service struct {
 	MaxRequestBytes   int // a larger request closes the connection
 	MaxCommitMetadata int
 	MinProduceTimeout time.Duration
+	// ClosesAt lists requests that close the connection, although ApiVersions has them.
+	ClosesAt []kmsg.Key
 	// MaxVersions lowers the versions that ApiVersions reports.
 	MaxVersions map[kmsg.Key]int16
 	// Before, if set, is called with each request. It may delay it, or close its connection by returning an error.
@@ -114,6 +116,9 @@ func (s *Service) exchange(frame []byte, broker net.Conn) ([]byte, error) {
 		}
 	}
 	if limited {
+		if slices.Contains(s.ClosesAt, kmsg.Key(req.Key())) {
+			return nil, net.ErrClosed
+		}
 		tooLarge := s.MaxRequestBytes > 0 && len(frame) > s.MaxRequestBytes
 		if tooLarge || slices.Contains(s.Lacks, kmsg.Key(req.Key())) {
 			s.violated("%s sent %s of %d bytes", clientID, kmsg.NameForKey(req.Key()), len(frame))

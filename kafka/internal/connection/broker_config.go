@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -44,7 +45,9 @@ func (h *Handle) BrokerSettings(ctx context.Context, id int32, addr string, name
 	req := ConfigRequest(h.Config)
 	req.Resources = []*sarama.ConfigResource{{Type: sarama.BrokerResource, Name: strconv.Itoa(int(id)), ConfigNames: names}}
 	var resp *sarama.DescribeConfigsResponse
-	err := h.Do(ctx, addr, LookupTimeout, Call((*sarama.Broker).DescribeConfigs, req, &resp))
+	err := h.Optional(ctx, "DescribeConfigs", func() error {
+		return h.Do(ctx, addr, LookupTimeout, Call((*sarama.Broker).DescribeConfigs, req, &resp))
+	})
 	switch {
 	case err == nil && len(resp.Resources) != 1:
 		err = sarama.ErrIncompleteResponse
@@ -59,6 +62,25 @@ func (h *Handle) BrokerSettings(ctx context.Context, id int32, addr string, name
 		values[c.Name] = c.Value
 	}
 	return values, nil
+}
+
+// TopicSettings sends a DescribeConfigs request for topics to any broker. It may return ErrUnsupported.
+func (h *Handle) TopicSettings(ctx context.Context, req *sarama.DescribeConfigsRequest) (resp *sarama.DescribeConfigsResponse, err error) {
+	notImplemented := func(r *sarama.ResourceResponse) bool {
+		code := sarama.KError(r.ErrorCode)
+		return code == sarama.ErrUnsupportedVersion || code == sarama.ErrInvalidRequest
+	}
+	err = h.Optional(ctx, "DescribeConfigs", func() (err error) {
+		resp, err = Ask(ctx, h, (*sarama.Broker).DescribeConfigs, req)
+		if err != nil {
+			return Unreachable(err)
+		}
+		if slices.ContainsFunc(resp.Resources, notImplemented) {
+			return sarama.ErrUnsupportedVersion
+		}
+		return nil
+	})
+	return resp, err
 }
 
 // ConfigRequest returns an empty DescribeConfigs request.

@@ -78,6 +78,8 @@ func (l *Link) do(ctx context.Context, timeout time.Duration, request Request) e
 	err := l.roundTrip(ctx, timeout, request)
 	if err == nil {
 		l.served.Store(true)
+	} else if closedByBroker(err) {
+		return closedError{err, l.Addr}
 	}
 	return err
 }

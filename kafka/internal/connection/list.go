@@ -71,10 +71,12 @@ func ListedOffset(resp *sarama.OffsetResponse, err error, p TopicPartition) (int
 // ListGroups returns the protocol type of each group that one broker coordinates.
 func (h *Handle) ListGroups(ctx context.Context, addr string) (map[string]string, error) {
 	var resp *sarama.ListGroupsResponse
-	err := h.Do(ctx, addr, RequestTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp))
-	if err == nil {
-		err = WrapForbidden(CodeError(resp.Err))
-	}
+	err := h.Optional(ctx, "ListGroups", func() error {
+		if err := h.Do(ctx, addr, RequestTimeout, Call((*sarama.Broker).ListGroups, &sarama.ListGroupsRequest{Version: 2}, &resp)); err != nil {
+			return err
+		}
+		return WrapForbidden(CodeError(resp.Err))
+	})
 	if err != nil {
 		return nil, fmt.Errorf("list the groups of broker %s: %w", addr, err)
 	}

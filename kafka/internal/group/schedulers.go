@@ -221,7 +221,9 @@ func (s *CommitSearch) committedTopics(g *sarama.OffsetFetchResponseGroup) (map[
 func (s *CommitSearch) isStopped(ctx context.Context, addr, group string) (bool, error) {
 	req := &sarama.DescribeGroupsRequest{Version: 4, Groups: []string{group}}
 	var resp *sarama.DescribeGroupsResponse
-	err := s.handle.Do(ctx, addr, connection.RequestTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
+	err := s.handle.Optional(ctx, "DescribeGroups", func() error {
+		return s.handle.Do(ctx, addr, connection.RequestTimeout, connection.Call((*sarama.Broker).DescribeGroups, req, &resp))
+	})
 	if err != nil || len(resp.Groups) != 1 {
 		return false, err
 	}
