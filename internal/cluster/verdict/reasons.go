@@ -126,6 +126,10 @@ var explanations = map[string]explanation{
 		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
 		"Finish the upgrade, or stop that member.", toMembers,
 	},
+	"other_cluster": {
+		Bad, "A broker address leads to another Kafka cluster, and is not used",
+		"Point the address back before the process restarts. It exits once only the other cluster has answered for a minute, and then starts on that cluster.", toChecks,
+	},
 	"other_group": {
 		Bad, "Another scheduler group reads the same sources",
 		"Records are delivered twice, unless the detail says that the topic is left alone. Stop one of the groups, or give them sources that do not overlap.", toChecks,

@@ -34,6 +34,7 @@
 // The committer has its own goroutine and connection, so a join cannot delay it. Session.Commit
 // never blocks. Each request first checks the topic ids, because commits identify topics by name.
 // A commit with an unknown outcome is retried, and then checked with OffsetFetch, before any other commit is sent.
+// After a fenced commit the member joins again, even if its heartbeats succeed (fenced.go).
 //
 // With Options.ExactlyOnce, the handler gets a transactional session and no plain commit is sent
 // (transactions.go).
