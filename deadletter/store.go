@@ -57,8 +57,8 @@ type IngestStore interface {
 	// Add stores the incidents and read positions of all pages in one transaction. It returns ErrMoved if a page's
 	// From is not the stored read position. An incident that is already stored stays unchanged.
 	Add(ctx context.Context, pages []Page) ([]News, error)
-	// Expire deletes up to limit incidents that arrived before a time, except those in a running
-	// replay, and returns their number. It also deletes groups that become empty.
+	// Expire deletes up to limit incidents that arrived before a time, except those in a replay whose process is
+	// alive, and returns their number. It also deletes groups that become empty, and replays as old as that.
 	Expire(ctx context.Context, before time.Time, limit int) (int, error)
 }
 

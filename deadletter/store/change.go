@@ -117,9 +117,10 @@ func (s *Store) Silence(ctx context.Context, groups []deadletter.GroupID, until 
 // Expire implements deadletter.IngestStore.
 func (s *Store) Expire(ctx context.Context, before time.Time, most int) (n int, err error) {
 	err = s.write(ctx, "delete old incidents", func(t *txn) error {
+		abandoned := abandonedBefore(t.machineNow, before)
 		old, err := all(ctx, t, sqlf("select died, log, off from incident i where coalesce(arrived, died) < ? and not exists"+
-			" (select 1 from item t join replay r on r.id = t.replay where t.log = i.log and t.off = i.off and r.state = ?)"+
-			" order by coalesce(arrived, died), log, off limit ?", bound(before, 0), string(deadletter.ReplayRunning), most), scanSortKey)
+			" (select 1 from item t join replay r on r.id = t.replay where t.log = i.log and t.off = i.off and r.state = ? and r.alive >= ?)"+
+			" order by coalesce(arrived, died), log, off limit ?", bound(before, 0), string(deadletter.ReplayRunning), abandoned, most), scanSortKey)
 		if err != nil {
 			return err
 		}
@@ -139,12 +140,37 @@ func (s *Store) Expire(ctx context.Context, before time.Time, most int) (n int, 
 				return err
 			}
 		}
-		return nil
+		return expireReplays(ctx, t, bound(before, 0), abandoned, most)
 	})
 	if err == nil && n < most {
-		err = s.sweep(ctx, before)
+		err = s.sweep(ctx)
 	}
 	return n, err
+}
+
+// abandonAfter is how long a running replay keeps expired incidents without a heartbeat. It outlasts an outage of the store.
+const abandonAfter = time.Hour
+
+// abandonedBefore returns the time, in epoch ms, before which a last heartbeat means that a replay's process has died.
+func abandonedBefore(now, expiredBefore time.Time) int64 {
+	retention := now.Sub(expiredBefore)
+	return millis(now.Add(-max(min(abandonAfter, retention), heartbeatTimeout)))
+}
+
+// expireReplays deletes the replays that were last active before a time, once no incident refers to them.
+func expireReplays(ctx context.Context, t *txn, before, abandoned int64, most int) error {
+	old, err := all(ctx, t, sqlf("select id from replay r where alive < ? and (state <> ? or alive < ?)"+
+		" and not exists (select 1 from item where replay = r.id) and not exists (select 1 from incident where died_again = r.id) limit ?",
+		before, string(deadletter.ReplayRunning), abandoned, most), number)
+	if err != nil || len(old) == 0 {
+		return err
+	}
+	for _, rows := range []string{"run where replay", "share where replay", "replay where id"} {
+		if _, err := do(ctx, t, sqlf("delete from "+rows+" in "+ids(old))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // remove deletes incidents of one partition, and their records' data in error groups and replays.

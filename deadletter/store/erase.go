@@ -157,9 +157,9 @@ const (
 	sweepBatch = 100
 )
 
-// sweep erases the quotations that no deletion of an incident leads to: those that releases up to 0.4.0 left behind, and the
-// filters of old replays that selected nothing. It works on the first call, and then once in sweepInterval.
-func (s *Store) sweep(ctx context.Context, before time.Time) error {
+// sweep erases the quotations that no deletion of an incident leads to, which releases up to 0.4.0 left behind.
+// It works on the first call, and then once in sweepInterval.
+func (s *Store) sweep(ctx context.Context) error {
 	now := s.now()
 	if now.Sub(moment(s.swept.Load())) < sweepInterval {
 		return nil
@@ -168,7 +168,7 @@ func (s *Store) sweep(ctx context.Context, before time.Time) error {
 		return err
 	}
 	candidates := func(ctx context.Context, t *txn, replays []int64) ([]int64, error) {
-		return all(ctx, t, sqlf("select id from replay where id in "+ids(replays)+" and (selected > 0 or began < ?)", bound(before, 0)), number)
+		return all(ctx, t, sqlf("select id from replay where id in "+ids(replays)+" and selected > 0"), number)
 	}
 	if err := s.sweepTable(ctx, "replay", candidates, eraseFromReplays); err != nil {
 		return err

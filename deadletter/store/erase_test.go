@@ -173,7 +173,8 @@ func TestKeyOfReplayThatSelectedNothingExpires(t *testing.T) {
 		d.pass(sweepInterval)
 		_, err := s.Expire(t.Context(), start.Add(time.Hour), 1000)
 		require.NoError(t, err)
-		require.Equal(t, erased, *replayNamed(t, s, "r").Request.Filter.Key)
+		_, err = s.Replay(t.Context(), "r")
+		require.ErrorIs(t, err, deadletter.ErrUnknown)
 	})
 }
 

@@ -26,9 +26,9 @@ func TestErrorGroupOutlivesItsFirstIncidentThroughUpgradeAndRollback(t *testing.
 		d.deadLetterSaying("old@example.org", "Key (id)=(4711) already exists.")
 		s := d.start(release, "dlq", "run")
 		s.awaitIncidents(1)
+		beforeReplay := time.Now()
 		d.cli(release, "dlq", "replay", d.name+"-dlq", "--key", "old@example.org", "--yes")
 		s.stop()
-		upgraded := time.Now()
 
 		s = d.start(current, "dlq", "run")
 		d.deadLetterSaying("new@example.org", later)
@@ -44,7 +44,7 @@ func TestErrorGroupOutlivesItsFirstIncidentThroughUpgradeAndRollback(t *testing.
 		incidents, err := store.Open(t.Context(), store.Options{URL: filepath.Join(d.data, "dead-letters.db")}, zap.NewNop())
 		require.NoError(t, err)
 		defer incidents.Close()
-		_, err = incidents.Expire(t.Context(), upgraded, 10) // The service would take a minute.
+		_, err = incidents.Expire(t.Context(), beforeReplay, 10) // The service would take a minute.
 		require.NoError(t, err)
 
 		require.Equal(t, []group{{later, 1}}, groups())
