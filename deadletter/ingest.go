@@ -48,6 +48,12 @@ type GaugeSource interface {
 	Replays(ctx context.Context, limit int) ([]Replay, error)
 }
 
+// AgeSource is an optional interface of a GaugeSource. Without it, an open error group's age counts from its first incident.
+type AgeSource interface {
+	// OldestOpen returns when the oldest open incident of the open error groups was dead-lettered, or the zero time.
+	OldestOpen(ctx context.Context) (time.Time, error)
+}
+
 // readerMemory is the default of ReaderOptions.Memory, about 20,000 incidents. Larger store transactions are
 // no faster.
 const readerMemory = 16 << 20
@@ -316,6 +322,10 @@ func (r *Reader) gaugeLoop(ctx context.Context) {
 	for r.opts.Desk != nil {
 		limited, cancel := context.WithTimeout(ctx, gaugeTimeout)
 		groups, err := r.opts.Desk.Groups(limited, Filter{}, []GroupState{GroupOpen})
+		open := tallyOpen(groups)
+		if ages, ok := r.opts.Desk.(AgeSource); ok && err == nil {
+			open.oldest, err = ages.OldestOpen(limited)
+		}
 		var replays []Replay
 		if err == nil {
 			replays, err = r.opts.Desk.Replays(limited, recentReplays)
@@ -325,7 +335,7 @@ func (r *Reader) gaugeLoop(ctx context.Context) {
 			return
 		}
 		if trackAvailability(&r.queryErr, err) == nil {
-			r.metrics.open.Store(tallyOpen(groups))
+			r.metrics.open.Store(open)
 			r.metrics.replayed.Store(tallyReplays(replays, wall.Now()))
 		}
 		if !wait.Sleep(ctx, gaugeInterval) {

@@ -122,7 +122,7 @@ type readerGauges struct{ *Reader }
 
 var (
 	openGroupsDesc = prometheus.NewDesc(namespace+"_open_incident_groups", "Error groups that are neither acknowledged nor resolved.", nil, nil)
-	oldestOpenDesc = prometheus.NewDesc(namespace+"_oldest_open_incident_seconds", "Seconds since the oldest open error group was first seen; 0 if none is open.", nil, nil)
+	oldestOpenDesc = prometheus.NewDesc(namespace+"_oldest_open_incident_seconds", "Age of the oldest open incident of the open error groups; 0 if there is none.", nil, nil)
 	replayedDesc   = prometheus.NewDesc(namespace+"_replayed_records", "Records in replays started in the last 24 hours, by outcome: sent, skipped, left, died_again (sent, then dead-lettered again).", []string{"outcome"}, nil)
 	unreadDesc     = prometheus.NewDesc(namespace+"_unread_dead_letters", "Lag of the incident store behind a dead-letter topic, in offsets, over this process's partitions.", []string{"topic"}, nil)
 )
@@ -139,7 +139,7 @@ func (g readerGauges) Describe(ch chan<- *prometheus.Desc) {
 func (g readerGauges) Collect(ch chan<- prometheus.Metric) {
 	if open := g.metrics.open.Load(); open != nil {
 		age := 0.0
-		if open.count > 0 {
+		if !open.oldest.IsZero() {
 			age = max(wall.Since(open.oldest).Seconds(), 0)
 		}
 		ch <- prometheus.MustNewConstMetric(openGroupsDesc, prometheus.GaugeValue, float64(open.count))

@@ -92,6 +92,19 @@ func (c *cause) save(ctx context.Context, t *txn) error {
 	return err
 }
 
+var _ deadletter.AgeSource = (*Store)(nil)
+
+// OldestOpen implements deadletter.AgeSource.
+func (s *Store) OldestOpen(ctx context.Context) (time.Time, error) {
+	var died int64
+	err := s.read(ctx, "look up the oldest open incident", func(t *txn) error {
+		// The subquery reads one entry of the index incident_branch. A time of 0 is unknown.
+		return one(ctx, t, sqlf("select coalesce(min((select i.died from incident i where i.branch = b.id and i.state = ? and i.died > 0 order by i.died limit 1)), 0)"+
+			" from branch b join cause c on c.id = b.cause where c.state = ?", open, groupCode(deadletter.GroupOpen)), &died)
+	})
+	return moment(died), err
+}
+
 // minutes counts the incidents of the last hour by the minute in which they were dead-lettered, oldest first.
 type minutes []minute
 
