@@ -39,9 +39,11 @@
 // So an item that is still pending below a committed Checkpoint was sent. After a crash, the next process
 // first takes the topic's transactional id ([Producer.Own]), which fences the old one and ends its open
 // transaction. It then completes step 3 from the checkpoints, before it sends anything or ends the replay.
+// If Kafka may have deleted a checkpoint, it stops the replay with a [RepeatError] instead.
 //
 // A transaction covers a range of dead-letter offsets, so only within it can the sender merge identical
-// dead letters and restore a key's original order. A [Plan] predicts the transactions and warns of the rest.
+// dead letters and restore a key's original order (replay_order.go). A [Plan] applies the same rules to the
+// transactions that it predicts, and warns of the rest.
 //
 // The store refuses to resolve or discard an incident that a running replay has yet to send. If the
 // replay is stopped, it skips that incident instead. Only the process that owns a replay may stop it

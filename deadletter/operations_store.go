@@ -38,9 +38,10 @@ type storeOperations struct {
 }
 
 var (
-	_ Operations = (*storeOperations)(nil)
-	_ BulkViewer = (*storeOperations)(nil)
-	_ Drafter    = (*storeOperations)(nil)
+	_ Operations   = (*storeOperations)(nil)
+	_ BulkViewer   = (*storeOperations)(nil)
+	_ AgainResumer = (*storeOperations)(nil)
+	_ Drafter      = (*storeOperations)(nil)
 )
 
 // NewOperations returns Operations on an incident store. Closing them closes the store and the cluster.
@@ -135,7 +136,16 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 
 // Resume implements Operations.
 func (d *storeOperations) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
-	a, err := d.replayer.Resume(ctx, id, func(a Replay) {
+	return d.resume(ctx, id, false, watch)
+}
+
+// ResumeAgain implements AgainResumer.
+func (d *storeOperations) ResumeAgain(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
+	return d.resume(ctx, id, true, watch)
+}
+
+func (d *storeOperations) resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error) {
+	a, err := d.replayer.resume(ctx, id, again, func(a Replay) {
 		if watch != nil {
 			watch(d.maskReplay(a))
 		}

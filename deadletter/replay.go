@@ -83,7 +83,7 @@ const (
 	ReplayStopped ReplayState = "stopped" // stopped by a user, a pause, a crash or an error; can be resumed
 )
 
-// Replay is the status of a replay. A store keeps it forever.
+// Replay is the status of a replay. A store keeps it for the retention of incidents.
 type Replay struct {
 	ID      string      `json:"id"`
 	Request Request     `json:"request"`
@@ -92,12 +92,16 @@ type Replay struct {
 	Ended   time.Time   `json:"ended,omitzero"`
 	Why     string      `json:"why,omitempty"` // why the replay stopped
 	// Selected is the number of dead letters in the replay: Sent + Skipped + Left. DiedAgain counts the sent
-	// records that were dead-lettered again. Identical dead letters that were merged into one record all count as sent.
+	// records that were dead-lettered again.
 	Selected  int64 `json:"selected"`
 	Sent      int64 `json:"sent"`
 	Skipped   int64 `json:"skipped"`
 	Left      int64 `json:"left"`
 	DiedAgain int64 `json:"died_again"`
+	// Merged is the part of Sent that was merged into an identical dead letter, so the targets got Sent - Merged records.
+	Merged int64 `json:"merged,omitempty"`
+	// MayRepeat says why the dead letters that are left may have been sent before. Only AgainResumer then sends them.
+	MayRepeat string `json:"may_repeat,omitempty"`
 	// DiedAgainUnknown is set if DiedAgain may be too low: there are new dead letters that may or may not have come from
 	// this replay.
 	DiedAgainUnknown bool `json:"died_again_unknown,omitempty"`
@@ -142,6 +146,8 @@ type ReplayerOptions struct {
 	// Batch is the most records in one transaction. The default is 30,000: large enough to make commits cheap, and
 	// small enough for a replay to stop quickly.
 	Batch int
+	// Retention is how long the journal keeps a replay. Zero means forever.
+	Retention time.Duration
 	// Now is the wall clock. The default is time.Now.
 	Now func() time.Time
 }
@@ -215,6 +221,10 @@ func (r *Replayer) permit(req *Request) error {
 
 // Resume continues a stopped or crashed replay.
 func (r *Replayer) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
+	return r.resume(ctx, id, false, watch)
+}
+
+func (r *Replayer) resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error) {
 	a, err := r.journal.Replay(ctx, id)
 	switch {
 	case err != nil:
@@ -230,12 +240,15 @@ func (r *Replayer) Resume(ctx context.Context, id string, watch func(Replay)) (R
 	}
 	job := newReplayJob(r, a)
 	job.resumed = true
+	job.again = again
 	return job.run(ctx, watch)
 }
 
+const replayIDTime = "20060102-1504-"
+
 // newReplayID returns a readable id that sorts by time.
 func newReplayID(now time.Time) string {
-	return now.UTC().Format("20060102-1504-") + strings.ToLower(rand.Text()[:5])
+	return now.UTC().Format(replayIDTime) + strings.ToLower(rand.Text()[:5])
 }
 
 // begin creates a replay in the journal. It recovers crashed replays first, so that the records they sent are
@@ -280,7 +293,8 @@ const recentReplays = 1000
 // first take the replay over with Journal.Resume, so that no other process recovers it too.
 func (r *Replayer) recoverOne(ctx context.Context, a Replay) error {
 	job := newReplayJob(r, a)
-	if err := job.reconcile(ctx); err != nil {
+	// After a RepeatError, the journal keeps other replays from sending the dead letters that are in doubt.
+	if err := job.reconcile(ctx); err != nil && !errors.As(err, new(*RepeatError)) {
 		return err
 	}
 	left, err := job.topics(ctx)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-	"unique"
 
 	"delay-scheduler/delay"
 )
@@ -25,32 +24,10 @@ type replayBatch struct {
 
 // batchLetter is what a batch keeps of a dead letter besides its outgoing record.
 type batchLetter struct {
-	offset       int64
-	originOffset int64 // -1 if the original position is unknown or uncertain
-	route        unique.Handle[letterRoute]
-}
-
-// letterRoute is the part of a batchLetter that many dead letters share.
-type letterRoute struct {
-	originTopic     string
-	originPartition int32
-	group           string
-	dueAtOnce       bool // see delay.Replay.DueAtOnce
-}
-
-func newBatchLetter(e *delay.Envelope, route delay.Route, how delay.Replay) batchLetter {
-	origin := e.Origin()
-	if !knownOrigin(origin, route) {
-		origin = delay.Position{Offset: -1}
-	}
-	shared := letterRoute{originTopic: origin.Topic, originPartition: origin.Partition, group: e.FailedGroup(), dueAtOnce: how.DueAtOnce(e)}
-	return batchLetter{offset: how.From.Offset, originOffset: origin.Offset, route: unique.Make(shared)}
-}
-
-// knownOrigin reports whether a dead letter's headers give its whole original position, and do not contradict each other.
-func knownOrigin(origin delay.Position, route delay.Route) bool {
-	whole := origin.Topic != "" && origin.Offset >= 0
-	return whole && route.Doubt == ""
+	offset    int64
+	id        identity
+	headers   []delay.Header
+	dueAtOnce bool // see delay.Replay.DueAtOnce
 }
 
 func (b *replayBatch) add(out delay.Outgoing, letter batchLetter, size int) {
@@ -61,9 +38,8 @@ func (b *replayBatch) add(out delay.Outgoing, letter batchLetter, size int) {
 
 func (b *replayBatch) position(i int) delay.Position { return positionIn(b.log, b.letters[i].offset) }
 
-// count returns the number of dead letters that the batch's records stand for.
-func (b *replayBatch) count() int {
-	n := len(b.letters)
+// merged returns the number of dead letters that are merged into the batch's records.
+func (b *replayBatch) merged() (n int) {
 	for _, offsets := range b.repeats {
 		n += len(offsets)
 	}
@@ -93,7 +69,7 @@ func (b *replayBatch) cut(n int) *replayBatch {
 // renewDue sets the due time of the records that are due at once.
 func (b *replayBatch) renewDue(now time.Time) {
 	for i, l := range b.letters {
-		if l.route.Value().dueAtOnce {
+		if l.dueAtOnce {
 			delay.RenewDue(&b.records[i], now.UnixMilli())
 		}
 	}
@@ -101,153 +77,54 @@ func (b *replayBatch) renewDue(now time.Time) {
 
 // arrange merges identical records, and restores the original order within each key. The batch must not be cut afterwards,
 // because a checkpoint counts every dead letter below it as sent.
-func (b *replayBatch) arrange() {
-	if !b.ascending() {
-		b.mergeRepeats()
-		b.sortKeys()
+func (b *replayBatch) arrange(o *ReplayerOptions) {
+	a := arrange(len(b.letters), func(i int) identity { return b.letters[i].id }, func(i, j int) int {
+		x := b.letters[i].headers
+		y := b.letters[j].headers
+		// A replay removes the name and the delay-id, which may be all that tells two timers apart.
+		return cmp.Or(delay.CompareReplays(&b.records[i], &b.records[j]),
+			bytes.Compare(delay.Find(x, delay.HeaderDLQName), delay.Find(y, delay.HeaderDLQName)),
+			cmp.Compare(o.timerID(b.records[i].Key, x), o.timerID(b.records[j].Key, y)))
+	})
+	if a.order == nil {
+		return
 	}
-}
-
-// ascending reports whether the original offsets rise within each original partition, so that there is nothing to arrange.
-func (b *replayBatch) ascending() bool {
-	last := map[delay.Position]int64{}
-	for _, l := range b.letters {
-		if l.originOffset < 0 {
-			continue
-		}
-		route := l.route.Value()
-		partition := delay.Position{Topic: route.originTopic, Partition: route.originPartition}
-		if before, ok := last[partition]; ok && l.originOffset <= before {
-			return false
-		}
-		last[partition] = l.originOffset
-	}
-	return true
-}
-
-// mergeRepeats keeps only the first of the identical records that have the same original position and consumer group.
-func (b *replayBatch) mergeRepeats() {
-	known := b.indexes(func(i int) bool { return b.letters[i].originOffset >= 0 })
 	b.repeats = map[int64][]int64{}
-	merged := make([]bool, len(b.records))
-	eachEqual(known, b.compareFailures, func(same []int) {
-		first := b.letters[same[0]].offset
-		for _, i := range same[1:] {
-			b.repeats[first] = append(b.repeats[first], b.letters[i].offset)
-			merged[i] = true
-		}
-	})
-	b.remove(merged)
-}
-
-func (b *replayBatch) compareFailures(i, j int) int {
-	if c := b.compareOriginOffsets(i, j); c != 0 {
-		return c
-	}
-	if c := b.compareOriginPartitions(i, j); c != 0 {
-		return c
-	}
-	groups := cmp.Compare(b.letters[i].route.Value().group, b.letters[j].route.Value().group)
-	return cmp.Or(groups, delay.CompareReplays(&b.records[i], &b.records[j]))
-}
-
-// sortKeys sorts a key's records from one original partition by original offset, within the places that they occupy.
-// It leaves out the records that are due at once: their consumer expects them in the order of their due times, in which they
-// were dead-lettered.
-func (b *replayBatch) sortKeys() {
-	keyed := b.indexes(func(i int) bool {
-		byOffset := b.letters[i].originOffset >= 0 && !b.letters[i].route.Value().dueAtOnce
-		return byOffset && b.records[i].Key != nil
-	})
-	var sorted []int
-	var records []delay.Outgoing
-	var letters []batchLetter
-	eachEqual(keyed, b.compareKeys, func(places []int) {
-		sorted = append(sorted[:0], places...)
-		slices.SortStableFunc(sorted, b.compareOriginOffsets)
-		records = records[:0]
-		letters = letters[:0]
-		for _, i := range sorted {
-			records = append(records, b.records[i])
-			letters = append(letters, b.letters[i])
-		}
-		for n, i := range places {
-			b.records[i] = records[n]
-			b.letters[i] = letters[n]
-		}
-	})
-}
-
-func (b *replayBatch) compareKeys(i, j int) int {
-	if c := bytes.Compare(b.records[i].Key, b.records[j].Key); c != 0 {
-		return c
-	}
-	return b.compareOriginPartitions(i, j)
-}
-
-func (b *replayBatch) compareOriginOffsets(i, j int) int {
-	return cmp.Compare(b.letters[i].originOffset, b.letters[j].originOffset)
-}
-
-func (b *replayBatch) compareOriginPartitions(i, j int) int {
-	x := b.letters[i].route.Value()
-	y := b.letters[j].route.Value()
-	return cmp.Or(cmp.Compare(x.originPartition, y.originPartition), cmp.Compare(x.originTopic, y.originTopic))
-}
-
-func (b *replayBatch) indexes(wanted func(i int) bool) []int {
-	found := make([]int, 0, len(b.records))
-	for i := range b.records {
-		if wanted(i) {
-			found = append(found, i)
+	for first, repeats := range a.repeats {
+		at := b.letters[first].offset
+		for _, i := range repeats {
+			b.repeats[at] = append(b.repeats[at], b.letters[i].offset)
 		}
 	}
-	return found
+	b.keep(a.order)
 }
 
-// eachEqual sorts indexes, and calls visit for each set of two or more that compare as equal, in ascending order. visit may
-// change the elements that its indexes refer to.
-func eachEqual(indexes []int, compare func(i, j int) int, visit func(same []int)) {
-	slices.SortFunc(indexes, func(i, j int) int { return cmp.Or(compare(i, j), i-j) })
-	for len(indexes) > 0 {
-		n := 1
-		for n < len(indexes) && compare(indexes[0], indexes[n]) == 0 {
-			n++
-		}
-		if n > 1 {
-			visit(indexes[:n])
-		}
-		indexes = indexes[n:]
+// keep leaves the records at the given indexes, in that order. It copies them, because a failed attempt's producer may still
+// refer to the old ones.
+func (b *replayBatch) keep(order []int) {
+	records := make([]delay.Outgoing, len(order))
+	letters := make([]batchLetter, len(order))
+	for n, i := range order {
+		records[n] = b.records[i]
+		letters[n] = b.letters[i]
 	}
-}
-
-// remove deletes the records whose element of gone is set.
-func (b *replayBatch) remove(gone []bool) {
-	n := 0
-	for i := range b.records {
-		if !gone[i] {
-			b.records[n] = b.records[i]
-			b.letters[n] = b.letters[i]
-			n++
-		}
-	}
-	b.records = b.records[:n]
-	b.letters = b.letters[:n]
+	b.records = records
+	b.letters = letters
 }
 
 // reject removes the records at the given indexes from the batch, and returns a Skip for each of their dead letters.
 func (b *replayBatch) reject(reasons map[int]string) []Skip {
 	var skips []Skip
-	rejected := make([]bool, len(b.records))
+	var kept []int
 	for i, l := range b.letters {
 		if why, ok := reasons[i]; ok {
 			skips = b.appendSkips(skips, l, why)
 			delete(b.repeats, l.offset)
-			rejected[i] = true
+		} else {
+			kept = append(kept, i)
 		}
 	}
-	b.records = slices.Clone(b.records) // The failed attempt's producer may still refer to them.
-	b.remove(rejected)
+	b.keep(kept)
 	return skips
 }
 

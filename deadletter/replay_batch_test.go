@@ -67,7 +67,7 @@ func (w *replayEnv) warnings(o Options, r Request) []string {
 	v := newReview(&o, r)
 	for partition, records := range w.brokers.letters["a-dlq"] {
 		for n := range records {
-			v.add(new(NewIncident(Log{Topic: "a-dlq", Partition: partition}, &records[n])), thisReplay)
+			v.add(new(NewIncident(Log{Topic: "a-dlq", Partition: partition}, &records[n])), &records[n], thisReplay)
 		}
 	}
 	v.limit()
@@ -83,9 +83,24 @@ func TestReplaySortsKeyWithinItsOriginalPartition(t *testing.T) {
 }
 
 func TestReplayKeepsTimersInOrderOfTheirDueTimes(t *testing.T) {
-	w := replayEnvOf(timerOf(2, delay.ReasonUnknownTopic), timerOf(1, delay.ReasonUnknownTopic), timerOf(2, delay.ReasonUnknownTopic))
-	w.replay(t, Request{}, 10)
-	require.Equal(t, []string{"k-2", "k-1"}, w.arrivals())
+	for _, to := range []Target{{}, {Topic: "b"}, {Retry: true}, {Redelivery: "g"}} {
+		for _, reason := range []delay.Reason{delay.ReasonUnknownTopic, delay.ReasonExpired} {
+			w := replayEnvOf(timerOf(2, reason), timerOf(1, reason), timerOf(2, reason))
+			w.replay(t, Request{To: to}, 10)
+			require.Equal(t, []string{"k-2", "k-1"}, w.arrivals(), "%s to %+v", reason, to)
+		}
+	}
+}
+
+func TestPlanCountsRecordsWhoseNamesItDidNotRead(t *testing.T) {
+	large := withValue(timerOf(1, delay.ReasonUnknownTopic), make([]byte, maxNameBytes))
+	w := replayEnvOf(large, timerOf(2, delay.ReasonUnknownTopic))
+	v := newReview(&Options{}, Request{})
+	for _, rec := range w.brokers.letters["a-dlq"][0] {
+		v.add(new(NewIncident(Log{Topic: "a-dlq"}, &rec)), nil, thisReplay)
+	}
+	v.readNames(t.Context(), w.brokers.as(&fakeProcess{}))
+	require.Equal(t, []string{warnMaybeNamed + ": 1, such as a-dlq/0/1"}, v.warnings())
 }
 
 func TestReplayedTimerIsDueWhenItIsSent(t *testing.T) {
@@ -99,6 +114,9 @@ func TestReplayedTimerIsDueWhenItIsSent(t *testing.T) {
 func TestReplayMergesOnlyIdenticalDeadLetters(t *testing.T) {
 	one := failureOf("k", 1)
 	with := func(more ...string) delay.Record { return failureOf("k", 1, more...) }
+	readAt := func(at string) delay.Record {
+		return with("dlq-reason", "UNKNOWN_TOPIC", "dlq-detail", "missing; read at "+at)
+	}
 	const springGroup = "kafka_dlt-original-consumer-group"
 	for name, c := range map[string]struct {
 		a, b delay.Record
@@ -118,12 +136,21 @@ func TestReplayMergesOnlyIdenticalDeadLetters(t *testing.T) {
 		"another value":          {one, withValue(one, []byte("x")), 2},
 		"null and empty":         {withValue(one, nil), withValue(one, []byte{}), 2},
 		"another header":         {with("part", "1"), with("part", "2"), 2},
+		"two timers":             {readAt("a-delay/0/1"), readAt("a-delay/0/2"), 2},
+		"two timers elsewhere":   {readAt("timers/0/1"), readAt("timers/1/1"), 2},
+		"one timer twice":        {readAt("a-delay/0/1"), readAt("a-delay/0/1"), 1},
+		"a repeated retry":       {readAt("a-retry/0/1"), readAt("a-retry/0/2"), 1},
+		"another name":           {with("dlq-name", "x"), with("dlq-name", "y"), 2},
+		"two delivered timers":   {with("delay-id", "a-delay/0/1/5"), with("delay-id", "a-delay/0/2/5"), 2},
+		"two delivered retries":  {with("delay-id", "a-retry/0/1/5"), with("delay-id", "a-retry/0/2/5"), 1},
 		"one more header":        {one, with("part", "2"), 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The last two are out of order, so that the batch is always arranged.
 			w := replayEnvOf(c.a, c.b, failureOf("z", 9), failureOf("z", 8))
-			require.EqualValues(t, 4, w.replay(t, Request{}, 10).Sent)
+			done := w.replay(t, Request{}, 10)
+			require.EqualValues(t, 4, done.Sent)
+			require.EqualValues(t, 2-c.sent, done.Merged)
 			require.Len(t, w.arrivals(), c.sent+2)
 		})
 	}
@@ -175,7 +202,8 @@ func TestPlanWarnsOfWhatFallsShort(t *testing.T) {
 		request  Request
 		want, at string
 	}{
-		"one transaction":    {letters: letters{second, first}},
+		"one transaction":    {letters: letters{second, first}, want: warnReordered, at: "0/0"},
+		"a name":             {letters: letters{first, failureOf("k", 2, "dlq-name", "n")}, want: warnNamed, at: "0/1"},
 		"a rate, in order":   {letters: letters{first, second}, request: Request{Rate: 1}},
 		"a rate":             {letters: letters{second, first}, request: Request{Rate: 1}, want: warnOrderRate, at: "0/0"},
 		"a target's limit":   {letters: letters{second, first}, opts: limited, want: warnOrderRate, at: "0/0"},
@@ -204,7 +232,7 @@ func TestPlanWarnsOfWhatFallsShort(t *testing.T) {
 func TestPlanSaysThatItCheckedOnlySome(t *testing.T) {
 	v := newReview(&Options{}, Request{})
 	for range maxReviewed + 1 {
-		v.add(&Incident{}, thisReplay)
+		v.add(&Incident{}, nil, thisReplay)
 	}
 	require.Len(t, v.letters, maxReviewed)
 	require.Contains(t, v.warnings()[0], "Only 100000 dead letters were checked")

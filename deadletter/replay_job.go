@@ -33,6 +33,7 @@ type replayJob struct {
 	id       string
 	req      Request
 	resumed  bool      // the replay was resumed, so another process may have sent some records
+	again    bool      // the operator accepts that records may be sent twice
 	resumes  int64     // how often the replay had been resumed when this job began; a higher stored count means a takeover
 	nextSend time.Time // when Request.Rate allows the next batch; used only by the sender's goroutine
 	throttle Throttle  // applies the targets' pauses and rate limits; may be nil; used only by the sender's goroutine
@@ -62,7 +63,9 @@ func (j *replayJob) run(ctx context.Context, watch func(Replay)) (Replay, error)
 	err := j.sendAll(ctx)
 	stop()
 	a, err := j.end(ctx, err)
-	a.Warnings = j.snapshot().Warnings
+	own := j.snapshot()
+	a.Warnings = own.Warnings
+	a.Merged = max(a.Merged, own.Merged) // Only a MergeJournal counts them.
 	if watch != nil {
 		watch(a)
 	}
@@ -105,10 +108,11 @@ func (j *replayJob) snapshot() Replay {
 	return j.status
 }
 
-func (j *replayJob) count(sent, skipped int) {
+func (j *replayJob) count(sent, merged, skipped int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.status.Sent += int64(sent)
+	j.status.Merged += int64(merged)
 	j.status.Skipped += int64(skipped)
 	j.status.Left -= int64(sent + skipped)
 }
@@ -259,32 +263,6 @@ func (j *replayJob) acquire(ctx context.Context, topic string) (Producer, []Chec
 	}
 }
 
-// reconcile reads from Kafka how far a crashed process got with this replay, and marks those records as sent in the journal.
-// It covers all topics before any sending. Otherwise an early stop would let another replay send those records again.
-func (j *replayJob) reconcile(ctx context.Context) error {
-	j.unrecorded.Store(true)
-	topics, err := j.topics(ctx)
-	if err != nil {
-		return err
-	}
-	for _, t := range topics {
-		producer, checkpoints, err := j.acquire(ctx, t.topic)
-		if err != nil {
-			return fmt.Errorf("read the replay checkpoints of %s: %w", t.topic, err)
-		}
-		closeProducer(ctx, producer)
-		for _, m := range checkpoints {
-			if log := t.log(m); log != nil && m.Replay == j.id {
-				if err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Sent(ctx, j.id, *log, m.Below) }); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	j.unrecorded.Store(false)
-	return nil
-}
-
 // log returns the dead-letter partition that the checkpoint m belongs to, or nil if the replay has nothing left to
 // send from that partition.
 func (t *topicShares) log(m Checkpoint) (found *Log) {
@@ -296,25 +274,6 @@ func (t *topicShares) log(m Checkpoint) (found *Log) {
 		}
 	}
 	return found
-}
-
-// checkSameStore fails if Kafka has the committed progress of a replay that this incident store does not know. The
-// store cannot tell which records that replay sent, so they could be sent twice.
-func (j *replayJob) checkSameStore(ctx context.Context, t topicShares, checkpoints []Checkpoint) error {
-	for _, m := range checkpoints {
-		if j.req.Again || m.Replay == j.id || t.log(m) == nil {
-			continue
-		}
-		_, err := j.journal.Replay(ctx, m.Replay)
-		if errors.Is(err, ErrUnknown) {
-			return fmt.Errorf("%w: the last replay, %s, was made with another incident store, or this store was recreated, so its records may be sent twice. "+
-				"Pass --again to accept that", ErrRequest, m.Replay)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // closeProducer closes o and ignores errors, because the next owner of the transactional id ends any open
@@ -336,6 +295,7 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	defer cancel()
 	state, why := ReplayStopped, ""
 	pause, paused := errors.AsType[pausedError](err)
+	repeat, refused := errors.AsType[*RepeatError](err)
 	switch {
 	case errors.Is(err, ErrReplaced):
 		return j.snapshot(), j.replaced(ctx, err)
@@ -345,6 +305,8 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 		state = ReplayDone
 	case stopped:
 		why, err = "stopped by "+cmp.Or(string(by), j.req.By, "its user"), nil
+	case refused:
+		why = repeat.Cause
 	case paused:
 		why, err = string(pause), nil
 	default:
@@ -392,7 +354,7 @@ func (j *replayJob) recordSkips(ctx context.Context, log Log, skips []Skip) erro
 	}
 	err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Skip(ctx, j.id, log, skips) })
 	if err == nil {
-		j.count(0, len(skips))
+		j.count(0, 0, len(skips))
 	}
 	return err
 }

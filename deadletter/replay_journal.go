@@ -33,7 +33,7 @@ type Share struct {
 // explains the order of its writes.
 //
 // A selected dead letter that the journal lists as neither sent nor skipped was certainly not sent if its replay is
-// stopped. If the replay is running, only its offset commits in Kafka can tell.
+// stopped without Replay.MayRepeat. If the replay is running, only its offset commits in Kafka can tell.
 type Journal interface {
 	// Begin creates a replay and stores which incidents it will send, leaving out those already replayed limit times.
 	// Stopped replays will skip the incidents that the new replay selects.
@@ -69,6 +69,13 @@ type SharedJournal interface {
 	// SkipClosed makes a replay skip its unsent incidents that are no longer open, unless Request.Again is set. This
 	// repairs data from earlier releases, which let operators resolve or discard an incident without updating its replay.
 	SkipClosed(ctx context.Context, id string) error
+}
+
+// MergeJournal is an optional interface of a Journal that keeps Replay.Merged.
+type MergeJournal interface {
+	// Merging records how many dead letters the transaction that starts at offset from will merge. They count once Sent
+	// passes that offset, also after a crash. resumes is as for SharedJournal.EndOwned.
+	Merging(ctx context.Context, id string, resumes int64, log Log, from, count int64) error
 }
 
 // MaxRun is the most records in a Run, a range of consecutive offsets that a replay wrote.

@@ -101,7 +101,8 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		return nil
 	}
 	how := delay.Replay{To: to, From: positionIn(l.log, rec.Offset), At: l.opts.Now().UnixMilli(), Retry: l.req.To.Retry, Delay: time.Duration(l.req.To.Delay)}
-	if l.opts.SourceRules != nil && how.DueAtOnce(&l.letter) {
+	dueAtOnce := how.DueAtOnce(&l.letter)
+	if l.opts.SourceRules != nil && dueAtOnce {
 		how.Source = l.opts.SourceRules(to)
 	}
 	out, err := how.Make(rec)
@@ -118,8 +119,10 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		b.records = make([]delay.Outgoing, 0, l.lastLen)
 		b.letters = make([]batchLetter, 0, l.lastLen)
 	}
+	failure := Incident{Key: rec.Key, Reason: l.letter.Reason(), Born: l.letter.Origin(), Previous: l.letter.Previous(), Route: route, TargetGroup: l.letter.FailedGroup()}
+	letter := batchLetter{offset: rec.Offset, id: l.opts.identify(&failure, to), headers: rec.Headers, dueAtOnce: dueAtOnce}
 	// Count the dead letter's size, which a plan knows too. Its memory stays in use until the record is sent.
-	b.add(out, newBatchLetter(&l.letter, route, how), sizeOf(rec.Key, rec.Value, rec.Headers))
+	b.add(out, letter, sizeOf(rec.Key, rec.Value, rec.Headers))
 	if l.opts.batchFull(l.req.Rate, len(b.records), b.bytes) {
 		return l.flush(ctx)
 	}

@@ -27,8 +27,8 @@ type Plan struct {
 	// Problems lists what prevents the replay, such as a target topic that is missing, paused or a dead-letter
 	// topic.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings describe the records that would be skipped, out of order, repeated, delayed again or early, or whose target
-	// topic is uncertain or has a rate limit.
+	// Warnings describe the records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose
+	// their names, or whose target topic is uncertain or has a rate limit.
 	Warnings []string `json:"warnings,omitempty"`
 	// Differences lists what Request.Edit changes.
 	Differences []Difference `json:"differences,omitempty"`

@@ -3,7 +3,6 @@ package deadletter
 import (
 	"cmp"
 	"fmt"
-	"hash/maphash"
 	"maps"
 	"slices"
 	"time"
@@ -15,11 +14,10 @@ import (
 const maxReviewed = 100_000
 
 // review predicts a replay's transactions from its incidents, to warn of records that will be out of order, repeated,
-// delayed again or early. It keeps hashes only. It is not safe for concurrent use.
+// delayed again, early or without their names. It is not safe for concurrent use.
 type review struct {
 	opts    *Options
 	req     Request
-	seed    maphash.Seed
 	logs    []Log
 	logIDs  map[Log]int32
 	letters []reviewed
@@ -55,24 +53,23 @@ const (
 
 // reviewed is one dead letter of a review.
 type reviewed struct {
-	offset, originOffset int64
-	died                 int64
-	origin               uint64 // hash of the original position; 0 if it is unknown
-	failure              uint64 // hash of that position, the destination, the group, the replay count and the key
-	sequence             uint64 // hash of the original partition, the destination and the key; 0 if no order applies
-	log, size            int32
-	transaction          int32 // rises with the offset, and differs between partitions
-	turn                 turn
-	timing               timing
-	rateLimited          bool
+	offset, died       int64
+	id                 identity
+	log, size, replays int32
+	transaction        int32 // rises with the offset, and differs between partitions
+	turn               turn
+	timing             timing
+	naming             naming
+	rateLimited        bool
+	merged             bool
 }
 
 func newReview(o *Options, r Request) *review {
-	return &review{opts: o, req: r, seed: maphash.MakeSeed(), logIDs: map[Log]int32{}, findings: map[string]finding{}}
+	return &review{opts: o, req: r, logIDs: map[Log]int32{}, findings: map[string]finding{}}
 }
 
-// add adds a dead letter to the review. It does not keep i.
-func (v *review) add(i *Incident, t turn) {
+// add adds a dead letter to the review. It does not keep i or rec, which may be nil.
+func (v *review) add(i *Incident, rec *delay.Record, t turn) {
 	if len(v.letters) == maxReviewed {
 		v.partial = true
 		return
@@ -83,19 +80,20 @@ func (v *review) add(i *Incident, t turn) {
 		v.logIDs[i.Log()] = log
 		v.logs = append(v.logs, i.Log())
 	}
-	l := reviewed{offset: i.Position.Offset, originOffset: i.Born.Offset, died: i.Died.UnixMilli(), log: log, size: int32(i.Size), turn: t, timing: notSent}
+	l := reviewed{offset: i.Position.Offset, replays: i.Replays, died: i.Died.UnixMilli(), log: log, size: int32(i.Size), turn: t, timing: notSent}
 	if to, why := v.req.To.destination(v.opts.Layouts, i.Born.Topic, i.TargetGroup, i.Route); why == "" {
-		v.describe(&l, i, to)
+		v.describe(&l, i, rec, to)
 	}
 	v.letters = append(v.letters, l)
 }
 
-func (v *review) describe(l *reviewed, i *Incident, to string) {
+func (v *review) describe(l *reviewed, i *Incident, rec *delay.Record, to string) {
+	l.id = v.opts.identify(i, to)
 	l.rateLimited = v.opts.IsRateLimited != nil && v.opts.IsRateLimited(to)
-	delayed := i.Reason.IsRefusal() && v.opts.isDelayTopic(i.Born.Topic)
-	served := delayed && delay.FailedOnSending(i.Reason, i.Detail)
-	unserved := delayed && !served
-	toSource := to == i.Born.Topic
+	source := l.id.shared.Value()
+	delayed := source.timer && v.opts.isDelayTopic(source.topic)
+	unserved := delayed && !delay.FailedOnSending(i.Reason, i.Detail)
+	toSource := to == source.topic
 	switch {
 	case unserved && toSource:
 		l.timing = afterOwnDelay
@@ -106,22 +104,11 @@ func (v *review) describe(l *reviewed, i *Incident, to string) {
 	default:
 		l.timing = atOnce
 	}
-	if !knownOrigin(i.Born, i.Route) {
-		return
-	}
-	type identity struct {
-		origin    delay.Position
-		to, group string
-		key       uint64
-		replays   int32
-	}
-	key := maphash.Bytes(v.seed, i.Key)
-	l.origin = maphash.Comparable(v.seed, i.Born)
-	l.failure = maphash.Comparable(v.seed, identity{origin: i.Born, to: to, group: i.TargetGroup, key: key, replays: i.Replays})
-	dueAtOnce := served && toSource
-	if i.Key != nil && !dueAtOnce {
-		partition := delay.Position{Topic: i.Born.Topic, Partition: i.Born.Partition}
-		l.sequence = maphash.Comparable(v.seed, identity{origin: partition, to: to, key: key})
+	switch {
+	case rec != nil:
+		l.naming = namingIn(rec)
+	case i.Reason.IsRefusal():
+		l.naming = maybeNamed
 	}
 }
 
@@ -159,6 +146,9 @@ const (
 	warnOrder      = "Keys that may arrive out of order, because their records are in different transactions"
 	warnOrderRate  = "Keys that may arrive out of order, because a rate limit splits their records into different transactions"
 	warnOrderLimit = "Keys that will be out of order, because the limit leaves out an earlier record"
+	warnReordered  = "Keys whose records are reordered, to restore their original order"
+	warnNamed      = "Records that lose their names, so that they can no longer be cancelled or replaced by name, and cancels since they were dead-lettered do not apply"
+	warnMaybeNamed = "Records that were not read for this plan, and lose their names if they have any"
 	warnMerged     = "Repeats of an original position that are merged if their value and headers are equal, and otherwise sent too"
 	warnSplit      = "Repeats of an original position that may be sent twice, because they are in different transactions"
 	warnDiffering  = "Repeats of an original position that are sent too, because their destination, group, key or replay count differs"
@@ -172,9 +162,10 @@ func (v *review) warnings() (all []string) {
 		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.log, b.log), cmp.Compare(a.offset, b.offset))
 	})
 	v.assignTransactions()
-	v.checkTiming()
-	v.eachSet(func(l *reviewed) uint64 { return l.sequence }, v.checkOrder)
-	v.eachSet(func(l *reviewed) uint64 { return l.origin }, v.checkRepeats)
+	v.checkEach()
+	v.arrangeTransactions()
+	v.eachSet(identity.sorted, identity.compareKey, v.checkOrder)
+	v.eachSet(identity.known, identity.comparePosition, v.checkRepeats)
 	for _, text := range slices.Sorted(maps.Keys(v.findings)) {
 		f := v.findings[text]
 		all = append(all, fmt.Sprintf("%s: %d, such as %s", text, f.count, f.example))
@@ -223,29 +214,46 @@ func (v *review) assignTransactions() {
 	}
 }
 
-func (v *review) checkTiming() {
-	texts := map[timing]string{afterOwnDelay: warnOwnDelay, maybeEarly: warnEarly, afterRetryDelay: fmt.Sprintf(warnRetryDelay, time.Duration(v.req.To.Delay))}
+func (v *review) checkEach() {
+	timings := map[timing]string{afterOwnDelay: warnOwnDelay, maybeEarly: warnEarly, afterRetryDelay: fmt.Sprintf(warnRetryDelay, time.Duration(v.req.To.Delay))}
+	namings := map[naming]string{named: warnNamed, maybeNamed: warnMaybeNamed}
 	for n := range v.letters {
-		if l := &v.letters[n]; l.turn == thisReplay && l.timing != atOnce {
-			v.note(texts[l.timing], l)
+		l := &v.letters[n]
+		for _, warning := range [...]string{timings[l.timing], namings[l.naming]} {
+			if l.turn == thisReplay && warning != "" {
+				v.note(warning, l)
+			}
 		}
 	}
 }
 
-// eachSet calls check with the indexes of each set of dead letters that share a hash other than 0, in the order of sending.
-func (v *review) eachSet(hash func(*reviewed) uint64, check func(set []int)) {
-	indexes := make([]int, 0, len(v.letters))
-	for n := range v.letters {
-		if hash(&v.letters[n]) != 0 {
-			indexes = append(indexes, n)
+// arrangeTransactions notes what the sender will merge and reorder. Of a record's content, it knows only the replay count.
+func (v *review) arrangeTransactions() {
+	sent := indexes(len(v.letters), func(n int) bool { return v.letters[n].turn == thisReplay })
+	eachEqual(sent, func(i, j int) int { return cmp.Compare(v.letters[i].transaction, v.letters[j].transaction) }, func(set []int) {
+		letter := func(i int) *reviewed { return &v.letters[set[i]] }
+		a := arrange(len(set), func(i int) identity { return letter(i).id }, func(i, j int) int { return cmp.Compare(letter(i).replays, letter(j).replays) })
+		for _, i := range a.reordered {
+			v.note(warnReordered, letter(i))
 		}
-	}
-	eachEqual(indexes, func(i, j int) int { return cmp.Compare(hash(&v.letters[i]), hash(&v.letters[j])) }, check)
+		for _, repeats := range a.repeats {
+			for _, i := range repeats {
+				letter(i).merged = true
+				v.note(warnMerged, letter(i))
+			}
+		}
+	})
+}
+
+// eachSet calls check with the indexes of each set of wanted dead letters that compare as equal, in the order of sending.
+func (v *review) eachSet(wanted func(identity) bool, compare func(a, b identity) int, check func(set []int)) {
+	sent := indexes(len(v.letters), func(n int) bool { return wanted(v.letters[n].id) && !v.letters[n].merged })
+	eachEqual(sent, func(i, j int) int { return compare(v.letters[i].id, v.letters[j].id) }, check)
 }
 
 // checkOrder checks the dead letters of one key.
 func (v *review) checkOrder(set []int) {
-	slices.SortStableFunc(set, func(i, j int) int { return cmp.Compare(v.letters[i].originOffset, v.letters[j].originOffset) })
+	slices.SortStableFunc(set, func(i, j int) int { return cmp.Compare(v.letters[i].id.offset, v.letters[j].id.offset) })
 	var previous *reviewed
 	leftOut := false
 	for _, n := range set {
@@ -273,17 +281,21 @@ func (v *review) paced(l *reviewed) bool { return v.req.Rate > 0 || l.rateLimite
 // overtakes reports whether l may be sent before a record that originally preceded it. Partitions are replayed concurrently.
 func (l *reviewed) overtakes(previous *reviewed) bool {
 	sooner := l.log != previous.log || l.transaction < previous.transaction
-	return sooner && l.originOffset > previous.originOffset
+	return sooner && l.id.offset > previous.id.offset
 }
 
 // checkRepeats checks the dead letters of one original position.
 func (v *review) checkRepeats(set []int) {
-	last := map[uint64]*reviewed{} // by failure
+	type failure struct {
+		id      identity
+		replays int32
+	}
+	last := map[failure]*reviewed{}
 	sending := false
 	for _, n := range set {
 		l := &v.letters[n]
-		same := last[l.failure]
-		last[l.failure] = l
+		same := last[failure{l.id, l.replays}]
+		last[failure{l.id, l.replays}] = l
 		switch {
 		case l.turn != thisReplay:
 			continue
@@ -292,8 +304,6 @@ func (v *review) checkRepeats(set []int) {
 		case same == nil:
 		case same.turn == earlierReplay:
 			v.note(warnReplayed, l)
-		case same.transaction == l.transaction:
-			v.note(warnMerged, l)
 		default:
 			v.note(warnSplit, l)
 		}

@@ -14,7 +14,7 @@ type Selector interface {
 	Stored(ctx context.Context) ([]Extent, error)
 	// Select calls visit for the incidents that Journal.Begin would select, at most the given number. With Request.Max they come in
 	// the order of selection. An incident is valid only during the call, and has only its position, time, size, key, reason,
-	// detail, origin, route, target group and replay count.
+	// detail, origin, previous position, route, target group and replay count.
 	Select(ctx context.Context, r Request, limit int32, most int64, visit func(*Incident)) error
 }
 
@@ -112,7 +112,7 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 	}
 	oldest := d.opts.Now()
 	err := selector.Select(ctx, r, d.opts.Limit, maxReviewed+1, func(i *Incident) {
-		v.add(i, thisReplay)
+		v.add(i, nil, thisReplay)
 		if i.Died.Before(oldest) {
 			oldest = i.Died
 		}
@@ -122,11 +122,12 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 		sent := Request{Filter: r.Filter, Again: true, Force: true}
 		sent.Filter.States = []State{Replayed}
 		sent.Filter.Since = oldest.Add(-repeatWindow)
-		err = selector.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, earlierReplay) })
+		err = selector.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, nil, earlierReplay) })
 	}
 	if err != nil {
 		return fmt.Errorf("plan a replay: %w", err)
 	}
+	v.readNames(ctx, d.cluster)
 	p.Warnings = append(p.Warnings, v.warnings()...)
 	return nil
 }

@@ -66,7 +66,11 @@ func (s *sender) pace(ctx context.Context, n int) error {
 func (s *sender) send(ctx context.Context, b *replayBatch) error {
 	began := time.Now()
 	b.renewDue(s.opts.Now())
-	b.arrange()
+	recordMerges := s.mergeRecorder(b)
+	b.arrange(&s.opts)
+	if err := recordMerges(ctx); err != nil {
+		return err
+	}
 	for backoff := 50 * time.Millisecond; len(b.records) > 0; {
 		var positions []delay.Position
 		// Remember the offsets written, so that a record that fails again can be traced to this replay. Skip retry topics: a dead
@@ -79,11 +83,14 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 		var refused *RefusedError
 		switch {
 		case err == nil:
-			s.count(b.count(), 0)
+			s.count(len(b.records)+b.merged(), b.merged(), 0)
 			s.recorder.sent(b.log, b.below(), b.runs(positions, at))
 			return nil
 		case errors.As(err, &refused):
 			if err := s.recordSkips(ctx, b.log, b.reject(refused.Why)); err != nil {
+				return err
+			}
+			if err := recordMerges(ctx); err != nil {
 				return err
 			}
 			continue
@@ -99,6 +106,23 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 		}
 	}
 	return nil
+}
+
+// mergeRecorder returns a function that tells the journal how many dead letters a batch merges, if that has changed. The batch
+// must still be in offset order.
+func (s *sender) mergeRecorder(b *replayBatch) func(context.Context) error {
+	journal, ok := s.journal.(MergeJournal)
+	from := b.letters[0].offset
+	recorded := 0
+	return func(ctx context.Context) error {
+		if !ok || b.merged() == recorded {
+			return nil
+		}
+		recorded = b.merged()
+		return s.retryStore(ctx, func(ctx context.Context) error {
+			return journal.Merging(ctx, s.id, s.resumes, b.log, from, int64(recorded))
+		})
+	}
 }
 
 // transact makes one attempt to commit a batch. After ctx ends, the attempt continues for at most stopGrace.

@@ -256,6 +256,28 @@ func TestReplayIsRefusedIfLastOneUsedOtherIncidentStore(t *testing.T) {
 	})
 }
 
+func TestExpiredReplayIsNotTakenForAnotherStores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		p, _ := w.process(0)
+		p.opts.Retention = time.Hour
+		old, err := p.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+		wait.Sleep(t.Context(), 2*time.Hour)
+		delete(w.journal.replays, old.ID)
+		w.brokers.addDeadLetters("a-dlq", 0, "a", 1)
+		w.journal.read(w.brokers)
+		_, err = p.Replay(t.Context(), Request{}, nil)
+		require.NoError(t, err)
+
+		wait.Sleep(t.Context(), 2*time.Hour)
+		p.journal = newFakeJournal(w.brokers).of(&fakeProcess{})
+		_, err = p.Replay(t.Context(), Request{}, nil)
+		require.ErrorContains(t, err, "another incident store")
+		w.requireArrivedOnce(t)
+	})
+}
+
 // slowEnd is a journal whose store takes 20 s to end a replay, as it may while many dead letters arrive.
 type slowEnd struct{ Journal }
 

@@ -36,7 +36,7 @@ func NewScanOperations(o Options, s *Scanner, c Cluster, log *zap.Logger) Operat
 // Plan implements Operations.
 func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	v := newReview(&d.opts, r)
-	p, err := d.plan(ctx, r, func(i *Incident) { v.add(i, thisReplay) })
+	p, err := d.plan(ctx, r, func(rec *delay.Record, i *Incident) { v.add(i, rec, thisReplay) })
 	if err != nil {
 		return p, err
 	}
@@ -47,13 +47,13 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 }
 
 // plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may select.
-func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*Incident)) (Plan, error) {
+func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.Record, *Incident)) (Plan, error) {
 	if r.Edit != nil {
 		return Plan{}, errEditStore
 	}
 	counts := map[Bundle]int64{}
 	var mu sync.Mutex // protects counts
-	err := d.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {
+	err := d.Read(ctx, r.Filter, func(rec *delay.Record, i *Incident) error {
 		b := Bundle{
 			Topic: i.Position.Topic, Class: i.Class, Born: i.Born.Topic, TargetGroup: i.TargetGroup,
 			Route: i.Route, State: Open, Limited: i.Replays >= d.opts.Limit,
@@ -62,7 +62,7 @@ func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*Incide
 		defer mu.Unlock()
 		counts[b]++
 		if !b.Limited || r.Force {
-			visit(i)
+			visit(rec, i)
 		}
 		return nil
 	})
@@ -85,7 +85,7 @@ func (d *scanOperations) Replay(ctx context.Context, r Request, watch func(Repla
 	if !r.Again {
 		return Replay{}, errScanAgain
 	}
-	p, err := d.plan(ctx, r, func(*Incident) {})
+	p, err := d.plan(ctx, r, func(*delay.Record, *Incident) {})
 	if err == nil {
 		err = problemsError(p.Problems)
 	}

@@ -10,6 +10,9 @@ import (
 // Origin returns where the record was originally produced (see Letter.Born).
 func (e *Envelope) Origin() Position { return e.history.originPosition() }
 
+// Previous returns where the record was before the dead-letter topic (see Letter.Previous).
+func (e *Envelope) Previous() Position { return e.history.previous() }
+
 // FailedGroup returns the consumer group that failed on the record, from the headers of any framework, or "".
 func (e *Envelope) FailedGroup() string { return string(e.history.Values[dialect.Group].Bytes) }
 

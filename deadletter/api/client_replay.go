@@ -49,6 +49,11 @@ func (c *client) Resume(ctx context.Context, id string, watch func(deadletter.Re
 	return c.perform(ctx, "/replays/"+url.PathEscape(id), ReplayAction{Action: resume}, watch)
 }
 
+// ResumeAgain implements deadletter.AgainResumer.
+func (c *client) ResumeAgain(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+	return c.perform(ctx, "/replays/"+url.PathEscape(id), ReplayAction{Action: resume, Again: true}, watch)
+}
+
 func (c *client) status(ctx context.Context, id string) (ReplayStatus, error) {
 	return get[ReplayStatus](ctx, c, "/replays/"+url.PathEscape(id), nil)
 }

@@ -870,7 +870,7 @@ components:
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
         deleted: {type: integer, format: int64, description: "Excluded because Kafka has deleted them; a replay without max reports them as skipped"}
         problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
-        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, out of order, repeated, delayed again or early, or whose target is uncertain or has a rate limit"}
+        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose their names, or whose target is uncertain or has a rate limit"}
         differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: What the request's edit changes}
     Steering:
       type: object
@@ -878,6 +878,7 @@ components:
       required: [action]
       properties:
         action: {type: string, enum: [stop, resume]}
+        again: {type: boolean, description: "With resume: send what is left although may_repeat is set"}
     Replay:
       type: object
       description: "selected = sent + skipped + left. died_again counts sent records that were dead-lettered again."
@@ -898,6 +899,8 @@ components:
         skipped: {type: integer, format: int64}
         left: {type: integer, format: int64}
         died_again: {type: integer, format: int64}
+        merged: {type: integer, format: int64, description: "The part of sent that was merged into an identical dead letter. The targets got sent - merged records"}
+        may_repeat: {type: string, description: "Why the dead letters that are left may have been sent before. A resume then needs again"}
         died_again_unknown: {type: boolean, description: "True if died_again is a lower bound: later dead letters can be neither matched nor ruled out"}
         error: {$ref: "#/components/schemas/Problem"}
     Patterns: {type: array, minItems: 1, maxItems: 100, items: {$ref: "#/components/schemas/PatternList"}}

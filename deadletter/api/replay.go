@@ -20,7 +20,8 @@ type ReplayStatus struct {
 
 // ReplayAction is the body of a request that stops or resumes a replay.
 type ReplayAction struct {
-	Action string `json:"action"` // stop or resume
+	Action string `json:"action"`          // stop or resume
+	Again  bool   `json:"again,omitempty"` // resume although Replay.MayRepeat is set
 }
 
 // The values of ReplayAction.Action.
@@ -120,7 +121,7 @@ func (s *Server) steerReplay(r *http.Request) (any, error) {
 	case stop:
 		return statusOf(s.desk.StopReplay(r.Context(), id, by))
 	case resume:
-		return statusOf(s.desk.ResumeReplay(r.Context(), id, by))
+		return statusOf(s.desk.ResumeReplay(r.Context(), id, by, do.Again))
 	}
 	return nil, badRequest(fmt.Errorf("action: is %q, must be stop or resume", do.Action))
 }

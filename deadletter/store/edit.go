@@ -20,8 +20,10 @@ const editGuard = `echo 'this replay sends an edited record: resume it with a re
 // ignore the other fields.
 type storedRequest struct {
 	deadletter.Request
-	Resumes int64         `json:"resumes,omitempty"`
-	Edits   precheckEdits `json:"edits,omitzero"`
+	Resumes  int64         `json:"resumes,omitempty"`
+	Edits    precheckEdits `json:"edits,omitzero"`
+	Merges   merges        `json:"merges,omitzero"`
+	Recovery recovery      `json:"recovery,omitzero"`
 }
 
 // precheckEdits is the stored history of the records that the user's precheck command has edited during one replay.
@@ -51,6 +53,12 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 	}
 	a.Request, a.Resumes, a.edits = s.Request, s.Resumes, s.Edits
 	a.Edited, a.Edits = s.Edits.Count, s.Edits.Records
+	a.merges = s.Merges
+	a.Merged = s.Merges.Sent
+	a.recovery = s.Recovery
+	if a.Left > 0 {
+		a.MayRepeat = s.Recovery.MayRepeat
+	}
 	// Decode the operator's edit, which is stored inside Precheck. If it is unreadable, leave Precheck as it is: that command
 	// always fails, so the unedited record is never sent.
 	if encoded, ok := strings.CutPrefix(s.Precheck, editGuard); ok {
@@ -64,7 +72,7 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 }
 
 func (a *storedReplay) saveRequest(ctx context.Context, t *txn) error {
-	request, err := storedRequest{a.Request, a.Resumes, a.edits}.encode()
+	request, err := storedRequest{a.Request, a.Resumes, a.edits, a.merges, a.recovery}.encode()
 	if err == nil {
 		_, err = do(ctx, t, sqlf("update replay set request = ? where id = ?", request, a.id))
 	}

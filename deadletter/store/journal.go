@@ -15,9 +15,11 @@ const heartbeatTimeout = 30 * time.Second
 
 type storedReplay struct {
 	deadletter.Replay
-	id    int64
-	alive int64
-	edits precheckEdits
+	id       int64
+	alive    int64
+	edits    precheckEdits
+	merges   merges
+	recovery recovery
 }
 
 const selectReplay = `select r.id, r.name, r.request, r.state, r.began, r.ended, r.alive, r.why, r.selected, r.sent, r.skipped,
@@ -47,6 +49,16 @@ func loadReplay(ctx context.Context, t *txn, id string) (storedReplay, error) {
 		return storedReplay{}, fmt.Errorf("replay %s: %w", id, deadletter.ErrUnknown)
 	}
 	return found[0], nil
+}
+
+// loadOwned loads a replay, and fails if another process has resumed or ended it.
+func loadOwned(ctx context.Context, t *txn, id string, resumes int64) (storedReplay, error) {
+	a, err := loadReplay(ctx, t, id)
+	owned := a.State == deadletter.ReplayRunning && a.Resumes == resumes
+	if err == nil && !owned {
+		err = deadletter.ErrReplaced
+	}
+	return a, err
 }
 
 func replayID(ctx context.Context, t *txn, name string) (id int64, err error) {
@@ -134,6 +146,11 @@ func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit
 	stopped, err := all(ctx, t, sqlf("select distinct replay from share where waiting > 0 and replay <> ?", id), number)
 	if err != nil || len(stopped) == 0 {
 		return err
+	}
+	if !r.Again {
+		if err := refuseInDoubt(ctx, t, id, stopped); err != nil {
+			return err
+		}
 	}
 	return skipItems(ctx, t, func(q *query) {
 		q.add("t.replay in "+ids(stopped)+" and (t.log, t.off) in (select log, off from item where replay = ?)", id)

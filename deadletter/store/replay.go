@@ -34,6 +34,9 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 			return err
 		}
 		a.Resumes++
+		if a.State == deadletter.ReplayStopped {
+			a.recovery.Stopped = true
+		}
 		if err := a.saveRequest(ctx, t); err != nil {
 			return err
 		}
@@ -63,12 +66,8 @@ var _ deadletter.SharedJournal = (*Store)(nil)
 // EndOwned implements deadletter.SharedJournal.
 func (s *Store) EndOwned(ctx context.Context, id string, resumes int64, state deadletter.ReplayState, why string) (r deadletter.Replay, err error) {
 	err = s.write(ctx, "end a replay", func(t *txn) error {
-		a, err := loadReplay(ctx, t, id)
-		if err != nil {
+		if _, err := loadOwned(ctx, t, id, resumes); err != nil {
 			return err
-		}
-		if a.State != deadletter.ReplayRunning || a.Resumes != resumes {
-			return deadletter.ErrReplaced
 		}
 		r, err = end(ctx, t, id, state, why)
 		return err
@@ -220,6 +219,9 @@ func (s *Store) Sent(ctx context.Context, id string, log deadletter.Log, below i
 			if _, err := do(ctx, t, q); err != nil {
 				return err
 			}
+		}
+		if err := countMerges(ctx, t, id, p.log, below); err != nil {
+			return err
 		}
 		return countItems(ctx, t, p.replay, p.log, "sent", n)
 	})

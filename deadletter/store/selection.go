@@ -96,7 +96,8 @@ func (s *Store) Select(ctx context.Context, r deadletter.Request, limit int32, m
 		var i deadletter.Incident
 		var log, branch, died int64
 		scan := func(row *sql.Rows) (_ struct{}, err error) {
-			err = row.Scan(&log, &branch, &died, &i.Position.Offset, &i.Size, &i.Key, &i.Detail, &i.Born.Partition, &i.Born.Offset, &i.Replays)
+			err = row.Scan(&log, &branch, &died, &i.Position.Offset, &i.Size, &i.Key, &i.Detail, &i.Born.Partition, &i.Born.Offset, &i.Replays,
+				&i.Previous.Partition, &i.Previous.Offset)
 			if err == nil {
 				branches[branch].fill(&i, logs[log])
 				i.Died = moment(died)
@@ -105,7 +106,8 @@ func (s *Store) Select(ctx context.Context, r deadletter.Request, limit int32, m
 			return struct{}{}, err
 		}
 		// The other tables are read beforehand, because a join would repeat their texts in every row.
-		const head = "select i.log, i.branch, i.died, i.off, i.size, i.key, i.detail, i.born_partition, i.born_offset, i.replays from "
+		const head = "select i.log, i.branch, i.died, i.off, i.size, i.key, i.detail, i.born_partition, i.born_offset, i.replays," +
+			" i.previous_partition, i.previous_offset from "
 		_, err = selectForReplay(ctx, t, &r, limit, head, func(q *query) (int64, error) {
 			if r.Max <= 0 {
 				q.add(" limit ?", most)
@@ -133,18 +135,18 @@ func logsByID(ctx context.Context, t *txn) (map[int64]deadletter.Log, error) {
 
 // branchRoute is what decides the destination and the delay of a branch's incidents.
 type branchRoute struct {
-	reason            delay.Reason
-	born, targetGroup string
-	route             delay.Route
+	reason                      delay.Reason
+	born, previous, targetGroup string
+	route                       delay.Route
 }
 
 func branchRoutes(ctx context.Context, t *txn) (map[int64]branchRoute, error) {
 	routes := map[int64]branchRoute{}
-	q := sqlf("select b.id, c.reason, b.born, b.target_group, coalesce(b.target, ''), b.doubt from branch b join cause c on c.id = b.cause")
+	q := sqlf("select b.id, c.reason, b.born, b.previous, b.target_group, coalesce(b.target, ''), b.doubt from branch b join cause c on c.id = b.cause")
 	_, err := all(ctx, t, q, func(row *sql.Rows) (_ struct{}, err error) {
 		var id int64
 		var b branchRoute
-		err = row.Scan(&id, &b.reason, &b.born, &b.targetGroup, &b.route.Target, &b.route.Doubt)
+		err = row.Scan(&id, &b.reason, &b.born, &b.previous, &b.targetGroup, &b.route.Target, &b.route.Doubt)
 		routes[id] = b
 		return struct{}{}, err
 	})
@@ -159,6 +161,7 @@ func (b branchRoute) fill(i *deadletter.Incident, log deadletter.Log) {
 	i.Position.Partition = log.Partition
 	i.Reason = b.reason
 	i.Born.Topic = b.born
+	i.Previous.Topic = b.previous
 	i.TargetGroup = b.targetGroup
 	i.Route = b.route
 }

@@ -20,6 +20,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/dlq/dlqops"
 )
 
 type replayFlags struct {
@@ -47,10 +48,14 @@ see records from aborted transactions. Keys, values and application headers are 
 --precheck edits them. Records dead-lettered after the replay starts are not included.
 
 Within a transaction, a key's records go in their original order, and identical dead letters of one
-record are sent once. A delayed record that failed on sending is due at once.
+record are merged. Delayed records keep their dead-letter order, and lose their names. One that failed
+on sending is due at once.
+
+Resume a crashed replay within the brokers' offsets.retention.minutes. After that, Kafka no longer
+tells what it had sent, and --resume requires --again.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan. It warns of records
-that will be out of order, as --rate can cause, that are repeated, or that wait again.
+that are reordered or out of order, as --rate can cause, are repeated, wait again or lose their names.
 
 A replay to a paused target is refused, and a pause stops one that is running. A replay shares a
 target's rate limit (targets.limits) with the schedulers.
@@ -112,7 +117,7 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
 	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
 	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
-	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded")
+	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded; with --resume, accept duplicates")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
 	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves, rejects or edits each record; see above")
 	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
@@ -156,7 +161,7 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 	}
 	if f.resume != "" {
 		begin = func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-			return backend.Resume(ctx, f.resume, watch)
+			return dlqops.Resume(ctx, backend, f.resume, f.again, watch)
 		}
 		if err := f.confirmResume(ctx, c, backend); err != nil {
 			return err
@@ -188,7 +193,7 @@ func (f *replayFlags) validateResume() error {
 	}
 	var other string
 	f.backend.flags.Visit(func(flag *pflag.Flag) {
-		if !slices.Contains(append([]string{"resume", "yes", "output"}, backendFlagNames...), flag.Name) {
+		if !slices.Contains(append([]string{"resume", "again", "yes", "output"}, backendFlagNames...), flag.Name) {
 			other = flag.Name
 		}
 	})
@@ -341,6 +346,9 @@ func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backe
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, started %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
 		was.ID, terminal.Relative(wall.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeFilter(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
+	if was.MayRepeat != "" {
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Escape(was.MayRepeat))
+	}
 	return command.Confirm(c, fmt.Sprintf("Replay the remaining %d?", was.Left))
 }
 

@@ -110,7 +110,7 @@ func (f *replayFlags) warn(w io.Writer, bar *replayBar, warnings []string) {
 // the duration "in".
 func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
 	passed := r.Sent + r.Skipped
-	line := fmt.Sprintf("%s  %d of %d sent", terminal.Bar(passed, r.Selected), r.Sent, r.Selected)
+	line := fmt.Sprintf("%s  %d of %d sent", terminal.Bar(passed, r.Selected), r.Sent-r.Merged, r.Selected) + mergedText(&r)
 	if r.Skipped > 0 {
 		line += fmt.Sprintf(", %d skipped", r.Skipped)
 	}
@@ -124,8 +124,9 @@ func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
 
 // report prints a replay's result and, if it is unfinished, how to resume it. It returns an error if any record was not sent.
 func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend deadletter.Operations, r *deadletter.Replay, failure error) error {
-	if errors.Is(failure, deadletter.ErrRequest) && r.Sent == 0 {
-		return failure // an invalid request cannot be resumed
+	refused := r.Sent == 0 || r.MayRepeat != ""
+	if errors.Is(failure, deadletter.ErrRequest) && refused {
+		return failure // a plain --resume would not help
 	}
 	if f.output == "json" {
 		if err := app.EncodeJSON(c.OutOrStdout(), r); err != nil {
@@ -151,6 +152,13 @@ func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend dead
 		return command.ErrReported
 	}
 	return nil
+}
+
+func mergedText(r *deadletter.Replay) string {
+	if r.Merged == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d merged as identical", r.Merged)
 }
 
 func stopReason(r *deadletter.Replay) string {
@@ -185,7 +193,7 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend de
 	if !r.Ended.IsZero() && f.resume == "" {
 		took = " in " + terminal.Duration(r.Ended.Sub(r.Began))
 	}
-	fmt.Fprintf(w, "\n%d of %s sent%s, %d skipped, %d left\n", r.Sent, terminal.Count(int(r.Selected), "dead letter"), took, r.Skipped, r.Left)
+	fmt.Fprintf(w, "\n%d of %s sent%s%s, %d skipped, %d left\n", r.Sent-r.Merged, terminal.Count(int(r.Selected), "dead letter"), took, mergedText(r), r.Skipped, r.Left)
 	if r.Skipped > 0 && !f.backend.o.Scan {
 		if err := f.backend.printSkipped(ctx, w, backend, r); err != nil {
 			fmt.Fprintln(w, "cannot read the reasons for skipped records:", terminal.Escape(err.Error()))

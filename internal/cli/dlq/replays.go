@@ -65,14 +65,14 @@ skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history n
 }
 
 var replayHead = []string{
-	"id", "state", "began", "ended", "by", "selection", "to", "selected", "sent", "skipped", "left", "died_again", "note", "why", "died_again_unknown",
+	"id", "state", "began", "ended", "by", "selection", "to", "selected", "sent", "skipped", "left", "died_again", "note", "why", "died_again_unknown", "merged",
 }
 
 func replayCells(r *deadletter.Replay) []string {
 	n := func(i int64) string { return strconv.FormatInt(i, 10) }
 	return []string{
 		r.ID, string(r.State), terminal.CSVTime(r.Began), terminal.CSVTime(r.Ended), r.Request.By, filterCell(&r.Request.Filter), targetText(r.Request.To),
-		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why, strconv.FormatBool(r.DiedAgainUnknown),
+		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why, strconv.FormatBool(r.DiedAgainUnknown), n(r.Merged),
 	}
 }
 
@@ -85,6 +85,9 @@ func printReplays(w io.Writer, all []deadletter.Replay, now time.Time) error {
 		rowNotes := []string{describeFilter(&r.Request.Filter) + ", to " + targetText(r.Request.To)}
 		if r.Request.Note != "" {
 			rowNotes = append(rowNotes, r.Request.Note)
+		}
+		if r.Merged > 0 {
+			rowNotes = append(rowNotes, fmt.Sprintf("%d of those sent were merged as identical", r.Merged))
 		}
 		if r.Why != "" {
 			rowNotes = append(rowNotes, stopReason(r))
@@ -153,14 +156,18 @@ how many were not ("still quiet"). Check again after the consumer has finished i
 }
 
 func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend deadletter.Operations, r *deadletter.Replay, now time.Time) error {
-	quiet := strconv.FormatInt(r.Sent-r.DiedAgain, 10)
+	merged := ""
+	if r.Merged > 0 {
+		merged = strconv.FormatInt(r.Merged, 10)
+	}
+	quiet := strconv.FormatInt(r.Sent-r.Merged-r.DiedAgain, 10)
 	if r.DiedAgainUnknown {
 		quiet = "cannot tell: later dead letters cannot be matched by replay headers or position, so the replay limit does not cover them"
 	}
 	detail.Fields(w, [][2]string{
 		{"replay", r.ID},
 		{"state", string(r.State)},
-		{"because", r.Why},
+		{"because", cmp.Or(r.MayRepeat, r.Why)},
 		{"began", terminal.Timestamp(r.Began) + ", " + terminal.Relative(r.Began.Sub(now))},
 		{"by", r.Request.By},
 		{"note", r.Request.Note},
@@ -172,6 +179,7 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		{"skipped", strconv.FormatInt(r.Skipped, 10)},
 		{"left", strconv.FormatInt(r.Left, 10)},
 		{"sent", strconv.FormatInt(r.Sent, 10)},
+		{"  merged", merged},
 		{"  died again", diedAgainText(r)},
 		{"  still quiet", quiet},
 	})
@@ -188,7 +196,12 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		}
 		steps = append(steps, [2]string{"list repeat failures", d.commandLine("list", "--died-again", r.ID)})
 	}
-	if r.State == deadletter.ReplayStopped && r.Left > 0 {
+	switch {
+	case r.State != deadletter.ReplayStopped:
+	case r.MayRepeat != "":
+		steps = append(steps, [2]string{"list what is left", d.commandLine("list", "--replay", r.ID, "--state", "open")},
+			[2]string{"send it, perhaps twice", d.commandLine("replay", "--resume", r.ID, "--again")})
+	case r.Left > 0:
 		steps = append(steps, [2]string{"resume the replay", d.commandLine("replay", "--resume", r.ID)})
 	}
 	if len(steps) == 0 {

@@ -31,6 +31,7 @@ type editForm struct {
 	NewName, NewValue string
 	To, Note          string
 	Force             bool
+	MayRepeat         bool // the operator is asked to accept a duplicate
 
 	Plan    *deadletter.Plan // the planned replay; nil until the review step
 	Problem string
@@ -119,6 +120,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 	}
 	step, to, note, force := p.Text("step"), strings.TrimSpace(p.Text("to")), p.Text("note"), p.Text("force") == "true"
 	name, value := strings.TrimSpace(p.Text("new_name")), p.Text("new_value")
+	again := p.Text(acceptParameter) == "true"
 	if len([]rune(note)) > maxNote {
 		p.Complain("note", errors.New("is too long: keep it to "+web.Plural(maxNote, "character")))
 	}
@@ -134,9 +136,14 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 	if step != stepReview && step != stepSend {
 		return f.page(r, http.StatusOK), nil
 	}
-	response, err := f.replay(ctx, r, request, step == stepSend)
+	response, err := f.replay(ctx, r, request, step == stepSend, again)
+	refusal, mayRepeat := errors.AsType[*deadletter.RepeatError](err)
 	// Show the expected errors of a replay above the form rather than on an error page, so that the operator's text is not lost.
 	switch {
+	case mayRepeat:
+		f.Problem = refusal.Cause
+		f.MayRepeat = true
+		return f.page(r, http.StatusConflict), nil
 	case isInvalid(err):
 		f.Plan, f.Problem = nil, strings.TrimPrefix(err.Error(), deadletter.ErrRequest.Error()+": ")
 		return f.page(r, http.StatusBadRequest), nil
@@ -151,7 +158,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 }
 
 // replay sends the edited record if send is true. Otherwise it shows the differences for review.
-func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send bool) (web.Response, error) {
+func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send, again bool) (web.Response, error) {
 	plan, err := r.desk.Plan(ctx, request)
 	if err == nil && plan.Limited > 0 { // The record was replayed too often. Warn first; the next submit sends it anyway.
 		request.Force, f.Force, send = true, true, false
@@ -168,6 +175,10 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 		f.Problem = "the record has no known target. Name a topic below"
 	case send:
 		f.Plan = &plan
+		if again {
+			request.Again = true
+			request.Filter.States = []deadletter.State{deadletter.Open}
+		}
 		status, err := r.desk.StartReplay(ctx, request)
 		return web.Redirect{To: progressLink(status.ID)}, err
 	default:

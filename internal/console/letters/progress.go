@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"delay-scheduler/deadletter"
@@ -45,6 +46,26 @@ func (r replayRow) Target() string {
 	}
 }
 
+// Records returns how many records the targets got.
+func (r replayRow) Records() int64 { return r.Sent - r.Merged }
+
+// RepeatRisk says why a stopped replay needs the operator's consent to go on, or is empty.
+func (r replayRow) RepeatRisk() string {
+	if r.State != deadletter.ReplayStopped {
+		return ""
+	}
+	// Releases up to 0.5.0 stored only this text.
+	if cause, refused := strings.CutSuffix(r.Why, ". Pass --again to accept that"); refused {
+		return cause
+	}
+	return r.MayRepeat
+}
+
+// resumeLink returns the page on which an operator can accept the refusal.
+func resumeLink(refusal *deadletter.RepeatError) string {
+	return web.Link(resumeRoute, "id", refusal.Replay)
+}
+
 type progress struct {
 	replayRow
 	Local     bool
@@ -55,8 +76,12 @@ type progress struct {
 	Failed    []deadletter.Incident
 }
 
+// acceptParameter is the checkbox by which an operator accepts duplicates.
+const acceptParameter = "accept_repeats"
+
 func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
 	p := parametersOf(r.Form)
+	p.Take(acceptParameter) // Mark the parameter as known; resumeReplay reads it.
 	id := p.Text("id")
 	if id == "" {
 		p.Complain("id", errors.New("is missing, must name a replay"))
@@ -96,6 +121,9 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		s.DiedAgain, s.DiedAgainUnknown = stored.DiedAgain, stored.DiedAgainUnknown
 	}
 	p := &progress{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
+	if errors.As(s.Err, new(*deadletter.RepeatError)) {
+		p.Err = nil // It advises a flag. The page shows RepeatRisk instead.
+	}
 	if s.Selected > 0 {
 		p.Share = float64(p.Handled) / float64(s.Selected)
 	}
@@ -144,7 +172,8 @@ func resumeReplay(ctx context.Context, r *request) (web.Response, error) {
 		return nil, err
 	}
 	to := web.Redirect{To: progressLink(v.ID)}
-	if _, err = r.desk.ResumeReplay(ctx, v.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
+	again := r.PostForm.Get(acceptParameter) == "true"
+	if _, err = r.desk.ResumeReplay(ctx, v.ID, r.Viewer.Name, again); errors.Is(err, deadletter.ErrRunning) {
 		to.Notice, to.Warn, err = "Not resumed: "+err.Error()+".", true, nil
 	}
 	return to, err

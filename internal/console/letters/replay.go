@@ -170,6 +170,9 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 		request.Max = min(most, v.seen)
 	}
 	status, err := r.desk.StartReplay(ctx, request)
+	if refusal, ok := errors.AsType[*deadletter.RepeatError](err); ok {
+		return web.Redirect{To: resumeLink(refusal), Notice: "Nothing was sent, because this earlier replay may have sent some of the selection.", Warn: true}, nil
+	}
 	if errors.Is(err, deadletter.ErrRunning) {
 		v.Warning = "Nothing was sent: " + err.Error() + ". Wait for it or stop it. The history lists it."
 		return v.show(ctx, r, http.StatusConflict)

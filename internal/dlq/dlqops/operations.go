@@ -106,8 +106,9 @@ func (o *Operations) StartReplay(ctx context.Context, r deadletter.Request) (Sta
 	return s, err
 }
 
-// ResumeReplay continues a stopped or crashed replay. by is empty if the operator is unknown.
-func (o *Operations) ResumeReplay(ctx context.Context, id, by string) (Status, error) {
+// ResumeReplay continues a stopped or crashed replay. by is empty if the operator is unknown. again accepts
+// that records may be sent twice.
+func (o *Operations) ResumeReplay(ctx context.Context, id, by string, again bool) (Status, error) {
 	was, err := o.ReplayOf(ctx, id)
 	if err != nil {
 		return Status{}, err
@@ -116,12 +117,20 @@ func (o *Operations) ResumeReplay(ctx context.Context, id, by string) (Status, e
 		return Status{}, invalid(errPrecheck)
 	}
 	s, err := o.replays.perform(ctx, func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-		return o.Resume(ctx, id, watch)
+		return Resume(ctx, o.Operations, id, again, watch)
 	})
 	if err == nil {
-		o.log.Info("replay resumed", zap.String("replay", id), zap.String("by", by), zap.Int64("left", s.Left))
+		o.log.Info("replay resumed", zap.String("replay", id), zap.String("by", by), zap.Int64("left", s.Left), zap.Bool("again", again))
 	}
 	return s, err
+}
+
+// Resume continues a replay. With again, it overrides a deadletter.RepeatError.
+func Resume(ctx context.Context, o deadletter.Operations, id string, again bool, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+	if r, ok := o.(deadletter.AgainResumer); ok && again {
+		return r.ResumeAgain(ctx, id, watch)
+	}
+	return o.Resume(ctx, id, watch)
 }
 
 // StopReplay stops a replay that runs in this process and waits for it. It does nothing to a replay that has

@@ -30,22 +30,29 @@ type sharedStore struct {
 }
 
 func newSharedStore(t *testing.T) *sharedStore {
-	b := testkafka.Fake(t)
-	x := &sharedStore{t: t, broker: b, config: settings(t, b.Addrs()...), file: filepath.Join(t.TempDir(), storeFile), origin: "orders"}
-	b.CreateTopic("orders", 1, nil)
-	b.CreateTopic("orders-dlq", 1, nil)
-	s, err := store.Open(t.Context(), store.Options{URL: x.file}, zap.NewNop())
-	require.NoError(t, err)
-	letters(t, b, s, "orders-dlq", "orders", "a", "b", "c")
+	return newSharedStoreOn(t, testkafka.Fake(t), "orders")
+}
+
+func newSharedStoreOn(t *testing.T, b testkafka.Broker, origin string) *sharedStore {
+	x := &sharedStore{t: t, broker: b, config: settings(t, b.Addrs()...), file: filepath.Join(t.TempDir(), storeFile), origin: origin}
+	b.CreateTopic(origin, 1, nil)
+	b.CreateTopic(origin+"-dlq", 1, nil)
+	s := x.open(0)
+	letters(t, b, s, origin+"-dlq", origin, "a", "b", "c")
 	require.NoError(t, s.Close())
 	return x
+}
+
+func (x *sharedStore) open(ahead time.Duration) *store.Store {
+	s, err := store.Open(x.t.Context(), store.Options{URL: x.file, Now: func() time.Time { return time.Now().Add(ahead) }}, zap.NewNop())
+	require.NoError(x.t, err)
+	return s
 }
 
 // process simulates another process on the same store, whose clock is ahead by the given duration. If wrap is not nil,
 // it wraps the process's replay producers.
 func (x *sharedStore) process(ahead time.Duration, wrap func(deadletter.Producers) deadletter.Producers) deadletter.Operations {
-	s, err := store.Open(x.t.Context(), store.Options{URL: x.file, Now: func() time.Time { return time.Now().Add(ahead) }}, zap.NewNop())
-	require.NoError(x.t, err)
+	s := x.open(ahead)
 	cluster, err := replayCluster(x.config, setup.ReplayGroup(x.config), zap.NewNop())
 	require.NoError(x.t, err)
 	if cluster.Chart = nil; wrap != nil { // Turn off the topic lookup: the test's dead letters are stored under another cluster id.

@@ -81,6 +81,7 @@ func deskOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Opti
 	return deadletter.Options{
 		ReplayerOptions: deadletter.ReplayerOptions{
 			Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c, SourceRules: dueTimeRules(c),
+			Retention: c.DeadLetters.Retention,
 		},
 		Places: deadletter.Places{
 			IsDeadLetter: c.IsDeadLetter,

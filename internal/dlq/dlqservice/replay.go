@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -12,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/targets"
@@ -62,7 +64,10 @@ func dueTimeRules(c *config.Config) func(topic string) *delay.Rules {
 		if !ok {
 			return nil
 		}
-		return &delay.Rules{OriginTime: s.Base == "origin-time", MaxDelay: s.MaxDelay, MaxLateness: s.MaxLateness, Integers: delay.IntegersNamed(s.Integers)}
+		return &delay.Rules{
+			Retry: s.Retry != nil, OriginTime: s.Base == "origin-time", MaxDelay: s.MaxDelay, MaxLateness: s.MaxLateness,
+			Integers: delay.IntegersNamed(s.Integers),
+		}
 	}
 }
 
@@ -85,6 +90,21 @@ func (o replayProducers) Open(topic string) (deadletter.Producer, error) {
 		return nil, err
 	}
 	return &replayProducer{transactor: x, admin: o.admin, group: o.group, topic: topic}, nil
+}
+
+// KeptFor implements deadletter.CheckpointRetention.
+func (o replayProducers) KeptFor(ctx context.Context) (time.Duration, error) {
+	for {
+		kept, err := o.admin.OffsetsRetention(ctx)
+		switch {
+		case err == nil:
+			return kept, nil
+		case ctx.Err() == nil && !kafka.Unanswered(err):
+			return 0, nil
+		case !wait.Sleep(ctx, time.Second):
+			return 0, err
+		}
+	}
 }
 
 type replayProducer struct {
