@@ -98,18 +98,21 @@ func (m *writeModel) markCopiesWithout(verdicts *offset.Set) {
 		for i := range m.topic.records {
 			c, err := delay.ReadCopy(&m.topic.records[i])
 			if _, known := verdicts.EarlierVerdictOn(m.topic.records[i].Offset); err == nil && !known {
-				m.markUnjudged(m.records[c.First])
+				m.markUnjudged(m.records[c.First], m.topic.records[i].Offset)
 			}
 		}
 	})
 }
 
-func (m *writeModel) markUnjudged(rec *producedRecord) {
+func (m *writeModel) markUnjudged(rec *producedRecord, copyAt int64) {
 	// An old version can take the place of a later copy, and retention can then delete it before it is carried again.
 	if m.byAge && !rec.unjudged {
 		rec.exposedAt = nowMilli()
 	}
 	rec.unjudged = true
+	if verdict, _ := m.lostVerdicts.VerdictOn(copyAt); verdict != offset.CopyAccepted {
+		rec.raced = append(rec.raced, racedCopy{offset: copyAt, lostAt: nowMilli()})
+	}
 }
 
 // repeatsAfterLostCommit reports whether a lost commit explains a duplicate.

@@ -27,6 +27,7 @@ type producedRecord struct {
 	heldUntil    int64
 	cancelAsked  bool // a control record names it or a copy, whatever the receipt said
 	unjudged     bool // a lost commit had the only verdict on a copy of it
+	raced        []racedCopy
 	// exposedAt is when Kafka may have removed the version that counts: by a truncation, or by retention after the verdicts
 	// were lost. The record may then be lost, but not in silence. 0: never.
 	exposedAt int64
@@ -148,14 +149,21 @@ func (l *verifier) mayRepeat(first, second sent) bool {
 func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 	at, deadLetter := s.at.UnixMilli(), s.target == "dlq"
 	due, fault := l.dueOf(s, rec)
+	revived := rec.revives(s)
+	if revived {
+		due, fault = rec.dueOfRevived(s)
+	}
 	refused := rec.refused || due > rec.expires
 	switch {
 	case fault != "":
 		return fault
+	case revived: // It may be sent in spite of a cancel.
 	case at > rec.confirmedAt && !l.byZombie(s):
 		return "its cancellation had been confirmed"
 	case rec.byNameAt < due && !refused, rec.byNameAt < s.port.opened.UnixMilli():
 		return "it was cancelled in time"
+	}
+	switch {
 	case at < rec.heldUntil:
 		return "it was held"
 	case at < due && !refused:
@@ -189,11 +197,8 @@ func (l *verifier) verify() {
 			l.t.Fatalf("offset %d is a cancel or a control record, and went to %s", s.offset, s.target)
 		}
 		fault := l.fault(s, first, rec)
-		if previous, ok := last[first]; ok && !l.mayRepeat(previous, s) {
+		if previous, ok := last[first]; ok && !l.mayRepeat(previous, s) && !rec.repeatsAsRacedCopy(previous, s) {
 			fault = fmt.Sprintf("it was already sent from offset %d at %d", previous.offset, previous.at.UnixMilli())
-		}
-		if rec.unjudged && s.at.UnixMilli() >= s.due {
-			fault = ""
 		}
 		if last[first] = s; fault != "" {
 			l.t.Fatalf("record %d went from offset %d to %s at %d, but %s: %v", first, s.offset, s.target, s.at.UnixMilli(), fault, rec)
@@ -201,7 +206,7 @@ func (l *verifier) verify() {
 	}
 	for _, first := range slices.Sorted(maps.Keys(l.records)) {
 		rec := l.records[first]
-		cancelled := rec.byNameAt != notEver || rec.byPosition > 0 || rec.cancelAsked && rec.unjudged
+		cancelled := rec.byNameAt != notEver || rec.byPosition > 0 || rec.cancelAsked && rec.raced != nil
 		reported := rec.exposedAt > 0 && l.lossReportedAt >= rec.exposedAt
 		if _, ok := last[first]; !ok && !cancelled && !reported {
 			l.t.Fatalf("record %d is lost: %v", first, rec)
