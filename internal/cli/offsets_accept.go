@@ -37,6 +37,7 @@ func newOffsetsAccept() *cobra.Command {
 		Long: `Send or drop held records. The scheduler holds records when it cannot tell whether they were
 already delivered. It holds:
 
+  - overdue records that the last checkpoint lacks, if the commit expired after a crash or under exactly-once;
   - overdue records, if the group has no commit and the log is older than the offset retention;
   - overdue records, if the group has no commit and another scheduler group has read the partition;
   - overdue records, if a mirror copied the commit from another cluster;
@@ -48,7 +49,10 @@ already delivered. It holds:
 
 Choose --overdue send, --overdue drop or --since TIME. The decision is committed to the consumer
 group <group.id>-accepted. The scheduler applies it within seconds, or at its next start.
-Your name and --reason go to the group <group.id>-accepted-by, and "scheduler offsets show" prints them.`,
+Your name and --reason go to the group <group.id>-accepted-by, and "scheduler offsets show" prints them.
+
+Records that waited for a pause or a failing target were due before the scheduler stopped, so --since
+with the time of the stop drops them. The command warns of the paused ones: try --dry-run first.`,
 		Example: `  scheduler offsets accept -c scheduler.yaml --overdue drop
   scheduler offsets accept -c scheduler.yaml --since 2026-01-02T15:04:05Z --topic orders-delay --yes`,
 		Args: command.Args(cobra.NoArgs),
@@ -113,6 +117,13 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 		}
 		_, err := fmt.Fprintf(c.OutOrStdout(), "group %s holds nothing\n", cfg.Group.ID)
 		return err
+	}
+	warnings, err := admin.WarnOfPauses(ctx, cfg, held, admin.Choice{Since: since, Now: wall.Now()})
+	if err != nil {
+		return err
+	}
+	for _, warning := range warnings {
+		command.Warn(c, warning)
 	}
 	if a.dryRun {
 		return a.print(c, held)

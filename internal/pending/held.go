@@ -10,12 +10,21 @@ import (
 
 // HeldCount says how many of a partition's held records would be sent and dropped by "scheduler offsets accept". Records are
 // held when they may have been delivered before.
-type HeldCount struct{ Send, Drop int64 }
+type HeldCount struct {
+	Send, Drop int64
+
+	paused    pausedCounts // see PauseWarnings
+	pausesErr error
+}
 
 // CountHeld counts, for each partition in dropBefore, the records that wait for "scheduler offsets accept". Those due before the
 // partition's time in dropBefore (epoch ms) count as Drop, and the rest as Send. Both maps' keys have offset 0. A partition is
 // left out of the result if its records in the progress topic cannot be read.
 func (s *Service) CountHeld(ctx context.Context, dropBefore map[delay.Position]int64) (map[delay.Position]HeldCount, error) {
+	return s.countHeld(ctx, dropBefore, s.readPauseHistory(ctx))
+}
+
+func (s *Service) countHeld(ctx context.Context, dropBefore map[delay.Position]int64, history pauseHistory) (map[delay.Position]HeldCount, error) {
 	snap, err := s.snapshot(ctx, &Filter{})
 	if err != nil {
 		return nil, err
@@ -30,13 +39,19 @@ func (s *Service) CountHeld(ctx context.Context, dropBefore map[delay.Position]i
 	counts := map[delay.Position]HeldCount{}
 	return counts, s.withLog(func(log Log) error {
 		return runAll(ctx, log, snap.scans(&Filter{}), s.capacity, s.parallel, nil, func(ctx context.Context, sc *scan) error {
-			var n HeldCount
+			n := HeldCount{paused: pausedCounts{}, pausesErr: history.err}
 			at := sc.p.position(0)
 			sc.wants = func(e entry, _ string) bool { return e.is(held) }
 			err := sc.run(ctx, func(w *matchSet) error {
 				for _, e := range w.entries {
-					n.Drop += one(e.due < dropBefore[at])
-					n.Send += one(e.due >= dropBefore[at])
+					if e.due >= dropBefore[at] {
+						n.Send++
+						continue
+					}
+					n.Drop++
+					if target, waited := history.waited(w.targets[e.target], e, dropBefore[at]); waited {
+						n.paused.add(target, pausedCount{records: 1, firstDue: e.due})
+					}
 				}
 				return nil
 			})

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/offset"
 )
@@ -27,7 +28,8 @@ type decideView struct {
 	Uncounted  int
 	Offsets    int64 // the total length of the held offset ranges in the uncounted partitions
 	CountErr   error
-	Replaces   bool // this decision would replace an earlier one that no scheduler has applied yet
+	Warnings   []string // about dropped records that were waiting for a pause
+	Replaces   bool     // this decision would replace an earlier one that no scheduler has applied yet
 }
 
 // Sends reports whether the operator's choice may send any held record. Drops reports whether it may drop any.
@@ -57,6 +59,7 @@ func (p pages) preview(r *web.Request) (_ web.Response, err error) {
 
 func (v *decideView) count(counts pendingservice.HeldCounts) {
 	v.Counted = true
+	v.Warnings = pending.PauseWarnings(counts)
 	for i, h := range v.Holds.Held {
 		n, counted := counts[delay.Position{Topic: h.Topic, Partition: h.Partition}]
 		if v.Send, v.Drop = v.Send+n.Send, v.Drop+n.Drop; !counted {

@@ -21,6 +21,7 @@ import (
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
 	"delay-scheduler/kafka"
@@ -144,4 +145,24 @@ func TestInvalidOrOutdatedDecisionOnHeldRecordsIsRejected(t *testing.T) {
 	// A decision without a name, as 0.2.0 stores it, is not taken for the earlier operator's.
 	require.NoError(t, admin.Accept(t.Context(), f.config, f.holds().Held, admin.Choice{Since: offset.Everything}))
 	require.Regexp(t, `drop all not applied yet – not known`, reader.Partial("holds").Text())
+}
+
+func TestPreviewNamesDroppedRecordsThatWaitedForPause(t *testing.T) {
+	f := newFixture(t)
+	f.broker.CreateTopic("orders", 1, nil)
+	service, err := targets.NewService(f.config, zap.NewNop())
+	require.NoError(t, err)
+	defer service.Close()
+	c := webtest.Operator(t, Routes(f))
+	f.hold(offset.Everything)
+	require.NotContains(t, c.Partial("holds-decide?overdue=drop").Text(), "Warning")
+
+	_, err = service.Pause(t.Context(), targets.Request{Target: "orders"})
+	require.NoError(t, err)
+	require.Regexp(t, `drops \d records? for orders that fell due during its pause`, c.Partial("holds-decide?overdue=drop").Text())
+	require.NotContains(t, c.Partial("holds-decide?overdue=send").Text(), "Warning")
+
+	_, err = service.Resume(t.Context(), targets.Request{Target: "orders"})
+	require.NoError(t, err)
+	require.Contains(t, c.Partial("holds-decide?overdue=since&since=90m").Text(), "drops 2 records for orders that may have waited for its pause")
 }

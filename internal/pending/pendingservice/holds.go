@@ -52,12 +52,8 @@ type HeldCounts = map[delay.Position]pending.HeldCount
 func (s *Service) CountHeld(ctx context.Context, c Caller, held []admin.HeldPartition, choice admin.Choice) (HeldCounts, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, countTimeout, fmt.Errorf("no result within %v", countTimeout))
 	defer cancel()
-	dropBefore := map[delay.Position]int64{}
-	for _, h := range held {
-		dropBefore[delay.Position{Topic: h.Topic, Partition: h.Partition}] = h.DropBefore(choice)
-	}
 	use := func(ctx context.Context, service *pending.Service) (HeldCounts, error) {
-		return service.CountHeld(ctx, dropBefore)
+		return service.CountHeld(ctx, admin.DropTimes(held, choice))
 	}
 	return call[*pending.Service, HeldCounts]{Caller: c, slots: s.scans, log: s.log, open: s.openHolds, use: use}.run(ctx, s)
 }
