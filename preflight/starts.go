@@ -11,6 +11,8 @@ type Start struct {
 	// Why says why overdue records may have been delivered before. They are held if Holds is true, and otherwise sent.
 	Why   string
 	Holds bool
+	// Restored is true if the commit has expired, and its copy in the progress topic takes its place.
+	Restored bool
 	// OtherGroup is a scheduler group that has delivered some of those records, if one is known.
 	OtherGroup string
 	// Lost counts the offsets that Kafka has deleted above the last known commit.
@@ -65,6 +67,12 @@ func (j *judge) starts() {
 }
 
 func (j *judge) uncertainStarts(s *Source) {
+	if partitions, _, ok := startsWhere(s, func(st Start) bool { return st.Restored && !st.Holds }); ok {
+		j.findings = append(j.findings, Finding{
+			ID: IDStart, Severity: Pass, Note: true, Subject: s.Name,
+			Found: fmt.Sprintf("partitions %s will continue from their checkpoints, because their commits have expired", partitions),
+		})
+	}
 	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds }); ok {
 		do := "start the scheduler, then inspect the held records with scheduler offsets show, and send or drop them with scheduler offsets accept"
 		if first.OtherGroup != "" {

@@ -74,6 +74,7 @@ func (l Loader) Load(ctx context.Context, partitions []*Partition) {
 			p.predicted = true
 		}
 	}
+	l.restoreExpired(ctx, partitions)
 }
 
 func (l Loader) loadProgress(ctx context.Context, partitions []*Partition) {
@@ -112,7 +113,7 @@ func (l Loader) load(ctx context.Context, p *Partition, from offset.ProgressRead
 		case !errors.Is(err, offset.ErrProgressGone):
 			p.unreadable = err
 			return
-		case round == maxSuperseded || !l.supersede(ctx, p):
+		case round == maxSuperseded, p.restored != nil, !l.supersede(ctx, p):
 			p.unreadable = fmt.Errorf("%w; a running scheduler writes its progress again within about a minute, "+
 				"and one that starts recovers from the commit alone, which may hold records", err)
 			return

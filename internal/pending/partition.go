@@ -46,8 +46,9 @@ type Partition struct {
 
 	now      time.Time // when the commit was read
 	kind     evidence.Commit
-	traces   *traces // nil: none are looked up
-	started  bool    // start has set the next two fields, and the field foreign
+	traces   *traces         // nil: none are looked up
+	restored *evidence.Facts // set if the field commit is a checkpoint's copy of an expired one; traces is then nil
+	started  bool            // start has set the next two fields, and the field foreign
 	decision evidence.Decision
 	newHold  *offset.Hold // the hold, if it is not the commit's
 	// firstForeign is the offset of the copy from another log at which a scheduler begins or widens the hold.

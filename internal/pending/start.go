@@ -13,9 +13,7 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 	if p.started {
 		return nil
 	}
-	facts := evidence.Facts{
-		TopicID: p.id, Committed: p.commit.Offset, Metadata: p.commit.Metadata, LogStart: p.bounds.Start, LogEnd: p.bounds.Stable, Now: p.now,
-	}
+	facts := p.facts()
 	if err := p.readHead(ctx, log, &facts); err != nil {
 		return err
 	}
@@ -39,6 +37,9 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 	case evidence.SendAndWarn:
 		p.addNote(p.decision.Why + ": " + evidence.SentAnyway)
 	case evidence.Send:
+		if p.restored != nil {
+			p.addNote(evidence.Continues)
+		}
 	}
 	return p.holdDoneElsewhere(ctx, log)
 }

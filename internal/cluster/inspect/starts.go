@@ -19,12 +19,8 @@ import (
 	"delay-scheduler/preflight"
 )
 
-const (
-	// defaultKeptFor is Kafka's default offsets.retention.minutes, which the scheduler assumes if it may not read the setting.
-	defaultKeptFor = 7 * 24 * time.Hour
-	// parallelHeads is how many partitions are sampled at one time. Those of one broker share their fetches.
-	parallelHeads = 32
-)
+// parallelHeads is how many partitions are sampled at one time. Those of one broker share their fetches.
+const parallelHeads = 32
 
 // keepStart saves what is known so far of how a scheduler would start a partition.
 func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
@@ -40,7 +36,7 @@ func (g *gatherer) keptFor() time.Duration {
 			return time.Duration(min(minutes, 100*365*24*60)) * time.Minute
 		}
 	}
-	return defaultKeptFor
+	return evidence.DefaultKeptFor
 }
 
 // examineStarts decides for each source partition what a scheduler would decide if it started now.
@@ -58,6 +54,9 @@ func (g *gatherer) examineStarts(ctx context.Context) error {
 		}
 	}
 	unsearched := g.findCheckpoints(ctx, wanted)
+	if unsearched == nil {
+		unsearched = g.restoreExpired(ctx)
+	}
 	partitions := slices.SortedFunc(maps.Keys(g.starts), compareSources)
 	starts := make([]preflight.Start, len(partitions))
 	var running errgroup.Group
@@ -113,7 +112,10 @@ func compareSources(a, b progress.Source) int {
 func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflight.Start {
 	f := g.starts[at]
 	start := preflight.Start{Partition: at.Partition}
-	kind := evidence.Classify(f.TopicID, f.Committed, f.Metadata)
+	kind := f.Commit()
+	if kind == evidence.Restored {
+		return restoredStart(at.Partition, f)
+	}
 	if kind == evidence.Mirrored { // It has a finding of its own.
 		return start
 	}
