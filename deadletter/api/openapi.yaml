@@ -960,6 +960,14 @@ components:
         waits_for: {type: string, enum: [time, hold, pause, scheduler, failing_target, circuit_breaker, limit, unknown]}
         by: {type: string, description: "The operator"}
         reason: {type: string, description: "The operator's reason or note, or the dlq-reason"}
+        verification:
+          type: string
+          enum: [found, received, not_found, not_verified]
+          description: >-
+            The result of the search for delay_id in the target. found proves that the record was sent, and so does received: a retry or dead letter has its delay-id.
+            With not_verified, kind follows from the commit alone, and detail says why.
+        found_at: {$ref: "#/components/schemas/Position"}
+        found_timestamp: {type: string, format: date-time, description: "The timestamp of the target's record at found_at"}
     HistoryGap:
       type: object
       description: "Something that the search did not see."

@@ -62,6 +62,9 @@ func (s *Service) Show(ctx context.Context, at delay.Position, onProgress Progre
 	if err != nil {
 		return nil, err
 	}
+	for i, change := range d.Changes {
+		d.Changes[i] = s.maskedChange(change)
+	}
 	d.Basis = snap.describe()
 	return d, nil
 }

@@ -57,6 +57,17 @@ const (
 	timeOfReplay = "replay_start"
 )
 
+// Verification is the result of the search for a record in its target.
+type Verification string
+
+// The results of that search.
+const (
+	Found       Verification = "found"
+	Received    Verification = "received" // it was not found, but a retry or dead letter has its delay-id
+	Missed      Verification = "not_found"
+	NotVerified Verification = "not_verified" // the target could not tell, so the event's kind follows from the commit alone
+)
+
 // Event is one line of a Timeline.
 type Event struct {
 	Kind EventKind `json:"kind"`
@@ -73,8 +84,27 @@ type Event struct {
 	By       string         `json:"by,omitempty"`
 	Reason   string         `json:"reason,omitempty"` // the operator's, or the dlq-reason
 
-	order int64 // the sort key, in epoch ms; it never falls among the events of one record
+	Verification   Verification   `json:"verification,omitempty"`
+	FoundAt        delay.Position `json:"found_at,omitzero"` // the record in the target
+	FoundTimestamp time.Time      `json:"found_timestamp,omitzero"`
+
+	order      int64  // the sort key, in epoch ms; it never falls among the events of one record
+	unverified string // the reason for NotVerified
 }
+
+// Label returns the kind as pages and tables show it.
+func (e Event) Label() string {
+	switch {
+	case e.isUnverified():
+		return string(e.Kind) + ", not verified"
+	case e.isNotFound():
+		return "not found"
+	}
+	return string(e.Kind)
+}
+
+func (e Event) isUnverified() bool { return e.Verification == NotVerified && e.Kind != EventWaiting }
+func (e Event) isNotFound() bool   { return e.Verification == Missed && e.Kind == EventUnknown }
 
 // TimeNote returns the words to show beside a Time that is not the event's own.
 func (e Event) TimeNote() string { return strings.ReplaceAll(e.TimeOf, "_", " ") }
@@ -132,7 +162,8 @@ func (t *Timeline) Scope() string {
 	if len(t.Topics) > 0 {
 		read = "Read " + firstFew(t.Topics) + "."
 	}
-	return read + " A pattern finds no topic that the ACLs hide. Targets are not read, so \"sent\" does not say that a consumer succeeded."
+	return fmt.Sprintf("%s A pattern finds no topic that the ACLs hide. Up to %d MiB of the targets are searched. "+
+		`"sent" does not say that a consumer succeeded.`, read, TargetBytes>>20)
 }
 
 func firstFew(all []string) string {
@@ -149,6 +180,7 @@ func summarize(events []Event) string {
 		return "no record was seen"
 	}
 	var last Event
+	var unverified []Event
 	counts := map[EventKind]int{}
 	open := map[delay.Position]bool{}
 	for _, e := range events {
@@ -162,20 +194,37 @@ func summarize(events []Event) string {
 		default:
 			continue
 		}
+		if last.isUnverified() {
+			unverified = append(unverified, last)
+		}
 		last = e
 	}
 	counts[last.Kind]--
 	delete(open, last.Position)
-	outcome := string(last.Kind)
-	if last.closesDeadLetter() {
-		outcome = "dead-lettered, then " + outcome
-	}
-	summary := join("; ", outcome, counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"),
+	summary := join("; ", last.outcomeText(), counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"),
 		counted(counts[EventUnknown], "earlier with an unknown outcome"))
+	if n := len(unverified); n > 0 {
+		summary += fmt.Sprintf("; %d earlier not verified", n)
+		if why := unverified[n-1].unverified; why != last.unverified {
+			summary += " (" + why + ")"
+		}
+	}
 	if summary == "" {
 		return "no scheduled record was seen"
 	}
 	return summary
+}
+
+func (e Event) outcomeText() string {
+	switch {
+	case e.closesDeadLetter():
+		return "dead-lettered, then " + e.Label()
+	case e.isUnverified():
+		return e.Label() + " (" + e.unverified + ")"
+	case e.isNotFound():
+		return e.Label() + " in " + e.Target
+	}
+	return e.Label()
 }
 
 func counted(n int, what string) string {

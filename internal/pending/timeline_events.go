@@ -127,41 +127,61 @@ func (e *Event) addOperator(by, reason string) {
 
 // cause returns the masked text of a failure, with its consumer group.
 func (k *keySearch) cause(l *delay.Letter) string {
-	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Message: l.Message}
+	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Class: l.Class, Message: l.Message}
 	k.mask.Apply(&i)
+	group := k.masked(delay.HeaderTargetGroup, l.TargetGroup)
 	if i.Cause() != i.Message {
-		return join(": ", l.TargetGroup, i.Cause())
+		return join(": ", group, i.Cause())
 	}
-	return join(": ", l.TargetGroup, l.Class, i.Message)
+	return join(": ", group, i.Class, i.Message)
 }
 
 // outcomes returns what became of a record, except for the dead letters that have events of their own.
 func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Target) []Event {
-	if r.status.state == StateIgnored || r.entry.is(isCancel|isControl) {
+	if !r.hasOutcome() {
 		return nil
 	}
 	proven := k.provenOutcomes(r)
 	switch state := r.status.state; {
 	case state == StateHeld:
-		return append(proven, k.waiting(r, states))
-	case r.entry.is(dropped):
-		return append(proven, r.outcome(EventDropped, r.status.detail+"; it may have been sent before"))
-	case r.received || r.deadLettered:
+		return append(proven, r.delivery.qualify(k.waiting(r, states)))
+	case r.provenSent() || r.deadLettered:
 		return proven
 	case state == StatePending:
 		return []Event{k.waiting(r, states)}
-	case state == StateDone:
-		return []Event{k.completion(r)}
-	case state == StateUnknown || r.status.inDoubt:
-		return []Event{r.outcome(EventUnknown, r.status.detail)}
+	case r.cancelledInTime():
+		return []Event{r.cancellation()}
 	}
-	return []Event{r.cancellation()}
+	return []Event{r.delivery.qualify(k.unprovenOutcome(r))}
+}
+
+// cancelledInTime reports whether the source and the commit prove a cancel or replacement. They do not for one with another key,
+// whose effect depended on the setting names at that time.
+func (r *keyRecord) cancelledInTime() bool {
+	collides := r.ender.otherKey && !r.ender.control
+	return !r.status.endedBy.IsZero() && !r.status.inDoubt && !collides
+}
+
+// unprovenOutcome returns the outcome of a record that does not wait, and that no other topic has.
+func (k *keySearch) unprovenOutcome(r *keyRecord) Event {
+	inDoubt := r.status.state == StateUnknown || r.status.inDoubt
+	switch {
+	case r.entry.is(dropped) && r.delivery.isAbsent():
+		return r.outcome(EventDropped, "not sent: "+r.status.detail)
+	case r.entry.is(dropped):
+		return r.outcome(EventDropped, r.status.detail+"; it may have been sent before")
+	case r.status.state == StateDone:
+		return k.completion(r)
+	case inDoubt && !r.cancelExplainsMiss():
+		return r.outcome(EventUnknown, r.status.detail)
+	}
+	return r.cancellation()
 }
 
 // provenOutcomes returns what other records prove about a record, whatever the commit says. After a crash, it may be both
 // sent and dead-lettered.
 func (k *keySearch) provenOutcomes(r *keyRecord) (events []Event) {
-	if r.received {
+	if r.provenSent() {
 		events = append(events, r.sent())
 	}
 	if r.deadLettered && !slices.ContainsFunc(k.letters, func(l *letter) bool { return l.of == r }) {
@@ -192,11 +212,19 @@ func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 	return e
 }
 
+// sent returns the event of a record that is proven to be sent.
 func (r *keyRecord) sent() Event {
-	if r.last().Refused != "" {
-		return r.outcome(EventSent, "a later record has its delay-id")
+	if d := r.delivery; d.found() {
+		e := r.outcome(EventSent, "found at "+d.at.String())
+		e.Verification = Found
+		e.Target = d.at.Topic
+		e.FoundAt = d.at
+		e.FoundTimestamp = knownTime(d.timestamp)
+		return e
 	}
-	return r.outcome(EventSent, "to "+r.last().Target)
+	e := r.outcome(EventSent, "a later record has its delay-id")
+	e.Verification = Received
+	return e
 }
 
 // completion returns the outcome of a record that the commit has complete, and of which no dead letter was seen.
@@ -211,17 +239,22 @@ func (k *keySearch) completion(r *keyRecord) Event {
 	case r.entry.is(unsent) || k.notDue(r.entry, k.snap.basis.At):
 		return r.outcome(EventUnknown, "it is complete before its turn, as after a reset of the group's offsets")
 	}
-	if why := k.whyLetterMayBeUnseen(r); why != "" {
-		e := r.outcome(EventUnknown, "sent or dead-lettered: "+why)
-		e.order = v.Due.UnixMilli()
-		return e
+	var e Event
+	switch why := k.whyLetterMayBeUnseen(r); {
+	case why != "":
+		e = r.outcome(EventUnknown, "it is complete, and may have been dead-lettered: "+why)
+	case r.delivery.missed():
+		e = r.outcome(EventUnknown, "it is complete, as it would also be after a drop, a reset or a change of configuration")
+	default:
+		return r.outcome(EventSent, "to "+v.Target+", unless it was dropped or skipped")
 	}
-	return r.sent()
+	e.order = v.Due.UnixMilli()
+	return e
 }
 
 func (r *keyRecord) cancellation() Event {
 	e := Event{Kind: EventCancelled, Time: knownTime(r.ender.written), Position: r.status.endedBy, DelayID: r.last().DelayID, Detail: r.last().PrintedName()}
-	if r.status.state == StateReplaced {
+	if r.ender.replaces {
 		e.Kind = EventReplaced
 	}
 	switch by := r.ender; {

@@ -160,7 +160,7 @@ func (k *keySearch) takeLetter(ctx context.Context, sc *scan, rec *delay.Record)
 	if !matches && !candidate {
 		return
 	}
-	l := &letter{Letter: delay.ReadLetter(rec), at: sc.p.position(rec.Offset)}
+	l := &letter{Letter: k.mask.Letter(rec), at: sc.p.position(rec.Offset)}
 	follows := delayIDOf(rec)
 	if id != nil {
 		matches = follows == id.String() || readAt(&l.Letter) == id.First
@@ -227,13 +227,7 @@ func (l *letter) mayBeMirrored(r *keyRecord) bool {
 
 // whyLetterMayBeUnseen returns why a dead letter of a valid record could have been missed, or "" if there is none.
 func (k *keySearch) whyLetterMayBeUnseen(r *keyRecord) string {
-	earliest := int64(math.MaxInt64)
-	for _, v := range r.versions {
-		earliest = min(earliest, v.Due.UnixMilli())
-	}
-	if first := &r.versions[0]; first.appendTime {
-		earliest = max(earliest, first.origin.Timestamp)
-	}
+	earliest := r.earliestSend()
 	topic := r.p.source.Rules.DeadLetter(r.p.topic)
 	partitions := k.coverage[topic]
 	if len(partitions) == 0 || slices.ContainsFunc(partitions, func(c *coverage) bool { return !c.read }) {

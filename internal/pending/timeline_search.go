@@ -31,7 +31,8 @@ type HistoryQuery struct {
 	Filter Filter
 	Since  time.Time // zero: all that Kafka has
 
-	limit int // 0: HistoryLimit
+	limit       int   // 0: HistoryLimit
+	targetBytes int64 // 0: TargetBytes
 }
 
 func (q *HistoryQuery) validate() error {
@@ -80,13 +81,14 @@ type keySearch struct {
 	gaps       map[GapKind]*Gap
 }
 
-// History returns what the sources, the commits, the dead-letter topics and the incident store say about a key. What cannot be
-// read becomes a Gap, unless it is the commits or the sources' offsets.
+// History returns what the sources, the commits, the dead-letter topics, the incident store and the targets say about a key.
+// What cannot be read becomes a Gap or NotVerified, unless it is the commits or the sources' offsets.
 func (s *Service) History(ctx context.Context, q HistoryQuery, lookups HistoryLookups, onProgress Progress) (*Timeline, error) {
 	if err := q.validate(); err != nil {
 		return nil, err
 	}
 	q.limit = cmp.Or(q.limit, HistoryLimit)
+	q.targetBytes = cmp.Or(q.targetBytes, TargetBytes)
 	// The commits come first, so that the dead letter of each complete record is below the end offsets that are listed later.
 	snap, err := s.snapshot(ctx, &Filter{Sources: q.Filter.Sources, Key: q.Filter.Key, KeyPartitionOnly: q.Filter.KeyPartitionOnly, reportsHidden: len(q.Filter.Sources) == 0})
 	if err != nil {
@@ -133,6 +135,7 @@ func (k *keySearch) read(ctx context.Context) error {
 	}
 	k.snap.started = slices.Concat(sources, letters) // The basis reports the keys that these scans could not decode.
 	k.readStore(ctx)
+	k.searchTargets(ctx)
 	return nil
 }
 

@@ -19,6 +19,7 @@ type version struct {
 	Record
 
 	origin     sourcelog.Origin
+	route      route
 	verdict    verdict
 	of         int64 // for a copy, the offset of its predecessor
 	written    int64 // epoch ms
@@ -39,9 +40,17 @@ type keyRecord struct {
 	status   status
 	ender    ender // valid if status.endedBy is set
 
-	deadLettered bool // a dead letter names its position
-	received     bool // a later record has its delay-id
+	deadLettered bool      // a dead letter names its position
+	received     bool      // a later record has its delay-id
+	delivery     *delivery // nil if its target was not searched
 }
+
+// hasOutcome reports whether the scheduler would ever send or dead-letter the record.
+func (r *keyRecord) hasOutcome() bool {
+	return r.status.state != StateIgnored && !r.entry.is(isCancel|isControl)
+}
+
+func (r *keyRecord) provenSent() bool { return r.received || r.delivery.found() }
 
 func (r *keyRecord) last() *version { return &r.versions[len(r.versions)-1] }
 
@@ -50,6 +59,7 @@ type ender struct {
 	written  int64
 	change   audit.Entry
 	control  bool
+	replaces bool
 	otherKey bool
 }
 
@@ -118,7 +128,11 @@ func (r *keyReader) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	endings := len(w.endings)
 	r.sc.take(ctx, w, rec)
 	if len(w.endings) > endings {
-		r.enders[rec.Offset] = ender{written: rec.Timestamp, change: lastChange(rec), control: w.p.effectOf(rec).Kind == delay.Controls, otherKey: !matches}
+		eff := w.p.effectOf(rec)
+		r.enders[rec.Offset] = ender{
+			written: rec.Timestamp, change: r.k.lastChange(rec), otherKey: !matches,
+			control: eff.Kind == delay.Controls, replaces: eff.Kind == delay.Replaces || eff.Copy,
+		}
 	}
 	if matches {
 		r.versions = append(r.versions, r.versionOf(ctx, rec))
@@ -151,8 +165,9 @@ func (r *keyReader) versionOf(ctx context.Context, rec *delay.Record) version {
 	v := version{
 		Record: r.k.describe(ctx, r.w.match(*r.w.find(rec.Offset)), r.parser, rec),
 		origin: eff.Origin, verdict: eff.verdict, of: eff.Of, written: rec.Timestamp, appendTime: rec.AppendTime,
-		change: lastChange(rec), failure: delay.ReadLetter(rec), follows: delayIDOf(rec), isRun: delay.Find(rec.Headers, spec.HeaderTime) != nil,
+		change: r.k.lastChange(rec), failure: r.k.mask.Letter(rec), follows: delayIDOf(rec), isRun: delay.Find(rec.Headers, spec.HeaderTime) != nil,
 	}
+	v.route = routeOf(&v.Record, rec, r.w.p.source.Rules)
 	if c, err := delay.ReadCopy(rec); err == nil {
 		v.changesDue = c.ChangesDue(rec)
 		v.appendTime = c.AppendTime
@@ -165,12 +180,12 @@ func delayIDOf(rec *delay.Record) string {
 	return string(id[:min(len(id), maxDelayID)])
 }
 
-func lastChange(rec *delay.Record) audit.Entry {
+func (k *keySearch) lastChange(rec *delay.Record) audit.Entry {
 	all := audit.Of(rec.Headers)
 	if len(all) == 0 {
 		return audit.Entry{}
 	}
-	return all[len(all)-1]
+	return k.maskedChange(all[len(all)-1])
 }
 
 // records joins each record with the copies that the scan has followed from it, and gives it the scan's state.

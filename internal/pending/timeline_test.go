@@ -98,6 +98,8 @@ func TestHistoryHasEveryRecordOfKeyWithItsOutcome(t *testing.T) {
 	f.carry(records[7])
 	f.produce(f.letterOf(1, records[1].Timestamp))
 	f.completeBelow(7)
+	f.b.CreateTopic("orders", 1, nil)
+	f.produce(f.forwarded(records[0], 0))
 
 	const want = "run sent scheduled dead-lettered scheduled replaced scheduled cancelled cancel scheduled carried waiting"
 	h := f.expect(HistoryQuery{}, want, "store")
@@ -238,6 +240,8 @@ func TestHistoryTakesDeletedDeadLettersAndDecisionsFromStore(t *testing.T) {
 	records := spaced(f.timer("", 0), f.timer("", 5*time.Minute))
 	f.produce(append(records, f.letterOf(0, records[0].Timestamp))...)
 	f.completeBelow(2)
+	f.b.CreateTopic("orders", 1, nil)
+	f.produce(f.forwarded(records[1], 0))
 	testkafka.DeleteRecords(t, f.b, f.dlq, 1)
 	store := &remoteStore{deadletter.Incident{
 		Position: delay.Position{Topic: f.dlq}, Born: f.at(0), Died: records[0].Timestamp, Reason: delay.ReasonExpired, State: deadletter.Replayed, Replay: "r",

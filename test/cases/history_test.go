@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
@@ -22,7 +23,7 @@ import (
 const historyKeys = 24
 
 // historyRun plays producers, a consumer and an operator. Each source record has its own header uid, by which the test finds it in
-// the target and the dead-letter topic. The history uses neither that header nor the target.
+// the target and the dead-letter topic. The history does not use that header.
 type historyRun struct {
 	*testEnv
 
@@ -81,6 +82,95 @@ dead_letters: {enabled: true, topics: [%[1]s-dlq], data_dir: %[2]q}`, h.name, t.
 	for kind := range strings.FieldsSeq("scheduled failed carried rescheduled sent cancelled replaced waiting replayed EXPIRED MALFORMED_HEADER MAX_RETRY_EXCEEDED") {
 		require.Positive(t, seen[kind], kind)
 	}
+
+	// The history keeps the first configuration, under which it expects other partitions and no name collisions.
+	h.resetAndDrop(strings.ReplaceAll(config, "names: key", "names: partition") + "\nforward: {partitioner: crc32, timestamp: source}")
+	h.compareWithTarget()
+}
+
+// resetAndDrop skips records by a reset, drops those that are then held, and lets another configuration send some more.
+func (h *historyRun) resetAndDrop(config string) {
+	h.write(40)
+	reset := kadm.Offsets{}
+	for partition, end := range h.ends("delay") {
+		reset.Add(kadm.Offset{Topic: h.topic("delay"), Partition: partition, At: end, LeaderEpoch: -1})
+	}
+	h.write(80)
+	admin := testkafka.Admin(h.t, h.broker)
+	_, err := admin.LeaveGroup(h.t.Context(), kadm.LeaveGroup(h.name).InstanceIDs("only"))
+	require.NoError(h.t, err)
+	require.NoError(h.t, admin.CommitAllOffsets(h.t.Context(), h.name, reset))
+
+	p := h.start(config)
+	p.awaitHeld()
+	h.until(p, "the drop", func() bool {
+		// The command sees a partition's hold only once it is committed.
+		_ = exec.Command(binary(h.t), "offsets", "accept", "--yes", "--overdue", "drop", "-c", p.cmd.Args[len(p.cmd.Args)-1]).Run()
+		return !p.degraded("held")
+	})
+	first := h.uids
+	h.write(60)
+	h.until(p, "the records of the other configuration", func() bool {
+		topics := h.readTopics()
+		return !slices.ContainsFunc(topics.sources, func(r *kgo.Record) bool {
+			uid, _ := strconv.Atoi(header(r, "uid"))
+			isCertain := uid > first && h.soon[header(r, "uid")] && header(r, "delay-name") == ""
+			return isCertain && topics.outcome(r) == "waiting"
+		})
+	})
+	h.awaitIncidents(p)
+	p.stop()
+}
+
+// compareWithTarget checks that the histories say "sent" for exactly the records that the target has.
+func (h *historyRun) compareWithTarget() {
+	target := map[string]*kgo.Record{}
+	unreported := map[string]bool{}
+	for _, r := range h.readTopic("a") {
+		if id := header(r, "delay-id"); id != "" {
+			target[placeOf(r)] = r
+			unreported[id] = true
+		}
+	}
+	notFound := 0
+	for n := range historyKeys {
+		events, out := h.history(fmt.Sprint("order-", n))
+		for _, e := range events {
+			require.NotEqual(h.t, "not_verified", e.Verification, "%s", out)
+			if e.Kind == "unknown" && e.Verification == "not_found" {
+				notFound++
+			}
+			if e.Kind == "sent" {
+				r := target[e.FoundAt]
+				require.NotNil(h.t, r, "%s in %s", e.DelayID, out)
+				require.Equal(h.t, header(r, "delay-id"), e.DelayID)
+				require.Equal(h.t, ms(r), e.FoundTimestamp.UnixMilli())
+				delete(unreported, e.DelayID)
+			}
+		}
+	}
+	require.Empty(h.t, unreported)
+	require.Positive(h.t, notFound)
+	h.t.Logf("%d in the target, %d not found", len(target), notFound)
+}
+
+type historyEvent struct {
+	Kind, Position, By, Reason, Verification string
+
+	DelayID        string    `json:"delay_id"`
+	FoundAt        string    `json:"found_at"`
+	FoundTimestamp time.Time `json:"found_timestamp"`
+}
+
+func (h *historyRun) history(key string) (events []historyEvent, out []byte) {
+	var history struct {
+		Events []historyEvent
+		Gaps   []any
+	}
+	out = h.command("history", "--key", key, "-o", "json")
+	require.NoError(h.t, json.Unmarshal(out, &history))
+	require.Empty(h.t, history.Gaps)
+	return history.Events, out
 }
 
 func (h *historyRun) command(args ...string) []byte {
@@ -280,19 +370,10 @@ func (f *topicFacts) outcome(r *kgo.Record) string {
 
 // compare checks a key's history against the topics, and counts its events in seen.
 func (h *historyRun) compare(key string, f *topicFacts, seen map[string]int) {
-	var history struct {
-		Events []struct {
-			Kind, Position, By, Reason string
-			DelayID                    string `json:"delay_id"`
-		}
-		Gaps []any
-	}
-	out := h.command("history", "--key", key, "-o", "json")
-	require.NoError(h.t, json.Unmarshal(out, &history))
-	require.Empty(h.t, history.Gaps)
+	events, out := h.history(key)
 	outcomes := map[string][]string{}
 	shown := map[string][]string{}
-	for _, e := range history.Events {
+	for _, e := range events {
 		seen[e.Kind]++
 		shown[e.Position] = append(shown[e.Position], e.Kind)
 		switch e.Kind {
@@ -316,12 +397,7 @@ func (h *historyRun) compare(key string, f *topicFacts, seen map[string]int) {
 		id := fmt.Sprint(placeOf(r), "/", ms(r))
 		got := strings.Join(slices.Compact(outcomes[id]), " ") // A kill may repeat a dead letter.
 		delete(outcomes, id)
-		// Only the target shows whether a cancel near or after the due time has won.
-		raced := h.soon[header(r, "uid")] && f.ended[header(r, "uid")] != ""
-		mayBeUnknown := raced && want != "dead-lettered"
-		if got != "unknown" || !mayBeUnknown {
-			require.Equal(h.t, want, got, "%s in %s", id, out)
-		}
+		require.Equal(h.t, want, got, "%s in %s", id, out)
 	}
 	require.Empty(h.t, outcomes, "outcomes of no record in %s", out)
 	for _, r := range f.letters {

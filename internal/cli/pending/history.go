@@ -29,10 +29,12 @@ func NewHistory() *cobra.Command {
 wait for. A name or a delay-id stands for the key of its record.
 
 The command reads the sources, the group's commits, the dead-letter topics and the incident store,
-and lists what it could not see. It changes nothing and needs no running scheduler. It reads no
-target, so "sent" does not say that a consumer succeeded.
+and lists what it could not see. It changes nothing and needs no running scheduler.
 
-It shows a key's newest %d source records and %[1]d dead letters. Ctrl-C ends the search.`, pending.HistoryLimit),
+To prove "sent", it looks for each record's delay-id in its target, and reads up to %d MiB for that.
+"not found" and "not verified" prove nothing, and "sent" does not say that a consumer succeeded.
+
+It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends the search.`, pending.TargetBytes>>20, pending.HistoryLimit),
 		Example: `  scheduler history -c scheduler.yaml --key order-4711
   scheduler history -c scheduler.yaml --key order-4711 --since 2d --key-partition-only
   scheduler history -c scheduler.yaml --name close-4711 -o json`,
@@ -103,7 +105,10 @@ func eventRows(t *pending.Timeline) (rows [][]string) {
 		if !e.Due.IsZero() {
 			detail = strings.TrimPrefix(detail+"; due "+shortTime(e.Due, t.Basis.At), "; ")
 		}
-		rows = append(rows, []string{when, string(e.Kind), e.Position.String(), cmp.Or(detail, "-")})
+		if !e.FoundTimestamp.IsZero() {
+			detail += ", timestamp " + shortTime(e.FoundTimestamp, t.Basis.At)
+		}
+		rows = append(rows, []string{when, e.Label(), e.Position.String(), cmp.Or(detail, "-")})
 	}
 	return rows
 }

@@ -94,6 +94,9 @@ type historyView struct {
 
 // Tone returns the colour of an event. None is green, because no event proves that a consumer succeeded.
 func (*historyView) Tone(e pending.Event) string {
+	if e.Verification == pending.NotVerified {
+		return "warn"
+	}
 	switch e.Kind {
 	case pending.EventDeadLettered:
 		return "bad"

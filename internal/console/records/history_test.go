@@ -4,11 +4,14 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/pending"
@@ -48,6 +51,18 @@ func TestCompleteRecordIsNotShownAsSuccess(t *testing.T) {
 	for _, link := range []string{"pending?key=k", "pending-record?at=orders-delay/0/0"} {
 		require.Contains(t, f.Partial(link).HTML, `<span class="badge">not pending</span>`)
 	}
+	require.Contains(t, f.Partial("history?q=k").HTML, `<span class="badge warn">unknown, not verified</span>`)
+}
+
+func TestHistoryShowsWhereTheTargetHasARecord(t *testing.T) {
+	source := order("k", "")
+	source.Timestamp = time.Now().Add(-48 * time.Hour)
+	f := serve(t, source)
+	f.broker.CreateTopic("orders", 1, nil)
+	id := delay.Identity(source.Topic, 0, 0, source.Timestamp.UnixMilli())
+	testkafka.Produce(t, f.broker, &kgo.Record{Topic: "orders", Headers: []kgo.RecordHeader{{Key: delay.HeaderDelayID, Value: []byte(id)}}})
+
+	require.Regexp(t, `found at orders/0/0 ?, timestamp \d`, f.Partial("history?q=k").Text())
 }
 
 // halfRead is a Service that calls meanwhile in the middle of a history.

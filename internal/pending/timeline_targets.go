@@ -1,0 +1,283 @@
+package pending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// TargetBytes is how much a history reads of all targets together, uncompressed. The last fetch may exceed it.
+	TargetBytes = 256 << 20
+	// offsetBytes is counted for each offset besides its payload, so that the limit also holds for empty and aborted records.
+	offsetBytes = 32
+	// lookBack is how many offsets before a time are read too, because the clocks of a topic's producers differ.
+	lookBack = 64
+	toTheEnd = math.MaxInt64
+)
+
+// searchStep is a part of a target, relative to where a record is expected.
+type searchStep struct {
+	allPartitions bool                    // otherwise only the one that the partitioner chooses
+	since         func(*delivery) []int64 // the times at which reading begins, in epoch ms
+	offsets       int64                   // how many are read from there
+}
+
+// searchSteps go from the likeliest place to the least likely. Each is taken for all records before the next, so that one missing
+// record does not use up the limit of the others.
+var searchSteps = []searchStep{
+	{since: (*delivery).likelyTimes, offsets: 256},
+	{since: (*delivery).likelyTimes, offsets: 8192},
+	{since: (*delivery).likelyTimes, offsets: 256, allPartitions: true},
+	{since: (*delivery).possibleTimes, offsets: toTheEnd},
+	{since: (*delivery).possibleTimes, offsets: toTheEnd, allPartitions: true},
+	{since: func(d *delivery) []int64 { return []int64{d.anySettings} }, offsets: toTheEnd, allPartitions: true},
+}
+
+// targetLog is a target, and what a history has read of it.
+type targetLog struct {
+	name       string
+	partitions []*targetPartition
+	wanted     map[string]*delivery // the records that were not found yet, by delay-id
+	starts     map[int64][]int64    // by time, the first offset of each partition that is not older
+
+	err     error          // why the rest cannot be read
+	hidden  delay.Position // where an open transaction begins
+	cleanup string         // cleanup.policy; empty if it cannot be read
+}
+
+type targetPartition struct {
+	*Partition
+
+	unread []scheduler.Range // ascending
+}
+
+// targetSearch looks for the delay-ids of a key's records in their targets.
+type targetSearch struct {
+	*keySearch
+
+	bytesLeft int64
+	reported  time.Time
+}
+
+// searchTargets sets the field delivery of each record that may have been sent.
+func (k *keySearch) searchTargets(ctx context.Context) {
+	logs := map[string]*targetLog{}
+	deadline := time.Now().Add(transactionWait)
+	var all []*delivery
+	for _, r := range slices.Backward(k.records) { // The newest matter most.
+		if !k.mayBeInTarget(r) {
+			continue
+		}
+		name := r.last().route.target
+		if logs[name] == nil {
+			logs[name] = &targetLog{name: name, wanted: map[string]*delivery{}, starts: map[int64][]int64{}}
+			logs[name].err = k.describeTarget(ctx, logs[name], deadline)
+		}
+		wanted := logs[name].wanted
+		id := r.last().DelayID
+		if wanted[id] == nil { // Mirrored copies of a record share its delay-id.
+			wanted[id] = k.newDelivery(r, logs[name])
+			all = append(all, wanted[id])
+		}
+		r.delivery = wanted[id]
+	}
+	s := &targetSearch{keySearch: k, bytesLeft: k.query.targetBytes, reported: time.Now()}
+	for _, step := range searchSteps {
+		for _, d := range all {
+			s.take(ctx, step, d)
+		}
+	}
+	for _, d := range all {
+		s.judgeMiss(ctx, d)
+	}
+}
+
+func (k *keySearch) describeTarget(ctx context.Context, t *targetLog, deadline time.Time) error {
+	states, err := k.admin.DescribeTopics(ctx, t.name)
+	if err != nil {
+		return err
+	}
+	if err := states[t.name].Err; err != nil {
+		return err
+	}
+	bounds, hidden, err := k.stableBounds(ctx, t.name, time.Until(deadline))
+	if err != nil {
+		return err
+	}
+	t.hidden = hidden
+	for _, n := range slices.Sorted(maps.Keys(bounds)) {
+		p := &Partition{topic: t.name, id: states[t.name].ID, number: n, bounds: bounds[n], end: bounds[n].Stable}
+		t.partitions = append(t.partitions, &targetPartition{Partition: p, unread: []scheduler.Range{{From: p.bounds.Start, Below: p.end}}})
+	}
+	configs, _ := k.admin.AllTopicConfigs(ctx, t.name) // A miss says so if the settings are unknown.
+	t.cleanup = configs[t.name]["cleanup.policy"].Value
+	return nil
+}
+
+func (s *targetSearch) goesOn(d *delivery) bool {
+	return !d.found() && d.log.err == nil && s.bytesLeft > 0
+}
+
+// take reads one step's part of a record's target, except for what was read before.
+func (s *targetSearch) take(ctx context.Context, step searchStep, d *delivery) {
+	for _, since := range step.since(d) {
+		if !s.goesOn(d) || d.log.unreadOffsets() == 0 {
+			return
+		}
+		likely := d.route.partition(len(d.log.partitions))
+		for i, start := range s.startsAt(ctx, d.log, since) {
+			p := d.log.partitions[i]
+			isLikely := likely < 0 || p.number == likely
+			if step.allPartitions || isLikely {
+				s.readRange(ctx, d, p, start-lookBack, start+min(step.offsets, p.end-start))
+			}
+		}
+	}
+}
+
+// startsAt returns the first offset of each partition that has a timestamp from since on. If that fails, it sets t.err.
+func (s *targetSearch) startsAt(ctx context.Context, t *targetLog, since int64) []int64 {
+	if starts, known := t.starts[since]; known || t.err != nil {
+		return starts
+	}
+	bounds, why, err := s.admin.BoundsSince(ctx, knownTime(since), t.name)
+	t.err = errors.Join(err, why[t.name])
+	if t.err != nil {
+		return nil
+	}
+	for _, p := range t.partitions {
+		t.starts[since] = append(t.starts[since], min(bounds[t.name][p.number].Start, p.end))
+	}
+	return t.starts[since]
+}
+
+// readRange looks for all wanted records in the unread offsets of [from, below), until it finds that of d.
+func (s *targetSearch) readRange(ctx context.Context, d *delivery, p *targetPartition, from, below int64) {
+	for _, r := range p.unreadIn(from, below) {
+		if !s.goesOn(d) {
+			return
+		}
+		stream := s.reader.Recall(p.topic, p.number, p.id, []scheduler.Range{r})
+		at := r.From
+		_, d.log.err = p.drain(ctx, stream, r.From, r.Below, func(records []delay.Record, next int64) bool {
+			for i := range records {
+				d.log.examine(&records[i])
+				s.bytesLeft -= payloadBytes(&records[i])
+			}
+			s.topics[p.topic] = true
+			s.count(next-at, r.Below-next)
+			at = next
+			return s.goesOn(d)
+		})
+		p.unread = slices.Concat(p.unreadIn(0, r.From), p.unreadIn(at, p.end))
+	}
+}
+
+func (s *targetSearch) count(read, ahead int64) {
+	s.bytesLeft -= read * offsetBytes
+	s.finished += read
+	if s.onProgress != nil && time.Since(s.reported) >= progressEvery {
+		s.reported = time.Now()
+		s.onProgress(s.finished, s.finished+ahead)
+	}
+}
+
+func payloadBytes(rec *delay.Record) int64 {
+	size := len(rec.Key) + len(rec.Value)
+	for _, h := range rec.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return int64(size)
+}
+
+func (t *targetLog) examine(rec *delay.Record) {
+	id := delay.Find(rec.Headers, delay.HeaderDelayID)
+	if d := t.wanted[string(id)]; d != nil {
+		d.at = delay.Position{Topic: t.name, Partition: rec.Partition, Offset: rec.Offset}
+		d.timestamp = rec.Timestamp
+		delete(t.wanted, string(id))
+	}
+}
+
+func (p *targetPartition) unreadIn(from, below int64) (ranges []scheduler.Range) {
+	for _, r := range p.unread {
+		r.From = max(r.From, from)
+		r.Below = min(r.Below, below)
+		if r.From < r.Below {
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges
+}
+
+func (t *targetLog) unreadOffsets() (n int64) {
+	for _, p := range t.partitions {
+		for _, r := range p.unread {
+			n += r.Below - r.From
+		}
+	}
+	return n
+}
+
+// judgeMiss decides what it means that a record was not found.
+func (s *targetSearch) judgeMiss(ctx context.Context, d *delivery) {
+	if d.found() {
+		return
+	}
+	d.unverified = s.whyHidden(ctx, d, d.possible)
+	if d.unverified != "" {
+		return
+	}
+	d.absent = d.log.cleanup != "" && s.whyHidden(ctx, d, d.anySettings) == ""
+	d.read = "read all of it"
+	if d.log.unreadOffsets() > 0 {
+		d.read = "read every partition from " + utc(knownTime(d.possible)) + " on"
+	}
+	if d.log.cleanup == "" {
+		d.read += ", but not its cleanup.policy"
+	}
+}
+
+// whyHidden returns why the search may have missed a record with a timestamp from since on, or "".
+func (s *targetSearch) whyHidden(ctx context.Context, d *delivery, since int64) string {
+	t := d.log
+	var starts []int64
+	hasDeleted := slices.ContainsFunc(t.partitions, func(p *targetPartition) bool { return p.bounds.Start > 0 })
+	if hasDeleted || t.unreadOffsets() > 0 {
+		starts = s.startsAt(ctx, t, since)
+	}
+	switch {
+	case kafka.IsForbidden(t.err):
+		return "the ACLs forbid reading " + t.name + ": grant Read on it"
+	case errors.Is(t.err, kafka.ErrUnknownTopic):
+		return t.name + " does not exist"
+	case t.err != nil:
+		return fmt.Sprintf("%s could not be read: %v", t.name, t.err)
+	case strings.Contains(t.cleanup, "compact"):
+		return t.name + " is compacted"
+	case !t.hidden.IsZero():
+		return "an open transaction hides the records from " + t.hidden.String() + " on"
+	}
+	for i, start := range starts {
+		p := t.partitions[i]
+		// An older record shows that the deleted ones were older too, unless timestamps are not in the order of sending.
+		deletedEarlier := start > p.bounds.Start && !d.sourceTimestamp
+		if p.bounds.Start > 0 && !deletedEarlier {
+			return fmt.Sprintf("it may have expired: Kafka has deleted %s below %d", p, p.bounds.Start)
+		}
+		if len(p.unreadIn(start, p.end)) > 0 {
+			return fmt.Sprintf("%s is too long: the search ended at its limit of %d MiB", t.name, s.query.targetBytes>>20)
+		}
+	}
+	return ""
+}
