@@ -94,6 +94,7 @@ func TestF97ReplayRestoresOrderWithinKey(t *testing.T) {
 			require.IsIncreasing(t, origins, "key %s", key)
 		}
 		require.NotContains(t, atOnce, "out of order")
+		require.Contains(t, atOnce, "are reordered")
 		require.Contains(t, paced, "out of order, because a rate limit")
 		require.Contains(t, limited, "out of order, because the limit")
 	}
@@ -112,7 +113,11 @@ func TestF99ReplaySendsRepeatedDeadLetterOnce(t *testing.T) {
 	atOnce := d.paymentWarnings()
 	paced := d.paymentWarnings("--rate", "10")
 
-	require.EqualValues(t, 35, d.replayPayments().Sent)
+	out, err := d.command("replay", d.topic("pay-dlq"), "--yes").Output()
+	require.NoError(t, err)
+	require.Regexp(t, "20 of 35 dead letters sent.*, 15 merged", string(out))
+	done := d.replays()[0]
+	require.Equal(t, []int64{35, 15}, []int64{done.Sent, done.Merged})
 	d.requireOnce("pay", 20)
 	require.EqualValues(t, 35, d.planPayments().Taken)
 	require.Regexp(t, "merged.*: 15, such as", atOnce)
