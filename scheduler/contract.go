@@ -99,6 +99,9 @@ type Range struct {
 	Exact bool
 	// Only, if not nil, lists the wanted offsets within the range, ascending. Batches may have other records too.
 	Only []int64
+	// Deadline, if set on all ranges, is when the first record is needed. The Recaller then fetches as few bytes as that allows,
+	// and may skip any offset that Only does not list.
+	Deadline time.Time
 }
 
 // Recaller refetches payloads that were dropped from memory. It has its own connections, so it delays no other read or send.

@@ -6,7 +6,7 @@
 //
 // A stream reads one partition, on a goroutine that owns its position and backoff. It fetches again only after its last batch
 // has been received from its channel, which gives back-pressure. One goroutine looks up leaders. Each broker (node) has three
-// pollers, each with its own connection, so that none delays the others:
+// kinds of pollers, each with its own connection, so that none delays the others:
 //
 //	tail     long polls for partitions at the end of their log
 //	quick    immediate fetches for partitions that lag
@@ -19,6 +19,9 @@
 //
 // A sparse stream leaves out the offsets that a commit lists as complete. It reads through a gap only if that is faster than
 // another request, and decodes nothing in it.
+//
+// A refetch with a deadline (prefetch) skips unwanted batches. It queues many small reads at once, which share requests with
+// other partitions' reads and use up to three connections. It reads through larger gaps only while it is behind schedule.
 //
 // # Memory
 //

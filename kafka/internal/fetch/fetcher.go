@@ -76,8 +76,8 @@ type Fetcher struct {
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	nodes  map[string]*nodeRef                 // by address
-	sizes  map[connection.TopicPartition]int64 // each partition's average record size, for choosing the size of a refetch
+	nodes  map[string]*nodeRef                    // by address
+	sizes  map[connection.TopicPartition]logSizes // for choosing the size of a refetch
 }
 
 // nodeRef counts the streams that read from one broker. The node outlives the last one, so that short streams share connections.
@@ -104,7 +104,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 		stop:     cancel,
 		decoders: newDecoders(),
 		nodes:    make(map[string]*nodeRef),
-		sizes:    make(map[connection.TopicPartition]int64),
+		sizes:    make(map[connection.TopicPartition]logSizes),
 	}
 	f.quickLimit, f.refetchLimit = newResponseLimit(o.BufferBytes), newResponseLimit(o.BufferBytes)
 	f.throttling = connection.NewThrottling(conf.ClientID, "consumer_byte_rate", f.metrics.throttled, f.log)
@@ -158,13 +158,16 @@ func (f *Fetcher) attach(addr string) *node {
 		f.dropUnusedNodes()
 		ctx, cancel := f.scope()
 		u = &nodeRef{node: newNode(f, addr), stop: cancel}
-		u.quick.limit, u.refetch.limit = f.quickLimit, f.refetchLimit
+		u.quick.limit = f.quickLimit
 		f.nodes[addr] = u
 		f.log.Debug("reading from a broker", zap.String("broker", addr))
 		// Adding to wg is safe here: it already counts the caller's goroutine, so Close cannot have finished waiting.
 		f.wg.Go(func() { u.quick.run(ctx) })
 		f.wg.Go(func() { u.tail.run(ctx) })
-		f.wg.Go(func() { u.refetch.run(ctx) })
+		for _, p := range u.refetch {
+			p.limit = f.refetchLimit
+			f.wg.Go(func() { p.run(ctx) })
+		}
 		f.wg.Go(func() { u.watermarks.run(ctx) })
 	}
 	u.refs++

@@ -25,6 +25,10 @@ const (
 	// unresponsiveAfter is how long a response may take beyond the fetch wait before the broker counts as
 	// unresponsive. It must cover a full response on a slow network.
 	unresponsiveAfter = 3 * time.Second
+	// refetchConnections is how many refetch requests a broker can have in flight. More would only wait for Options.BufferBytes.
+	refetchConnections = 3
+	// oneConnectionFor is how long refetches keep to their first connection after a failure. The broker may limit connections.
+	oneConnectionFor = time.Minute
 )
 
 type pollMode uint8
@@ -41,26 +45,29 @@ const (
 
 // partitionRequest asks for more records of one partition. After node.enqueue, the stream must not change it until the reply.
 type partitionRequest struct {
-	topic     string
-	partition int32
-	poll      pollMode
-	refetch   bool
-	from      int64
-	bytes     int32
+	topic      string
+	partition  int32
+	poll       pollMode
+	refetch    bool
+	connection int // index in node.refetch
+	from       int64
+	bytes      int32
 	// start and end are the log's start and end offsets as the stream last saw them. A long poll that finds no records replies to
 	// the stream only if these offsets have changed, or Options.IdleInterval has passed.
 	start, end   int64
 	lastDelivery time.Time
-	reply        chan result // capacity 1, so a reply never blocks
+	reply        chan result // has room for the reply, which so never blocks
 	cancelled    bool        // guarded by the node's mu
 }
 
 type result struct {
-	part *partitionData
-	err  error // set if there is no usable response
+	request *partitionRequest
+	served  int // how many partitions got records in the response
+	part    *partitionData
+	err     error // set if there is no usable response
 }
 
-// node fetches from one broker, using three pollers that have a connection each: tail sends long polls, quick serves partitions
+// node fetches from one broker, using pollers that have a connection each: tail sends long polls, quick serves partitions
 // that lag, and refetch reads earlier records again.
 type node struct {
 	addr       string
@@ -68,19 +75,25 @@ type node struct {
 	throttling *connection.Throttling
 	quick      *poller
 	tail       *poller
-	refetch    *poller
+	refetch    [refetchConnections]*poller
 	watermarks *watermarkPoller
 	handle     *connection.Handle
 
 	mu        sync.Mutex                      // guards the fields below and the pollers' waiting, sent and overdue
 	rejoining map[*partitionRequest]time.Time // partitions whose next long-poll request is expected soon, and since when
+	failedAt  time.Time                       // when a round of refetches last failed
 }
 
 func newNode(f *Fetcher, addr string) *node {
 	n := &node{addr: addr, opts: f.opts, throttling: f.throttling, handle: f.handle, rejoining: make(map[*partitionRequest]time.Time)}
 	n.quick = newPoller(n, "quick", f.conf, f.metrics)
 	n.tail = newPoller(n, "tail", f.conf, f.metrics)
-	n.refetch = newPoller(n, "past", f.conf, f.metrics)
+	for i := range n.refetch {
+		n.refetch[i] = newPoller(n, "past", f.conf, f.metrics)
+		if i > 0 { // Each connection keeps a buffer of its largest response.
+			n.refetch[i].maxBytes = n.opts.PartitionBytes
+		}
+	}
 	n.watermarks = &watermarkPoller{handle: f.handle, addr: addr, wake: make(chan struct{}, 1)}
 	return n
 }
@@ -88,11 +101,27 @@ func newNode(f *Fetcher, addr string) *node {
 func (n *node) pollerOf(w *partitionRequest) *poller {
 	switch {
 	case w.refetch:
-		return n.refetch
+		return n.refetch[w.connection]
 	case w.poll == pollTail:
 		return n.tail
 	}
 	return n.quick
+}
+
+// usableConnections returns how many connections a round of refetches may use.
+func (n *node) usableConnections(now time.Time) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if now.Sub(n.failedAt) < oneConnectionFor {
+		return 1
+	}
+	return refetchConnections
+}
+
+func (n *node) useOneConnection(now time.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.failedAt = now
 }
 
 // enqueue queues a partition's request for one of the next fetches from this broker.
@@ -118,7 +147,7 @@ func (n *node) cancel(w *partitionRequest) {
 	defer n.mu.Unlock()
 	w.cancelled = true
 	delete(n.rejoining, w)
-	for _, p := range []*poller{n.quick, n.tail, n.refetch} {
+	for _, p := range []*poller{n.quick, n.tail, n.refetch[w.connection]} {
 		p.waiting = slices.DeleteFunc(p.waiting, func(o *partitionRequest) bool { return o == w })
 	}
 }

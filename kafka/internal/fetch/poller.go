@@ -21,16 +21,17 @@ var errUndecodable = errors.New("the response cannot be decoded")
 
 // poller sends fetch requests to one broker, one at a time, over one connection.
 type poller struct {
-	node    *node
-	name    string // metric label
-	tail    bool
-	conn    Conn
-	metrics *metrics
-	wake    chan struct{}
-	hurry   chan struct{} // a signal here ends the Options.PollInterval pause between two long polls
-	unused  *time.Timer   // fires when the connection has been idle for too long
-	maxWait time.Duration
-	limit   *responseLimit // memory limit, shared with the same kind of poller of every broker; nil: none
+	node     *node
+	name     string // metric label
+	tail     bool
+	conn     Conn
+	metrics  *metrics
+	wake     chan struct{}
+	hurry    chan struct{} // a signal here ends the Options.PollInterval pause between two long polls
+	unused   *time.Timer   // fires when the connection has been idle for too long
+	maxWait  time.Duration
+	maxBytes int32          // of a response
+	limit    *responseLimit // memory limit, shared with the same kind of poller of every broker; nil: none
 	// shrink is how many times the fetch size limits are currently halved. Each timeout halves them, because a fetch of the
 	// same size might time out again, and each success doubles them.
 	shrink  int
@@ -51,7 +52,7 @@ func newPoller(n *node, name string, conf *sarama.Config, m *metrics) *poller {
 	p := &poller{
 		node: n, name: name, tail: name == "tail", metrics: m, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1),
 		overdue: make(chan struct{}), named: make(map[connection.TopicPartition]struct{}), conn: Conn{n.handle.NewConn(conf, n.addr)},
-		unused: time.NewTimer(connection.IdleLimit),
+		unused: time.NewTimer(connection.IdleLimit), maxBytes: n.opts.MaxBytes,
 	}
 	if p.tail {
 		p.maxWait = n.opts.MaxWait
@@ -177,7 +178,7 @@ func (p *poller) take() []*partitionRequest {
 		return all
 	}
 	clear(p.named)
-	room := int64(p.node.opts.MaxBytes)
+	room := int64(p.maxBytes)
 	if p.tail {
 		room = math.MaxInt64
 	}
@@ -199,7 +200,7 @@ func (p *poller) take() []*partitionRequest {
 }
 
 func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, maxWait time.Duration) (*response, error) {
-	req := newFetchRequest(sarama.ReadCommitted, maxWait, p.node.opts.MaxBytes>>p.shrink)
+	req := newFetchRequest(sarama.ReadCommitted, maxWait, p.maxBytes>>p.shrink)
 	now := time.Now()
 	// An incremental fetch response omits idle partitions. Make a full fetch if an idle stream needs fresh log start and end offsets.
 	full := slices.ContainsFunc(requests, func(w *partitionRequest) bool { return p.statusDue(w, p.node.opts.IdleInterval, now) })
@@ -239,6 +240,7 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 	n := p.node
 	var done []*partitionRequest
 	var results []result
+	served := resp.served()
 	repeatable := err == nil && resp.ThrottleTime == 0 && p.shrink == 0
 	n.mu.Lock()
 	if now.Sub(p.sent) >= p.maxWait+unresponsiveAfter {
@@ -252,7 +254,7 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 			}
 			continue
 		}
-		a := result{err: err}
+		a := result{request: w, served: served, err: err}
 		if err == nil {
 			a.part = resp.partition(w.topic, w.partition)
 			if p.unchanged(w, a.part, resp, now) {

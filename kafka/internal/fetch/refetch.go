@@ -2,6 +2,8 @@ package fetch
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/clone"
@@ -22,10 +24,11 @@ const (
 
 // refetch holds the offset ranges whose records a stream must read again, and how far the stream has got.
 type refetch struct {
-	ranges      []scheduler.Range
-	at          int
-	recordBytes int64 // moving average of the record size
-	batchBytes  int64 // size of the last response's first batch; brokers always return the first batch whole
+	logSizes
+
+	ranges   []scheduler.Range
+	at       int
+	prefetch *prefetch // nil unless the ranges have a deadline
 }
 
 // Recall starts a stream that reads the given offset ranges of a partition again. It implements scheduler.Recaller.
@@ -33,11 +36,14 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, 0, cancel)
 	s.id = id
-	s.refetch = &refetch{ranges: ranges, recordBytes: initialRecordBytes}
+	s.refetch = &refetch{ranges: ranges, logSizes: logSizes{recordBytes: initialRecordBytes}, prefetch: newPrefetch(ranges, time.Now())}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if n := f.sizes[connection.TopicPartition{Topic: topic, Partition: partition}]; n > 0 {
-		s.refetch.recordBytes = n
+	if sizes, ok := f.sizes[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
+		s.refetch.recordBytes = sizes.recordBytes
+		if s.refetch.prefetch != nil {
+			s.refetch.logSizes = sizes
+		}
 	}
 	s.seek()
 	if !f.closed {
@@ -85,8 +91,8 @@ func (r *refetch) filter() offsetFilter {
 		if only == nil {
 			return true
 		}
-		for at < len(only) && only[at] < first {
-			at++
+		if at < len(only) && only[at] < first {
+			at, _ = slices.BinarySearch(only, first)
 		}
 		// Also want the offsets first to last if they reach beyond the current range: they may include some of the next range.
 		return at < len(only) && only[at] <= last || ranges[0].Below <= last
@@ -108,21 +114,13 @@ func (r *refetch) fetchSize(from int64, maxBytes int32) int32 {
 	return int32(min(max(span, r.batchBytes, minFetchBytes), int64(maxBytes)))
 }
 
-// measure updates the estimated record and batch sizes, which determine how many bytes the next refetch asks for.
-// It uses compressed sizes, as the broker's fetch limits do.
-func (r *refetch) measure(p *partitionData, records int) {
-	if records == 0 || len(p.records) == 0 {
-		return
-	}
-	r.recordBytes += (int64(len(p.records)/records) - r.recordBytes) / 4
-	if b, _, err := nextBatch(p.records); b != nil && err == nil {
-		r.batchBytes = int64(len(b.raw))
-	}
-}
-
 func (s *stream) seek() {
 	r := s.refetch
 	if r.done() {
+		return
+	}
+	if r.prefetch != nil {
+		s.seekWanted()
 		return
 	}
 	s.next = max(s.next, r.ranges[r.at].From)
@@ -132,19 +130,25 @@ func (s *stream) seek() {
 	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.fetcher.opts.PartitionBytes)
 }
 
-func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
-	r := s.refetch
-	var p page
+// decodeRefetched returns the wanted records of a fetch at an offset, and releases the response.
+func (s *stream) decodeRefetched(part *partitionData, from int64, limit pageLimit) (p page) {
+	defer part.release()
 	s.fetcher.decoders.run(part, func() {
-		p = decodePage(s.topic, s.partition, s.next, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), r.filter(), refetchBytes)
+		p = decodePage(s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
 		p.records = clone.Records(p.records)
 	})
-	s.start, s.end, s.beyond = part.LogStartOffset, stableEnd(part), false
+	s.start = part.LogStartOffset
+	s.end = stableEnd(part)
+	s.beyond = false
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))
 	s.fetcher.metrics.refetchedBytes.Add(float64(len(part.records)))
-	r.measure(part, p.scanned)
-	part.release()
+	s.refetch.measure(part.records)
+	return p
+}
+
+func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
+	p := s.decodeRefetched(part, s.next, refetchBytes)
 	switch {
 	case p.next > s.next:
 	case p.err != nil:
@@ -157,11 +161,17 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 		s.handleEmpty(ctx, part)
 		return
 	}
-	s.failure.clear()
 	from := s.next
-	s.next = r.usableEnd(p.next)
-	s.deliver(ctx, scheduler.Batch{From: from, Records: below(p.records, s.next), Passed: p.scanned})
-	s.fetcher.setRecordSize(s.topic, s.partition, r.recordBytes)
+	s.next = s.refetch.usableEnd(p.next)
+	s.deliverRefetched(ctx, scheduler.Batch{From: from, Records: below(p.records, s.next), Passed: p.scanned})
+}
+
+// deliverRefetched delivers the wanted records below s.next, and moves on to the next ones.
+func (s *stream) deliverRefetched(ctx context.Context, b scheduler.Batch) {
+	r := s.refetch
+	s.failure.clear()
+	s.deliver(ctx, b)
+	s.fetcher.setSizes(s.topic, s.partition, r.logSizes)
 	r.advance(s.next)
 	s.seek()
 }
@@ -178,8 +188,8 @@ func (s *stream) skipDeleted(ctx context.Context, bounds connection.Bounds) {
 	s.seek()
 }
 
-func (f *Fetcher) setRecordSize(topic string, partition int32, bytes int64) {
+func (f *Fetcher) setSizes(topic string, partition int32, sizes logSizes) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.sizes[connection.TopicPartition{Topic: topic, Partition: partition}] = bytes
+	f.sizes[connection.TopicPartition{Topic: topic, Partition: partition}] = sizes
 }

@@ -261,7 +261,7 @@ func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 }
 
 func TestRefetchSkipsOffsetRangesItHasAlreadyReadPast(t *testing.T) {
-	r := &refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
+	r := &refetch{logSizes: logSizes{recordBytes: 100}, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
 	require.EqualValues(t, 30, r.usableEnd(1000), "an exact range is not served by what was asked for before it")
 	require.EqualValues(t, 25, r.usableEnd(25))
 	r.advance(5)
@@ -274,5 +274,5 @@ func TestRefetchSkipsOffsetRangesItHasAlreadyReadPast(t *testing.T) {
 	require.True(t, r.done())
 	r.at = 0
 	require.Less(t, r.fetchSize(0, 1<<20), int32(8<<10))
-	require.EqualValues(t, 1<<20, (&refetch{recordBytes: 100, ranges: []scheduler.Range{{From: 0, Below: 1 << 40}}}).fetchSize(0, 1<<20))
+	require.EqualValues(t, 1<<20, (&refetch{logSizes: logSizes{recordBytes: 100}, ranges: []scheduler.Range{{From: 0, Below: 1 << 40}}}).fetchSize(0, 1<<20))
 }

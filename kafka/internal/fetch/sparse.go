@@ -55,20 +55,24 @@ func (k *sparse) measure(records []byte) {
 	if k == nil {
 		return
 	}
-	var bytes, offsets, largest int64
+	bytes, offsets, largest := sizeOfBatches(records)
+	if offsets > 0 {
+		k.offsetBytes = bytes/offsets + 1
+		k.batchBytes = max(largest, k.batchBytes-k.batchBytes/8)
+	}
+}
+
+// sizeOfBatches adds up the whole batches of a response, and returns the size of the largest.
+func sizeOfBatches(records []byte) (bytes, offsets, largest int64) {
 	for {
 		b, rest, _ := nextBatch(records) // Decoding reports the error.
 		if b == nil {
-			break
+			return bytes, offsets, largest
 		}
 		bytes += int64(len(b.raw))
 		offsets += b.last - b.first + 1
 		largest = max(largest, int64(len(b.raw)))
 		records = rest
-	}
-	if offsets > 0 {
-		k.offsetBytes = bytes/offsets + 1
-		k.batchBytes = max(largest, k.batchBytes-k.batchBytes/8)
 	}
 }
 

@@ -87,6 +87,9 @@ func (s *stream) run(ctx context.Context) {
 		if s.node == nil && !s.locate(ctx) {
 			continue
 		}
+		if s.deliverRound(ctx) {
+			continue
+		}
 		a, ok := s.fetch(ctx)
 		if !ok {
 			continue
