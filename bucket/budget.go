@@ -21,7 +21,9 @@ type Budget struct {
 	used   atomic.Int64 // the bytes that all accounts hold
 	pooled atomic.Int64 // the bytes taken from the pool; an account's part is recomputed only in its own calls
 
-	asked atomic.Pointer[request]
+	asked     atomic.Pointer[request]
+	reclaimed atomic.Int64
+	demand    atomic.Int64 // the sum over all accounts
 }
 
 // request remembers the earliest due time among the recent calls to Budget.Ask, which asks other partitions to free memory.
@@ -77,6 +79,13 @@ func (b *Budget) Asked() (due int64, serial uint64) {
 	return r.due, r.serial
 }
 
+// Reclaim asks the partitions that exceed their shares to drop payloads that are due after a time, in epoch ms. Unlike Ask it is
+// not urgent: the caller has enough memory to go on, but would read less with more.
+func (b *Budget) Reclaim(after int64) { b.reclaimed.Store(after) }
+
+// Reclaimed returns the time of the latest Reclaim, or 0.
+func (b *Budget) Reclaimed() int64 { return b.reclaimed.Load() }
+
 // Open returns a new account, for one partition. That shrinks the guaranteed share of every other account. An account that now
 // exceeds its share keeps its memory, but gets no more until the common pool has room for the excess.
 func (b *Budget) Open() *Account {
@@ -90,6 +99,7 @@ type Account struct {
 	budget *Budget
 	used   atomic.Int64 // written only by the partition's goroutine
 	pooled int64        // this account's part of Budget.pooled
+	demand int64        // this account's part of Budget.demand
 	closed bool
 }
 
@@ -179,12 +189,30 @@ func (a *Account) Share() int64 { return a.budget.share() }
 
 func (b *Budget) share() int64 { return (b.limit - b.pool) / max(1, b.open.Load()) }
 
+// SetDemand sets for how many records the account competes for memory. It does nothing on a closed account.
+func (a *Account) SetDemand(records int64) {
+	if records != a.demand && !a.closed {
+		a.budget.demand.Add(records - a.demand)
+		a.demand = records
+	}
+}
+
+// DemandFraction returns the account's fraction of all demand, but at least that of an equal division. It is 1 if there is no demand.
+func (a *Account) DemandFraction() float64 {
+	all := a.budget.demand.Load()
+	if all == 0 {
+		return 1
+	}
+	return max(float64(a.demand)/float64(all), 1/float64(max(a.budget.open.Load(), 1)))
+}
+
 // Close releases all of the account's memory and makes the other shares larger. Closing again does nothing.
 func (a *Account) Close() {
 	if a.closed {
 		return
 	}
 	a.Release(a.used.Load())
+	a.SetDemand(0)
 	a.closed = true
 	a.budget.open.Add(-1)
 }

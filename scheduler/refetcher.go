@@ -20,7 +20,7 @@ const (
 	// passInterval is the wait between two payload refetches, so that a log that returns nothing is not polled in a busy loop. It
 	// applies even to overdue records, whose refetches could otherwise crowd out the prefetching of later payloads.
 	passInterval = 100 * time.Millisecond
-	// A refetch reads through up to gapBytes of unwanted records between two wanted ones, because a new request is no faster.
+	// A range has up to gapBytes of unwanted records between two wanted ones. With a deadline, the Recaller may skip them.
 	gapBytes = 256 << 10
 	// If a refetch needs fewer than one in sparseRatio records of an offset range, it asks only for those (Range.Only). Otherwise it
 	// takes the whole range, which also supplies payloads for records that fall due meanwhile.
@@ -126,7 +126,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 
 // fetch begins to read the pass's records from Kafka.
 func (r *refetcher) fetch(store *pending.Store) {
-	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, ranges(offsetsOf(r.wanted), r.exact, store.RecordBytes()))
+	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, rangesDue(r.wanted, r.exact, store.RecordBytes(), r.clock.Now()))
 	r.metrics.passes.Inc()
 }
 

@@ -12,10 +12,17 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-type recordingRecaller struct{ ranges []Range }
+type recordingRecaller struct {
+	ranges   []Range // without their deadline
+	deadline time.Time
+}
 
 func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges []Range) Stream {
 	r.ranges = ranges
+	r.deadline = ranges[0].Deadline
+	for i := range ranges {
+		ranges[i].Deadline = time.Time{}
+	}
 	return &fakeRecall{quit: make(chan struct{})}
 }
 
@@ -30,6 +37,7 @@ func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 
 	r.plan(store, 0)
 	require.Equal(t, []Range{{From: 0, Below: 3}}, log.ranges)
+	require.NotZero(t, log.deadline)
 	r.accept(store, Batch{Records: records[:2], Next: 3}, true)
 	require.Nil(t, r.apply(store))
 	r.accept(store, Batch{}, false)

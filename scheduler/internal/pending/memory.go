@@ -41,6 +41,9 @@ type memory struct {
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
 	pinned    bool  // no payload may be evicted (Store.PinPayloads)
+
+	period    prefetchPeriod // for which the next prefetch may fill the memory
+	reclaimed int64          // the last Budget.Reclaim that was handled
 }
 
 func newMemory(b *bucket.Budget, allIndexes *atomic.Int64) *memory {
@@ -138,6 +141,14 @@ func (m *memory) reserve(n int64) int64 {
 	}
 	m.reserved = n * m.average
 	return n
+}
+
+// keepReserved frees the reserved memory beyond that of n records, so that other partitions need not wait for the end of the pass.
+func (m *memory) keepReserved(n int64) {
+	if extra := m.reserved - n*m.average; extra > 0 {
+		m.refund(extra)
+		m.reserved -= extra
+	}
 }
 
 // pacedCapacity returns how many payloads rate-limited lanes may reserve memory for.

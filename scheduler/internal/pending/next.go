@@ -21,7 +21,7 @@ func (s *Store) NextWork(lead time.Duration) int64 {
 		at = max(due, s.now) - announceAhead.Milliseconds()
 	}
 	if due, ok := s.index.FarDue(); ok {
-		at = min(at, max(due, s.now)-lead.Milliseconds())
+		at = min(at, max(due, s.now)-s.prefetchLead(lead))
 	}
 	if due, ok := s.index.PausedDue(); ok { // No event signals that a target was resumed, so wake up in time to check.
 		at = min(at, max(due, s.now)-lead.Milliseconds())

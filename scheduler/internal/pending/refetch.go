@@ -1,21 +1,10 @@
 package pending
 
 import (
-	"math"
-	"slices"
 	"time"
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-)
-
-const (
-	maxPrefetchAhead = 10 * time.Minute
-	minPrefetch      = 256     // the fewest records worth a read through the log, unless they are already due
-	maxPrefetch      = 1 << 18 // the most records in one prefetch; bounds the time to select them
-	// A prefetch leaves an eighth of the partition's memory free, for new records and for the index structures
-	// of the prefetched ones.
-	slackDivisor = 8
 )
 
 // Result is the outcome of Prefetch or Restore.
@@ -49,55 +38,6 @@ func (s *Store) Awaited(dst []bucket.Wanted) []bucket.Wanted {
 // RecordBytes estimates the size of a record.
 func (s *Store) RecordBytes() int64 { return s.mem.average }
 
-// Prefetch appends to dst, in due order, the records whose payloads should be refetched now, and reserves their memory until
-// EndPass. It does nothing until such a record is due within lead. It then takes as many as fit, because even a small refetch may
-// read the whole log.
-func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
-	due, ok := s.index.FarDue()
-	if !ok || due-s.now > lead.Milliseconds() {
-		return dst, Skipped
-	}
-	account := s.mem.account
-	slack := (account.Used() + account.Free()) / slackDivisor
-	if short := 2*slack - account.Free(); short > 0 && s.due.evictSlowLanes(short) < short && s.index.Overlaps() {
-		// Drop payloads that are not due soon: a target that was just resumed may need the memory for earlier records.
-		s.evictor.evictIndexed(math.MaxInt64, s.now+2*lead.Milliseconds())
-	}
-	n := min((account.Free()-slack)/s.mem.average, maxPrefetch)
-	if n < minPrefetch && due > s.now {
-		s.cfg.Budget.Ask(due)
-		return dst, NoMemory
-	}
-	n = s.mem.reserve(max(n, 0))
-	result, first, until := Skipped, len(dst), s.now+maxPrefetchAhead.Milliseconds()
-	for left := maxPrefetch; n > 0 && left > 0; {
-		at := len(dst)
-		dst = s.index.Promote(min(int(n), left), until, dst)
-		promoted := len(dst) - at
-		if promoted == 0 {
-			break
-		}
-		if !s.mem.useReserved(int64(promoted) * bucket.Cost(0)) {
-			s.mem.chargeEntries(promoted)
-		}
-		// Remove the records that are not worth prefetching. The next iteration uses their reserved memory for other records.
-		dst = dst[:at+len(slices.DeleteFunc(dst[at:], s.skipsPrefetch))]
-		n, left = s.mem.reserved/s.mem.average-int64(len(dst)-first), left-promoted
-		result, until = OK, s.now+2*lead.Milliseconds()
-	}
-	return dst, result
-}
-
-// skipsPrefetch reports whether a record is not worth prefetching: it is cancelled or deleted, or its lane is too backed up.
-func (s *Store) skipsPrefetch(w bucket.Wanted) bool {
-	l := s.Lane(w.Lane)
-	if n := l.evicted.keys.Len(); n > 0 && l.slow(s.due.boot) || n > s.due.capacity {
-		l.evicted.skippedBelow = max(l.evicted.skippedBelow, w.Due+1)
-		return true
-	}
-	return w.Offset < s.logStart || s.cancelled(w.Offset)
-}
-
 // Restore gives a record its refetched payload. w identifies the record; if that is already due, w needs only its Offset.
 func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, ref *delay.Refusal) Result {
 	r, awaited := s.due.refetching.missing[w.Offset]
@@ -121,6 +61,9 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	bytes := s.mem.cost(len(m)) - bucket.Cost(0)
 	if !s.evictor.chargeRefetched(l, w, bytes, awaited) {
 		s.due.flushRefetched() // Sending the refetched records frees memory.
+		if !awaited && s.postponePrefetch(w) {
+			return Skipped
+		}
 		// The payload does not fit in memory. Return NoMemory, which makes the refetch wait, only if waiting delays no other due
 		// record.
 		if awaited && s.due.refetching.isFirst(w) ||

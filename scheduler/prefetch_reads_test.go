@@ -1,0 +1,42 @@
+package scheduler
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Regression test: a prefetch took ten minutes of records however much memory was free, and read the whole log for them.
+func TestImportIsRefetchedInFewPasses(t *testing.T) {
+	slow(t)
+	r := countReads(t, readsWorkload{Partitions: 2, Records: 8000, BatchRecords: 950, Span: 8 * time.Hour, Budget: 4 << 20})
+	require.Less(t, r.amplification(), 10.0)
+	require.Zero(t, r.Max)
+	require.LessOrEqual(t, r.Peak, int64(4<<20))
+}
+
+// The records of ten minutes take 2 s to read, and a memory-full half a minute.
+func TestLargerPrefetchesStartEarlier(t *testing.T) {
+	slow(t)
+	l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 1, Span: 8 * time.Hour, Budget: 3 << 20, Bandwidth: 70e3}
+	var last time.Duration
+	l.due = func(int, time.Duration) time.Duration {
+		last += l.Span / time.Duration(l.Records)
+		return last
+	}
+	r := countReads(t, l)
+	require.Zero(t, r.Max)
+	require.Less(t, r.Passes[0], 8)
+}
+
+// Regression test: the first partition to prefetch took all free memory, and left the others many small passes.
+func TestPartitionsShareMemoryForPrefetches(t *testing.T) {
+	slow(t)
+	r := countReads(t, readsWorkload{
+		Partitions: 12, Records: 200_000, BatchRecords: 15, Span: 2 * time.Minute, Budget: 256 << 20 / 10,
+		Bandwidth: 50e6, Precision: 100 * time.Millisecond,
+	})
+	require.Less(t, r.amplification(), 12.0)
+	require.Less(t, r.P99, int64(100))
+}

@@ -1,0 +1,22 @@
+package scheduler
+
+import (
+	"time"
+
+	"delay-scheduler/bucket"
+)
+
+// rangesDue returns the ranges to fetch for records in offset order. Their deadline is the first due time, so that the Recaller
+// can trade bytes for speed.
+func rangesDue(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64, wall time.Time) []Range {
+	left := maxLead // No pass should take longer, because the records that fall due meanwhile wait for its end.
+	for _, w := range wanted {
+		left = min(left, time.UnixMilli(w.Due).Sub(wall))
+	}
+	deadline := time.Now().Add(max(left, 0))
+	out := ranges(offsetsOf(wanted), exact, recordBytes)
+	for i := range out {
+		out[i].Deadline = deadline
+	}
+	return out
+}
