@@ -47,13 +47,13 @@ type sizes struct {
 func sizesOf(cfg Config) sizes {
 	run := min(cfg.Memory/2/fillers, maxRunBytes)
 	index := cfg.Memory - fillers*run - cfg.Memory/8
-	largest := min(run/16, maxPageBytes)
-	page := min(minPageBytes, largest)
+	largest := min(run/8, maxPageBytes)
+	page := min(run/16, minPageBytes)
 	// The sections and their bitmaps take about as much memory as the pages' entries.
 	for 2*page <= largest && cfg.Size/page*2*pageEntryBytes > index {
 		page *= 2
 	}
-	return sizes{run: int(run), page: int(page), record: int(min(run/8, maxRecordBytes)), index: index}
+	return sizes{run: int(run), page: int(page), record: int(min(run/16, maxRecordBytes)), index: index}
 }
 
 // Cache is the payload cache of one process.

@@ -305,7 +305,7 @@ func (l *fakeLog) randomOperation(faults bool) (hits int) {
 	r := l.f.r
 	switch op := r.IntN(40); {
 	case op < 12:
-		size := []int{0, 200, 200, 3000, 7000, 20_000}[r.IntN(6)]
+		size := []int{0, 200, 200, 2500, 4030, 20_000}[r.IntN(6)]
 		l.next += r.Int64N(2) * r.Int64N(2*maxSectionOffsets) * r.Int64N(2)
 		l.produce(r.IntN(200_000/(size+400)), size, func(int) int64 { return r.Int64N(300) })
 		l.FillFrom(r.Int64N(400))

@@ -36,12 +36,6 @@ func (b *backoff) fail(now time.Time) {
 	b.until = now.Add(b.last)
 }
 
-func (c *Cache) backOff(b *backoff) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	b.fail(time.Now())
-}
-
 // isNew notes that a problem has occurred, and reports whether to log it.
 func (c *Cache) isNew(lastSeen *time.Time) bool {
 	c.mu.Lock()

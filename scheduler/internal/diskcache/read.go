@@ -15,6 +15,8 @@ const (
 	// is well below the lead of a prefetch.
 	readTimeout = time.Second
 	pageTime    = 10 * time.Millisecond
+	// A timeout passes in steps, so that one pause of the whole process is not blamed on the disk.
+	timeoutSteps = 4
 	// pagesPerRead bounds the records that a lookup holds in memory.
 	pagesPerRead = 2
 )
@@ -28,47 +30,69 @@ func (l *Lookup) readSome(ctx context.Context, part lookupPart, blocks []blockRe
 	for ; n < len(blocks) && pages < pagesPerRead; n++ {
 		pages += len(blocks[n].pages)
 	}
-	buffer, ok := await(ctx, c, c.readBuffers, readTimeout)
+	buffer, ok := await(ctx, c, c.readBuffers)
 	if !ok {
 		return nil, len(blocks)
 	}
-	began := time.Now()
-	result := make(chan []delay.Record, 1)
+	results := make(chan readResult, 1)
 	some := blocks[:n]
-	c.wg.Go(func() { // A read cannot be interrupted, so it needs a goroutine that the lookup can leave behind.
-		var records []delay.Record
-		for _, b := range some {
-			buffer = slices.Grow(buffer[:0], len(b.pages)*c.sizes.page)
-			plain, err := c.readBlock(b, buffer)
-			if err != nil {
-				c.readFailed(part.section, b, err)
-				continue
-			}
-			records = appendWanted(records, plain, part)
-		}
-		c.readBuffers <- buffer
-		result <- records
-	})
-	l.diskTime = min(max(l.diskTime, 0)+time.Duration(pages)*pageTime, readTimeout)
-	records, ok := await(ctx, c, result, l.diskTime)
+	// A read cannot be interrupted, so it needs a goroutine that the lookup can leave behind.
+	c.wg.Go(func() { results <- c.readBlocks(part, some, buffer) })
+	result, ok := await(ctx, c, results)
 	if !ok {
 		return nil, len(blocks)
 	}
-	l.diskTime -= time.Since(began)
-	return records, n
+	l.diskTime = min(l.diskTime+time.Duration(pages)*pageTime, readTimeout) - result.took
+	if l.diskTime < 0 {
+		c.tooSlow()
+		n = len(blocks)
+	}
+	return result.records, n
 }
 
-// await receives a value that depends on the disk. After a timeout, no lookup uses the disk for a while.
-func await[T any](ctx context.Context, c *Cache, from <-chan T, timeout time.Duration) (value T, ok bool) {
-	select {
-	case value = <-from:
-		return value, true
-	case <-ctx.Done():
-	case <-time.After(timeout):
-		c.backOff(&c.health.reads)
-		c.failed(opRead, errSlow)
+// await receives a value that depends on the disk, within readTimeout.
+func await[T any](ctx context.Context, c *Cache, from <-chan T) (value T, ok bool) {
+	for range timeoutSteps {
+		select {
+		case value = <-from:
+			return value, true
+		case <-ctx.Done():
+			return value, false
+		case <-time.After(readTimeout / timeoutSteps):
+		}
 	}
+	c.tooSlow()
 	return value, false
+}
+
+// tooSlow keeps all lookups off the disk for a while.
+func (c *Cache) tooSlow() {
+	c.mu.Lock()
+	c.health.reads.fail(time.Now())
+	c.mu.Unlock()
+	c.failed(opRead, errSlow)
+}
+
+type readResult struct {
+	records []delay.Record
+	took    time.Duration // without the waits for a processor before and after the read
+}
+
+// readBlocks returns the wanted records of the blocks that can be read, and gives the buffer back.
+func (c *Cache) readBlocks(part lookupPart, blocks []blockRef, buffer []byte) (r readResult) {
+	for _, b := range blocks {
+		buffer = slices.Grow(buffer[:0], len(b.pages)*c.sizes.page)
+		began := time.Now()
+		plain, err := c.readBlock(b, buffer)
+		r.took += time.Since(began)
+		if err != nil {
+			c.readFailed(part.section, b, err)
+			continue
+		}
+		r.records = appendWanted(r.records, plain, part)
+	}
+	c.readBuffers <- buffer
+	return r
 }
 
 func (c *Cache) readBlock(b blockRef, buffer []byte) ([]byte, error) {

@@ -50,13 +50,15 @@ func (b *builder) add(s *section, rec *delay.Record, due int64) {
 }
 
 // layOut sorts the records and divides them into blocks.
-func (b *builder) layOut(pageBytes int) (pages []page) {
+func (b *builder) layOut(limits sizes) (pages []page) {
+	pageBytes := limits.page
 	slices.SortFunc(b.entries, func(x, y sortEntry) int { return compareKeys(x.key, y.key) })
 	var start, free int // the current block's first page and unused bytes
 	for _, e := range b.entries {
 		size := int(e.to - e.from)
 		blockBytes := (len(pages) - start) * pageBytes
-		if size > free && free <= blockBytes/paddingDivisor {
+		mayEnd := free <= blockBytes/paddingDivisor || blockBytes >= limits.run/8 // A reader holds a whole block.
+		if size > free && mayEnd {
 			start = len(pages)
 			pages = append(pages, page{first: e.key, number: noPage})
 			free = pageBytes - tagBytes
@@ -72,7 +74,7 @@ func (b *builder) layOut(pageBytes int) (pages []page) {
 
 // store writes the records in b as the run of s. If the disk fails, it returns false and the section stays requested.
 func (c *Cache) store(s *section, b *builder) bool {
-	r := run{id: c.runs.Add(1), pages: b.layOut(c.sizes.page), end: bucket.Endless}
+	r := run{id: c.runs.Add(1), pages: b.layOut(c.sizes), end: bucket.Endless}
 	if shortage := c.allocate(s, &r); shortage != "" {
 		c.full(shortage)
 	}
