@@ -111,6 +111,9 @@ replicas: 2
 resources:
   requests: {cpu: 100m, memory: 512Mi}
   limits: {memory: 512Mi}
+# Such as 4Gi: gives each scheduler a payload cache of that size in an emptyDir, and requests that much
+# ephemeral storage. For backlogs beyond config.memory.budget (docs/operate/memory.md#payload-cache).
+cacheSize: ""
 # Must exceed config.shutdown.drain_timeout plus 10 s for leaving the group.
 terminationGracePeriodSeconds: 45
 

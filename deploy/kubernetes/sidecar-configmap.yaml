@@ -29,6 +29,10 @@ data:
       # Raise the container's memory limit along with these (docs/operate/memory.md).
       budget: 32MiB
       max_in_flight: 8MiB
+      # For records with varied delays that exceed the budget (docs/operate/memory.md#payload-cache).
+      # It needs the emptyDir in sidecar.yaml.
+      # cache_dir: /var/cache/delay-scheduler
+      # cache_size: 1GiB
     shutdown:
       # terminationGracePeriodSeconds must exceed this plus 10 s for leaving the group.
       drain_timeout: 20s

@@ -66,6 +66,7 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
             - {name: scheduler-token, mountPath: /run/secrets/http, readOnly: true}
+            # - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
       containers:
         # Replace this with your service.
         - name: orders
@@ -84,3 +85,5 @@ spec:
         - name: scheduler-token
           secret:
             secretName: orders-delay-scheduler-token
+        # For memory.cache_dir, with the mount above. Request memory.cache_size as ephemeral-storage too.
+        # - {name: payload-cache, emptyDir: {}}

@@ -4,6 +4,7 @@
 {{- $v := $root.Values -}}
 {{- $file := "/etc/delay-scheduler/scheduler.yaml" -}}
 {{- $image := printf "%s:%s" $v.image.repository $v.image.tag -}}
+{{- $cache := and (eq .role "scheduler") $v.cacheSize -}}
 - name: {{ .name | default "scheduler" }}
   {{- if .server }}
   image: {{ quote $image }}
@@ -75,6 +76,10 @@
     - {name: SCHEDULER_GROUP_SESSION_TIMEOUT, value: 2m}
     {{- end }}
     {{- end }}
+    {{- if $cache }}
+    - {name: SCHEDULER_MEMORY_CACHE_DIR, value: /var/cache/delay-scheduler}
+    - {name: SCHEDULER_MEMORY_CACHE_SIZE, value: {{ $cache }}B}
+    {{- end }}
     {{- with $env }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
@@ -109,8 +114,12 @@
   {{- else if eq .role "dlq" }}
   # The service needs 176 MiB. The rest is for commands run with kubectl exec.
   {{- end }}
+  {{- $resources := (get $v .role | default $v).resources }}
+  {{- if $cache }}
+  {{- $resources = merge (deepCopy ($resources | default dict)) (dict "requests" (dict "ephemeral-storage" $cache)) }}
+  {{- end }}
   resources:
-    {{- (get $v .role | default $v).resources | toYaml | nindent 4 }}
+    {{- $resources | toYaml | nindent 4 }}
   securityContext:
     allowPrivilegeEscalation: false
     readOnlyRootFilesystem: true
@@ -123,6 +132,9 @@
     {{- end }}
     {{- if .sqlite }}
     - {name: incidents, mountPath: /var/lib/delay-scheduler}
+    {{- end }}
+    {{- if $cache }}
+    - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
     {{- end }}
     {{- with $v.extraVolumeMounts }}
     {{- toYaml . | nindent 4 }}

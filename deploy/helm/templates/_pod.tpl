@@ -77,6 +77,9 @@ spec:
         secretName: {{ quote $secret }}
         defaultMode: 0440
     {{- end }}
+    {{- if and (eq .role "scheduler") $v.cacheSize }}
+    - {name: payload-cache, emptyDir: {}}
+    {{- end }}
     {{- with $v.extraVolumes }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
