@@ -71,7 +71,7 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	if err := writeUnreadRetry(ctx, broker); err != nil {
 		return nil, err
 	}
-	// Pauses, rate limits, transactions, carry and schedules have metrics only while they are in use.
+	// Pauses, rate limits, transactions, carry, schedules and the payload cache have metrics only while they are in use.
 	const settings = `
 targets: {limits: [{topics: [orders], rate: 100}]}
 delivery: exactly-once
@@ -80,7 +80,7 @@ schedules: {topics: ["*-schedule"]}
 sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
 `
 	limits := filepath.Join(dir, "limits.yaml")
-	if err := os.WriteFile(limits, []byte(settings), 0o600); err != nil {
+	if err := os.WriteFile(limits, fmt.Appendf([]byte(settings), "memory: {cache_dir: %q}\n", dir), 0o600); err != nil {
 		return nil, err
 	}
 	pause := exec.CommandContext(ctx, program, "targets", "pause", "orders", "--brokers", broker)
