@@ -78,7 +78,7 @@ func (a *accessList) operatorRole() grants {
 	var extra grants
 	extra.allow("Read", "kafka-console-consumer.sh joins a group with a random name", preflight.Resource{Type: "group", Name: "console-consumer-", Pattern: "prefixed"})
 	if a.request.Checks {
-		extra.allow("Read", "stages shows the age of the oldest unconsumed record, and send --wait sees a record arrive", a.consumed()...)
+		extra.allow("Read", "stages shows the age of the oldest unconsumed record, and history and send --wait see a record arrive", a.consumed()...)
 	}
 	return slices.Concat(withoutCreate(preflight.OperatorAccess(a.request)), a.views(), a.changes(), a.replays(), a.checks(), extra.optional())
 }
@@ -149,17 +149,19 @@ func (a *accessList) replays() (g grants) {
 	return g
 }
 
-// checks returns the ACLs to read settings and lag, if they are wanted.
+// checks returns the ACLs to read settings, lag and targets, if they are wanted.
 func (a *accessList) checks() (g grants) {
 	r := a.request
 	if !r.Checks {
 		return nil
 	}
 	topics := slices.Concat(r.Sources, r.DeadLetters, a.otherDeadLetters, r.Targets, a.consumed(), literals("topic", r.State, r.Progress, r.Status))
-	topics = slices.DeleteFunc(topics, func(t preflight.Resource) bool { return t.Name == "*" })
+	isWildcard := func(t preflight.Resource) bool { return t.Name == "*" }
+	topics = slices.DeleteFunc(topics, isWildcard)
 	g.allow("DescribeConfigs", "settings are checked", append(topics, clusterResource)...)
 	g.allow("Describe", "stages and metrics report the group's lag", slices.Concat(literals("group", r.Consumers...), a.consumed())...)
 	var wide grants
 	wide.allow("Describe", "other scheduler groups on the same sources are detected", append(literals("group", "*"), clusterResource)...)
+	wide.allow("Read", "a history verifies that a record was sent", slices.DeleteFunc(slices.Concat(r.Targets, a.consumed()), isWildcard)...)
 	return append(g, wide.optional()...)
 }
