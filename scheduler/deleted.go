@@ -5,6 +5,9 @@ import "time"
 // Deleted reports whether the partition's topic was deleted. Such a partition stays assigned until the next rebalance.
 func (st *PartitionStatus) Deleted() bool { return st.Phase == gone.String() }
 
+// HasMetrics is false from a minute after the topic's deletion.
+func (st *PartitionStatus) HasMetrics() bool { return st.deletedFor < seriesKeptFor }
+
 // afterDeletion returns the status of a partition whose topic was deleted some time ago. Its records are no longer pending
 // or overdue, and its errors are only effects of the deletion.
 func (st *PartitionStatus) afterDeletion(ago time.Duration) *PartitionStatus {
@@ -12,7 +15,7 @@ func (st *PartitionStatus) afterDeletion(ago time.Duration) *PartitionStatus {
 	return &PartitionStatus{
 		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Session: st.Session, Names: st.Names, Progress: st.Progress,
 		Bytes: st.Bytes, IndexBytes: st.IndexBytes, Gone: st.Gone, Committed: -1, Fetch: ErrGone.Error(),
-		RecentlyDeleted: recent, gone: recent && st.mayHaveUnsentRecords(),
+		RecentlyDeleted: recent, gone: recent && st.mayHaveUnsentRecords(), deletedFor: ago,
 	}
 }
 

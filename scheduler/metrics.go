@@ -19,6 +19,7 @@ type metrics struct {
 	retries, givenUp                                   *prometheus.CounterVec
 	cancelled, unmatched, lateCancels, collisions      *prometheus.CounterVec
 	carried, copiesRejected, carryErrors               *prometheus.CounterVec
+	series                                             topicSeries
 
 	// These are for the status reports.
 	misspellings  misspellings
@@ -72,6 +73,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 			Namespace: namespace, Name: "given_up_records_total", Help: "Records of a source that became dead letters: their retries were used up (exhausted), or no retry would help (permanent).",
 		}, []string{"business", "topic", "why"}),
 	}
+	m.series.vectors = append(m.carryCounters(), m.retries, m.givenUp, m.cancelled, m.unmatched, m.lateCancels, m.collisions)
 	if reg != nil {
 		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls, m.dropped,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
@@ -136,6 +138,9 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 	}
 	now := g.s.parts.Clock.Now()
 	for _, st := range g.s.Partitions() {
+		if !st.HasMetrics() {
+			continue
+		}
 		l := []string{st.Topic, strconv.Itoa(int(st.Partition))}
 		gauge(g.pending, float64(st.Pending), l...)
 		gauge(g.bytes, float64(st.Bytes), l...)

@@ -216,6 +216,7 @@ func (s *Scheduler) Assign(session Session, claims []Claim) {
 	var added []*partition
 	for _, c := range claims {
 		if at := (topicPartition{c.Topic, c.Partition}); !kept[at] && !s.isStopping() {
+			s.metrics.series.use(c.Topic, s.parts.Clock.Boot())
 			added = append(added, newPartition(s, c, s.opts.Source(c.Topic)))
 		}
 	}

@@ -92,6 +92,7 @@ type PartitionStatus struct {
 	leaseOver         bool
 	commitErrors      int
 	gone              bool
+	deletedFor        time.Duration
 	idle              bool
 	retention         time.Duration // the retention that AtRisk was computed with
 }

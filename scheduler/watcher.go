@@ -6,7 +6,8 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-// watcher is the timer that all idle partitions share. It only wakes their loops, which decide whether to send or commit.
+// watcher is the timer that all idle partitions share. It wakes their loops, which decide whether to send or commit, and
+// expires the metric series of dropped topics.
 type watcher struct {
 	s    *Scheduler
 	seen conditions
@@ -30,6 +31,7 @@ func (w *watcher) poll() time.Duration {
 	s := w.s
 	wall, boot, jumps := s.parts.Clock.read()
 	changed := w.observe(jumps)
+	s.metrics.series.expire(s.all(), boot)
 
 	// One idle partition commits to renew the lease that all idle partitions share. If that commit is late, wake them all, so that
 	// each commits for itself and reports its own errors.

@@ -152,6 +152,9 @@ func (m *Monitor) Stages() []Stage {
 	all := slices.Clone(m.seen)
 	m.mu.Unlock()
 	for _, st := range m.partitions() {
+		if !st.HasMetrics() {
+			continue
+		}
 		i := slices.IndexFunc(all, func(s Stage) bool { return s.Topic == st.Topic })
 		if i < 0 {
 			i, all = len(all), append(all, sourceStage(m.sources, st.Topic))
