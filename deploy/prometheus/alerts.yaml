@@ -217,7 +217,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Another scheduler group reads the same sources
-          description: Every record is delivered twice. /readyz names the other group.
+          description: Records are delivered twice, unless the topic is left alone. /readyz says which, and names the other group.
           runbook_url: docs/alerts.md#delayschedulerothergroup
 
       - alert: DelaySchedulerOffsetsLost

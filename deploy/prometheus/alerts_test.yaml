@@ -515,7 +515,7 @@ tests:
           - exp_labels: {severity: critical, job: ds}
             exp_annotations:
               summary: Another scheduler group reads the same sources
-              description: Every record is delivered twice. /readyz names the other group.
+              description: Records are delivered twice, unless the topic is left alone. /readyz says which, and names the other group.
               runbook_url: docs/alerts.md#delayschedulerothergroup
 
   # test/deploy/counters_test.go derives further cases of this kind for every alert on a counter.
