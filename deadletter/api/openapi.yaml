@@ -1401,6 +1401,7 @@ components:
         missed: {type: string}
         jitter: {type: string}
         last_run: {type: string, format: date-time}
+        last_run_unknown: {type: boolean, description: "There is no last_run, but compaction or a lost commit may hide one"}
         next_runs: {type: array, items: {type: string, format: date-time}, description: "Without jitter, in the schedule's zone. A listing has one, other answers five"}
         skipped: {type: integer, description: "Runs that the latest 16 downtimes left out"}
         value: {$ref: "#/components/schemas/Shown"}

@@ -48,6 +48,13 @@ func checkStoredSchedules(ctx context.Context, c *config.Config, topic string) (
 		add(preflight.Unknown, "its schedules cannot be read: "+err.Error(), "grant READ on the topic, and check again")
 		return findings
 	}
+	for _, use := range list.NearLimit {
+		findings = append(findings, preflight.Finding{
+			ID: preflight.IDSchedules, Severity: preflight.Pass, Note: true, Subject: topic,
+			Found: "new schedules are dead-lettered at the limit, and " + use.Usage(),
+			Do:    "run scheduler schedules delete --ended --topic " + topic + ", or raise the limit",
+		})
+	}
 	for _, s := range list.Schedules {
 		add(preflight.Warn, s.Complaint(), "correct it where it is written (scheduler schedules set, its file or its application), or delete it")
 	}

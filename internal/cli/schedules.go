@@ -33,7 +33,7 @@ they cover the whole group and need no running scheduler. Use the scheduler's co
 		newScheduleAction(manage.Pause, "Stop a schedule's runs until it is resumed; none counts as missed"),
 		newScheduleAction(manage.Resume, "End a schedule's pause"),
 		newScheduleAction(manage.Trigger, "Send one extra run now, even if the schedule is paused"),
-		newScheduleAction(manage.Delete, "Delete a schedule"))
+		newSchedulesDelete())
 	return c
 }
 
@@ -168,6 +168,32 @@ func newScheduleAction(action, short string) *cobra.Command {
 		Use: action + " NAME", Short: short, Args: command.Args(cobra.ExactArgs(1)),
 		Example: "  scheduler schedules " + action + " report -c scheduler.yaml --reason OPS-42",
 	}, func(args []string) (manage.Request, error) { return manage.Request{Action: action, Name: args[0]}, nil })
+}
+
+func newSchedulesDelete() *cobra.Command {
+	var ended bool
+	c := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a schedule, or all that have ended",
+		Example: `  scheduler schedules delete report -c scheduler.yaml --reason OPS-42
+  scheduler schedules delete --ended -c scheduler.yaml`,
+		Args: command.Args(func(c *cobra.Command, args []string) error {
+			if !ended {
+				return cobra.ExactArgs(1)(c, args)
+			}
+			if len(args) > 0 {
+				return errors.New("give a name or --ended, not both")
+			}
+			return nil
+		}),
+	}
+	c.Flags().BoolVar(&ended, "ended", false, "instead of NAME, delete every schedule of the topic that has ended")
+	return newScheduleChange(c, func(args []string) (manage.Request, error) {
+		if ended {
+			return manage.Request{Action: manage.DeleteEnded}, nil
+		}
+		return manage.Request{Action: manage.Delete, Name: args[0]}, nil
+	})
 }
 
 func newSchedulesSet() *cobra.Command {

@@ -26,6 +26,13 @@ func runTime(t time.Time) string {
 	return t.Format("Mon 2006-01-02 15:04:05 MST")
 }
 
+func lastRun(s *manage.Schedule) string {
+	if s.LastRunUnknown {
+		return "unknown"
+	}
+	return runTime(s.LastRun)
+}
+
 func duplicateNote(s *manage.Schedule) string {
 	if s.AlsoIn == nil {
 		return ""
@@ -43,7 +50,7 @@ func printSchedules(w io.Writer, list *manage.Listing) error {
 		if len(s.NextRuns) > 0 {
 			next = runTime(s.NextRuns[0])
 		}
-		rows = append(rows, []string{s.Topic, s.Name, s.State, s.When(), cmp.Or(s.Target, "-"), cmp.Or(runTime(s.LastRun), "-"), next, human.Count(s.Skipped)})
+		rows = append(rows, []string{s.Topic, s.Name, s.State, s.When(), cmp.Or(s.Target, "-"), cmp.Or(lastRun(&s), "-"), next, human.Count(s.Skipped)})
 		var note []string
 		for _, text := range []string{s.Problem, s.Warning, duplicateNote(&s)} {
 			if text != "" {
@@ -73,7 +80,7 @@ func printSchedule(w io.Writer, s *manage.Schedule) error {
 		{"end", runTime(s.End)},
 		{"jitter", s.Jitter},
 		{"missed", s.Missed},
-		{"last run", cmp.Or(runTime(s.LastRun), "none")},
+		{"last run", cmp.Or(lastRun(s), "none")},
 		{"skipped runs", human.Count(s.Skipped)},
 	}
 	for _, e := range s.Changes {

@@ -39,7 +39,10 @@ func TestSchedulePagesEnforceUserPermissions(t *testing.T) {
 	ask := operator.Get("schedule-change" + one + "&action=trigger")
 	require.Contains(t, ask.Text(), "02:30:00 JST")
 	require.Contains(t, ask.Text(), "17:30:00 UTC")
-	done := operator.Submit(operator.Get("schedule-change"+one+"&action=pause"), "schedule-change", url.Values{"reason": {"audit"}})
+	ask = operator.Get("schedule-change" + one + "&action=pause")
+	require.Contains(t, ask.Text(), "ends the pause")
+	require.Contains(t, ask.HTML, "targets-pause?target=")
+	done := operator.Submit(ask, "schedule-change", url.Values{"reason": {"audit"}})
 	require.Contains(t, done.Text(), "pause by on-call: audit")
 	require.NotContains(t, done.HTML, "4242-4242")
 

@@ -41,6 +41,8 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		for _, w := range p.writes {
 			err = errors.Join(err, s.rewrite(ctx, p, w))
 		}
+	case DeleteEnded:
+		err = s.deleteEnded(ctx, p)
 	default:
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	}

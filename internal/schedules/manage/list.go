@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/schedules/calendar"
 	"delay-scheduler/internal/schedules/spec"
@@ -52,6 +53,8 @@ type Schedule struct {
 	LastRun  time.Time   `json:"last_run,omitzero"`
 	NextRuns []time.Time `json:"next_runs,omitempty"`
 	Skipped  int64       `json:"skipped"` // runs skipped during the last spec.MaxDowntimes scheduler outages
+	// LastRunUnknown is true if LastRun is not set, but the schedule may have run.
+	LastRunUnknown bool `json:"last_run_unknown,omitempty"`
 
 	// Value, Headers and Changes are set only by Show. dead_letters.mask is applied to the value and headers.
 	Value   *deadletter.Shown  `json:"value,omitempty"`
@@ -86,6 +89,8 @@ type Listing struct {
 	Suspect   int            `json:"suspect,omitempty"` // the number of suspect schedules, likewise
 	Next      string         `json:"next,omitempty"`
 	Warnings  []string       `json:"warnings,omitempty"`
+
+	NearLimit []figures.Schedules `json:"-"` // for scheduler check
 }
 
 // List returns the schedules that match q, each with its next run.
@@ -110,8 +115,10 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 		if err != nil {
 			return nil, err
 		}
-		l.Warnings = append(l.Warnings, t.warnings...)
 		now := wall.Now().UnixMilli()
+		s.warnOfEndedPauses(t, now)
+		l.Warnings = append(l.Warnings, t.warnings...)
+		l.NearLimit = append(l.NearLimit, t.nearLimit(now)...)
 		for _, row := range s.sorted(t, text) {
 			found := t.find(row.name)
 			state := found[0].state(now)
@@ -237,6 +244,7 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	}
 	last, skipped := v.history(t.partitions[v.partition].progress, now, s.limits.MaxMissed)
 	d.LastRun = at(last)
+	d.LastRunUnknown = last == 0 && v.mayHaveUnknownRuns(t.partitions[v.partition].progress)
 	d.Skipped = skipped
 	if v.problem != nil {
 		d.Problem = v.explainProblem()
@@ -253,6 +261,15 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 		}
 	}
 	return d
+}
+
+// mayHaveUnknownRuns reports whether compaction or a lost commit may hide runs from history.
+func (v *version) mayHaveUnknownRuns(progress *spec.Progress) bool {
+	commitWasLost := progress != nil && progress.Gap != nil
+	if v.forgotten || !commitWasLost {
+		return v.forgotten
+	}
+	return len(v.periods) > 0 && v.periods[0].since < progress.Gap.To
 }
 
 // history returns the time of the schedule's last run and the number of skipped runs. It also covers the schedule's earlier

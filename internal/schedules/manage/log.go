@@ -45,6 +45,8 @@ type version struct {
 	problem   error
 	periods   []period      // the recent timing settings, oldest first; the last is the current one
 	record    *delay.Record // the whole record; nil unless the caller of load asked for it
+	// forgotten is true if the schedule may have had timing settings before those in periods.
+	forgotten bool
 }
 
 // period is one of a schedule's timing settings, with the time at which it took effect.
@@ -56,6 +58,8 @@ type period struct {
 type partition struct {
 	versions map[string]*version
 	quota    spec.Quota
+	pauses   spec.Pauses
+	records  int64 // the number applied
 	end      int64
 	progress *spec.Progress // up to which time the partition's runs are written; nil if no schedule runner has started
 }
@@ -109,6 +113,8 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 // apply updates the partition's schedules with the next record of its log, as the runner does. It returns nil for
 // a deletion.
 func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *version {
+	compacted := rec.Offset > p.records
+	p.records++
 	if len(rec.Key) == 0 { // A record without a key names no schedule. The runner dead-letters it.
 		return nil
 	}
@@ -118,6 +124,7 @@ func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *
 	}
 	if rec.Value == nil {
 		delete(p.versions, string(rec.Key))
+		p.pauses.Apply(rec, nil)
 		return nil
 	}
 	v := &version{partition: index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods}
@@ -128,7 +135,13 @@ func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *
 	if v.Value, v.Headers = nil, nil; v.problem != nil {
 		v.timing = nil
 	}
+	p.pauses.Apply(rec, v.timing)
+	v.forgotten = old.forgotten
+	if old.periods == nil {
+		v.forgotten = compacted
+	}
 	if !v.timing.Equal(old.timing) {
+		v.forgotten = v.forgotten || len(v.periods) > maxPeriods
 		v.periods = append(v.periods[max(0, len(v.periods)-maxPeriods):], period{v.timing, rec.Timestamp})
 	}
 	p.versions[v.Name] = v

@@ -30,12 +30,14 @@ const (
 	Resume  = "resume"
 	Trigger = "trigger"
 	Delete  = "delete"
+	// DeleteEnded deletes all schedules of the topic that have ended.
+	DeleteEnded = "delete ended"
 )
 
 // Request asks to set, pause, resume, trigger or delete schedules.
 type Request struct {
 	Action, Topic string
-	Name          string  // the schedule's name as List shows it; for every action but Set
+	Name          string  // the schedule's name as List shows it; for every action but Set and DeleteEnded
 	Forms         []*Form // for Set
 	// Prune makes Set delete the topic's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
 	Prune, AllowEmpty bool
@@ -93,20 +95,24 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.load(ctx, info, func(name string) bool { return wanted[name] || r.Prune })
+	mayDeleteAny := r.Prune || r.Action == DeleteEnded
+	t, err := s.load(ctx, info, func(name string) bool { return wanted[name] || mayDeleteAny })
 	if err != nil {
 		return nil, err
 	}
 	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
-	if r.Action != Set {
-		err = s.planAction(p, t.find(parseName(r.Name)))
-	} else {
+	switch r.Action {
+	case DeleteEnded:
+		s.planDeleteEnded(p)
+	case Set:
 		for _, name := range t.names() { // Plan deletions first: they make room under schedules.max_count and max_bytes.
 			if r.Prune && !wanted[name] {
 				s.planDelete(p, t.find(name))
 			}
 		}
 		err = s.planForms(p, definitions, exists)
+	default:
+		err = s.planAction(p, t.find(parseName(r.Name)))
 	}
 	p.countRemaining(p.now)
 	if n := p.warned - maxProblems; n > 0 {
@@ -217,6 +223,7 @@ func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Ou
 	if v.problem != nil {
 		return v.problem
 	}
+	v.forgotten = v.forgotten && old.record != nil // A new schedule has had no run.
 	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
 	p.Changes, p.writes = append(p.Changes, change), append(p.writes, write{old.partition, out, old.record})
 	return nil
@@ -263,6 +270,10 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 		if err := s.planVersion(p, Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
 			return invalidf("cannot %s the schedule: %w", action, err)
 		}
+	}
+	if action == Pause {
+		p.warn(p.request.Name, "an application that writes this schedule again, as at its start, ends the pause. "+
+			"To keep all delayed records from its target instead, run scheduler targets pause "+found[0].Target)
 	}
 	return nil
 }

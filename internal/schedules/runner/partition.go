@@ -166,6 +166,7 @@ func (p *partition) round(ctx context.Context) error {
 	}
 	p.status.update(func(s *state) {
 		s.busySince, s.err, s.next = time.Time{}, nil, p.table.next()
+		s.notes = p.notes(now)
 	})
 	return nil
 }
@@ -249,6 +250,7 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(why))
 			p.letters.add(rec, letter{why: *why, offset: rec.Offset})
 		}
+		p.observePause(rec)
 	}
 	p.position, p.reached = b.Next, b.Reached
 	p.status.update(func(s *state) { s.counts = p.table.counts })

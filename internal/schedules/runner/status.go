@@ -9,6 +9,7 @@ import (
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/lifecycle"
 	starts "delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/scheduler"
 )
@@ -52,6 +53,7 @@ type state struct {
 	busySince time.Time
 	err       error // the latest error in checking the topic, reading it or writing runs; cleared when partition.round succeeds
 	counts    counts
+	notes     figures.Schedules
 	gap       *spec.Gap
 	next      int64 // the scheduled time of the earliest run that may be unwritten; 0 if unknown
 }

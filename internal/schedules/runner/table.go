@@ -59,6 +59,7 @@ type table struct {
 	progress spec.Progress
 	parser   spec.Parser
 	quota    spec.Quota
+	pauses   spec.Pauses
 	// skippedTo is the time to which a test clock was last moved. The time before it was not downtime.
 	skippedTo int64
 

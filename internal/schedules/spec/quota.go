@@ -88,6 +88,11 @@ func (q *Quota) refuse(offset int64) {
 	q.refusals.Ranges = ranges[max(len(ranges)-maxRefusedRanges, 0):]
 }
 
+// PercentUsed returns how much of schedules.max_count and schedules.max_bytes is used.
+func (q *Quota) PercentUsed() (count, bytes int) {
+	return int(100 * q.count / int64(q.refusals.MaxCount)), int(100 * q.bytes / q.refusals.MaxBytes)
+}
+
 // Release undoes Admit.
 func (q *Quota) Release(size int) { q.count, q.bytes = q.count-1, q.bytes-int64(size) }
 
