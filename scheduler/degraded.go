@@ -120,11 +120,7 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 		out = append(out, Trouble{DegradedProgress, subject, st.progress})
 	}
 	if st.payloadLate {
-		why := "the broker is too slow or memory.budget is too small for this rate"
-		if st.payloadErr != nil {
-			why = st.payloadErr.Error()
-		}
-		out = append(out, Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, why)})
+		out = append(out, Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
 	}
 	if st.skipped != "" {
 		out = append(out, Trouble{DegradedBackoff, subject, st.skipped})
@@ -145,6 +141,21 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 		out = append(out, Trouble{DegradedGone, subject, "the topic was deleted with records pending or unread"})
 	}
 	return out
+}
+
+// scatteredFrom is the read amplification from which it, and not the broker, is named as the cause of late payloads. Records
+// that fall due in log order stay below it.
+const scatteredFrom = 3
+
+func (st *PartitionStatus) whyPayloadsAreLate() string {
+	switch {
+	case st.payloadErr != nil:
+		return st.payloadErr.Error()
+	case st.Amplification >= scatteredFrom:
+		return fmt.Sprintf("they are scattered in the log, so %.0f records are read for each one needed; "+
+			"set memory.cache_dir and a memory.cache_size that holds the pending records, or raise memory.budget", st.Amplification)
+	}
+	return "the broker is too slow or memory.budget is too small for this rate"
 }
 
 // heldCauses stands in for the cause of a hold that an earlier owner began, because commits do not store it.

@@ -1,10 +1,13 @@
 package scheduler
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/bucket"
 )
 
 // Regression test: a prefetch took ten minutes of records however much memory was free, and read the whole log for them.
@@ -39,4 +42,13 @@ func TestPartitionsShareMemoryForPrefetches(t *testing.T) {
 	})
 	require.Less(t, r.amplification(), 12.0)
 	require.Less(t, r.P99, int64(100))
+}
+
+func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6}
+		l.start(w, l.broker(), bucket.NewBudget(512<<10))
+		w.after(readsLead + l.Span)
+		require.Regexp(t, `payload_late.*scattered in the log, so \d+ records are read for each.*memory.cache_dir`, fmt.Sprint(w.s.Troubles()))
+	})
 }
