@@ -123,6 +123,8 @@ func (all results) render(name string) string {
 		"text":       func(name string) string { return all.figure(name).Text },
 		"comparison": func(name string) string { return all.figure(name).comparison() },
 		"note":       func(name string) string { return all.figure(name).Note },
+		"reads":      all.readsSummary,
+		"readsTable": all.readsTable,
 		"thousands":  thousands,
 	}
 	rows := slices.DeleteFunc(all.figures(), isPassedCheck)

@@ -96,6 +96,9 @@ func (r *report) table(w io.Writer) error {
 func (r *report) enforcement() string {
 	m := r.Machine
 	beside := fmt.Sprintf("Idle probe: p50 %d ms, p99 %d ms.", m.IdleP50, m.IdleP99)
+	if !m.Probed {
+		beside = "No idle probe."
+	}
 	if m.CopyRate > 0 {
 		beside = fmt.Sprintf("Plain copy: %.0f/s. %s", m.CopyRate, beside)
 	}

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestReadsAreMergedIntoPageAndHeadline(t *testing.T) {
+	all := published(t)
+	w := readsRows[2]
+	for _, fetched := range []float64{140, 11} {
+		b := &bench{report: reportOf("Monday")}
+		b.reportFetched(w, fetched, 10)
+		b.reportReadsTiming(w, deliveries{{due: 100, appended: 130}})
+		for i := range b.report.Figures {
+			b.report.Figures[i].Measurement = w.name()
+		}
+		all = all.with(b.report)
+		w.cache = true
+	}
+	require.Contains(t, all.render("benchmarks.md"), "| 500 k scattered | 1 min | 32 MiB | 14.0 times (p99 lateness 30 ms) | 1.1 times (p99 lateness 30 ms) |")
+	require.Regexp(t, `\n- .*14\.0 times.*1\.1 times.*\n<!-- End`, all.render("headline.md"))
+}
+
+func TestScaledReadsAreNotPublished(t *testing.T) {
+	o, err := parse([]string{"-write", "-only", "reads", "-reads-scale", "0.5"}, io.Discard)
+	require.NoError(t, err)
+	require.False(t, o.write)
+	require.Contains(t, o.only, "reads-5m-cache-5ms")
+	require.NotContains(t, o.only, "reads-5m")
+}
