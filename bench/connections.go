@@ -32,6 +32,7 @@ const (
 // countedCluster is a broker behind a proxy that counts each client's connections and bytes.
 type countedCluster struct {
 	*bench
+	proxy  *testkafka.Proxy
 	counts *testkafka.Service
 	topics *kadm.Client
 }
@@ -47,8 +48,8 @@ func (f *fixture) countedCluster(options ...testkafka.Option) countedCluster {
 	own.cluster = must(openCluster(server.InternalAddrs()))
 	f.onClose(func() { _ = own.cluster.close() })
 	own.cluster.brokers = server.Addrs()
-	c := countedCluster{bench: &own, counts: &testkafka.Service{}, topics: kadm.NewClient(client)}
-	server.Proxy(0).Play(c.counts)
+	c := countedCluster{bench: &own, proxy: server.Proxy(0), counts: &testkafka.Service{}, topics: kadm.NewClient(client)}
+	c.proxy.Play(c.counts)
 	return c
 }
 

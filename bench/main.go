@@ -44,6 +44,7 @@ var measurements = append([]measurement{
 	{"restart-mixed", (*bench).restartMixed},
 	{"progress", (*bench).progressBytes},
 	{"skip", (*bench).skipped},
+	{"sparse", (*bench).sparse},
 	{"recovery", (*bench).recovery},
 	{"replacement", (*bench).replacement},
 	{"failover", (*bench).failover},
