@@ -5,16 +5,13 @@ import "iter"
 // A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
 // a due-time cutoff counts every refused record as complete.
 
-// MayDefer reports whether an unread record may be deferred: the restored commit lists it as pending, or it is an accepted copy
-// that this commit does not cover.
-func (t *Tracker) MayDefer(offset int64, acceptedCopy bool) bool {
-	switch x := t.exact; {
-	case t.Ordered():
+// MayDefer reports whether an unread record may be deferred: the restored commit lists it, or a record that it has replaced, as
+// pending. For an accepted copy, first is the offset of the producer's record. Otherwise it is offset.
+func (t *Tracker) MayDefer(offset, first int64) bool {
+	if t.Ordered() {
 		return false
-	case offset < x.end:
-		return x.restored.has(offset)
 	}
-	return acceptedCopy
+	return first < t.exact.inheritedEnd && !t.exact.listsAsDone(offset)
 }
 
 // MarkDeferred marks the pending record that was just given to Read. MayDefer must have allowed it.

@@ -26,6 +26,8 @@ type exactState struct {
 	reopenedFrom, doneUntil int64
 
 	expiredRange expiredRange
+	// inheritedEnd is the reading position of the commit from which this owner began. Only snapshots keep it.
+	inheritedEnd int64
 }
 
 // reopens reports whether a completed record becomes pending again.
@@ -137,6 +139,9 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	from := s.exact
 	x := &exact{exactState: from.exactState, segments: s.segments, predictable: from.predictable}
 	x.restoreExpired(s)
+	if from.decoded {
+		x.inheritedEnd = from.end
+	}
 	if !s.sameRules(fingerprint) {
 		x.unpredictedEnd = max(x.unpredictedEnd, from.end)
 	}
@@ -320,6 +325,7 @@ func (x *exactSet) below(end int64) *exactSet {
 	cut.decoded = false
 	cut.end = min(x.end, end)
 	cut.unpredictedEnd = min(x.unpredictedEnd, end)
+	cut.inheritedEnd = min(x.inheritedEnd, end)
 	cut.effectsEnd = min(x.effectsEnd, end)
 	cut.expiredRange.end = min(x.expiredRange.end, end)
 	return &cut

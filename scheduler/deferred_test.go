@@ -157,6 +157,21 @@ func TestRefusalIsNotDeferredWithoutProgressTopic(t *testing.T) {
 	}
 }
 
+// The record that expires before it is due makes the first owner read the partition again.
+func TestReadingAgainDefersNoNewRefusal(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.rules.Deny = []string{"b"}
+		w.out.refuse["dlq"] = true
+		w.topic.add("b", time.Hour)
+		w.topic.addExpiring(time.Hour, time.Minute)
+		w.start()
+		w.after(10 * time.Second)
+		w.allWell()
+		w.after(20 * time.Second)
+		require.Len(t, w.sentTo("dlq"), 2)
+	})
+}
+
 func TestDecisionOnHoldDropsNoTimerThatWrongRulesRefuse(t *testing.T) {
 	withBothModes(t, func(t *testing.T, w *harness) {
 		w.group.keptFor = time.Second
