@@ -72,7 +72,10 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 			e.flags |= otherDue
 		}
 	}
-	req, ref := c.p.source.Judge(c.parser, rec)
+	req, ref, isDeferred := c.judge(rec, &effect)
+	if isDeferred {
+		e.flags |= deferred
+	}
 	if req.FirstFailure > 0 {
 		e.since = min(e.since, req.FirstFailure)
 	}
@@ -160,7 +163,7 @@ func (c *classifier) doneElsewhere(rec *delay.Record) *offset.Hold {
 	if neverSent || c.skips(rec) {
 		return nil
 	}
-	req, ref := p.source.Judge(c.parser, rec)
+	req, ref, _ := c.judge(rec, &e)
 	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: p.reader.CopyOf(rec, e.Effect)}
 	s := c.situation(rec.Offset, &e)
 	s.Offsets.Advance(rec.Offset)

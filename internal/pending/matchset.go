@@ -16,6 +16,7 @@ type flags uint16
 const (
 	named      flags = 1 << iota
 	refused          // the record is invalid and goes to the DLQ at once; its due time is its timestamp
+	deferred         // changed rules refuse the record, and it goes to the DLQ when it is due
 	otherRules       // the scheduler has another configuration, and may compute another due time
 	held
 	done

@@ -67,7 +67,7 @@ type Record struct {
 	Due         time.Time `json:"due,omitzero"`
 	Target      string    `json:"target,omitempty"`
 	// Refused is the reason why the record is invalid and goes to the DLQ. For such a record, the field
-	// Due holds its timestamp and the field Target names the DLQ.
+	// Due holds its timestamp and the field Target names the DLQ, unless it was pending before the rules changed.
 	Refused   string    `json:"refused,omitempty"`
 	Timestamp time.Time `json:"timestamp,omitzero"`
 	Expires   time.Time `json:"expires,omitzero"`
@@ -134,6 +134,9 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 	}
 	if !m.is(isCancel | isControl) {
 		req, ref := m.p.source.Judge(parser, rec)
+		if m.is(deferred) {
+			req, _ = m.p.source.JudgePending(parser, rec)
+		}
 		r.DelayID = delay.Identity(m.p.topic, m.p.number, effect.Origin.Offset, effect.Origin.Timestamp)
 		r.Due, r.Attempt = safejson.Time(m.due), req.Attempt
 		if deadline := m.p.source.Rules.Deadline(m.due, req.Expires); ref != nil {

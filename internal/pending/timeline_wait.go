@@ -39,7 +39,7 @@ func (k *keySearch) waitOf(r *keyRecord, states func() map[string]targets.Target
 	switch {
 	case r.status.state == StateHeld:
 		return WaitHold, "for a decision on a hold; " + r.status.detail
-	case v.Refused == "" && v.Due.After(k.snap.basis.At):
+	case !r.entry.is(refused) && v.Due.After(k.snap.basis.At):
 		return WaitTime, "for its due time"
 	}
 	return waitOfDue(states()[v.Target], v.Attempt > 0, k.snap.basis.Members)

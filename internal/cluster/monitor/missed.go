@@ -323,7 +323,7 @@ func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTo
 		}
 		left--
 		err := r.sample(ctx, t.name, s.record.Partition, s.record.Offset, s.record.Offset+1, func(rec *delay.Record) {
-			req, _ := source.Judge(parser, rec)
+			req, _ := source.JudgePending(parser, rec)
 			s.proven, s.due = bytes.Equal(rec.Key, s.Key) && sourcelog.OriginOf(rec).Timestamp < s.timestamp, time.UnixMilli(req.Due)
 		})
 		return s.proven || err != nil
