@@ -128,7 +128,7 @@ func (p *Partition) row() []int64 {
 	row := [columns]int64{
 		colNumber: int64(p.Partition), colPending: int64(p.Pending), colBytes: p.Bytes, colCommitted: p.Committed, colLogEnd: p.LogEnd,
 		colMarginSeconds: int64(p.Margin / time.Second), colOverdue: int64(p.Overdue), colOverdueMillis: p.OverdueFor.Milliseconds(),
-		colLimited: int64(p.Limited), colAtRisk: p.AtRisk,
+		colLimited: int64(p.Limited), colAtRisk: p.AtRisk, colRefused: int64(p.Refused),
 		colRebuildPermille: int64(p.RebuildShare * 1000), colRebuildMillis: p.RebuildLeft.Milliseconds(), colRebuildRecords: p.RebuildRecords,
 	}
 	if p.MarginKnown {

@@ -127,6 +127,7 @@ const (
 	colHeldFrom
 	colHeldBelow
 	colHeldDue
+	colRefused
 	columns
 )
 
@@ -143,7 +144,7 @@ var columnBounds = [columns][2]int64{
 	colNumber: {0, 1<<31 - 1}, colPending: {0, maxCount}, colBytes: {0, maxTotal}, colCommitted: {-1, maxInt}, colLogEnd: {-1, maxInt},
 	colFlags: {0, maxInt}, colMarginSeconds: {-maxMillis / 1000, maxMillis / 1000}, colOverdue: {0, maxCount}, colOverdueMillis: {0, maxMillis},
 	colLimited: {0, maxCount}, colAtRisk: {0, maxCount}, colRebuildPermille: {0, 1000}, colRebuildMillis: {0, maxMillis}, colRebuildRecords: {0, maxTotal},
-	colHeldRecords: {0, maxCount}, colHeldFrom: {-1, maxInt}, colHeldBelow: {-1, maxInt}, colHeldDue: {-maxInt, maxInt},
+	colHeldRecords: {0, maxCount}, colHeldFrom: {-1, maxInt}, colHeldBelow: {-1, maxInt}, colHeldDue: {-maxInt, maxInt}, colRefused: {0, maxCount},
 }
 
 // periodRow encodes a period as numbers: its length in ms, the forwarded count, the dead-lettered count, and the buckets of its

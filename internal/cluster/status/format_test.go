@@ -52,7 +52,7 @@ func fullReport() *Report {
 		Troubles: []scheduler.Trouble{{Reason: "fetch", Subject: "a-delay/0", Detail: "<b>"}}, Used: 1, Budget: 2,
 		Partitions: []Partition{{Topic: "a-delay", Phase: "running", Progress: "exact"}, {
 			Topic: "a-delay", Partition: 1, Phase: "held", Progress: "loading", Pending: 7, Overdue: 2, OverdueFor: time.Minute, Limited: 1, Bytes: 9,
-			Committed: -1, LogEnd: 8, AtRisk: 1, Margin: -time.Hour, MarginKnown: true, Rebuilding: true, RebuildShare: 0.5, RebuildRecords: 6,
+			Committed: -1, LogEnd: 8, AtRisk: 1, Refused: 2, Margin: -time.Hour, MarginKnown: true, Rebuilding: true, RebuildShare: 0.5, RebuildRecords: 6,
 			RebuildLeft: time.Second, Held: &scheduler.Held{Records: 1, From: 2, Below: 3, Due: maxInt},
 		}},
 		Forecast: f, Recent: period(time.Minute, 10, 2), Total: period(time.Hour, 99, 4),

@@ -148,7 +148,7 @@ func (v *validator) partitions(sets []partitionRows) (all []Partition) {
 				Pending:         int(row[colPending]), Bytes: row[colBytes], Committed: row[colCommitted], LogEnd: row[colLogEnd],
 				Margin: time.Duration(row[colMarginSeconds]) * time.Second, MarginKnown: row[colFlags]&flagMargin != 0,
 				Overdue: int(row[colOverdue]), OverdueFor: time.Duration(row[colOverdueMillis]) * time.Millisecond,
-				Limited: int(row[colLimited]), AtRisk: row[colAtRisk],
+				Limited: int(row[colLimited]), AtRisk: row[colAtRisk], Refused: int(row[colRefused]),
 				Rebuilding: row[colFlags]&flagRebuilding != 0, RebuildShare: float64(row[colRebuildPermille]) / 1000,
 				RebuildLeft: time.Duration(row[colRebuildMillis]) * time.Millisecond, RebuildRecords: row[colRebuildRecords],
 			}

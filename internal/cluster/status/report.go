@@ -81,6 +81,7 @@ type Partition struct {
 	Bytes             int64
 	Committed, LogEnd int64
 	AtRisk            int64
+	Refused           int
 	// Margin is the time until Kafka may delete the oldest pending record. It is valid if MarginKnown.
 	Margin         time.Duration
 	MarginKnown    bool
@@ -98,6 +99,7 @@ func PartitionOf(st *scheduler.PartitionStatus, now time.Time) Partition {
 	p := Partition{
 		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Progress: st.Progress, RecentlyDeleted: st.RecentlyDeleted,
 		Pending: st.Pending, Overdue: st.Overdue, Bytes: st.Bytes, Committed: st.Committed, LogEnd: st.LogEnd, AtRisk: st.AtRisk, Held: st.Held,
+		Refused: st.Refused,
 	}
 	if st.OldestOverdue != 0 {
 		p.OverdueFor = max(now.Sub(time.UnixMilli(st.OldestOverdue)), 0)

@@ -98,6 +98,7 @@ func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
 		},
 		"waiting for a rebalance":    func(st *status.Partition, _ *process) { st.Phase = "held" },
 		"reading the progress topic": func(st *status.Partition, _ *process) { st.Progress = "loading" },
+		"5 refused":                  func(st *status.Partition, _ *process) { st.Refused = 5 },
 		"up to 5 at risk":            func(st *status.Partition, _ *process) { st.AtRisk = 5 },
 		"3 overdue":                  func(st *status.Partition, _ *process) { st.Overdue, st.OverdueFor = 3, time.Minute },
 		"pod-1 unknown 77 88 – – –":  func(_ *status.Partition, p *process) { p.silence() },

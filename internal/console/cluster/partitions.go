@@ -90,7 +90,7 @@ func (p *partition) addReport(r *status.Partition) {
 // NeedsAttention reports whether the partition has any problem: for example, it has no status report, has overdue records, or is
 // still reloading its pending records.
 func (p partition) NeedsAttention() bool {
-	if r := p.Report; r == nil || r.Rebuilding || p.Phase() != "" || r.AtRisk > 0 {
+	if r := p.Report; r == nil || r.Rebuilding || p.Phase() != "" || r.AtRisk+int64(r.Refused) > 0 {
 		return true
 	}
 	return p.Overdue || p.Hold != nil || p.Problem != "" || len(p.Troubles) > 0
