@@ -143,6 +143,9 @@ func (m *retentionMonitor) margin(st *scheduler.PartitionStatus, now time.Time) 
 
 func (m *retentionMonitor) oldestOf(st *scheduler.PartitionStatus) *preflight.Pending {
 	if h, ok := m.known(topicPartition{st.Topic, st.Partition}); ok {
+		if ended := h.record.Offset < st.Watermark && st.Held == nil; ended {
+			h.record.Due = time.Time{} // Until the next poll, only its age says something about the records after it.
+		}
 		return &h.record
 	}
 	if st.UnreadSince > 0 {

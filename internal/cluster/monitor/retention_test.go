@@ -104,6 +104,16 @@ func TestRetentionWarnsOnlyIfCarryFallsBehind(t *testing.T) {
 	})
 }
 
+func TestCancelledOldestRecordIsNotAtRiskUntilNextPoll(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	now := time.Now()
+	m := &retentionMonitor{oldest: map[topicPartition]oldestRecord{{"a-delay", 0}: {record: preflight.Pending{Timestamp: now, Due: now.Add(8 * week)}}}}
+	st := &scheduler.PartitionStatus{Topic: "a-delay"}
+	require.Contains(t, m.risk(st, false, week, now), "may be deleted")
+	st.Watermark = 1
+	require.Empty(t, m.risk(st, false, week, now))
+}
+
 func TestRetentionWarningClearsSoonAfterCarry(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
