@@ -30,6 +30,7 @@ func Judge(f Facts) []Finding {
 	for i := range j.Sources {
 		j.source(&j.Sources[i])
 		j.placement(&j.Sources[i])
+		j.pendingRules(&j.Sources[i])
 	}
 	j.deadLetters()
 	j.targets()

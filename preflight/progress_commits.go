@@ -26,6 +26,8 @@ type CommitProgress struct {
 	OtherRules bool
 	// RulesErr says why not all of the partition's records could be checked against the changed settings (see OtherRules).
 	RulesErr string
+	// Effects is what changed settings do to the pending records.
+	Effects RuleEffects
 }
 
 func (j *judge) commitsWhere(match func(CommitProgress) bool) (names []string, first CommitProgress) {

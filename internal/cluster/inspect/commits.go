@@ -23,6 +23,7 @@ type ownCommit struct {
 	end       int64 // the log's end offset
 	set       *offset.Set
 	info      offset.Info
+	deferring *offset.Tracker // restored from set, if it lists pending records that the rules refuse
 }
 
 // keepCommit decodes a partition's commit and saves it in g.commits for later checks. It skips a commit that cannot be decoded,
@@ -34,16 +35,20 @@ func (g *gatherer) keepCommit(topic string, partition int32, c kafka.Committed, 
 		return
 	}
 	if info, err := offset.Inspect(c.Metadata); err == nil {
-		g.commits[topic] = append(g.commits[topic], ownCommit{partition, start, b.End, set, info})
+		g.commits[topic] = append(g.commits[topic], ownCommit{partition: partition, start: start, end: b.End, set: set, info: info})
 	}
+}
+
+func (g *gatherer) ownCommitOf(topic string, partition int32) ownCommit {
+	if i := slices.IndexFunc(g.commits[topic], func(c ownCommit) bool { return c.partition == partition }); i >= 0 {
+		return g.commits[topic][i]
+	}
+	return ownCommit{}
 }
 
 // readerOf returns a Reader that interprets a partition's records as a scheduler would after restarting from its commit.
 func (g *gatherer) readerOf(topic string, partition int32) sourcelog.Reader {
-	var own ownCommit
-	if i := slices.IndexFunc(g.commits[topic], func(c ownCommit) bool { return c.partition == partition }); i >= 0 {
-		own = g.commits[topic][i]
-	}
+	own := g.ownCommitOf(topic, partition)
 	return sourcelog.Reader{TopicID: g.states[topic].ID, Readings: own.set.Readings(g.sources.Of(topic).NamesPerKey, own.end)}
 }
 

@@ -37,12 +37,16 @@ func (s *ruleScan) needed(info offset.Info) bool {
 	if !tracker.Restoring() { // The commit does not depend on due times: it lists no sent records, or lists their exact offsets.
 		return false
 	}
-	// Check whether the settings have changed since the commit. SameDues compares the settings that decide due times. The upper
-	// 32 bits of a fingerprint hash the settings that make a record invalid. Snapshot gives the current hash as a commit stores it.
-	differs := !s.set.SameDues(s.source.Fingerprint) || tracker.Snapshot().Fingerprint>>32 != s.set.Fingerprint>>32
+	differs := rulesDiffer(s.set, s.source, tracker)
 	return slices.ContainsFunc(info.Segments, func(seg offset.SegmentInfo) bool {
 		return (differs || seg.Stale) && !seg.Whole && (seg.Horizon != nil || len(seg.Lanes) > 0)
 	})
+}
+
+// rulesDiffer reports whether the settings have changed since the commit from which tracker was restored. The upper 32 bits of a
+// fingerprint hash the settings that make a record invalid. Snapshot gives the current hash as a commit stores it.
+func rulesDiffer(set *offset.Set, source scheduler.Source, tracker *offset.Tracker) bool {
+	return !set.SameDues(source.Fingerprint) || tracker.Snapshot().Fingerprint>>32 != set.Fingerprint>>32
 }
 
 // run reads the records that the commit covers. It stops at the first record for which the commit

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -37,7 +38,7 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 		for _, oldest := range s.Pending {
 			reader := g.readerOf(s.Name, oldest.Partition)
 			one := &scan{
-				source: source, parser: reader.NewParser(s.Name, source.Rules), reader: reader,
+				source: source, parser: reader.NewParser(s.Name, source.Rules), reader: reader, deferring: g.ownCommitOf(s.Name, oldest.Partition).deferring,
 				retention: retention, now: wall.Now().UnixMilli(), risk: preflight.Risk{Partition: oldest.Partition},
 			}
 			scans[s] = append(scans[s], one)
@@ -56,8 +57,10 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 }
 
 func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, retention time.Duration, limited bool) bool {
-	// A record's delay can exceed retention.ms only if max_delay does, or if delays may count from the origin-time header.
-	risky := limited && !s.Carry && (retention < s.MaxDelay || source.Rules.OriginTime)
+	// A record's delay can exceed retention.ms only if max_delay does or did, or if delays may count from the origin-time header.
+	defers := slices.ContainsFunc(g.commits[s.Name], func(c ownCommit) bool { return c.deferring != nil })
+	mayExceed := retention < s.MaxDelay || defers || source.Rules.OriginTime
+	risky := limited && !s.Carry && mayExceed
 	// Also scan the source if Kafka will soon delete its oldest pending record. Only a scan can show whether a later record has
 	// cancelled that one, which makes the deletion harmless.
 	endangered := preflight.Endangered
@@ -94,6 +97,7 @@ type scan struct {
 	source    scheduler.Source
 	parser    *delay.Parser
 	reader    sourcelog.Reader
+	deferring *offset.Tracker // see ownCommit; may be nil
 	retention time.Duration
 	now       int64
 
@@ -148,6 +152,9 @@ func (s *scan) add(rec *delay.Record) {
 	}
 	name := effect.Scoped
 	req, refused := s.source.Judge(s.parser, rec)
+	if s.deferring != nil && s.deferring.MayDefer(rec.Offset, effect.Origin.Offset) {
+		req, refused = s.source.JudgePending(s.parser, rec)
+	}
 	if s.oldest == nil {
 		p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
 		if refused == nil {
