@@ -989,7 +989,7 @@ components:
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
-        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
+        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp, unless it was pending before the rules changed"}
         timestamp: {type: string, format: date-time}
         expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
         expired: {type: boolean, description: "It still waits, but is past expires or due after it, so it will not be delivered"}
@@ -1050,7 +1050,7 @@ components:
         state: {$ref: "#/components/schemas/PendingState"}
         due: {type: string, format: date-time}
         target: {type: string}
-        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp"}
+        refused: {type: string, description: "The reason, if the record is invalid. Then target is its dead-letter topic and due its timestamp, unless it was pending before the rules changed"}
         timestamp: {type: string, format: date-time}
         expires: {type: string, format: date-time, description: "If it is not sent by then, it is dead-lettered as EXPIRED"}
         expired: {type: boolean, description: "It still waits, but is past expires or due after it, so it will not be delivered"}
