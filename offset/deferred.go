@@ -1,6 +1,9 @@
 package offset
 
-import "iter"
+import (
+	"iter"
+	"math"
+)
 
 // A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
 // a due-time cutoff counts every refused record as complete.
@@ -11,7 +14,20 @@ func (t *Tracker) MayDefer(offset, first int64) bool {
 	if t.Ordered() {
 		return false
 	}
-	return first < t.exact.inheritedEnd && !t.exact.listsAsDone(offset)
+	mayBePending := !t.exact.listsAsDone(offset) || t.exact.reopensDeferred()
+	return first < t.exact.inheritedEnd && mayBePending
+}
+
+// reopensDeferred reports whether a truncation may have removed the copy of a deferred record. Only its due time makes the
+// original pending again. That can repeat another record's dead letter, which is better than a loss.
+func (x *exact) reopensDeferred() bool {
+	truncated := x.reopened && x.doneUntil != math.MaxInt64
+	return truncated && x.defers
+}
+
+func (x *exact) mayHaveDeferred(low int64) bool {
+	unreadUnderNewRules := x.restoring() && x.unpredictedEnd > low
+	return x.deferred.len() > 0 || unreadUnderNewRules || x.reopensDeferred()
 }
 
 // MarkDeferred marks the pending record that was just given to Read. MayDefer must have allowed it.
@@ -39,7 +55,10 @@ func (t *Tracker) Deferred() int {
 
 // RulesMayHaveChanged reports whether an earlier owner may have read an offset under other settings. Only exact progress tells.
 func (t *Tracker) RulesMayHaveChanged(offset int64) bool {
-	return t.exact != nil && offset < t.exact.unpredictedEnd
+	if t.exact == nil {
+		return false
+	}
+	return offset < t.exact.unpredictedEnd || t.exact.reopensDeferred()
 }
 
 // Unread yields the ranges [from, to) of unread offsets below end that no exact commit lists as complete.

@@ -28,6 +28,8 @@ type exactState struct {
 	expiredRange expiredRange
 	// inheritedEnd is the reading position of the commit from which this owner began. Only snapshots keep it.
 	inheritedEnd int64
+	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some.
+	defers bool
 }
 
 // reopens reports whether a completed record becomes pending again.
@@ -248,6 +250,7 @@ func (enc *encoder) exactSet() *exactSet {
 	st.reopenedFrom = max(st.reopenedFrom, enc.next)
 	st.rereadEnd = enc.rules.rereadEnd()
 	st.movedEnd = enc.rules.movedEnd
+	st.defers = enc.exact.mayHaveDeferred(enc.low)
 	return &exactSet{exactState: st, end: enc.position()}
 }
 

@@ -126,6 +126,21 @@ func TestRefusedPendingRecordIsCarried(t *testing.T) {
 	})
 }
 
+func TestRefusedPendingRecordSurvivesTruncationOfItsCopy(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.carrying(2 * time.Minute)
+		timer := w.topic.add("a", 3*time.Minute)
+		w.start()
+		rollBack := w.deploy(wrongRules["deny"])
+		w.after(55 * time.Second)
+		w.topic.truncate(w.topic.positions(timer)[1])
+		rollBack()
+		w.after(3 * time.Minute)
+		require.Equal(t, []int64{timer}, w.firstOffsets("a"))
+		w.once(1)
+	})
+}
+
 func TestRefusalIsDeferredWithinNinetyDaysOrMaxDelay(t *testing.T) {
 	const day = 24 * time.Hour
 	for rule, deadLetters := range map[string][]int64{"max_delay": {1}, "deny": nil} {
