@@ -76,14 +76,18 @@ func (s fakeSearch) AddTo(f *evidence.Facts, p evidence.Partition, _ error) {
 	}
 }
 
-// asker returns a function that reports whether one process leaves the topic alone.
-func (c *fakeCluster) asker(t *testing.T) func() bool {
+func (c *fakeCluster) lookup() evidence.Lookup {
 	f := &finder{
 		cluster: c, named: func(string) bool { return c.named },
 		searchOthers:      func(all []evidence.Partition) evidence.Search { return fakeSearch{c, all, c.searchErr} },
 		searchCheckpoints: func(all []evidence.Partition) evidence.Search { return fakeSearch{c, all, nil} },
 	}
-	lookup := evidence.Lookup{Needed: func(evidence.Partition) bool { return true }, Begin: f.begin}
+	return evidence.Lookup{Needed: func(evidence.Partition) bool { return true }, Begin: f.begin}
+}
+
+// asker returns a function that reports whether one process leaves the topic alone.
+func (c *fakeCluster) asker(t *testing.T) func() bool {
+	lookup := c.lookup()
 	return func() bool {
 		groups, _ := Find(t.Context(), lookup, []string{topic})
 		return groups[topic] == "production"
@@ -144,6 +148,15 @@ func TestTopicIsTakenAfterTenMinutesWithoutMembers(t *testing.T) {
 		require.Zero(t, c.searches, "all groups are searched again and again")
 		require.False(t, isLeft())
 	})
+}
+
+func TestRefusedDescriptionOfGroupEndsTheSearch(t *testing.T) {
+	for failure, want := range map[error]error{kafka.ErrForbidden: nil, kafka.ErrUnsupported: nil, errDown: errDown} {
+		c := newCluster()
+		c.groupErr = failure
+		_, err := Find(t.Context(), c.lookup(), []string{topic})
+		require.Equal(t, want, err)
+	}
 }
 
 func TestTopicIsTakenAtOnce(t *testing.T) {

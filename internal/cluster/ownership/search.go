@@ -156,7 +156,8 @@ func (s *search) runningGroups(ctx context.Context) (map[string]string, error) {
 func (s *search) subscribes(ctx context.Context, group, topic string) (bool, error) {
 	if _, known := s.members[group]; !known {
 		state, err := s.cluster.DescribeGroup(ctx, group)
-		if err != nil && !errors.Is(err, kafka.ErrForbidden) {
+		refused := errors.Is(err, kafka.ErrForbidden) || errors.Is(err, kafka.ErrUnsupported)
+		if err != nil && !refused {
 			return false, err
 		}
 		s.members[group] = state.Members
