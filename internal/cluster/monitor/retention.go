@@ -226,6 +226,9 @@ func (m *retentionMonitor) Describe(ch chan<- *prometheus.Desc) {
 func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 	now := time.Now()
 	for st := range m.partitions {
+		if !st.HasMetrics() {
+			continue
+		}
 		partition := strconv.Itoa(int(st.Partition))
 		carry := m.carried(st.Topic)
 		if carry {
