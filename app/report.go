@@ -143,5 +143,8 @@ func (p *parts) describe(r *status.Report) {
 	}
 	r.Retries = p.scheduler.RecentRetries()
 	r.Misspellings = p.scheduler.Misspellings()
+	if p.schedules != nil {
+		r.Schedules = p.schedules.Notes()
+	}
 	r.Outages = monitor.Outages(p.sources.Guards, keptBack, now)
 }

@@ -82,6 +82,7 @@ func bodyOf(r *Report, shrink int) *body {
 	b.Lanes = first(b, "targets with errors", slices.SortedStableFunc(slices.Values(r.Lanes), failingFirst), maxFailing>>shrink)
 	b.Outages = first(b, "outages", r.Outages, maxFailing>>shrink)
 	b.Retries = first(b, "topics with retries", r.Retries, maxTargets>>shrink)
+	b.Schedules = first(b, "notes on schedules", r.Schedules, maxFailing>>shrink)
 	b.Misspellings = first(b, "misspelt headers", r.Misspellings, maxFailing>>shrink)
 	largestFirst := func(a, b string) int { return cmp.Or(r.Limited[b]-r.Limited[a], cmp.Compare(a, b)) }
 	for _, target := range first(b, "paused or limited backlogs", slices.SortedFunc(maps.Keys(r.Limited), largestFirst), maxTargets>>shrink) {

@@ -68,6 +68,7 @@ type body struct {
 	Pauses       map[string]pauseBody  `json:"pauses,omitempty"`
 	Retries      []figures.Retries     `json:"retries,omitempty"`
 	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`
+	Schedules    []figures.Schedules   `json:"schedules,omitempty"`
 	Truncated    []string              `json:"truncated,omitempty"`
 }
 
@@ -197,6 +198,9 @@ func (b *body) cleanText() {
 	for i := range b.Misspellings {
 		m := &b.Misspellings[i]
 		names = append(names, &m.Topic, &m.Header, &m.Meant)
+	}
+	for i := range b.Schedules {
+		names = append(names, &b.Schedules[i].Topic)
 	}
 	for i := range b.Truncated {
 		names = append(names, &b.Truncated[i])

@@ -62,7 +62,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 		Host: b.Host, Listen: b.Listen, Version: b.Version, Started: v.time(b.Started), At: v.time(b.At), Store: b.Store, DeadLetters: b.DeadLetters,
 		Ready: b.Ready, NotReady: b.NotReady, NoSources: b.NoSources, Troubles: b.Troubles,
 		Used: v.within(b.Used, maxTotal), Budget: v.within(b.Budget, maxTotal), Recent: v.period(b.Recent), Total: total,
-		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast),
+		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast), Schedules: b.Schedules,
 		Lanes: b.Lanes, Outages: b.Outages, Limited: b.Limited, Retries: b.Retries, Misspellings: b.Misspellings, Truncated: b.Truncated,
 	}
 	if d := r.DeadLetters; d != nil {
@@ -72,6 +72,11 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	for _, o := range r.Outages {
 		v.count(o.Waiting)
 		v.require(o.Share >= 0 && o.Share <= 1)
+	}
+	for _, s := range r.Schedules {
+		for _, n := range []int{int(s.Partition), s.CountPercent, s.BytesPercent, s.Ended, s.PausesEnded} {
+			v.count(n)
+		}
 	}
 	for _, n := range r.Retries {
 		v.within(n.Began, maxCount)
@@ -94,7 +99,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	// A report from a DLQ service must not have a scheduler's figures. The service is not in the consumer group, so a forged
 	// report in its name could not be detected.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
-	v.require(!r.DLQOnly || len(r.Retries)+len(r.Misspellings) == 0)
+	v.require(!r.DLQOnly || len(r.Retries)+len(r.Misspellings)+len(r.Schedules) == 0)
 	if v.failed {
 		return nil, errRange
 	}

@@ -54,6 +54,7 @@ type Report struct {
 	Pauses        state.Pauses
 	Retries       []figures.Retries
 	Misspellings  []figures.Misspelling
+	Schedules     []figures.Schedules
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
 	Truncated []string
