@@ -114,7 +114,7 @@ func (m *loopModel) run() {
 		m.traces.Checkpoint = &c
 	}
 	renamed := evidence.Traces{Others: []evidence.OtherCommit{{Group: "other", Offset: commit.Offset, Metadata: commit.Metadata}}}
-	ways := []string{"kept", "kept", "kept", "deleted", "expired", "renamed", "renamed and back", "set by hand", "damaged"}
+	ways := []string{"kept", "kept", "kept", "deleted", "expired", "restored", "restored from an older checkpoint", "renamed", "renamed and back", "set by hand", "damaged"}
 	way := ways[m.r.IntN(len(ways))]
 	m.t.Logf("the commit %d of log [%d, %d) is %s", commit.Offset, m.start, m.end, way)
 	switch way {
@@ -123,6 +123,16 @@ func (m *loopModel) run() {
 	case "expired":
 		*commit = kafka.Committed{Offset: -1}
 		m.traces = evidence.Facts{KeptFor: time.Second}
+	case "restored from an older checkpoint":
+		*commit = before
+		fallthrough
+	case "restored":
+		if c, ok := evidence.CheckpointOf(modelTopic, 0, modelID, commit.Offset, commit.Metadata); ok {
+			c.Epoch = loopEpoch
+			c.Drained = m.r.IntN(2) == 0
+			m.traces.Traces = evidence.Traces{Checkpoint: &c, CheckpointAge: 2 * evidence.DefaultKeptFor}
+		}
+		*commit = kafka.Committed{Offset: -1}
 	case "renamed":
 		*commit = kafka.Committed{Offset: -1}
 		m.traces.Traces = renamed
