@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/internal/cluster/downtime"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/dlq/dlqservice"
@@ -152,16 +153,20 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 		background.Go(func() { a.dlq.Supervise(ctx, hurry) })
 		background.Go(func() { a.compareStores(ctx) })
 	}
+	var stop downtime.Stop
 	m := lifecycle.Membership{
 		Name: a.config.Group.ID, Group: p.group, DrainTimeout: a.config.Shutdown.DrainTimeout, Log: a.log,
 		Drain: func(ctx context.Context) {
 			a.health.set("stopping")
 			p.progress.AwaitCheck(ctx, a.config.Shutdown.DrainTimeout/4)
 			p.scheduler.Drain(ctx)
-			p.checkpoints.Flush(ctx)
+			clean := p.checkpoints.Flush(ctx)
+			stop = a.describeStop(p, clean)
 		},
 	}
-	return m.Run(ctx, hurry)
+	err = m.Run(ctx, hurry)
+	a.logDowntime(hurry, stop)
+	return err
 }
 
 func (a *App) runDLQ(ctx, hurry context.Context) error {

@@ -137,6 +137,9 @@ func (s *Set) Check() Check { return s.preflight.report() }
 // CheckAgain starts a preflight check, unless one is running or has just ended. It does not wait.
 func (s *Set) CheckAgain() { s.preflight.request() }
 
+// Retention returns a source's retention.ms, or 0 if it is unlimited or not known.
+func (s *Set) Retention(topic string) time.Duration { return s.o.Retention.Of(topic) }
+
 // RetentionMargin returns the time until Kafka may delete a local partition's oldest pending record. known is
 // false if retention is unlimited, or if the last poll found no such record.
 func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (margin time.Duration, known bool) {

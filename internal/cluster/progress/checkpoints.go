@@ -21,7 +21,7 @@ const (
 	checkpointEvery = 10 * time.Minute
 	// checkpointRenewal is how often unchanged checkpoints are written, so that the topic's retention leaves one.
 	checkpointRenewal = 24 * time.Hour
-	// flushTimeout limits the write at a stop. Nothing waits for the others, so checkpointTimeout allows for slow brokers.
+	// flushTimeout limits each write at a stop. Nothing waits for the others, so checkpointTimeout allows for slow brokers.
 	flushTimeout, checkpointTimeout = 2 * time.Second, 30 * time.Second
 )
 
@@ -44,14 +44,33 @@ func NewCheckpoints(m *Member, current func() []evidence.Checkpoint) *Checkpoint
 // Run writes checkpoints until ctx ends.
 func (c *Checkpoints) Run(ctx context.Context) {
 	for wait.Sleep(ctx, checkpointPoll) {
-		c.write(ctx, false)
+		c.writeIfDue(ctx)
 	}
 }
 
-// Flush writes the checkpoints at once. Call it after the last commits of a stop.
-func (c *Checkpoints) Flush(ctx context.Context) { c.write(ctx, true) }
+// Flush writes the checkpoints at once. Call it after the last commits of a stop. It reports whether all were written, and are
+// those of a clean stop.
+func (c *Checkpoints) Flush(ctx context.Context) (clean bool) {
+	if !c.member.capable.Load() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.current()
+	drained := 0
+	for _, one := range all {
+		if one.Drained {
+			drained++
+		}
+	}
+	if drained > 0 { // Another partition may have used up the time for the drain.
+		ctx = context.WithoutCancel(ctx)
+	}
+	c.write(ctx, all, flushTimeout)
+	return !c.failing && drained == len(all)
+}
 
-func (c *Checkpoints) write(ctx context.Context, always bool) {
+func (c *Checkpoints) writeIfDue(ctx context.Context) {
 	if !c.member.capable.Load() {
 		return
 	}
@@ -61,16 +80,16 @@ func (c *Checkpoints) write(ctx context.Context, always bool) {
 	if len(all) < len(c.written) { // Another owner may write the checkpoints of a partition that has moved.
 		c.written = keep(c.written, all)
 	}
-	if !always && !c.due(all) {
-		return
+	if c.due(all) {
+		c.write(ctx, all, checkpointTimeout)
 	}
-	timeout := checkpointTimeout
-	if always {
-		timeout = flushTimeout
-	}
+}
+
+// write stores the checkpoints. The caller holds mu.
+func (c *Checkpoints) write(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) {
 	err := c.append(ctx, all, timeout)
 	if err != nil && !c.failing && ctx.Err() == nil {
-		c.member.log.Warn("checkpoints cannot be written: after a reset of offsets, more records may be held", zap.Error(err))
+		c.member.log.Warn("checkpoints cannot be written: if the commits expire or are reset, more records may be held", zap.Error(err))
 	}
 	c.failing = err != nil
 	if c.failing {
@@ -117,11 +136,12 @@ func (c *Checkpoints) due(all []evidence.Checkpoint) bool {
 }
 
 func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	for _, value := range evidence.EncodeCheckpoints(c.member.config.Group.ID, all) {
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		// Without a source's name, the record goes to the first partition while that works. The search begins there.
-		if _, err := c.member.AppendProgress(ctx, "", 0, []byte("checkpoint-"+rand.Text()), value); err != nil {
+		_, err := c.member.AppendProgress(limited, "", 0, []byte("checkpoint-"+rand.Text()), value)
+		cancel()
+		if err != nil {
 			return err
 		}
 	}

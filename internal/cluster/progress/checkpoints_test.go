@@ -1,6 +1,7 @@
 package progress
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"testing"
@@ -26,13 +27,13 @@ type checkpointLog struct {
 	err     error
 }
 
-func (l *checkpointLog) AppendProgress(_ context.Context, _ string, _ int32, _, value []byte) (offset.Address, error) {
+func (l *checkpointLog) AppendProgress(ctx context.Context, _ string, _ int32, _, value []byte) (offset.Address, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
 		l.written = append(l.written, evidence.DecodeCheckpoints(config.Default().Group.ID, value)...)
 	}
-	return offset.Address{}, l.err
+	return offset.Address{}, cmp.Or(l.err, ctx.Err())
 }
 
 func (l *checkpointLog) checkpoints() []evidence.Checkpoint {
@@ -76,7 +77,12 @@ func TestCheckpointsAreWrittenWhenAResetDependsOnThem(t *testing.T) {
 		require.Equal(t, []int64{5}, l.writtenWithin(t, time.Second, func() { l.err = nil }))
 		require.Equal(t, []int64{5}, l.writtenWithin(t, 90*time.Minute, func() { m.retention.Store(int64(4 * time.Hour)) }), "before retention deletes it")
 
-		c.Flush(t.Context())
+		require.False(t, c.Flush(t.Context()))
 		require.Len(t, l.written, 2)
+
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.Empty(t, l.writtenWithin(t, time.Second, func() { l.current.Drained = true }))
+		require.True(t, c.Flush(over), "a clean stop is stored even if the drain took all its time")
 	})
 }
