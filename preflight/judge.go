@@ -171,7 +171,7 @@ func (j *judge) keptFor(b Broker, key string, kept time.Duration) {
 	case kept <= 3*every:
 		j.add(IDOffsets, Fail, b.name(), fmt.Sprintf("commits are kept for %s and made every %s: a commit may expire before the next one", Long(kept), Long(every)), do)
 	case kept < 24*time.Hour:
-		j.add(IDOffsets, Warn, b.name(), fmt.Sprintf("commits are kept for %s: a stop of that length loses them, and every source is read from its start again", Long(kept)), do)
+		j.add(IDOffsets, Warn, b.name(), fmt.Sprintf("commits are kept for %s: a stop of that length loses them, and overdue records may then be held", Long(kept)), do)
 	default:
 		j.add(IDOffsets, Pass, b.name(), fmt.Sprintf("commits are kept for %s after a stop", Long(kept)), "")
 	}
