@@ -102,7 +102,7 @@ func shortOffsetRetention(t *testing.T) *testEnv {
 	t.Helper()
 	testkafka.Need(t)
 	w := newTestEnv(t, testkafka.Start(t, testkafka.WithProperty("offsets.retention.minutes", "1"),
-		testkafka.WithProperty("offsets.retention.check.interval.ms", "10000")))
+		testkafka.WithProperty("offsets.retention.check.interval.ms", "10000"), testkafka.WithProperty("log.retention.check.interval.ms", "10000")))
 	w.create("delay", "a", "dlq")
 	return w
 }
@@ -132,8 +132,8 @@ func TestF27ExpiredOffsetsLoseNoPendingRecord(t *testing.T) {
 				again := time.NewTimer(stop)
 				<-again.C
 				require.Empty(t, testkafka.Committed(t, w.broker, w.name, w.topic("delay")), "the offsets have not expired")
-				p = w.start()
-				p.awaitHeld() // without offsets, sent records cannot be told from unsent ones
+				p = w.start("progress: {enabled: false}")
+				p.awaitHeld() // without offsets or checkpoints, sent records cannot be told from unsent ones
 			}
 			recs := w.exactly("a", 501, delay+time.Minute, 2*time.Second)
 			due := number(t, header(recs[500], "delay-due"))

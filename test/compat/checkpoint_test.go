@@ -104,3 +104,20 @@ func TestCheckpointKeepsVerdictsAfterUpgradeAndRollback(t *testing.T) {
 		s.stop()
 	})
 }
+
+// Releases up to 0.5.0 ignore the commit in a checkpoint, and still hold records because of the checkpoint itself.
+func TestCheckpointWithCommitIsReadAfterRollback(t *testing.T) {
+	eachDelivery(t, since("0.4.0"), 1, func(t *testing.T, d *deployment, release version) {
+		d.produce(d.delayed(0, "pending", time.Hour))
+		s := d.start(current, "run")
+		want := d.deliver(nil, "before", 1)
+		s.stop()
+		d.awaitStored("progress", `^dsc1.*"offsets":\{"0":0\},"commits":\{"0":\{"metadata":"ds[^"]+","epoch":\d+,"drained":true`)
+		d.deleteGroup(d.name)
+
+		s = d.start(release, "run")
+		s.awaitHold(true)
+		d.deliver(want, "after", 1)
+		s.stop()
+	})
+}
