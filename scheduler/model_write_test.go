@@ -412,6 +412,7 @@ func (m *writeModel) pass(d time.Duration) {
 
 func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel {
 	w.in2003()
+	w.maybeFaultyCache(seed)
 	r := rand.New(rand.NewPCG(seed, 24))
 	m := &writeModel{
 		verifier: newVerifier(w), r: r, limits: w.limits(), switches: exactlyOnce && r.IntN(4) == 0, gaps: r.IntN(2) == 0, began: time.Now(),
