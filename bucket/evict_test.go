@@ -196,3 +196,21 @@ func TestEvictFreesAllPayloadsIfAskedForUpToMaxInt64Bytes(t *testing.T) {
 		require.Equal(t, 2*cutFrom, n)
 	}
 }
+
+// Regression test: these records were refetched a second time when they fell due, and were late.
+func TestFillFindsRecordsThatAnEvictionMoved(t *testing.T) {
+	x := New()
+	const start = 1_000_000
+	for i := range int64(1000) {
+		require.True(t, x.Defer(Entry{Due: start + i*7%1000, Offset: i}))
+	}
+	wanted := x.Promote(1000, start+999, nil)
+	_, evicted := x.Evict(1<<20, start+499)
+	require.Equal(t, 500, evicted)
+	for _, w := range wanted {
+		require.Equal(t, w.Due < start+500, x.Fill(w, payload(w.Offset)), "offset %d", w.Offset)
+	}
+	for _, e := range x.PopDue(start+499, 1000, nil) {
+		require.Equal(t, payload(e.Offset), e.Message)
+	}
+}

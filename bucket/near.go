@@ -167,13 +167,17 @@ func (t *nearTier) lastDraining() int64 {
 	return last
 }
 
-func (t *nearTier) fill(w Wanted, m delay.Message) bool {
+// fill looks for the record at its position and, because removing other records moves it forward, at up to moved earlier ones.
+func (t *nearTier) fill(w Wanted, m delay.Message, moved int) bool {
 	number, ms := split(w.Due)
 	s := t.seconds[number]
 	if s == nil {
 		return false
 	}
-	slot := s.slot(int(w.pos), ms, w.Offset)
+	var slot *delay.Message
+	for pos := int(w.pos); slot == nil && pos >= max(int(w.pos)-moved, 0); pos-- {
+		slot = s.slot(pos, ms, w.Offset)
+	}
 	if slot == nil || *slot != nil {
 		return false
 	}

@@ -30,6 +30,14 @@ func (x *Index) Promote(n int, until int64, dst []Wanted) []Wanted {
 	return dst
 }
 
+// maxMoved bounds the search for a record that has moved since Promote, which in a burst would cost more than another refetch.
+const maxMoved = 1024
+
 // Fill gives a refetched payload to a record that Promote returned. It returns false and does not keep m if the
-// record already has a payload, or has been removed or moved in the index since.
-func (x *Index) Fill(w Wanted, m delay.Message) bool { return x.near.fill(w, m) }
+// record already has a payload, or has been removed or moved far in the index since.
+func (x *Index) Fill(w Wanted, m delay.Message) bool {
+	if !x.Near(Key{Due: w.Due, Offset: w.Offset}) { // It was most likely evicted.
+		return x.near.fill(w, m, 0)
+	}
+	return x.near.fill(w, m, maxMoved)
+}

@@ -175,7 +175,7 @@ func (s *Store) postponePrefetch(w bucket.Wanted) bool {
 	if w.Due-s.now <= firstReach {
 		return false
 	}
-	// Evict whole seconds. The records that stay in a second are moved, and then miss their payloads.
+	// Evict whole seconds. The records that stay in a second are moved, and can then miss their payloads.
 	s.evictor.evictIndexed(math.MaxInt64, w.Due-w.Due%time.Second.Milliseconds()-1)
 	return true
 }
