@@ -177,6 +177,12 @@ func (w *world) start(more ...string) testcontainers.Container {
 // startWith is like start, with environment variables.
 func (w *world) startWith(env map[string]string, more ...string) testcontainers.Container {
 	w.t.Helper()
+	return w.startOn(func(*container.HostConfig) {}, env, more...)
+}
+
+// startOn is like startWith, and lets host change the container's limits and mounts.
+func (w *world) startOn(host func(*container.HostConfig), env map[string]string, more ...string) testcontainers.Container {
+	w.t.Helper()
 	dir := w.t.TempDir()
 	require.NoError(w.t, os.Chmod(dir, 0o755)) // The container's user has to reach it.
 	path := filepath.Join(dir, "scheduler.yaml")
@@ -194,6 +200,7 @@ func (w *world) startWith(env map[string]string, more ...string) testcontainers.
 				h.SecurityOpt = []string{"no-new-privileges:true"}
 				h.Memory = 512 << 20
 				h.Binds = []string{path + ":/etc/delay-scheduler/scheduler.yaml:ro"}
+				host(h)
 			},
 			// The image's own health check: it runs scheduler health in the container.
 			WaitingFor: wait.ForHealthCheck().WithStartupTimeout(timeout),
