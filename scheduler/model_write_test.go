@@ -206,6 +206,7 @@ func (m *writeModel) down(crash bool) {
 	if (exact || m.exactlyOnce && !m.exact && !m.switches && !m.toggles && m.limit >= 2*small) && m.r.IntN(3) == 0 {
 		m.source.Fingerprint++
 	}
+	m.changeRules()
 	m.produce(m.r.IntN(600))
 	m.after(time.Millisecond + m.millis(6000))
 	m.begin()
@@ -348,6 +349,8 @@ func (m *writeModel) disturb() {
 	case event < 17:
 		m.stopZombies()
 	case !rough:
+	case m.ruleChanges.right != nil && m.r.IntN(5) == 0:
+		m.down(event%2 == 0)
 	case event < 19:
 		m.down(false)
 	case event < 23:
@@ -377,7 +380,7 @@ func (m *writeModel) disturb() {
 		m.unsaved = true
 	case event < 46:
 		m.calm()
-	case m.byAge:
+	case m.byAge && m.ruleChanges.right == nil: // After a truncation, other rules would take a dead letter for pending.
 		m.cutOffCopies()
 	}
 }

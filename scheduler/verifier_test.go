@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,6 +44,8 @@ type verifier struct {
 	crashes []int64
 	forgot  int64               // records sent until then may be repeated
 	fenced  map[*fakePort]int64 // when each port's process became a zombie
+
+	ruleChanges ruleChanges
 
 	togglingTruncations []int64 // when the log was truncated, in a run that switches the progress topic off and on
 
@@ -108,7 +111,8 @@ func (l *verifier) put(headers ...delay.Header) *producedRecord {
 		stored.Headers = headers
 		r = *stored
 	})
-	req, ref := Source{Rules: l.rules, Policy: l.policy}.Judge(delay.NewParser(r.Topic, l.rules), &r)
+	rules := cmp.Or(l.ruleChanges.right, l.rules)
+	req, ref := Source{Rules: rules, Policy: l.policy}.Judge(delay.NewParser(r.Topic, rules), &r)
 	rec := &producedRecord{
 		original: delay.Pack(&r, &req, ref), target: req.Target, due: req.Due, expires: notEver, refused: ref != nil || req.DueTooLate(),
 		byNameAt: notEver, confirmedAt: notEver,
@@ -196,7 +200,7 @@ func (l *verifier) verify() {
 		if rec == nil {
 			l.t.Fatalf("offset %d is a cancel or a control record, and went to %s", s.offset, s.target)
 		}
-		fault := l.fault(s, first, rec)
+		fault := l.fault(s, first, l.ruleChanges.expectation(s, first, rec))
 		if previous, ok := last[first]; ok && !l.mayRepeat(previous, s) && !rec.repeatsAsRacedCopy(previous, s) {
 			fault = fmt.Sprintf("it was already sent from offset %d at %d", previous.offset, previous.at.UnixMilli())
 		}
