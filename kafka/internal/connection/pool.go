@@ -242,7 +242,7 @@ func (p *pool) startDial() error {
 	p.active.goroutines.Go(func() {
 		link := NewLink(p.config, p.addr)
 		link.pool = p
-		link.pauseTimeouts = p.pauseBorrowers
+		link.pauseTimeouts = func() func() { return p.pauseBorrowers(link) }
 		if p.config == p.client.config { // The fetchers report their client id.
 			link.throttling = p.client.throttlingOf(p.config.ClientID)
 		}
@@ -263,12 +263,15 @@ func (p *pool) startDial() error {
 	return nil
 }
 
-// pauseBorrowers stops the timeouts of the requests that wait for the dial.
-func (p *pool) pauseBorrowers() (resume func()) {
+// pauseBorrowers stops the timeouts of the requests that wait for a throttled dial, whatever their class.
+func (p *pool) pauseBorrowers(dialed *Link) (resume func()) {
 	set := func(muted bool) {
 		p.client.mu.Lock()
 		defer p.client.mu.Unlock()
 		p.dialMuted = muted
+		for class := range limits {
+			p.noteThrottle(dialed, Class(class))
+		}
 		p.notify()
 	}
 	set(true)
