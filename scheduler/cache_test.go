@@ -133,6 +133,17 @@ func TestFixedDelayWritesNoCache(t *testing.T) {
 	})
 }
 
+// With so little memory for each partition, some records fall due before they are prefetched.
+func TestCacheAddsNoLatenessAtTheSmallestBudget(t *testing.T) {
+	slow(t)
+	r := countReads(t, readsWorkload{
+		Partitions: 12, Records: 125_000, BatchRecords: 15, Span: 30 * time.Second, Budget: 8 << 20, CacheSize: 256 << 20,
+		RoundTrip: time.Millisecond, Precision: 20 * time.Millisecond,
+	})
+	require.Less(t, r.amplification(), 1.2)
+	require.LessOrEqual(t, r.P99, int64(20))
+}
+
 // Other runs of this model have a cache by chance, and often enough memory not to use it.
 func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 	slow(t)

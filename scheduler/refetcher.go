@@ -44,6 +44,7 @@ type refetcher struct {
 	suspended   bool // the last pass was ended for lack of memory, and the next one continues it
 
 	notBefore      time.Duration
+	cachedAt       time.Duration // when the last pass ended, if the cache had all its records; otherwise 0
 	passTime       time.Duration // the expected duration of a pass
 	reportAt       time.Duration // when to report that a refetch found a different record at a pending offset; 0: none found
 	read, restored int64         // records fetched, and payloads restored from them
@@ -86,18 +87,19 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 	if r.counted {
 		return r.began + passCountsFor
 	}
-	if r.notBefore > boot && (store.Refetching() > 0 || len(r.unconfirmed) > 0) {
-		return r.notBefore
+	if at := r.nextPassAt(store); at > boot && (store.Refetching() > 0 || len(r.unconfirmed) > 0) {
+		return at
 	}
 	return never
 }
 
 func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	store.FillCache()
-	if r.stream != nil || boot < r.notBefore {
+	if r.stream != nil || boot < r.nextPassAt(store) {
 		return
 	}
 	if !r.limits.mayStart() {
+		r.cachedAt = 0
 		r.notBefore = boot + passInterval
 		return
 	}
@@ -119,6 +121,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}, nil
 	r.limits.running.Add(1)
+	r.cachedAt = 0
 	if !r.beginLookup() {
 		r.fetch(store)
 	}
@@ -158,11 +161,7 @@ func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Ran
 func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 	switch {
 	case !open:
-		if missed := r.endLookup(); missed {
-			r.fetch(store)
-		} else {
-			r.endPass(store)
-		}
+		r.streamEnded(store)
 		return
 	case b.Err != nil && r.err == nil:
 		r.log.Warn("payloads cannot be refetched", zap.Error(b.Err))

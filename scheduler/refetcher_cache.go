@@ -11,8 +11,12 @@ import (
 	"delay-scheduler/scheduler/internal/pending"
 )
 
-// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
-const maxFillWait = 2 * time.Second
+const (
+	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
+	maxFillWait = 2 * time.Second
+	// cachedInterval replaces passInterval for due records while the cache has everything, because such a pass is cheap.
+	cachedInterval = 10 * time.Millisecond
+)
 
 // lookupStream is the Stream of a cache lookup. Its batches have only Records, in no order: the absence of one means nothing.
 type lookupStream struct {
@@ -78,10 +82,31 @@ func (r *refetcher) applyHits(store *pending.Store) {
 	}
 }
 
-// endLookup ends the pass's lookup, if it has one, and reports whether that leaves records to read from Kafka.
-func (r *refetcher) endLookup() (missed bool) {
+// streamEnded ends the pass, or continues it in Kafka with the records that the cache has missed.
+func (r *refetcher) streamEnded(store *pending.Store) {
+	if r.inLookup() {
+		r.endLookup()
+		if len(r.wanted) > 0 {
+			r.fetch(store)
+			return
+		}
+		r.cachedAt = r.clock.Boot()
+	}
+	r.endPass(store)
+}
+
+// nextPassAt returns the earliest boot time for the next pass.
+func (r *refetcher) nextPassAt(store *pending.Store) time.Duration {
+	if r.cachedAt != 0 && store.Refetching() > 0 {
+		return r.cachedAt + cachedInterval
+	}
+	return r.notBefore
+}
+
+// endLookup ends the pass's lookup, if it has one. Only its misses stay wanted.
+func (r *refetcher) endLookup() {
 	if !r.inLookup() {
-		return false
+		return
 	}
 	r.stream.Close()
 	var misses []bucket.Wanted // a new slice, because the lookup's goroutine may still read the old one
@@ -92,5 +117,4 @@ func (r *refetcher) endLookup() (missed bool) {
 	}
 	r.wanted = misses
 	r.hits = nil
-	return len(misses) > 0
 }
