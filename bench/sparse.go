@@ -73,7 +73,9 @@ func (c countedCluster) sparseRestarts(ctx context.Context, used int) {
 	s := c.builds(ctx)
 	earlier, current := inPairs(s, func(b *bench, run string) float64 {
 		p.Binary = b.o.bin
-		return c.restartOnce(ctx, p, timers, "sparse-"+run).rebuilt
+		r := c.restartOnce(ctx, p, timers, "sparse-"+run)
+		c.say("  %s: joined after %.3f s, rebuilt after %.3f s", run, r.joined, r.rebuilt)
+		return r.rebuilt
 	})
 	p.awaitReady(ctx)
 	s.compare(goal{}, fmt.Sprintf("%s, %v a round trip: time", name, sparseRoundTrip), seconds, current, earlier)
