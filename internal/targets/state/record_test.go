@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -26,8 +27,9 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{Member: "m", Applied: 7, Demand: map[string]float64{"a": Backlog, "b": 2.5}}}},
 		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
 		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
-		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, "", false}}}},
-		{"report", []byte(promotedReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, true}}}},
+		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, "", 0, false}}}},
+		{"report", []byte(promotedReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, 0, true}}}},
+		{"report", []byte(strings.Replace(promotedReport, `"promoted"`, `"owners":2,"promoted"`, 1)), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, 2, true}}}},
 	} {
 		got, err := parse([]byte(c.key), c.value)
 		require.NoError(t, err)
