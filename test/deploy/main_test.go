@@ -72,12 +72,13 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 		return nil, err
 	}
 	// Pauses, rate limits, transactions, carry, schedules and the payload cache have metrics only while they are in use.
+	// The topics are named, because those that only a pattern matches are left to the group of dev.
 	const settings = `
 targets: {limits: [{topics: [orders], rate: 100}]}
 delivery: exactly-once
 kafka: {metadata_refresh: 1s}
-schedules: {topics: ["*-schedule"]}
-sources: [{topics: ["*-delay"], carry: true}, {topics: ["*-retry"], retry: {}}]
+schedules: {topics: [orders-schedule]}
+sources: [{topics: [orders-delay, uncarried-delay], carry: true}, {topics: [orders-retry], retry: {}}]
 `
 	limits := filepath.Join(dir, "limits.yaml")
 	if err := os.WriteFile(limits, fmt.Appendf([]byte(settings), "memory: {cache_dir: %q}\n", dir), 0o600); err != nil {
