@@ -23,7 +23,7 @@ const (
 	// javaBatchBytes is the default batch.size of Kafka's Java producer.
 	javaBatchBytes = 16 << 10
 	// readsLoadRate is a low estimate of how many records of 1 kB are written and indexed in a second.
-	readsLoadRate  = 40_000
+	readsLoadRate  = 20_000
 	refetchedBytes = "delay_scheduler_recall_read_bytes_total"
 )
 
