@@ -18,6 +18,8 @@ const (
 	allowanceDivisor = 4
 	// startingShare is the part of its allowance that a prefetch may lag, because its first reads take time too.
 	startingShare = 0.1
+	// lateGapBytes is about what a broker can send in the time that it takes to find another offset, even in a shared request.
+	lateGapBytes = 64 << 10
 	// roundCheck is how often a stream that waits for a round checks that the broker still answers.
 	roundCheck = 250 * time.Millisecond
 )
@@ -57,7 +59,7 @@ func (p *prefetch) gapBytes(done float64, requestBytes int64, now time.Time) int
 	if onTime || p.sharing == 0 {
 		return minGapBytes
 	}
-	return max(requestBytes/int64(p.sharing), minGapBytes)
+	return max(requestBytes/int64(p.sharing), lateGapBytes)
 }
 
 func (s *stream) gapBytes() int64 {

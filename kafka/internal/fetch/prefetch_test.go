@@ -181,7 +181,7 @@ func TestPrefetchReadsThroughLargeGapsOnlyWhenBehind(t *testing.T) {
 	now := began.Add(time.Second / 2)
 	require.EqualValues(t, minGapBytes, p.gapBytes(0.5, 400<<10, now))
 	require.EqualValues(t, 200<<10, p.gapBytes(0.2, 400<<10, now))
-	require.EqualValues(t, minGapBytes, p.gapBytes(0.2, 0, now), "requests cost no time")
+	require.EqualValues(t, lateGapBytes, p.gapBytes(0.2, 0, now), "each read costs the broker time, even if requests cost none")
 }
 
 func TestOverlappingReadProvesNoDeletion(t *testing.T) {
