@@ -126,13 +126,19 @@ func compareMetrics(t *testing.T, release version, was, is exercised) {
 	}
 	documented := submatches(`(delay_scheduler_\w+[a-z])\b`, release.file(t, page)+release.file(t, "deploy/grafana/dashboard.json"), "")
 	require.NotEmpty(t, documented)
-	if release.since("0.3.0") {
-		// This metric exists only while carry fails, so compare its name, type and labels in the reference pages.
-		// test/deploy checks that the program has it.
-		const uncarried = "delay_scheduler_uncarried_seconds_left"
-		row := func(v version) []string { return submatches("("+uncarried+`. \|.*?\|.*?\|)`, v.file(t, page), "") }
-		requireKept(t, row(release), row(current))
-		documented = slices.DeleteFunc(documented, func(name string) bool { return name == uncarried })
+	// These metrics exist only during a failure, so compare their names, types and labels in the reference pages.
+	// test/deploy checks that the program has them.
+	for metric, first := range map[string]string{
+		"delay_scheduler_uncarried_seconds_left":    "0.3.0",
+		"delay_scheduler_redelivery_unread_records": "0.5.0",
+		"delay_scheduler_source_awaiting_target":    "0.5.0",
+		"delay_scheduler_target_failing":            "0.5.0",
+	} {
+		if release.since(first) {
+			row := func(v version) []string { return submatches("("+metric+`. \|.*?\|.*?\|)`, v.file(t, page), "") }
+			requireKept(t, row(release), row(current))
+			documented = slices.DeleteFunc(documented, func(name string) bool { return name == metric })
+		}
 	}
 	await(t, "documented metrics that the release does not show", "", func() string { return missing(documented, was.metrics()) })
 	metrics := was.metrics()
