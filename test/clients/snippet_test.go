@@ -113,16 +113,15 @@ func programs(t *testing.T) (all []snippet) {
 	return append(all, pythonExample(t, "orders.py"), pythonExample(t, "reports.py"))
 }
 
-// smallestConfig returns the scheduler.yaml printed in README.md.
+// smallestConfig returns one scheduler.yaml for all the examples' topics.
 func smallestConfig(t *testing.T) string {
 	t.Helper()
-	for _, b := range blocks(t, readme) {
-		if b.language == "yaml" && strings.Contains(b.text, "brokers: [localhost:9092]") {
-			return b.text
-		}
-	}
-	require.Fail(t, "no configuration for localhost:9092 in "+readme)
-	return ""
+	return `kafka: {brokers: [localhost:9092]}
+group: {id: orders-scheduler}
+sources:
+  - {topics: ["*-delay"], names: key}
+  - {topics: ["*-retry"], retry: {}}
+`
 }
 
 // outcome is how a program ended.

@@ -54,10 +54,21 @@ func TestTutorialRunsAsPrinted(t *testing.T) {
 // has their expected output. Commands in a "fails" block, or a "cron" block of crontab lines, must fail.
 func (f *follower) follow(page string) {
 	f.t.Helper()
+	f.followText(readPage(f.t, page))
+}
+
+func readPage(t *testing.T, page string) string {
+	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, page))
-	require.NoError(f.t, err)
-	blocks := block.FindAllStringSubmatch(string(text), -1)
-	prose := block.Split(string(text), -1)
+	require.NoError(t, err)
+	return string(text)
+}
+
+// followText is like follow, for a part of a page.
+func (f *follower) followText(text string) {
+	f.t.Helper()
+	blocks := block.FindAllStringSubmatch(text, -1)
+	prose := block.Split(text, -1)
 	for i, b := range blocks {
 		if m := stopped.FindStringSubmatch(prose[i]); m != nil {
 			f.stop(m[1])
@@ -188,7 +199,7 @@ var runsOn = regexp.MustCompile(`^(?:[A-Z_]+=\S+ )*(bin/scheduler run|bin/paymen
 
 // reads matches read-only commands. They are repeated until their output matches, because the test is
 // faster than a reader.
-var reads = regexp.MustCompile(`^(bin/)?(payments ledger|scheduler health|scheduler stages|scheduler dlq (groups|list|stats|show|replays)\b)`)
+var reads = regexp.MustCompile(`^(bin/)?(payments ledger|scheduler (health|history|stages|status)|scheduler dlq (groups|list|stats|show|replays)\b)`)
 
 func (f *follower) do(commands, answer string) {
 	f.t.Helper()
