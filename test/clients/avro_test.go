@@ -27,7 +27,7 @@ import (
 	"delay-scheduler/internal/testing/testregistry"
 )
 
-const avroGuide = root + "/docs/guides/spring-avro.md"
+const avroGuide = root + "/docs/guides/schema-registry.md"
 
 // card is the masked field of the payments in testdata/avro/Billing.java.
 const card = "4242-4242"
@@ -48,17 +48,14 @@ func TestSpringAvroGuideRunsAsPrinted(t *testing.T) {
 	broker, registry := testkafka.Start(t, testkafka.WithClientCert()), testregistry.Start(t)
 	broker.CreateTopic("payments", 2, nil)
 	o := newOperator(t, filepath.Dir(broker.JavaClient(t, "payments", broker.Addrs()).Properties))
-	guide := map[string][]string{}
-	for _, b := range blocks(t, avroGuide) {
-		guide[b.language] = append(guide[b.language], b.text)
-	}
+	settings := printedIn(t, avroGuide, "yaml", "properties_file")
 
-	write(t, o.dir, "scheduler.yaml", strings.Replace(guide["yaml"][0], "https://registry:8081", registry.URL, 1))
-	o.run(guide["sh"][0])
+	write(t, o.dir, "scheduler.yaml", strings.Replace(settings, "https://registry:8081", registry.URL, 1))
+	o.run(printedIn(t, avroGuide, "sh", "topics create"))
 	scheduler := testproc.Run(t, o.shell("exec scheduler run -c scheduler.yaml"))
 	require.NoError(t, scheduler.AwaitReady(t.Context(), o.http, patience))
 
-	write(t, o.dir, "application.properties", guide["properties"][0])
+	write(t, o.dir, "application.properties", printedIn(t, avroGuide, "properties", "spring.config.import"))
 	program := buildBoot(t, boot4, "avro.Billing", "testdata/avro/Billing.java")
 	cmd := bootCommand([]string{"-cp", program.classpath, program.main},
 		"spring.kafka.properties.schema.registry.url="+registry.URL,
@@ -69,7 +66,7 @@ func TestSpringAvroGuideRunsAsPrinted(t *testing.T) {
 
 	dead := testkafka.ReadAll(t, broker, "payments-dlq", 1, patience)[0]
 	require.Equal(t, "pay-2 MAX_RETRY_EXCEEDED", text(dead.Key)+" "+text(value(dead, "dlq-reason")))
-	require.Contains(t, o.run(guide["sh"][1]), "pay-2")
+	require.Contains(t, o.run(printedIn(t, avroGuide, "sh", "EUO")), "pay-2")
 	o.logIn()
 	o.correct()
 

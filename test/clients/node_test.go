@@ -16,12 +16,12 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-const nodeGuide = root + "/docs/guides/consumers-node.md"
-
-// nodeConsumer returns the command that runs the guide's consumer.
+// nodeConsumer returns the command that runs the example consumer.
 func nodeConsumer(t *testing.T) *exec.Cmd {
 	t.Helper()
-	return runnable["js"](t, t.TempDir(), printedIn(t, nodeGuide, "js", "kafkajs"))
+	program, err := os.ReadFile(root + "/examples/node/billing.mjs")
+	require.NoError(t, err)
+	return runnable["js"](t, t.TempDir(), string(program))
 }
 
 // nodeBroker starts an embedded broker at the examples' address, with only the topics that the consumer reads.
@@ -34,13 +34,6 @@ func nodeBroker(t *testing.T) *testkafka.FakeCluster {
 	broker.CreateTopic("payments", 1, nil)
 	broker.CreateTopic("payments-billing-redelivery", 1, nil)
 	return broker
-}
-
-// ESLint checks the file, and the tests run the page.
-func TestNodeGuideMatchesExampleFile(t *testing.T) {
-	file, err := os.ReadFile(root + "/examples/node/billing.mjs")
-	require.NoError(t, err)
-	require.Equal(t, []snippet{{nodeGuide, "js", string(file)}}, blocks(t, nodeGuide))
 }
 
 func TestNodeConsumerHandlesRetriesFromBeforeItsFirstCommit(t *testing.T) {

@@ -34,7 +34,7 @@ import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.annotation.KafkaListener;
 
-/** The service of docs/guides/spring-avro.md. It sends itself two payments, and cannot charge the one with a misspelt currency. */
+/** The service of docs/guides/schema-registry.md. It sends itself two payments, and cannot charge the one with a misspelt currency. */
 @SpringBootApplication
 public class Billing {
     static final Schema PAYMENT = SchemaBuilder.record("Payment").fields()
