@@ -133,7 +133,7 @@ func TestSendCommandWritesCancelToRecordsPartition(t *testing.T) {
 	awaitMissed(t, []*process{p}, "")
 }
 
-// rollout is a producer at one step of "Add partitions" in docs/guides/partitions.md. It holds partition counts.
+// rollout is a producer at one step of "Add partitions" in docs/guides/producers.md. It holds partition counts.
 type rollout struct {
 	records int32
 	cancels []int32

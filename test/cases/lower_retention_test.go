@@ -80,7 +80,7 @@ func TestLoweredRetentionLosesNothing(t *testing.T) {
 
 // documentedStep returns the arguments of the manual's command, for another source.
 func documentedStep(t *testing.T, source string) []string {
-	page, err := os.ReadFile("../../docs/guides/carry.md")
+	page, err := os.ReadFile("../../docs/guides/producers.md")
 	require.NoError(t, err)
 	m := regexp.MustCompile(`scheduler (topics retention) -c scheduler.yaml (.*--to .*)`).FindStringSubmatch(string(page))
 	require.NotNil(t, m)

@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// consumers runs the Python and Node.js guides' consumers on the payments of docs/guides/consumers.md, and checks each
+// consumers runs the Python and Node.js guides' consumers on the payments of docs/guides/retries.md, and checks each
 // payment's outcome in each group.
 func (w world) consumers(t *testing.T) {
 	groups := []struct {
@@ -133,7 +133,7 @@ func printedIn(t *testing.T, page, language, with string) string {
 	return found[0]
 }
 
-// shell runs a block of commands as printed, in a directory with bin/scheduler and the README's
+// shell runs a block of commands as printed, in a directory with bin/scheduler and a
 // scheduler.yaml.
 func shell(t *testing.T, dir, with string) (said string) {
 	t.Helper()
@@ -147,7 +147,7 @@ func shell(t *testing.T, dir, with string) (said string) {
 	return o.output
 }
 
-// devFlags returns the flags that docs/guides/consumers.md passes to `scheduler dev`.
+// devFlags returns the flags that docs/guides/retries.md passes to `scheduler dev`.
 func devFlags(t *testing.T) []string {
 	t.Helper()
 	flags, found := strings.CutPrefix(strings.TrimSpace(printedIn(t, consumers, "sh", "scheduler dev")), "bin/scheduler dev ")

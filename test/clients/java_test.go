@@ -59,7 +59,7 @@ func (w world) checkKeys(t *testing.T) {
 }
 
 // checkGaps checks which features Gaps.java found working. If the embedded broker gains one, also remove
-// it from the list in docs/guides/producers.md.
+// it from the list in docs/reference/limits.md.
 func (w world) checkGaps(t *testing.T, said string) {
 	for name, onDev := range map[string]bool{
 		"createTopics": true, "describeTopics": true, "the topic": true, "LogAppendTime": false, "transactions": true,

@@ -23,7 +23,7 @@ const (
 	installed = root + "/.cache/clients"
 	readme    = root + "/README.md"
 	producers = root + "/docs/guides/producers.md"
-	consumers = root + "/docs/guides/consumers.md"
+	consumers = root + "/docs/guides/retries.md"
 )
 
 // snippet is one fenced block of a document.
