@@ -142,7 +142,7 @@ func TestPrechecksInJqNodeAndPythonKeepDigits(t *testing.T) {
 	avro := func(total int64) string {
 		return string(testregistry.Frame(schemaID, binary.AppendVarint(binary.AppendVarint(nil, id), total)))
 	}
-	guide := blocks(t, root+"/docs/guides/fix-and-replay.md")
+	guide := blocks(t, root+"/docs/reference/dead-letters.md")
 	write(t, dir, "fix.py", guide[slices.IndexFunc(guide, func(b snippet) bool { return b.language == "python" })].text)
 	write(t, dir, "fix.js", `require("readline").createInterface({input: process.stdin}).on("line", line => {
 		const record = JSON.parse(line), value = record.value_json ?? JSON.parse(record.value);

@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/measure"
 )
 
-// measures runs a load test with only the ACLs that docs/operate/load-testing.md lists.
+// measures runs a load test with only the ACLs that docs/operate/memory.md#load-testing lists.
 func measures(t *testing.T, b *testkafka.Cluster) {
 	w := newWorld(t, b, user)
 	prefix := w.name + "-bench"

@@ -180,7 +180,7 @@ func (s *secured) runbook(t *testing.T) {
 	f.writeDeadLetters()
 	f.open("dlq", "bin/scheduler dlq run -c scheduler.yaml")
 	f.serve(t)
-	f.follow("docs/operate/runbook.md")
+	f.follow("docs/guides/dlq-service.md")
 	require.NotRegexp(t, denied, f.terminals["dlq"].Output())
 }
 

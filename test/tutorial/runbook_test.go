@@ -30,7 +30,7 @@ func TestRunbookRunsAsPrinted(t *testing.T) {
 	transcript, err := os.ReadFile("testdata/runbook.txt")
 	require.NoError(t, err)
 	f.transcript = regexp.MustCompile(`(?m)^\$ `).Split(string(transcript), -1)[1:]
-	f.follow("docs/operate/runbook.md")
+	f.follow("docs/guides/dlq-service.md")
 	require.Empty(t, f.transcript, "commands that the page lacks")
 	f.interrupt("scheduler")
 }
