@@ -19,7 +19,7 @@ import (
 // it runs as in the image: as a user who can write nothing, in a root directory with no file but the world's.
 func (w *world) deliversAsInTheImage(heading string, replacements ...string) {
 	w.t.Helper()
-	text, err := os.ReadFile(page)
+	text, err := os.ReadFile(connectPage)
 	require.NoError(w.t, err)
 	_, section, found := strings.Cut(string(text), "\n## "+heading+"\n")
 	require.True(w.t, found)

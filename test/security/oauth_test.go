@@ -27,7 +27,7 @@ const (
 // and group.
 func (w *world) fromThePage(n int, issuer *testkafka.Issuer) *config.Config {
 	w.t.Helper()
-	text, err := os.ReadFile(page)
+	text, err := os.ReadFile(connectPage)
 	require.NoError(w.t, err)
 	_, section, _ := strings.Cut(string(text), "\n## OAuth\n")
 	yaml := strings.NewReplacer(

@@ -18,8 +18,11 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// page is the manual page whose examples these tests run.
-const page = "../../docs/operate/security.md"
+// These tests run the examples of two manual pages.
+const (
+	accessPage  = "../../docs/operate/security.md"
+	connectPage = "../../docs/operate/connecting.md"
+)
 
 // block matches a fenced code block and captures its language and text.
 var block = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
@@ -39,7 +42,7 @@ func followsThePage(t *testing.T, b *testkafka.Cluster) {
 		b.Grant(a)
 	}
 	f := newFollower(t, b)
-	text, err := os.ReadFile(page)
+	text, err := os.ReadFile(accessPage)
 	require.NoError(t, err)
 	_, section, found := strings.Cut(string(text), "\n## A secured cluster\n")
 	require.True(t, found)
