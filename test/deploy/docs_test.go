@@ -17,7 +17,7 @@ const (
 // operatorPages are the pages whose commands and metric names are checked.
 var operatorPages = []string{
 	"README.md", alertsPage, metricsPage, "docs/operate/operations.md", "docs/operate/memory.md", "docs/guides/retries.md", "docs/guides/dlq-service.md",
-	"docs/operate/load-testing.md", "docs/operate/security.md", "docs/start/guarantees.md", "docs/operate/recover.md", "docs/operate/upgrade.md",
+	"docs/operate/runbook.md", "docs/reference/dead-letters.md", "docs/operate/security.md", "docs/start/guarantees.md", "docs/operate/recover.md", "docs/operate/upgrade.md",
 	"docs/operate/upgrade-earlier.md", "docs/operate/connecting.md", "docs/reference/recovery.md", "docs/reference/limits.md",
 }
 
