@@ -16,9 +16,6 @@ var otherPartitioner = regexp.MustCompile(`\b(kcat|kafkacat)\b.* -P\b|= (conflue
 // TestExamplesUseMurmur2Partitioner keeps every printed producer on murmur2, so that one example can cancel another's record.
 func TestExamplesUseMurmur2Partitioner(t *testing.T) {
 	repo, examples := load(t, os.DirFS("../..")), 0
-	notes, err := os.ReadFile("../../deploy/helm/templates/NOTES.txt")
-	require.NoError(t, err)
-	repo.add("deploy/helm/templates/NOTES.txt", string(notes))
 	for name, text := range repo.text {
 		if strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "bench/") {
 			continue

@@ -22,8 +22,8 @@ func TestDocLinksAndCitedTestsExist(t *testing.T) {
 	}
 }
 
-// TestDocLinksInPastReleasesStillResolve checks the links in the alert rules, dashboards and systemd unit of
-// each release. Users keep those files after an upgrade, so the pages and anchors must stay.
+// TestDocLinksInPastReleasesStillResolve checks the links in the messages, chart notes, alert rules, dashboards
+// and systemd unit of each release. Users still see them, so the pages and anchors must stay.
 func TestDocLinksInPastReleasesStillResolve(t *testing.T) {
 	repo := load(t, os.DirFS("../.."))
 	list, err := os.ReadFile("testdata/released-links.txt")
@@ -53,8 +53,18 @@ func TestBrokenDocLinksAndUnknownTestNamesAreReported(t *testing.T) {
 	}, load(t, files).broken())
 }
 
+func TestLinksToMovedPagesAreReported(t *testing.T) {
+	repo := load(t, fstest.MapFS{
+		"docs/old.md": {Data: []byte("# Moved\n[x](new.md)")},
+		"docs/new.md": {Data: []byte("# New\n[x](old.md#moved)")},
+		"p/p.go":      {Data: []byte("// See docs/old.md and docs/new.md.")},
+	})
+	require.Equal(t, []string{"docs/new.md: old.md#moved", "p/p.go: docs/old.md"}, repo.broken())
+	require.True(t, repo.exists("docs/old.md"), "a released link still resolves")
+}
+
 var (
-	textFile    = regexp.MustCompile(`(\.(md|go|ya?ml|json|sh|java|sql)|Makefile|Dockerfile|\.ci/[\w-]+)$`)
+	textFile    = regexp.MustCompile(`(\.(md|go|ya?ml|json|sh|java|py|sql|tpl|service)|NOTES\.txt|Makefile|Dockerfile|\.ci/[\w-]+)$`)
 	codeBlock   = regexp.MustCompile("(?s)```.*?```")
 	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	punctuation = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
@@ -104,7 +114,7 @@ func (r *repository) add(name, text string) {
 	}
 }
 
-// broken lists the references that do not resolve, as "file: reference".
+// broken lists the references that do not resolve or that lead to a moved page, as "file: reference".
 func (r *repository) broken() (all []string) {
 	for name, text := range r.text {
 		refs := r.missingPages(text)
@@ -126,7 +136,7 @@ func (r *repository) brokenLinks(page string) (broken []string) {
 		if strings.HasPrefix(m[1], "#") {
 			target = page + m[1]
 		}
-		if !url.MatchString(m[1]) && !r.exists(target) {
+		if !url.MatchString(m[1]) && !r.current(target) {
 			broken = append(broken, m[1])
 		}
 	}
@@ -143,7 +153,7 @@ func (r *repository) missingPages(text string) (missing []string) {
 		for _, ref := range citedPage.FindAllString(url.ReplaceAllString(link.ReplaceAllString(line, " "), ""), -1) {
 			// An ADR may be cited by its number alone.
 			adrs, _ := fs.Glob(r.files, ref+"-*.md")
-			if !r.names[ref] && !r.exists(ref) && len(adrs) == 0 {
+			if !r.names[ref] && !r.current(ref) && len(adrs) == 0 {
 				missing = append(missing, ref)
 			}
 		}
@@ -164,6 +174,17 @@ func (r *repository) missingTests(text string) (missing []string) {
 		}
 	}
 	return missing
+}
+
+// moved reports whether a page only forwards the links of past releases.
+func (r *repository) moved(page string) bool {
+	return strings.HasPrefix(r.text[page], "# Moved")
+}
+
+// current reports whether a target exists and has not moved.
+func (r *repository) current(target string) bool {
+	page, _, _ := strings.Cut(target, "#")
+	return r.exists(target) && !r.moved(page)
 }
 
 // exists checks a path from the repository root, with an optional anchor.
