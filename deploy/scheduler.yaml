@@ -11,7 +11,7 @@ group:
   session_timeout: 30s
 
 sources:
-  # With names: key, a cancel or replacement reaches only its own key's record (docs/guides/pending.md).
+  # With names: key, a cancel or replacement reaches only its own key's record (docs/guides/producers.md#names).
   - {topics: ["*-delay"], names: key}
   - {topics: ["*-retry"], retry: {}}
 

@@ -65,7 +65,7 @@ func (j *judge) actions() {
 // toReadConfigs returns the advice for settings that cannot be read: grant, unless no ACL can help.
 func (j *judge) toReadConfigs(grant string) string {
 	if j.NoDescribeConfigs {
-		return "look up the settings with the service's own tools (docs/operate/managed-kafka.md)"
+		return "look up the settings with the service's own tools (docs/operate/connecting.md#managed-kafka)"
 	}
 	return grant
 }

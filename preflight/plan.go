@@ -315,7 +315,7 @@ func layoutDrift(t PlannedTopic, is ExistingTopic) (drift []Drift) {
 		if is.Partitions < t.Partitions {
 			d.Do = fmt.Sprintf("raise it with kafka-topics.sh --alter --topic %s --partitions %s; keys move to other partitions", t.Name, d.Want)
 			if t.Role == "delay" || t.Role == "retry" {
-				d.Do += ", so cancels miss the named records that are pending: follow docs/guides/partitions.md"
+				d.Do += ", so cancels miss the named records that are pending: follow docs/guides/producers.md#add-partitions"
 			}
 		}
 		drift = append(drift, d)

@@ -72,7 +72,7 @@ func (j *judge) scheduleSettings(t *ScheduleTopic) {
 	case t.Stopped:
 		j.add(IDSchedules, Fail, t.Name, "its schedules have no runs: "+strings.Join(t.Problems, "; "), fix)
 	case len(t.Problems) > 0:
-		j.add(IDSchedules, Warn, t.Name, strings.Join(t.Problems, "; "), fix+"; a managed service may refuse the setting (docs/operate/managed-kafka.md)")
+		j.add(IDSchedules, Warn, t.Name, strings.Join(t.Problems, "; "), fix+"; a managed service may refuse the setting (docs/operate/connecting.md#managed-kafka)")
 	default:
 		j.add(IDSchedules, Pass, t.Name, "the schedule topic is compacted and has broker timestamps", "")
 	}

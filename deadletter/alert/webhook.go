@@ -18,7 +18,7 @@ import (
 )
 
 // The HTTP headers of a webhook request. The signature is the hexadecimal HMAC-SHA256 of the timestamp, a dot
-// and the body; docs/guides/dlq-service.md#signatures shows how to verify it.
+// and the body; docs/reference/dead-letters.md#signatures shows how to verify it.
 const (
 	HeaderID        = "X-Dead-Letters-Id"        // the same for every attempt, so that receivers can deduplicate
 	HeaderTimestamp = "X-Dead-Letters-Timestamp" // epoch seconds of the attempt

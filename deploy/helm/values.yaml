@@ -20,12 +20,12 @@ config:
     id: delay-scheduler
     # The pods create __GROUP-progress and __GROUP-status. With false, only the Job of `topics` does.
     # create_topics: false
-  # Without the progress topic, a restart can repeat records (docs/operate/progress.md). To require it:
+  # Without the progress topic, a restart can repeat records (docs/operate/operations.md#the-schedulers-own-topics). To require it:
   # progress: {enabled: true}
   # No duplicates for read_committed consumers (docs/guides/exactly-once.md):
   # delivery: exactly-once
-  # names: key scopes a delay-name to its record's key, and is recommended (docs/guides/pending.md). carry allows
-  # delays longer than the topic's retention (docs/guides/carry.md). The list replaces the default sources.
+  # names: key scopes a delay-name to its record's key, and is recommended (docs/guides/producers.md#names). carry allows
+  # delays longer than the topic's retention (docs/guides/producers.md#long-delays). The list replaces the default sources.
   # sources:
   #   - {topics: ["*-delay"], names: key, carry: true}
   #   - {topics: ["*-retry"], retry: {}}
@@ -35,7 +35,7 @@ config:
   #   operators: {groups: [on-call]}
   #   viewers: {users: ["*"]}
   forward:
-    # Records are up to this much later, for a fraction of the CPU time (docs/operate/operations.md).
+    # Records are up to this much later, for a fraction of the CPU time (docs/operate/memory.md#cpu-and-precision).
     precision: 20ms
   memory:
     # Raise `resources` along with these (docs/operate/memory.md).

@@ -1,6 +1,6 @@
 # Generated from deploy/helm by manifests.sh. Edit a copy, or change the chart.
 #
-# Replays dead letters on a schedule (docs/operate/runbook.md). It needs the store of desk.yaml. The
+# Replays dead letters on a schedule (docs/guides/dlq-service.md#scheduled-replays). It needs the store of desk.yaml. The
 # scheduler's image has no shell, so build one that includes your --precheck program:
 #
 #   FROM alpine:3.22

@@ -22,7 +22,7 @@ data:
     targets:
       allow: ["orders", "orders-*-redelivery"]
     forward:
-      # Records are up to this much later, for a fraction of the CPU time (docs/operate/operations.md).
+      # Records are up to this much later, for a fraction of the CPU time (docs/operate/memory.md#cpu-and-precision).
       precision: 20ms
     memory:
       # Enough for about 3 million pending records in a pod, or 750,000 named ones.

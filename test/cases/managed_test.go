@@ -40,7 +40,7 @@ func TestFirstStartOnManagedServices(t *testing.T) {
 	}
 }
 
-// startAndRestart delivers, dead-letters and runs a schedule with the settings of docs/operate/managed-kafka.md.
+// startAndRestart delivers, dead-letters and runs a schedule with the settings of docs/operate/connecting.md#managed-kafka.
 func startAndRestart(l *verifier, progress string) {
 	l.create("delay", "tick")
 	l.createWith("schedule", 1, map[string]string{"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime"})

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// The steps are those of docs/operate/failover.md.
+// The steps are those of docs/operate/recover.md#failover-with-mirrormaker-2.
 func TestFailoverToMirroredClusterResendsNothing(t *testing.T) {
 	t.Parallel()
 	a := newTestEnv(t, testkafka.Need(t))

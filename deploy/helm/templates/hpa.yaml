@@ -1,7 +1,7 @@
 {{- if .Values.autoscaling.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Scales the Deployment on index memory. Consumer lag and overdue records are poor signals
-# (docs/operate/operations.md#autoscaling).
+# (docs/operate/memory.md#autoscaling).
 #
 # The metric comes from prometheus-adapter with this rule:
 #   externalRules:

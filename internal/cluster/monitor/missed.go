@@ -355,5 +355,5 @@ func (t *watchedTopic) describe() string {
 		state = "may have been sent"
 	}
 	return fmt.Sprintf("%s, so cancels and replacements miss their records: the %s at %s was meant for %s, which %s. "+
-		"Others are likely: see docs/guides/partitions.md", placement.Cause(pairs, t.count), what, s.at, s.record, state)
+		"Others are likely: see docs/guides/producers.md#missed-cancels", placement.Cause(pairs, t.count), what, s.at, s.record, state)
 }

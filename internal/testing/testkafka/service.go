@@ -51,14 +51,14 @@ type Service struct {
 	usage      map[string]*Usage // by client id
 }
 
-// MSKServerless returns the limits of Amazon MSK Serverless, as docs/operate/managed-kafka.md states them.
+// MSKServerless returns the limits of Amazon MSK Serverless, as docs/operate/connecting.md#managed-kafka states them.
 func MSKServerless() *Service {
 	return &Service{TopicSettings: []string{
 		"cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.type", "retention.bytes", "retention.ms",
 	}}
 }
 
-// EventHubs returns the limits of Azure Event Hubs, as docs/operate/managed-kafka.md states them.
+// EventHubs returns the limits of Azure Event Hubs, as docs/operate/connecting.md#managed-kafka states them.
 func EventHubs() *Service {
 	return &Service{Lacks: []kmsg.Key{kmsg.DescribeConfigs}, MaxRequestBytes: 1046528, MaxCommitMetadata: 1024, MinProduceTimeout: 20 * time.Second}
 }
