@@ -233,3 +233,9 @@ func TestClusterPageShowsDeliveryModeAndCarry(t *testing.T) {
 	c.Delivery, c.Sources[0].Carry = "exactly-once", true
 	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
 }
+
+func TestClusterPageDoesNotFoldNotes(t *testing.T) {
+	p := twoMembers()
+	p.Local.Check.Findings = append(p.Local.Check.Findings, preflight.Finding{ID: preflight.IDStart, Severity: preflight.Pass, Note: true, Subject: "orders-delay", Found: "read this"})
+	require.Regexp(t, `note orders-delay \S+ read this.*2 checks passed`, p.get(t, "").Text())
+}

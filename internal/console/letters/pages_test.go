@@ -274,3 +274,11 @@ func FuzzSelectionRoundTrip(f *testing.F) {
 		require.Equal(t, describe(&filter), describe(&again))
 	})
 }
+
+func TestSearchIgnoresSpacesAroundPastedKey(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	group := x.fail(2, "Declined")
+	require.Contains(t, x.Get(web.Link(groupsRoute, "key", " order-1 ")).Text(), "Declined")
+	require.Contains(t, x.Get(web.Link(recordsRoute, "key", " order-1 ")).Text(), x.at(1)+" order-1")
+	require.Contains(t, x.Get(web.Link(groupRoute, "id", group, "key", " order-1 ")).Text(), x.at(1)+" order-1")
+}

@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -96,4 +97,69 @@ func TestHistoryShowsProgressOfItsOwnSearch(t *testing.T) {
 	require.NotContains(t, other.Text(), progress)
 	require.NotContains(t, poll.Partial("history?q=k").Text(), progress)
 	require.NotContains(t, poll.Get(href(t, own, "Stop the search")).HTML, "data-load")
+}
+
+func TestSearchIgnoresSpacesAroundPastedKey(t *testing.T) {
+	f := serve(t, order("k", "close"), order("k ", ""))
+	for _, link := range []string{"history?q=k+", "history?by=key&q=%C2%A0k%09", "history?by=name&q=+close", "pending?key=k+", "pending?name=close+"} {
+		text := f.Partial(link).Text()
+		require.Contains(t, text, "orders-delay/0/0", link)
+		require.NotContains(t, text, "orders-delay/0/1", link)
+	}
+	for _, link := range []string{"history?q=k+", "pending?key=k+"} {
+		require.Contains(t, f.Partial(href(t, f.Get(link), "Search with them")).Text(), "orders-delay/0/1", link)
+	}
+	require.Contains(t, f.Partial(href(t, f.Partial("pending?key=k+"), "Cancel all matches (1)")).Text(), "orders-delay/0/0")
+	require.Contains(t, f.Partial("pending-change?action=cancel&matching=1&key=k+").Text(), "orders-delay/0/1", "a change takes its key as it is")
+	require.Contains(t, f.Partial("pending?key=+").Text(), "No pending record matches", "a blank key does not select all")
+}
+
+func TestSearchFindsHistoryByPosition(t *testing.T) {
+	keyless := order("", "")
+	keyless.Key = nil
+	f := serve(t, order("k", ""), keyless, order("2026/12/24", ""))
+	f.broker.CreateTopic("orders-dlq", 1, nil)
+	f.broker.CreateTopic("salaries", 1, nil)
+	testkafka.Produce(t, f.broker,
+		&kgo.Record{Topic: "orders-dlq", Key: []byte("dead")}, &kgo.Record{Topic: "orders-dlq"}, &kgo.Record{Topic: "salaries", Key: []byte("k")},
+		&kgo.Record{Topic: "orders-dlq", Headers: headers("original-topic", "orders-delay", "original-partition", "0", "original-offset", "1")})
+
+	for query, want := range map[string]string{
+		"+orders-delay/0/0+": "k : 1 waiting",
+		"orders-delay/0/0&key_partition_only=true": "k : 1 waiting",
+		"orders-delay/0/0&by=key": "no record was seen",
+		"orders-delay/0/1": "<null> : dead-lettered",
+		"orders-delay/0/9": "No such record",
+		"orders-dlq/0/0": "dead : dead-lettered",
+		"orders-dlq/0/1": "has no key",
+		"orders-dlq/0/2": "<null> : dead-lettered",
+		"2026/12/24": "2026/12/24 : 1 waiting",
+		"salaries/0/0": "salaries/0/0 : no record was seen",
+	} {
+		require.Contains(t, f.Partial("history?q="+query).Text(), want, query)
+	}
+	require.Contains(t, f.Partial(href(t, f.Partial("pending?key=orders-delay/0/0"), "Find it as a position")).Text(), "k : 1 waiting")
+}
+
+func headers(pairs ...string) (all []kgo.RecordHeader) {
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, kgo.RecordHeader{Key: pair[0], Value: []byte(pair[1])})
+	}
+	return all
+}
+
+func TestHistoryLeadsWithAnswerAndOffersCancel(t *testing.T) {
+	f := serve(t, order("k", ""))
+	f.broker.CreateTopic("orders-retry", 1, nil)
+	retry := func(key string, more ...string) *kgo.Record {
+		return &kgo.Record{Topic: "orders-retry", Key: []byte(key), Headers: headers(append(more, "original-topic", "orders", "delay-ms", "1800000")...)}
+	}
+	testkafka.Produce(t, f.broker, retry("k", "retry-count", "2"), retry("excused", "retry-count", "7", "retry-excused", "3"), retry("spent", "retry-count", "6"))
+
+	page := f.Partial("history?q=k")
+	require.Regexp(t, `k : 2 waiting Next: attempt 2 of 5.*Not seen: missing topics.*Search for`, page.Text())
+	require.Regexp(t, `Cancel 1 pending record\?.*orders-retry/0/0`, f.Partial(href(t, page, "Cancel…")).Text())
+	require.NotContains(t, webtest.Viewer(t, f.routes).Partial("history?q=k").HTML, changeRoute)
+	require.Contains(t, f.Partial("history?q=excused").Text(), "attempt 7 of 8")
+	require.Contains(t, f.Partial("history?q=spent").Text(), "attempt 6: ")
 }

@@ -1,0 +1,76 @@
+package console
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// shownPackages write the errors, warnings and findings that pages show.
+var shownPackages = []string{
+	"deadletter", "preflight", "internal/cluster", "internal/console", "internal/dlq", "internal/pending", "internal/schedules", "internal/targets",
+}
+
+// notShown are the prefixes of their files whose messages reach no page.
+var notShown = []string{
+	"deadletter/alert/",
+	"deadletter/edit.go", "deadletter/operations.go", "deadletter/scan_", // only without a store
+	"deadletter/replay_recover.go", // pages show a checkbox instead
+	"deadletter/store/scope.go",    // pages do not search payloads
+	"internal/dlq/dlqservice/open.go",
+	"preflight/plan.go", "preflight/rules.go",
+}
+
+var (
+	flagInText  = regexp.MustCompile("[ (`]--[a-z]")
+	commandName = regexp.MustCompile(`scheduler (check|config|dev|dlq|health|history|offsets|pending|schedules|send|status|targets|topics)\b|kafka-[a-z-]+\.sh`)
+)
+
+// A page has no flags, so "pass --scan" leaves its reader with nowhere to pass it.
+func TestMessagesNameTheCommandOfEachFlag(t *testing.T) {
+	root := os.DirFS("../..")
+	var bare []string
+	visit := func(path string, _ fs.DirEntry, err error) error {
+		isCode := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+		exempt := slices.ContainsFunc(notShown, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+		if !isCode || exempt {
+			return err
+		}
+		for _, message := range messagesOf(t, root, path) {
+			if at := flagInText.FindStringIndex(message); at != nil && !commandName.MatchString(message[:at[0]]) {
+				bare = append(bare, path+": "+message)
+			}
+		}
+		return err
+	}
+	for _, dir := range shownPackages {
+		require.NoError(t, fs.WalkDir(root, dir, visit))
+	}
+	require.Empty(t, strings.Join(bare, "\n"))
+}
+
+// messagesOf returns the source text of a file's literals. A concatenation counts as one.
+func messagesOf(t *testing.T, root fs.FS, path string) (messages []string) {
+	t.Helper()
+	source, err := fs.ReadFile(root, path)
+	require.NoError(t, err)
+	file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
+	require.NoError(t, err)
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n.(type) {
+		case *ast.BasicLit, *ast.BinaryExpr:
+			messages = append(messages, string(source[n.Pos()-file.FileStart:n.End()-file.FileStart]))
+			return false
+		}
+		return true
+	})
+	return messages
+}
