@@ -90,7 +90,15 @@ type Event struct {
 
 	order      int64  // the sort key, in epoch ms; it never falls among the events of one record
 	unverified string // the reason for NotVerified
+	open       bool
+	sentence   string
 }
+
+// Sentence returns the detail of a waiting record as a whole sentence, such as "attempt 2 of 5 waits for its due time".
+func (e Event) Sentence() string { return e.sentence }
+
+// IsOpen reports whether the event is a dead letter that is open in the incident store, and so can be replayed.
+func (e Event) IsOpen() bool { return e.open }
 
 // Label returns the kind as pages and tables show it.
 func (e Event) Label() string {

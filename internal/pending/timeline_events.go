@@ -194,11 +194,11 @@ func (k *keySearch) provenOutcomes(r *keyRecord) (events []Event) {
 func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 	v := r.last()
 	e := Event{Kind: kind, Position: v.Position, DelayID: v.DelayID, Attempt: v.Attempt}
-	subject := v.PrintedName()
-	if v.Attempt > 0 {
-		subject = join(", ", subject, fmt.Sprint("attempt ", v.Attempt))
-	}
+	subject := join(", ", v.PrintedName(), v.attemptText())
 	e.Detail = join(": ", subject, detail)
+	if kind == EventWaiting {
+		e.sentence = cmp.Or(subject, "a record") + " waits " + detail
+	}
 	if v.Refused != "" {
 		return e
 	}
@@ -210,6 +210,17 @@ func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 		e.order = r.ender.written
 	}
 	return e
+}
+
+// attemptText returns "attempt 2 of 5" for a retry, and "" for any other record.
+func (v *version) attemptText() string {
+	switch {
+	case v.Attempt <= 0:
+		return ""
+	case int64(v.Attempt) > v.attempts:
+		return fmt.Sprint("attempt ", v.Attempt)
+	}
+	return fmt.Sprintf("attempt %d of %d", v.Attempt, v.attempts)
 }
 
 // sent returns the event of a record that is proven to be sent.
@@ -278,6 +289,7 @@ func (k *keySearch) letterEvents(l *letter) []Event {
 		first.DelayID = l.of.last().DelayID
 		first.Detail = join(": ", l.of.last().PrintedName(), first.Detail)
 	}
+	first.open = l.incident != nil && l.incident.State == deadletter.Open
 	events := []Event{first}
 	for i := range l.replays {
 		replay := &l.replays[i]

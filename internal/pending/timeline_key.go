@@ -2,6 +2,7 @@ package pending
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -25,7 +26,7 @@ func (k *keySearch) resolve(ctx context.Context, sources, letters []*scan) (bool
 	f := &k.query.Filter
 	if f.Key != nil {
 		k.subject.Key = f.Key
-		k.printedKey = k.printKey(ctx, &delay.Record{Key: f.Key})
+		k.printedKey = k.printKey(ctx, cmp.Or(k.query.positioned, &delay.Record{Key: f.Key}))
 		return true, nil
 	}
 	found := &candidates{printed: map[string]string{}}

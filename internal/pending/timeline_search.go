@@ -30,9 +30,12 @@ type HistoryQuery struct {
 	// Filter must have exactly one of Key, Name and ID. It may have Sources and KeyPartitionOnly.
 	Filter Filter
 	Since  time.Time // zero: all that Kafka has
+	// KeyOrPosition lets Filter.Key also be the position of a source record or a dead letter, which stands for that record's key.
+	KeyOrPosition bool
 
-	limit       int   // 0: HistoryLimit
-	targetBytes int64 // 0: TargetBytes
+	positioned  *delay.Record // the key and headers at that position
+	limit       int           // 0: HistoryLimit
+	targetBytes int64         // 0: TargetBytes
 }
 
 func (q *HistoryQuery) validate() error {
@@ -86,6 +89,11 @@ type keySearch struct {
 func (s *Service) History(ctx context.Context, q HistoryQuery, lookups HistoryLookups, onProgress Progress) (*Timeline, error) {
 	if err := q.validate(); err != nil {
 		return nil, err
+	}
+	if q.KeyOrPosition {
+		if err := s.followPosition(ctx, &q); err != nil {
+			return nil, err
+		}
 	}
 	q.limit = cmp.Or(q.limit, HistoryLimit)
 	q.targetBytes = cmp.Or(q.targetBytes, TargetBytes)
@@ -141,7 +149,7 @@ func (k *keySearch) read(ctx context.Context) error {
 
 func (k *keySearch) timeline(events []Event) *Timeline {
 	t := &Timeline{Key: k.printedKey, Summary: summarize(events), Events: events, Gaps: []Gap{}, Basis: k.snap.describe()}
-	if len(events) == 0 {
+	if len(events) == 0 && k.query.positioned == nil { // The hint has the key, which the mask may hide.
 		t.Summary = join(". ", t.Summary, notation.HexHint(k.query.Filter.Key))
 	}
 	maps.DeleteFunc(k.topics, func(topic string, _ bool) bool { return k.isForbidden(topic) }) // Reading an empty partition never fails.

@@ -232,6 +232,7 @@ func (g *group) changeThroughProxy(b *tab) {
 	b.seeMatch(g.orders + " is resumed|is stored, but not confirmed")
 
 	b.open("pending?key=order-1")
+	b.click(button("^Due in the next"))
 	b.see("Whole group: 3 members")
 	b.audit("group-pending")
 	b.follow(link("^Cancel all"))

@@ -28,7 +28,15 @@ func TestSearchBoxLeadsToTimelineOfKey(t *testing.T) {
 	w.delivered(key)
 	w.produce(failure("99"))
 	w.awaitDeadLetters(1)
-	require.NoError(t, w.call("/v1/dead-letters/replays", `{"filter": {"topics": ["`+w.orders+`-dlq"]}, "by": "ops", "note": "OPS-1204"}`, new(any)))
+
+	b := w.logIn()
+	b.fill(field("^Find a key"), w.orders+"-dlq/0/0")
+	b.enter()
+	b.see(key+": dead-lettered", "attempt 1 of 5")
+	b.audit("history-dead-letter")
+	b.follow(link("^Replay "))
+	b.fill(field("^Note"), "OPS-1204")
+	b.follow(button("^Replay 1 dead letter$"))
 	w.await("the replay and the commit", func() bool {
 		var history struct{ Summary string }
 		return w.call("/v1/history?key="+key, "", &history) == nil && history.Summary == "dead-lettered, then replayed"
@@ -36,13 +44,20 @@ func TestSearchBoxLeadsToTimelineOfKey(t *testing.T) {
 	w.changeTarget("pause")
 	w.produce(w.order(key, time.Now()))
 
-	b := w.logIn()
-	b.fill(field("^Find a key"), key)
+	b.fill(field("^Find a key"), key+" ")
 	b.enter()
-	b.see("dead-lettered, then replayed; 1 waiting", "by the producer", "TimeoutError", "MAX_RETRY_EXCEEDED", "by ops, OPS-1204", "which is paused")
+	b.see("dead-lettered, then replayed; 1 waiting", "by the producer", "TimeoutError", "MAX_RETRY_EXCEEDED", "by anna, OPS-1204", "which is paused")
+	require.Empty(t, b.names(link("^Replay ")), "the dead letter is closed")
+	require.NotContains(t, b.text(), "a consumer succeeded")
 	b.audit("history")
+	b.click(button("^What was read$"))
+	b.see("a consumer succeeded")
 	b.follow(link(`-dlq/0/0$`).in("MAX_RETRY_EXCEEDED"))
 	b.follow(link("^History of this key$"))
+	b.follow(link("^Cancel "))
+	b.follow(button("^Cancel 1 record$"))
+	b.see("1 record was cancelled")
+	b.open("history")
 
 	// The search waits for an open transaction, so the page also asks for its progress.
 	open := testkafka.NewTxnWriter(t, w.broker, w.orders+"-dlq")

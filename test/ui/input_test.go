@@ -95,7 +95,7 @@ func TestDeadLetterPagesEscapeHTML(t *testing.T) {
 	b.follow(button("^Resolve 1 dead letter$"))
 	b.see("Resolved 1 dead letter")
 	b.follow(link("^Dead letters$"))
-	b.follow(link("^History$"))
+	b.follow(link("^Activity$"))
 	b.staysText("note", "resolution")
 	b.audit("dead-letters-history")
 }

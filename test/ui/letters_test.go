@@ -102,3 +102,35 @@ func TestStoppedReplayResumesWithoutDuplicates(t *testing.T) {
 	w.produce(w.order("sentinel", time.Now()))
 	require.ElementsMatch(t, append(keys, "sentinel"), w.delivered("sentinel"))
 }
+
+func TestReplayThatMayRepeatRecordsNeedsConsent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	keys := w.produceGroup("GatewayTimeout", 1)
+	replayFromNewStore := func() *tab {
+		w.listen = freeAddress(t)
+		w.start()
+		w.awaitDeadLetters(1)
+		b := w.logIn()
+		b.open("dead-letters-replay?at=" + w.orders + "-dlq/0/0")
+		b.follow(button("^Replay 1 dead letter$"))
+		return b
+	}
+	b := replayFromNewStore()
+	b.seeMatch(`Replay \S+ done`)
+	b.open("history") // This page does not poll the process.
+	w.process.Kill()
+
+	b = replayFromNewStore()
+	b.see("Stopped, to avoid duplicates")
+	b.audit("dead-letters-progress-refused")
+	b.follow(link("^Resume…$"))
+	require.NotContains(t, b.text(), "--again")
+	b.audit("dead-letters-resume-consent")
+	b.click(field("arrive twice"))
+	b.follow(button("^Resume"))
+	b.seeMatch(`Replay \S+ done`)
+
+	w.produce(w.order("sentinel", time.Now()))
+	require.Equal(t, []string{keys[0], keys[0], "sentinel"}, w.delivered("sentinel"))
+}

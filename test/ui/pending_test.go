@@ -24,6 +24,20 @@ func (b *tab) findOrder(key string) {
 	b.follow(link(`-delay/0/\d+$`))
 }
 
+func TestPendingShowsRecordsOnTheFirstScreen(t *testing.T) {
+	t.Parallel()
+	b := openSample(t)
+	b.follow(link("^Pending$"))
+	b.see("soonest first")
+	const rowsInView = "[...document.querySelectorAll('#results tbody tr')].filter(r => r.getBoundingClientRect().bottom <= innerHeight).length"
+	require.GreaterOrEqual(t, value[int](b, rowsInView), 8)
+	b.show(phone)
+	require.GreaterOrEqual(t, value[int](b, rowsInView), 2)
+
+	b.click(field(`^Select \S+$`))
+	require.Len(t, b.names(button(`selected \(1\)$`)), 3)
+}
+
 func TestRecordCancelledInConsoleIsNotDelivered(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, sharedBroker(t))
@@ -94,6 +108,7 @@ func TestClickOnChartBarListsOnlyRecordsDueInItsPeriod(t *testing.T) {
 	b.follow(link("^Day$"))
 	b.follow(link(": 3 records$"))
 	b.see("Pending records", "close-soon-1", "close-soon-2", "close-soon-3")
+	b.audit("pending-chart")
 	require.NotContains(t, b.text(), "close-late")
 
 	b.follow(link(": 2 records$"))

@@ -23,7 +23,9 @@ func TestSchedulesAreManagedInTheConsole(t *testing.T) {
 	b.see("Next runs", "02:30:00")
 	b.audit("schedule")
 	b.follow(link("^Pause$"))
+	b.see("Pause the target instead")
 	b.fill(field("^Reason$"), "year end")
+	b.audit("schedule-pause")
 	b.follow(button("^Pause schedule$"))
 	b.see("sales-report is paused", "year end")
 

@@ -21,6 +21,7 @@ func TestPagesExplainEmptyAndErrorStates(t *testing.T) {
 	b.follow(link("^Pending$"))
 	b.see("Nothing is pending")
 	b.audit("empty-pending")
+	b.click(button("^More filters"))
 	b.fill(field("^Due before$"), "teatime")
 	b.errors.expect("status of 40[04] .*(teatime|no-such-page)")
 	b.follow(button("^Search$"))

@@ -30,7 +30,7 @@ func newChecks(all []preflight.Finding, kafkaLost bool) checks {
 			c.Outdated = false
 		}
 		groups := &c.Open
-		if f.Severity == preflight.Pass {
+		if f.Severity == preflight.Pass && !f.Note {
 			groups = &c.Passed
 		}
 		i := slices.IndexFunc(*groups, func(g findingGroup) bool { return g.ID == f.ID && g.Severity == f.Severity })

@@ -146,7 +146,7 @@ func TestClusterPageShowsCommandsToSendOrDropHeldRecords(t *testing.T) {
 	p.own.Partitions[0].Held = &scheduler.Held{Records: 40, From: 12, Below: 60, Due: 1767225600000}
 	p.silence()
 	p.Assignment.Value.Partitions[1].Hold = &offset.Hold{From: 0, Below: 88, Due: offset.Everything}
-	const flags = ` --brokers a:9092,b:9092 --group 'ada'\''s $group' --topic orders-delay`
+	const flags = ` --brokers a:9092,b:9092 --group-id 'ada'\''s $group' --topic orders-delay`
 	requireText(t, p.get(t, ""),
 		"orders-delay/0 12 to 59 Until 2026-01-01 00:00:00 UTC 40", "orders-delay/1 0 to 87 At any time not known",
 		"scheduler offsets show"+flags, "scheduler offsets accept"+flags+" --overdue send", "scheduler offsets accept"+flags+" --overdue drop")

@@ -70,7 +70,7 @@ func newHolds(all []partition, c *config.Config) (h holds) {
 }
 
 func command(c *config.Config, verb, topic string) string {
-	words := []string{"scheduler", "offsets", verb, "--brokers", strings.Join(c.Kafka.Brokers, ","), "--group", c.Group.ID, "--topic", topic}
+	words := []string{"scheduler", "offsets", verb, "--brokers", strings.Join(c.Kafka.Brokers, ","), "--group-id", c.Group.ID, "--topic", topic}
 	for i := range words {
 		words[i] = notation.ShellQuote(words[i])
 	}

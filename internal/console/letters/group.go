@@ -39,6 +39,7 @@ type groupDetail struct {
 func (g *groupDetail) Closed() int64 { return g.Count - g.Open }
 
 func showGroup(ctx context.Context, r *request) (web.Response, error) {
+	r.TrimKeys("key")
 	p := parametersOf(r.Form)
 	id := deadletter.GroupID(strings.ToLower(p.Text("id")))
 	if id == "" {

@@ -33,6 +33,7 @@ type groupRow struct {
 }
 
 func showGroups(ctx context.Context, r *request) (web.Response, error) {
+	r.TrimKeys("key")
 	p := parametersOf(r.Form)
 	q := deadletter.GroupQuery{
 		Filter: p.filter(wall.Now()), Order: deadletter.GroupOrder(p.Text("sort")), Offset: p.offset("page", pageSize), Limit: pageSize,

@@ -50,5 +50,5 @@ func showHistory(ctx context.Context, r *request) (web.Response, error) {
 	}
 	h.Decisions = decisions[:min(len(decisions), historySize)]
 	h.DecisionPager = p.pager(historyRoute, "decisions", decisionsFrom, historySize, len(h.Decisions), len(decisions) > historySize)
-	return r.page(historyTemplate, "History of dead letters", h), nil
+	return r.page(historyTemplate, "Dead-letter activity", h), nil
 }

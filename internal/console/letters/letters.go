@@ -175,7 +175,7 @@ func (r *request) failure(err error) (web.Response, error) {
 	}
 	if r.Method == http.MethodPost {
 		return nil, &web.Problem{Status: http.StatusServiceUnavailable, Title: o.Title, Err: fmt.Errorf(
-			"%w\nThe action may not have been applied. Check the history of dead letters before you repeat it", err)}
+			"%w\nThe action may not have been applied. Check Activity, under Dead letters, before you repeat it", err)}
 	}
 	return web.Page{Template: outageTemplate, Section: web.DeadLetters, Title: o.Title, Status: http.StatusServiceUnavailable, Data: o}, nil
 }

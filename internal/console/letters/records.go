@@ -40,6 +40,7 @@ type recordList struct {
 }
 
 func showRecords(ctx context.Context, r *request) (web.Response, error) {
+	r.TrimKeys("key")
 	list, err := listRecords(ctx, r, parametersOf(r.Form), recordsRoute, "")
 	if err != nil {
 		return nil, err

@@ -174,7 +174,7 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 		return web.Redirect{To: resumeLink(refusal), Notice: "Nothing was sent, because this earlier replay may have sent some of the selection.", Warn: true}, nil
 	}
 	if errors.Is(err, deadletter.ErrRunning) {
-		v.Warning = "Nothing was sent: " + err.Error() + ". Wait for it or stop it. The history lists it."
+		v.Warning = "Nothing was sent: " + err.Error() + ". Wait for it or stop it. The Activity tab lists it."
 		return v.show(ctx, r, http.StatusConflict)
 	}
 	return web.Redirect{To: progressLink(status.ID)}, err

@@ -3,7 +3,6 @@ package records
 import (
 	"errors"
 	"net/url"
-	"strings"
 	"time"
 
 	"delay-scheduler/internal/base/notation"
@@ -29,24 +28,28 @@ type historyForm struct {
 }
 
 func readHistoryForm(query url.Values) *historyForm {
-	f := &historyForm{
+	return &historyForm{
 		Text: newField(query, "q", "Search for", "order-4711"), By: newField(query, "by", "As", ""),
 		Since: newField(query, "since", "Written since", "2h, 2026-12-24"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
 		KeyPartitionOnly: query.Get("key_partition_only") == "true",
 	}
-	if f.By.Value == "" { // The search box of every page has no such field.
-		f.By.Value = "key"
-		if _, err := pending.ParseID(strings.TrimSpace(f.Text.Value)); err == nil {
-			f.By.Value = "delay_id"
-		}
+}
+
+// by returns what the text stands for. It is empty for a key that may also be a position.
+func (f *historyForm) by() string {
+	if _, err := pending.ParseID(f.Text.Value); err == nil && f.By.Value == "" {
+		return "delay_id"
 	}
-	return f
+	return f.By.Value
 }
 
 // parse returns the form's query, and marks the fields that are not valid.
 func (f *historyForm) parse(now time.Time) (q pending.HistoryQuery, valid bool) {
 	form := pendingfilter.Form{Sources: f.Source.list(), KeyPartitionOnly: f.KeyPartitionOnly}
-	switch f.By.Value {
+	switch f.by() {
+	case "":
+		form.Key = f.Text.given()
+		q.KeyOrPosition = true
 	case "key":
 		form.Key = f.Text.given()
 	case "name":
@@ -88,35 +91,16 @@ type historyView struct {
 
 	// At most one of these is set.
 	Progress *searchProgress
-	Timeline *pending.Timeline
+	Timeline *timeline
 	Problem  *problem
-}
-
-// Tone returns the colour of an event. None is green, because no event proves that a consumer succeeded.
-func (*historyView) Tone(e pending.Event) string {
-	if e.Verification == pending.NotVerified {
-		return "warn"
-	}
-	switch e.Kind {
-	case pending.EventDeadLettered:
-		return "bad"
-	case pending.EventFailed, pending.EventDropped, pending.EventUnknown:
-		return "warn"
-	case pending.EventSent, pending.EventReplayed:
-		return "info"
-	case pending.EventWaiting:
-		if e.WaitsFor == pending.WaitTime {
-			return "info"
-		}
-		return "warn"
-	default:
-		return "unknown"
-	}
 }
 
 func (p *pages) history(r *web.Request) (web.Response, error) {
 	if !r.Viewer.Trusted {
 		return nil, web.ErrWithheld
+	}
+	if r.Form.Get("by") != "delay_id" {
+		r.TrimKeys("q")
 	}
 	v := &historyView{
 		Form: readHistoryForm(r.Form), Limit: pending.HistoryLimit, Stopped: r.Form.Has(stoppedParameter),
@@ -139,7 +123,7 @@ func (p *pages) history(r *web.Request) (web.Response, error) {
 
 func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQuery) {
 	var last *searchProgress
-	timeline, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
+	found, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
 		last = &searchProgress{page: v.Self, Read: read, Total: total}
 		p.running.Store(last)
 	})
@@ -148,5 +132,5 @@ func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQue
 		v.Problem = explain(err, v.Self)
 		return
 	}
-	v.Timeline = timeline
+	v.Timeline = &timeline{found}
 }

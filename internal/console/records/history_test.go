@@ -125,16 +125,16 @@ func TestSearchFindsHistoryByPosition(t *testing.T) {
 		&kgo.Record{Topic: "orders-dlq", Headers: headers("original-topic", "orders-delay", "original-partition", "0", "original-offset", "1")})
 
 	for query, want := range map[string]string{
-		"+orders-delay/0/0+": "k : 1 waiting",
+		"+orders-delay/0/0+":                       "k : 1 waiting",
 		"orders-delay/0/0&key_partition_only=true": "k : 1 waiting",
-		"orders-delay/0/0&by=key": "no record was seen",
-		"orders-delay/0/1": "<null> : dead-lettered",
-		"orders-delay/0/9": "No such record",
-		"orders-dlq/0/0": "dead : dead-lettered",
-		"orders-dlq/0/1": "has no key",
-		"orders-dlq/0/2": "<null> : dead-lettered",
-		"2026/12/24": "2026/12/24 : 1 waiting",
-		"salaries/0/0": "salaries/0/0 : no record was seen",
+		"orders-delay/0/0&by=key":                  "no record was seen",
+		"orders-delay/0/1":                         "<null> : dead-lettered",
+		"orders-delay/0/9":                         "No such record",
+		"orders-dlq/0/0":                           "dead : dead-lettered",
+		"orders-dlq/0/1":                           "has no key",
+		"orders-dlq/0/2":                           "<null> : dead-lettered",
+		"2026/12/24":                               "2026/12/24 : 1 waiting",
+		"salaries/0/0":                             "salaries/0/0 : no record was seen",
 	} {
 		require.Contains(t, f.Partial("history?q="+query).Text(), want, query)
 	}

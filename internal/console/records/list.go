@@ -51,11 +51,13 @@ type chartView struct {
 	duechart.View
 
 	Scope   *scope.Scope
+	Open    bool   // the user has chosen a range, a bar or a member; otherwise the chart is folded, to leave room for the records
 	DueLink string // the link to the records that are already due
 	Problem *problem
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
+	r.TrimKeys("key", "name")
 	v := &listView{Search: readSearch(r.Form, wall.Now()), Self: web.LinkQuery(listRoute, r.Form), Range: r.Form.Get(duechart.RangeParameter)}
 	if caller(r).MayFilter(&v.Search.Filter) != nil {
 		return nil, web.ErrWithheld
@@ -104,7 +106,7 @@ func (p *pages) chart(r *web.Request, v *listView) *chartView {
 		return &chartView{Problem: &problem{Title: "Kafka does not answer", Text: why, Fix: "The chart returns when a broker does."}}
 	}
 	query := with(v.Search.Query(), duechart.RangeParameter, v.Range)
-	c := &chartView{View: duechart.New(s.Forecast, listRoute, query), Scope: s}
+	c := &chartView{View: duechart.New(s.Forecast, listRoute, query), Scope: s, Open: v.Range != "" || r.Member != ""}
 	query.Del(duechart.FromParameter)
 	c.DueLink = web.LinkQuery(listRoute, with(query, duechart.BeforeParameter, "now"))
 	return c

@@ -156,6 +156,21 @@ func (s *search) History() string {
 	return ""
 }
 
+// AsPosition returns the link that finds the search's key as a position, or "" if it does not look like one.
+func (s *search) AsPosition() string {
+	if _, err := pendingfilter.Position(s.Key.Value); err != nil {
+		return ""
+	}
+	return web.Link(historyRoute, "q", s.Key.Value)
+}
+
+// Folded counts the filters that are set under "More filters".
+func (s *search) Folded() int {
+	query := s.Query()
+	query.Del(s.Key.Name)
+	return len(query)
+}
+
 // resolved returns the search's parameters with absolute times, so that they select the same records later.
 func (s *search) resolved() url.Values {
 	query := s.Query()

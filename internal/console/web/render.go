@@ -92,11 +92,12 @@ type View struct {
 	Now    time.Time
 	Login  string // the URL that logs in and returns to this page
 
-	// Group, Version, Assets, Navigation, Notice and Ahead are used by the layout.
+	// Group, Version, Assets, Navigation, Notice, Ahead and Untrimmed are used by the layout.
 	Group, Version, Assets string
 	Navigation             []Entry
 	Notice                 *Notice
 	Ahead                  time.Duration // the test clock's offset
+	Untrimmed              string        // the URL that searches with the spaces that Request.TrimKeys removed
 
 	traceURL string
 }
@@ -117,6 +118,7 @@ var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Schedule
 // render writes a page. It executes the template into a buffer first, so that an error never leaves half a page.
 func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
 	view := View{Page: page, Viewer: r.Viewer, Now: wall.Now(), Assets: assets().version, Notice: takeNotice(w, r), traceURL: h.options.TraceURL}
+	view.Untrimmed = r.untrimmed
 	if r.URL.Path != loginRoute {
 		view.Login = Link(loginRoute, "next", r.here())
 	}

@@ -32,7 +32,8 @@ type Request struct {
 	// Member names the member of the group that the user selected. It is empty for the whole group. See MemberParameter.
 	Member string
 
-	tries int // how often the request was repeated; see Elsewhere
+	tries     int    // how often the request was repeated; see Elsewhere
+	untrimmed string // see View.Untrimmed
 }
 
 // Viewer holds the name and the permissions of the user who sent a request.

@@ -1,0 +1,30 @@
+package web
+
+import (
+	"maps"
+	"strings"
+
+	"delay-scheduler/internal/base/notation"
+)
+
+// TrimKeys removes the white space that was pasted with the keys or names in the given parameters. The page says so, and links to
+// the exact search. No listed key is affected, because lists print one with such spaces in hexadecimal.
+//
+// Only searches call it. A change must select what its preview did, which an older release may have shown.
+func (r *Request) TrimKeys(parameters ...string) {
+	exact := maps.Clone(r.Form)
+	for _, name := range parameters {
+		hexadecimal := name == "key" && r.Form.Get("hex") != ""
+		if len(r.Form[name]) != 1 || hexadecimal {
+			continue
+		}
+		typed := r.Form.Get(name)
+		trimmed := strings.TrimSpace(typed)
+		if trimmed == typed || trimmed == "" { // An empty filter would match every record.
+			continue
+		}
+		r.Form.Set(name, trimmed)
+		exact.Set(name, notation.FormatKey([]byte(typed)))
+		r.untrimmed = LinkQuery(r.URL.Path, exact)
+	}
+}
