@@ -328,7 +328,7 @@ func (d *storeOperations) checkTopic(ctx context.Context, name string, known boo
 	case pattern:
 		return uncoveredError(fmt.Sprintf("no dead-letter topic matches %q: check the pattern and dead_letters.topics", name))
 	case exists:
-		return uncoveredError(fmt.Sprintf("topic %s is not read into the incident store: add it to dead_letters.topics, or replay it with --scan", name))
+		return uncoveredError(fmt.Sprintf("topic %s is not read into the incident store: add it to dead_letters.topics, or use scheduler dlq replay --scan", name))
 	}
 	return uncoveredError(fmt.Sprintf("topic %s does not exist or is not visible to this principal: check the spelling", name))
 }

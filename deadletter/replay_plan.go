@@ -154,7 +154,7 @@ func (p Places) refuses(topic string, r Request, plan Plan) string {
 	case p.IsDeadLetter != nil && p.IsDeadLetter(topic):
 		return "is a dead-letter topic"
 	case r.To.Topic == topic && p.IsSource != nil && p.IsSource(topic):
-		return "is a source topic of the scheduler: use --to retry to have the records retried"
+		return "is a source topic of the scheduler: use scheduler dlq replay --to retry to have the records retried"
 	}
 	return ""
 }
@@ -166,7 +166,7 @@ func problemsError(problems []string) error {
 	return fmt.Errorf("%w: %s", ErrRequest, strings.Join(problems, "; "))
 }
 
-const whyNoOrigin = "the dead letter has no original topic: name the target with --to TOPIC"
+const whyNoOrigin = "the dead letter has no original topic: name a topic for the replay (scheduler dlq replay --to TOPIC)"
 
 // destination returns the topic to replay a dead letter to, or why there is none. By default that is the topic in the
 // record's target-topic header. If the record's headers disagree about the topic, the user may have to name one with --to.
@@ -174,7 +174,7 @@ func (t Target) destination(l Layouts, origin, group string, route delay.Route) 
 	byDefault := t == Target{}
 	switch {
 	case route.Doubt != "" && t.Topic == "" && (route.Target == "" || byDefault):
-		return "", route.Doubt + ": name the topic with --to TOPIC"
+		return "", route.Doubt + ": name a topic for the replay (scheduler dlq replay --to TOPIC)"
 	case route.Target != "" && byDefault:
 		return route.Target, ""
 	}

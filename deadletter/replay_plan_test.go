@@ -72,7 +72,7 @@ func TestReplayPreviewReportsInvalidTargets(t *testing.T) {
 		{Target{Topic: "closed"}, "pay", "closed cannot be written to: not allowed"},
 		{Target{Topic: "pay-dlq"}, "pay", "pay-dlq is the dead-letter topic being replayed"},
 		{Target{Topic: "other-dlq"}, "pay", "other-dlq is a dead-letter topic"},
-		{Target{Topic: "pay-delay"}, "pay", "pay-delay is a source topic of the scheduler: use --to retry to have the records retried"},
+		{Target{Topic: "pay-delay"}, "pay", "pay-delay is a source topic of the scheduler: use scheduler dlq replay --to retry to have the records retried"},
 		{Target{Topic: "__consumer_offsets"}, "pay", "__consumer_offsets is an internal topic"},
 		{Target{Topic: "a b"}, "pay", "a b is not a legal topic name"},
 	} {

@@ -78,6 +78,6 @@ func (j *judge) pendingRules(s *Source) {
 	}
 	if all.Err != "" {
 		j.add(IDPendingRules, Unknown, s.Name, "the settings have changed, and not all sampled pending records were compared with them: "+all.Err,
-			"grant READ on the topic, or raise --timeout")
+			"grant READ on the topic, or run scheduler check with a longer --timeout")
 	}
 }

@@ -65,7 +65,7 @@ func (j *judge) progressCommits() {
 			"make sure that the topic has leaders, and grant READ on it (scheduler topics acls prints the commands)")
 	}
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.Unfinished }); len(names) > 0 {
-		j.add(IDProgressCommits, Unknown, group, "the progress records of "+listNames(names)+" were not read in time", "raise --timeout")
+		j.add(IDProgressCommits, Unknown, group, "the progress records of "+listNames(names)+" were not read in time", "run scheduler check with a longer --timeout")
 	}
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.LoadErr != "" }); len(names) == 0 {
 		j.add(IDProgressCommits, Pass, group, fmt.Sprintf("the commits of %d partitions list their completed records exactly", len(exact)), "")
@@ -106,6 +106,6 @@ func (j *judge) changedRules() {
 	}
 	if names, c := j.commitsWhere(func(c CommitProgress) bool { return c.RulesErr != "" }); len(names) > 0 {
 		j.add(IDChangedRules, Warn, j.Settings.Group, fmt.Sprintf("the commits of %s%s, and not all their records were examined (%s): if one depends on those settings, %s", listNames(names), cause, c.RulesErr, effect),
-			"raise --timeout, or "+do)
+			"run scheduler check with a longer --timeout, or "+do)
 	}
 }

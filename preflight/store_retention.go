@@ -31,7 +31,7 @@ func StoreRetention(t Topic, store time.Duration) Finding {
 		}
 		days := int64((kept + day - 1) / day)
 		f.Severity = Warn
-		f.Found = fmt.Sprintf("the topic keeps dead letters for %s, but the incident store for %s: older ones vanish from the console and from replays without --scan, even if nobody has handled them",
+		f.Found = fmt.Sprintf("the topic keeps dead letters for %s, but the incident store for %s: older ones vanish from the console and from all replays but scheduler dlq replay --scan, even if nobody has handled them",
 			duration, Long(store))
 		f.Do = fmt.Sprintf("if you run the DLQ service, set dead_letters.retention to %dd", days)
 	}

@@ -166,7 +166,7 @@ func (j *judge) pending(s *Source) {
 	case unread >= 0 && !s.Carry:
 		r := s.Risks[unread]
 		j.add(IDPending, Unknown, s.Name, fmt.Sprintf("not all pending records of partition %d were compared with %s: %s", r.Partition, keyRetention, r.Err),
-			"raise --timeout, or see at_risk in /v1/status of a running scheduler")
+			"run scheduler check with a longer --timeout, or see at_risk in /v1/status of a running scheduler")
 	case limited && len(s.Pending) > 0:
 		least := kept
 		for _, p := range s.Pending {

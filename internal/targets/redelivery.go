@@ -99,9 +99,9 @@ func (e *edit) warnings(r Request, pause bool, pauses state.Pauses) []string {
 	case len(left) == 0:
 		return nil
 	case pause:
-		return []string{fmt.Sprintf("retries of %s are still sent to %s: the redelivery option pauses them too (--redelivery)", r.Target, Names(left))}
+		return []string{fmt.Sprintf("retries of %s are still sent to %s: include the redelivery topics to pause them too (scheduler targets pause --redelivery)", r.Target, Names(left))}
 	}
-	return []string{fmt.Sprintf("retries of %s stay paused for %s: the redelivery option resumes them too (--redelivery)", r.Target, Names(left))}
+	return []string{fmt.Sprintf("retries of %s stay paused for %s: include the redelivery topics to resume them too (scheduler targets resume --redelivery)", r.Target, Names(left))}
 }
 
 // Names joins topic names for a message, and counts those beyond the first few.

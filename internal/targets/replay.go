@@ -100,7 +100,7 @@ func (r Rules) Warnings(target string) (warnings []string) {
 	warnings = append(warnings, fmt.Sprintf("%s is limited to %s (targets.limits), so the replay waits to stay within that", target, limit))
 	if len(r.silent) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the replay waits for members that do not share limits (%s): "+
-			"upgrade them and grant them READ and WRITE on %s, or replay with --to retry", Names(r.silent), topic))
+			"upgrade them and grant them READ and WRITE on %s, or use scheduler dlq replay --to retry", Names(r.silent), topic))
 	}
 	return warnings
 }

@@ -34,7 +34,7 @@ func (s *Service) Unread(ctx context.Context, targets []string) (warnings []stri
 			warnings = append(warnings, fmt.Sprintf("whether a group reads %s is unknown: %s", r.Name, inspect.ErrText(r.Err)))
 		case r.Unread:
 			warnings = append(warnings, fmt.Sprintf("no group reads %s, so the records would lie there: "+
-				"start the consumer of group %q, or if that was renamed, replay with --to redelivery:NEWGROUP", r.Name, r.Group))
+				"start the consumer of group %q, or if that was renamed, use scheduler dlq replay --to redelivery:NEWGROUP", r.Name, r.Group))
 		}
 	}
 	return warnings

@@ -260,7 +260,7 @@ func (e Editor) Draft(ctx context.Context, value []byte, headers []delay.Header)
 		}
 	}
 	if len(d.Text) > maxDraft {
-		d.Text, d.Locked = "", fmt.Sprintf("the value is larger than %d KiB as text: edit it with --precheck", maxDraft>>10)
+		d.Text, d.Locked = "", fmt.Sprintf("the value is larger than %d KiB as text: edit it with scheduler dlq replay --precheck", maxDraft>>10)
 	}
 	return d
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/schedules/manage"
@@ -129,7 +128,7 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 
 // failed shows the form again, with the error and what the user typed.
 func (e editor) failed(v editorView, err error) web.Page {
-	v.Problem = strings.Replace(err.Error(), "name one with --topic", `name one in "Schedule topic"`, 1)
+	v.Problem = err.Error()
 	if problem, ok := errors.AsType[*web.Problem](explain(err)); ok {
 		return e.page(problem.Status, v)
 	}

@@ -68,7 +68,7 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 // keyHint says how else to search for a key that was not found.
 func keyHint(key []byte) string {
 	if json.Valid(key) && bytes.ContainsAny(key, `{["`) {
-		return "A key with a schema matches its JSON only with --scan."
+		return "A key with a schema matches its JSON only in a scan, such as scheduler dlq list --scan."
 	}
 	return notation.HexHint(key)
 }

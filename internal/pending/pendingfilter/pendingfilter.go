@@ -114,7 +114,7 @@ func Position(s string) (delay.Position, error) {
 		return at, nil
 	}
 	if _, err := pending.ParseID(s); err == nil {
-		return at, fmt.Errorf("%s is a delay-id, not a position: pass it with --id, or as delay_id in a filter", s)
+		return at, fmt.Errorf("%s is a delay-id, not a position: pass it as delay_id in a filter, or to scheduler pending with --id", s)
 	}
 	return at, fmt.Errorf("%.300q is not a position: use topic/partition/offset, such as orders-delay/0/42", s)
 }

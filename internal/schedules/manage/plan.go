@@ -127,7 +127,7 @@ func (r *Request) validate() (definitions []spec.Definition, wanted map[string]b
 		return nil, map[string]bool{parseName(r.Name): true}, nil
 	}
 	if len(r.Forms) == 0 && !r.AllowEmpty {
-		return nil, nil, invalidf("there are no schedules to apply: if that is intended, pass --allow-empty (allow_empty in the API)")
+		return nil, nil, invalidf("there are no schedules to apply: if that is intended, use scheduler schedules apply --allow-empty (allow_empty in the API)")
 	}
 	var problems []error
 	wanted = map[string]bool{}

@@ -119,7 +119,7 @@ func (s *Service) oneTopic(ctx context.Context, name string) (kafka.TopicInfo, m
 	case len(found) == 0:
 		return kafka.TopicInfo{}, nil, httpapi.Mark(errors.New("no schedule topic exists: "+createTopic), ErrNotFound)
 	case len(found) > 1:
-		return kafka.TopicInfo{}, nil, invalidf("there are %d schedule topics, such as %s and %s: name one with --topic", len(found), found[0].Name, found[1].Name)
+		return kafka.TopicInfo{}, nil, invalidf("there are %d schedule topics, such as %s and %s: name one as the schedule topic (scheduler schedules takes --topic)", len(found), found[0].Name, found[1].Name)
 	}
 	return found[0], exists, nil
 }
