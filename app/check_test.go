@@ -150,7 +150,7 @@ func TestCheckFindsMissingRedeliveryTopic(t *testing.T) {
 
 		f := about(findingsOf(t, c), preflight.IDTarget, back)
 		require.Equal(t, preflight.Warn, f.Severity, "%+v", f)
-		require.Contains(t, f.Do, "scheduler topics create --topic "+base+" --group billing")
+		require.Contains(t, f.Do, "scheduler topics create --topic "+base+" --consumer-group billing")
 
 		plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: base, Groups: []string{"billing"}, MaxDelay: 24 * time.Hour})
 		require.NoError(t, err)

@@ -38,7 +38,7 @@ type RetryOptions struct {
 	ShowGroups func(w io.Writer, groups []deadletter.Group) error
 }
 
-// These are the retry demo's topics, with the names that `scheduler topics create --topic payments --group billing` gives.
+// These are the retry demo's topics, with the names that `scheduler topics create --topic payments --consumer-group billing` gives.
 const (
 	paymentsTopic = "payments"
 	retriesTopic  = "payments-retry"

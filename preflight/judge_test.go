@@ -235,7 +235,7 @@ func TestMissingRedeliveryTopicGetsCreateCommand(t *testing.T) {
 		{Offset: 1, Timestamp: now, Target: "orders-billing-redelivery", Group: "billing", Nowhere: true},
 		{Offset: 2, Timestamp: now, Target: "orders-billing-redelivery", Group: "billing", Nowhere: true},
 	}
-	require.Contains(t, only(t, Judge(f), IDTarget, "orders-billing-redelivery").Do, "scheduler topics create --topic orders --group billing")
+	require.Contains(t, only(t, Judge(f), IDTarget, "orders-billing-redelivery").Do, "scheduler topics create --topic orders --consumer-group billing")
 }
 
 func TestCheckPassesUnusualButSafeSettings(t *testing.T) {

@@ -21,7 +21,7 @@ func (b RedeliveryBacklog) Finding() Finding {
 	case b.Err != "":
 		f.Severity = Unknown
 		f.Found = "whether retries lie unread is unknown: " + b.Err
-		f.Do = "check again, and if access was denied, grant DESCRIBE on the consumer group (scheduler topics acls --group GROUP --checks)"
+		f.Do = "check again, and if access was denied, grant DESCRIBE on the consumer group (scheduler topics acls --consumer-group GROUP --checks)"
 		return f
 	case b.Unread == 0:
 		f.Severity = Pass

@@ -161,7 +161,7 @@ func TestWebhookFormatsEscapeTextAndLimitSize(t *testing.T) {
 		"pagerduty": {Options{Format: "pagerduty"}, pagerDutyLines},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, []string{"dead letters: new error group in orders-dlq: NON_RETRYABLE: Timeout: no answer (1 open; dlq list --group a)"},
+			require.Equal(t, []string{"dead letters: new error group in orders-dlq: NON_RETRYABLE: Timeout: no answer (1 open; dlq list --error-group a)"},
 				c.lines(t, posted(t, c.options, []deadletter.News{fresh("a")})))
 
 			texts := []string{hostile, strings.Repeat(hostile, 50), strings.Repeat("&", 5000), strings.Repeat("東", 5000)}
@@ -176,7 +176,7 @@ func TestWebhookFormatsEscapeTextAndLimitSize(t *testing.T) {
 				require.Contains(t, lines[shown], fmt.Sprintf(" %d more ", groups-shown))
 				for i, line := range lines[:shown] {
 					requireInert(t, line)
-					require.True(t, strings.HasSuffix(line, fmt.Sprintf("dlq list --group %016x)", i)), line)
+					require.True(t, strings.HasSuffix(line, fmt.Sprintf("dlq list --error-group %016x)", i)), line)
 				}
 			}
 		})

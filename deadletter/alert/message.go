@@ -96,6 +96,6 @@ func (a *Alert) line(escape func(string) string) string {
 	if a.Kind == KindRate {
 		tail += fmt.Sprintf(", %d within a minute", a.Minute)
 	}
-	tail += "; dlq list --group " + string(g.ID) + ")"
+	tail += "; dlq list --error-group " + string(g.ID) + ")"
 	return head + fit(strings.Join(what, ": "), lineLimit-len(head)-len(tail), escape) + tail
 }

@@ -305,5 +305,20 @@ func (e *exporter) noteOmissions() {
 	if len(e.request.Consumers) == 0 {
 		e.list.Notef("no consumer group has an ACL or a redelivery topic: name the application's groups with --group")
 	}
+	e.noteGroupsWithoutRedelivery()
 	e.list.Notef(`the cluster's settings were not read: once this is applied, compare them with "scheduler topics plan"`)
+}
+
+// noteGroupsWithoutRedelivery is for users who know --consumer-group from "topics create", where it adds a redelivery topic.
+func (e *exporter) noteGroupsWithoutRedelivery() {
+	hasRetries := slices.ContainsFunc(e.list.Topics, func(t provision.Topic) bool { return t.Role == "retry" })
+	for _, group := range e.options.Consumers {
+		hasTopic := slices.ContainsFunc(e.options.Groups, func(entry string) bool {
+			_, name := splitGroup(entry)
+			return name == group
+		})
+		if hasRetries && !hasTopic {
+			e.list.Notef("the group %q gets no redelivery topic: if it retries through one, name it with --group instead of --consumer-group", group)
+		}
+	}
 }

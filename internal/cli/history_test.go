@@ -27,12 +27,15 @@ func TestHistoryPrintsEventsAndRefusesInvalidFlags(t *testing.T) {
 	for _, want := range []string{"1 waiting", "replaced", "orders-dlq/0/0", "(due)", "which is paused", "migration", "written before", "no incident store"} {
 		require.Contains(t, strings.Join(strings.Fields(out), " "), want)
 	}
+	require.Contains(t, testcli.RequireOK(t, run("history k")).Stdout, "1 waiting")
 	require.Contains(t, run("pending show orders-delay/0/0").Stdout, "scheduler history --id orders-delay/0/0/")
 	require.Contains(t, run("pending list --key k").Stdout, "scheduler history")
 
 	for args, want := range map[string]string{
 		"":                              "exactly one",
 		"--key k --name n":              "exactly one",
+		"k --key other":                 "given twice",
+		"k other":                       "at most 1",
 		"--key <null>":                  "without a key",
 		"--id 7":                        "must be a delay-id",
 		"--id orders/0/0/1":             "not among the sources",

@@ -25,7 +25,7 @@ restart, remove it to reassign them immediately.
 
 A member that is still running exits with an error when it is removed.`,
 		Example: `  scheduler leave -c scheduler.yaml --instance-id delay-scheduler-2
-  scheduler leave --brokers kafka-1:9092 --group orders-scheduler --instance-id pod-7 --yes`,
+  scheduler leave --brokers kafka-1:9092 --group-id orders-scheduler --instance-id pod-7 --yes`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	s := command.ClusterFlags(c, command.GroupFlag, command.KeyFlag{Name: "instance-id", Key: "group.instance_id", Usage: "instance ID of the member to remove"})

@@ -52,7 +52,7 @@ To count, the command reads the progress topic, and up to --read records per par
 committed offset on. If it reaches that limit or --timeout, it may print an estimate marked ~.
 Nothing is changed.`,
 		Example: `  scheduler offsets show -c scheduler.yaml
-  scheduler offsets show --brokers kafka-1:9092 --group orders-scheduler --topic orders-delay
+  scheduler offsets show --brokers kafka-1:9092 --group-id orders-scheduler --topic orders-delay
   scheduler offsets show --read 0 -o json`,
 		Args: command.Args(cobra.NoArgs),
 	}

@@ -42,8 +42,11 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.AddCommand(newRun(version), newDev(version), newDemo(), newStatus(), newSend(), newExplain(), pending.New(), pending.NewHistory(), newTargets(), newSchedules(), newStages(), newOffsets(), newLeave(),
-		dlq.New(version, app.OpenDesk), newCheck(), newTopics(), newBench(version), newHealth(), newConfig(), newVersion(version))
+	addSection(root, "Get started", newDemo(), newDev(version), newConfig(), newTopics(), newCheck(), newRun(version), newSend())
+	addSection(root, "See what is happening", newStatus(), pending.NewHistory(), newStages(), newExplain())
+	addSection(root, "Manage records", pending.New(), dlq.New(version, app.OpenDesk), newTargets(), newSchedules())
+	addSection(root, "Operate the service", newHealth(), newOffsets(), newLeave(), newBench(version))
+	addSection(root, otherSection, newVersion(version))
 	addVersionFlag(root, version)
 	addBuiltins(root)
 	command.Durations(root)
@@ -51,8 +54,21 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3
 	return root
 }
 
+const otherSection = "Other"
+
+// addSection adds commands, which the help lists under a title.
+func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	root.AddCommand(commands...)
+}
+
 // addBuiltins adds cobra's help and completion commands. Set root's output writers first, because those commands copy them.
 func addBuiltins(root *cobra.Command) {
+	root.SetHelpCommandGroupID(otherSection)
+	root.SetCompletionCommandGroupID(otherSection)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {

@@ -21,8 +21,8 @@ func eachFlag(visit func(c *cobra.Command, f *pflag.Flag)) {
 
 func TestFlagTypesAndShorthandsAgreeAcrossCommands(t *testing.T) {
 	t.Parallel()
-	// These names were released with two meanings. Spellings gives --wait and --group a second name that has only one.
-	released := []string{"wait", "group", "topic", "target", "reason", "partitions", "replication"}
+	// These names were released with two meanings or types. Spellings gives --wait a second name that has only one.
+	released := []string{"wait", "consumer-group", "topic", "target", "reason", "partitions", "replication"}
 	byName, byLetter := map[string]*pflag.Flag{}, map[string]string{}
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {
 		where := c.CommandPath() + " --" + f.Name
@@ -72,9 +72,11 @@ func TestSharedFlagsAcceptSameValuesInAllCommands(t *testing.T) {
 			require.Equal(t, "json", f.Value.String(), where)
 		case "wait":
 			require.NotNil(t, fs.Lookup("timeout"), where)
-		case "group":
-			require.Equal(t, strings.Contains(f.Usage, "group.id"), fs.Lookup("group-id") == f, where)
-		case "since", "until", "due-from", "due-before", "text", "payload", "target-group", "replay", "died-again":
+		case "consumer-group":
+			if c.Parent().Name() == "dlq" {
+				require.ErrorContains(t, fs.Set("target-group", ""), "it is empty", where)
+			}
+		case "since", "until", "due-from", "due-before", "text", "payload", "replay", "died-again":
 			if c.Name() != "silence" { // Its --until is no filter.
 				require.ErrorContains(t, fs.Set(f.Name, ""), "it is empty", where)
 			}

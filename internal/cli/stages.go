@@ -45,7 +45,7 @@ The exit code is 3 if a missing ACL leaves a count unknown.`,
   scheduler stages orders --brokers kafka-1:9092
   scheduler stages orders payments -o json`,
 	}
-	s := command.ClusterFlags(c, command.KeyFlag{Name: "group-id", Key: "group.id", Usage: "consumer group of the scheduler"})
+	s := command.ClusterFlags(c, command.GroupIDFlag)
 	c.Flags().Int64Var(&o.Read, "read", 100_000, "maximum records to read per partition; 0 skips counting pending records")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time limit for the command")
 	command.OutputFlag(c, &output)

@@ -51,7 +51,7 @@ Exit codes:
 minute; with -o json it prints one line at every interval. It keeps running while Kafka is down,
 and exits with the code of its last verdict.`,
 		Example: `  scheduler status -c scheduler.yaml
-  scheduler status --brokers kafka:9092 --group delay-scheduler --watch
+  scheduler status --brokers kafka:9092 --group-id delay-scheduler --watch
   scheduler status -c scheduler.yaml --member scheduler-0 -o json`,
 		Args: command.Args(cobra.NoArgs),
 	}

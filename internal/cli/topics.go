@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"slices"
@@ -28,9 +27,10 @@ const topicsTimeout = time.Minute
 
 // The help of flags that several topics commands have.
 const (
-	pauseUsage    = "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)"
-	maxDelayUsage = "longest delay that retention must cover, such as 7d (default: the sources' max_delay)"
-	changesUsage  = "include the ACLs for changes from the console and the API, such as Write on the sources"
+	pauseUsage      = "include the state topic, which stores paused targets (implied by targets.limits and targets.state_topic)"
+	maxDelayUsage   = "longest delay that retention must cover, such as 7d (default: the sources' max_delay)"
+	redeliveryUsage = "include the redelivery topic of this consumer group (repeatable)"
+	changesUsage    = "include the ACLs for changes from the console and the API, such as Write on the sources"
 )
 
 func newTopics() *cobra.Command {
@@ -48,17 +48,18 @@ func newTopics() *cobra.Command {
 }
 
 type topicsFlags struct {
-	config                  *command.Config
-	topic, maxDelay, output string
-	partitions              int32
-	replication             int16
-	retries                 retryTopicFlags
-	pause, allowDrift       bool
+	config                    *command.Config
+	topics                    []string
+	maxDelay, output          string
+	partitions                int32
+	replication               int16
+	retries                   retryTopicFlags
+	pause, allowDrift, strict bool
 }
 
 func (f *topicsFlags) add(c *cobra.Command) {
-	f.config = command.ClusterFlags(c)
-	c.Flags().StringVar(&f.topic, "topic", "", "business topic (the one your consumers read), such as orders")
+	f.config = command.ClusterFlags(c, command.GroupIDFlag)
+	c.Flags().StringArrayVar(&f.topics, "topic", nil, "business topic (the one your consumers read), such as orders (repeatable)")
 	c.Flags().Int32Var(&f.partitions, "partitions", 0, "partitions per topic (default: same as the business topic)")
 	c.Flags().Int16Var(&f.replication, "replication", 0, "replication factor (default: same as the business topic)")
 	f.retries.add(c)
@@ -75,8 +76,8 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 	if err != nil {
 		return nil, preflight.TopicPlan{}, err
 	}
-	o := admin.TopicsOptions{Topic: f.topic, Partitions: f.partitions, Replication: f.replication, Groups: f.retries.groups, Pause: f.pause}
-	if f.topic == "" {
+	o := admin.TopicsOptions{Partitions: f.partitions, Replication: f.replication, Groups: f.retries.groups, Pause: f.pause}
+	if len(f.topics) == 0 || slices.Contains(f.topics, "") {
 		return nil, preflight.TopicPlan{}, command.Usagef("name the business topic with --topic")
 	}
 	if o.Ladder, err = f.retries.parseLadder(); err != nil {
@@ -85,7 +86,7 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 	if o.MaxDelay, err = parseMaxDelay(f.maxDelay); err != nil {
 		return nil, preflight.TopicPlan{}, err
 	}
-	plan, err := admin.PlanTopics(ctx, cfg, o)
+	plan, err := admin.PlanAllTopics(ctx, cfg, f.topics, o)
 	if errors.Is(err, admin.ErrTopics) {
 		err = command.Usage(err)
 	}
@@ -126,12 +127,12 @@ topics of the sources that have it as business_topic. The group's progress and s
 included, unless they are turned off. So is orders-schedule, if schedules.topics matches it.
 Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
 
---group adds a redelivery topic (orders-billing-redelivery), which receives the retries of one
-consumer group. That group reads it in addition to the business topic. --ladder adds retry topics
-with a fixed delay (orders.retry.30s) that a pattern of the configuration matches. Topics that the
-configuration lists by name need no flag.`,
+--consumer-group adds a redelivery topic (orders-billing-redelivery) for each business topic that has
+retries. It receives that group's retries, and the group reads it in addition to the business topic.
+--ladder adds retry topics with a fixed delay (orders.retry.30s) that a pattern of the configuration
+matches. Topics that the configuration lists by name need no flag.`,
 		Example: `  scheduler topics plan -c scheduler.yaml --topic orders --partitions 12 --replication 3
-  scheduler topics plan -c scheduler.yaml --topic orders --group billing --group ledger
+  scheduler topics plan -c scheduler.yaml --topic orders --consumer-group billing --consumer-group ledger
   scheduler topics plan -c scheduler.yaml --topic orders --ladder 30s,5m,1h --max-delay 7d -o json`,
 		Args: command.Args(cobra.NoArgs),
 	}
@@ -165,20 +166,26 @@ func newTopicsCreate() *cobra.Command {
 existing topics are changed only with --fix-drift. Partition counts and replication factors are
 never changed, and a retention is never lowered (see "topics retention"). The command is safe to repeat.
 
-The exit code is 1 if a step failed or a topic still differs from the plan. If the cluster
-refuses segment.ms, min.insync.replicas, min.compaction.lag.ms or a new topic's retention.bytes,
-that setting is left out with a warning. So are the status topic and the progress topic, unless
-progress.enabled is true.`,
+The exit code is 1 if a step failed, or if a topic differs from the plan and fails "scheduler check".
+A compacted redelivery topic fails too. Other differences are only shown.
+
+If the cluster refuses segment.ms, min.insync.replicas, min.compaction.lag.ms or a new topic's
+retention.bytes, that setting is left out with a warning. So are the status topic and the progress
+topic, unless progress.enabled is true.`,
 		Example: `  scheduler topics create -c scheduler.yaml --topic orders --partitions 12 --replication 3
-  scheduler topics create -c scheduler.yaml --topic orders --group billing --fix-drift --yes`,
+  scheduler topics create -c scheduler.yaml --topic orders --topic payments --consumer-group billing --fix-drift --yes`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	f.add(c)
 	command.YesFlag(c, &yes)
 	command.DryRunFlag(c, &dryRun)
 	c.Flags().BoolVar(&fix, "fix-drift", false, "update settings of existing topics that differ from the plan")
-	c.Flags().BoolVar(&f.allowDrift, "allow-drift", false, "exit with 0 if all topics exist, even if some differ from the plan")
+	c.Flags().BoolVar(&f.allowDrift, "allow-drift", false, "exit with 0 if all topics exist, however they differ from the plan")
+	c.Flags().BoolVar(&f.strict, "strict", false, "exit with 1 if a topic differs from the plan, even if check accepts it")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if f.strict && f.allowDrift {
+			return command.Usagef("--strict and --allow-drift cannot be combined")
+		}
 		if dryRun {
 			return f.showPlan(c)
 		}
@@ -229,46 +236,6 @@ func (f *topicsFlags) requireUnchanged(ctx context.Context, shown preflight.Topi
 	return err
 }
 
-// verify plans the topics again after they were changed, and fails if the cluster still differs from the plan.
-func (f *topicsFlags) verify(ctx context.Context, c *cobra.Command, view io.Writer) error {
-	_, plan, err := f.plan(ctx)
-	if err != nil {
-		return err
-	}
-	if f.output == "json" {
-		if err := safejson.Encode(c.OutOrStdout(), plan); err != nil {
-			return err
-		}
-	}
-	drift, fixable := plan.Drifts()
-	missing, all := plan.Missing(), "all topics"
-	if len(missing) > 0 {
-		all = "all required topics"
-	}
-	switch {
-	case slices.ContainsFunc(missing, func(t preflight.PlannedTopic) bool { return !t.Optional }):
-		fmt.Fprintf(view, "%d topics are still missing\n", len(missing))
-	case drift > 0 && onlyOptional(plan):
-		fmt.Fprintf(view, "%s exist; %d optional settings differ, of which --fix-drift changes %d\n", all, drift, fixable)
-		return nil
-	case drift > 0:
-		fmt.Fprintf(view, "%s exist; %d settings differ, of which --fix-drift changes %d\n", all, drift, fixable)
-		if f.allowDrift {
-			return nil
-		}
-	default:
-		fmt.Fprintln(view, all+" exist and match the plan")
-		return nil
-	}
-	return command.ErrReported
-}
-
-func onlyOptional(plan preflight.TopicPlan) bool {
-	return !slices.ContainsFunc(plan.Topics, func(t preflight.PlannedTopic) bool {
-		return slices.ContainsFunc(t.Drift, func(d preflight.Drift) bool { return !d.Optional })
-	})
-}
-
 // createPrompt returns the confirmation question, or "" if there is nothing to do.
 func createPrompt(plan preflight.TopicPlan, fix bool) string {
 	var parts []string
@@ -291,7 +258,12 @@ type retryTopicFlags struct {
 }
 
 func (r *retryTopicFlags) add(c *cobra.Command) {
-	c.Flags().StringArrayVar(&r.groups, "group", nil, "include the redelivery topic of this consumer group (repeatable)")
+	c.Flags().StringArrayVar(&r.groups, "consumer-group", nil, redeliveryUsage)
+	command.Alias(c, "consumer-group", "group")
+	r.addLadder(c)
+}
+
+func (r *retryTopicFlags) addLadder(c *cobra.Command) {
 	c.Flags().StringSliceVar(&r.ladder, "ladder", nil, "include a retry topic for each of these delays, such as 30s,5m,1h")
 }
 

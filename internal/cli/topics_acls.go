@@ -47,13 +47,13 @@ to a source. --operator prints the ACLs for a user of "pending", "targets" and "
 
 --msk-cluster prints the same access as an IAM policy for Amazon MSK, in JSON.`,
 		Example: `  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders
-  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders --group billing --checks
+  scheduler topics acls -c scheduler.yaml --principal User:scheduler --topic orders --consumer-group billing --checks
   scheduler topics acls -c scheduler.yaml --principal User:oncall --topic orders --operator
   scheduler topics acls -c scheduler.yaml --principal User:CN=scheduler -o json
   scheduler topics acls -c scheduler.yaml --topic orders --msk-cluster "$CLUSTER_ARN" > policy.json`,
 		Args: command.Args(cobra.NoArgs),
 	}
-	f.config = command.ClusterFlags(c)
+	f.config = command.ClusterFlags(c, command.GroupIDFlag)
 	c.Flags().StringVar(&f.principal, "principal", "", "principal to grant access to, such as User:scheduler")
 	c.Flags().StringVar(&f.properties, "command-config", "", "client properties file to include in the printed commands")
 	c.Flags().StringVar(&f.msk, "msk-cluster", "", "print an IAM policy for the Amazon MSK cluster with this ARN, instead of commands for --principal")
@@ -91,7 +91,7 @@ func (f *aclFlags) rules(c *cobra.Command) (cfg *config.Config, rules []prefligh
 		return nil, nil, nil, command.Usage(err)
 	}
 	if len(o.Topics) == 0 && len(o.Groups)+len(o.Ladder) > 0 {
-		return nil, nil, nil, command.Usagef("--group and --ladder require --topic")
+		return nil, nil, nil, command.Usagef("--consumer-group and --ladder require --topic")
 	}
 	ctx, cancel := command.Context(c, topicsTimeout)
 	defer cancel()

@@ -59,7 +59,8 @@ Every source that the configuration lists by name is included. For patterns such
 each business topic with --topic. Business topics get ACLs, but are not defined. Nobody gets Create.
 
 --group names a consumer group of the application. It gets a redelivery topic for each business
-topic that has retries, or with TOPIC:GROUP only for that one.
+topic that has retries, or with TOPIC:GROUP only for that one. Unlike in "topics create",
+--consumer-group adds only ACLs.
 
 Pauses, checks and changes from the console are included: turn them off as in --changes=false.
 Roles may share a principal. The principal "none" leaves a role out.`,
@@ -69,7 +70,7 @@ Roles may share a principal. The principal "none" leaves a role out.`,
 		Args: command.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	f.config = command.ClusterFlags(c)
+	f.config = command.ClusterFlags(c, command.GroupIDFlag)
 	flags := c.Flags()
 	o := &f.options
 	flags.StringVar(&f.format, "format", "sh", "output format: "+strings.Join(exportFormats, ", "))
@@ -79,7 +80,9 @@ Roles may share a principal. The principal "none" leaves a role out.`,
 	flags.StringArrayVar(&o.Topics, "topic", nil, "business topic whose sources match a pattern, such as orders (repeatable)")
 	flags.StringSliceVar(&f.partitions, "partitions", nil, "partitions per topic: N, or TOPIC=N for one topic or business topic (required, repeatable)")
 	flags.Int16Var(&o.Replication, "replication", 3, "replication factor")
-	f.retries.add(c)
+	// This command cannot call --group --consumer-group, as the others do: it was released with both.
+	flags.StringArrayVar(&f.retries.groups, "group", nil, redeliveryUsage)
+	f.retries.addLadder(c)
 	flags.StringArrayVar(&o.Consumers, "consumer-group", nil, "consumer group of the application that has no redelivery topic (repeatable)")
 	flags.StringVar(&f.maxDelay, "max-delay", "", maxDelayUsage)
 	flags.Int64Var(&o.MaxMessageBytes, "max-message-bytes", 0, "max.message.bytes of the business topic (default: Kafka's, about 1 MiB)")

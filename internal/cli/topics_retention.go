@@ -41,7 +41,7 @@ Nothing is lowered while the pending records or the group's members cannot be re
   scheduler topics retention -c scheduler.yaml --topic orders-delay --to 1d`,
 		Args: command.Args(cobra.NoArgs),
 	}
-	s := command.ClusterFlags(c)
+	s := command.ClusterFlags(c, command.GroupIDFlag)
 	c.Flags().StringVar(&f.topic, "topic", "", "source topic, such as orders-delay")
 	c.Flags().StringVar(&f.to, "to", "", "retention to set, such as 1d")
 	c.Flags().StringVar(&f.margin, "margin", "", "least time for which Kafka must still keep each pending record (default: 1h with carry, 7d without)")

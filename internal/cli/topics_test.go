@@ -41,7 +41,7 @@ func TestTopicsCreateAltersExistingTopicOnlyWithFixDriftFlag(t *testing.T) {
 	t.Parallel()
 	args := []string{"--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--yes"}
 
-	first := scheduler(t, append([]string{"topics", "create"}, args...)...)
+	first := scheduler(t, append([]string{"topics", "create", "--strict"}, args...)...)
 	require.Equal(t, command.ExitFailure, first.Code, first.Stdout)
 	require.Regexp(t, `orders-delay +message.timestamp.type +CreateTime +LogAppendTime +topics create --fix-drift changes it`, first.Stdout)
 	require.Contains(t, first.Stdout, "3 settings differ, of which --fix-drift changes 3")

@@ -11,6 +11,15 @@ import (
 // ErrDenied means that an ACL is missing. Package kafka exports it as ErrForbidden.
 var ErrDenied = errors.New("not authorized")
 
+// PartialError is a denial of only some of the requested topics. A request for the others can succeed.
+type PartialError struct{ Err error }
+
+// Error implements error.
+func (e PartialError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the denial.
+func (e PartialError) Unwrap() error { return e.Err }
+
 // The operations, as kafka-acls.sh spells them. Read and Write include Describe.
 const (
 	Read     = "Read"

@@ -28,7 +28,7 @@ const (
 func Root(c *cobra.Command) *cobra.Command {
 	c.SilenceUsage, c.SilenceErrors = true, true
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return Usagef("%w (see %s --help)", err, c.CommandPath())
+		return Usagef("%w%s (see %s --help)", err, didYouMean(similarFlags(c, err)), c.CommandPath())
 	})
 	return Group(c)
 }
@@ -37,8 +37,14 @@ func Root(c *cobra.Command) *cobra.Command {
 func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	var clock testClock
 	defer clock.stop()
-	root.PersistentPreRunE = clock.follow // This runs before any command reads the time, even to parse a flag.
-	err := root.ExecuteContext(ctx)
+	recordRepeats(root)
+	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
+		if err := checkRepeats(c); err != nil {
+			return err
+		}
+		return clock.follow(c, args) // This runs before any command reads the time, even to parse a flag.
+	}
+	ran, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return ExitOK
 	}
@@ -48,7 +54,7 @@ func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	if errors.Is(err, ErrUnknown) {
 		return ExitUnknown
 	}
-	fmt.Fprintln(stderr, "scheduler:", terminal.EscapeLines(err.Error()))
+	fmt.Fprintln(stderr, "scheduler:", terminal.EscapeLines(suggestSelection(ran, err).Error()))
 	if _, ok := errors.AsType[usageError](err); ok {
 		return ExitUsage
 	}
@@ -96,10 +102,14 @@ var ErrUnknown = errors.New("exit code 3")
 // Args turns cobra's argument errors into usage errors.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if err := check(c, args); err != nil {
-			return Usagef("%w (see %s --help)", err, c.CommandPath())
+		err := check(c, args)
+		if err == nil {
+			return nil
 		}
-		return nil
+		if strings.HasPrefix(err.Error(), "unknown command") { // cobra.NoArgs says so even if c has no subcommands.
+			err = unexpectedArgument(c, args[0])
+		}
+		return Usagef("%w (see %s --help)", err, c.CommandPath())
 	}
 }
 
@@ -110,10 +120,7 @@ func Group(c *cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return nil
 		}
-		hint := ""
-		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-			hint = ", did you mean " + strings.Join(near, " or ") + "?"
-		}
+		hint := didYouMean(c.SuggestionsFor(args[0]))
 		return Usagef("unknown command %q for %q%s (see %s --help)", args[0], c.CommandPath(), hint, c.CommandPath())
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }

@@ -33,16 +33,19 @@ func ConfigFlags(c *cobra.Command) *Config {
 }
 
 // KeyFlag is a flag that overrides a configuration key.
-type KeyFlag struct{ Name, Key, Usage string }
+type KeyFlag struct{ Name, Alias, Key, Usage string }
 
 func (f KeyFlag) help() string { return f.Usage + " (" + f.Key + ")" }
 
-// GroupFlag is the --group flag, which overrides group.id.
-var GroupFlag = KeyFlag{"group", "group.id", "consumer group of the scheduler"}
+// GroupIDFlag is the --group-id flag.
+var GroupIDFlag = KeyFlag{Name: "group-id", Key: "group.id", Usage: "consumer group of the scheduler"}
+
+// GroupFlag is GroupIDFlag for the commands that were released with the name --group.
+var GroupFlag = KeyFlag{Name: GroupIDFlag.Name, Alias: "group", Key: GroupIDFlag.Key, Usage: GroupIDFlag.Usage}
 
 // ClusterFlags is like KeyFlags and also adds --brokers. It is for commands that only talk to a cluster.
 func ClusterFlags(c *cobra.Command, others ...KeyFlag) *Config {
-	return KeyFlags(c, append([]KeyFlag{{"brokers", "kafka.brokers", "comma-separated broker addresses, host:port"}}, others...)...)
+	return KeyFlags(c, append([]KeyFlag{{Name: "brokers", Key: "kafka.brokers", Usage: "comma-separated broker addresses, host:port"}}, others...)...)
 }
 
 // KeyFlags adds -c, --set and the given flags to c. The returned Config prints configuration warnings when it is loaded.
@@ -52,6 +55,9 @@ func KeyFlags(c *cobra.Command, flags ...KeyFlag) *Config {
 	set := config.AddSetFlag(c.Flags())
 	for _, f := range flags {
 		c.Flags().String(f.Name, "", f.help())
+		if f.Alias != "" {
+			Alias(c, f.Name, f.Alias)
+		}
 	}
 	s.overrides = func() (map[string]string, error) {
 		given, err := set()

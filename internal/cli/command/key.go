@@ -16,8 +16,8 @@ const (
 
 // KeyFilterFlags adds --key and --key-hex to a command that selects records. notation.KeyOf parses their values.
 func KeyFilterFlags(c *cobra.Command, text, digits **string) {
-	OnceVar(c, text, "key", "exact record key"+keyForms)
-	OnceVar(c, digits, "key-hex", keyHexUsage)
+	OptionalVar(c, text, "key", "exact record key"+keyForms)
+	OptionalVar(c, digits, "key-hex", keyHexUsage)
 }
 
 // RecordKey holds --key and --key-hex of a command that builds a record.
@@ -25,8 +25,8 @@ type RecordKey struct{ text, digits *string }
 
 // Add adds the flags to c.
 func (k *RecordKey) Add(c *cobra.Command) {
-	c.Flags().Var(optional{to: &k.text}, "key", "record key"+keyForms+" (default: null)")
-	c.Flags().Var(optional{to: &k.digits}, "key-hex", keyHexUsage)
+	OptionalVar(c, &k.text, "key", "record key"+keyForms+" (default: null)")
+	OptionalVar(c, &k.digits, "key-hex", keyHexUsage)
 }
 
 // Bytes returns the key, which is nil for a null key.

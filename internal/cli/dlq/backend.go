@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/dlq/dlqservice"
 )
 
 // Opener opens a dlq command's source of dead letters. It is app.OpenDesk, or a fake in tests.
@@ -26,20 +28,29 @@ type backendFlags struct {
 	config       *command.Config
 	flags        *pflag.FlagSet
 	o            app.DeskOptions
-	notFoundHint func() string           // returns the hint that is appended to deadletter.ErrUnknown
-	changes      bool                    // the command changes the state of dead letters, without replaying them
+	notFoundHint func() string // returns the hint that is appended to deadletter.ErrUnknown
+	changes      bool          // the command changes the state of dead letters, without replaying them
+	mayScan      bool          // the command may scan without --scan
+	stderr       func() io.Writer
 	ingest       deadletter.IngestStatus // whether the store has caught up with the topics; not set for --scan
 }
 
 func (d *backendFlags) add(c *cobra.Command, open Opener) {
 	d.opener, d.flags = open, c.Flags()
+	d.stderr = c.ErrOrStderr
 	d.notFoundHint = d.groupsHint
 	d.config = command.ClusterFlags(c)
 	c.Flags().StringVar(&d.o.Server, "server", "", "URL of a running DLQ service, such as http://10.0.0.7:8080 (default: dead_letters.server); uses http.token (SCHEDULER_HTTP_TOKEN)")
 }
 
-// addScan adds the flag --scan, which makes a command read the dead-letter topics instead of the incident store.
+// addScan is addExplicitScan for a command that only reads. Such a command also scans if no store or server is configured.
 func (d *backendFlags) addScan(c *cobra.Command) {
+	d.mayScan = true
+	d.addExplicitScan(c)
+}
+
+// addExplicitScan adds the flag --scan, which makes a command read the dead-letter topics instead of the incident store.
+func (d *backendFlags) addExplicitScan(c *cobra.Command) {
 	c.Flags().BoolVar(&d.o.Scan, "scan", false, "read the topics directly instead of the store")
 }
 
@@ -62,6 +73,9 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 		d.o.Token = own.Token
 	}
 	backend, err := d.opener(ctx, cfg, d.o, zap.NewNop())
+	if errors.Is(err, dlqservice.ErrStoreMissing) && d.scansByDefault(cfg) {
+		return d.openScan(ctx, cfg)
+	}
 	if errors.Is(err, app.ErrAddress) {
 		return nil, command.Usagef("--server: %w", err)
 	}
@@ -69,6 +83,27 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 		d.ingest = store.CheckIngest(ctx)
 	}
 	return backend, err
+}
+
+// scansByDefault reports whether a scan may stand in for a missing store. If the configuration expects a store, the command
+// is probably in the wrong directory or on the wrong machine, and a scan would show closed dead letters as open.
+func (d *backendFlags) scansByDefault(cfg *config.Config) bool {
+	if !d.mayScan || d.flags.Changed("scan") {
+		return false
+	}
+	return !cfg.DeadLetters.Enabled && cfg.DeadLetters.DataDir == config.Default().DeadLetters.DataDir
+}
+
+// openScan continues as if --scan were given, so that the suggested commands have it too.
+func (d *backendFlags) openScan(ctx context.Context, cfg *config.Config) (deadletter.Operations, error) {
+	if err := d.flags.Set("scan", "true"); err != nil {
+		return nil, err
+	}
+	fmt.Fprintln(d.stderr(), "note: no incident store or server is configured, so the topics are scanned (--scan): replayed and closed dead letters show as open")
+	if d.flags.Changed("since") || d.flags.Changed("until") {
+		fmt.Fprintln(d.stderr(), scanTimeNote)
+	}
+	return d.opener(ctx, cfg, d.o, zap.NewNop())
 }
 
 // warnIngest prints a warning if the store may lack dead letters. It uses standard error, so JSON and CSV

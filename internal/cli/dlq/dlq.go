@@ -22,6 +22,7 @@ error group (GROUP). A RECORD is written TOPIC/PARTITION/OFFSET.
 By default the commands query the store that the DLQ service fills ("scheduler dlq run", or
 dead_letters.enabled). --server or dead_letters.server queries a running service over HTTP. --scan
 reads the topics directly; it is slower and does not know which records were replayed or closed.
+Commands that only read use --scan if no store or server is configured; a replay never does.
 If the store may lack dead letters, every command warns on standard error.
 
 In an incident:

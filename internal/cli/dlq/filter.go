@@ -29,9 +29,11 @@ enough), records (orders-dlq/0/42) or topics (orders-dlq, '*-dlq'). A record mus
 and any one value of a repeated filter. Times are an age (1h, 7d, 1w), now, or
 ` + command.TimeFormats + ". In a filter, 10:00 means today."
 
+const scanTimeNote = "note: --scan cannot tell when a dead letter arrived if it has neither dlq-time nor LogAppendTime; it may be newer than its timestamp"
+
 // flagNames maps the fields of a dlqfilter.Form to the flag names that error messages show.
 var flagNames = map[string]string{
-	"topics": "--topic", "since": "--since", "until": "--until", "groups": "--group", "key_hex": "--key-hex", "states": "--state",
+	"topics": "--topic", "since": "--since", "until": "--until", "groups": "--error-group", "key_hex": "--key-hex", "states": "--state",
 	"positions": "record",
 }
 
@@ -44,8 +46,10 @@ func (s *filterFlags) add(c *cobra.Command) {
 	command.FilterTimeVar(c, &s.until, "until", "dead-lettered before this time")
 	fs.StringArrayVar(&s.form.Classes, "class", nil, "error class, with or without its package; * and ? are wildcards (repeatable)")
 	fs.StringArrayVar(&s.form.Reasons, "reason", nil, "reason code, such as MAX_RETRY_EXCEEDED (repeatable)")
-	fs.StringArrayVar(&s.form.Groups, "group", nil, "error group ID or prefix (repeatable, or a,b)")
-	fs.StringVar(&s.form.TargetGroup, "target-group", "", "consumer group that the record is addressed to")
+	fs.StringArrayVar(&s.form.Groups, "error-group", nil, "error group ID or prefix (repeatable, or a,b)")
+	fs.StringVar(&s.form.TargetGroup, "consumer-group", "", "consumer group that the record is addressed to")
+	command.Alias(c, "error-group", "group")
+	command.Alias(c, "consumer-group", "target-group")
 	command.KeyFilterFlags(c, &s.form.Key, &s.form.KeyHex)
 	fs.StringVar(&s.form.Text, "text", "", "text in the error message or detail")
 	if fs.Lookup("scan") != nil {
@@ -55,7 +59,7 @@ func (s *filterFlags) add(c *cobra.Command) {
 	fs.StringVar(&s.form.Replay, "replay", "", "records selected by the replay with this ID")
 	fs.StringVar(&s.form.DiedAgain, "died-again", "", "records dead-lettered again after the replay with this ID")
 	fs.StringArrayVar(&s.form.States, "state", nil, "record state: open, replayed, resolved or discarded (repeatable, or a,b)")
-	command.NotEmpty(c, "target-group", "text", "replay", "died-again")
+	command.NotEmpty(c, "consumer-group", "text", "replay", "died-again")
 }
 
 // filter builds the dead-letter filter from the flags and arguments. Every error is a usage error.
@@ -87,7 +91,7 @@ func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadlette
 		fmt.Fprintf(s.stderr(), "warning: --since is %s, which is in the future: for an earlier day, add its date\n", terminal.Timestamp(f.Since))
 	}
 	if scan && (s.since != "" || s.until != "") {
-		fmt.Fprintln(s.stderr(), "note: --scan cannot tell when a dead letter arrived if it has neither dlq-time nor LogAppendTime; it may be newer than its timestamp")
+		fmt.Fprintln(s.stderr(), scanTimeNote)
 	}
 	return f, nil
 }

@@ -64,7 +64,7 @@ Destination (--to):
   (default)         the record's target-topic, else the redelivery topic of its target-group, else
                     its original topic; a record with conflicting headers is skipped
   original          the topic it was originally produced to; every consumer group receives it
-  redelivery:GROUP  the redelivery topic of this consumer group; GROUP defaults to --target-group
+  redelivery:GROUP  the redelivery topic of this consumer group; GROUP defaults to --consumer-group
   retry             the -retry topic of its original topic, due after --delay
   TOPIC             any other topic, for example one for manual review
 
@@ -109,7 +109,7 @@ or if a named topic is unknown or has not been read.`,
 
 func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	f.backend.add(c, open)
-	f.backend.addScan(c)
+	f.backend.addExplicitScan(c)
 	f.filters.add(c)
 	f.operator.add(c)
 	fs := c.Flags()

@@ -68,7 +68,7 @@ func planError(p *deadletter.Plan) error {
 	}
 	hint := "create missing topics with scheduler topics create"
 	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.HasSuffix(why, "-redelivery does not exist") }) {
-		hint = "create the redelivery topic with scheduler topics create --topic TOPIC --group GROUP"
+		hint = "create the redelivery topic with scheduler topics create --topic TOPIC --consumer-group GROUP"
 	}
 	if !slices.ContainsFunc(p.Problems, func(why string) bool { return !strings.Contains(why, " is paused since ") }) {
 		hint = "repeat the command after the pause"

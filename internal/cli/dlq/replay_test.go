@@ -216,7 +216,7 @@ func TestSilenceCommandMutesAndUnmutesAlertsOfErrorGroup(t *testing.T) {
 
 func TestReplaySuggestsCreatingRedeliveryTopic(t *testing.T) {
 	d := &fakeBackend{plan: deadletter.Plan{Total: 1, Problems: []string{"payments-ledger-redelivery does not exist"}}}
-	require.Contains(t, dlq(t, d, "replay", "3f2a", "--dry-run").Stderr, "scheduler topics create --topic TOPIC --group GROUP")
+	require.Contains(t, dlq(t, d, "replay", "3f2a", "--dry-run").Stderr, "scheduler topics create --topic TOPIC --consumer-group GROUP")
 }
 
 func TestReplayOfOnlyDeletedRecordsFailsUnlessLimited(t *testing.T) {

@@ -48,8 +48,8 @@ func (f *filterFlags) addPartitions() {
 // addIdentity adds the flags that find a record by its key, name or delay-id.
 func (f *filterFlags) addIdentity(c *cobra.Command) {
 	command.KeyFilterFlags(c, &f.form.Key, &f.form.KeyHex)
-	command.OnceVar(c, &f.form.Name, "name", "exact name (header delay-name), written like a key")
-	command.OnceVar(c, &f.form.DelayID, "id", "exact delay-id, which carrying does not change")
+	command.OptionalVar(c, &f.form.Name, "name", "exact name (header delay-name), written like a key")
+	command.OptionalVar(c, &f.form.DelayID, "id", "exact delay-id, which carrying does not change")
 }
 
 // identifies reports whether a filter has one of the flags of addIdentity.

@@ -23,7 +23,7 @@ import (
 func NewHistory() *cobra.Command {
 	var since, server, output string
 	c := &cobra.Command{
-		Use:   "history --key KEY | --name NAME | --id DELAY-ID",
+		Use:   "history KEY | --name NAME | --id DELAY-ID",
 		Short: "Show what happened to the records of a key",
 		Long: fmt.Sprintf(`Show the delays, cancels, retries, dead letters and replays of a key, and what its pending records
 wait for. A name or a delay-id stands for the key of its record.
@@ -35,10 +35,10 @@ To prove "sent", it looks for each record's delay-id in its target, and reads up
 "not found" and "not verified" prove nothing, and "sent" does not say that a consumer succeeded.
 
 It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends the search.`, pending.TargetBytes>>20, pending.HistoryLimit),
-		Example: `  scheduler history -c scheduler.yaml --key order-4711
-  scheduler history -c scheduler.yaml --key order-4711 --since 2d --key-partition-only
+		Example: `  scheduler history -c scheduler.yaml order-4711
+  scheduler history -c scheduler.yaml order-4711 --since 2d --key-partition-only
   scheduler history -c scheduler.yaml --name close-4711 -o json`,
-		Args: command.Args(cobra.NoArgs),
+		Args: command.Args(cobra.MaximumNArgs(1)),
 	}
 	filter := &filterFlags{flags: c.Flags()}
 	filter.addIdentity(c)
@@ -46,7 +46,13 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 	command.FilterTimeVar(c, &since, "since", "read only what was written since this time: an age (1h, 7d), "+command.TimeFormats)
 	c.Flags().StringVar(&server, "server", "", "URL of a running DLQ service, for replays (default: dead_letters.server); uses http.token (SCHEDULER_HTTP_TOKEN)")
 	command.OutputFlag(c, &output)
-	withSession(c, func(s *session, _ []string) (err error) {
+	withSession(c, func(s *session, args []string) (err error) {
+		if len(args) > 0 {
+			if filter.form.Key != nil || filter.form.KeyHex != nil {
+				return command.Usagef("the key is given twice, as the argument %q and with a flag: remove one", args[0])
+			}
+			filter.form.Key = &args[0]
+		}
 		var q pending.HistoryQuery
 		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err

@@ -40,6 +40,8 @@ func RequireVisible(ctx context.Context, admin *kafka.Admin, wanted, found []str
 	switch {
 	case err != nil:
 		return err
+	case len(hidden) > 0 && len(found) > 0:
+		return acl.PartialError{Err: acl.Missing(acl.Read, acl.Topic, hidden...)}
 	case len(hidden) > 0:
 		return acl.Missing(acl.Read, acl.Topic, hidden...)
 	case len(found) > 0:

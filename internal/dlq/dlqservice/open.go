@@ -16,15 +16,18 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// OpenStore opens the configured incident store for a command. It fails if the SQLite file does not exist yet.
+// ErrStoreMissing means that the SQLite file of the incident store does not exist yet.
+var ErrStoreMissing = errors.New("there is no incident store")
+
+// OpenStore opens the configured incident store for a command. It never creates the SQLite file.
 func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadletter.Operations, error) {
 	path := sqlitePath(c)
 	if _, err := os.Stat(path); path != "" && errors.Is(err, os.ErrNotExist) {
 		if abs, err := filepath.Abs(path); err == nil {
 			path = abs // Show the absolute path, because the usual cause is a wrong working directory.
 		}
-		return nil, fmt.Errorf("there is no incident store at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
-			"name a running service with --server or dead_letters.server, or read the topics directly with --scan", path)
+		return nil, fmt.Errorf("%w at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
+			"name a running service with --server or dead_letters.server, or read the topics directly with --scan", ErrStoreMissing, path)
 	}
 	_, desk, err := openDesk(ctx, c, true, log)
 	return desk, err
