@@ -99,6 +99,7 @@ func load(t *testing.T, files fs.FS) *repository {
 		return err
 	}))
 	delete(r.text, "test/docs/references_test.go") // Its examples are broken on purpose.
+	delete(r.text, "test/compat/http_test.go")     // It reads pages in the trees of past releases.
 	return r
 }
 

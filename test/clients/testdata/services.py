@@ -30,7 +30,7 @@ logged = []
 
 
 def produce(to, *values, partition=0):
-    producer = Producer(cluster)
+    producer = Producer({**cluster, "partitioner": "murmur2_random"})
     for value in values:
         producer.produce(to, value, partition=partition)
     assert producer.flush(PATIENCE) == 0
