@@ -23,8 +23,8 @@ var shownPackages = []string{
 var notShown = []string{
 	"deadletter/alert/",
 	"deadletter/edit.go", "deadletter/operations.go", "deadletter/scan_", // only without a store
-	"deadletter/replay_recover.go", // pages show a checkbox instead
-	"deadletter/store/scope.go",    // pages do not search payloads
+	"deadletter/replay_recover.go", "internal/console/letters/progress.go", // pages show a checkbox instead
+	"deadletter/store/scope.go", // pages do not search payloads
 	"internal/dlq/dlqservice/open.go",
 	"preflight/plan.go", "preflight/rules.go",
 }
@@ -62,6 +62,9 @@ func messagesOf(t *testing.T, root fs.FS, path string) (messages []string) {
 	t.Helper()
 	source, err := fs.ReadFile(root, path)
 	require.NoError(t, err)
+	if !flagInText.Match(source) {
+		return nil
+	}
 	file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
 	require.NoError(t, err)
 	ast.Inspect(file, func(n ast.Node) bool {
