@@ -35,7 +35,7 @@ func TestUnknownKeySuggestsNearest(t *testing.T) {
 		"kafka: {sasl: {user: x}}":                          "kafka.sasl.user (scheduler.yaml:1): unknown key, the nearest known one is kafka.sasl.username",
 		"deliver: exactly-once":                             "deliver (scheduler.yaml:1): unknown key, the nearest known one is delivery",
 		"transactions: {}":                                  "transactions (scheduler.yaml:1): unknown key, the nearest known one is transaction",
-		"sources: [{topics: [a], fixed: true}]":             "sources[0].fixed (scheduler.yaml:1): unknown key, the nearest known one is ",
+		"sources: [{topics: [a], fixed: true}]":             "sources[0].fixed (scheduler.yaml:1): unknown key, sources[0] has the keys topics, ",
 		"sources: [{topics: [a], dialects: dotted}]":        "sources[0].dialects (scheduler.yaml:1): unknown key, the nearest known one is sources[0].dialect",
 		"base: &b {id: x}\ngroup: {id: y}":                  "base (scheduler.yaml:1): unknown key",
 		strings.Repeat("x", 100) + ": 1":                    "unknown key",

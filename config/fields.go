@@ -139,11 +139,8 @@ func IsSecret(path string) bool {
 	return slices.Contains(settable(configType, ""), path) && mayBeSecret(path)
 }
 
-func unknownKey(path string) string {
-	return "unknown key, the nearest known one is " + nearest(path)
-}
-
-// nearest returns the known key that the user most likely meant by path. Keys in the same section are preferred.
+// nearest returns the known key that is nearest to path, however far that is, to tell whether path may be a misspelled secret.
+// Keys in the same section are preferred.
 func nearest(path string) string {
 	parent, name := splitPath(path)
 	generic := withoutIndexes(parent)
