@@ -3,9 +3,9 @@ package config
 import (
 	_ "embed"
 	"reflect"
-	"regexp"
-	"strconv"
 	"strings"
+
+	"delay-scheduler/internal/base/yamltext"
 )
 
 //go:embed default.yaml
@@ -98,15 +98,8 @@ func scalar(v reflect.Value, f field) string {
 		return `""`
 	}
 	s := format(v)
-	if v.Kind() == reflect.String && (!plain.MatchString(s) || meaning.MatchString(s)) {
-		return strconv.Quote(escapeReferences(s))
+	if v.Kind() == reflect.String {
+		return yamltext.Quote(escapeReferences(s))
 	}
 	return s
 }
-
-// These patterns decide whether a YAML string needs quotes. The first matches text that is safe without quotes.
-// The second matches the exceptions: words that YAML would read as a boolean or null.
-var (
-	plain   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._/-]*(:[0-9]+)?$`)
-	meaning = regexp.MustCompile(`^(?i:true|false|yes|no|on|off|y|n|null)$`)
-)

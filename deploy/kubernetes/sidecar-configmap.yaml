@@ -1,4 +1,9 @@
-# The configuration of one service's sidecar. Copy it for each service and replace "orders".
+# The configuration of one service's sidecar. Copy it for each service and replace "orders". It is the output of:
+#
+#   scheduler config init --brokers kafka-bootstrap.kafka.svc:9092 --topic orders --group-id orders-delay-scheduler
+#
+# If you raise memory.budget, raise the container's memory limit too (docs/operate/memory.md).
+# A payload cache needs memory.cache_dir: /var/cache/delay-scheduler, and the emptyDir in sidecar.yaml.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,30 +14,27 @@ data:
   scheduler.yaml: |
     kafka:
       brokers: [kafka-bootstrap.kafka.svc:9092]
+      # properties_file: client.properties  # for TLS and a login, in place of brokers
     group:
-      # One group for each service: the members of a group must have the same rules.
-      id: orders-delay-scheduler
-    # Only this service's topics. The default, *-delay and *-retry, also matches those of other
-    # services, and a topic that two groups read is delivered twice.
-    sources:
+      id: orders-delay-scheduler  # for this service alone; keep it, as a new id can send records again
+    sources:  # only your own topics: one that two scheduler groups read is delivered twice
       - topics: [orders-delay]
-        names: key
+        names: key  # a cancel or replacement reaches only its own key's record
       - topics: [orders-retry]
-        retry: {}
-    targets:
-      allow: ["orders", "orders-*-redelivery"]
+        retry: {}  # five retries within about a minute; or {steps: [30s, 5m, 1h]}
+    targets:  # records for any other topic are dead-lettered
+      allow: [orders, "orders-*-redelivery"]
     forward:
-      # Records are up to this much later, for a fraction of the CPU time (docs/operate/memory.md#cpu-and-precision).
-      precision: 20ms
-    memory:
-      # Enough for about 3 million pending records in a pod, or 750,000 named ones.
-      # Raise the container's memory limit along with these (docs/operate/memory.md).
+      precision: 20ms  # records are up to this much later, for less CPU time
+    memory:  # for a sidecar of 192 MiB: about 3 million pending records, or 750,000 named ones
       budget: 32MiB
       max_in_flight: 8MiB
-      # For records with varied delays that exceed the budget (docs/operate/memory.md#payload-cache).
-      # It needs the emptyDir in sidecar.yaml.
-      # cache_dir: /var/cache/delay-scheduler
-      # cache_size: 1GiB
-    shutdown:
-      # terminationGracePeriodSeconds must exceed this plus 10 s for leaving the group.
-      drain_timeout: 20s
+    dead_letters:
+      topics: [orders-dlq]  # what "scheduler dlq" lists and replays
+
+    # With this file as scheduler.yaml, run the commands below.
+    # If orders does not exist yet, add to the first: --partitions 12 --replication 3 (1 on a single broker).
+    # If a consumer retries, add --consumer-group GROUP to the first, or its retries will not arrive.
+    #   scheduler topics create -c scheduler.yaml --topic orders --yes
+    #   scheduler check -c scheduler.yaml
+    #   scheduler run -c scheduler.yaml

@@ -13,12 +13,12 @@ import (
 func newConfig() *cobra.Command {
 	c := command.Group(&cobra.Command{
 		Use:   "config",
-		Short: "Show and validate configuration",
-		Example: `  scheduler config default > scheduler.yaml
+		Short: "Write a first configuration file (init), or show and validate one",
+		Example: `  scheduler config init --topic orders --consumer-group billing > scheduler.yaml
   scheduler config validate -c scheduler.yaml
   scheduler config show -c scheduler.yaml`,
 	})
-	c.AddCommand(newConfigDefault(), newConfigValidate(), newConfigShow())
+	c.AddCommand(newConfigInit(), newConfigDefault(), newConfigValidate(), newConfigShow())
 	return c
 }
 
@@ -26,7 +26,7 @@ func newConfigDefault() *cobra.Command {
 	return &cobra.Command{
 		Use:     "default",
 		Short:   "Print a configuration file with every key, its description and its default",
-		Example: "  scheduler config default > scheduler.yaml",
+		Example: "  scheduler config default > all-keys.yaml",
 		Args:    command.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			_, err := fmt.Fprint(c.OutOrStdout(), config.DefaultYAML())

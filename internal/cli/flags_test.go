@@ -44,7 +44,7 @@ func TestEveryCommandThatLoadsConfigAppliesSetFlag(t *testing.T) {
 		require.Equal(t, command.ExitUsage, r.Code, name)
 		require.Contains(t, r.Stderr, `forward.linger is "quick" (flag)`, name)
 	}
-	require.ElementsMatch(t, []string{"config default", "demo retry", "help", "version"}, without)
+	require.ElementsMatch(t, []string{"config default", "config init", "demo retry", "help", "version"}, without)
 }
 
 func TestDurationFlagsUseConfigSyntax(t *testing.T) {

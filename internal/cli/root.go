@@ -36,6 +36,7 @@ are stored only in Kafka and can be lost if Kafka deletes or loses them; see "sc
 Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3 partly unknown.`,
 		Example: `  scheduler demo                      # see it work in 20 seconds, nothing to install
   scheduler dev                       # an embedded broker and a scheduler on this machine
+  scheduler config init --topic orders --consumer-group billing > scheduler.yaml
   scheduler run -c scheduler.yaml     # the service
   scheduler status -c scheduler.yaml  # is the whole group on time?`,
 	})
