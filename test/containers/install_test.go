@@ -73,9 +73,8 @@ func debianPackage(t *testing.T, w *world) {
 	m.run(`dpkg --compare-versions "$(dpkg-query -Wf '${Version}' delay-scheduler)" lt 1.2.4`)
 	m.requireDemo()
 
-	// Limit the service's sources to this test's topics, because other tests share the broker.
-	m.run("sed -i 's/localhost:9092/" + inside + "/; s/enabled: false/enabled: true/' " + config)
-	m.run("echo 'sources: [{topics: [orders-delay]}, {topics: [orders-retry], retry: {}}]' >>" + config)
+	adapt := strings.NewReplacer("localhost:9092", inside, "enabled: false", "enabled: true")
+	m.run("cd /root\n" + adapt.Replace(printed(t, "Configure the service")))
 	t.Log(m.run(strings.Replace(printed(t, "Start the service"), "--replication 3", "--replication 1", 1)))
 	before := pid()
 	status := m.run("cat /proc/" + before + "/status")
@@ -88,7 +87,7 @@ func debianPackage(t *testing.T, w *world) {
 	require.Error(t, err)
 	require.Contains(t, refused, config+": permission denied: run the command as the service's user")
 	m.run("sudo -u nobody scheduler health")
-	m.run("sudo -u nobody scheduler offsets show --brokers " + inside)
+	m.run("sudo -u nobody scheduler offsets show --group-id orders-scheduler --brokers " + inside)
 
 	m.run("cd /dist; apt-get install -y --reinstall ./*.deb")
 	require.NotContains(t, []string{"0", before}, pid(), "an upgrade restarts it")

@@ -71,6 +71,9 @@ func TestPrintedConfigsHaveNamesByKeyAndOwnGroup(t *testing.T) {
 		if !strings.HasSuffix(name, ".md") {
 			continue
 		}
+		if strings.Contains(text, "scheduler config init --") { // The command's own tests check its file.
+			complete = append(complete, name)
+		}
 		for _, block := range yamlBlock.FindAllStringSubmatch(text, -1) {
 			t.Run(name, func(t *testing.T) {
 				c := parseExample(t, block[1])
@@ -112,7 +115,7 @@ func TestPrintedCommandsStartSchedulerWithFile(t *testing.T) {
 		}
 		for _, command := range runCommand.FindAllString(strings.ReplaceAll(text, "\\\n", " "), -1) {
 			commands++
-			require.Regexp(t, withFile, command, "%s: only a file can set names: key", name)
+			require.Regexp(t, withFile, command, "%s: without a file, it reads every team's topics", name)
 		}
 	}
 	require.GreaterOrEqual(t, commands, 5, "the pattern no longer finds the commands")

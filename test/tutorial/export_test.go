@@ -72,11 +72,22 @@ func newSecured(t *testing.T, delivery string) *secured {
 	s.broker.Grant(
 		testkafka.Access{User: "platform", Cluster: true, Operation: kadm.OpAll},
 		testkafka.Access{User: "platform", Topic: "*", Operation: kadm.OpAll})
-	page, err := os.ReadFile(filepath.Join(root, "docs/start/tutorial.md"))
-	require.NoError(t, err)
-	blocks := block.FindAllStringSubmatch(string(page), -1)
-	s.settings = blocks[slices.IndexFunc(blocks, func(b []string) bool { return b[1] == "yaml" })][2]
+	s.settings = tutorialConfig(t, s.broker)
 	return s
+}
+
+// tutorialConfig returns the scheduler.yaml that the tutorial's commands write, with the page's broker address.
+func tutorialConfig(t *testing.T, b *testkafka.Cluster) string {
+	t.Helper()
+	blocks := block.FindAllStringSubmatch(readPage(t, "docs/start/tutorial.md"), -1)
+	i := slices.IndexFunc(blocks, func(b []string) bool { return strings.Contains(b[2], "config init") })
+	require.NotEqual(t, -1, i, "the tutorial does not run config init")
+	f := newFollower(t, b)
+	f.linkScheduler()
+	f.do(blocks[i][2], "")
+	text, err := os.ReadFile(filepath.Join(f.dir, "scheduler.yaml"))
+	require.NoError(t, err)
+	return strings.ReplaceAll(string(text), b.Addrs()[0], "localhost:9092")
 }
 
 // follower returns a follower whose commands log in as the operator.
@@ -85,8 +96,7 @@ func (s *secured) follower(t *testing.T, env ...string) *follower {
 	f := newFollower(t, s.broker)
 	f.adapt = s.logIn
 	bin := filepath.Join(f.dir, "bin")
-	require.NoError(t, os.Mkdir(bin, 0o700))
-	require.NoError(t, os.Symlink(testproc.Scheduler(t), filepath.Join(bin, "scheduler")))
+	f.linkScheduler()
 	require.NoError(t, os.Symlink(testproc.Program(t, "examples/payments"), filepath.Join(bin, "payments")))
 	f.write("scheduler.yaml", s.settings)
 	for _, user := range []string{"platform", "operator"} {
@@ -110,9 +120,6 @@ var created = regexp.MustCompile(`(?m)^created \S+\n`)
 func (s *secured) logIn(text string) string {
 	if strings.Contains(text, "bin/payments") {
 		return text
-	}
-	if s.delivery == "exactly-once" { // The end offset in the output of "stages" counts transaction markers.
-		text = strings.ReplaceAll(text, "payments-billing-redelivery  2 ", "payments-billing-redelivery  4 ")
 	}
 	return strings.NewReplacer(
 		"localhost:9092", s.broker.ListenerAddrs(logins)[0],

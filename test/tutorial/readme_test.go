@@ -1,0 +1,62 @@
+package tutorial
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testproc"
+)
+
+// TestReadmeRunsAsPrintedBesideAnotherTeam follows the README on a shared cluster, changing only the broker's address.
+func TestReadmeRunsAsPrintedBesideAnotherTeam(t *testing.T) {
+	t.Parallel()
+	const group = "orders-scheduler"
+	b := testkafka.Start(t, testkafka.WithProperty("auto.create.topics.enable", "false"))
+	for _, topic := range []string{"orders", "mail", "mail-retry", "mail-dlq"} {
+		b.CreateTopic(topic, 1, nil)
+	}
+	// The other team retries by its own means. A scheduler that read this record would send it at once.
+	testkafka.Produce(t, b, &kgo.Record{Topic: "mail-retry", Key: []byte("mail-1"), Timestamp: time.Now().Add(-time.Minute)})
+	f := newFollower(t, b)
+	f.linkScheduler()
+	_, section, found := strings.Cut(readPage(t, "README.md"), "\n## Run it on your cluster\n")
+	require.True(t, found)
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	f.followText(section)
+	f.interrupt("bin/scheduler")
+
+	ends, err := testkafka.Admin(t, b).ListEndOffsets(t.Context(), "mail", "mail-dlq", "orders-dlq")
+	require.NoError(t, err)
+	require.Len(t, ends, 3)
+	for topic, partitions := range ends {
+		require.Zero(t, partitions[0].Offset, "records in %s", topic)
+	}
+	require.Empty(t, testkafka.Committed(t, b, group, "mail-retry"))
+
+	// The commit can pass the record that is due in 30 minutes only if it was cancelled.
+	source := testkafka.ReadExactly(t, b, "orders-delay", 3)
+	require.EqualValues(t, len(source), testkafka.Committed(t, b, group, "orders-delay")[0].Offset)
+
+	delayed := testkafka.ReadExactly(t, b, "orders", 1)[0]
+	require.Equal(t, "order-1", string(delayed.Key))
+	require.GreaterOrEqual(t, delayed.Timestamp.Sub(source[0].Timestamp), 5*time.Second)
+
+	retried := testkafka.ReadExactly(t, b, "orders-billing-redelivery", 1)[0]
+	require.Equal(t, "order-3", string(retried.Key))
+}
+
+// linkScheduler provides bin/scheduler, as "make build" does.
+func (f *follower) linkScheduler() {
+	f.t.Helper()
+	bin := filepath.Join(f.dir, "bin")
+	require.NoError(f.t, os.Mkdir(bin, 0o700))
+	require.NoError(f.t, os.Symlink(testproc.Scheduler(f.t), filepath.Join(bin, "scheduler")))
+}
