@@ -28,6 +28,7 @@ func TestHistoryPrintsEventsAndRefusesInvalidFlags(t *testing.T) {
 		require.Contains(t, strings.Join(strings.Fields(out), " "), want)
 	}
 	require.Contains(t, testcli.RequireOK(t, run("history k")).Stdout, "1 waiting")
+	require.Contains(t, testcli.RequireOK(t, run("history orders-dlq/0/0")).Stdout, "1 waiting")
 	require.Contains(t, run("pending show orders-delay/0/0").Stdout, "scheduler history --id orders-delay/0/0/")
 	require.Contains(t, run("pending list --key k").Stdout, "scheduler history")
 

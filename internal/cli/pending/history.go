@@ -26,7 +26,7 @@ func NewHistory() *cobra.Command {
 		Use:   "history KEY | --name NAME | --id DELAY-ID",
 		Short: "Show what happened to the records of a key",
 		Long: fmt.Sprintf(`Show the delays, cancels, retries, dead letters and replays of a key, and what its pending records
-wait for. A name or a delay-id stands for the key of its record.
+wait for. A name, a delay-id or a position (orders-dlq/0/42) stands for the key of its record.
 
 The command reads the sources, the group's commits, the dead-letter topics and the incident store,
 and lists what it could not see. It changes nothing and needs no running scheduler.
@@ -53,7 +53,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 			}
 			filter.form.Key = &args[0]
 		}
-		var q pending.HistoryQuery
+		q := pending.HistoryQuery{KeyOrPosition: len(args) > 0}
 		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
