@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,7 +111,7 @@ func (o DevOptions) Config() (*config.Config, error) {
 		s := &c.Sources[i]
 		if builtIn {
 			s.Carry = o.Carry
-			s.Names = "key"
+			s.Names = cmp.Or(c.NameScope, "key")
 		}
 		if s.Retry != nil {
 			o.configureRetry(s.Retry)

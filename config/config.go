@@ -16,6 +16,10 @@ type Config struct {
 	// and internal topics (__*) are never sources. Setting the list replaces both default sources,
 	// *-delay and *-retry.
 	Sources []Source `mapstructure:"sources"`
+	// NameScope is the scope of a delay-name in every source that does not set its own names. Prefer key.
+	// Empty means partition, and scheduler check then prints a note.
+	// Default: empty.
+	NameScope string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// Targets restricts the topics that records may be sent to, and how fast. A source can
 	// override allow and deny.
 	Targets Targets `mapstructure:"targets"`
@@ -36,10 +40,10 @@ type Config struct {
 	// Commit configures how progress is stored in the consumer group.
 	Commit Commit `mapstructure:"commit"`
 	// Progress configures the progress topic, which stores exactly which records are complete, so
-	// that a clean restart repeats nothing (docs/operate/progress.md).
+	// that a clean restart repeats nothing (docs/operate/operations.md#the-schedulers-own-topics).
 	Progress Progress `mapstructure:"progress"`
 	// Status configures the status topic, through which every console and scheduler status show the
-	// whole group (docs/operate/status-topic.md).
+	// whole group (docs/operate/operations.md#the-schedulers-own-topics).
 	Status Status `mapstructure:"status"`
 	// Clock configures the response to clock skew and clock jumps.
 	Clock Clock `mapstructure:"clock"`
@@ -61,7 +65,8 @@ type Config struct {
 	// Shutdown configures the graceful stop.
 	Shutdown Shutdown `mapstructure:"shutdown"`
 
-	warnings []string // warnings that Load found; Warnings adds its own
+	warnings       []string // warnings that Load found; Warnings adds its own
+	chosePartition []int    // the indexes of the sources that set "names: partition" themselves
 }
 
 // Group configures consumer group membership.
@@ -177,7 +182,7 @@ type Commit struct {
 	MetadataLimit int `mapstructure:"metadata_limit" range:"256..32767"`
 	// Format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a
 	// partition moves to a newer version when it needs one and every member can read it. Set ds1 before a rollback to
-	// 0.1.0, which reads only ds1 (docs/operate/upgrade.md). Cancelling by position needs ds2, and sources[].carry
+	// a release that reads only ds1 (docs/operate/upgrade-earlier.md). Cancelling by position needs ds2, and sources[].carry
 	// needs ds3. With ds1, the progress topic is not used.
 	// Default: auto.
 	Format string `mapstructure:"format" oneof:"auto ds1" optional:"true"`

@@ -50,7 +50,7 @@ type DeadLetters struct {
 	// Default: 3.
 	ReplayLimit int `mapstructure:"replay_limit" range:"1..1000"`
 	// AllowEdits lets operators change a dead letter's value and headers for a replay: in the console,
-	// through the API and with --precheck (docs/guides/fix-and-replay.md).
+	// through the API and with --precheck (docs/guides/dlq-service.md#fix-and-replay).
 	// Default: false.
 	AllowEdits bool `mapstructure:"allow_edits"`
 	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,

@@ -218,15 +218,16 @@ sources:
     max_delay: 90d
     # carry lets delays outlive the topic's retention.ms. A pending record is appended to its
     # partition again each time half of the retention has passed. It needs Write and
-    # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/carry.md).
+    # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/producers.md#long-delays).
     carry: false
     # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
     # key. With partition, the name alone must match within the partition; a match between different keys is reported as the
-    # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+    # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
+    # A source that omits it takes the top-level names, if that is set.
     # One of: partition, key.
     names: partition
     # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
-    # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/pending.md).
+    # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
     # Range: 1s to 36500d.
     max_lateness: ""
     # dead_letter_topic receives this source's dead letters and must exist. The DLQ service and the
@@ -307,6 +308,11 @@ sources:
         # the consumer calls. 0s sends the backlog at once.
         # Range: 0s to 1d.
         catch_up: 30m
+
+# names is the scope of a delay-name in every source that does not set its own names. Prefer key.
+# Empty means partition, and scheduler check then prints a note.
+# One of: partition, key.
+names: ""
 
 # targets restricts the topics that records may be sent to, and how fast. A source can
 # override allow and deny.
@@ -436,7 +442,7 @@ forward:
   linger: 5ms
   # precision rounds the time of sending up to a multiple of this interval, so no record is early. A higher
   # value makes fewer and larger requests, which saves CPU time but makes records later
-  # (docs/operate/operations.md). It must be whole milliseconds.
+  # (docs/operate/memory.md#cpu-and-precision). It must be whole milliseconds.
   # Range: 1ms to 250ms.
   precision: 1ms
   # request_timeout is how long a broker may take to acknowledge a produce request. A request
@@ -468,13 +474,13 @@ commit:
   metadata_limit: 4096
   # format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a
   # partition moves to a newer version when it needs one and every member can read it. Set ds1 before a rollback to
-  # 0.1.0, which reads only ds1 (docs/operate/upgrade.md). Cancelling by position needs ds2, and sources[].carry
+  # a release that reads only ds1 (docs/operate/upgrade-earlier.md). Cancelling by position needs ds2, and sources[].carry
   # needs ds3. With ds1, the progress topic is not used.
   # One of: auto, ds1.
   format: auto
 
 # progress configures the progress topic, which stores exactly which records are complete, so
-# that a clean restart repeats nothing (docs/operate/progress.md).
+# that a clean restart repeats nothing (docs/operate/operations.md#the-schedulers-own-topics).
 progress:
   # enabled turns the progress topic on or off. If empty, the group uses it when it can, and otherwise logs a
   # warning. With true, a process that cannot use the topic is not ready and does not join the group. With false,
@@ -488,7 +494,7 @@ progress:
   topic: ""
 
 # status configures the status topic, through which every console and scheduler status show the
-# whole group (docs/operate/status-topic.md).
+# whole group (docs/operate/operations.md#the-schedulers-own-topics).
 status:
   # enabled makes this process write and read reports. With false, its console shows only itself,
   # and other consoles show it as unknown. Delivery never depends on the topic.
@@ -544,7 +550,7 @@ dead_letters:
   # Range: 1 to 1000.
   replay_limit: 3
   # allow_edits lets operators change a dead letter's value and headers for a replay: in the console,
-  # through the API and with --precheck (docs/guides/fix-and-replay.md).
+  # through the API and with --precheck (docs/guides/dlq-service.md#fix-and-replay).
   allow_edits: false
   # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
   # such as [authorization, "*card*"]. With a mask, a value that is not a JSON object or array,

@@ -8,7 +8,7 @@ import (
 // devKeys is the allow list of "scheduler dev -c", by section. It has the keys that decide what happens to a record. A key
 // with an address, a path or a secret must never be added: dev is given production's file.
 var devKeys = map[string][]string{
-	"":      {"kafka", "sources", "targets", "schedules", "delivery", "forward", "commit", "dead_letters"},
+	"":      {"kafka", "sources", "names", "targets", "schedules", "delivery", "forward", "commit", "dead_letters"},
 	"kafka": {"max_decompressed_batch"},
 	"sources[]": {
 		"topics", "business_topic", "ladder", "delay", "base", "integers", "targets", "max_delay", "carry", "names",

@@ -41,7 +41,7 @@ type Forward struct {
 	Linger time.Duration `mapstructure:"linger" range:"0s..1s"`
 	// Precision rounds the time of sending up to a multiple of this interval, so no record is early. A higher
 	// value makes fewer and larger requests, which saves CPU time but makes records later
-	// (docs/operate/operations.md). It must be whole milliseconds.
+	// (docs/operate/memory.md#cpu-and-precision). It must be whole milliseconds.
 	// Default: 1ms.
 	Precision time.Duration `mapstructure:"precision" range:"1ms..250ms" optional:"true"`
 	// RequestTimeout is how long a broker may take to acknowledge a produce request. A request

@@ -120,6 +120,7 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	d.given = map[string]bool{}
 	d.section(values, valueOf(c), "")
 	c.fill()
+	c.inheritNames(d.given)
 	usable := d.readProperties(c)
 	found := slices.Concat(known, d.problems)
 	c.Kafka.readBrokers(&found, d.given["kafka.tls.enabled"])

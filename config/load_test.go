@@ -51,7 +51,7 @@ func TestEmptyConfigGivesDefaults(t *testing.T) {
 }
 
 func TestDefaultYAMLMatchesDefaults(t *testing.T) {
-	require.Equal(t, Default(), load(t, DefaultYAML()))
+	require.Equal(t, Default(), loadPrinted(t, DefaultYAML()))
 }
 
 func TestPrintedConfigLoadsAsSameConfig(t *testing.T) {
@@ -62,8 +62,8 @@ sources:
   - {topics: ["*"], delay: 1d, targets: {allow: [a, "b*"]}}
   - {topics: [x.retry], max_delay: 36h, dead_letter_topic: x-dlq, retry: {steps: [30s, 1h30m], jitter: 0.25, max_age: 1d}}
 `[1:])
-	require.Equal(t, c, load(t, c.Show()), c.Show())
-	require.Equal(t, Default(), load(t, Default().Show()))
+	require.Equal(t, c, loadPrinted(t, c.Show()), c.Show())
+	require.Equal(t, Default(), loadPrinted(t, Default().Show()))
 }
 
 func TestLoadCopiesEveryYAMLSettingIntoConfigStruct(t *testing.T) {
@@ -135,7 +135,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x",
 		"progress.enabled": "true", "progress.topic": "x", "group.create_topics": "false", "status.enabled": "false", "status.topic": "x",
 		"schedules.topics": "*-schedule", "schedules.max_count": "9", "schedules.max_bytes": "1GiB", "schedules.missed_after": "5s", "schedules.max_missed": "9",
-		"delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
+		"names": "key", "delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
 		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB", "memory.cache_dir": "/var/cache/scheduler", "memory.cache_size": "2GiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms", "forward.precision": "20ms",
@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 156, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 74 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 157, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 75 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

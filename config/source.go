@@ -50,16 +50,17 @@ type Source struct {
 	MaxDelay time.Duration `mapstructure:"max_delay" range:"1s..36500d"`
 	// Carry lets delays outlive the topic's retention.ms. A pending record is appended to its
 	// partition again each time half of the retention has passed. It needs Write and
-	// DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/carry.md).
+	// DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/producers.md#long-delays).
 	// Default: false.
 	Carry bool `mapstructure:"carry"`
 	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
 	// key. With partition, the name alone must match within the partition; a match between different keys is reported as the
-	// degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/pending.md).
+	// degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
+	// A source that omits it takes the top-level names, if that is set.
 	// Default: partition.
 	Names string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// MaxLateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
-	// waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/pending.md).
+	// waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
 	// Default: empty.
 	MaxLateness time.Duration `mapstructure:"max_lateness" range:"1s..36500d" optional:"true"`
 	// DeadLetterTopic receives this source's dead letters and must exist. The DLQ service and the

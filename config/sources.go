@@ -65,6 +65,7 @@ func (c *Config) Warnings() []string {
 		w = append(w, fmt.Sprintf("group.session_timeout (%s) is above group.rebalance_timeout (%s): without group.instance_id this only delays the rebalance after a crash",
 			formatDuration(c.Group.SessionTimeout), formatDuration(c.Group.RebalanceTimeout)))
 	}
+	w = append(w, c.namesWarnings()...)
 	w = append(w, c.scheduleWarnings()...)
 	w = append(w, c.insecure()...)
 	w = append(w, shadowed("sources", len(c.Sources), func(i int) []string { return c.Sources[i].Topics })...)
