@@ -48,6 +48,9 @@ func (in *intake) examine(b *Batch) bool {
 		return false
 	}
 	c.undecided = false
+	if c.examined { // The wait for this record was no part of the rebuild, whose duration is also the estimate for refetches.
+		in.rebuild.restartClock()
+	}
 	// A record has scheduler headers, so replace the placeholder commit with real progress at once. From the placeholder, the next
 	// owner could not tell that Kafka has deleted pending records in the meantime.
 	in.advanced()

@@ -148,6 +148,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 		in.canceller.copies.CaughtUp()
 	}
 	in.producers.endBatch(b, now)
+	in.producers.flushWellFormed(boot)
 	in.liftEmptyHold(offsets)
 	in.retries.flush(b.Records)
 	in.metrics.recentRetries.take(&in.retried, boot)

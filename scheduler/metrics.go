@@ -24,6 +24,7 @@ type metrics struct {
 	// These are for the status reports.
 	misspellings  misspellings
 	recentRetries recentRetries
+	recentIntake  recentIntake
 }
 
 func (m *metrics) carryCounters() []*prometheus.CounterVec {

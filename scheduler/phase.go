@@ -73,7 +73,7 @@ func (p *partition) keep(s Session, c Claim) bool {
 		return false
 	}
 	p.beginSession(s)
-	p.log.Info("partition kept", zap.Int("pending", p.store.Offsets().Pending()))
+	p.log.Debug("partition kept", zap.Int("pending", p.store.Offsets().Pending()))
 	return true
 }
 

@@ -29,6 +29,7 @@ type producerFaults struct {
 
 	warnedFuture, warnedSwapped bool
 	skip                        skippedBackoff
+	wellFormed                  bool // recentIntake does not know of the last well-formed record yet; this saves a lock for each record
 }
 
 type skippedBackoff struct {
@@ -59,6 +60,11 @@ func (f *producerFaults) endBatch(b *Batch, now int64) {
 // check logs and counts a producer's mistakes in the record just parsed: a misspelt header, an integer in the wrong byte order, a
 // timestamp in the future, or a timestamp so old that a retry skips its backoff.
 func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay.Refusal, now int64, boot time.Duration) {
+	if ref == nil {
+		f.wellFormed = true
+	} else {
+		f.refused(rec, ref, boot)
+	}
 	for i := range rec.Headers {
 		if spelling.Suspect(rec.Headers[i].Key) {
 			f.checkSpelling(rec, &rec.Headers[i], boot)
@@ -84,6 +90,31 @@ func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay
 	backsOff := f.source.Policy != nil && !f.source.Rules.OriginTime && ref == nil && !found.Absolute && req.Due > req.Base
 	if age := f.caughtUp - req.Base; backsOff && age > skew && !f.clock.unconfirmed() {
 		f.skipped(skippedBackoff{offset: rec.Offset, age: time.Duration(age) * time.Millisecond, at: boot})
+	}
+}
+
+// refused counts a record that will be dead-lettered, and logs it if its headers are the cause.
+func (f *producerFaults) refused(rec *delay.Record, ref *delay.Refusal, boot time.Duration) {
+	recent := &f.metrics.recentIntake
+	if ref.Reason == delay.ReasonMalformedHeader {
+		f.flushWellFormed(boot)
+		recent.addMalformed(&f.claim, rec.Offset, boot)
+	} else {
+		f.wellFormed = true
+	}
+	switch ref.Reason {
+	case delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused:
+		if recent.mayLog(f.claim.Topic, ref.Reason, boot) {
+			f.log.Warn("a record is invalid and goes to the dead-letter topic",
+				zap.Int64("offset", rec.Offset), zap.String("reason", string(ref.Reason)), zap.String("detail", ref.Detail))
+		}
+	}
+}
+
+func (f *producerFaults) flushWellFormed(boot time.Duration) {
+	if f.wellFormed {
+		f.wellFormed = false
+		f.metrics.recentIntake.addWellFormed(f.claim.Topic, boot)
 	}
 }
 

@@ -48,6 +48,11 @@ func newRebuild(sc *scope, load *rebuildLoad) rebuild {
 	return rebuild{scope: sc, load: load, began: boot, logged: boot, target: -1}
 }
 
+func (r *rebuild) restartClock() {
+	r.began = r.clock.Boot()
+	r.logged = r.began
+}
+
 func (r *rebuild) estimate(offsets *offset.Tracker, b *Batch) {
 	if r.target >= 0 {
 		return
@@ -106,7 +111,11 @@ func (r *rebuild) advance(offsets *offset.Tracker, records int, boot time.Durati
 	if r.done = position >= r.target && !offsets.Restoring(); r.done {
 		r.release()
 		r.metrics.rebuild.Observe((boot - r.began).Seconds())
-		r.log.Info("buckets rebuilt", zap.Duration("took", boot-r.began), zap.Int64("records", r.records),
+		level := zap.DebugLevel
+		if r.logged > r.began { // Its progress was logged, so its end is too.
+			level = zap.InfoLevel
+		}
+		r.log.Log(level, "buckets rebuilt", zap.Duration("took", boot-r.began), zap.Int64("records", r.records),
 			zap.Int64("skippable", r.skippable), zap.Int("pending", offsets.Pending()))
 	} else if boot-r.logged >= progressEvery {
 		r.logged = boot

@@ -228,7 +228,7 @@ func (s *Scheduler) Assign(session Session, claims []Claim) {
 		s.startSearch(one)
 	}
 	s.forget()
-	s.log.Info("partitions assigned", zap.String("session", session.ID()), zap.Int("claims", len(claims)), zap.Int("kept", len(kept)))
+	s.log.Debug("partitions assigned", zap.String("session", session.ID()), zap.Int("claims", len(claims)), zap.Int("kept", len(kept)))
 }
 
 func (s *Scheduler) isStopping() bool {

@@ -194,7 +194,7 @@ func (p *partition) startFrom(set *offset.Set, memory []remembered) {
 	if !p.stopping {
 		p.reader.open(p.intake.start.from)
 	}
-	p.log.Info("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", offsets.Restoring()))
+	p.log.Debug("partition claimed", zap.Int64("committed", p.claim.Committed), zap.Bool("completed_set", offsets.Restoring()))
 	p.progress.continueAs(offsets)
 }
 

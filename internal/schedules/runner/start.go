@@ -104,7 +104,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 		p.log.Warn(fresh.Gap.Describe(), zap.Bool("foreign_commit", e.foreign))
 		p.reset(fresh, 0)
 	case beginNow:
-		level := zap.InfoLevel
+		level := zap.DebugLevel
 		if e.lastDue > e.writtenUpTo() {
 			level = zap.WarnLevel
 		}
