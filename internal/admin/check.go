@@ -22,10 +22,11 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings := preflight.Judge(facts)
+	findings := slices.Concat(preflight.Judge(facts), SourceKindNotes(c, facts.Sources), namesNotes(c))
 	if facts.Unreachable != "" {
 		return findings, nil
 	}
+	findings = append(findings, nearNameNotes(ctx, c, facts.Patterns)...)
 	findings = append(findings, checkStoreRetention(ctx, c, facts.DeadLetters)...)
 	if facts.Schedules != nil {
 		for _, t := range facts.Schedules.Topics {

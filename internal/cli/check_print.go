@@ -25,7 +25,8 @@ func resultOf(f preflight.Finding) preflight.Severity {
 	return f.Severity
 }
 
-// printFindings prints the findings worst first. Unless all is set, a finding that several subjects share is one row.
+// printFindings prints the findings worst first. Unless all is set, a finding that several subjects share is one row, and passed
+// checks are only counted.
 func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
 	worstFirst := slices.Clone(findings)
 	slices.SortStableFunc(worstFirst, func(a, b preflight.Finding) int {
@@ -33,21 +34,28 @@ func printFindings(w io.Writer, findings []preflight.Finding, all bool) error {
 	})
 	groups := slices.Collect(slices.Chunk(worstFirst, 1))
 	if !all {
-		groups = groupFindings(worstFirst, rowKeyOf)
+		passed := func(f preflight.Finding) bool { return resultOf(f) == preflight.Pass }
+		groups = groupFindings(slices.DeleteFunc(worstFirst, passed), rowKeyOf)
 	}
 	var rows [][]string
 	for _, group := range groups {
 		rows = append(rows, findingRow(group))
 	}
-	if err := terminal.WrappedTable(w, []string{"RESULT", "CHECK", "SUBJECT", "FOUND"}, rows); err != nil {
-		return err
+	if len(rows) > 0 {
+		if err := terminal.WrappedTable(w, []string{"RESULT", "CHECK", "SUBJECT", "FOUND"}, rows); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	if !all {
+		fmt.Fprintln(w, "Add --all to list the checks that passed.")
 	}
 	counts := preflight.Count(findings)
 	var totals []string
 	for _, s := range preflight.Severities() {
 		totals = append(totals, fmt.Sprintf("%d %s", counts[s], s))
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(totals, ", "))
+	_, err := fmt.Fprintln(w, strings.Join(totals, ", "))
 	return err
 }
 
@@ -60,9 +68,6 @@ type rowKey struct {
 
 func rowKeyOf(f preflight.Finding) rowKey {
 	key := rowKey{severity: resultOf(f), id: f.ID}
-	if key.severity == preflight.Pass {
-		return key
-	}
 	_, consequence := splitFound(f)
 	key.consequence = withoutSubject(consequence, f.Subject)
 	key.fix = withoutSubject(f.Do, f.Subject)
@@ -112,9 +117,6 @@ func findingRow(group []preflight.Finding) []string {
 		return withFix(append(row, first.Subject, first.Found), first.Do)
 	}
 	row = append(row, terminal.Count(len(group), "subject"))
-	if resultOf(first) == preflight.Pass {
-		return append(row, "ok (--all lists them)")
-	}
 	key := rowKeyOf(first)
 	variants := groupFindings(group, observedIn)
 	if len(variants) == 1 {

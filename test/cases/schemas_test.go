@@ -102,7 +102,7 @@ func TestDecodedAvroIsSearchableExceptMaskedFields(t *testing.T) {
 		finds(masked, c.masked, "dlq", "list", "--scan", c.flag, c.text)
 	}
 	finds(masked, 1, "pending", "list", "--key", `"order-1"`)
-	require.Regexp(t, `pass +schema_registry`, stdoutOf(open.run("check")))
+	require.Regexp(t, `pass +schema_registry`, stdoutOf(open.run("check", "--all")))
 }
 
 func stdoutOf(stdout, _ string, _ int) string { return stdout }
