@@ -134,6 +134,8 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 	ctx, cancel := context.WithCancel(ctx) // Stops the background goroutines on return, even if ctx has not ended.
 	defer cancel()
 	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
+	background.Go(func() { a.logReady(ctx) })
+	background.Go(func() { a.reporter.writer.WatchTopics(ctx, p.admin) })
 	background.Go(func() { p.targets.Run(ctx) })
 	background.Go(func() { p.targets.ShortenSegments(ctx) })
 	background.Go(func() { p.targets.WatchPrevious(ctx, p.sources) })
@@ -177,6 +179,7 @@ func (a *App) runDLQ(ctx, hurry context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	background.Go(func() { a.health.watch(ctx, a.reporter.notice) })
+	background.Go(func() { a.logReady(ctx) })
 	background.Go(func() { a.compareStores(ctx) })
 	return a.dlq.Run(ctx, hurry)
 }

@@ -45,6 +45,7 @@ type parts struct {
 	joined    atomic.Bool    // the process has joined the group at least once
 
 	checkpoints *progress.Checkpoints
+	admin       *kafka.Admin
 }
 
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
@@ -94,6 +95,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		return nil, err
 	}
 	closers.AddFunc("admin client", adminClient.Close)
+	p.admin = adminClient
 	retention := monitor.NewRetentionCache()
 	p.members = monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
 	p.targets = targets.NewMember(c, cluster, adminClient, p.members, log)

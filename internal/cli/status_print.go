@@ -97,7 +97,7 @@ func (p *statusPage) figures(d *verdict.Document) {
 		if t.Held > 0 {
 			field("held", human.Count(t.Held))
 		}
-		field("due", formatDue(d.Due, d.Time))
+		field("due", formatDue(d.Due))
 		a := d.LastMinute
 		field("last minute", fmt.Sprintf("%s forwarded (%s/s), %s dead-lettered", human.Count(a.Forwarded), human.Rate(a.ForwardedPerSecond), human.Count(a.DeadLettered)))
 		if a.P99 != nil {
@@ -111,19 +111,34 @@ func (p *statusPage) figures(d *verdict.Document) {
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// formatDue says how many records are due now, and within about a minute, an hour and a day. The histogram's buckets are aligned
-// to the clock, so a period can be shorter than that; formatDue prints the real length, such as "59 min 30 s".
-func formatDue(d *verdict.Due, now time.Time) string {
-	parts := []string{human.Count(d.Now) + " now"}
-	for _, r := range []verdict.Range{d.Minute, d.Hour, d.Day} {
-		end := r.Start.Add(time.Duration(len(r.Counts)) * seconds(r.Step))
-		part := human.Count(r.Total) + " within " + human.Duration(end.Sub(now.Truncate(time.Second)))
+// formatDue says how many records are due now, and within a minute, an hour and a day. It omits a period that adds no record. The
+// histogram's buckets are aligned to the clock, so the hour can lack a minute, and the day an hour.
+func formatDue(d *verdict.Due) string {
+	var parts []string
+	if d.Now > 0 {
+		parts = append(parts, human.Count(d.Now)+" now")
+	}
+	periods := []string{"1 min", "about 1 h", "about 1 day"}
+	listed := 0
+	for i, r := range []verdict.Range{d.Minute, d.Hour, d.Day} {
+		if r.Total <= listed {
+			continue
+		}
+		listed = r.Total
+		part := human.Count(r.Total) + " within " + periods[i]
 		if r.Estimated {
-			part = "about " + part
+			part += " (estimated)"
 		}
 		parts = append(parts, part)
 	}
-	return strings.Join(append(parts, human.Count(d.Day.Later)+" later"), ", ")
+	if d.Day.Later > 0 {
+		later := " later"
+		if listed == 0 {
+			later = " in about 1 day or later"
+		}
+		parts = append(parts, human.Count(d.Day.Later)+later)
+	}
+	return cmp.Or(strings.Join(parts, ", "), "nothing")
 }
 
 func formatLateness(l *verdict.Lateness) string {
@@ -148,7 +163,11 @@ func (p *statusPage) targets(d *verdict.Document) {
 	})
 	var rows, notes [][]string
 	for _, t := range sorted[:min(len(sorted), statusTargets)] {
-		rows = append(rows, []string{t.Name, cmp.Or(t.State(t.Paused), "active"), human.Count(t.Pending), human.Count(t.Waiting)})
+		otherwise := "active"
+		if t.Missing {
+			otherwise = "missing"
+		}
+		rows = append(rows, []string{t.Name, cmp.Or(t.State(t.Paused), otherwise), human.Count(t.Pending), human.Count(t.Waiting)})
 		notes = append(notes, targetNotes(t.Status, d.Time))
 	}
 	fmt.Fprintln(p)

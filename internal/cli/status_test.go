@@ -62,7 +62,8 @@ func TestStatusPrintsCountsByTimeUntilDue(t *testing.T) {
 	v.Forecast.Due, v.Forecast.Hour.Counts[5], v.Forecast.Day.Counts[0], v.Forecast.Day.Later, v.Forecast.Day.Estimated = 1, 2, 3, 4, true
 	d, err := verdict.Describe(v, "", verdict.Observer{})
 	require.NoError(t, err)
-	require.Equal(t, "1 now, 0 within 1 min, 2 within 59 min 30 s, about 3 within 23 h 39 min, 4 later", formatDue(d.Due, d.Time))
+	require.Equal(t, "1 now, 2 within about 1 h, 3 within about 1 day (estimated), 4 later", formatDue(d.Due))
+	require.Equal(t, "nothing", formatDue(&verdict.Due{}))
 }
 
 type changingGroup struct{ atomic.Pointer[status.View] }

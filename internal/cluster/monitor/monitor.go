@@ -134,6 +134,9 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 // Check returns the result of the latest preflight check of the cluster.
 func (s *Set) Check() Check { return s.preflight.report() }
 
+// Checked reports whether the first preflight check has ended, and its findings are logged.
+func (s *Set) Checked() bool { return len(s.preflight.current()) > 0 }
+
 // CheckAgain starts a preflight check, unless one is running or has just ended. It does not wait.
 func (s *Set) CheckAgain() { s.preflight.request() }
 

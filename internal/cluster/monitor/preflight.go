@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -147,9 +148,16 @@ func (m *preflightMonitor) checkOnce(ctx context.Context, logged map[preflight.F
 			Found: "the cluster could not be checked: " + err.Error(), Do: "look for slow or throttling brokers",
 		})
 	}
+	m.logNew(findings, logged)
 	m.mu.Lock()
 	m.findings = findings
 	m.mu.Unlock()
+}
+
+// logNew logs the failures and warnings that are not in logged. Those that differ only in their subjects share a line.
+func (m *preflightMonitor) logNew(findings []preflight.Finding, logged map[preflight.Finding]bool) {
+	var lines []preflight.Finding // without subjects
+	subjects := map[preflight.Finding][]string{}
 	for _, f := range findings {
 		// Log each finding once. The key omits the finding's message, which may contain a time or a count that changes.
 		key := preflight.Finding{ID: f.ID, Severity: f.Severity, Subject: f.Subject}
@@ -158,8 +166,16 @@ func (m *preflightMonitor) checkOnce(ctx context.Context, logged map[preflight.F
 		}
 		if (f.Severity == preflight.Fail || f.Severity == preflight.Warn) && !logged[key] {
 			logged[key] = true
-			m.log.Warn("check: "+f.Found, zap.String("severity", string(f.Severity)), zap.String("check", f.ID), zap.String("subject", f.Subject), zap.String("do", f.Do))
+			f.Subject = ""
+			if subjects[f] == nil {
+				lines = append(lines, f)
+			}
+			subjects[f] = append(subjects[f], key.Subject)
 		}
+	}
+	for _, f := range lines {
+		m.log.Warn("check: "+f.Found, zap.String("severity", string(f.Severity)), zap.String("check", f.ID),
+			zap.String("subject", strings.Join(subjects[f], ", ")), zap.String("do", f.Do))
 	}
 }
 

@@ -84,6 +84,8 @@ func bodyOf(r *Report, shrink int) *body {
 	b.Retries = first(b, "topics with retries", r.Retries, maxTargets>>shrink)
 	b.Schedules = first(b, "notes on schedules", r.Schedules, maxFailing>>shrink)
 	b.Misspellings = first(b, "misspelt headers", r.Misspellings, maxFailing>>shrink)
+	b.Intake = first(b, "sources with recent records", r.Intake, maxTargets>>shrink)
+	b.Missing = first(b, "missing topics", r.Missing, maxFailing>>shrink)
 	largestFirst := func(a, b string) int { return cmp.Or(r.Limited[b]-r.Limited[a], cmp.Compare(a, b)) }
 	for _, target := range first(b, "paused or limited backlogs", slices.SortedFunc(maps.Keys(r.Limited), largestFirst), maxTargets>>shrink) {
 		b.Limited[target] = r.Limited[target]

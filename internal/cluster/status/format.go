@@ -6,6 +6,7 @@ import (
 	"unicode"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/targets/state"
@@ -13,7 +14,7 @@ import (
 )
 
 // A status record's value is two lines of JSON, a head and a body. The history for the charts needs only the head, which is cheap
-// to parse. docs/reference/protocol.md describes the format. Adding a field or column does not change formatVersion.
+// to parse. docs/internals/status-reports.md describes the format. Adding a field or column does not change formatVersion.
 const (
 	formatVersion = 1
 	// MaxReport is the largest record value, in bytes.
@@ -69,6 +70,8 @@ type body struct {
 	Retries      []figures.Retries     `json:"retries,omitempty"`
 	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`
 	Schedules    []figures.Schedules   `json:"schedules,omitempty"`
+	Intake       []figures.Intake      `json:"intake,omitempty"`
+	Missing      []missing.Topic       `json:"missing,omitempty"`
 	Truncated    []string              `json:"truncated,omitempty"`
 }
 
@@ -201,6 +204,12 @@ func (b *body) cleanText() {
 	}
 	for i := range b.Schedules {
 		names = append(names, &b.Schedules[i].Topic)
+	}
+	for i := range b.Intake {
+		names = append(names, &b.Intake[i].Topic)
+	}
+	for i := range b.Missing {
+		names = append(names, &b.Missing[i].Name, &b.Missing[i].Near)
 	}
 	for i := range b.Truncated {
 		names = append(names, &b.Truncated[i])

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 )
@@ -21,9 +22,10 @@ const (
 // description is the last DescribeGroups response for the scheduler's consumer group, with the sizes of the source topics.
 type description struct {
 	kafka.GroupState
-	asked   time.Time      // when the DescribeGroups request was sent; zero until one has succeeded
-	sources map[string]int // the number of partitions of each source topic
-	err     string         // why the last request failed
+	asked   time.Time       // when the DescribeGroups request was sent; zero until one has succeeded
+	sources map[string]int  // the number of partitions of each source topic
+	missing []missing.Topic // see View.MissingSources
+	err     string          // why the last request failed
 }
 
 // inputs is what a View is made from.
@@ -63,6 +65,9 @@ func merge(in inputs) *View {
 	if v.Unreachable == "" {
 		v.Local, v.Loading = in.local, d.asked.IsZero() || in.inbox == nil && in.local == ""
 		v.Loading = v.Loading || in.loadingPauses
+	}
+	if len(d.Members) == 0 {
+		v.MissingSources = d.missing
 	}
 	m := merger{inputs: in, view: v, members: map[string]*Member{}, ignored: map[rejection]int{}}
 	m.addMembers()

@@ -62,7 +62,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 		Host: b.Host, Listen: b.Listen, Version: b.Version, Started: v.time(b.Started), At: v.time(b.At), Store: b.Store, DeadLetters: b.DeadLetters,
 		Ready: b.Ready, NotReady: b.NotReady, NoSources: b.NoSources, Troubles: b.Troubles,
 		Used: v.within(b.Used, maxTotal), Budget: v.within(b.Budget, maxTotal), Recent: v.period(b.Recent), Total: total,
-		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast), Schedules: b.Schedules,
+		Partitions: v.partitions(b.Partitions), Forecast: v.forecast(b.Forecast), Schedules: b.Schedules, Intake: b.Intake, Missing: b.Missing,
 		Lanes: b.Lanes, Outages: b.Outages, Limited: b.Limited, Retries: b.Retries, Misspellings: b.Misspellings, Truncated: b.Truncated,
 	}
 	if d := r.DeadLetters; d != nil {
@@ -82,6 +82,11 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 		v.within(n.Began, maxCount)
 		v.within(n.Exhausted, maxCount)
 	}
+	for _, in := range r.Intake {
+		v.within(in.Malformed, maxTotal)
+		v.within(in.WellFormedAge.Milliseconds(), maxCount)
+		v.within(in.MalformedAge.Milliseconds(), maxCount)
+	}
 	for target, n := range r.Limited {
 		v.require(target == clean(target, maxName))
 		v.count(n)
@@ -99,7 +104,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	// A report from a DLQ service must not have a scheduler's figures. The service is not in the consumer group, so a forged
 	// report in its name could not be detected.
 	v.require(!r.DLQOnly || len(r.Partitions)+len(r.Lanes)+len(r.Outages)+len(r.Limited)+len(r.Pauses) == 0 && h.Pending+total.Forwarded == 0)
-	v.require(!r.DLQOnly || len(r.Retries)+len(r.Misspellings)+len(r.Schedules) == 0)
+	v.require(!r.DLQOnly || len(r.Retries)+len(r.Misspellings)+len(r.Schedules)+len(r.Intake)+len(r.Missing) == 0)
 	if v.failed {
 		return nil, errRange
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/targets/state"
@@ -55,6 +56,8 @@ type Report struct {
 	Retries       []figures.Retries
 	Misspellings  []figures.Misspelling
 	Schedules     []figures.Schedules
+	Intake        []figures.Intake
+	Missing       []missing.Topic // of the named sources and the targets of pending records
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
 	Truncated []string

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/cluster/monitor"
 	"delay-scheduler/internal/figures"
 	"delay-scheduler/internal/targets/state"
@@ -48,6 +49,8 @@ type View struct {
 	Ignored []Ignored
 	// Stored has the pauses that members should obey. Pauses has those that they do obey.
 	Stored StoredPauses
+	// MissingSources is set only while the group has no member to report them. It follows this process's configuration.
+	MissingSources []missing.Topic
 
 	// The remaining fields combine the data of the members that have a current report.
 

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -107,6 +108,7 @@ func (w *watch) run(ctx context.Context) {
 // describe keeps the group's description current.
 func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 	var topics []kafka.TopicInfo
+	var absent []missing.Topic
 	var listed time.Time
 	var subscribed map[string]bool
 	for ; ctx.Err() == nil; wait.Sleep(ctx, describeInterval) {
@@ -123,7 +125,11 @@ func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 			if topics, err = w.sources(limited, admin, subscribed); err == nil {
 				listed = time.Now()
 			}
+			if len(d.Members) == 0 && w.self == nil { // A process without any source topic joins no group.
+				absent, _ = missing.Sources(limited, admin, w.config) // A failure only omits a note.
+			}
 		}
+		d.missing = absent
 		cancel()
 		if err != nil {
 			w.update(func() { w.description.err = inspect.ErrText(err) })

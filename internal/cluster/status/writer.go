@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cluster/missing"
 	"delay-scheduler/internal/figures"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // Process is the process that a Writer reports on.
 type Process interface {
-	// Report returns a new report, without any network request. It leaves the fields Group, Process, At and Forecast empty.
+	// Report returns a new report, without any network request. It leaves the fields Group, Process, At, Forecast and Missing empty.
 	Report() *Report
 	// Forecast counts the pending records by due time. It is called only if the latest Report showed pending records.
 	Forecast(context.Context) (*figures.Forecast, error)
@@ -54,6 +55,8 @@ type Writer struct {
 	log       *zap.Logger
 
 	forecaster      *forecaster
+	sources         []string // those that the configuration lists by name
+	missing         *missing.Watcher
 	history         *history // this process's own history, shown if the status topic cannot be read
 	wake            chan struct{}
 	failure         atomic.Pointer[string]    // why the last write failed
@@ -71,6 +74,7 @@ func NewWriter(c *config.Config, p Process, log *zap.Logger, reg prometheus.Regi
 	w := &Writer{
 		group: c.Group.ID, id: rand.Text()[:12], process: p, retry: min(c.Kafka.MetadataRefresh, refusedRetry), log: log.Named("status"),
 		forecaster: newForecaster(p.Forecast), history: newHistory(), wake: make(chan struct{}, 1),
+		sources: missing.SourceNames(c), missing: missing.NewWatcher(c),
 		written: reports.WithLabelValues("written"), failed: reports.WithLabelValues("failed"),
 	}
 	w.limit = MaxReport
@@ -94,7 +98,14 @@ func (w *Writer) report(ctx context.Context, watched bool) *Report {
 	r := w.process.Report()
 	r.Group, r.Process, r.At = w.group, w.id, wall.Now().UTC()
 	r.Forecast = w.forecaster.get(ctx, r.Partitions, watched)
+	r.Missing = w.missing.Among(w.neededTopics(r))
 	return r
+}
+
+// Attempted reports whether the first write has ended, or there is no topic to write to.
+func (w *Writer) Attempted() bool {
+	ended := w.acknowledged.Load() != nil || w.failure.Load() != nil
+	return ended || w.topic == nil
 }
 
 // Run writes a report every Interval until ctx ends. It then writes a last report that says that the process has stopped.

@@ -101,6 +101,8 @@ type Target struct {
 	Name   string `json:"name"`
 	Paused bool   `json:"paused"`
 	targets.Status
+	// Missing is for the table of "scheduler status". In JSON, a problem says it.
+	Missing bool `json:"-"`
 }
 
 // MemberDocument is a scheduler or a DLQ service in a Document.
@@ -157,9 +159,11 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 	if letters := OpenDeadLetters(v); letters != nil {
 		d.OpenDeadLetters = &letters.Open
 	}
+	absent := missingByName(v)
 	for i := range v.Targets {
 		t := &v.Targets[i]
-		d.Targets = append(d.Targets, Target{t.Name, t.Paused, targets.StatusOf(t, o.Trusted)})
+		_, isMissing := absent[t.Name]
+		d.Targets = append(d.Targets, Target{t.Name, t.Paused, targets.StatusOf(t, o.Trusted), isMissing})
 	}
 	for _, m := range processes(v) {
 		d.Members = append(d.Members, newMember(v, m))

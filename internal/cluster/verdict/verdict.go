@@ -123,8 +123,8 @@ func Judge(v *status.View, o Observer) Verdict {
 			out.Problems = append(out.Problems, p)
 		}
 	}
-	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), deadLetters(v), deletedSources(v),
-		exhaustedRetries(v), misspellings(v), schedules(v), refusedRecords(v))
+	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), malformedSources(v), deadLetters(v), deletedSources(v),
+		missingTopics(v), exhaustedRetries(v), misspellings(v), schedules(v), refusedRecords(v))
 	if !o.Kafka.Lost {
 		out.Problems = append(out.Problems, serviceDown(v)...)
 	}
