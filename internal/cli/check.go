@@ -44,7 +44,8 @@ for exactly-once delivery and GROUP.replay.:check for replays. Nothing uses them
   unknown  the check could not be completed; the reason is shown
 
 The worst findings come first. A finding that several topics share is printed once, with SUBJECT
-in place of each name. --all and -o json have one entry for each subject.
+in place of each name. Passed checks are only counted. --all and -o json have one entry for each
+check and subject.
 
 The exit code is 1 if a check fails, or if --timeout passes. The finding "unfinished" then says
 what is not checked.`,
@@ -55,7 +56,7 @@ what is not checked.`,
 	}
 	s := command.ClusterFlags(c, command.GroupFlag)
 	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 on warnings too")
-	c.Flags().BoolVar(&all, "all", false, "list each subject in its own row, also for passed checks")
+	c.Flags().BoolVar(&all, "all", false, "list passed checks too, and each subject in its own row")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "time limit for the checks")
 	command.OutputFlag(c, &output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/admin"
 	"delay-scheduler/internal/cli/command"
 )
 
@@ -40,7 +41,7 @@ func newConfigValidate() *cobra.Command {
 		Use:   "validate",
 		Short: "Report all errors in a configuration",
 		Long: `Report all errors in a configuration, one per line, and exit with 2 if there are any. Settings that
-are valid but probably unintended give a warning and exit code 0. No broker is contacted.`,
+are valid but probably unintended give a warning or a note, and exit code 0. No broker is contacted.`,
 		Example: "  scheduler config validate -c scheduler.yaml",
 		Args:    command.Args(cobra.NoArgs),
 	}
@@ -48,6 +49,9 @@ are valid but probably unintended give a warning and exit code 0. No broker is c
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		name := cmp.Or(s.File, "the configuration without a file")
 		command.Warn(c, cfg.Warnings()...)
+		for _, note := range admin.SourceKindNotes(cfg, nil) {
+			fmt.Fprintf(c.ErrOrStderr(), "note: %s: %s; %s\n", note.Subject, note.Found, note.Do)
+		}
 		_, err := fmt.Fprintf(c.OutOrStdout(), "%s is valid\n", name)
 		return err
 	})

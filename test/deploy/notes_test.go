@@ -17,6 +17,7 @@ func TestChartNotesAdviseNamesByKeyAndOwnGroup(t *testing.T) {
 		"defaults":            {"{}", true, true},
 		"the manual's values": {manual, false, false},
 		"one source without":  {"config: {group: {id: own}, sources: [{topics: [a-delay]}, {topics: [b-delay], names: key}]}", true, false},
+		"a scope for all":     {"config: {names: key}", false, true},
 		"a chosen scope":      {"config: {sources: [{topics: [a-delay], names: partition}]}", false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
