@@ -12,7 +12,7 @@ import (
 type Source struct {
 	Rules  *delay.Rules
 	Policy Policy // nil: not a retry source
-	// Attempts is how many retries the policy allows. It is used only for metrics.
+	// Attempts is how many retries the policy allows. It is used only for metrics and histories.
 	Attempts int
 	// Guard is the circuit breaker that delays retries for failing targets. It may be nil.
 	Guard Guard

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -26,13 +27,22 @@ func (b *tab) findOrder(key string) {
 
 func TestPendingShowsRecordsOnTheFirstScreen(t *testing.T) {
 	t.Parallel()
-	b := openSample(t)
+	w := newWorld(t, sharedBroker(t))
+	var orders []*kgo.Record
+	for i := range 12 {
+		orders = append(orders, w.order("order-"+strconv.Itoa(i), time.Now().Add(3*time.Hour)))
+	}
+	w.produce(orders...)
+	w.start()
+	w.awaitPending(len(orders))
+
+	b := w.logIn()
 	b.follow(link("^Pending$"))
 	b.see("soonest first")
 	const rowsInView = "[...document.querySelectorAll('#results tbody tr')].filter(r => r.getBoundingClientRect().bottom <= innerHeight).length"
-	require.GreaterOrEqual(t, value[int](b, rowsInView), 8)
+	b.await(rowsInView + " >= 8")
 	b.show(phone)
-	require.GreaterOrEqual(t, value[int](b, rowsInView), 2)
+	b.await(rowsInView + " >= 2")
 
 	b.click(field(`^Select \S+$`))
 	require.Len(t, b.names(button(`selected \(1\)$`)), 3)
