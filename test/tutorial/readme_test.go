@@ -22,7 +22,7 @@ func TestReadmeRunsAsPrintedBesideAnotherTeam(t *testing.T) {
 	for _, topic := range []string{"orders", "mail", "mail-retry", "mail-dlq"} {
 		b.CreateTopic(topic, 1, nil)
 	}
-	// The other team retries by its own means. A scheduler that read this record would send it at once.
+	// The other team retries by its own means. A scheduler that claimed its topic would send this record again.
 	testkafka.Produce(t, b, &kgo.Record{Topic: "mail-retry", Key: []byte("mail-1"), Timestamp: time.Now().Add(-time.Minute)})
 	f := newFollower(t, b)
 	f.linkScheduler()
