@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,12 +22,10 @@ import (
 // answering starts a server that gives these responses in order, and then repeats the last.
 func answering(t *testing.T, answers ...http.HandlerFunc) string {
 	t.Helper()
+	var requests atomic.Int64 // Each connection has its own goroutine.
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next := answers[0]
-		if len(answers) > 1 {
-			answers = answers[1:]
-		}
-		next(w, r)
+		n := int(requests.Add(1))
+		answers[min(n, len(answers))-1](w, r)
 	}))
 	t.Cleanup(web.Close)
 	return web.URL
