@@ -28,7 +28,8 @@ type exactState struct {
 	expiredRange expiredRange
 	// inheritedEnd is the reading position of the commit from which this owner began. Only snapshots keep it.
 	inheritedEnd int64
-	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some.
+	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some. A commit has no such
+	// field: it says so by an unpredictedEnd above its offset.
 	defers bool
 }
 
@@ -147,6 +148,9 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	if !s.sameRules(fingerprint) {
 		x.unpredictedEnd = max(x.unpredictedEnd, from.end)
 	}
+	if from.decoded && from.reopened {
+		x.defers = x.unpredictedEnd > s.Offset
+	}
 	if from.end <= start {
 		x.reopened = false
 		return x
@@ -251,6 +255,9 @@ func (enc *encoder) exactSet() *exactSet {
 	st.rereadEnd = enc.rules.rereadEnd()
 	st.movedEnd = enc.rules.movedEnd
 	st.defers = enc.exact.mayHaveDeferred(enc.low)
+	if enc.exact.reopensDeferred() {
+		st.unpredictedEnd = max(st.unpredictedEnd, enc.low+1)
+	}
 	return &exactSet{exactState: st, end: enc.position()}
 }
 

@@ -141,6 +141,46 @@ func TestRefusedPendingRecordSurvivesTruncationOfItsCopy(t *testing.T) {
 	})
 }
 
+func TestRefusedPendingRecordSurvivesTruncationAndCrash(t *testing.T) {
+	for name, crash := range map[string]func(w *harness, truncate func()){
+		"before the truncation": func(w *harness, truncate func()) {
+			w.crash()
+			truncate()
+			w.start()
+		},
+		"while the log is read again": func(w *harness, truncate func()) {
+			truncate()
+			w.after(3 * time.Second)
+			w.crashAndRestart(3 * time.Second)
+			w.crashAndRestart(0)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBothModes(t, func(t *testing.T, w *harness) {
+				const delivered = 20
+				w.carrying(2 * time.Minute)
+				for range delivered {
+					w.topic.add("b", 0)
+				}
+				timer := w.topic.add("a", 3*time.Minute)
+				w.start()
+				rollBack := w.deploy(wrongRules["deny"])
+				w.after(55 * time.Second)
+				w.topic.change(func() {
+					w.topic.fetchSize = 1
+					w.topic.fetchTime = time.Second
+				})
+				crash(w, func() { w.topic.truncate(w.topic.positions(timer)[1]) })
+				w.after(25 * time.Second)
+				rollBack()
+				w.after(3 * time.Minute)
+				require.Equal(t, []int64{timer}, w.firstOffsets("a"))
+				w.once(delivered + 1)
+			})
+		})
+	}
+}
+
 func TestRefusalIsDeferredWithinNinetyDaysOrMaxDelay(t *testing.T) {
 	const day = 24 * time.Hour
 	for rule, deadLetters := range map[string][]int64{"max_delay": {1}, "deny": nil} {
