@@ -159,20 +159,20 @@ func (all results) setup() string {
 var longNumber = regexp.MustCompile(`\b\d{5,}\b`)
 
 func table(rows []figure) string {
-	limit := func(text string, met *bool, missed string) string {
-		if met != nil && !*met {
-			return text + missed
-		}
-		return text
-	}
-	lines, last := []string{"| Measurement | Figure | Value | Requirement | Goal |", "|---|---|---|---|---|"}, ""
+	lines := []string{"| Measurement | Figure | Value | Requirement |", "|---|---|---|---|"}
+	last := ""
 	for _, f := range rows {
 		measurement := ""
 		if f.Measurement != last {
-			measurement, last = "`"+f.Measurement+"`", f.Measurement
+			measurement = "`" + f.Measurement + "`"
+			last = f.Measurement
+		}
+		requirement := f.Must
+		if f.Held != nil && !*f.Held {
+			requirement += ", **missed**"
 		}
 		name := strings.TrimPrefix(f.Name, f.Measurement+": ")
-		lines = append(lines, "|"+strings.Join([]string{measurement, name, f.shown(), limit(f.Must, f.Held, ", **missed**"), limit(f.Aim, f.Reached, ", missed")}, "|")+"|")
+		lines = append(lines, "|"+strings.Join([]string{measurement, name, f.shown(), requirement}, "|")+"|")
 	}
 	return longNumber.ReplaceAllStringFunc(strings.NewReplacer("<= ", "≤", ">= ", "≥", " us", " µs", "__consumer_offsets", "`__consumer_offsets`").Replace(strings.Join(lines, "\n")),
 		func(digits string) string { return withCommas(must(strconv.Atoi(digits))) })

@@ -99,7 +99,7 @@ func TestRunOfOneBenchmarkKeepsOtherPublishedResults(t *testing.T) {
 	all, err := readResults(root)
 	require.NoError(t, err)
 	require.Equal(t, append(published(t), *r), all)
-	require.Contains(t, readFile(t, root, reportFile), "||new|value of Monday|||\n")
+	require.Contains(t, readFile(t, root, reportFile), "||new|value of Monday||\n")
 }
 
 func TestOnlyFullBenchmarkRunReplacesAllPublishedResults(t *testing.T) {
@@ -138,5 +138,5 @@ func TestBenchmarkPageOmitsLostAndEarlyCountsOfZero(t *testing.T) {
 	page := published(t).with(r).render("report.md")
 
 	require.NotContains(t, page, "x: early")
-	require.Contains(t, page, "|x: lost|2|0, **missed**||")
+	require.Contains(t, page, "|x: lost|2|0, **missed**|\n")
 }
