@@ -189,7 +189,7 @@ func (j *judge) clock() {
 	ahead := newest.Sub(j.Now)
 	switch {
 	case newest.IsZero() || -ahead > fresh:
-		j.add(IDClock, Unknown, "clock", "no record has a broker timestamp from the last minute, so the local clock cannot be compared with the brokers'",
+		j.add(IDClock, Unknown, "clock", "no partition with pending records has a broker timestamp from the last minute, so the local clock cannot be compared with the brokers'",
 			"keep the clocks synchronised (NTP); write a record to a source with LogAppendTime and check again")
 	case ahead > j.Settings.MaxSkew:
 		j.add(IDClock, Fail, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s or more (newest record of %s; clock.max_skew %s): records are delivered late", Long(ahead), of, Long(j.Settings.MaxSkew)),

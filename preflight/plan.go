@@ -224,11 +224,11 @@ func (p *planner) resolve() error {
 		p.Replication = business.Replication
 	}
 	if p.Partitions < 1 {
-		errs = append(errs, fmt.Errorf("the number of partitions is %d and topic %s does not exist to copy it from: give --partitions", p.Partitions, p.Topic))
+		errs = append(errs, fmt.Errorf("topic %s does not exist to copy the number of partitions from: give --partitions, at least 1", p.Topic))
 	}
 	switch {
 	case p.Replication < 1:
-		errs = append(errs, fmt.Errorf("the replication factor is %d and topic %s does not exist to copy it from: give --replication", p.Replication, p.Topic))
+		errs = append(errs, fmt.Errorf("topic %s does not exist to copy the replication factor from: give --replication, at least 1", p.Topic))
 	case p.Brokers > 0 && int(p.Replication) > p.Brokers:
 		errs = append(errs, fmt.Errorf("the replication factor is %d and there are %d brokers", p.Replication, p.Brokers))
 	}

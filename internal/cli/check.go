@@ -43,7 +43,7 @@ for exactly-once delivery and GROUP.replay.:check for replays. Nothing uses them
   warn     the scheduler will work, but there is a risk
   unknown  the check could not be completed; the reason is shown
 
-The worst findings come first. A finding that several topics share is printed once, with SUBJECT
+Failures and notes come first. A finding that several topics share is printed once, with SUBJECT
 in place of each name. Passed checks are only counted. --all and -o json have one entry for each
 check and subject.
 

@@ -30,5 +30,6 @@ func TestOnlyReadingCommandsScanIfNoStoreIsConfigured(t *testing.T) {
 		r := run(args)
 		require.Equal(t, command.ExitFailure, r.Code, args)
 		require.Contains(t, r.Stderr, "there is no incident store", args)
+		require.Contains(t, r.Stderr, "--again", args)
 	}
 }

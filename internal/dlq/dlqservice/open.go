@@ -27,7 +27,7 @@ func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadlett
 			path = abs // Show the absolute path, because the usual cause is a wrong working directory.
 		}
 		return nil, fmt.Errorf("%w at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
-			"name a running service with --server or dead_letters.server, or read the topics directly with --scan", ErrStoreMissing, path)
+			"name a running service with --server or dead_letters.server, or read the topics directly with --scan (a replay then needs --again)", ErrStoreMissing, path)
 	}
 	_, desk, err := openDesk(ctx, c, true, log)
 	return desk, err
