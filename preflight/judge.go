@@ -190,7 +190,7 @@ func (j *judge) clock() {
 	switch {
 	case newest.IsZero() || -ahead > fresh:
 		j.add(IDClock, Unknown, "clock", "no partition with pending records has a broker timestamp from the last minute, so the local clock cannot be compared with the brokers'",
-			"keep the clocks synchronised (NTP); write a record to a source with LogAppendTime and check again")
+			"keep the clocks synchronised (NTP); write a record with a long delay to a source with LogAppendTime and check again")
 	case ahead > j.Settings.MaxSkew:
 		j.add(IDClock, Fail, "clock", fmt.Sprintf("this machine's clock is behind the brokers' by %s or more (newest record of %s; clock.max_skew %s): records are delivered late", Long(ahead), of, Long(j.Settings.MaxSkew)),
 			"synchronise the clocks (NTP)")

@@ -195,7 +195,7 @@ func TestCheckReportsEachProblemWithAFix(t *testing.T) {
 			f.Settings.Allow, f.Security = []string{"*"}, Security{How: "no answer"}
 		}},
 		"clock behind":     {IDClock, "clock", Fail, "behind the brokers' by 2m or more", func(f *Facts) { f.Sources[0].Newest = now.Add(2 * time.Minute) }},
-		"clock not known":  {IDClock, "clock", Unknown, "no record has a broker timestamp", func(f *Facts) { f.Sources[0].Newest = now.Add(-2 * time.Minute) }},
+		"clock not known":  {IDClock, "clock", Unknown, "no partition with pending records has a broker timestamp", func(f *Facts) { f.Sources[0].Newest = now.Add(-2 * time.Minute) }},
 		"new group":        {IDGroup, "g", Fail, "KIP-848", func(f *Facts) { f.Group = Group{Next: true} }},
 		"group of Connect": {IDGroup, "g", Fail, `"connect"`, func(f *Facts) { f.Group.Type = "connect" }},
 		"group hidden":     {IDGroup, "g", Unknown, "not authorized", func(f *Facts) { f.Group.Err = "not authorized" }},
