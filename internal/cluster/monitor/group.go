@@ -79,19 +79,25 @@ func (m *groupMonitor) search(ctx context.Context, admin *kafka.Admin) {
 	for wait.Sleep(ctx, m.grace/3) {
 		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
 		if !time.Now().Before(nextSearch) {
-			// One partition of each topic is enough to find another scheduler group, because such a group commits all partitions.
-			sample := map[string][]int32{}
-			for _, st := range m.partitions() {
-				if !st.LeftAlone() {
-					sample[st.Topic] = []int32{st.Partition}
-				}
-			}
-			search := inspect.SearchGroups(limited, admin, m.config.Group.ID, sample)
+			search := inspect.SearchGroups(limited, admin, m.config.Group.ID, sampleRead(m.partitions()))
 			m.observeOthers(search)
 			nextSearch = time.Now().Add(time.Duration(search.Searched) * searchPausePerGroup)
 		}
 		cancel()
 	}
+}
+
+// sampleRead returns one partition of each topic that this member reads. That is enough to find another scheduler group, because
+// such a group commits all partitions.
+func sampleRead(partitions []scheduler.PartitionStatus) map[string][]int32 {
+	sample := map[string][]int32{}
+	for _, st := range partitions {
+		mayYetBeLeft := st.Rebuilding && st.RebuildRecords == 0
+		if !st.LeftAlone() && !mayYetBeLeft {
+			sample[st.Topic] = []int32{st.Partition}
+		}
+	}
+	return sample
 }
 
 // observeMembers checks the versions and configurations of the consumer group's members. During a rebalance they

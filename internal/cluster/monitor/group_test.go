@@ -59,3 +59,13 @@ func TestIncompleteSearchDecidesOnlyOnGroupsThatItExamined(t *testing.T) {
 	require.Equal(t, []string{"b"}, after("", preflight.OtherGroup{ID: "b", Topics: topics, Err: "timeout"}))
 	require.Empty(t, after(""))
 }
+
+func TestSearchForOtherGroupsCoversOnlyTopicsThatAreRead(t *testing.T) {
+	sample := sampleRead([]scheduler.PartitionStatus{
+		{Topic: "read"},
+		{Topic: "rebuilding", Rebuilding: true, RebuildRecords: 1},
+		{Topic: "awaiting-lookups", Rebuilding: true},
+		{Topic: "left", Phase: "left_alone"},
+	})
+	require.Equal(t, map[string][]int32{"read": {0}, "rebuilding": {0}}, sample)
+}
