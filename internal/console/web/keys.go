@@ -3,6 +3,7 @@ package web
 import (
 	"maps"
 	"strings"
+	"unicode/utf8"
 
 	"delay-scheduler/internal/base/notation"
 )
@@ -19,6 +20,9 @@ func (r *Request) TrimKeys(parameters ...string) {
 			continue
 		}
 		typed := r.Form.Get(name)
+		if !utf8.ValidString(typed) { // In a binary key, such bytes are data.
+			continue
+		}
 		trimmed := strings.TrimSpace(typed)
 		if trimmed == typed || trimmed == "" { // An empty filter would match every record.
 			continue
