@@ -13,12 +13,14 @@ var selectingFlags = []string{
 	"topic", "target", "to", "key", "key-hex", "name", "id", "cancel", "file",
 	"since", "until", "due-from", "due-before", "text", "payload", "overdue", "precheck",
 	"consumer-group", "replay", "died-again", "resume", "member", "from-group", "from-state-topic",
-	"principal", "app-principal", "dlq-principal", "operator-principal", "msk-cluster", "strimzi-cluster",
 }
 
-// connectionFlags say which installation is meant. Wrappers and charts override them by appending a value, and must still
+// connectionFlags say which installation and users are meant. Wrappers and charts override them by appending a value, and must still
 // start, so a second value gets only a note.
-var connectionFlags = []string{"config", "brokers", "group-id", "instance-id", "server", "url"}
+var connectionFlags = []string{
+	"config", "brokers", "group-id", "instance-id", "server", "url",
+	"principal", "app-principal", "dlq-principal", "operator-principal", "msk-cluster", "strimzi-cluster",
+}
 
 // recorded is a flag value that remembers each distinct text that it was set to.
 type recorded struct {
