@@ -59,6 +59,7 @@ type copies struct {
 	doubtBelow, doubtUntil int64
 	// doubtFrom is positive if the restored commit has the verdicts below that offset, and later ones may be lost; see Set.Outdated.
 	doubtFrom int64
+	drained   bool // that commit ended a clean stop, so there were probably no later ones
 	// adopted has the offsets of records that were cancelled or replaced by a copy while the tracker did not know their state,
 	// usually because Kafka had deleted them. A further copy of such a record must not be accepted.
 	adopted map[int64]struct{}
@@ -225,7 +226,13 @@ func (c *copies) doubts(offset, original int64) bool {
 	return c.inDoubt(offset) && original < c.doubtBelow
 }
 
-func (c *copies) inDoubt(offset int64) bool { return c.doubtFrom <= offset && offset < c.doubtUntil }
+func (c *copies) inDoubt(offset int64) bool {
+	return c.doubtFrom <= offset && offset < c.doubtUntil && !c.trustsCommit()
+}
+
+// trustsCommit reports whether an outdated commit counts as the last. Doubt would revive the copy of a cancelled record, and
+// prevents a loss only where Kafka has deleted an original.
+func (c *copies) trustsCommit() bool { return c.drained && len(c.deleted.pending) == 0 }
 
 func (c *copies) markUnsure(offset int64) {
 	if c.expects() {
@@ -245,7 +252,7 @@ func (c *copies) judgedTo(next int64) int64 { return max(next, c.aheadTo) }
 // judgedAll reports whether the next commit stores which copies were accepted. That requires that the partition has or expects
 // copies. The tracker must also have decided about every copy that an earlier owner may have accepted.
 func (c *copies) judgedAll(w *window) bool {
-	return c.needed(w.low) && c.judgedTo(w.next) >= c.doubtUntil
+	return c.needed(w.low) && (c.trustsCommit() || c.judgedTo(w.next) >= c.doubtUntil)
 }
 
 // restore reads from the committed set, primary, which copies were accepted and rejected. start is the
@@ -257,6 +264,7 @@ func (c *copies) restore(primary *Set, start int64) {
 	c.verdicts = primary.copies
 	if primary.outdated {
 		c.doubtFrom = primary.Reached()
+		c.drained = primary.drained
 	} else {
 		c.doubtUntil = 0
 	}
@@ -268,8 +276,10 @@ func (c *copies) restore(primary *Set, start int64) {
 }
 
 // Outdated returns the set to use if later commits may have been lost. Their owners may have accepted copies that s has not judged.
-func (s *Set) Outdated() *Set {
+// Pass drained as true if s ended a clean stop.
+func (s *Set) Outdated(drained bool) *Set {
 	r := *s
+	r.drained = drained
 	r.outdated = true
 	return &r
 }

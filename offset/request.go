@@ -34,7 +34,7 @@ func (t *Tracker) VerdictLost(offset, original int64) bool { return t.copies.dou
 // first copy of a record if the verdicts are lost, because an earlier owner has probably accepted it.
 func (t *Tracker) AdoptUnread(offset, original int64) bool {
 	c := &t.copies
-	if _, adopted := c.adopted[original]; adopted || offset >= c.doubtUntil {
+	if _, adopted := c.adopted[original]; adopted || offset >= c.doubtUntil || c.trustsCommit() {
 		return false
 	}
 	if c.doubtFrom > 0 && t.ListedAsDone(original) { // It had ended before any owner read the copy.

@@ -47,7 +47,8 @@ type processEnd struct {
 
 func TestExpiredCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
-	for _, seed := range writeSeeds(t) {
+	const copiesCancelledRecordBeyondFullIndex = 10020
+	for _, seed := range append(writeSeeds(t), copiesCancelledRecordBeyondFullIndex) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withProgress(t, true, func(_ *testing.T, w *harness) {
 				m := newWriteModel(w, seed, seed%4 >= 2, seed%8 < 4)

@@ -37,7 +37,7 @@ func (f *Facts) ExpiredCommit() *offset.Set {
 	if err != nil || !allowsExactHold(s.last.Commit) {
 		return nil
 	}
-	return set.Outdated()
+	return set.Outdated(s.last.Drained)
 }
 
 // allowsExactHold reports whether a new hold would cover just the overdue records that a commit lacks. It overrides a prediction,
