@@ -72,18 +72,21 @@ func (s *Set) holdsBelowWatermark() bool {
 func (s *Set) comparePositions(other *Set) Order {
 	watermarks := orderOf(cmp.Compare(s.completedBelow(), other.completedBelow()))
 	positions := orderOf(cmp.Compare(s.Reached(), other.Reached()))
-	cutoffs := orderOf(s.latestCutoff().Compare(other.latestCutoff()))
+	cutoffs := orderOf(s.latestCutoff(other.completedBelow()).Compare(other.latestCutoff(s.completedBelow())))
 	return watermarks | positions | cutoffs
 }
 
-// latestCutoff returns the latest record that the set's writer has seen fall due, or noKey.
-func (s *Set) latestCutoff() Key {
+// latestCutoff returns the latest record that the set's writer has seen fall due, or noKey. It ignores the segments that end below
+// the offset from.
+func (s *Set) latestCutoff(from int64) Key {
 	if s.exact != nil {
 		return s.exact.lastDue
 	}
 	latest := noKey
 	for i := range s.segments {
-		latest = later(latest, s.segments[i].greatest())
+		if s.segments[i].to > from {
+			latest = later(latest, s.segments[i].greatest())
+		}
 	}
 	return latest
 }

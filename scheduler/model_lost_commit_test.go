@@ -136,7 +136,8 @@ func (l *verifier) repeatsAfterTruncation(first, second sent) bool {
 
 func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
-	for _, seed := range writeSeeds(t) {
+	const passesOtherGroupsSegments = 10186
+	for _, seed := range append(writeSeeds(t), passesOtherGroupsSegments) {
 		exactlyOnce, carry := seed%4 >= 2, seed%8 < 4
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(_ *testing.T, w *harness) {

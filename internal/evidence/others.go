@@ -49,6 +49,18 @@ func horizon(info offset.Info) (due int64) {
 	return due
 }
 
+// horizonFrom is like horizon, but ignores the segments that end below an offset.
+func (o other) horizonFrom(from int64) int64 {
+	info := o.Info
+	info.Segments = nil
+	for _, segment := range o.Segments {
+		if segment.To > from {
+			info.Segments = append(info.Segments, segment)
+		}
+	}
+	return horizon(info)
+}
+
 // aheadOf reports whether o may have completed records that the commit own counts as pending and does not hold.
 func (o other) aheadOf(own offset.Info, ownSet *offset.Set) bool {
 	if o.Reached <= own.Offset {
@@ -57,7 +69,7 @@ func (o other) aheadOf(own offset.Info, ownSet *offset.Set) bool {
 	if o.coveredBy(own.Hold) {
 		return false
 	}
-	if o.Offset > own.Offset || o.Reached > own.Reached || horizon(o.Info) > horizon(own) {
+	if o.Offset > own.Offset || o.Reached > own.Reached || o.horizonFrom(own.Offset) > horizon(own) {
 		return true
 	}
 	// It may have sent only a part of a backlog. Two predictions that cannot be ordered leave that open.
