@@ -62,8 +62,9 @@ const devConfigHeader = `# The configuration of "scheduler dev", for other comma
 # Secrets are not stored here. Pass them to each command, for example in SCHEDULER_HTTP_TOKEN.
 `
 
-// cacheKeys are left out of that file. No command needs them, and the commands of releases up to 0.5.0 reject them.
-var cacheKeys = regexp.MustCompile(`(?m)^  cache_(dir|size): .*\n`)
+// newerKeys are left out of that file. No command needs them, and the commands of releases up to 0.5.0 reject them.
+// Each source already has the value of the top-level names.
+var newerKeys = regexp.MustCompile(`(?m)^(  cache_(dir|size)|names): .*\n`)
 
 // writeDevConfig writes a configuration file that lets other commands use the broker, the incident store and the
 // dead_letters.mask setting of "scheduler dev".
@@ -74,7 +75,7 @@ func writeDevConfig(path string, c config.Config, httpAddress string) (err error
 	c.HTTP.Listen, c.HTTP.Token, c.HTTP.ReadToken = httpAddress, "", ""
 	c.Group.InstanceID = "" // A scheduler started with this file would otherwise fence dev's static member.
 	if c.DeadLetters.DataDir, err = filepath.Abs(c.DeadLetters.DataDir); err == nil {
-		err = os.WriteFile(path, []byte(devConfigHeader+cacheKeys.ReplaceAllString(c.Show(), "")), 0o600)
+		err = os.WriteFile(path, []byte(devConfigHeader+newerKeys.ReplaceAllString(c.Show(), "")), 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write the configuration for other commands: %w", err)
