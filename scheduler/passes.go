@@ -15,6 +15,8 @@ type passLimits struct {
 	// records, but would still fetch whole batches.
 	running    atomic.Int64
 	maxRunning int64
+	// unfinished also counts the refetches that are older than passCountsFor.
+	unfinished atomic.Int64
 	// kept is the size in bytes of the fetched batches whose payloads do not fit in the memory budget yet.
 	kept    atomic.Int64
 	maxKept int64

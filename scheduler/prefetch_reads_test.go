@@ -44,6 +44,17 @@ func TestPartitionsShareMemoryForPrefetches(t *testing.T) {
 	require.Less(t, r.P99, int64(100))
 }
 
+// Regression test: passes began ever earlier, until they took all of the bandwidth and records were late.
+func TestPartitionsTakeTurnsToPrefetchFromSlowBroker(t *testing.T) {
+	slow(t)
+	r := countReads(t, readsWorkload{
+		Partitions: 12, Records: 200_000, BatchRecords: 15, Span: 2 * time.Minute, Budget: 256 << 20 / 10,
+		Bandwidth: 30e6, Precision: 100 * time.Millisecond,
+	})
+	require.Less(t, r.amplification(), 12.0)
+	require.Less(t, r.P99, int64(1000))
+}
+
 func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6}

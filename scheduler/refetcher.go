@@ -107,8 +107,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
 	// in the log, so that it might never finish.
 	if !r.suspended {
-		// Prefetch early enough for two refetch passes: one that may already be running, and the one that fetches these payloads.
-		wanted, result = store.Prefetch(store.Awaited(nil), min(minLead+2*r.passTime, maxLead))
+		wanted, result = store.Prefetch(store.Awaited(nil), r.lead())
 	}
 	if r.suspended = false; result == pending.NoMemory {
 		r.notBefore = boot + passInterval
@@ -121,6 +120,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}, nil
 	r.limits.running.Add(1)
+	r.limits.unfinished.Add(1)
 	r.cachedAt = 0
 	if !r.beginLookup() {
 		r.fetch(store)
@@ -291,6 +291,7 @@ func (r *refetcher) endPass(store *pending.Store) {
 	r.close()
 	r.releaseKept()
 	r.uncount()
+	r.limits.unfinished.Add(-1)
 	store.EndPass()
 	boot := r.clock.Boot()
 	if r.prefetch && len(r.wanted) == 0 {
