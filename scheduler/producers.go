@@ -96,18 +96,18 @@ func (f *producerFaults) check(rec *delay.Record, req *delay.Request, ref *delay
 // refused counts a record that will be dead-lettered, and logs it if its headers are the cause.
 func (f *producerFaults) refused(rec *delay.Record, ref *delay.Refusal, boot time.Duration) {
 	recent := &f.metrics.recentIntake
-	if ref.Reason == delay.ReasonMalformedHeader {
+	switch ref.Reason {
+	case delay.ReasonMalformedHeader:
 		f.flushWellFormed(boot)
 		recent.addMalformed(&f.claim, rec.Offset, boot)
-	} else {
+	case delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused: // It is no sign that the producer works.
+	default:
 		f.wellFormed = true
+		return
 	}
-	switch ref.Reason {
-	case delay.ReasonMalformedHeader, delay.ReasonDelayOutOfRange, delay.ReasonTargetRefused:
-		if recent.mayLog(f.claim.Topic, ref.Reason, boot) {
-			f.log.Warn("a record is invalid and goes to the dead-letter topic",
-				zap.Int64("offset", rec.Offset), zap.String("reason", string(ref.Reason)), zap.String("detail", ref.Detail))
-		}
+	if recent.mayLog(f.claim.Topic, ref.Reason, boot) {
+		f.log.Warn("a record is invalid and goes to the dead-letter topic",
+			zap.Int64("offset", rec.Offset), zap.String("reason", string(ref.Reason)), zap.String("detail", ref.Detail))
 	}
 }
 

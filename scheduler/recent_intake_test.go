@@ -43,6 +43,17 @@ func TestMalformedRecordsAreCountedAndRarelyLogged(t *testing.T) {
 	})
 }
 
+func TestOtherInvalidRecordDoesNotHideMalformedOnes(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.start()
+		w.topic.put(header("target-topic", "a"), header("delay_ms", "100"))
+		w.topic.put(header("target-topic", "__consumer_offsets"), header("delay-ms", "100"))
+		w.topic.put(header("target-topic", "a"), header("delay-ms", "999999999999"))
+		w.after(time.Second)
+		require.EqualValues(t, 1, w.s.RecentIntake()[0].Malformed)
+	})
+}
+
 func TestWaitForFirstRecordIsNoPartOfTheRebuild(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		core, logs := observer.New(zap.DebugLevel)

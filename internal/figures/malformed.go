@@ -9,9 +9,9 @@ const IntakeFor = 10 * time.Minute
 // means that there is no such record.
 type Intake struct {
 	Topic string `json:"topic"`
-	// WellFormedAge is the age of the last record that was not malformed.
+	// WellFormedAge is the age of the last record with valid headers.
 	WellFormedAge time.Duration `json:"well_formed_age"`
-	// Malformed counts the records since then. The other fields describe the last of them.
+	// Malformed counts the malformed records since then. The other fields describe the last of them.
 	Malformed    int64         `json:"malformed,omitempty"`
 	MalformedAge time.Duration `json:"malformed_age,omitempty"`
 	Partition    int32         `json:"partition,omitempty"`
