@@ -79,6 +79,30 @@ func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {
 	}
 }
 
+func TestPythonStartAtTheEndSurvivesFailedFirstCommit(t *testing.T) {
+	broker := testkafka.Start(t, testkafka.WithProxy())
+	service := &testkafka.Service{}
+	service.FailsNextCommit.Store(true)
+	broker.Proxy(0).Play(service)
+	w := newWorkers(t, broker, "payments")
+	runUntil := func(done func(output string) bool) string {
+		cmd := python(t, "testdata/mortal.py", w.Addrs()[0], w.topic, w.billing, `{"max_crashes": 2}`)
+		cmd.Env = append(cmd.Env, "OFFSET_RESET=latest")
+		p := testproc.Run(t, cmd)
+		require.Eventually(t, func() bool { return done(p.Output()) }, patience, 100*time.Millisecond)
+		require.NoError(t, p.Stop(syscall.SIGTERM, patience))
+		return p.Output()
+	}
+
+	w.produceNumbered(t, 0, 1)
+	output := runUntil(func(output string) bool { return strings.Contains(output, "may not be committed") })
+	w.produceNumbered(t, 1, 2)
+	output += runUntil(func(string) bool { return w.committed(t, w.billing) == 2 })
+
+	require.NotContains(t, output, "handled 0.")
+	require.Contains(t, output, "handled 1.")
+}
+
 // produceNumbered writes records whose keys are the numbers in [from, to), 20 to a partition.
 func (w workers) produceNumbered(t *testing.T, from, to int) {
 	var records []*kgo.Record

@@ -43,6 +43,8 @@ type Service struct {
 	DropsCommitEpochs bool
 	// Throttled makes produce requests fail with POLICY_VIOLATION.
 	Throttled atomic.Bool
+	// FailsNextCommit makes one offset commit fail with an error that clients do not retry.
+	FailsNextCommit atomic.Bool
 
 	throttles atomic.Int64
 
@@ -243,6 +245,9 @@ func (s *Service) refuseCommit(r *kmsg.OffsetCommitRequest) kmsg.Response {
 			refused.Partitions = append(refused.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: kerr.OffsetMetadataTooLarge.Code})
 		}
 		resp.Topics = append(resp.Topics, refused)
+	}
+	if s.FailsNextCommit.Swap(false) {
+		return resp
 	}
 	if s.MaxCommitMetadata == 0 || longest <= s.MaxCommitMetadata {
 		return nil

@@ -19,6 +19,7 @@ def handle(records):
 
 
 logging.basicConfig()
+reset = os.environ.get("OFFSET_RESET", "earliest")
 # With an instance id, a restart need not wait for the session to end.
-config = {"bootstrap.servers": brokers, "group.id": group, "group.instance.id": "only", "auto.offset.reset": "earliest"}
+config = {"bootstrap.servers": brokers, "group.id": group, "group.instance.id": "only", "auto.offset.reset": reset}
 RetryConsumer(config, [topic], **json.loads(options)).run_batches(handle, size=10)
