@@ -44,6 +44,8 @@ type Facts struct {
 	RetryReaders *ReaderSearch // nil if there is no retry topic, or there was no search
 
 	Redeliveries []RedeliveryBacklog // nil if they were not examined
+	// RedeliveryTopics has the names and configs of the redelivery topics whose configs are readable.
+	RedeliveryTopics []Topic
 
 	Actions         []ActionAccess // the ACLs for changes and replays, if the process serves them
 	UnreadSchedules []string       // the sources' schedule topics that exist, and that schedules.topics leaves out

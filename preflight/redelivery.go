@@ -1,6 +1,9 @@
 package preflight
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // IDRedelivery is the ID of the findings about whether consumer groups read their redelivery topics.
 const IDRedelivery = "redelivery_unread"
@@ -40,5 +43,18 @@ func (b RedeliveryBacklog) Finding() Finding {
 func (j *judge) redeliveries() {
 	for _, b := range j.Redeliveries {
 		j.findings = append(j.findings, b.Finding())
+	}
+	for i := range j.RedeliveryTopics {
+		j.redeliveryCleanup(&j.RedeliveryTopics[i])
+	}
+}
+
+// redeliveryCleanup gives only a note, because the consumers of a compacted business topic may want just a key's last record.
+func (j *judge) redeliveryCleanup(t *Topic) {
+	if policy := t.Configs[keyCleanup]; strings.Contains(policy, "compact") {
+		j.findings = append(j.findings, Finding{
+			ID: IDCleanup, Severity: Pass, Note: true, Subject: t.Name, Do: endCompaction(t),
+			Found: fmt.Sprintf("%s is %s: compaction can delete a retry before it is handled, if a later one has the same key", keyCleanup, policy),
+		})
 	}
 }

@@ -102,6 +102,19 @@ func TestF101OnlyUnhandledRetriesOfStoppedGroupAreMoved(t *testing.T) {
 	require.Equal(t, "pass", w.check()["redelivery_unread"], "the new group is only being deployed")
 }
 
+func TestCheckNotesCompactedRedeliveryTopic(t *testing.T) {
+	t.Parallel()
+	w := newRenamed(t)
+	before, codeBefore := w.exit("check")
+	require.NotContains(t, before, "compaction")
+
+	topic := delay.RedeliveryTopic(w.name, "billing")
+	w.broker.CreateTopic(topic, 1, map[string]string{"cleanup.policy": "compact"})
+	out, code := w.exit("check")
+	require.Regexp(t, topic+`(?s).*compaction.*cleanup.policy=delete`, out)
+	require.Equal(t, codeBefore, code)
+}
+
 func (w *renamed) commitAs(group, topic string, at int64) {
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: topic, At: at, LeaderEpoch: -1})
