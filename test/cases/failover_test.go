@@ -2,9 +2,11 @@ package cases
 
 import (
 	"fmt"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -93,6 +96,47 @@ func TestChaosReplacingABrokerRepeatsNothingUnderFastFailover(t *testing.T) {
 	g.awaitAll("a")
 	g.settle(1, 0, g.started...)
 	g.finish(0, g.started...)
+	require.Empty(t, g.evictions())
+	require.Empty(t, g.duplicates())
+}
+
+// The standby makes no commits, and all its own requests are answered.
+func TestChaosStandbyEvictsNobodyWhileAllCommitsFail(t *testing.T) {
+	const outage = 3 * time.Second
+	var failing atomic.Bool
+	var failed atomic.Int64
+	service := &testkafka.Service{Before: func(r kmsg.Request) error {
+		if kmsg.Key(r.Key()) != kmsg.OffsetCommit || !failing.Load() {
+			return nil
+		}
+		failed.Add(1)
+		return net.ErrClosed
+	}}
+	c := startFailoverCluster(t)
+	g := newFailoverGroup(t, c, atLeastOnce)
+	g.eachProxy(func(p *testkafka.Proxy) { p.Play(service) })
+	g.createWith("delay", 2, nil)
+	for i, name := range []string{"one", "two", "three"} {
+		g.join(name, c.Addrs()[i])
+	}
+	stopLoad := g.steady(time.Second/failoverRate, func(i int) *kgo.Record {
+		r := g.delayed("a", 0, time.Second)
+		r.Partition = int32(i % 2)
+		return r
+	})
+	g.awaitTraffic(evictAfter + 2*time.Second)
+
+	failing.Store(true)
+	<-time.After(outage)
+	failing.Store(false)
+	g.awaitTraffic(outage)
+
+	stopLoad()
+	g.awaitAll("a")
+	g.settle(2, 0, g.started...)
+	g.finish(0, g.started...)
+	t.Logf("%d commits failed, %d evictions", failed.Load(), len(g.evictions()))
+	require.Positive(t, failed.Load())
 	require.Empty(t, g.evictions())
 	require.Empty(t, g.duplicates())
 }

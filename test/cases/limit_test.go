@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -80,9 +82,64 @@ func TestTwoMembersShareRateLimitFairly(t *testing.T) {
 	awaitTurns(time.Now())
 	require.Len(t, testkafka.ReadOn(t, w.broker, w.topic("report"), 1, waitTimeout, 100*time.Millisecond), 1)
 
-	slices.Sort(times)
-	for i, last := range times[perSecond:] {
-		// The timestamps come from the wall clock, which may run slightly slower than the limit's.
-		require.GreaterOrEqual(t, last-times[i], int64(995), "milliseconds in which %d records were sent, from record %d", perSecond+1, i)
+	require.LessOrEqual(t, mostInASecond(times), perSecond)
+}
+
+// The first member has more than its new part in flight when the others join, and those records arrive all at once.
+func TestLimitHoldsIfMembersJoinWhileWritesAreBlocked(t *testing.T) {
+	t.Parallel()
+	const partitions, perSecond = 6, 100
+	const blockedAfterJoin = 3 * time.Second
+	var writes sync.RWMutex // locked while they are blocked
+	c := testkafka.Start(t, testkafka.WithProxy(), testkafka.WithListener(directListener, testkafka.Listener{}))
+	c.Proxy(0).Play(&testkafka.Service{Before: func(r kmsg.Request) error {
+		if kmsg.Key(r.Key()) == kmsg.Produce {
+			writes.RLock()
+			defer writes.RUnlock()
+		}
+		return nil
+	}})
+	w := newTestEnv(t, c)
+	w.createWith("delay", partitions, nil)
+	w.create("sms", "dlq")
+	c.CreateTopic("__"+w.name+"-targets", 1, map[string]string{"cleanup.policy": "compact"})
+	w.stream(30000, func(i int) *kgo.Record {
+		r := w.later("sms", 0)
+		r.Partition = int32(i % partitions)
+		return r
+	})
+	limits := fmt.Sprintf("targets: {limits: [{topics: [%s], rate: %d/s}]}", w.topic("sms"), perSecond)
+	w.start(limits)
+	testkafka.ReadAll(t, c, w.topic("sms"), 2*perSecond, waitTimeout)
+
+	writes.Lock()
+	unblock := sync.OnceFunc(writes.Unlock)
+	defer unblock()
+	began := time.Now()
+	w.addrs = c.ListenerAddrs(directListener)[0]
+	joiners := []*process{w.startUnready(limits), w.startUnready(limits)}
+	require.Eventually(t, func() bool { return len(partitionsOf(joiners)) > 0 }, waitTimeout, 20*time.Millisecond)
+	<-time.After(blockedAfterJoin)
+	want := int(w.ends("sms")[0]) + 5*perSecond
+	unblock()
+	t.Logf("the writes were blocked for %v", time.Since(began))
+
+	var times []int64
+	for _, r := range testkafka.ReadAll(t, c, w.topic("sms"), want, waitTimeout) {
+		times = append(times, ms(r))
 	}
+	t.Logf("at most %d of %d records in a second", mostInASecond(times), len(times))
+	require.GreaterOrEqual(t, len(times), want)
+	require.LessOrEqual(t, mostInASecond(times), perSecond)
+}
+
+// mostInASecond returns the size of the busiest second, for timestamps in ms.
+func mostInASecond(times []int64) (most int) {
+	const second = 995 // The timestamps come from the wall clock, which may run slightly slower than the limit's.
+	slices.Sort(times)
+	for first, at := range times {
+		end, _ := slices.BinarySearch(times, at+second)
+		most = max(most, end-first)
+	}
+	return most
 }
