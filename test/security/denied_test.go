@@ -61,8 +61,7 @@ func TestMissingACLIsNamed(t *testing.T) {
 	d := denials{broker: b, dir: t.TempDir(), names: config.Default()}
 	d.names.Group.ID = "shop"
 	for _, who := range []string{asMember, asOperator, asStranger} {
-		text := fmt.Appendf(nil, deniedConfig, b.Addrs()[0], who, password, consoleToken, d.dir)
-		require.NoError(t, os.WriteFile(filepath.Join(d.dir, who+".yaml"), text, 0o600))
+		d.configure(t, who, "")
 	}
 	for _, topic := range []string{"orders", "orders-delay", "orders-dlq"} {
 		b.CreateTopic(topic, 1, testkafka.LogAppendTime())
@@ -81,6 +80,8 @@ func TestMissingACLIsNamed(t *testing.T) {
 
 	t.Run("changes", func(t *testing.T) { d.changes(t, console) })
 	t.Run("reads", d.reads)
+	t.Run("hidden source", d.hiddenSource)
+	t.Run("search", func(t *testing.T) { d.search(t, console) })
 	t.Run("replay", d.replay)
 	t.Run("pause", func(t *testing.T) { d.pause(t, console) })
 }
@@ -115,6 +116,31 @@ func (d denials) reads(t *testing.T) {
 	d.grant(asOperator, kadm.OpRead, "orders-dlq")
 	d.expect(t, asOperator, "dlq list --scan --key broken", 0, "orders-dlq/0/0")
 	d.expect(t, asOperator, "stages", 0, "orders-dlq")
+}
+
+func (d denials) hiddenSource(t *testing.T) {
+	const missing = "grant Read on topic ship-delay"
+	d.broker.CreateTopic("ship-delay", 1, nil)
+	d.dir = t.TempDir()
+	d.configure(t, asOperator, "sources: [{topics: [orders-delay, ship-delay]}]")
+	for line, flag := range map[string]string{"pending list": "--source", "pending stats": "--source", "offsets show": "--topic"} {
+		d.expect(t, asOperator, line, 1, missing, "select only the other topics with "+flag)
+		d.expect(t, asOperator, line+" "+flag+" orders-delay", 0)
+	}
+}
+
+// The member may read neither the target nor the dead letters, and still finds a pending record.
+func (d denials) search(t *testing.T, console browser) {
+	d.send(t, "order-1", "3600000")
+	out, _ := d.run(t, asOperator, "pending list --key order-1")
+	position := regexp.MustCompile(`orders-delay/0/\d+`).FindString(out)
+	require.NotEmpty(t, position, out)
+	for _, pasted := range []string{"order-1 ", " order-1", position} {
+		t.Run(pasted, func(t *testing.T) {
+			require.Regexp(t, `order-1.*1 waiting`, console.get(t, "history?q="+url.QueryEscape(pasted)))
+		})
+	}
+	require.Contains(t, console.get(t, "pending?key=order-1+"), position)
 }
 
 // replay grants what each error names, until the replay works.
@@ -152,6 +178,11 @@ func (d denials) pause(t *testing.T, console browser) {
 	d.grant(asMember, kadm.OpAll, d.names.StateTopic())
 	d.await(t, "status", "1 target is paused")
 	d.expect(t, asOperator, "targets list", 0, "paused")
+}
+
+func (d denials) configure(t *testing.T, who, more string) {
+	text := fmt.Sprintf(deniedConfig, d.broker.Addrs()[0], who, password, consoleToken, d.dir) + more
+	require.NoError(t, os.WriteFile(filepath.Join(d.dir, who+".yaml"), []byte(text), 0o600))
 }
 
 func (d denials) grant(who string, operation kadm.ACLOperation, topics ...string) {
