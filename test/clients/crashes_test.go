@@ -5,18 +5,23 @@ package clients
 import (
 	"crypto/rand"
 	"fmt"
+	"math"
+	"net"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
 	"delay-scheduler/kafka"
+	"delay-scheduler/offset"
 )
 
 func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {
@@ -79,6 +84,65 @@ func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {
 	}
 }
 
+func TestNonceThatLooksLikeACrashMarkBlamesNoRecord(t *testing.T) {
+	const nonce uint64 = 0xc7a5_bc00_0005_1234 // as a mark: 15 crashes at offset 5
+	w := newWorkers(t, starterBroker(t), "nonce"+strings.ToLower(rand.Text()[:10]))
+	w.CreateTopic(w.topic+"-dlq", 1, nil)
+	handle := func(from, to int, env ...string) string {
+		w.produceNumbered(t, from, to)
+		cmd := exec.Command(testproc.Program(t, "test/clients/testdata/mortal"), w.Addrs()[0], w.topic, w.billing, `{"MaxCrashes": 2}`)
+		cmd.Env = env
+		p := testproc.Run(t, cmd)
+		require.Eventually(t, func() bool { return w.committed(t, w.billing) == int64(to) }, patience, 100*time.Millisecond)
+		require.NoError(t, p.Stop(syscall.SIGTERM, patience))
+		return p.Output()
+	}
+
+	handle(0, 2, fmt.Sprintf("NONCE=%x", nonce))
+	commits, err := testkafka.Admin(t, w).FetchOffsets(t.Context(), w.billing)
+	require.NoError(t, err)
+	commit, err := offset.Inspect(commits[w.topic][0].Metadata)
+	require.NoError(t, err)
+	require.Equal(t, nonce&math.MaxInt64, commit.Nonce&math.MaxInt64, "the consumer drew another nonce")
+
+	output := handle(2, 10)
+	require.Contains(t, output, "handled 5.")
+	require.NotContains(t, output, "crash")
+}
+
+func TestPythonStartAtTheEndIsCommittedAfterFailedLookup(t *testing.T) {
+	broker := testkafka.Start(t, testkafka.WithProxy())
+	var failing atomic.Bool
+	broker.Proxy(0).Play(&testkafka.Service{Before: func(r kmsg.Request) error {
+		if kmsg.Key(r.Key()) == kmsg.ListOffsets && failing.Load() {
+			return net.ErrClosed
+		}
+		return nil
+	}})
+	for name, options := range map[string]string{"plain": `{}`, "guarded": `{"max_crashes": 2}`} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorkers(t, broker, name)
+			stopAt := func(p *testproc.Process, committed int64) string {
+				require.Eventually(t, func() bool { return w.committed(t, w.billing) == committed }, patience, 100*time.Millisecond)
+				require.NoError(t, p.Stop(syscall.SIGTERM, patience))
+				return p.Output()
+			}
+
+			w.produceNumbered(t, 0, 1)
+			failing.Store(true)
+			p := w.startAtEnd(t, options)
+			require.Eventually(t, func() bool { return strings.Contains(p.Output(), "may not be committed") }, patience, 100*time.Millisecond)
+			failing.Store(false)
+			output := stopAt(p, 1)
+			w.produceNumbered(t, 1, 2)
+			output += stopAt(w.startAtEnd(t, options), 2)
+
+			require.NotContains(t, output, "handled 0.")
+			require.Contains(t, output, "handled 1.")
+		})
+	}
+}
+
 func TestPythonStartAtTheEndSurvivesFailedFirstCommit(t *testing.T) {
 	broker := testkafka.Start(t, testkafka.WithProxy())
 	service := &testkafka.Service{}
@@ -86,9 +150,7 @@ func TestPythonStartAtTheEndSurvivesFailedFirstCommit(t *testing.T) {
 	broker.Proxy(0).Play(service)
 	w := newWorkers(t, broker, "payments")
 	runUntil := func(done func(output string) bool) string {
-		cmd := python(t, "testdata/mortal.py", w.Addrs()[0], w.topic, w.billing, `{"max_crashes": 2}`)
-		cmd.Env = append(cmd.Env, "OFFSET_RESET=latest")
-		p := testproc.Run(t, cmd)
+		p := w.startAtEnd(t, `{"max_crashes": 2}`)
 		require.Eventually(t, func() bool { return done(p.Output()) }, patience, 100*time.Millisecond)
 		require.NoError(t, p.Stop(syscall.SIGTERM, patience))
 		return p.Output()
@@ -101,6 +163,13 @@ func TestPythonStartAtTheEndSurvivesFailedFirstCommit(t *testing.T) {
 
 	require.NotContains(t, output, "handled 0.")
 	require.Contains(t, output, "handled 1.")
+}
+
+// startAtEnd starts a Python consumer with auto.offset.reset=latest.
+func (w workers) startAtEnd(t *testing.T, options string) *testproc.Process {
+	cmd := python(t, "testdata/mortal.py", w.Addrs()[0], w.topic, w.billing, options)
+	cmd.Env = append(cmd.Env, "OFFSET_RESET=latest")
+	return testproc.Run(t, cmd)
 }
 
 // produceNumbered writes records whose keys are the numbers in [from, to), 20 to a partition.

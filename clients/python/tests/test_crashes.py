@@ -241,3 +241,18 @@ def test_start_at_the_end_is_committed_although_the_first_commit_fails(kafka, gr
     group.logs[0].append(b"during the restart")
     group.supervise()
     assert group.calls == [[b"during the restart"]]
+
+
+@pytest.mark.parametrize("error", [None, KafkaError(KafkaError._PARTITION_EOF)])
+def test_first_event_gives_the_start_if_the_lookup_of_the_end_fails(kafka, group, error):
+    stored = []
+    group.offsets_for_times = lambda *_, **__: []
+    group.assign = lambda _: None
+    group.store_offsets = lambda _=None, offsets=(): stored.extend(p.offset for p in offsets)
+    kafka.script = [
+        lambda: kafka.on_assign(group, [TopicPartition("payments", 0)]),
+        Message("payments", 0, 7, error=error, timestamp=(1, 1)),
+        Message("payments", 0, 9, error=KafkaError(KafkaError._PARTITION_EOF)),
+    ]
+    kafka.run(RetryConsumer({"group.id": "billing", "auto.offset.reset": "latest"}, ["payments"]), group.handle, 1)
+    assert stored == [7]

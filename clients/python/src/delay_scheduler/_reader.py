@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Message, TopicPartition
+from confluent_kafka import OFFSET_END, Consumer, KafkaError, KafkaException, Message, TopicPartition
 
 from ._errors import stops_consumer
 from ._failure import Failure
@@ -110,6 +110,7 @@ class Reader:
         self._max_poll = max_poll
         self._tasks: list[Task] = []
         self._paused: set[tuple[str, int]] = set()
+        self._unknown_starts: set[tuple[str, int]] = set()  # the partitions whose end librdkafka still looks up
         self._polled = 0.0
         self._overdue = False  # the current poll comes after max_poll
         self._too_slow: dict[tuple[str, int], int] = {}  # the first offset of each partition's last overdue attempt
@@ -195,13 +196,25 @@ class Reader:
         while True:
             message = self._kafka.poll(timeout)
             self._polled = time.monotonic()
-            if message is None or (error := message.error()) is None:
+            if message is None:
+                return None
+            if (error := message.error()) is None:
+                self._learn_start(message)
                 return message
             if stops_consumer(error):
                 raise KafkaException(error)
-            if error.code() != KafkaError._PARTITION_EOF:
+            if error.code() == KafkaError._PARTITION_EOF:
+                self._learn_start(message)
+            else:
                 log.warning("cannot read: %s", error.str())
             timeout = 0
+
+    def _learn_start(self, event: Message) -> None:
+        """Take an unknown start from the partition's first record, or from the first report of its end."""
+        partition = event.topic() or "", event.partition() or 0
+        if partition in self._unknown_starts:
+            self._unknown_starts.remove(partition)
+            self._offsets.store_starts([TopicPartition(*partition, event.offset() or 0)])
 
     def _poll(self, timeout: float) -> Task | None:
         message = self._next_message(timeout)
@@ -221,8 +234,10 @@ class Reader:
         return self._tasks[-1]
 
     def _assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
-        if starts := self._rebalance.position(kafka, partitions):
-            self._offsets.store_starts(starts)
+        starts = self._rebalance.position(kafka, partitions)
+        self._unknown_starts |= {(p.topic, p.partition) for p in starts if p.offset == OFFSET_END}
+        if known := [p for p in starts if p.offset != OFFSET_END]:
+            self._offsets.store_starts(known)
         self._rebalance.notify("on_assign", partitions)
 
     def _revoked(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
@@ -243,6 +258,7 @@ class Reader:
 
     def _forget(self, partitions: list[TopicPartition]) -> None:
         gone = {(p.topic, p.partition) for p in partitions}
+        self._unknown_starts -= gone
         self._outbox.abandon({task.write for task in self._tasks if task.write and task.partition in gone})
         self._tasks = [task for task in self._tasks if task.partition not in gone]
         self._resume(self._paused & gone)  # A pause would outlast the assignment.

@@ -27,7 +27,7 @@ class StartPositions:
         self._stopping = stopping
 
     def assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
-        """Return the chosen starts whose commit has failed."""
+        """Return the chosen starts that are not committed. One whose lookup has failed is OFFSET_END."""
         business = [p for p in partitions if p.topic in self._business]
         if not business:
             return []
@@ -56,13 +56,18 @@ class StartPositions:
         assign = kafka.incremental_assign if self._incremental else kafka.assign
         assign([TopicPartition(p.topic, p.partition, starts.get((p.topic, p.partition), p.offset)) for p in assigned])
         # Without this commit, a restart would go to the new end, past records that have arrived or failed since.
-        commit = [TopicPartition(*partition, offset) for partition, offset in ends.items()]
-        committed = _commit(kafka, commit)
-        if not committed or len(commit) < len(new):
+        if _commit(kafka, _as_list(ends)):
+            starts = {partition: offset for partition, offset in starts.items() if partition not in ends}
+        left = _as_list(starts)
+        if left:
             log.warning(
-                "the start of %s may not be committed: a restart before the next commit skips records", _names(new)
+                "the start of %s may not be committed: a restart before the next commit skips records", _names(left)
             )
-        return [] if committed else commit
+        return left
+
+
+def _as_list(offsets: Offsets) -> list[TopicPartition]:
+    return [TopicPartition(*partition, offset) for partition, offset in offsets.items()]
 
 
 def _commit(kafka: Consumer, offsets: list[TopicPartition]) -> bool:

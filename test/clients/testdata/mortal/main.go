@@ -4,8 +4,11 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"os/signal"
@@ -26,7 +29,23 @@ func handle(_ context.Context, rec *delay.Record) error {
 	return nil
 }
 
+// fixedNonce answers each read of the nonce's size with the nonce.
+type fixedNonce struct {
+	nonce  []byte
+	random io.Reader
+}
+
+func (f fixedNonce) Read(p []byte) (int, error) {
+	if len(p) == len(f.nonce) {
+		return copy(p, f.nonce), nil
+	}
+	return f.random.Read(p)
+}
+
 func main() {
+	if nonce, _ := hex.DecodeString(os.Getenv("NONCE")); len(nonce) > 0 {
+		rand.Reader = fixedNonce{nonce, rand.Reader}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	var o kafka.RetryConsumerOptions
