@@ -314,14 +314,15 @@ func (v verdicts) below(end int64) verdicts {
 func (s *Set) Judged() int64 { return s.copies.judged }
 
 // WouldReject reports whether the owner that made this commit would reject a copy that it had not read yet, because the
-// original had ended. s may be nil.
+// original had ended or is itself a rejected copy. s may be nil.
 func (s *Set) WouldReject(offset, original int64) bool {
 	if s == nil || !s.judgedAll {
 		return false
 	}
 	deletedWhilePending := original < s.copies.knownFrom && !contains(s.copies.rejected, original)
 	ended := original < s.Offset && !deletedWhilePending
-	return offset >= s.copies.judged && ended
+	rejected := original >= s.Offset && contains(s.copies.rejected, original)
+	return offset >= s.copies.judged && (ended || rejected)
 }
 
 // NeedsReopening reports whether truncating the log at end may remove a record that cancelled or replaced an earlier one. The

@@ -30,7 +30,6 @@ type canceller struct {
 	// cancels were counted before, and those of records below the committed offset would be miscounted as unmatched.
 	repeating    bool
 	scannedBelow int64 // cancels below this offset may have been applied already by the read-ahead scan
-	doubtedBelow int64 // cancels by offset below this offset may have been confirmed in a commit that is lost
 	receiptAt    time.Duration
 
 	byName, byReplacement, byPosition, unmatched, late prometheus.Counter
@@ -99,7 +98,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 		case !valid:
 		case rec.Offset < store.Offsets().Floor(), !s.blocked && s.knowsMoves(offsets):
 			c.control(store, rec.Offset, offsets, s.answers.moved)
-		case rec.Offset < c.doubtedBelow:
+		case rec.Offset < c.copies.LostBelow:
 			store.Offsets().RaiseFloor(rec.Offset + 1)
 			c.control(store, rec.Offset, offsets, nil)
 		default:

@@ -33,6 +33,7 @@ func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, fals
 
 // forgetEarlierFrom drops the earlier verdicts on offsets that a truncation at end has freed.
 func (c *copies) forgetEarlierFrom(end int64) {
+	c.LostBelow = min(c.LostBelow, end)
 	if c.Earlier != nil {
 		c.Earlier = c.Earlier.Below(end)
 	}
@@ -115,11 +116,11 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	case needsName && (s.blocked || !answered):
 		s.ask(at, name, nil)
 	case s.blocked:
-	case offsets.ListedAsDone(at): // A commit without verdicts lists the rejected copies in this way.
+	case judgedEarlier, offsets.ListedAsDone(at): // A commit without verdicts lists the rejected copies as done.
 		c.reject(offsets, at, cp.Of, verdict)
 	case adoptable, stateUnread && cp.Of >= store.LogStart():
 		mayEndReplacement := name.Name != nil && (used || !adoptable)
-		c.judgeUnread(store, at, cp, name, judgedEarlier || mayEndReplacement, s)
+		c.judgeUnread(store, at, cp, name, mayEndReplacement, s)
 	case cp.Of >= s.below && !doubted:
 		s.block(cp.Of)
 	case !(needsName && used) && c.Accepts(verdict, offsets.Hold(), at, cp, name, original):

@@ -151,10 +151,13 @@ func (f *fakeTopic) from(o int64) (recs []delay.Record, end int64, cuts []int64,
 	defer f.mu.Unlock()
 	f.expire()
 	i, _ := slices.BinarySearchFunc(f.records, o, func(r delay.Record, o int64) int { return int(r.Offset - o) })
-	end = max(cmp.Or(f.openAt, f.end), f.start)
+	end = f.stableEnd()
 	recs = slices.DeleteFunc(slices.Clone(f.records[i:min(i+f.batchSize(), len(f.records))]), func(r delay.Record) bool { return r.Offset >= end })
 	return recs, end, f.cuts, f.changed
 }
+
+// stableEnd returns the last stable offset. The caller holds the lock.
+func (f *fakeTopic) stableEnd() int64 { return max(cmp.Or(f.openAt, f.end), f.start) }
 
 func (f *fakeTopic) batchSize() int { return cmp.Or(f.fetchSize, 500) }
 
@@ -217,7 +220,7 @@ func (s *fakeStream) skipUnwanted(f *fakeTopic, b *Batch) {
 func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	f.mu.Lock()
 	f.expire()
-	start, end, fetchTime := f.start, f.end, f.fetchTime
+	start, end, fetchTime := f.start, f.stableEnd(), f.fetchTime
 	f.mu.Unlock()
 	if max(next, 0) < start { // The offset was deleted, so first report where the log starts.
 		b := Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}

@@ -32,6 +32,76 @@ func TestCancelBehindUnjudgedCopySurvivesLostCommit(t *testing.T) {
 	})
 }
 
+// The first scan judges no copy after the named one. Until the second has, their originals look pending.
+func TestStartWithoutVerdictsJudgesEveryCopyBeforeItSends(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		w.limit = small / 4
+		deleted := w.add("first", time.Hour)
+		postponed := w.add("", 6*time.Second)
+		unchanged := w.add("", 6*time.Second)
+		w.addNamed(8000, time.Hour)
+		w.land(w.copyOf(deleted))
+		w.writeChange(w.recordAt(postponed), time.Hour)
+		w.topic.cut(postponed)
+		w.topic.fetchTime = 300 * time.Millisecond
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(30 * time.Second)
+		require.Equal(t, []int64{unchanged}, w.offsets())
+	})
+}
+
+// No owner can have judged a copy behind an open transaction. A commit that doubted it would let the next owner accept it.
+func TestCopyBehindOpenTransactionIsNotSentAfterItsOriginal(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		w.add("", time.Hour)
+		original := w.add("", 5*time.Second)
+		w.topic.cut(original)
+		w.topic.change(func() { w.topic.openAt = w.topic.end })
+		w.land(w.copyOf(original))
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(10 * time.Second)
+		w.crash()
+		w.topic.change(func() { w.topic.openAt = 0 })
+		w.start()
+		w.after(10 * time.Second)
+		require.Equal(t, []int64{original}, w.firstOffsets("a"))
+	})
+}
+
+func TestCopyOfRejectedCopyIsRejectedAfterLostCommit(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		w.add("", time.Hour)
+		original := w.add("", time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		rejected := w.land(w.copyOf(original), w.copyOf(original))
+		accepted := w.land(w.copyOf(rejected - 1))
+		w.crash()
+		w.land(w.copyOf(rejected))
+		w.topic.cut(accepted)
+		w.group.replace(noCommit, w.group.save().ofOtherGroup())
+		w.start()
+		w.after(2 * time.Minute)
+		require.Equal(t, []int64{accepted}, w.offsets())
+	})
+}
+
+// Reading starts above the original, so only the name links the cancel to the copy.
+func TestCopyAfterItsCancelIsRejectedWithoutVerdicts(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		cancelled := w.add("order", time.Minute)
+		other := w.add("", time.Minute)
+		w.cancel("order", cancelled)
+		w.land(w.copyOf(cancelled))
+		w.group.replace(storedCommit{offset: other}, nil)
+		w.start()
+		w.after(2 * time.Minute)
+		require.Equal(t, []int64{other}, w.offsets())
+	})
+}
+
 // A rebuild from a predicted commit stays predicted until it ends, and such a commit cannot list a released backlog.
 func TestDecisionWaitsForExactProgress(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {

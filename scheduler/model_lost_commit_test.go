@@ -82,18 +82,7 @@ func (m *writeModel) allowRepeats(since int64) {
 func (m *writeModel) markUnjudgedCopies() {
 	facts := m.group.tracedClaim().facts(m.exactlyOnce)
 	facts.FirstWritten = time.Now()
-	m.markCopiesWithout(evidence.Decide(facts).Verdicts)
-}
-
-// noteDroppedVerdicts looks for a commit without verdicts. An owner with a full index writes one before it has judged every copy.
-func (m *writeModel) noteDroppedVerdicts() {
-	c := m.group.claim()
-	if len(m.lostCommits) > 0 && evidence.Classify(c.TopicID, c.Committed, c.Metadata) == evidence.Own && offset.Version(c.Metadata) < 3 {
-		m.markCopiesWithout(nil)
-	}
-}
-
-func (m *writeModel) markCopiesWithout(verdicts *offset.Set) {
+	verdicts := evidence.Decide(facts).Verdicts
 	m.topic.change(func() {
 		for i := range m.topic.records {
 			c, err := delay.ReadCopy(&m.topic.records[i])

@@ -162,7 +162,6 @@ func (m *writeModel) readReceipts() {
 // ending records which duplicates at-least-once allows if the process ends or loses the partition now.
 func (m *writeModel) ending(crash bool) {
 	m.noteLosses()
-	m.noteDroppedVerdicts()
 	dropped := m.count(m.s.metrics.dropped)
 	switch {
 	case m.exactlyOnce:

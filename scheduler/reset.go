@@ -80,7 +80,6 @@ func (p *partition) truncate(at int64, reset func()) {
 	p.s.forgetFrom(topicPartition{p.claim.Topic, p.claim.Partition}, at)
 	p.truncatedAt = at
 	p.intake.start.readTo = min(p.intake.start.readTo, at)
-	p.canceller.doubtedBelow = min(p.canceller.doubtedBelow, at)
 	p.canceller.copies.forgetEarlierFrom(at)
 	p.reader.setReached(p.reader.reached.Below(at))
 	p.drains.begin(forTruncation, p.clock.Boot()+drainTimeout, reset)

@@ -95,6 +95,15 @@ func (s *scan) outdated(position int64) bool {
 	return s.blocked && position > s.needed && !collecting
 }
 
+// appliedTo returns the offset below which the reader, at position, and the scans have applied all that they can. A copy that only
+// needs another scan stops it. One that needs the reader does not, because the reader may wait for records to be sent.
+func (s *scan) appliedTo(position int64) int64 {
+	if s.blocked && position > s.needed {
+		return max(position, s.judged)
+	}
+	return max(position, s.next)
+}
+
 // ask notes that this read-ahead scan cannot apply the record at offset at. It saves the delay-name and offsets that the next
 // scan must search for in order to apply that record.
 func (s *scan) ask(at int64, name pending.Name, offsets []int64) {

@@ -60,7 +60,7 @@ func (s *start) factsWith(b *Batch) evidence.Facts {
 	return facts
 }
 
-// observe ends the stage reading once the reader or the scan has reached the offset position.
+// observe ends the stage reading once the cancels and copies are applied up to its end.
 func (s *start) observe(position int64) {
 	if s.stage == reading && position >= s.readTo {
 		s.stage = started
@@ -134,7 +134,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	if d.ReadFirst {
 		in.start.stage = reading
 		in.start.readTo = b.LogEnd
-		in.canceller.doubtedBelow = b.LogEnd
+		in.canceller.copies.LostBelow = b.LogEnd
 	}
 	hasOwnCommit := in.start.commit == evidence.Own || in.start.commit == evidence.Restored
 	if !hasOwnCommit && in.start.from > b.LogStart {

@@ -78,7 +78,7 @@ func (p *partition) readAhead(now instant) {
 	if p.store.Offsets().Judged() > judged {
 		p.committer.markRead()
 	}
-	p.intake.start.observe(max(p.store.Offsets().Next(), p.barrier.scan.next))
+	p.intake.start.observe(p.barrier.scan.appliedTo(p.store.Offsets().Next()))
 	p.barrier.advance(p.store, p.reader, p.carrier.active(), now.ms)
 }
 

@@ -25,8 +25,10 @@ type Copies struct {
 	// Earlier is another commit of the partition, from a checkpoint or another group. If ours is lost or outdated, it gives the
 	// verdicts that ours lacks. It may be nil.
 	Earlier *offset.Set
+	// LostBelow is the offset below which a lost commit may have judged copies and confirmed cancels. 0: none was lost.
+	LostBelow int64
 
-	recent  recentNames // kept only after Kafka has deleted pending records
+	recent  recentNames // kept only if Kafka has deleted pending records, or the verdicts are lost
 	doubted doubtedNames
 }
 
@@ -127,7 +129,8 @@ func (c *Copies) InDoubt(cp Copy, name Name) bool {
 // NameUsed notes a producer's replacement or cancel at an offset.
 func (c *Copies) NameUsed(offsets *offset.Tracker, name Name, at int64) {
 	c.EndDoubt(name)
-	if name.Name != nil && offsets.HasDeleted() {
+	originalsUnknown := offsets.HasDeleted() || at < c.LostBelow
+	if name.Name != nil && originalsUnknown {
 		c.recent.add(name, at)
 	}
 }
@@ -139,4 +142,4 @@ func (c *Copies) EndDoubt(name Name) { c.doubted.remove(name) }
 func (c *Copies) CaughtUp() { c.doubted = doubtedNames{} }
 
 // Rewind prepares for reading the log again.
-func (c *Copies) Rewind() { *c = Copies{Earlier: c.Earlier} }
+func (c *Copies) Rewind() { *c = Copies{Earlier: c.Earlier, LostBelow: c.LostBelow} }

@@ -95,6 +95,9 @@ func (p *Partition) judgeCopies(ctx context.Context, log Log, read readFunc) err
 	}
 	p.unjudged = unjudged
 	j := &copyJudge{Copies: decide.Copies{Earlier: p.decision.Verdicts}, w: newMatchSet(p), classifier: newClassifier(p), offsets: p.newVerdicts()}
+	if p.decision.ReadFirst {
+		j.LostBelow = p.end
+	}
 	_, err = read(ctx, log, p.from, p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			rec := &records[i]
