@@ -122,13 +122,14 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	if test != nil {
 		out = test.tally.Outlet(p.forwarder)
 	}
+	listings := new(ownership.Listings)
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		CacheDir: c.Memory.CacheDir, CacheSize: cacheSize, CacheMemory: cacheMemory,
 		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
-		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, log), adminClient.RetentionLookup(log)},
+		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, listings, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{
 		Log: fetcher, Recaller: fetcher, Outlet: out, Budget: p.budget, Clock: clock, Witness: brokerClock,
 		Limiter: p.targets.Limiter, Appender: appender, Progress: p.progress,
@@ -141,7 +142,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.group, err = kafka.NewGroup(kafka.GroupOptions{
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
-		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource, Topics: setup.SourceNames(c),
+		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource, Topics: setup.SourceNames(c), Listed: listings.Add,
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
 		OmitKeptFor: true, ExactlyOnce: p.exact,
 		Variant: kafka.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,

@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/kafka/internal/exactlyonce"
 	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -36,6 +37,8 @@ type GroupOptions struct {
 	Match func(topic string) bool
 	// Topics, if set, are the only topics that Match can select. The member then never lists all topics of the cluster.
 	Topics []string
+	// Listed, if set, is called with the topics that Match selects, after each successful listing. It must not block.
+	Listed func(topics map[string]offset.TopicID)
 	// Announce holds key-value pairs that the member publishes to the group with every join. Read them with Admin.DescribeGroup.
 	Announce map[string]string
 	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
@@ -83,7 +86,7 @@ func (o GroupOptions) forGroup() group.Options {
 	options := group.Options{
 		Options: o.forConnection(), ID: o.ID, InstanceID: o.InstanceID, DeriveInstanceID: o.DeriveInstanceID,
 		SessionTimeout: o.SessionTimeout, RebalanceTimeout: o.RebalanceTimeout, RebalanceDrain: o.RebalanceDrain,
-		Match: o.Match, Topics: o.Topics,
+		Match: o.Match, Topics: o.Topics, Listed: o.Listed,
 		Announce: o.Announce, Announcer: o.Announcer, Joining: o.Joining, Joined: o.Joined, FindOtherGroups: o.FindOtherGroups,
 		FindCheckpoints: o.FindCheckpoints, OmitKeptFor: o.OmitKeptFor, Variant: o.Variant, FastFailover: o.FastFailover,
 	}

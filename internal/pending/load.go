@@ -55,7 +55,7 @@ func NewLoader(c *config.Config, admin *kafka.Admin, cache *Cache) Loader {
 		open: func() (setup.ProgressReadCloser, error) { return setup.ProgressReader(c) },
 		lookups: func() []evidence.Lookup {
 			log := zap.NewNop()
-			return []evidence.Lookup{progresstopic.CheckpointLookup(c, admin), ownership.Sources(c, admin, log), admin.RetentionLookup(log)}
+			return []evidence.Lookup{progresstopic.CheckpointLookup(c, admin), ownership.Sources(c, admin, nil, log), admin.RetentionLookup(log)}
 		},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -88,5 +89,31 @@ func TestF114StagingLeavesProductionsTopicAlone(t *testing.T) {
 
 		second[0].stop()
 		w.start(append(staging.settings(), "sources:\n  - topics: ["+shared+"]")...).awaitDegraded("held", true)
+	})
+}
+
+func TestProductionTakesNewSourceThatStagingNoticedFirst(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, production *deployment) {
+		const n = 20
+		w := production.testEnv
+		source := w.topic("new-delay")
+		staging := &deployment{testEnv: w, delivery: production.delivery, group: w.name + "-staging"}
+		first := w.start(production.settings()...)
+		w.start(append(staging.settings(), `targets: {allow: ["staging-*"]}`)...)
+
+		first.Signal(syscall.SIGSTOP)
+		w.create("new-delay", "new-dlq")
+		w.produce(w.record("new-delay", "a", text("delay-ms", "0")))
+		require.Eventually(t, func() bool {
+			commits, err := testkafka.Admin(t, w.broker).FetchOffsets(t.Context(), staging.group)
+			return err == nil && commits[source][0].At == 1
+		}, waitTimeout, 100*time.Millisecond)
+		first.Signal(syscall.SIGCONT)
+
+		first.awaitDegraded("held", true) // Staging may have sent the overdue record.
+		for range n {
+			w.produce(w.record("new-delay", "a", text("delay-ms", "500")))
+		}
+		w.exactly("a", n, waitTimeout, time.Second)
 	})
 }

@@ -20,7 +20,7 @@ func (g *gatherer) leftSources(ctx context.Context) {
 		shared = append(shared, other.Reading...)
 	}
 	shared = slices.DeleteFunc(shared, g.config.Names)
-	left := g.findLeft(ctx, ownership.Sources(g.config, g.admin, zap.NewNop()), shared)
+	left := g.findLeft(ctx, ownership.Sources(g.config, g.admin, nil, zap.NewNop()), shared)
 	maps.DeleteFunc(g.starts, func(at progress.Source, _ *evidence.Facts) bool { return left[at.Topic] != "" })
 }
 
@@ -33,7 +33,7 @@ func (g *gatherer) leftSchedules(ctx context.Context) {
 	for _, t := range g.facts.Schedules.Topics {
 		names = append(names, t.Name)
 	}
-	g.findLeft(ctx, ownership.Schedules(g.config, g.admin), names)
+	g.findLeft(ctx, ownership.Schedules(g.config, g.admin, nil), names)
 }
 
 func (g *gatherer) findLeft(ctx context.Context, lookup evidence.Lookup, topics []string) map[string]string {

@@ -2,6 +2,7 @@
 // with a wide pattern would otherwise send the first one's records again. A topic is left alone if:
 //
 //   - only a pattern matches it,
+//   - it was in each of this member's listings of the topics,
 //   - our group has no real commit or checkpoint for any of its partitions, and
 //   - another scheduler group has a real commit for one, and is seen to have a member that subscribes to the topic.
 //
@@ -32,33 +33,37 @@ type finder struct {
 	cluster           cluster
 	group             string
 	named             func(topic string) bool
+	listings          *Listings // nil outside a member
 	searchOthers      func([]evidence.Partition) evidence.Search
 	searchCheckpoints func([]evidence.Partition) evidence.Search // nil if the group writes none
 	left              leftTopics
 }
 
-// Sources returns the search for other scheduler groups on the source topics. It also sets Facts.LeftTo.
-func Sources(c *config.Config, admin *kafka.Admin, log *zap.Logger) evidence.Lookup {
+// Sources returns the search for other scheduler groups on the source topics. It also sets Facts.LeftTo. listings may be nil.
+func Sources(c *config.Config, admin *kafka.Admin, listings *Listings, log *zap.Logger) evidence.Lookup {
 	lookup := admin.OtherGroupsLookup(c.Group.ID, log)
 	f := &finder{
-		cluster: admin, group: c.Group.ID, named: c.Names,
+		cluster: admin, group: c.Group.ID, named: c.Names, listings: listings,
 		searchOthers: lookup.Begin, searchCheckpoints: progress.CheckpointLookup(c, admin).Begin,
 	}
 	lookup.Begin = f.begin
 	return lookup
 }
 
-// Schedules returns the lookup that sets Facts.LeftTo for schedule topics.
-func Schedules(c *config.Config, admin *kafka.Admin) evidence.Lookup {
+// Schedules returns the lookup that sets Facts.LeftTo for schedule topics. listings may be nil.
+func Schedules(c *config.Config, admin *kafka.Admin, listings *Listings) evidence.Lookup {
 	f := &finder{
-		cluster: admin, group: c.ScheduleGroup(),
+		cluster: admin, group: c.ScheduleGroup(), listings: listings,
 		named:        func(topic string) bool { return slices.Contains(c.Schedules.Topics, topic) },
 		searchOthers: admin.CommitsLookup(c.ScheduleGroup(), spec.ProgressPrefix).Begin,
 	}
 	return evidence.Lookup{Name: "the search for another group that runs these schedules", Needed: f.mayLeave, Begin: f.begin}
 }
 
-func (f *finder) mayLeave(p evidence.Partition) bool { return p.Commit.Missing() && !f.named(p.Topic) }
+func (f *finder) mayLeave(p evidence.Partition) bool {
+	ours := f.named(p.Topic) || f.listings.appeared(p.Topic)
+	return p.Commit.Missing() && !ours
+}
 
 // Find makes one attempt with a lookup of this package. For each topic that is left alone, it returns the other group. With an error
 // the result is partial.

@@ -22,11 +22,12 @@ var errDown = errors.New("connection closed")
 
 // fakeCluster has one topic. All commits and checkpoints are of partition 1, and Find asks about partition 0.
 type fakeCluster struct {
-	id      offset.TopicID
-	named   bool
-	own     kafka.Committed
-	traces  evidence.Traces
-	members []kafka.GroupMember
+	id       offset.TopicID
+	named    bool
+	listings Listings
+	own      kafka.Committed
+	traces   evidence.Traces
+	members  []kafka.GroupMember
 
 	topicErr, groupErr, searchErr error
 	searches                      int
@@ -78,7 +79,7 @@ func (s fakeSearch) AddTo(f *evidence.Facts, p evidence.Partition, _ error) {
 
 func (c *fakeCluster) lookup() evidence.Lookup {
 	f := &finder{
-		cluster: c, named: func(string) bool { return c.named },
+		cluster: c, listings: &c.listings, named: func(string) bool { return c.named },
 		searchOthers:      func(all []evidence.Partition) evidence.Search { return fakeSearch{c, all, c.searchErr} },
 		searchCheckpoints: func(all []evidence.Partition) evidence.Search { return fakeSearch{c, all, nil} },
 	}
@@ -115,6 +116,28 @@ func TestWhichTopicIsLeftAlone(t *testing.T) {
 	} {
 		c := newCluster()
 		tt.change(c)
+		require.Equal(t, tt.left, c.asker(t)(), name)
+	}
+}
+
+func TestTopicThatAppearedWhileMemberRanIsNotLeftAlone(t *testing.T) {
+	type listing = map[string]offset.TopicID
+	present := listing{topic: {1}}
+	for name, tt := range map[string]struct {
+		listings []listing
+		left     bool
+	}{
+		"always there":       {[]listing{present, {topic: {1}, "new-delay": {3}}}, true},
+		"once without an id": {[]listing{present, {topic: {}}, present}, true},
+		"the first topic":    {[]listing{nil, present}, false},
+		"a further topic":    {[]listing{{"old-delay": {3}}, present, present}, false},
+		"deleted meanwhile":  {[]listing{present, nil, present}, false},
+		"recreated":          {[]listing{{topic: {2}}, present}, false},
+	} {
+		c := newCluster()
+		for _, l := range tt.listings {
+			c.listings.Add(l)
+		}
 		require.Equal(t, tt.left, c.asker(t)(), name)
 	}
 }

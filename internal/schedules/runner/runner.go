@@ -80,7 +80,8 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 		return nil, err
 	}
 	closers.AddFunc("schedules' admin client", r.admin.Close)
-	r.ownership = ownership.Schedules(c, r.admin)
+	listings := new(ownership.Listings)
+	r.ownership = ownership.Schedules(c, r.admin, listings)
 	background := cluster
 	background.Background = true
 	if r.watcher, err = kafka.NewAdmin(background); err != nil {
@@ -95,7 +96,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	group := kafka.GroupOptions{
 		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
-		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics), OmitKeptFor: true,
+		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics), Listed: listings.Add, OmitKeptFor: true,
 		Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}
 	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}

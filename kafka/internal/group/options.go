@@ -9,6 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -37,6 +38,7 @@ type Options struct {
 	RebalanceDrain   time.Duration
 	Match            func(topic string) bool
 	Topics           []string
+	Listed           func(topics map[string]offset.TopicID)
 	Announce         map[string]string
 	Announcer        func(context.Context, bool) (map[string]string, <-chan struct{})
 	Joining          func(member string)

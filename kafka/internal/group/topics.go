@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
@@ -50,10 +51,19 @@ func (g *Group) discover(ctx context.Context) (subscription, error) {
 		return nil, err
 	}
 	view := subscription{}
+	listed := map[string]offset.TopicID{}
 	for name, state := range states {
-		if state.Err == nil && len(state.Partitions) > 0 && !strings.HasPrefix(name, "__") && g.opts.Match(name) {
+		selected := !strings.HasPrefix(name, "__") && g.opts.Match(name)
+		if !selected || errors.Is(state.Err, sarama.ErrUnknownTopicOrPartition) {
+			continue
+		}
+		listed[name] = state.ID // Another error does not show that the topic is absent.
+		if state.Err == nil && len(state.Partitions) > 0 {
 			view[name] = state
 		}
+	}
+	if g.opts.Listed != nil {
+		g.opts.Listed(listed)
 	}
 	return view, nil
 }
