@@ -339,6 +339,8 @@ linters:
           msg: "only cmd ends the process"
         - pattern: ^time\.Sleep$
           msg: "wait for what is to happen, not for time to pass"
+        - pattern: ^scheduler\.Source\.Judge(Pending)?$
+          msg: "use sourcelog.Judge: the rules alone do not say whether a refused record stays pending"
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -358,6 +360,10 @@ linters:
       - path: (cmd/.*/main|main_test|_test|test/.*|bench/.*)\.go
         linters: [forbidigo]
         text: os.Exit
+      # The partition loop knows its own progress.
+      - path: (^scheduler/|sourcelog/judge\.go|_test\.go)
+        linters: [forbidigo]
+        text: sourcelog.Judge
       # What a test closes is at its end.
       - path: _test\.go
         linters: [errcheck]

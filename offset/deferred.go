@@ -8,14 +8,25 @@ import (
 // A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
 // a due-time cutoff counts every refused record as complete.
 
-// MayDefer reports whether an unread record may be deferred: the restored commit lists it, or a record that it has replaced, as
-// pending. For an accepted copy, first is the offset of the producer's record. Otherwise it is offset.
+// MayDefer reports whether an unread record may be deferred: it, or a record that it has replaced, was pending when the rules
+// changed. For an accepted copy, first is the offset of the producer's record. Otherwise it is offset.
 func (t *Tracker) MayDefer(offset, first int64) bool {
 	if t.Ordered() {
 		return false
 	}
 	mayBePending := !t.exact.listsAsDone(offset) || t.exact.reopensDeferred()
-	return first < t.exact.inheritedEnd && mayBePending
+	return first < t.exact.changedAt && mayBePending
+}
+
+// impliedChange returns changedAt for a commit that does not store it. Release 0.6.0 only raises unpredictedEnd at a change.
+func (x *exactSet) impliedChange(watermark int64) int64 {
+	switch {
+	case x.unpredictedEnd <= watermark:
+		return 0
+	case x.reopened:
+		return x.end
+	}
+	return min(x.unpredictedEnd, x.end)
 }
 
 // reopensDeferred reports whether a truncation may have removed the copy of a deferred record. Only its due time makes the
@@ -35,9 +46,7 @@ func (t *Tracker) MarkDeferred(offset int64) {
 	x := t.exact
 	x.deferred.insert(offset)
 	x.markOpen(offset) // Whoever falls back on the due-time cutoff must find the record among its exceptions.
-	if t.RulesMayHaveChanged(t.low) {
-		x.markUnpredicted(offset) // That also holds for a copy, once its original is gone.
-	}
+	x.markUnpredicted(offset)
 }
 
 // IsDeferred reports whether a pending record was passed to MarkDeferred.
@@ -54,6 +63,7 @@ func (t *Tracker) Deferred() int {
 }
 
 // RulesMayHaveChanged reports whether an earlier owner may have read an offset under other settings. Only exact progress tells.
+// It is no proof, because other events leave the same mark. MayDefer decides.
 func (t *Tracker) RulesMayHaveChanged(offset int64) bool {
 	if t.exact == nil {
 		return false

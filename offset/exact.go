@@ -26,8 +26,9 @@ type exactState struct {
 	reopenedFrom, doneUntil int64
 
 	expiredRange expiredRange
-	// inheritedEnd is the reading position of the commit from which this owner began. Only snapshots keep it.
-	inheritedEnd int64
+	// changedAt is the reading position at the last change of the rules, or 0. It stays when the watermark passes it, because copies
+	// of the records below it may be pending.
+	changedAt int64
 	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some. A commit has no such
 	// field: it says so by an unpredictedEnd above its offset.
 	defers bool
@@ -142,10 +143,8 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	from := s.exact
 	x := &exact{exactState: from.exactState, segments: s.segments, predictable: from.predictable}
 	x.restoreExpired(s)
-	if from.decoded {
-		x.inheritedEnd = from.end
-	}
 	if !s.sameRules(fingerprint) {
+		x.changedAt = from.end
 		x.unpredictedEnd = max(x.unpredictedEnd, from.end)
 	}
 	if from.decoded && from.reopened {
@@ -335,7 +334,7 @@ func (x *exactSet) below(end int64) *exactSet {
 	cut.decoded = false
 	cut.end = min(x.end, end)
 	cut.unpredictedEnd = min(x.unpredictedEnd, end)
-	cut.inheritedEnd = min(x.inheritedEnd, end)
+	cut.changedAt = min(x.changedAt, end)
 	cut.effectsEnd = min(x.effectsEnd, end)
 	cut.expiredRange.end = min(x.expiredRange.end, end)
 	return &cut

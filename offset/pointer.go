@@ -17,7 +17,8 @@ import (
 //	lastDue: due varint, offset varint, unless it is noKey,
 //	unpredicted end, effects end, reread end, moved end: each - the set's offset, uvarint,
 //	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
-//	the end of the expired records - the set's offset uvarint and their latest due time varint
+//	the end of the expired records - the set's offset uvarint and their latest due time varint;
+//	the reading position at the last change of the rules uvarint, unless the other fields imply it
 //
 // While an older release reads the partition again, it copies the segment into its own commits. The nonce in the segment then
 // differs from the commit's nonce, which shows that the segment is outdated.
@@ -40,6 +41,7 @@ const (
 	pointerReopened
 	pointerChain
 	pointerExpired
+	pointerChanged
 )
 
 // pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
@@ -73,6 +75,10 @@ func (s *Set) pointerSegment(holds bool) segment {
 	if x.expiredRange.end > s.Offset {
 		flags |= pointerExpired
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(x.expiredRange.end-s.Offset)), x.expiredRange.until)
+	}
+	if x.changedAt != x.impliedChange(s.Offset) {
+		flags |= pointerChanged
+		b = binary.AppendUvarint(b, uint64(x.changedAt))
 	}
 	b[1] = flags
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
@@ -160,6 +166,10 @@ func (s *Set) readPointer(seg *segment) {
 	}
 	if flags&pointerExpired != 0 {
 		x.expiredRange = expiredRange{end: s.Offset + r.offset(), until: r.varint()}
+	}
+	x.changedAt = x.impliedChange(s.Offset)
+	if flags&pointerChanged != 0 {
+		x.changedAt = r.offset()
 	}
 	tooLarge := x.chain.records == 0 && seg.to-seg.from-length(x.tail) > maxPending
 	lacksHold := !x.predictable && x.rollbackHold == nil

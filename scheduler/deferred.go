@@ -34,12 +34,8 @@ func (sc *scope) judgeAgain(offsets *offset.Tracker, rec *delay.Record) (delay.R
 }
 
 // deferRefusal gives a refused record its due time and target, if it may stay pending. It reports whether it did.
-func (in *intake) deferRefusal(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal, isCopy bool) bool {
-	r := decide.Record{Record: rec, Request: req, Refusal: ref}
-	if isCopy {
-		r.Copy = new(in.canceller.copies.read(rec))
-	}
-	if !decide.MayDefer(decide.Situation{Hold: offsets.Hold(), Offsets: offsets, Exact: true}, r) {
+func (in *intake) deferRefusal(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal) bool {
+	if !ref.Reason.Deferrable() || !decide.MayDefer(offsets, in.claim.TopicID, rec) {
 		return false
 	}
 	*req, ref = in.source.JudgePending(in.parser, rec)

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -250,6 +251,81 @@ func TestHeldDeadLetterStaysHeldUnderUnchangedRules(t *testing.T) {
 		w.topic.addOld("a", time.Hour, time.Hour+time.Minute)
 		w.start()
 		w.after(5 * time.Second)
+		w.crashAndRestart(5 * time.Second)
+		require.EqualValues(t, 1, w.held().Records)
+		require.True(t, w.decide(nowMilli()))
+		w.after(2 * time.Minute)
+		require.Empty(t, w.offsets())
+	})
+}
+
+func TestRestartUnderUnchangedRulesDefersNoRefusal(t *testing.T) {
+	// With so many exceptions, a commit cannot describe its records by due time.
+	scatteredBacklog := func(w *harness) {
+		w.limits().set("paused", Limit{Paused: true})
+		r := rand.New(rand.NewPCG(1, 1))
+		for range 3000 {
+			w.topic.add("paused", 0)
+			w.topic.skip(r.Int64N(1000))
+		}
+	}
+	for name, prepare := range map[string]func(*harness){
+		"alone":   func(*harness) {},
+		"carried": func(w *harness) { w.carrying(20 * time.Second) },
+		"beside a paused backlog and an expired record": func(w *harness) {
+			scatteredBacklog(w)
+			w.topic.add("b", 0)
+			w.topic.addExpiring(time.Hour, time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBothModes(t, func(t *testing.T, w *harness) {
+				w.rules.MaxDelay = time.Hour
+				w.out.refuse["dlq"] = true
+				refused := w.topic.add("a", 2*time.Hour)
+				prepare(w)
+				w.start()
+				w.after(15 * time.Second)
+				w.crashAndRestart(15 * time.Second)
+				w.stopCleanly()
+				w.start()
+				w.after(time.Second)
+				require.Zero(t, w.status().Refused)
+				w.allWell()
+				w.after(20 * time.Second)
+				require.Contains(t, w.firstOffsets("dlq"), refused)
+			})
+		})
+	}
+}
+
+// A timer from before the change is still pending, but says nothing about a later record.
+func TestEarlierChangeOfRulesDefersNoLaterRefusal(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.carrying(time.Minute)
+		w.topic.add("a", time.Hour)
+		w.start()
+		w.deploy(wrongRules["deny"])
+		w.out.set(func() { w.out.refuse["dlq"] = true })
+		refused := w.topic.add("a", time.Hour)
+		w.after(time.Minute)
+		w.crashAndRestart(time.Second)
+		w.allWell()
+		w.after(20 * time.Second)
+		require.Equal(t, []int64{refused}, w.firstOffsets("dlq"))
+		require.Equal(t, 1, w.status().Refused)
+	})
+}
+
+func TestCarriedDeadLetterStaysHeldAcrossRestart(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.carrying(time.Minute)
+		w.group.keptFor = time.Second
+		w.editRules(wrongRules["deny"])
+		refused := w.topic.addOld("a", 10*time.Second, 3*time.Minute)
+		w.start()
+		w.after(90 * time.Second)
+		require.NotContains(t, w.topic.positions(refused), refused)
 		w.crashAndRestart(5 * time.Second)
 		require.EqualValues(t, 1, w.held().Records)
 		require.True(t, w.decide(nowMilli()))

@@ -220,7 +220,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 		store.Offsets().MarkExtended()
 	}
 	in.source.MarkReread(store.Offsets(), store.Offsets().Hold(), in.parser, rec, &req, ref)
-	deferred := ref != nil && in.deferRefusal(store.Offsets(), rec, &req, ref, effect.Copy)
+	deferred := ref != nil && in.deferRefusal(store.Offsets(), rec, &req, ref)
 	if deferred {
 		ref = nil
 	}

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
@@ -95,7 +96,13 @@ func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanat
 	if err != nil {
 		return Explanation{}, err
 	}
-	return x.explain(rec)
+	progress := inspect.LatestProgress(ctx, c, x.sources.Of(rec.Topic), rec.Topic, rec.Partition)
+	x.progress = progress
+	e, err := x.explain(rec)
+	if unread := progress.Err(); unread != nil {
+		e.Notes = append(e.Notes, "it is unknown whether the record stays pending until it is due: "+inspect.ErrText(unread))
+	}
+	return e, err
 }
 
 // latestCopy returns the position of the latest copy of a carried or rescheduled record. It hides lookup errors
@@ -119,11 +126,12 @@ func latestCopy(ctx context.Context, c *config.Config, position string) (latest 
 
 // explainer explains records, and caches a parser for each topic. It is not safe for concurrent use.
 type explainer struct {
-	config  *config.Config
-	sources *setup.Sources
-	parsers map[string]*delay.Parser
-	topicID offset.TopicID // zero if unknown
-	notes   []string       // added to every explanation
+	config   *config.Config
+	sources  *setup.Sources
+	parsers  map[string]*delay.Parser
+	progress sourcelog.Progress
+	topicID  offset.TopicID // zero if unknown
+	notes    []string       // added to every explanation
 }
 
 func newExplainer(c *config.Config) (*explainer, error) {
@@ -131,7 +139,7 @@ func newExplainer(c *config.Config) (*explainer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &explainer{config: c, sources: all, parsers: map[string]*delay.Parser{}}, nil
+	return &explainer{config: c, sources: all, parsers: map[string]*delay.Parser{}, progress: sourcelog.Unlisted{}}, nil
 }
 
 func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
@@ -154,7 +162,9 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 		return e, nil
 	}
 	parser := x.parser(rec.Topic, rules.Rules)
-	req, ref := rules.Judge(parser, rec)
+	outcome := sourcelog.Judge(rules, parser, rec, x.progress)
+	req := outcome.Request
+	ref := outcome.Refusal
 	if ref == nil && req.Conflict != nil {
 		ref, e.Due, e.DueMS = req.Conflict, new(safejson.Time(req.Due)), req.Due
 	}

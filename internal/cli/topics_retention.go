@@ -171,9 +171,9 @@ func nextRetentionStep(f retention.Facts, margin time.Duration) string {
 	case f.Carry:
 		return "To lower the retention, add --to with any value from " + retention.Text(2*margin) + ". Below the lowest safe value the command makes steps, and waits after each until the scheduler has carried the older records."
 	case f.Lowers(lowest):
-		return "To lower the retention, add --to with any value from " + retention.Text(lowest) + ". For less, first lower max_delay of the source or set carry: true there."
+		return "To lower the retention, add --to with any value from " + retention.Text(lowest) + ". For less, " + retention.ForLess + "."
 	}
-	return "The retention cannot be lowered now. First lower max_delay of the source, or set carry: true there."
+	return "The retention cannot be lowered now. First " + retention.ForLess + "."
 }
 
 // retentionOutput is the JSON output of "topics retention". If Unsafe is set, it says why the retention must not be lowered now,

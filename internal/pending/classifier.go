@@ -72,8 +72,10 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 			e.flags |= otherDue
 		}
 	}
-	req, ref, isDeferred := c.judge(rec, &effect)
-	if isDeferred {
+	outcome := c.judge(rec, &effect)
+	req := outcome.Request
+	ref := outcome.Refusal
+	if outcome.Deferred != nil {
 		e.flags |= deferred
 	}
 	if req.FirstFailure > 0 {
@@ -163,8 +165,8 @@ func (c *classifier) doneElsewhere(rec *delay.Record) *offset.Hold {
 	if neverSent || c.skips(rec) {
 		return nil
 	}
-	req, ref, _ := c.judge(rec, &e)
-	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: p.reader.CopyOf(rec, e.Effect)}
+	outcome := c.judge(rec, &e)
+	record := decide.Record{Record: rec, Request: &outcome.Request, Refusal: outcome.Refusal, Copy: p.reader.CopyOf(rec, e.Effect)}
 	s := c.situation(rec.Offset, &e)
 	s.Offsets.Advance(rec.Offset)
 	return decide.DoneElsewhere(s, record, p.decision.Elsewhere, p.now.UnixMilli())

@@ -167,7 +167,10 @@ func (j *copyJudge) judge(rec *delay.Record, eff effect, e entry) unjudgedCopy {
 	cp := *p.reader.CopyOf(rec, eff.Effect)
 	name := eff.NameOf(rec)
 	original := j.originalOf(eff)
-	parse := func() (delay.Request, *delay.Refusal) { return p.source.Judge(j.classifier.parser, rec) }
+	parse := func() (delay.Request, *delay.Refusal) {
+		outcome := p.judgeUnlisted(j.classifier.parser, rec)
+		return outcome.Request, outcome.Refusal
+	}
 	verdict := j.Verdict(j.offsets, rec, cp, original, parse)
 	useless := e.is(notPending) && decide.RejectsComplete(j.offsets, verdict, rec.Offset, cp)
 	if useless || !j.Accepts(verdict, p.holdAt(rec.Offset), rec.Offset, cp, name, original) {

@@ -2,20 +2,21 @@ package pending
 
 import (
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
+	"delay-scheduler/internal/cluster/sourcelog"
 )
 
-// judge returns a record's due time and target, or why it goes to the DLQ at once. isDeferred is true if the rules refuse the
-// record, and the scheduler keeps it until it is due.
-func (c *classifier) judge(rec *delay.Record, e *effect) (req delay.Request, ref *delay.Refusal, isDeferred bool) {
-	req, ref = c.p.source.Judge(c.parser, rec)
-	if ref == nil || e.verdict == rejected {
-		return req, ref, false
+// judge returns what the scheduler does with a record.
+func (c *classifier) judge(rec *delay.Record, e *effect) sourcelog.Outcome {
+	if e.verdict == rejected {
+		return c.p.judgeUnlisted(c.parser, rec)
 	}
-	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: c.p.reader.CopyOf(rec, e.Effect)}
-	if !decide.MayDefer(c.situation(rec.Offset, e), record) {
-		return req, ref, false
-	}
-	req, ref = c.p.source.JudgePending(c.parser, rec)
-	return req, ref, ref == nil
+	return sourcelog.Judge(c.p.source, c.parser, rec, c.commit)
 }
+
+// judgeUnlisted returns what the scheduler does with a record that the commit does not list as pending.
+func (p *Partition) judgeUnlisted(parser *delay.Parser, rec *delay.Record) sourcelog.Outcome {
+	return sourcelog.Judge(p.source, parser, rec, sourcelog.Unlisted{})
+}
+
+// Defers implements sourcelog.Progress for the entry's own record, which the classifier has looked up in the commit.
+func (e entry) Defers(*delay.Record) bool { return e.is(deferred) }

@@ -30,8 +30,9 @@ type loopCluster struct {
 	traces     evidence.Facts
 	progress   memoryProgress
 
-	mu   sync.Mutex // guards sent and progress.latest
-	sent []int64
+	mu     sync.Mutex // guards sent, sentAt and progress.latest
+	sent   []int64
+	sentAt map[int64]time.Time // by the latest scheduler
 }
 
 var loopEpoch = offset.EpochOf(1)
@@ -79,6 +80,7 @@ func (c *loopCluster) lookups() []evidence.Lookup {
 
 func (c *loopCluster) startScheduler(t *testing.T) *scheduler.Scheduler {
 	began := time.Now().Add(-time.Hour)
+	c.sentAt = map[int64]time.Time{}
 	s, err := scheduler.New(scheduler.Options{
 		CommitInterval: time.Second, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, MetadataLimit: 4096, Lookups: c.lookups(),
 		Source:        func(string) scheduler.Source { return c.source },
@@ -126,6 +128,7 @@ func (p *loopPort) SendDeadLetters(entries []bucket.Entry) int {
 	defer p.c.mu.Unlock()
 	for _, e := range entries {
 		p.c.sent = append(p.c.sent, e.Offset)
+		p.c.sentAt[e.Offset] = time.Now()
 	}
 	p.entries = append(p.entries, entries...)
 	select {

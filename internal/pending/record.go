@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cluster/sourcelog"
 )
 
 const maxKey = 512
@@ -133,10 +134,8 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 		r.State = StateUnknown
 	}
 	if !m.is(isCancel | isControl) {
-		req, ref := m.p.source.Judge(parser, rec)
-		if m.is(deferred) {
-			req, _ = m.p.source.JudgePending(parser, rec)
-		}
+		req := sourcelog.Judge(m.p.source, parser, rec, m.entry)
+		ref := cmp.Or(req.Refusal, req.Deferred)
 		r.DelayID = delay.Identity(m.p.topic, m.p.number, effect.Origin.Offset, effect.Origin.Timestamp)
 		r.Due, r.Attempt = safejson.Time(m.due), req.Attempt
 		if deadline := m.p.source.Rules.Deadline(m.due, req.Expires); ref != nil {

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,11 +44,8 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 	for _, timestamp := range timestamps {
 		rec := *original
 		rec.Timestamp, rec.Headers = timestamp, out.Headers
-		req, ref := c.p.source.Judge(parser, &rec)
-		if ref == nil {
-			ref = req.Conflict
-		}
-		if ref != nil {
+		req := c.p.judgeUnlisted(parser, &rec)
+		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
 			return "with the new time, the record would be dead-lettered: " + ref.Detail
 		}
 		if c.retention > 0 && !c.p.source.Carry && req.Due-timestamp >= c.retention {

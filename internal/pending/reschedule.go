@@ -117,7 +117,7 @@ func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, no
 	}
 	copied := *rec
 	copied.Headers, copied.Timestamp = delay.RescheduledCopyOf(rec, c.p.id, c.newDue(e, now)).Headers, now.UnixMilli()
-	if _, ref := c.p.source.Judge(parser, &copied); ref != nil && ref.Reason == delay.ReasonDelayOutOfRange {
+	if ref := c.p.judgeUnlisted(parser, &copied).Refusal; ref != nil && ref.Reason == delay.ReasonDelayOutOfRange {
 		return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time", c.p.source.Rules.MaxDelay)
 	}
 	return ""

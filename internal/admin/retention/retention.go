@@ -76,6 +76,10 @@ func (f Facts) Lowest(margin time.Duration) time.Duration {
 // Lowers reports whether a change to the given retention would lower the current one.
 func (f Facts) Lowers(to time.Duration) bool { return f.Retention == Unlimited || to < f.Retention }
 
+// ForLess says how a source without carry can get a lower retention than Facts.Lowest.
+const ForLess = "set carry: true on the source, or wait until its records with long delays are due and then lower its max_delay " +
+	"(a pending record above max_delay still needs the retention, and is dead-lettered when due)"
+
 // Refusal returns an error if the retention cannot safely be changed to the given value, even in steps.
 func (f Facts) Refusal(to, margin time.Duration) error {
 	switch lowest := f.Lowest(margin); {
@@ -86,8 +90,7 @@ func (f Facts) Refusal(to, margin time.Duration) error {
 		return fmt.Errorf("%s is below twice the margin of %s, and records are carried at half of the retention: choose %s or more",
 			Text(to), Text(margin), Text(2*margin))
 	case !f.Carry && to < lowest:
-		return fmt.Errorf("%s could delete pending records, and the lowest safe retention is %s: lower max_delay of the source and wait until the old records are sent, or set carry: true there",
-			Text(to), Text(lowest))
+		return fmt.Errorf("%s could delete pending records, and the lowest safe retention is %s: %s", Text(to), Text(lowest), ForLess)
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/internal/cluster/setup"
-	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -23,7 +22,7 @@ type ownCommit struct {
 	end       int64 // the log's end offset
 	set       *offset.Set
 	info      offset.Info
-	deferring *offset.Tracker // restored from set, if it lists pending records that the rules refuse
+	defers    bool // it lists pending records that the rules refuse
 }
 
 // keepCommit decodes a partition's commit and saves it in g.commits for later checks. It skips a commit that cannot be decoded,
@@ -44,12 +43,6 @@ func (g *gatherer) ownCommitOf(topic string, partition int32) ownCommit {
 		return g.commits[topic][i]
 	}
 	return ownCommit{}
-}
-
-// readerOf returns a Reader that interprets a partition's records as a scheduler would after restarting from its commit.
-func (g *gatherer) readerOf(topic string, partition int32) sourcelog.Reader {
-	own := g.ownCommitOf(topic, partition)
-	return sourcelog.Reader{TopicID: g.states[topic].ID, Readings: own.set.Readings(g.sources.Of(topic).NamesPerKey, own.end)}
 }
 
 // examineCommits checks whether a restarted scheduler could use each commit: whether its progress records can

@@ -35,7 +35,7 @@ func (g *gatherer) restoreExpired(ctx context.Context) error {
 		}
 		oldest[at.Topic][at.Partition] = from
 	}
-	why := g.admin.EachFirstRecord(ctx, oldest, g.addOldest)
+	why := g.readOldest(ctx, oldest)
 	for topic := range oldest {
 		slices.SortFunc(g.sourceNamed(topic).Pending, func(a, b preflight.Pending) int { return cmp.Compare(a.Partition, b.Partition) })
 		err = cmp.Or(err, why[topic])

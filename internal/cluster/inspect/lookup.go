@@ -9,12 +9,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/topicadmin"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
-	"delay-scheduler/preflight"
 )
 
 // SourceTopics returns the named topics, or all sources if none is named.
@@ -94,18 +92,6 @@ func configTexts(all map[string]map[string]kafka.ConfigValue, failed map[string]
 		why[name] = ErrText(err)
 	}
 	return settings, why
-}
-
-// Pending computes a record's due time and target as the scheduler does. It leaves both unset for a record that would not be
-// forwarded, such as a cancel.
-func Pending(rec delay.Record, sources *setup.Sources) preflight.Pending {
-	p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
-	src := sources.Of(rec.Topic)
-	if req, ref := src.Judge(delay.NewParser(rec.Topic, src.Rules), &rec); ref == nil {
-		p.Due, p.Target = safejson.Time(req.Due), req.Target
-		p.Group = string(delay.Find(rec.Headers, delay.HeaderTargetGroup))
-	}
-	return p
 }
 
 // ExistingConfigs is like TopicConfigs, but asks only about the topics that were described without an error.

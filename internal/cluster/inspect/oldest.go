@@ -12,9 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/setup"
-	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 	"delay-scheduler/offset"
 	"delay-scheduler/preflight"
@@ -52,7 +50,7 @@ func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (
 		at := int64(-1)
 		if c, ok := committed[topic][p]; ok && c.Offset <= log.End {
 			at = inspectCommit(&preflight.Source{}, p, b.id, c)
-			b.sets[p], _ = offset.Decode(c.Metadata, b.id, c.Offset) // Ignore metadata that cannot be decoded, as a scheduler does.
+			b.sets[p] = decodeCommit(b.id, c)
 			b.ends[p] = log.End
 		}
 		if at = max(at, log.Start); at < log.End {
@@ -100,26 +98,26 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	source := sources.Of(topic)
 	var running errgroup.Group
 	running.SetLimit(parallelScans)
-	var scans []*scan
-	for p, first := range b.first {
-		reader := sourcelog.Reader{TopicID: b.id, Readings: b.sets[p].Readings(source.NamesPerKey, b.ends[p])}
-		one := &scan{source: source, parser: reader.NewParser(topic, source.Rules), reader: reader, retention: src.MaxDelay, now: wall.Now().UnixMilli()}
-		scans = append(scans, one)
+	partitions := slices.Collect(maps.Keys(b.first))
+	risks := make([]preflight.Risk, len(partitions))
+	for i, id := range partitions {
 		running.Go(func() error {
-			if why := one.read(ctx, fetcher.Open(topic, p, first.Offset)); why != "" {
-				return fmt.Errorf("read the pending records of %s/%d: %s", topic, p, why)
+			progress := newLazyProgress(source, func() (*offset.Set, error) { return loadSet(ctx, c, b.sets[id]) })
+			p := SourcePartition{Topic: topic, TopicID: b.id, ID: id, End: b.ends[id], Source: source, Commit: b.sets[id], Progress: progress}
+			risks[i] = p.Risk(ctx, fetcher.Open(topic, id, b.first[id].Offset), src.MaxDelay)
+			if why := risks[i].Err; why != "" {
+				return fmt.Errorf("read the pending records of %s/%d: %s", topic, id, why)
 			}
-			one.finish()
-			return nil
+			return progress.Err()
 		})
 	}
 	if err := running.Wait(); err != nil {
 		return 0, err
 	}
 	longest := src.MaxDelay
-	for _, one := range scans {
+	for _, risk := range risks {
 		// Convert with Time.Sub, which saturates; multiplying by time.Millisecond could overflow.
-		longest = max(longest, time.UnixMilli(one.risk.DelayMillis).Sub(time.UnixMilli(0)))
+		longest = max(longest, time.UnixMilli(risk.DelayMillis).Sub(time.UnixMilli(0)))
 	}
 	return longest, nil
 }

@@ -62,7 +62,7 @@ func (g *gatherer) readProgress(ctx context.Context, topics []string) (why map[s
 			newest[topic] = last
 		}
 	}
-	maps.Copy(why, g.admin.EachFirstRecord(ctx, oldest, g.addOldest))
+	maps.Copy(why, g.readOldest(ctx, oldest))
 	g.admin.EachFirstRecord(ctx, newest, g.addNewest) // After an error, the check reports the brokers' clock as unknown.
 	for topic := range bounds {
 		slices.SortFunc(g.sourceNamed(topic).Pending, func(a, b preflight.Pending) int { return cmp.Compare(a.Partition, b.Partition) })
@@ -86,13 +86,17 @@ func (g *gatherer) keepCommits(s *preflight.Source, committed map[int32]kafka.Co
 	return first, last
 }
 
-func (g *gatherer) addOldest(rec delay.Record) {
+func (g *gatherer) readOldest(ctx context.Context, from map[string]map[int32]int64) (why map[string]error) {
+	return EachOldest(ctx, g.admin, g.sources, from, func(rec delay.Record) { g.addOldest(ctx, rec) })
+}
+
+func (g *gatherer) addOldest(ctx context.Context, rec delay.Record) {
 	g.starts[progress.Source{Topic: rec.Topic, Partition: rec.Partition}].SetFirstRecord(rec.Offset, rec.Timestamp, rec.AppendTime)
 	if delay.EffectOf(&rec).Extended {
 		g.facts.Settings.Use(preflight.FeatureHeaders)
 	}
 	s := g.sourceNamed(rec.Topic)
-	s.Pending = append(s.Pending, Pending(rec, g.sources))
+	s.Pending = append(s.Pending, Pending(rec, g.sources.Of(rec.Topic), g.progressOf(ctx, rec.Topic, rec.Partition)))
 }
 
 func (g *gatherer) addNewest(rec delay.Record) {

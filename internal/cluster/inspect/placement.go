@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
 	"delay-scheduler/internal/cluster/placement"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/preflight"
 	"delay-scheduler/scheduler"
 )
@@ -38,6 +39,7 @@ func (g *gatherer) sampleSource(ctx context.Context, s *preflight.Source) error 
 	for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
 		r := scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, g.bounds[s.Name][oldest.Partition].Stable)}
 		if r.From < r.Below {
+			sample.progress = g.progressOf(ctx, s.Name, oldest.Partition)
 			_ = logread.Sample(ctx, g.fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)
 		}
 	}
@@ -51,9 +53,10 @@ func (g *gatherer) sampleSource(ctx context.Context, s *preflight.Source) error 
 // keySample collects the keys and partitions of two kinds of records in a source: those with a delay-name that are not due yet,
 // and cancels.
 type keySample struct {
-	source scheduler.Source
-	parser *delay.Parser
-	now    int64
+	source   scheduler.Source
+	parser   *delay.Parser
+	now      int64
+	progress sourcelog.Progress // of the partition that is being read
 
 	pending map[placedName]bool
 	cancels []placement.Placed
@@ -74,7 +77,7 @@ func (k *keySample) add(rec *delay.Record) {
 	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
 	if delete(k.pending, name); effect.Kind == delay.Cancels {
 		k.cancels = append(k.cancels, placement.Placed{Key: bytes.Clone(rec.Key), Partition: rec.Partition})
-	} else if req, refused := k.source.Judge(k.parser, rec); refused == nil && req.Due > k.now {
+	} else if req := sourcelog.Judge(k.source, k.parser, rec, k.progress); req.Refusal == nil && req.Due > k.now {
 		k.pending[name] = true
 	}
 }

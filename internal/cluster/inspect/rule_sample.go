@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -81,7 +82,10 @@ func (g *gatherer) samplePartition(ctx context.Context, progress offset.Progress
 	s := &ruleSample{
 		source: source, reader: reader, parser: reader.NewParser(topic, source.Rules), now: wall.Now().UnixMilli(),
 		situation: decide.Situation{Hold: c.set.Hold, Offsets: offsets, Exact: g.config.UsesProgressTopic()},
-		otherDues: !c.set.SameDues(source.Fingerprint),
+		progress:  &commit, differs: differs, otherDues: !c.set.SameDues(source.Fingerprint),
+	}
+	if !s.situation.Exact {
+		s.progress = sourcelog.Unlisted{}
 	}
 	end := g.bounds[topic][c.partition].Stable
 	if !differs { // The newer records were never accepted under other settings.
@@ -93,9 +97,7 @@ func (g *gatherer) samplePartition(ctx context.Context, progress offset.Progress
 	}
 	s.effects.Err = s.read(ctx, g.fetcher.Recall(topic, c.partition, c.set.TopicID, logread.Ranges(wanted)), wanted)
 	s.count(total, int64(len(wanted)))
-	if s.effects.Deferred.Records > 0 {
-		c.deferring = offsets
-	}
+	c.defers = s.effects.Deferred.Records > 0
 	return s.effects
 }
 
@@ -127,6 +129,8 @@ type ruleSample struct {
 	reader    sourcelog.Reader
 	parser    *delay.Parser
 	situation decide.Situation
+	progress  sourcelog.Progress
+	differs   bool // the commit was written under other settings
 	otherDues bool // the settings for due times have changed
 	now       int64
 
@@ -170,20 +174,22 @@ func (s *ruleSample) add(rec *delay.Record) {
 }
 
 func (s *ruleSample) classify(rec *delay.Record, effect sourcelog.Effect) affected {
-	strict, ref := s.source.Judge(s.parser, rec)
-	moved := s.otherDues && strict.FromRules && !s.parser.Last().Absolute
-	req, otherRefusal := s.source.JudgePending(s.parser, rec)
-	record := decide.Record{Record: rec, Request: &strict, Refusal: ref, Copy: s.reader.CopyOf(rec, effect)}
-	deferrable := ref != nil && otherRefusal == nil
-	a := affected{example: fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset), due: req.Due, listed: s.situation.Offsets.MayDefer(rec.Offset, rec.Offset)}
+	outcome := sourcelog.Judge(s.source, s.parser, rec, s.progress)
+	ref := cmp.Or(outcome.Refusal, outcome.Deferred)
+	moved := s.otherDues && outcome.FromRules && !s.parser.Last().Absolute
+	due, hasDue := sourcelog.RequestedDue(s.source, s.parser, rec)
+	record := decide.Record{Record: rec, Request: &outcome.Request, Refusal: outcome.Refusal, Copy: s.reader.CopyOf(rec, effect)}
+	listed := outcome.Deferred != nil || s.situation.Offsets.MayDefer(rec.Offset, rec.Offset)
+	a := affected{example: fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset), due: due, listed: listed}
 	if ref != nil {
 		a.example += " (" + delay.WithoutHint(ref.Detail) + ")"
 	}
-	notDue := otherRefusal == nil && req.Due > s.now
+	notDue := hasDue && due > s.now
 	switch {
-	case !a.listed && !notDue: // It may be complete, or invalid under any settings.
-	case deferrable && s.situation.Exact && decide.MayDefer(s.situation, record):
+	case outcome.Deferred != nil:
 		a.kind = &s.effects.Deferred
+	case !s.differs:
+	case !a.listed && !notDue: // It may be complete, or invalid under any settings.
 	case decide.Held(s.situation, record).Fate == offset.Kept:
 	case s.mayBeNew(ref):
 		a.kind = &s.effects.Refused

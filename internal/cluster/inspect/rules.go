@@ -66,7 +66,9 @@ func (s *ruleScan) unsure(rec *delay.Record) bool {
 	if effect.IsCommand() {
 		return false
 	}
-	req, ref := s.source.Judge(s.parser, rec)
+	outcome := sourcelog.Judge(s.source, s.parser, rec, &s.commit)
+	req := outcome.Request
+	ref := outcome.Refusal
 	s.commit.Extended = s.commit.Extended || ref != nil && effect.Extended
 	tracker := s.commit.Tracker(rec.Offset)
 	s.source.MarkReread(tracker, s.set.Hold, s.parser, rec, &req, ref)

@@ -36,15 +36,14 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 			continue
 		}
 		for _, oldest := range s.Pending {
-			reader := g.readerOf(s.Name, oldest.Partition)
-			one := &scan{
-				source: source, parser: reader.NewParser(s.Name, source.Rules), reader: reader, deferring: g.ownCommitOf(s.Name, oldest.Partition).deferring,
-				retention: retention, now: wall.Now().UnixMilli(), risk: preflight.Risk{Partition: oldest.Partition},
-			}
+			own := g.ownCommitOf(s.Name, oldest.Partition)
+			one := newScan(SourcePartition{
+				Topic: s.Name, TopicID: g.states[s.Name].ID, ID: oldest.Partition, End: own.end,
+				Source: source, Commit: own.set, Progress: g.progressOf(scanning, s.Name, oldest.Partition),
+			}, retention)
 			scans[s] = append(scans[s], one)
 			running.Go(func() error {
-				one.risk.Err = one.read(scanning, g.fetcher.Open(s.Name, oldest.Partition, oldest.Offset))
-				one.finish()
+				one.run(scanning, g.fetcher.Open(s.Name, oldest.Partition, oldest.Offset))
 				return nil
 			})
 		}
@@ -58,7 +57,7 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 
 func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, retention time.Duration, limited bool) bool {
 	// A record's delay can exceed retention.ms only if max_delay does or did, or if delays may count from the origin-time header.
-	defers := slices.ContainsFunc(g.commits[s.Name], func(c ownCommit) bool { return c.deferring != nil })
+	defers := slices.ContainsFunc(g.commits[s.Name], func(c ownCommit) bool { return c.defers })
 	mayExceed := retention < s.MaxDelay || defers || source.Rules.OriginTime
 	risky := limited && !s.Carry && mayExceed
 	// Also scan the source if Kafka will soon delete its oldest pending record. Only a scan can show whether a later record has
@@ -91,13 +90,31 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 	s.Pending = pending
 }
 
+// SourcePartition is a source partition with its commit.
+type SourcePartition struct {
+	Topic    string
+	TopicID  offset.TopicID
+	ID       int32
+	End      int64 // the log's end offset
+	Source   scheduler.Source
+	Commit   *offset.Set // may be nil
+	Progress sourcelog.Progress
+}
+
+// Risk reads the partition's records from a stream, and counts those that a retention would delete before they are due.
+func (p SourcePartition) Risk(ctx context.Context, stream scheduler.Stream, retention time.Duration) preflight.Risk {
+	s := newScan(p, retention)
+	s.run(ctx, stream)
+	return s.risk
+}
+
 // scan looks for records in one partition that Kafka may delete before they are due. It counts only records that are not due yet,
 // so it need not ask the commit which records were sent.
 type scan struct {
-	source    scheduler.Source
+	SourcePartition
+
 	parser    *delay.Parser
 	reader    sourcelog.Reader
-	deferring *offset.Tracker // see ownCommit; may be nil
 	retention time.Duration
 	now       int64
 
@@ -109,11 +126,20 @@ type scan struct {
 	extended bool               // a record has a header that members of an old version ignore
 }
 
-func (s *scan) read(ctx context.Context, stream scheduler.Stream) (why string) {
-	return readStream(ctx, stream, func(rec *delay.Record) bool {
+func newScan(p SourcePartition, retention time.Duration) *scan {
+	reader := sourcelog.Reader{TopicID: p.TopicID, Readings: p.Commit.Readings(p.Source.NamesPerKey, p.End)}
+	return &scan{
+		SourcePartition: p, parser: reader.NewParser(p.Topic, p.Source.Rules), reader: reader,
+		retention: retention, now: wall.Now().UnixMilli(), risk: preflight.Risk{Partition: p.ID},
+	}
+}
+
+func (s *scan) run(ctx context.Context, stream scheduler.Stream) {
+	s.risk.Err = readStream(ctx, stream, func(rec *delay.Record) bool {
 		s.add(rec)
 		return true
 	})
+	s.finish()
 }
 
 // readStream calls yield for each record, until yield returns false or the read reaches the log end
@@ -145,16 +171,23 @@ func readStream(ctx context.Context, stream scheduler.Stream, yield func(*delay.
 func (s *scan) add(rec *delay.Record) {
 	effect := s.reader.EffectOf(rec)
 	s.extended = s.extended || effect.Extended
-	s.first.apply(&effect)
-	s.atRisk.apply(&effect)
+	isOwnCopy := effect.Copy && !effect.Misplaced
+	verdict, judged := s.Commit.VerdictOn(rec.Offset)
+	switch {
+	case !isOwnCopy, judged && verdict == offset.CopyAccepted:
+		s.first.apply(&effect)
+		s.atRisk.apply(&effect)
+	case judged:
+		return
+	default: // Either the copy or its original will be sent, so both count.
+		effect.Scoped = sourcelog.Name{}
+	}
 	if effect.IsCommand() {
 		return
 	}
 	name := effect.Scoped
-	req, refused := s.source.Judge(s.parser, rec)
-	if s.deferring != nil && s.deferring.MayDefer(rec.Offset, effect.Origin.Offset) {
-		req, refused = s.source.JudgePending(s.parser, rec)
-	}
+	req := sourcelog.Judge(s.Source, s.parser, rec, s.Progress)
+	refused := req.Refusal
 	if s.oldest == nil {
 		p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
 		if refused == nil {

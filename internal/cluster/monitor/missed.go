@@ -46,6 +46,8 @@ type sourceReader interface {
 	bounds(ctx context.Context, topics []string) (map[string]map[int32]kafka.Bounds, error)
 	// sample calls yield with the first records at offsets [from, below).
 	sample(ctx context.Context, topic string, partition int32, from, below int64, yield func(*delay.Record)) error
+	// progress returns the progress of a record's partition.
+	progress(ctx context.Context, source scheduler.Source, at delay.Position) sourcelog.Progress
 }
 
 // missedMonitor finds cancels and replacements that went to another partition than their pending record.
@@ -323,7 +325,7 @@ func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTo
 		}
 		left--
 		err := r.sample(ctx, t.name, s.record.Partition, s.record.Offset, s.record.Offset+1, func(rec *delay.Record) {
-			req, _ := source.JudgePending(parser, rec)
+			req := sourcelog.Judge(source, parser, rec, r.progress(ctx, source, s.record))
 			s.proven, s.due = bytes.Equal(rec.Key, s.Key) && sourcelog.OriginOf(rec).Timestamp < s.timestamp, time.UnixMilli(req.Due)
 		})
 		return s.proven || err != nil

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
@@ -107,6 +108,10 @@ func (f *fakeSource) bounds(context.Context, []string) (map[string]map[int32]kaf
 		}
 	})
 	return map[string]map[int32]kafka.Bounds{"a-delay": all}, nil
+}
+
+func (f *fakeSource) progress(context.Context, scheduler.Source, delay.Position) sourcelog.Progress {
+	return sourcelog.Unlisted{}
 }
 
 func (f *fakeSource) sample(_ context.Context, _ string, partition int32, from, below int64, yield func(*delay.Record)) (err error) {

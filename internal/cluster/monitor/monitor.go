@@ -94,7 +94,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 				return inspect.CheckRunning(ctx, c, joined)
 			},
 		},
-		retention: &retentionMonitor{sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
+		retention: &retentionMonitor{config: c, sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
 		missed:    &missedMonitor{partitions: o.Scheduler.EachPartition, holders: o.Scheduler.Holders, source: o.Sources.Of, log: log.Named("cancels")},
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, o.Targets, log),

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
@@ -35,6 +36,7 @@ const (
 // counts only the records that are due after their deletion. Records that are overdue or wait for an operator are at risk too, so
 // the monitor also checks the age of each partition's oldest pending record.
 type retentionMonitor struct {
+	config     *config.Config
 	sources    *setup.Sources
 	partitions iter.Seq[scheduler.PartitionStatus]
 	cache      *RetentionCache
@@ -115,8 +117,14 @@ func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due fun
 			delete(from, topic)
 		}
 	}
-	why := admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
-		next[topicPartition{rec.Topic, rec.Partition}] = oldestRecord{from: from[rec.Topic][rec.Partition], record: inspect.Pending(rec, m.sources)}
+	why := inspect.EachOldest(ctx, admin, m.sources, from, func(rec delay.Record) {
+		source := m.sources.Of(rec.Topic)
+		progress := inspect.LatestProgress(ctx, m.config, source, rec.Topic, rec.Partition)
+		oldest := oldestRecord{from: from[rec.Topic][rec.Partition], record: inspect.Pending(rec, source, progress)}
+		if progress.Err() != nil {
+			oldest.from = -1 // Only its age is known, so the next poll reads it again.
+		}
+		next[topicPartition{rec.Topic, rec.Partition}] = oldest
 	})
 	for topic, err := range why {
 		m.log.Debug("the retention margin is not known", zap.String("topic", topic), zap.Error(err))

@@ -1,0 +1,48 @@
+package inspect
+
+import (
+	"context"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
+	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/kafka"
+	"delay-scheduler/preflight"
+	"delay-scheduler/scheduler"
+)
+
+// EachOldest is like kafka.Admin.EachFirstRecord, but yield may read the progress that Pending needs. A refused record therefore
+// comes last, when the read no longer occupies a connection, and without its value.
+func EachOldest(ctx context.Context, admin *kafka.Admin, sources *setup.Sources, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
+	var refused []delay.Record
+	why = admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
+		if ref := judgeOne(&rec, sources.Of(rec.Topic), sourcelog.Unlisted{}).Refusal; ref == nil || !ref.Reason.Deferrable() {
+			yield(rec)
+			return
+		}
+		rec.Value = nil
+		refused = append(refused, clone.Records([]delay.Record{rec})...)
+	})
+	for _, rec := range refused {
+		yield(rec)
+	}
+	return why
+}
+
+// Pending computes a record's due time and target as the scheduler does. It leaves both unset for a record that does not wait,
+// such as a cancel.
+func Pending(rec delay.Record, source scheduler.Source, progress sourcelog.Progress) preflight.Pending {
+	p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
+	if outcome := judgeOne(&rec, source, progress); outcome.Refusal == nil {
+		p.Due = safejson.Time(outcome.Due)
+		p.Target = outcome.Target
+		p.Group = string(delay.Find(rec.Headers, delay.HeaderTargetGroup))
+	}
+	return p
+}
+
+func judgeOne(rec *delay.Record, source scheduler.Source, progress sourcelog.Progress) sourcelog.Outcome {
+	return sourcelog.Judge(source, delay.NewParser(rec.Topic, source.Rules), rec, progress)
+}

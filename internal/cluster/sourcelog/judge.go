@@ -1,0 +1,58 @@
+package sourcelog
+
+import (
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
+	"delay-scheduler/scheduler"
+)
+
+// Progress is what a partition's commit says about its records. Judge asks it only about those that the rules refuse.
+type Progress interface {
+	// Defers reports whether the record was pending when the rules changed, and still is.
+	Defers(rec *delay.Record) bool
+}
+
+// Unlisted is the Progress of a record that no commit lists as pending, such as one that is not written yet.
+type Unlisted struct{}
+
+// Defers implements Progress.
+func (Unlisted) Defers(*delay.Record) bool { return false }
+
+// Defers implements Progress.
+func (r *Rebuild) Defers(rec *delay.Record) bool {
+	if r.Set == nil || rec.Offset < r.Set.Offset {
+		return false
+	}
+	return decide.MayDefer(r.Tracker(rec.Offset), r.TopicID, rec)
+}
+
+// Outcome is what the scheduler does with a record, unless it is cancelled or held.
+type Outcome struct {
+	// Request has the due time and the target, unless Refusal is set.
+	delay.Request
+
+	Refusal  *delay.Refusal // why the record is dead-lettered at once
+	Deferred *delay.Refusal // why it is dead-lettered when due, unless the rules change back
+}
+
+// Judge returns what the scheduler does with a record. All code outside the partition loop must ask here, because the rules alone
+// do not say whether a refused record stays pending.
+func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, progress Progress) Outcome {
+	req, ref := source.Judge(parser, rec)
+	deferrable := ref != nil && ref.Reason.Deferrable()
+	if !deferrable || !progress.Defers(rec) {
+		return Outcome{Request: req, Refusal: ref}
+	}
+	deferred, stillRefused := source.JudgePending(parser, rec)
+	if stillRefused != nil {
+		return Outcome{Request: req, Refusal: ref}
+	}
+	return Outcome{Request: deferred, Deferred: ref}
+}
+
+// RequestedDue returns the due time that a record asks for, even if a target rule or max_delay refuses it. It does not say that the
+// record waits until then.
+func RequestedDue(source scheduler.Source, parser *delay.Parser, rec *delay.Record) (due int64, ok bool) {
+	req, ref := source.JudgePending(parser, rec)
+	return req.Due, ref == nil
+}

@@ -1,0 +1,39 @@
+package offset
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCommitSaysWhereTheRulesChanged(t *testing.T) {
+	const otherRules = 1 << 40
+	restart := func(tr *Tracker, fingerprint uint64) *Tracker {
+		log := new(memoryLog)
+		s := load(t, commitExactly(t, tr, log, 4096), log)
+		next := New(Options{Start: s.Offset, Fingerprint: fingerprint})
+		next.Restore(s)
+		return next
+	}
+	tr := New(Options{})
+	tr.Read(0, 2000, 7, false)
+	tr.Read(1, 2000, 7, false)
+	tr.Complete(1, 2000, 7) // Before it is due, which leaves the same mark as a change.
+
+	tr = restart(tr, 0)
+	require.True(t, tr.RulesMayHaveChanged(0))
+	require.False(t, tr.MayDefer(0, 0))
+
+	tr = restart(restart(tr, otherRules), otherRules)
+	require.True(t, tr.MayDefer(0, 0))
+	for _, at := range []int64{0, 2, 3} {
+		tr.Read(at, 2000, 7, false)
+	}
+	tr.Due(0, 2000, 7)
+	tr.Complete(0, 2000, 7)
+
+	tr = restart(tr, otherRules)
+	require.True(t, tr.MayDefer(3, 0), "a copy of a record from before the change")
+	require.False(t, tr.MayDefer(3, 2), "a copy of a later record")
+	require.False(t, tr.MayDefer(2, 2))
+}
