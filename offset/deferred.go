@@ -8,7 +8,7 @@ import (
 // A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
 // a due-time cutoff counts every refused record as complete.
 
-// MayDefer reports whether an unread record may be deferred: it, or a record that it has replaced, was pending when the rules
+// MayDefer reports whether an unread record may be deferred: it, or a record that it has replaced, was accepted before the rules
 // changed. For an accepted copy, first is the offset of the producer's record. Otherwise it is offset.
 func (t *Tracker) MayDefer(offset, first int64) bool {
 	if t.Ordered() {
@@ -16,6 +16,42 @@ func (t *Tracker) MayDefer(offset, first int64) bool {
 	}
 	mayBePending := !t.exact.listsAsDone(offset) || t.exact.reopensDeferred()
 	return first < t.exact.changedAt && mayBePending
+}
+
+// firstRefusal is the first pending record that the rules refuse at once. The commit does not say which later ones they refuse.
+type firstRefusal struct {
+	exists bool
+	offset int64
+}
+
+// MarkRefused marks a pending record that waits for the DLQ, so that a change of the rules does not defer it. Its delay may exceed
+// the retention.
+func (t *Tracker) MarkRefused(offset int64) {
+	if t.pending.has(offset) {
+		t.refused.insert(offset)
+	}
+}
+
+func (s *state) firstRefusal(batch []span) firstRefusal {
+	for run := range s.refused.runs(s.low, s.next) {
+		for at := run.from; at < run.to; at++ {
+			if !contains(batch, at) {
+				return firstRefusal{exists: true, offset: at}
+			}
+		}
+	}
+	if x := s.exact; x.restoring() && x.refusal.exists {
+		return firstRefusal{exists: true, offset: max(x.refusal.offset, s.next)}
+	}
+	return firstRefusal{}
+}
+
+// acceptedEnd returns the offset below which the set's rules accepted or deferred every pending record.
+func (x *exactSet) acceptedEnd() int64 {
+	if x.refusal.exists {
+		return min(x.refusal.offset, x.end)
+	}
+	return x.end
 }
 
 // impliedChange returns changedAt for a commit that does not store it. Release 0.6.0 only raises unpredictedEnd at a change.

@@ -18,7 +18,7 @@ import (
 //	unpredicted end, effects end, reread end, moved end: each - the set's offset, uvarint,
 //	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
 //	the end of the expired records - the set's offset uvarint and their latest due time varint;
-//	the reading position at the last change of the rules uvarint, unless the other fields imply it
+//	changed at uvarint, unless the other fields imply it; the first refusal - the set's offset uvarint
 //
 // While an older release reads the partition again, it copies the segment into its own commits. The nonce in the segment then
 // differs from the commit's nonce, which shows that the segment is outdated.
@@ -42,6 +42,7 @@ const (
 	pointerChain
 	pointerExpired
 	pointerChanged
+	pointerRefusal
 )
 
 // pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
@@ -79,6 +80,10 @@ func (s *Set) pointerSegment(holds bool) segment {
 	if x.changedAt != x.impliedChange(s.Offset) {
 		flags |= pointerChanged
 		b = binary.AppendUvarint(b, uint64(x.changedAt))
+	}
+	if x.refusal.exists {
+		flags |= pointerRefusal
+		b = binary.AppendUvarint(b, uint64(max(x.refusal.offset-s.Offset, 0)))
 	}
 	b[1] = flags
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
@@ -170,6 +175,9 @@ func (s *Set) readPointer(seg *segment) {
 	x.changedAt = x.impliedChange(s.Offset)
 	if flags&pointerChanged != 0 {
 		x.changedAt = r.offset()
+	}
+	if flags&pointerRefusal != 0 {
+		x.refusal = firstRefusal{exists: true, offset: s.Offset + r.offset()}
 	}
 	tooLarge := x.chain.records == 0 && seg.to-seg.from-length(x.tail) > maxPending
 	lacksHold := !x.predictable && x.rollbackHold == nil

@@ -37,6 +37,7 @@ type state struct {
 	exact    *exact       // the state for committing exact offsets; nil if commits describe progress by due time
 	restored restoredSets // the completed sets that earlier owners of the partition committed
 	holds    holds        // records that wait for an operator
+	refused  offsetSet    // the pending records that the rules refuse at once; see MarkRefused
 	cancels  cancels      // the results of cancel requests, and how far a new owner must read to see them all
 	copies   copies       // which copies of pending records were accepted or rejected
 	skips    skips        // offset ranges that need not be read after a restart
@@ -192,6 +193,9 @@ func (t *Tracker) markDone(k Key, lane uint64) {
 }
 
 func (t *Tracker) recordEnd(offset int64) {
+	if t.refused.len() > 0 {
+		t.refused.remove(offset)
+	}
 	t.exact.remove(offset)
 	t.journal.add(offset)
 }
@@ -216,5 +220,5 @@ func (t *Tracker) Open() int {
 // Bytes returns the tracker's memory use, within a few percent. It is cheap: it uses running totals and visits no record.
 func (t *Tracker) Bytes() int64 {
 	return t.pending.bytes() + t.prediction.bytes() + t.exact.bytes() + t.restored.bytes() + t.holds.bytes() +
-		t.copies.unsure.bytes() + t.skips.bytes() + t.encoder.sorter.bytes() + t.journal.bytes()
+		t.copies.unsure.bytes() + t.skips.bytes() + t.encoder.sorter.bytes() + t.journal.bytes() + t.refused.bytes()
 }

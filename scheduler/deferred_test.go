@@ -23,9 +23,11 @@ var wrongRules = map[string]func(*delay.Rules){
 	},
 }
 
+// refusalsBit is set in the fingerprint of edited rules.
+const refusalsBit = 1 << 40
+
 // editRules changes the rules of the next process.
 func (w *harness) editRules(edit func(*delay.Rules)) (undo func()) {
-	const refusalsBit = 1 << 40
 	right := w.rules
 	w.rules = new(*right)
 	edit(w.rules)
@@ -331,5 +333,35 @@ func TestCarriedDeadLetterStaysHeldAcrossRestart(t *testing.T) {
 		require.True(t, w.decide(nowMilli()))
 		w.after(2 * time.Minute)
 		require.Empty(t, w.offsets())
+	})
+}
+
+// The change may be the very one that corrects the name of the DLQ.
+func TestChangeOfRulesDefersNoRecordThatWasRefusedBefore(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.rules.MaxDelay = time.Hour
+		w.out.refuse["dlq"] = true
+		w.topic.add("a", time.Hour)
+		refused := w.topic.add("b", 2*time.Hour)
+		w.start()
+		w.deploy(wrongRules["deny"])
+		w.crashAndRestart(time.Second)
+		w.allWell()
+		w.after(20 * time.Second)
+		require.Equal(t, []int64{refused}, w.sentTo("dlq"))
+		require.Equal(t, 1, w.status().Refused)
+	})
+}
+
+func TestDeadLetteredRecordLeavesLaterOnesProtected(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.rules.MaxDelay = time.Hour
+		w.topic.add("a", time.Hour)
+		refused := w.topic.add("b", 2*time.Hour)
+		w.topic.add("a", time.Hour)
+		w.start()
+		w.deploy(wrongRules["deny"])
+		require.Equal(t, []int64{refused}, w.sentTo("dlq"))
+		require.Equal(t, 2, w.status().Refused)
 	})
 }

@@ -34,7 +34,10 @@ func (m *writeModel) changeRules() {
 		c.undo = nil
 	default:
 		c.undo = m.editRules(wrongRules[[]string{"allow", "deny", "max_delay", "max_hops"}[m.r.IntN(4)]])
-		c.deployments = append(c.deployments, wrongDeployment{at: nowMilli(), newFrom: m.positionOf(set)})
+		// If the right rules have not committed since the last wrong ones, they have accepted no further record.
+		if set.Fingerprint&refusalsBit == 0 {
+			c.deployments = append(c.deployments, wrongDeployment{at: nowMilli(), newFrom: m.positionOf(set)})
+		}
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // MayDefer reports whether a refused record may stay pending until it is due, so that a rollback of wrong rules saves it. That is
-// so if it was pending when the rules changed. If the record is a copy, it must not be a rejected one.
+// so if it was accepted before the rules changed. If the record is a copy, it must not be a rejected one.
 func MayDefer(offsets *offset.Tracker, id offset.TopicID, rec *delay.Record) bool {
 	first := rec.Offset
 	if delay.EffectOf(rec).Copy {

@@ -84,6 +84,9 @@ func (g *gatherer) samplePartition(ctx context.Context, progress offset.Progress
 		situation: decide.Situation{Hold: c.set.Hold, Offsets: offsets, Exact: g.config.UsesProgressTopic()},
 		progress:  &commit, differs: differs, otherDues: !c.set.SameDues(source.Fingerprint),
 	}
+	if c.set.IsExact() {
+		s.listedEnd = c.set.Reached()
+	}
 	if !s.situation.Exact {
 		s.progress = sourcelog.Unlisted{}
 	}
@@ -130,8 +133,9 @@ type ruleSample struct {
 	parser    *delay.Parser
 	situation decide.Situation
 	progress  sourcelog.Progress
-	differs   bool // the commit was written under other settings
-	otherDues bool // the settings for due times have changed
+	differs   bool  // the commit was written under other settings
+	listedEnd int64 // the commit lists the pending records below this offset
+	otherDues bool  // the settings for due times have changed
 	now       int64
 
 	found   uncancelled[affected]
@@ -179,7 +183,7 @@ func (s *ruleSample) classify(rec *delay.Record, effect sourcelog.Effect) affect
 	moved := s.otherDues && outcome.FromRules && !s.parser.Last().Absolute
 	due, hasDue := sourcelog.RequestedDue(s.source, s.parser, rec)
 	record := decide.Record{Record: rec, Request: &outcome.Request, Refusal: outcome.Refusal, Copy: s.reader.CopyOf(rec, effect)}
-	listed := outcome.Deferred != nil || s.situation.Offsets.MayDefer(rec.Offset, rec.Offset)
+	listed := outcome.Deferred != nil || rec.Offset < s.listedEnd
 	a := affected{example: fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset), due: due, listed: listed}
 	if ref != nil {
 		a.example += " (" + delay.WithoutHint(ref.Detail) + ")"

@@ -8,7 +8,7 @@ import (
 
 // Progress is what a partition's commit says about its records. Judge asks it only about those that the rules refuse.
 type Progress interface {
-	// Defers reports whether the record was pending when the rules changed, and still is.
+	// Defers reports whether the record was accepted before the rules changed, and is still pending.
 	Defers(rec *delay.Record) bool
 }
 
