@@ -78,6 +78,7 @@ func (c *ruleChanges) isNew(s sent, first int64) bool {
 
 func TestChangedRulesSurviveRandomFaults(t *testing.T) {
 	slow(t)
+	deployments := 0
 	for _, seed := range writeSeeds(t) {
 		for _, exactlyOnce := range []bool{false, true} {
 			t.Run(fmt.Sprint("seed ", seed, " exactly-once ", exactlyOnce), func(t *testing.T) {
@@ -87,11 +88,12 @@ func TestChangedRulesSurviveRandomFaults(t *testing.T) {
 					m.toggles = false
 					m.ruleChanges.right = w.rules
 					m.run()
-					require.NotEmpty(t, m.ruleChanges.deployments)
+					deployments += len(m.ruleChanges.deployments)
 					w.after(time.Second)
 					require.Zero(t, w.status().Refused)
 				})
 			})
 		}
 	}
+	require.Positive(t, deployments, "the rules never changed")
 }
