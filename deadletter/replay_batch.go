@@ -28,6 +28,7 @@ type batchLetter struct {
 	id        identity
 	headers   []delay.Header
 	dueAtOnce bool // see delay.Replay.DueAtOnce
+	retried   bool // see wasRetried
 }
 
 func (b *replayBatch) add(out delay.Outgoing, letter batchLetter, size int) {
@@ -79,11 +80,11 @@ func (b *replayBatch) renewDue(now time.Time) {
 // because a checkpoint counts every dead letter below it as sent.
 func (b *replayBatch) arrange(o *ReplayerOptions) {
 	a := arrange(len(b.letters), func(i int) identity { return b.letters[i].id }, func(i, j int) int {
-		x := b.letters[i].headers
-		y := b.letters[j].headers
+		x := &b.letters[i]
+		y := &b.letters[j]
 		// A replay removes the name and the delay-id, which may be all that tells two timers apart.
 		return cmp.Or(delay.CompareReplays(&b.records[i], &b.records[j]),
-			bytes.Compare(delay.Find(x, delay.HeaderDLQName), delay.Find(y, delay.HeaderDLQName)),
+			bytes.Compare(delay.Find(x.headers, delay.HeaderDLQName), delay.Find(y.headers, delay.HeaderDLQName)),
 			cmp.Compare(o.timerID(b.records[i].Key, x), o.timerID(b.records[j].Key, y)))
 	})
 	if a.order == nil {

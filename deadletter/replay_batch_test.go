@@ -82,6 +82,18 @@ func TestReplaySortsKeyWithinItsOriginalPartition(t *testing.T) {
 	require.Equal(t, map[State]int{Replayed: 7}, w.journal.states())
 }
 
+func TestReplayArrangesRetriesOfSourceThatItDoesNotKnow(t *testing.T) {
+	exhausted := func(origin, at int) delay.Record {
+		return failureOf("k", origin, "dlq-reason", "MAX_RETRY_EXCEEDED",
+			"dlq-detail", fmt.Sprint("no attempt is left; read at again/0/", at+10), "delay-id", fmt.Sprintf("again/0/%d/5", at))
+	}
+	w := replayEnvOf(exhausted(2, 1), exhausted(1, 2), exhausted(1, 3))
+	warnings := w.warnings(Options{}, Request{})
+	w.replay(t, Request{}, 10)
+	require.Equal(t, []string{"k-1", "k-2"}, w.arrivals())
+	require.Equal(t, []string{warnReordered + ": 1, such as a-dlq/0/0", warnMerged + ": 1, such as a-dlq/0/2"}, warnings)
+}
+
 func TestReplayKeepsTimersInOrderOfTheirDueTimes(t *testing.T) {
 	for _, to := range []Target{{}, {Topic: "b"}, {Retry: true}, {Redelivery: "g"}} {
 		for _, reason := range []delay.Reason{delay.ReasonUnknownTopic, delay.ReasonExpired} {
@@ -117,6 +129,9 @@ func TestReplayMergesOnlyIdenticalDeadLetters(t *testing.T) {
 	readAt := func(at string) delay.Record {
 		return with("dlq-reason", "UNKNOWN_TOPIC", "dlq-detail", "missing; read at "+at)
 	}
+	gaveUp := func(in, id string) delay.Record {
+		return with("dlq-reason", "MAX_RETRY_EXCEEDED", "previous-topic", in, "delay-id", id)
+	}
 	const springGroup = "kafka_dlt-original-consumer-group"
 	for name, c := range map[string]struct {
 		a, b delay.Record
@@ -143,6 +158,10 @@ func TestReplayMergesOnlyIdenticalDeadLetters(t *testing.T) {
 		"another name":           {with("dlq-name", "x"), with("dlq-name", "y"), 2},
 		"two delivered timers":   {with("delay-id", "a-delay/0/1/5"), with("delay-id", "a-delay/0/2/5"), 2},
 		"two delivered retries":  {with("delay-id", "a-retry/0/1/5"), with("delay-id", "a-retry/0/2/5"), 1},
+		"an unknown source":      {with("delay-id", "timers/0/1/5"), with("delay-id", "timers/0/2/5"), 2},
+		"an unknown last rung":   {gaveUp("b", "again/0/1/5"), gaveUp("b", "again/0/2/5"), 1},
+		"timers tried in place":  {gaveUp("a", "timers/0/1/5"), gaveUp("a", "timers/0/2/5"), 2},
+		"timers tried elsewhere": {gaveUp("b", "b-delay/0/1/5"), gaveUp("b", "b-delay/0/2/5"), 2},
 		"one more header":        {one, with("part", "2"), 2},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -120,7 +120,7 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		b.letters = make([]batchLetter, 0, l.lastLen)
 	}
 	failure := Incident{Key: rec.Key, Reason: l.letter.Reason(), Born: l.letter.Origin(), Previous: l.letter.Previous(), Route: route, TargetGroup: l.letter.FailedGroup()}
-	letter := batchLetter{offset: rec.Offset, id: l.opts.identify(&failure, to), headers: rec.Headers, dueAtOnce: dueAtOnce}
+	letter := batchLetter{offset: rec.Offset, id: l.opts.identify(&failure, to), headers: rec.Headers, dueAtOnce: dueAtOnce, retried: wasRetried(&failure)}
 	// Count the dead letter's size, which a plan knows too. Its memory stays in use until the record is sent.
 	b.add(out, letter, sizeOf(rec.Key, rec.Value, rec.Headers))
 	if l.opts.batchFull(l.req.Rate, len(b.records), b.bytes) {

@@ -37,6 +37,7 @@ func (o *ReplayerOptions) identify(i *Incident, to string) identity {
 	at := i.Born
 	timer := false
 	switch {
+	case i.Reason == delay.ReasonMaxRetryExceeded: // No delay source gives this reason, so the origin counts.
 	case isWhole(i.Previous) && !o.isRetrySource(i.Previous.Topic):
 		// Timers can inherit one origin from the record that caused them, so only their own positions tell them apart.
 		at = i.Previous
@@ -55,27 +56,46 @@ func (o *ReplayerOptions) identify(i *Incident, to string) identity {
 	return identity{offset: at.Offset, key: maphash.Bytes(keySeed, i.Key), shared: unique.Make(shared)}
 }
 
-// timerID returns the delivery id of a record that a consumer got from a delay source, or else "". Repeated retries of one
-// record have different ids.
-func (o *ReplayerOptions) timerID(key []byte, headers []delay.Header) string {
-	source, _, found := bytes.Cut(delay.Find(headers, delay.HeaderDelayID), []byte("/"))
-	if !found || o.isRetrySource(string(source)) {
+// timerID returns the delivery id of a record that a consumer may have got from a delay source, or else "". Repeated retries of
+// one record have different ids. Without proof of a retry the id counts, because merging two timers would lose one.
+func (o *ReplayerOptions) timerID(key []byte, l *batchLetter) string {
+	source, _, found := bytes.Cut(delay.Find(l.headers, delay.HeaderDelayID), []byte("/"))
+	if !found {
 		return ""
 	}
-	return delay.DeliveryID(&delay.Record{Key: key, Headers: headers})
+	retry, known := o.sourceKind(string(source))
+	if !known {
+		retry = l.retried
+	}
+	if retry {
+		return ""
+	}
+	return delay.DeliveryID(&delay.Record{Key: key, Headers: l.headers})
+}
+
+// wasRetried reports whether a record used up its retries outside its original topic. A consumer that retries in place
+// gives a delivered timer the same reason.
+func wasRetried(i *Incident) bool {
+	return i.Reason == delay.ReasonMaxRetryExceeded && i.Previous.Topic != i.Born.Topic
 }
 
 func isWhole(p delay.Position) bool { return p.Topic != "" && p.Offset >= 0 }
 
 func (o *ReplayerOptions) isRetrySource(topic string) bool {
+	retry, _ := o.sourceKind(topic)
+	return retry
+}
+
+// sourceKind reports whether a topic is a retry source, and whether its name or the configuration says what it is.
+func (o *ReplayerOptions) sourceKind(topic string) (retry, known bool) {
 	if _, role := locate(o.Layouts, topic); role != delay.RoleBusiness {
-		return role != delay.RoleDelay
+		return role != delay.RoleDelay, true
 	}
 	if o.SourceRules == nil {
-		return false
+		return false, false
 	}
 	rules := o.SourceRules(topic)
-	return rules != nil && rules.Retry
+	return rules != nil && rules.Retry, rules != nil
 }
 
 func (a identity) known() bool  { return a.offset >= 0 }

@@ -1,6 +1,9 @@
 package cases
 
 import (
+	"bytes"
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +41,38 @@ func TestReplaySendsEachTimerThatInheritedOneOrigin(t *testing.T) {
 	require.Equal(t, []int64{3, 0}, []int64{done.Sent, done.Merged})
 	require.NotContains(t, warnings, "Repeats")
 	d.arrived("pay", 3, waitTimeout)
+}
+
+func TestReplayDoesNotTakeUnknownRetrySourceForTimers(t *testing.T) {
+	t.Parallel()
+	d := newDLQCLI(t)
+	d.create("pay", "again", "pay-dlq")
+	p := d.start(fmt.Sprintf("sources: [{topics: [%s], dead_letter_topic: %s, retry: {steps: [100ms], outage: {share: 0}}}]", d.topic("again"), d.topic("pay-dlq")))
+	for _, version := range []int{1, 2, 1} {
+		r := d.paymentLetter(0, version)
+		r.Topic = d.topic("again")
+		d.produce(r)
+	}
+	retries := d.arrived("pay", 3, waitTimeout)
+	slices.SortFunc(retries, func(a, b *kgo.Record) int { return bytes.Compare(b.Value, a.Value) }) // Version 2 fails first.
+	for _, r := range retries {
+		d.produce(&kgo.Record{Topic: d.topic("again"), Key: r.Key, Value: r.Value, Headers: r.Headers})
+	}
+	d.filled(3)
+	p.stop()
+
+	arrived := len(retries)
+	for _, flags := range [][]string{{"--scan", "--again"}, nil} {
+		warnings := d.paymentWarnings(flags...)
+		done := d.replayPayments(flags...)
+		var got []string
+		for _, r := range d.arrived("pay", arrived+int(done.Sent-done.Merged), waitTimeout)[arrived:] {
+			got = append(got, string(r.Value))
+		}
+		require.Equal(t, []string{"1", "2"}, got)
+		require.Regexp(t, "(?s)are reordered.*are merged", warnings)
+		arrived += len(got)
+	}
 }
 
 func TestDivertedTimersKeepTheirDeadLetterOrder(t *testing.T) {
