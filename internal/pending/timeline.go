@@ -2,6 +2,7 @@ package pending
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -92,6 +93,8 @@ type Event struct {
 	unverified string // the reason for NotVerified
 	open       bool
 	sentence   string
+
+	mayBeCancelled bool // an unknown outcome with a cancel or replacement that may have come late
 }
 
 // Sentence returns the detail of a waiting record as a whole sentence, such as "attempt 2 of 5 waits for its due time".
@@ -112,7 +115,10 @@ func (e Event) Label() string {
 }
 
 func (e Event) isUnverified() bool { return e.Verification == NotVerified && e.Kind != EventWaiting }
-func (e Event) isNotFound() bool   { return e.Verification == Missed && e.Kind == EventUnknown }
+
+func (e Event) isNotFound() bool {
+	return e.Verification == Missed && e.Kind == EventUnknown && !e.mayBeCancelled
+}
 
 // TimeNote returns the words to show beside a Time that is not the event's own.
 func (e Event) TimeNote() string { return strings.ReplaceAll(e.TimeOf, "_", " ") }
@@ -163,6 +169,11 @@ func (g Gap) String() string {
 	}
 	return g.Detail + " (" + firstFew(g.Places) + ")"
 }
+
+// HasFailures reports whether a source or a dead-letter topic could not be read.
+func (t *Timeline) HasFailures() bool { return slices.ContainsFunc(t.Gaps, Gap.isFailure) }
+
+func (g Gap) isFailure() bool { return g.Kind == GapUnreadable || g.Kind == GapForbidden }
 
 // Scope says what was read, and what no history can show.
 func (t *Timeline) Scope() string {

@@ -50,9 +50,9 @@ type delivery struct {
 	timestamp int64
 
 	// These fields describe a miss.
-	unverified string // why the miss says nothing
-	read       string // otherwise, what was read
-	absent     bool   // no setting of the scheduler or the target can have hidden the record
+	hidden  string // why the search could not cover the time of sending
+	read    string // otherwise, what was read
+	expired string // set if the target has deleted records whose timestamps do not say when they were written
 }
 
 // mayBeInTarget reports whether a record is worth a search.
@@ -97,32 +97,36 @@ func (d *delivery) found() bool { return d != nil && !d.at.IsZero() }
 // missed reports whether the record is not where this configuration would have put it. d may be nil.
 func (d *delivery) missed() bool { return d != nil && d.read != "" }
 
-// isAbsent reports whether the record is not in the target, whatever the configuration was. d may be nil.
-func (d *delivery) isAbsent() bool { return d != nil && d.absent }
+// mayHaveExpired reports whether a record that was not found may be among the target's deleted ones, whenever it was sent.
+// d may be nil.
+func (d *delivery) mayHaveExpired() bool { return d != nil && d.expired != "" }
 
 // qualify adds the result of a search without a hit to an event. d may be nil.
 func (d *delivery) qualify(e Event) Event {
-	switch {
-	case d == nil || d.found():
-	case d.missed():
-		e.Verification = Missed
-		e.Target = d.log.name
-		e.Detail = join("; ", e.Detail, "not found in "+d.log.name+" ("+d.read+")")
-	default:
-		e.Verification = NotVerified
-		e.unverified = d.unverified
-		e.Detail = join("; ", e.Detail, "not verified: "+d.unverified)
+	if d == nil || d.found() {
+		return e
 	}
+	e.unverified = cmp.Or(d.hidden, d.expired)
+	if e.unverified == "" {
+		return d.withMiss(e)
+	}
+	e.Verification = NotVerified
+	e.Detail = join("; ", e.Detail, "not verified: "+e.unverified)
 	return e
 }
 
-// cancelExplainsMiss reports whether the target settles that a cancel or replacement came in time.
+func (d *delivery) withMiss(e Event) Event {
+	e.Verification = Missed
+	e.Target = d.log.name
+	e.Detail = join("; ", e.Detail, "not found in "+d.log.name+" ("+d.read+")")
+	return e
+}
+
+// cancelExplainsMiss reports whether a named record was cancelled or replaced before its due time, and the target agrees.
+// A record without a name is still sent if it is read before its cancel, and a miss does not prove otherwise.
 func (r *keyRecord) cancelExplainsMiss() bool {
 	if r.status.endedBy.IsZero() || !r.delivery.missed() {
 		return false
 	}
-	if r.ender.written < r.entry.due {
-		return r.entry.is(done | named) // Any other record is still sent if it is read before its cancel.
-	}
-	return r.entry.is(done) && r.delivery.isAbsent()
+	return r.entry.is(named) && r.ender.written < r.entry.due
 }

@@ -151,6 +151,8 @@ func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Targ
 		return []Event{k.waiting(r, states)}
 	case r.cancelledInTime():
 		return []Event{r.cancellation()}
+	case r.cancelExplainsMiss():
+		return []Event{r.delivery.withMiss(r.cancellation())}
 	}
 	return []Event{r.delivery.qualify(k.unprovenOutcome(r))}
 }
@@ -166,14 +168,14 @@ func (r *keyRecord) cancelledInTime() bool {
 func (k *keySearch) unprovenOutcome(r *keyRecord) Event {
 	inDoubt := r.status.state == StateUnknown || r.status.inDoubt
 	switch {
-	case r.entry.is(dropped) && r.delivery.isAbsent():
-		return r.outcome(EventDropped, "not sent: "+r.status.detail)
 	case r.entry.is(dropped):
 		return r.outcome(EventDropped, r.status.detail+"; it may have been sent before")
 	case r.status.state == StateDone:
 		return k.completion(r)
-	case inDoubt && !r.cancelExplainsMiss():
-		return r.outcome(EventUnknown, r.status.detail)
+	case inDoubt:
+		e := r.outcome(EventUnknown, r.status.detail)
+		e.mayBeCancelled = !r.status.endedBy.IsZero()
+		return e
 	}
 	return r.cancellation()
 }
@@ -254,7 +256,7 @@ func (k *keySearch) completion(r *keyRecord) Event {
 	switch why := k.whyLetterMayBeUnseen(r); {
 	case why != "":
 		e = r.outcome(EventUnknown, "it is complete, and may have been dead-lettered: "+why)
-	case r.delivery.missed():
+	case r.delivery.missed() || r.delivery.mayHaveExpired():
 		e = r.outcome(EventUnknown, "it is complete, as it would also be after a drop, a reset or a change of configuration")
 	default:
 		return r.outcome(EventSent, "to "+v.Target+", unless it was dropped or skipped")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -148,10 +149,7 @@ func (k *keySearch) read(ctx context.Context) error {
 }
 
 func (k *keySearch) timeline(events []Event) *Timeline {
-	t := &Timeline{Key: k.printedKey, Summary: summarize(events), Events: events, Gaps: []Gap{}, Basis: k.snap.describe()}
-	if len(events) == 0 && k.query.positioned == nil { // The hint has the key, which the mask may hide.
-		t.Summary = join(". ", t.Summary, notation.HexHint(k.query.Filter.Key))
-	}
+	t := &Timeline{Key: k.printedKey, Events: events, Gaps: []Gap{}, Basis: k.snap.describe()}
 	maps.DeleteFunc(k.topics, func(topic string, _ bool) bool { return k.isForbidden(topic) }) // Reading an empty partition never fails.
 	t.Topics = append([]string{}, slices.Sorted(maps.Keys(k.topics))...)
 	for _, kind := range slices.Sorted(maps.Keys(k.gaps)) {
@@ -160,7 +158,40 @@ func (k *keySearch) timeline(events []Event) *Timeline {
 		g.Places = slices.Compact(g.Places)
 		t.Gaps = append(t.Gaps, g)
 	}
+	t.Summary = k.summary(t)
 	return t
+}
+
+// summary leads with "unknown" if what could not be read may have the key's only records, or its newest source record.
+func (k *keySearch) summary(t *Timeline) string {
+	seen := summarize(t.Events)
+	for _, g := range t.Gaps {
+		switch {
+		case !g.isFailure():
+		case len(t.Events) == 0:
+			return unknownBecause(g)
+		case slices.ContainsFunc(g.Places, k.isSourcePlace):
+			return unknownBecause(g) + "; in the rest: " + seen
+		}
+	}
+	if len(t.Events) == 0 && k.query.positioned == nil { // The hint has the key, which the mask may hide.
+		return join(". ", seen, notation.HexHint(k.query.Filter.Key))
+	}
+	return seen
+}
+
+func unknownBecause(failure Gap) string {
+	if failure.Kind == GapForbidden {
+		return "unknown, because the ACLs forbid reading " + firstFew(failure.Places)
+	}
+	return "unknown, because " + firstFew(failure.Places) + " could not be read"
+}
+
+// isSourcePlace reports whether a gap's place is a source or one of its partitions.
+func (k *keySearch) isSourcePlace(place string) bool {
+	topic, _, _ := strings.Cut(place, "/")
+	_, isSource := k.config.SourceFor(topic)
+	return isSource
 }
 
 // sourceScans returns a scan for each selected source partition, and notes what they leave out.

@@ -50,9 +50,10 @@ type targetLog struct {
 	wanted     map[string]*delivery // the records that were not found yet, by delay-id
 	starts     map[int64][]int64    // by time, the first offset of each partition that is not older
 
-	err     error          // why the rest cannot be read
-	hidden  delay.Position // where an open transaction begins
-	cleanup string         // cleanup.policy; empty if it cannot be read
+	err        error          // why the rest cannot be read
+	hidden     delay.Position // where an open transaction begins
+	cleanup    string         // cleanup.policy; empty if it cannot be read
+	appendTime bool           // message.timestamp.type is known to be LogAppendTime
 }
 
 type targetPartition struct {
@@ -121,6 +122,7 @@ func (k *keySearch) describeTarget(ctx context.Context, t *targetLog, deadline t
 	}
 	configs, _ := k.admin.AllTopicConfigs(ctx, t.name) // A miss says so if the settings are unknown.
 	t.cleanup = configs[t.name]["cleanup.policy"].Value
+	t.appendTime = configs[t.name]["message.timestamp.type"].Value == "LogAppendTime"
 	return nil
 }
 
@@ -220,6 +222,12 @@ func (p *targetPartition) unreadIn(from, below int64) (ranges []scheduler.Range)
 	return ranges
 }
 
+func (p *targetPartition) hasDeleted() bool { return p.bounds.Start > 0 }
+
+func (p *targetPartition) deletedText() string {
+	return fmt.Sprintf("it may have expired: Kafka has deleted %s below %d", p, p.bounds.Start)
+}
+
 func (t *targetLog) unreadOffsets() (n int64) {
 	for _, p := range t.partitions {
 		for _, r := range p.unread {
@@ -234,11 +242,15 @@ func (s *targetSearch) judgeMiss(ctx context.Context, d *delivery) {
 	if d.found() {
 		return
 	}
-	d.unverified = s.whyHidden(ctx, d, d.possible)
-	if d.unverified != "" {
+	d.hidden = s.whyHidden(ctx, d)
+	deleted := slices.IndexFunc(d.log.partitions, (*targetPartition).hasDeleted)
+	searchedCreateTime := d.log.err == nil && !d.log.appendTime
+	if searchedCreateTime && deleted >= 0 {
+		d.expired = d.log.partitions[deleted].deletedText()
+	}
+	if d.hidden != "" {
 		return
 	}
-	d.absent = d.log.cleanup != "" && s.whyHidden(ctx, d, d.anySettings) == ""
 	d.read = "read all of it"
 	if d.log.unreadOffsets() > 0 {
 		d.read = "read every partition from " + utc(knownTime(d.possible)) + " on"
@@ -248,13 +260,13 @@ func (s *targetSearch) judgeMiss(ctx context.Context, d *delivery) {
 	}
 }
 
-// whyHidden returns why the search may have missed a record with a timestamp from since on, or "".
-func (s *targetSearch) whyHidden(ctx context.Context, d *delivery, since int64) string {
+// whyHidden returns why the search may have missed a record that this configuration sent, or "".
+func (s *targetSearch) whyHidden(ctx context.Context, d *delivery) string {
 	t := d.log
 	var starts []int64
-	hasDeleted := slices.ContainsFunc(t.partitions, func(p *targetPartition) bool { return p.bounds.Start > 0 })
+	hasDeleted := slices.ContainsFunc(t.partitions, (*targetPartition).hasDeleted)
 	if hasDeleted || t.unreadOffsets() > 0 {
-		starts = s.startsAt(ctx, t, since)
+		starts = s.startsAt(ctx, t, d.possible)
 	}
 	switch {
 	case kafka.IsForbidden(t.err):
@@ -270,10 +282,10 @@ func (s *targetSearch) whyHidden(ctx context.Context, d *delivery, since int64) 
 	}
 	for i, start := range starts {
 		p := t.partitions[i]
-		// An older record shows that the deleted ones were older too, unless timestamps are not in the order of sending.
+		// An older record suggests that the deleted ones were older too. Only LogAppendTime proves it (see delivery.expired).
 		deletedEarlier := start > p.bounds.Start && !d.sourceTimestamp
-		if p.bounds.Start > 0 && !deletedEarlier {
-			return fmt.Sprintf("it may have expired: Kafka has deleted %s below %d", p, p.bounds.Start)
+		if p.hasDeleted() && !deletedEarlier {
+			return p.deletedText()
 		}
 		if len(p.unreadIn(start, p.end)) > 0 {
 			return fmt.Sprintf("%s is too long: the search ended at its limit of %d MiB", t.name, s.query.targetBytes>>20)

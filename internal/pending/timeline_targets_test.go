@@ -45,6 +45,13 @@ func (f *historyFixture) fillTarget(n int, age time.Duration) {
 	f.produce(records...)
 }
 
+// expireBeforeOlder deletes a recent record of the target, and leaves one with an older timestamp.
+func (f *historyFixture) expireBeforeOlder() {
+	f.fillTarget(1, 0)
+	f.fillTarget(1, time.Hour)
+	testkafka.DeleteRecords(f.t, f.b, "orders", 1)
+}
+
 func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare      func(f *historyFixture, sent *kgo.Record)
@@ -56,7 +63,11 @@ func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 		"skipped, in a long topic whose older records have expired": {func(f *historyFixture, _ *kgo.Record) {
 			f.fillTarget(1000, time.Hour)
 			testkafka.DeleteRecords(f.t, f.b, "orders", 10)
+			testkafka.SetTopicConfig(f.t, f.b, "orders", "message.timestamp.type", "LogAppendTime")
 		}, "unknown", Missed, "not found in orders"},
+		"expired before a record with an older event time": {func(f *historyFixture, _ *kgo.Record) {
+			f.expireBeforeOlder()
+		}, "unknown", NotVerified, "Kafka has deleted orders/0 below 1"},
 		"aborted": {func(f *historyFixture, sent *kgo.Record) {
 			w := testkafka.NewTxnWriter(f.t, f.b, "orders")
 			w.Begin()
@@ -84,6 +95,11 @@ func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 			testkafka.SetTopicConfig(f.t, f.b, "orders", "cleanup.policy", "compact")
 		}, "sent", NotVerified, "orders is compacted"},
 		"expired": {func(f *historyFixture, _ *kgo.Record) {
+			f.fillTarget(2, 0)
+			testkafka.DeleteRecords(f.t, f.b, "orders", 1)
+		}, "unknown", NotVerified, "Kafka has deleted orders/0 below 1"},
+		"expired, with the broker's timestamps": {func(f *historyFixture, _ *kgo.Record) {
+			testkafka.SetTopicConfig(f.t, f.b, "orders", "message.timestamp.type", "LogAppendTime")
 			f.fillTarget(2, 0)
 			testkafka.DeleteRecords(f.t, f.b, "orders", 1)
 		}, "sent", NotVerified, "Kafka has deleted orders/0 below 1"},
@@ -150,6 +166,28 @@ func TestTargetSettlesCancelsWithProducerTimestamps(t *testing.T) {
 	require.Contains(t, h.Summary, "1 earlier not verified (orders is compacted)")
 }
 
+func TestMissSettlesOnlyTimelyCancelOfNamedRecord(t *testing.T) {
+	for name, c := range map[string]struct {
+		name              string
+		after             time.Duration
+		kind, afterExpiry string
+	}{
+		"timely":  {"close", 5 * time.Minute, "cancelled", "^cancelled$"},
+		"late":    {"close", 0, "unknown", "^unknown, not verified"},
+		"no name": {"", 5 * time.Minute, "unknown", "^unknown, not verified"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newTargetFixture(t)
+			f.produce(spaced(f.timer(c.name, c.after), f.controlOf(0))...)
+			f.completeBelow(2)
+			require.Equal(t, c.kind, f.expect(HistoryQuery{}, "scheduled "+c.kind, "").Summary)
+			f.expireBeforeOlder()
+			require.Regexp(t, c.afterExpiry, f.expect(HistoryQuery{}, "scheduled "+c.kind, "").Summary)
+		})
+	}
+}
+
 func TestHistoryTellsWhichHeldAndDroppedRecordsWereSent(t *testing.T) {
 	f := newTargetFixture(t)
 	records := spaced(f.timer("", 0), f.timer("", 0))
@@ -165,7 +203,7 @@ func TestHistoryTellsWhichHeldAndDroppedRecordsWereSent(t *testing.T) {
 	tracker.SetHold(hold.Decide(hold.Due))
 	f.commit(tracker)
 	h = f.expect(HistoryQuery{}, "scheduled sent scheduled dropped", "")
-	require.Contains(t, h.Events[3].Detail, "not sent")
+	require.Contains(t, h.Events[3].Detail, "it may have been sent before")
 }
 
 func TestHistoryHidesMaskedHeaders(t *testing.T) {

@@ -165,6 +165,29 @@ func TestHistorySaysSentOnlyIfDeadLettersOfThatTimeWereRead(t *testing.T) {
 	}
 }
 
+func TestHistoryLeadsWithUnknownIfSourceCannotBeRead(t *testing.T) {
+	for gaps, c := range map[string]struct {
+		err  *kerr.Error
+		says string
+	}{
+		"store unreadable": {kerr.RequestTimedOut, "unknown, because %s/1 could not be read"},
+		"forbidden store":  {kerr.TopicAuthorizationFailed, "unknown, because the ACLs forbid reading %s"},
+	} {
+		t.Run(gaps, func(t *testing.T) {
+			t.Parallel()
+			f := newHistoryFixture(t)
+			f.produce(f.timer("", time.Hour))
+			f.b.(*testkafka.FakeCluster).Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: f.topic, Err: c.err, Count: -1})
+			want := fmt.Sprintf(c.says, f.topic)
+			require.Equal(t, want, f.expect(HistoryQuery{}, "", gaps).Summary)
+
+			f.produce(f.letterOf(9, time.Now()))
+			h := f.expect(HistoryQuery{}, "dead-lettered", gaps)
+			require.Equal(t, want+"; in the rest: dead-lettered", h.Summary)
+		})
+	}
+}
+
 func TestHistoryDoesNotCallSkippedOrRacedRecordsSent(t *testing.T) {
 	f := newHistoryFixture(t)
 	records := spaced(f.timer("", time.Hour), f.record("k", "", "delay-ms", "tomorrow?"), f.timer("late", 0), f.cancelOf("late"))

@@ -309,6 +309,7 @@ type topicFacts struct {
 	sources, letters           []*kgo.Record
 	sent, deadLettered, copied map[string]bool
 	ended                      map[string]string // "cancelled" or "replaced"
+	endedAt                    map[string]int64  // the timestamp of the next record with its name
 	replayed                   map[string]bool   // by the dead letter's position
 }
 
@@ -316,6 +317,7 @@ func (h *historyRun) readTopics() *topicFacts {
 	f := &topicFacts{
 		sources: slices.Concat(h.readTopic("delay"), h.readTopic("old"), h.readTopic("retry")), letters: h.readTopic("dlq"),
 		sent: map[string]bool{}, deadLettered: map[string]bool{}, copied: map[string]bool{}, ended: map[string]string{}, replayed: map[string]bool{},
+		endedAt: map[string]int64{},
 	}
 	for _, r := range h.readTopic("a") {
 		if header(r, "delay-id") != "" {
@@ -344,9 +346,11 @@ func (h *historyRun) readTopics() *topicFacts {
 			}
 		case header(r, "delay-cancel") != "":
 			f.ended[named[name]] = "cancelled"
+			f.endedAt[named[name]] = ms(r)
 			delete(named, name)
 		case header(r, "delay-name") != "":
 			f.ended[named[name]] = "replaced"
+			f.endedAt[named[name]] = ms(r)
 			named[name] = uid
 		}
 	}
@@ -366,6 +370,13 @@ func (f *topicFacts) outcome(r *kgo.Record) string {
 		return f.ended[uid]
 	}
 	return "waiting"
+}
+
+// endedLate reports whether a cancel or replacement won although the record was due. Nothing in Kafka proves that.
+func (f *topicFacts) endedLate(r *kgo.Record) bool {
+	uid := header(r, "uid")
+	due, _ := strconv.ParseInt(header(r, "deliver-at"), 10, 64) // A malformed record is due at once.
+	return f.outcome(r) == f.ended[uid] && f.endedAt[uid] >= due
 }
 
 // compare checks a key's history against the topics, and counts its events in seen.
@@ -397,6 +408,9 @@ func (h *historyRun) compare(key string, f *topicFacts, seen map[string]int) {
 		id := fmt.Sprint(placeOf(r), "/", ms(r))
 		got := strings.Join(slices.Compact(outcomes[id]), " ") // A kill may repeat a dead letter.
 		delete(outcomes, id)
+		if got == "unknown" && f.endedLate(r) {
+			continue
+		}
 		require.Equal(h.t, want, got, "%s in %s", id, out)
 	}
 	require.Empty(h.t, outcomes, "outcomes of no record in %s", out)

@@ -1,0 +1,127 @@
+package cases
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+// requireHistory checks that the command, the API and the console lead with the same summary for the key order, and returns
+// their answers.
+func (w *testEnv) requireHistory(p *process, summary string) []string {
+	w.t.Helper()
+	get := func(path string) string {
+		req, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, "http://"+p.listen+path, nil)
+		require.NoError(w.t, err)
+		req.Header.Set("HX-Request", "true")
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(w.t, err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(w.t, err)
+		return string(body)
+	}
+	command := w.cli("history", "order")
+	require.Contains(w.t, command, "order: "+summary+"\n")
+	api := get("/v1/history?key=order")
+	require.Regexp(w.t, `"summary": ?"\Q`+summary+`\E"`, api)
+	console := get("/ui/history?q=order")
+	require.Contains(w.t, console, ": "+summary+"</h2>")
+	return []string{command, api, console}
+}
+
+func TestHistorySaysThatDroppedMirrorMayHaveBeenSent(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.createForOld()
+	// A mirror keeps timestamps and headers but not offsets, so the delay-id in the target is not that of the mirrored source record.
+	payment := w.order("payment", 1000)
+	payment.Timestamp = time.Now().Add(-48 * time.Hour)
+	w.produce(payment, w.record("a", "", text("delay-id", delay.Identity(payment.Topic, 0, 4711, ms(payment)))))
+	w.produce(w.later("a", time.Hour.Milliseconds()))
+	p := w.start()
+	p.awaitHeld()
+	require.Eventually(t, func() bool {
+		// The command sees a hold only once it is committed.
+		_ = w.scheduler("offsets", "accept", "--yes", "--since", time.Now().Add(-time.Hour).Format(time.RFC3339)).Run()
+		return !p.degraded("held")
+	}, waitTimeout, 100*time.Millisecond)
+	w.awaitCommit(0, 1)
+
+	for _, answer := range w.requireHistory(p, "dropped") {
+		require.Regexp(t, `may\s+have\s+been\s+sent\s+before`, answer)
+	}
+}
+
+func TestHistoryOfSentRecordThatItsTargetNoLongerHas(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		lateCancel, expired bool
+		summary             string
+	}{
+		"recreated":                {summary: "not found in TARGET"},
+		"recreated, a late cancel": {lateCancel: true, summary: "unknown"},
+		"expired":                  {expired: true, summary: "unknown, not verified (it may have expired: Kafka has deleted TARGET/0 below 1)"},
+		"expired, a late cancel":   {expired: true, lateCancel: true, summary: "unknown, not verified (it may have expired: Kafka has deleted TARGET/0 below 1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newTestEnv(t, testkafka.Need(t))
+			createTime := map[string]string{"message.timestamp.type": "CreateTime"}
+			w.create("delay", "dlq")
+			w.createWith("a", 1, createTime)
+			p := w.start()
+			w.produce(w.order("payment", 100, text("delay-name", "close")))
+			w.arrived("a", 1, waitTimeout)
+			if c.lateCancel {
+				w.produce(w.cancelOf("close"))
+			}
+			w.awaitCommit(0, w.ends("delay")[0])
+			w.requireHistory(p, "sent")
+
+			if c.expired {
+				w.produce(&kgo.Record{Topic: w.topic("a"), Timestamp: time.Now().Add(-time.Hour)})
+				testkafka.DeleteRecords(t, w.broker, w.topic("a"), 1)
+			} else {
+				w.broker.DeleteTopic(w.topic("a"))
+				w.createWith("a", 1, createTime)
+			}
+
+			w.requireHistory(p, strings.ReplaceAll(c.summary, "TARGET", w.topic("a")))
+		})
+	}
+}
+
+func TestHistoryOfSourceThatDoesNotAnswerIsUnknown(t *testing.T) {
+	t.Parallel()
+	c := testkafka.Start(t, testkafka.WithProxy())
+	var stalled atomic.Bool
+	c.Proxy(0).Play(&testkafka.Service{Before: func(r kmsg.Request) error {
+		if r.Key() == kmsg.Fetch.Int16() && stalled.Load() {
+			<-t.Context().Done()
+		}
+		return nil
+	}})
+	w := newTestEnv(t, c)
+	w.create("delay", "a", "dlq")
+	p := w.start()
+	w.produce(w.order("payment", time.Hour.Milliseconds()))
+	w.requireHistory(p, "1 waiting")
+
+	stalled.Store(true)
+
+	for _, answer := range w.requireHistory(p, "unknown, because "+w.topic("delay")+"/0 could not be read") {
+		require.Contains(t, answer, "Partitions that could not be read")
+		require.NotContains(t, answer, "has no history")
+	}
+}
