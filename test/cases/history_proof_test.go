@@ -16,6 +16,9 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
+// ownDeadLetters keeps the dead letters of other tests out of a history.
+func (w *testEnv) ownDeadLetters() string { return "dead_letters: {topics: [" + w.topic("dlq") + "]}" }
+
 // requireHistory checks that the command, the API and the console lead with the same summary for the key order, and returns
 // their answers.
 func (w *testEnv) requireHistory(p *process, summary string) []string {
@@ -31,7 +34,7 @@ func (w *testEnv) requireHistory(p *process, summary string) []string {
 		require.NoError(w.t, err)
 		return string(body)
 	}
-	command := w.cli("history", "order")
+	command := w.cliWith([]string{w.ownDeadLetters()}, "history", "order")
 	require.Contains(w.t, command, "order: "+summary+"\n")
 	api := get("/v1/history?key=order")
 	require.Regexp(w.t, `"summary": ?"\Q`+summary+`\E"`, api)
@@ -46,10 +49,10 @@ func TestHistorySaysThatDroppedMirrorMayHaveBeenSent(t *testing.T) {
 	w.createForOld()
 	// A mirror keeps timestamps and headers but not offsets, so the delay-id in the target is not that of the mirrored source record.
 	payment := w.order("payment", 1000)
-	payment.Timestamp = time.Now().Add(-48 * time.Hour)
+	payment.Timestamp = time.Now().Add(-30 * 24 * time.Hour) // A new group holds a log that is older than the offset retention.
 	w.produce(payment, w.record("a", "", text("delay-id", delay.Identity(payment.Topic, 0, 4711, ms(payment)))))
 	w.produce(w.later("a", time.Hour.Milliseconds()))
-	p := w.start()
+	p := w.start(w.ownDeadLetters())
 	p.awaitHeld()
 	require.Eventually(t, func() bool {
 		// The command sees a hold only once it is committed.
@@ -80,7 +83,7 @@ func TestHistoryOfSentRecordThatItsTargetNoLongerHas(t *testing.T) {
 			createTime := map[string]string{"message.timestamp.type": "CreateTime"}
 			w.create("delay", "dlq")
 			w.createWith("a", 1, createTime)
-			p := w.start()
+			p := w.start(w.ownDeadLetters())
 			w.produce(w.order("payment", 100, text("delay-name", "close")))
 			w.arrived("a", 1, waitTimeout)
 			if c.lateCancel {
@@ -114,7 +117,7 @@ func TestHistoryOfSourceThatDoesNotAnswerIsUnknown(t *testing.T) {
 	}})
 	w := newTestEnv(t, c)
 	w.create("delay", "a", "dlq")
-	p := w.start()
+	p := w.start(w.ownDeadLetters())
 	w.produce(w.order("payment", time.Hour.Milliseconds()))
 	w.requireHistory(p, "1 waiting")
 
