@@ -96,6 +96,7 @@ type priorFailures struct {
 	hasOrigin bool  // the record has an original-* header
 	topic     *Header
 	inherited bool             // the failure headers were copied from another record
+	anew      bool             // the attempts, their excuses and the first failure time start again
 	last      [originSlots]int // for each header that describes the record's origin, the index of its last occurrence
 }
 
@@ -105,14 +106,14 @@ func (f *Failure) prior(rec *Record) priorFailures {
 	var m priorFailures
 	if f.Topic != "" && rec.Topic == f.Topic && h.originalTopic != nil && string(h.originalTopic.Value) != f.Topic {
 		m.inherited = true
+		m.anew = true
 		return m
 	}
 	m.topic = h.originalTopic
-	m.failed = max(lenientCount(h.count), lenientCount(h.attempt))
-	if h.firstFailure != nil {
-		if at, kind, ref := readTime(HeaderFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
-			m.first = at
-		}
+	// A dead letter that was copied back starts anew. It does so only once, because every forwarded retry has retry-attempt.
+	m.anew = h.attempt == nil && Find(rec.Headers, HeaderDLQReason) != nil
+	if !m.anew {
+		m.readAttempts(&h)
 	}
 	for i := range rec.Headers {
 		key := rec.Headers[i].Key
@@ -122,6 +123,15 @@ func (f *Failure) prior(rec *Record) priorFailures {
 		}
 	}
 	return m
+}
+
+func (m *priorFailures) readAttempts(h *fields) {
+	m.failed = max(lenientCount(h.count), lenientCount(h.attempt))
+	if h.firstFailure != nil {
+		if at, kind, ref := readTime(HeaderFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
+			m.first = at
+		}
+	}
 }
 
 func (m *priorFailures) next(f *Failure) int32 {
@@ -147,7 +157,7 @@ func (m *priorFailures) keep(headers []Header, drop func(key []byte) bool) []Hea
 		case slot >= 0 && (m.inherited || m.last[slot] != i || h.Value == nil):
 			// Drop a header such as original-topic if it is null, if it occurs again later, or if it was copied from another record.
 		case slot < 0 && (isFailure(h.Key) || drop(h.Key)):
-		case m.inherited && string(h.Key) == HeaderRetryExcused:
+		case m.anew && string(h.Key) == HeaderRetryExcused:
 		default:
 			kept = append(kept, h)
 		}

@@ -42,19 +42,24 @@ function failureHeaders({ topic: readFrom, partition, message }, error) {
     .filter(([name]) => !requestHeaders.includes(name))
     .map(([name, values]) => [name, [values].flat().filter(Buffer.isBuffer)]))
   const now = String(Date.now())
-  if (readFrom === topic) { // a first failure: any history was copied from another record
+  const isFirstFailure = readFrom === topic // any history was copied from another record
+  const isCopiedDeadLetter = headers['dlq-reason']?.length && !headers['retry-attempt']?.length
+  if (isFirstFailure || isCopiedDeadLetter) {
     delete headers['retry-attempt']
     delete headers['retry-excused']
+    delete headers['first-failure-time']
+  }
+  if (isFirstFailure) {
     headers['original-topic'] = topic
     headers['original-partition'] = String(partition)
     headers['original-offset'] = message.offset
-    headers['first-failure-time'] = now
   }
-  headers['first-failure-time'] ??= now // a replay removes it
+  headers['first-failure-time'] ??= now // a replay removes it too
   if (String(headers['original-topic']) !== topic) headers['target-topic'] = redelivery
   headers['target-group'] = group
   headers['previous-topic'] = readFrom
   headers['retry-count'] = String((Number(headers['retry-attempt']) || 0) + 1)
+  delete headers['retry-attempt'] // with it, a copy of the dead letter would pass for a retry
   headers['last-error-class'] = cut(error.constructor.name, 256)
   headers['last-error-msg'] = cut(error.message, 1024)
   headers['error-stack'] = cut(error.stack, 8192)

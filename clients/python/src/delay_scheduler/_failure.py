@@ -6,7 +6,7 @@ from typing import Self
 
 from ._errors import PermanentError, TemporaryError, UndecodableError
 from ._headers import DEAD_LETTER, FAILURE, LEAST_TIME, LIFECYCLE, ORIGIN, POSITION, SCHEDULING, Header, find_number
-from ._record import Outgoing, Record
+from ._record import Outgoing, Record, starts_anew
 
 # Size limits, in bytes.
 _MAX_CLASS = 256
@@ -68,7 +68,7 @@ class Failure:
     def outgoing(self, record: Record, topic: str) -> Outgoing:
         """Return the record with its own bytes and headers. Earlier failures are replaced, so it does not grow."""
         kept = self._kept(record)
-        first = 0 if record.inherits_failure else find_number(record.headers, "first-failure-time")
+        first = 0 if starts_anew(record) else find_number(record.headers, "first-failure-time")
         headers = kept + _texts(
             ("retry-count", min(record.attempt + 1, 2**31 - 1)),
             ("last-error-class", cut(self.error_class, _MAX_CLASS)),
@@ -106,7 +106,9 @@ class Failure:
     def _kept(self, record: Record) -> list[Header]:
         dropped = _REPLACED | DEAD_LETTER if self.reason else _REPLACED
         if record.inherits_failure:
-            dropped |= ORIGIN | {"retry-excused"}
+            dropped |= ORIGIN
+        if starts_anew(record):
+            dropped |= {"retry-excused"}
         last = {name: i for i, (name, value) in enumerate(record.headers) if value is not None}
         return [
             (name, value)

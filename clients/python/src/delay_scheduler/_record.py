@@ -1,7 +1,7 @@
 """The records that the library reads and writes."""
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING, Any, Generic
 
 from ._headers import Header, find, find_number
 
@@ -61,9 +61,16 @@ class Record(Generic[K, V]):
     @property
     def attempt(self) -> int:
         """The number of this retry, or 0 for a first delivery. Retries in place do not count."""
-        if self.inherits_failure:
+        if starts_anew(self):
             return 0
         return max(find_number(self.headers, "retry-count"), find_number(self.headers, "retry-attempt"))
+
+
+def starts_anew(record: Record[Any, Any]) -> bool:
+    """Return whether the attempts in a record's headers do not count."""
+    # A copy starts anew only once, because every forwarded retry has retry-attempt.
+    copied_dead_letter = record.header("dlq-reason") is not None and record.header("retry-attempt") is None
+    return copied_dead_letter or record.inherits_failure
 
 
 @dataclass(frozen=True)

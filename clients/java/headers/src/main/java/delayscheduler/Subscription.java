@@ -143,9 +143,13 @@ public final class Subscription {
         String origin = EventHeaders.text(record.headers(), "original-topic");
         // A record on the business topic that names another origin has copied these headers from another record.
         boolean inherited = record.topic().equals(business) && origin != null && !origin.equals(business);
-        Iterable<Header> earlier = inherited ? List.of() : record.headers();
+        boolean anew = inherited || isCopiedDeadLetter(record.headers());
+        Iterable<Header> earlier = anew ? List.of() : record.headers();
 
         Headers headers = kept(record.headers(), inherited, reason != null);
+        if (anew) {
+            headers.remove("retry-excused");
+        }
         long failed = Math.max(EventHeaders.number(earlier, "retry-count"), EventHeaders.number(earlier, "retry-attempt"));
         long first = EventHeaders.number(earlier, "first-failure-time");
         long now = failure.time().toEpochMilli();
@@ -172,6 +176,11 @@ public final class Subscription {
         return new ProducerRecord<>(topic, null, record.key(), record.value(), headers);
     }
 
+    /** A copy matches only until its first retry, because every forwarded retry has retry-attempt. */
+    private static boolean isCopiedDeadLetter(Headers headers) {
+        return EventHeaders.last(headers, "dlq-reason") != null && EventHeaders.last(headers, "retry-attempt") == null;
+    }
+
     private static void addReason(Headers headers, String reason, String detail, Failure failure) {
         EventHeaders.add(headers, "dlq-reason", reason);
         EventHeaders.add(headers, "dlq-detail", detail);
@@ -184,7 +193,7 @@ public final class Subscription {
             String name = header.key();
             boolean dropped = ORIGIN.contains(name) || "initial-offset".equals(name)
                     ? inherited || header != EventHeaders.last(consumed, name)
-                    : REPLACED.contains(name) || deadLetter && DEAD_LETTER.contains(name) || inherited && "retry-excused".equals(name);
+                    : REPLACED.contains(name) || deadLetter && DEAD_LETTER.contains(name);
             if (!dropped) {
                 kept.add(header);
             }
