@@ -112,14 +112,17 @@ func TestLibrariesAndGoConsumerDeriveSameTopicNames(t *testing.T) {
 type consumed struct {
 	Topic, Group, Reason string
 	Record, Want         record
-	Error                struct{ Class, Message, Stack data }
-	Handled              bool
+	Error                struct {
+		Class, Message, Stack data
+		RetryAfter            int64 `json:"retry_after_us"`
+	}
+	Handled bool
 }
 
 func (v consumed) failure() *delay.Failure {
 	return &delay.Failure{
 		Class: string(v.Error.Class), Message: string(v.Error.Message), Stack: string(v.Error.Stack),
-		At: now, Group: v.Group, Topic: v.Topic,
+		At: now, Group: v.Group, Topic: v.Topic, RetryAfter: time.Duration(v.Error.RetryAfter) * time.Microsecond,
 	}
 }
 
@@ -142,6 +145,7 @@ func TestLibrariesAndGoWriteSameRetriesAndDeadLetters(t *testing.T) {
 			q, refusal := parse(v.Want.read(), true)
 			require.Nil(t, refusal)
 			require.Equal(t, delay.RedeliveryTopic(v.Topic, v.Group), q.Target)
+			require.Equal(t, f.RetryAfter > 0, q.HasDue)
 		}
 	})
 }

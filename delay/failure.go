@@ -3,6 +3,7 @@ package delay
 import (
 	"cmp"
 	"math"
+	"time"
 
 	"delay-scheduler/delay/internal/stacktrace"
 )
@@ -27,13 +28,19 @@ type Failure struct {
 	// The field Since holds the time of the first of those attempts, in epoch ms.
 	Earlier int32
 	Since   int64
+	// RetryAfter replaces the retry policy's interval for this retry, if it is above 0. A dead letter ignores it.
+	RetryAfter time.Duration
 }
 
 // Retry makes the record for a retry topic.
 func (f *Failure) Retry(rec *Record, topic string) Outgoing {
 	m := f.prior(rec)
 	headers := m.appendTo(m.keep(rec.Headers, isRequest), f, rec)
-	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: m.appendRoute(headers, f, rec)}
+	headers = m.appendRoute(headers, f, rec)
+	if f.RetryAfter > 0 {
+		headers, _ = appendNumber(headers, nil, []byte(HeaderDelayMS), ceilMilliseconds(f.RetryAfter))
+	}
+	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: headers}
 }
 
 // appendRoute adds the headers that bring a retry or a replay back to this consumer.

@@ -81,8 +81,9 @@ func (c *callContext) finish() {
 type fault struct {
 	kind                  Kind
 	class, message, stack string
-	cause                 string // the cause label of handler_failures_total
-	late                  bool   // the handler exceeded its timeout
+	cause                 string        // the cause label of handler_failures_total
+	late                  bool          // the handler exceeded its timeout
+	retryAfter            time.Duration // the delay that the handler asked for with After, or 0
 }
 
 // The values of the cause label in handler_failures_total.
@@ -130,7 +131,7 @@ func handle(parent context.Context, o *ConsumerOptions, h Handler, rec *delay.Re
 		return nil
 	}
 	k := kindOf(err, o.Rules)
-	f := &fault{kind: k, cause: causeOf(k), class: classOf(err), message: err.Error()}
+	f := &fault{kind: k, cause: causeOf(k), class: classOf(err), message: err.Error(), retryAfter: retryAfterOf(err)}
 	if f.late = !time.Now().Before(deadline); f.late && k == KindTemporary {
 		f.cause = causeTimeout
 	}
@@ -160,7 +161,7 @@ func classOf(err error) string {
 	}
 	for ; err != nil; err = errors.Unwrap(err) {
 		switch name := fmt.Sprintf("%T", err); name {
-		case "*retry.failure", "*fmt.wrapError", "*fmt.wrapErrors", "*errors.joinError", "*errors.errorString":
+		case "*retry.failure", "*retry.afterError", "*fmt.wrapError", "*fmt.wrapErrors", "*errors.joinError", "*errors.errorString":
 		default:
 			return strings.TrimPrefix(name, "*")
 		}

@@ -24,6 +24,8 @@ const (
 	// as with a single worker. Such pauses may take 1/pauseShare of the elapsed time, in bursts of up to pauseCredit.
 	pauseShare  = 5
 	pauseCredit = 2 * time.Second
+	// maxWaitInPlace limits a handler's delay under KeepOrder, where no scheduler applies max_delay and the key's later records wait.
+	maxWaitInPlace = time.Hour
 )
 
 type decision struct {
@@ -58,8 +60,7 @@ func (r *retrier) decide(t *task, f *fault, now time.Time, pauseBlocks bool) dec
 		return decision{action: toDLQ, reason: delay.ReasonDeserializeFailed}
 	case KindTemporary:
 	}
-	// A call that timed out gets no quick in-process retry, and neither does a record that would have expired by then.
-	switch quick := t.rounds == 0 && !f.late && whyTooLate(t.rec, now.Add(o.QuickPause)) == ""; {
+	switch quick := r.suitsQuickRetry(t, f, now); {
 	case quick && t.calls < o.QuickAttempts && r.quickFailures < maxQuickFailures && (!pauseBlocks || r.affordPause(o.QuickPause, now)):
 		return decision{action: retryQuickly, wait: o.QuickPause}
 	case quick && t.calls == o.QuickAttempts && t.calls > 1:
@@ -68,13 +69,22 @@ func (r *retrier) decide(t *task, f *fault, now time.Time, pauseBlocks bool) dec
 	past := r.failure(f, now).Attempt(t.rec)
 	switch {
 	case o.KeepOrder:
-		return r.decideInPlace(t, past, now.UnixMilli())
+		return r.decideInPlace(t, f, past, now.UnixMilli())
 	case !r.route.ladder:
 		return decision{action: toRetryTopic}
 	case int(past) > len(r.route.retries):
 		return decision{action: toDLQ, reason: delay.ReasonMaxRetryExceeded, why: "the last rung of the ladder has been tried"}
 	}
 	return decision{action: toRetryTopic, rung: int(past) - 1}
+}
+
+// suitsQuickRetry reports whether a failure may be retried after QuickPause. It may not if the call timed out, if the
+// handler said when to retry, or if the record would have expired by then.
+func (r *retrier) suitsQuickRetry(t *task, f *fault, now time.Time) bool {
+	if f.late || f.retryAfter > 0 {
+		return false
+	}
+	return t.rounds == 0 && whyTooLate(t.rec, now.Add(r.opts.QuickPause)) == ""
 }
 
 // affordPause deducts a pause between in-process attempts from the time budget for such pauses, if the budget covers it.
@@ -90,13 +100,16 @@ func (r *retrier) affordPause(pause time.Duration, now time.Time) bool {
 
 // decideInPlace chooses between another retry in this process and the DLQ, when KeepOrder is set. The attempt number is
 // the one from the record's headers (the argument past) plus the retries already made in this process.
-func (r *retrier) decideInPlace(t *task, past int32, now int64) decision {
+func (r *retrier) decideInPlace(t *task, f *fault, past int32, now int64) decision {
 	if t.first == 0 {
 		t.first = now
 	}
 	wait, refusal := r.backoff.Next(past+t.rounds, delay.RetryIdentity(t.rec), now, t.first)
 	if refusal != "" {
 		return decision{action: toDLQ, reason: delay.ReasonMaxRetryExceeded, why: refusal}
+	}
+	if f.retryAfter > 0 {
+		wait = min(f.retryAfter, max(maxWaitInPlace, wait))
 	}
 	if why := whyTooLate(t.rec, time.UnixMilli(now).Add(wait)); why != "" {
 		return decision{action: toDLQ, reason: delay.ReasonExpired, why: why}
@@ -118,7 +131,7 @@ func whyTooLate(rec *delay.Record, at time.Time) string {
 func (r *retrier) failure(f *fault, now time.Time) *delay.Failure {
 	return &delay.Failure{
 		Class: f.class, Message: f.message, Stack: f.stack,
-		At: now.UnixMilli(), Group: r.route.group, Topic: r.route.business,
+		At: now.UnixMilli(), Group: r.route.group, Topic: r.route.business, RetryAfter: f.retryAfter,
 	}
 }
 

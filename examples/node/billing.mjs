@@ -9,6 +9,15 @@ const redelivery = `${topic}-${group}-redelivery`
 class Declined extends Error { dlqReason = 'NON_RETRYABLE' }
 class Undecodable extends Error { dlqReason = 'DESERIALIZE_FAILED' }
 
+// An error with a retryAfterMs above 0 is retried after that time, and not in place.
+class RateLimited extends Error {
+  constructor(retryAfter) { // a Retry-After header: seconds or a date
+    super('too many requests')
+    const seconds = Number(retryAfter)
+    this.retryAfterMs = Number.isNaN(seconds) ? Date.parse(retryAfter) - Date.now() : seconds * 1000
+  }
+}
+
 // Your handler. In this example, the key selects the failure.
 async function handle({ key, value }, isRetry) {
   const id = String(key)
@@ -16,6 +25,7 @@ async function handle({ key, value }, isRetry) {
   if (id.startsWith('refused')) throw new Declined('the card was declined')
   if (id.startsWith('down')) throw new Error('no answer')
   if (id.startsWith('flaky') && !isRetry) throw new Error('no answer')
+  if (id.startsWith('busy') && !isRetry) throw new RateLimited('10')
   console.log(`charged ${id}: ${value} cents`)
 }
 
@@ -23,7 +33,7 @@ async function handleWithQuickRetry(message, isRetry) {
   try {
     await handle(message, isRetry)
   } catch (error) {
-    if (error?.dlqReason) throw error
+    if (error?.dlqReason || error?.retryAfterMs > 0) throw error
     await sleep(300)
     await handle(message, isRetry)
   }
@@ -67,6 +77,8 @@ function failureHeaders({ topic: readFrom, partition, message }, error) {
     headers['dlq-reason'] = error.dlqReason
     headers['dlq-detail'] = cut(error.message, 512)
     headers['dlq-time'] = now
+  } else if (error.retryAfterMs > 0) { // the limit keeps an exponent out of the text
+    headers['delay-ms'] = String(Math.min(Math.ceil(error.retryAfterMs), Number.MAX_SAFE_INTEGER))
   }
   return headers
 }

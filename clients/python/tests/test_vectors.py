@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from delay_scheduler import DelayProducer, Record, RetryConsumer, Schedule, _headers, new_event_headers
+from delay_scheduler import DelayProducer, Record, RetryConsumer, Schedule, TemporaryError, _headers, new_event_headers
+from delay_scheduler._errors import retry_delay
 from delay_scheduler._failure import Failure
 from delay_scheduler._schedule import schedule_headers
 
@@ -132,7 +133,8 @@ def failed(v):
     r, e = v["record"], v["error"]
     position = r["topic"], r["partition"], r["offset"]
     record = Record(v["topic"], data(r["key"]), data(r["value"]), tuple(headers(r["headers"])), *position)
-    return record, Failure(v["group"], VECTORS["now_ms"], e["class"], e["message"], e["stack"], v["reason"])
+    delay = retry_delay(TemporaryError(retry_after=timedelta(microseconds=e.get("retry_after_us", 0))))
+    return record, Failure(v["group"], VECTORS["now_ms"], e["class"], e["message"], e["stack"], v["reason"], delay)
 
 
 @each("failure")

@@ -25,7 +25,7 @@ from ._calls import (
 )
 from ._config import Config, commit_interval, for_consumer, for_failures, max_poll_interval
 from ._crash_guard import CrashGuard, check_max_crashes
-from ._errors import BatchError, deserializer_reason, handler_reason
+from ._errors import BatchError, deserializer_reason, handler_reason, retry_delay
 from ._failure import Failure, redelivery_topic
 from ._headers import check_name, duration_ms, epoch_ms
 from ._outbox import Outbox, Write
@@ -248,7 +248,7 @@ class RetryConsumer(Generic[K, V]):
                 break
         again = self._call(handler, batch, failed) if batch else False
         for task in failed:
-            if task.failure and not task.failure.reason and self._quick.allows(task.raw, task.attempts):
+            if task.failure and task.failure.suits_quick_retry and self._quick.allows(task.raw, task.attempts):
                 again = True
             else:
                 self._republish(task)
@@ -269,9 +269,7 @@ class RetryConsumer(Generic[K, V]):
             elif len(batch) == 1:
                 errors = dict.fromkeys(batch, error)
             else:
-                for task in batch.values():
-                    self._note(task, error, None).alone = True
-                return True
+                return self._fail_batch(list(batch.values()), error, failed)
         for record, task in batch.items():
             if record in errors:
                 failed.append(self._note(task, errors[record], handler_reason(errors[record], self._permanent)))
@@ -279,6 +277,18 @@ class RetryConsumer(Generic[K, V]):
                 task.succeeded = True
                 self._quick.succeeded()
         return False
+
+    def _fail_batch(self, tasks: list[Task], error: Exception, failed: list[Task]) -> bool:
+        """Apply an error that names no record. Return whether some records must be tried one by one."""
+        delayed = retry_delay(error) and not handler_reason(error, self._permanent)
+        for task in tasks:
+            self._note(task, error, None)
+            # Retries return together, so one record's failures could use up the attempts of all.
+            if delayed and task.raw.attempt == 0:
+                failed.append(task)
+            else:
+                task.alone = True
+        return any(task.alone for task in tasks)
 
     def _decode(self, task: Task) -> Record[K, V]:
         if task.unreadable:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from concurrent.futures import CancelledError
+from datetime import timedelta
 from typing import Any
 
 from confluent_kafka import KafkaError
@@ -20,7 +21,21 @@ _STOPPING_ERRORS = (
 
 
 class TemporaryError(Exception):
-    """The record is retried. That is the default for a handler's errors, but not for a deserializer's."""
+    """The record is retried. That is the default for a handler's errors, but not for a deserializer's.
+
+    retry_after says when, as a provider's Retry-After header does. The record then gets no attempt in place first.
+    Zero or less leaves the time to the retry policy.
+    """
+
+    retry_after: timedelta | None = None
+
+    def __init__(self, *args: object, retry_after: timedelta | None = None, **kwargs: object) -> None:
+        super().__init__(*args, **kwargs)  # A subclass may have another base that takes keywords.
+        if retry_after is None:
+            return
+        if not isinstance(retry_after, timedelta):
+            raise TypeError(f"retry_after {retry_after!r} has no unit: pass a datetime.timedelta")
+        self.retry_after = retry_after
 
 
 class PermanentError(Exception):
@@ -55,6 +70,26 @@ def handler_reason(error: Exception, permanent: tuple[type[Exception], ...]) -> 
         reasons = [handler_reason(part, permanent) for part in error.exceptions]
         return reasons[0] if all(reasons) else None
     return None
+
+
+def retry_delay(error: BaseException) -> timedelta:
+    """Return the delay that an error or its cause asks for, or zero. A group gives the longest of its errors."""
+    longest = timedelta(0)
+    seen = set()
+    pending: list[BaseException | None] = [error]
+    while pending:
+        part = pending.pop()
+        if part is None or id(part) in seen:
+            continue
+        seen.add(id(part))
+        # A subclass may have a retry_after of its own, in an unknown unit.
+        if isinstance(part, TemporaryError) and isinstance(part.retry_after, timedelta):
+            longest = max(longest, part.retry_after)
+        elif isinstance(part, ExceptionGroup):
+            pending.extend(part.exceptions)
+        else:
+            pending.append(part.__cause__)
+    return longest
 
 
 def deserializer_reason(error: Exception) -> str | None:

@@ -2,10 +2,22 @@
 
 import traceback
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Self
 
-from ._errors import PermanentError, TemporaryError, UndecodableError
-from ._headers import DEAD_LETTER, FAILURE, LEAST_TIME, LIFECYCLE, ORIGIN, POSITION, SCHEDULING, Header, find_number
+from ._errors import PermanentError, TemporaryError, UndecodableError, retry_delay
+from ._headers import (
+    DEAD_LETTER,
+    FAILURE,
+    LEAST_TIME,
+    LIFECYCLE,
+    ORIGIN,
+    POSITION,
+    SCHEDULING,
+    Header,
+    duration_ms,
+    find_number,
+)
 from ._record import Outgoing, Record, starts_anew
 
 # Size limits, in bytes.
@@ -49,6 +61,7 @@ class Failure:
     message: str
     stack: str
     reason: str | None = None
+    retry_after: timedelta = timedelta(0)  # zero leaves the time to the retry policy
 
     @classmethod
     def of(cls, error: BaseException, group: str, at: int, reason: str | None) -> Self:
@@ -63,7 +76,12 @@ class Failure:
             message = "the error has no readable message"
         # A traceback ends with the frame that failed, so its end is kept.
         stack = "".join(traceback.format_exception(error)).encode(errors="replace")[-_MAX_STACK:]
-        return cls(group, at, module + kind.__qualname__, message, stack.decode(errors="ignore"), reason)
+        error_class = module + kind.__qualname__
+        return cls(group, at, error_class, message, stack.decode(errors="ignore"), reason, retry_delay(error))
+
+    @property
+    def suits_quick_retry(self) -> bool:
+        return not self.reason and not self.retry_after
 
     def outgoing(self, record: Record, topic: str) -> Outgoing:
         """Return the record with its own bytes and headers. Earlier failures are replaced, so it does not grow."""
@@ -84,6 +102,8 @@ class Failure:
         # The scheduler derives the redelivery topic from original-topic, unless there is a target.
         if dict(headers).get("original-topic") != record.topic.encode():
             headers += _texts(("target-topic", redelivery_topic(record.topic, self.group)))
+        if self.retry_after and not self.reason:
+            headers += _texts(("delay-ms", duration_ms("retry_after", self.retry_after)))
         return Outgoing(topic, record.key, record.value, headers)
 
     def pointer(self, record: Record, topic: str) -> Outgoing:

@@ -109,7 +109,7 @@ def duration_ms(what: str, duration: timedelta) -> int:
         raise TypeError(f"{what} {duration!r} has no unit: pass a datetime.timedelta")
     if duration < timedelta(0):
         raise ValueError(f"{what} of {duration.total_seconds()} s is negative: pass 0 or more")
-    return -(-duration // _MILLISECOND)
+    return -(duration // -_MILLISECOND)  # timedelta.max has no negative.
 
 
 def epoch_ms(what: str, time: datetime, *, round_up: bool = True) -> int:

@@ -15,6 +15,7 @@ final class Checks {
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9._-]{1,249}");
     private static final int MAX_DELAY_NAME = 256;
     private static final int ROUND_UP_NANOS = 999_999;
+    private static final Duration LONGEST = Duration.ofMillis(Long.MAX_VALUE);
 
     private Checks() { }
 
@@ -40,6 +41,14 @@ final class Checks {
         int size = Objects.requireNonNull(name, "name").getBytes(UTF_8).length;
         require(size > 0 && size <= MAX_DELAY_NAME, "the name has " + size + " bytes: use 1 to " + MAX_DELAY_NAME);
         return name;
+    }
+
+    /** Limits a handler's delay to what delay-ms can hold. It never throws, because the value may come from a provider. */
+    static Duration retryDelay(Duration delay) {
+        if (delay == null || delay.isNegative()) {
+            return Duration.ZERO;
+        }
+        return delay.compareTo(LONGEST) > 0 ? LONGEST : delay;
     }
 
     /** Rounds up, so that nothing is early. */

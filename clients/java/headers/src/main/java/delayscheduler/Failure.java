@@ -3,6 +3,7 @@ package delayscheduler;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.time.Clock;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,8 +16,9 @@ import java.util.Objects;
  * @param message the error's message
  * @param stack the stack trace
  * @param time when the attempt failed
+ * @param retryAfter the delay of the retry, or zero for that of the retry policy
  */
-public record Failure(String type, String message, String stack, Instant time) {
+public record Failure(String type, String message, String stack, Instant time, Duration retryAfter) {
     private static final int MAX_TYPE = 256;
     private static final int MAX_MESSAGE = 1024;
     private static final int MAX_STACK = 8192;
@@ -27,15 +29,21 @@ public record Failure(String type, String message, String stack, Instant time) {
     /** A whole stack trace of a framework would use up the header before the root cause. */
     private static final int MAX_FRAMES = 12;
 
-    /** Takes null texts as empty. */
+    /** Takes null texts as empty, and a null or negative delay as zero. */
     public Failure {
         type = cut(Objects.toString(type, ""), MAX_TYPE);
         message = cut(Objects.toString(message, ""), MAX_MESSAGE);
         stack = cut(Objects.toString(stack, ""), MAX_STACK);
         Objects.requireNonNull(time, "time");
+        retryAfter = Checks.retryDelay(retryAfter);
     }
 
-    /** Describes an error that has just happened. */
+    /** Leaves the time of the retry to the retry policy. */
+    public Failure(String type, String message, String stack, Instant time) {
+        this(type, message, stack, time, Duration.ZERO);
+    }
+
+    /** Describes an error that has just happened. A {@link RetryAfterException} in it sets the delay. */
     public static Failure of(Throwable error) {
         return of(error, Clock.systemUTC());
     }
@@ -53,7 +61,13 @@ public record Failure(String type, String message, String stack, Instant time) {
                 stack.append("\t... ").append(frames.length - MAX_FRAMES).append(" more\n");
             }
         }
-        return new Failure(error.getClass().getName(), error.getMessage(), stack.toString(), clock.instant());
+        return new Failure(error.getClass().getName(), error.getMessage(), stack.toString(), clock.instant(),
+                RetryAfterException.delayOf(error));
+    }
+
+    /** Returns this failure with a delay for its retry. Zero or less leaves the time to the retry policy. */
+    public Failure withRetryAfter(Duration delay) {
+        return new Failure(type, message, stack, time, delay);
     }
 
     /** Returns an error and its causes, outermost first. The list ends even if the causes form a cycle. */
@@ -67,7 +81,7 @@ public record Failure(String type, String message, String stack, Instant time) {
 
     /** Returns this failure with a short message and no stack trace, for a record that was too large with them. */
     public Failure brief() {
-        return new Failure(type, cut(message, BRIEF_MESSAGE), "", time);
+        return new Failure(type, cut(message, BRIEF_MESSAGE), "", time, retryAfter);
     }
 
     /** Returns the class and the message as one line, for dlq-detail. */

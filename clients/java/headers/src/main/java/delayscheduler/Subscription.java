@@ -172,6 +172,9 @@ public final class Subscription {
         if (!business.equals(EventHeaders.text(headers, "original-topic"))) {
             EventHeaders.add(headers, "target-topic", redelivery(business));
         }
+        if (reason == null && !failure.retryAfter().isZero()) {
+            EventHeaders.add(headers, "delay-ms", Checks.millis("retry delay", failure.retryAfter()));
+        }
         String topic = named(reason == null ? retryTopic : deadLetterTopic, business);
         return new ProducerRecord<>(topic, null, record.key(), record.value(), headers);
     }

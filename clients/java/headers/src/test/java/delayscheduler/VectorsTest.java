@@ -226,7 +226,8 @@ class VectorsTest {
 
     private Failure failure(JsonNode vector) {
         return new Failure(text(vector.at("/error/class")), text(vector.at("/error/message")), text(vector.at("/error/stack")),
-                Instant.ofEpochMilli(vectors.get("now_ms").asLong()));
+                Instant.ofEpochMilli(vectors.get("now_ms").asLong()))
+                .withRetryAfter(Duration.ofNanos(1000 * vector.at("/error/retry_after_us").asLong()));
     }
 
     private static Subscription subscription(JsonNode vector) {

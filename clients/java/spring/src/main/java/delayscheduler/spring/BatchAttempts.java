@@ -116,7 +116,8 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         boolean alone = given.stream().distinct().count() == 1;
         int index = alone ? 0 : call.failedIndex(naming);
         if (index < 0) {
-            LOG.warn(RedactedError.forLog(error, LOG), "a batch of " + given.size() + " records failed; each is tried alone");
+            failUnnamed(given, error);
+            return;
         }
         boolean earlierAreDone = index > 0 && !Transactions.rolledBack(call, naming, transactional);
         // An interceptor may have made several records of one, which is done only if all of them are.
@@ -124,11 +125,24 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         for (Delivery delivery : given.stream().distinct().filter(Delivery::isOpen).toList()) {
             if (!undone.contains(delivery)) {
                 outcomes.succeeded(delivery);
-            } else if (index < 0) {
-                delivery.isolate();
-                delivery.doubt(error);
             } else if (delivery == given.get(index)) {
                 delivery.isolate();
+                outcomes.failed(delivery, error);
+            } else {
+                delivery.doubt(error);
+            }
+        }
+    }
+
+    /** Applies an error that names no record. */
+    private void failUnnamed(List<Delivery> given, Exception error) {
+        boolean delayed = outcomes.classifier().classify(error).isDelayed();
+        String outcome = delayed ? "first deliveries get its delay, and each retry is tried alone" : "each is tried alone";
+        LOG.warn(RedactedError.forLog(error, LOG), "a batch of " + given.size() + " records failed; " + outcome);
+        for (Delivery delivery : given.stream().distinct().filter(Delivery::isOpen).toList()) {
+            delivery.isolate();
+            // Retries return together, so one record's failures could use up the attempts of all.
+            if (delayed && delivery.isFirstDelivery()) {
                 outcomes.failed(delivery, error);
             } else {
                 delivery.doubt(error);

@@ -1,6 +1,7 @@
 package delayscheduler.spring;
 
 import delayscheduler.Failure;
+import delayscheduler.RetryAfterException;
 import delayscheduler.Subscription;
 import java.io.CharConversionException;
 import java.io.EOFException;
@@ -36,7 +37,7 @@ record Classifier(List<Class<? extends Throwable>> permanent) {
             CharacterCodingException.class, UTFDataFormatException.class, ObjectStreamException.class, ZipException.class);
     private static final List<String> PARSERS = List.of(
             "com.fasterxml.jackson.", "org.apache.avro.", "com.google.protobuf.", "com.google.gson.");
-    private static final List<Class<?>> UNAVAILABLE = List.of(
+    private static final List<Class<?>> UNAVAILABLE = List.of(RetryAfterException.class,
             RetriableException.class, TimeoutException.class, AuthenticationException.class, AuthorizationException.class);
     /** Rejected credentials, a timeout and throttling say nothing about the record. */
     private static final List<Integer> TEMPORARY_STATUSES = List.of(401, 403, 408, 429);

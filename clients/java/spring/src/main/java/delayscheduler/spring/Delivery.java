@@ -51,6 +51,10 @@ final class Delivery {
         return redelivery;
     }
 
+    boolean isFirstDelivery() {
+        return EventHeaders.attempt(original.headers()) == 0;
+    }
+
     boolean expiresWithin(Duration time) {
         return EventHeaders.deadline(original.headers()).filter(clock.instant().plus(time)::isAfter).isPresent();
     }

@@ -16,7 +16,7 @@ record Outcomes(Classifier classifier, QuickRetry.Policy policy) {
         Verdict verdict = classifier.classify(error);
         int failures = delivery.countFailure(verdict);
         LOG.debug(verdict.error(), () -> "attempt " + failures + " at the record " + delivery + " failed");
-        if (verdict.isTemporary() && mayRepeat(delivery, failures) && pause()) {
+        if (verdict.suitsQuickRetry() && mayRepeat(delivery, failures) && pause()) {
             delivery.await();
         } else {
             delivery.fail(verdict);

@@ -1,5 +1,7 @@
 package delayscheduler.spring;
 
+import delayscheduler.RetryAfterException;
+
 /**
  * A classified failure.
  *
@@ -9,5 +11,14 @@ package delayscheduler.spring;
 record Verdict(Throwable error, String reason) {
     boolean isTemporary() {
         return reason == null;
+    }
+
+    /** Says whether the record is retried at a time that the application chose. */
+    boolean isDelayed() {
+        return isTemporary() && !RetryAfterException.delayOf(error).isZero();
+    }
+
+    boolean suitsQuickRetry() {
+        return isTemporary() && !isDelayed();
     }
 }

@@ -44,6 +44,7 @@ abstract class OnMockClients {
     final Queue<RuntimeException> commitErrors = new ArrayDeque<>();
     long seconds;
     int rejectedWrites;
+    boolean retries;
     java.util.function.Consumer<KafkaMessageListenerContainer<Object, Object>> customizer = container -> { };
 
     private final CompletableFuture<Void> committed = new CompletableFuture<>();
@@ -62,6 +63,12 @@ abstract class OnMockClients {
     List<Long> written(String topic) {
         return producer.history().stream().filter(record -> record.topic().equals(topic))
                 .map(record -> Long.valueOf(new String(record.value(), StandardCharsets.UTF_8))).toList();
+    }
+
+    /** Returns the delay-ms of each written record, or "none". */
+    List<String> delays() {
+        return producer.history().stream().map(record -> record.headers().lastHeader("delay-ms"))
+                .map(header -> header == null ? "none" : new String(header.value(), StandardCharsets.UTF_8)).toList();
     }
 
     void runBatches(BatchAcknowledgingConsumerAwareMessageListener<Object, Object> listener) throws Exception {
@@ -108,8 +115,14 @@ abstract class OnMockClients {
         }
 
         private void fetch() {
-            offsets(0, RECORDS).forEach(offset ->
-                    addRecord(new ConsumerRecord<>("payments", 0, offset, null, offset.toString().getBytes(StandardCharsets.UTF_8))));
+            for (Long offset : offsets(0, RECORDS)) {
+                byte[] value = offset.toString().getBytes(StandardCharsets.UTF_8);
+                var record = new ConsumerRecord<Object, Object>("payments", 0, offset, null, value);
+                if (retries) {
+                    record.headers().add("retry-attempt", new byte[] {'1'});
+                }
+                addRecord(record);
+            }
         }
 
         @Override
