@@ -3,6 +3,7 @@ package delay
 import (
 	"cmp"
 	"math"
+	"time"
 
 	"delay-scheduler/delay/internal/stacktrace"
 )
@@ -27,13 +28,19 @@ type Failure struct {
 	// The field Since holds the time of the first of those attempts, in epoch ms.
 	Earlier int32
 	Since   int64
+	// RetryAfter replaces the retry policy's interval for this retry, if it is above 0. A dead letter ignores it.
+	RetryAfter time.Duration
 }
 
 // Retry makes the record for a retry topic.
 func (f *Failure) Retry(rec *Record, topic string) Outgoing {
 	m := f.prior(rec)
 	headers := m.appendTo(m.keep(rec.Headers, isRequest), f, rec)
-	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: m.appendRoute(headers, f, rec)}
+	headers = m.appendRoute(headers, f, rec)
+	if f.RetryAfter > 0 {
+		headers, _ = appendNumber(headers, nil, []byte(HeaderDelayMS), ceilMilliseconds(f.RetryAfter))
+	}
+	return Outgoing{Topic: topic, Key: rec.Key, Value: rec.Value, Headers: headers}
 }
 
 // appendRoute adds the headers that bring a retry or a replay back to this consumer.
@@ -96,6 +103,7 @@ type priorFailures struct {
 	hasOrigin bool  // the record has an original-* header
 	topic     *Header
 	inherited bool             // the failure headers were copied from another record
+	anew      bool             // the attempts, their excuses and the first failure time start again
 	last      [originSlots]int // for each header that describes the record's origin, the index of its last occurrence
 }
 
@@ -105,14 +113,14 @@ func (f *Failure) prior(rec *Record) priorFailures {
 	var m priorFailures
 	if f.Topic != "" && rec.Topic == f.Topic && h.originalTopic != nil && string(h.originalTopic.Value) != f.Topic {
 		m.inherited = true
+		m.anew = true
 		return m
 	}
 	m.topic = h.originalTopic
-	m.failed = max(lenientCount(h.count), lenientCount(h.attempt))
-	if h.firstFailure != nil {
-		if at, kind, ref := readTime(HeaderFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
-			m.first = at
-		}
+	// A dead letter that was copied back starts anew. It does so only once, because every forwarded retry has retry-attempt.
+	m.anew = h.attempt == nil && Find(rec.Headers, HeaderDLQReason) != nil
+	if !m.anew {
+		m.readAttempts(&h)
 	}
 	for i := range rec.Headers {
 		key := rec.Headers[i].Key
@@ -122,6 +130,15 @@ func (f *Failure) prior(rec *Record) priorFailures {
 		}
 	}
 	return m
+}
+
+func (m *priorFailures) readAttempts(h *fields) {
+	m.failed = max(lenientCount(h.count), lenientCount(h.attempt))
+	if h.firstFailure != nil {
+		if at, kind, ref := readTime(HeaderFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
+			m.first = at
+		}
+	}
 }
 
 func (m *priorFailures) next(f *Failure) int32 {
@@ -147,7 +164,7 @@ func (m *priorFailures) keep(headers []Header, drop func(key []byte) bool) []Hea
 		case slot >= 0 && (m.inherited || m.last[slot] != i || h.Value == nil):
 			// Drop a header such as original-topic if it is null, if it occurs again later, or if it was copied from another record.
 		case slot < 0 && (isFailure(h.Key) || drop(h.Key)):
-		case m.inherited && string(h.Key) == HeaderRetryExcused:
+		case m.anew && string(h.Key) == HeaderRetryExcused:
 		default:
 			kept = append(kept, h)
 		}

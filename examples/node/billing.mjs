@@ -9,6 +9,15 @@ const redelivery = `${topic}-${group}-redelivery`
 class Declined extends Error { dlqReason = 'NON_RETRYABLE' }
 class Undecodable extends Error { dlqReason = 'DESERIALIZE_FAILED' }
 
+// An error with a retryAfterMs above 0 is retried after that time, and not in place.
+class RateLimited extends Error {
+  constructor(retryAfter) { // a Retry-After header: seconds or a date
+    super('too many requests')
+    const seconds = Number(retryAfter)
+    this.retryAfterMs = Number.isNaN(seconds) ? Date.parse(retryAfter) - Date.now() : seconds * 1000
+  }
+}
+
 // Your handler. In this example, the key selects the failure.
 async function handle({ key, value }, isRetry) {
   const id = String(key)
@@ -16,6 +25,7 @@ async function handle({ key, value }, isRetry) {
   if (id.startsWith('refused')) throw new Declined('the card was declined')
   if (id.startsWith('down')) throw new Error('no answer')
   if (id.startsWith('flaky') && !isRetry) throw new Error('no answer')
+  if (id.startsWith('busy') && !isRetry) throw new RateLimited('10')
   console.log(`charged ${id}: ${value} cents`)
 }
 
@@ -23,7 +33,7 @@ async function handleWithQuickRetry(message, isRetry) {
   try {
     await handle(message, isRetry)
   } catch (error) {
-    if (error?.dlqReason) throw error
+    if (error?.dlqReason || error?.retryAfterMs > 0) throw error
     await sleep(300)
     await handle(message, isRetry)
   }
@@ -42,19 +52,24 @@ function failureHeaders({ topic: readFrom, partition, message }, error) {
     .filter(([name]) => !requestHeaders.includes(name))
     .map(([name, values]) => [name, [values].flat().filter(Buffer.isBuffer)]))
   const now = String(Date.now())
-  if (readFrom === topic) { // a first failure: any history was copied from another record
+  const isFirstFailure = readFrom === topic // any history was copied from another record
+  const isCopiedDeadLetter = headers['dlq-reason']?.length && !headers['retry-attempt']?.length
+  if (isFirstFailure || isCopiedDeadLetter) {
     delete headers['retry-attempt']
     delete headers['retry-excused']
+    delete headers['first-failure-time']
+  }
+  if (isFirstFailure) {
     headers['original-topic'] = topic
     headers['original-partition'] = String(partition)
     headers['original-offset'] = message.offset
-    headers['first-failure-time'] = now
   }
-  headers['first-failure-time'] ??= now // a replay removes it
+  headers['first-failure-time'] ??= now // a replay removes it too
   if (String(headers['original-topic']) !== topic) headers['target-topic'] = redelivery
   headers['target-group'] = group
   headers['previous-topic'] = readFrom
   headers['retry-count'] = String((Number(headers['retry-attempt']) || 0) + 1)
+  delete headers['retry-attempt'] // with it, a copy of the dead letter would pass for a retry
   headers['last-error-class'] = cut(error.constructor.name, 256)
   headers['last-error-msg'] = cut(error.message, 1024)
   headers['error-stack'] = cut(error.stack, 8192)
@@ -62,6 +77,8 @@ function failureHeaders({ topic: readFrom, partition, message }, error) {
     headers['dlq-reason'] = error.dlqReason
     headers['dlq-detail'] = cut(error.message, 512)
     headers['dlq-time'] = now
+  } else if (error.retryAfterMs > 0) { // the limit keeps an exponent out of the text
+    headers['delay-ms'] = String(Math.min(Math.ceil(error.retryAfterMs), Number.MAX_SAFE_INTEGER))
   }
   return headers
 }

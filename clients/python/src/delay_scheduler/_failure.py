@@ -2,11 +2,23 @@
 
 import traceback
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Self
 
-from ._errors import PermanentError, TemporaryError, UndecodableError
-from ._headers import DEAD_LETTER, FAILURE, LEAST_TIME, LIFECYCLE, ORIGIN, POSITION, SCHEDULING, Header, find_number
-from ._record import Outgoing, Record
+from ._errors import PermanentError, TemporaryError, UndecodableError, retry_delay
+from ._headers import (
+    DEAD_LETTER,
+    FAILURE,
+    LEAST_TIME,
+    LIFECYCLE,
+    ORIGIN,
+    POSITION,
+    SCHEDULING,
+    Header,
+    duration_ms,
+    find_number,
+)
+from ._record import Outgoing, Record, starts_anew
 
 # Size limits, in bytes.
 _MAX_CLASS = 256
@@ -49,6 +61,7 @@ class Failure:
     message: str
     stack: str
     reason: str | None = None
+    retry_after: timedelta = timedelta(0)  # zero leaves the time to the retry policy
 
     @classmethod
     def of(cls, error: BaseException, group: str, at: int, reason: str | None) -> Self:
@@ -63,12 +76,17 @@ class Failure:
             message = "the error has no readable message"
         # A traceback ends with the frame that failed, so its end is kept.
         stack = "".join(traceback.format_exception(error)).encode(errors="replace")[-_MAX_STACK:]
-        return cls(group, at, module + kind.__qualname__, message, stack.decode(errors="ignore"), reason)
+        error_class = module + kind.__qualname__
+        return cls(group, at, error_class, message, stack.decode(errors="ignore"), reason, retry_delay(error))
+
+    @property
+    def suits_quick_retry(self) -> bool:
+        return not self.reason and not self.retry_after
 
     def outgoing(self, record: Record, topic: str) -> Outgoing:
         """Return the record with its own bytes and headers. Earlier failures are replaced, so it does not grow."""
         kept = self._kept(record)
-        first = 0 if record.inherits_failure else find_number(record.headers, "first-failure-time")
+        first = 0 if starts_anew(record) else find_number(record.headers, "first-failure-time")
         headers = kept + _texts(
             ("retry-count", min(record.attempt + 1, 2**31 - 1)),
             ("last-error-class", cut(self.error_class, _MAX_CLASS)),
@@ -84,6 +102,8 @@ class Failure:
         # The scheduler derives the redelivery topic from original-topic, unless there is a target.
         if dict(headers).get("original-topic") != record.topic.encode():
             headers += _texts(("target-topic", redelivery_topic(record.topic, self.group)))
+        if self.retry_after and not self.reason:
+            headers += _texts(("delay-ms", duration_ms("retry_after", self.retry_after)))
         return Outgoing(topic, record.key, record.value, headers)
 
     def pointer(self, record: Record, topic: str) -> Outgoing:
@@ -106,7 +126,9 @@ class Failure:
     def _kept(self, record: Record) -> list[Header]:
         dropped = _REPLACED | DEAD_LETTER if self.reason else _REPLACED
         if record.inherits_failure:
-            dropped |= ORIGIN | {"retry-excused"}
+            dropped |= ORIGIN
+        if starts_anew(record):
+            dropped |= {"retry-excused"}
         last = {name: i for i, (name, value) in enumerate(record.headers) if value is not None}
         return [
             (name, value)
