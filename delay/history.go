@@ -70,6 +70,31 @@ func numberOf(t *dialect.Value) int64 {
 	return max(n-t.Spec.Bias, 0)
 }
 
+// originNumbers returns the original partition and offset, each -1 if it is missing or unreadable.
+//
+// Hand-written consumers put text into the headers that Spring fills with binary. Spring's values are never printable: that would
+// take a partition above 500 million. A shorter binary value can look like digits, so the two are text only together.
+func (h *history) originNumbers() (partition, offset int64) {
+	p, o := h.Origin(dialect.OriginPartition), h.Origin(dialect.OriginOffset)
+	isBinary := func(t *dialect.Value) bool { return t != nil && !printable(t.Bytes) }
+	if isBinary(p) || isBinary(o) {
+		return numberOf(p), numberOf(o)
+	}
+	return decimalOf(p), decimalOf(o)
+}
+
+// decimalOf is like numberOf, but reads the header like the scheduler's own, whatever its framework's encoding.
+func decimalOf(t *dialect.Value) int64 {
+	if t == nil {
+		return -1
+	}
+	n, kind := readInteger(t.Bytes)
+	if kind != whole || n < 0 {
+		return -1
+	}
+	return n
+}
+
 // timeOf parses a header that holds a time, to epoch ms. A number too large for int64 is not refused:
 // the integerKind result is then overflow.
 func timeOf(t *dialect.Value) (int64, integerKind, *Refusal) {

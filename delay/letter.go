@@ -181,7 +181,7 @@ func (h *history) originPosition() Position {
 	if !ValidTopic(p.Topic) {
 		return Position{}
 	}
-	partition, offset := numberOf(h.Origin(dialect.OriginPartition)), numberOf(h.Origin(dialect.OriginOffset))
+	partition, offset := h.originNumbers()
 	if partition >= 0 && partition <= math.MaxInt32 && offset >= 0 {
 		p.Partition, p.Offset = int32(partition), offset
 	}
@@ -207,6 +207,8 @@ func NumberIn(h Header) (int64, bool) {
 	t := dialect.Lookup(h.Key)
 	switch {
 	case t == nil || t.Encoding == dialect.Text:
+		return 0, false
+	case t.Field <= dialect.OriginOffset && printable(h.Value): // see originNumbers
 		return 0, false
 	case t.Encoding != dialect.Decimal:
 		n, kind := readBigEndian(h.Value)

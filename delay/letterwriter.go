@@ -20,13 +20,11 @@ type letterWriter struct {
 func (s *letterWriter) collect(o Origin, attempt int32, now int64) {
 	for f := range dialect.NumFields {
 		t := s.history.Get(f)
-		if f <= dialect.OriginOffset {
-			t = s.history.Origin(f)
-		}
 		if s.numbers[f] = numberOf(t); t != nil && t.Spec.Encoding == dialect.Text {
 			s.texts[f] = t.Bytes
 		}
 	}
+	s.numbers[dialect.OriginPartition], s.numbers[dialect.OriginOffset] = s.history.originNumbers()
 	if s.history.Get(dialect.OriginTopic) == nil {
 		s.texts[dialect.OriginTopic] = []byte(o.Topic)
 		s.numbers[dialect.OriginPartition], s.numbers[dialect.OriginOffset], s.numbers[dialect.OriginTime] = int64(o.Partition), o.Offset, s.message.Timestamp()

@@ -65,7 +65,7 @@ const (
 	Text    Encoding = iota
 	Decimal          // parsed like the scheduler's own numeric headers
 	// The binary encodings are those of Java's ByteBuffer and BigInteger. A header with one of these encodings
-	// may have any length up to 8 bytes, and is never parsed as text.
+	// may have any length up to 8 bytes. Only an original partition and offset may be text instead.
 	Int32
 	Int64
 	BigInteger
