@@ -136,7 +136,8 @@ var explanations = map[string]explanation{
 	},
 	"outage": {
 		Warn, "Retries for a target keep failing, so its circuit breaker is open",
-		"Check the consumer and the services that it calls. Retries resume when the probes succeed.", toTargets,
+		"Check the consumer and the services that it calls. Retries resume when the probes succeed. " +
+			"The breaker suits only a topic with one provider: if endpoints differ by customer, replace `retry.outage` with long `retry.steps` or a retry delay.", toTargets,
 	},
 	"missed_cancel": {
 		Bad, "Cancels or replacements go to other partitions than their records, which stay pending",
@@ -189,7 +190,7 @@ var explanations = map[string]explanation{
 	},
 	"rules_mismatch": {
 		Warn, "Members have different settings for the same source",
-		"Finish the rollout, or give each service its own `group.id` and sources. Replay records that were wrongly dead-lettered.", toMembers,
+		"Finish the rollout, so that all members that read the source have one configuration. Replay records that were wrongly dead-lettered.", toMembers,
 	},
 	"schedule_clock": {
 		Warn, "A member's clock is ahead of the brokers'",
