@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -104,11 +105,13 @@ func (j *judge) idempotence() {
 func (j *judge) wildcardTargets() {
 	var open []string
 	for _, pattern := range j.Settings.Allow {
-		if strings.ContainsAny(pattern, "*?") {
+		searched := slices.ContainsFunc(j.RedeliveryPatterns, func(p Pattern) bool { return p.Pattern == pattern })
+		if strings.ContainsAny(pattern, "*?") && !searched {
 			open = append(open, pattern)
 		}
 	}
 	if len(open) > 0 && j.Security.Known && j.Security.Secured {
-		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)), "list targets by name where possible, and grant WRITE on them")
+		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)),
+			"grant WRITE on them; scheduler check verifies the targets that are listed by name or as TOPIC-*-redelivery")
 	}
 }

@@ -67,7 +67,7 @@ func (j *judge) deadLetterSize(d *DeadLetter) {
 	}
 }
 
-// targets checks the target topics that targets.allow lists by name. It also warns if a pending record is
+// targets checks the topics of Facts.Targets. It also warns if a pending record is
 // addressed to a missing topic, such as a redelivery topic.
 func (j *judge) targets() {
 	missing := j.missingTargets()

@@ -23,7 +23,7 @@ type Facts struct {
 	Patterns    []Pattern
 	Sources     []Source
 	DeadLetters []DeadLetter
-	Targets     []Topic // the targets that targets.allow lists by name
+	Targets     []Topic // the targets that targets.allow lists by name, and the topics of RedeliveryPatterns
 	Group       Group
 	Machine     Machine
 
@@ -46,6 +46,9 @@ type Facts struct {
 	Redeliveries []RedeliveryBacklog // nil if they were not examined
 	// RedeliveryTopics has the names and configs of the redelivery topics whose configs are readable.
 	RedeliveryTopics []Topic
+	// RedeliveryPatterns has the entries of targets.allow such as orders-*-redelivery, each with the visible redelivery topics
+	// of the sources that it allows. It is nil if there was no search.
+	RedeliveryPatterns []Pattern
 
 	Actions         []ActionAccess // the ACLs for changes and replays, if the process serves them
 	UnreadSchedules []string       // the sources' schedule topics that exist, and that schedules.topics leaves out

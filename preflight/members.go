@@ -52,15 +52,16 @@ func (j *judge) memberRules() {
 		return
 	}
 	slices.SortFunc(announced, func(a, b Member) int { return strings.Compare(a.Name(), b.Name()) })
-	const fix = "give all members the same configuration, or give each service its own group.id and sources"
+	const fix = "give all members the same configuration; only services that share no source can each have their own group.id"
+	const rollout = "roll out a new target or a higher max_delay to every member before producers use it, or old members can dead-letter those records; "
 	mismatch, topic := firstMismatch(announced)
 	switch local := differingRules(j.Settings.Rules, announced[0].Subscription.Rules); {
 	case topic != "":
-		j.add(IDRules, Fail, group, fmt.Sprintf("%s: whether and when a record of %s is delivered depends on which member owns its partition", mismatch, topic), fix)
+		j.add(IDRules, Fail, group, fmt.Sprintf("%s: whether and when a record of %s is delivered depends on which member owns its partition", mismatch, topic), rollout+fix)
 	case mismatch != "":
 		j.add(IDRules, Warn, group, mismatch+", but share no source at present", fix)
 	case len(local) > 0:
-		j.add(IDRules, Warn, group, "this configuration differs from the running members' in "+listNames(local), fix)
+		j.add(IDRules, Warn, group, "this configuration differs from the running members' in "+listNames(local), rollout+fix)
 	default:
 		j.add(IDRules, Pass, group, fmt.Sprintf("%d members have the rules of this configuration", len(announced)), "")
 	}

@@ -36,6 +36,13 @@ func TestCheckReportsMembersWithDifferentSettings(t *testing.T) {
 	}
 }
 
+func TestFixForDifferingFileGivesOrderOfRollout(t *testing.T) {
+	f := healthy()
+	f.Settings.Rules = map[string]string{"targets.allow": "new"}
+	f.Group.Members = []Member{member("a", "x", map[string]string{"targets.allow": "old"})}
+	require.Contains(t, only(t, Judge(f), IDRules, "g").Do, "to every member before producers use it")
+}
+
 func TestFindingIsUnknownIfConsumerGroupsCannotBeListed(t *testing.T) {
 	f := healthy()
 	f.OtherGroups, f.Security.Secured = &GroupSearch{}, true

@@ -40,7 +40,24 @@ func (b RedeliveryBacklog) Finding() Finding {
 	return f
 }
 
+// redeliveryPattern says which topics were checked for a pattern. It does not warn of a missing or hidden one, because the
+// configuration does not say which consumer groups retry.
+func (j *judge) redeliveryPattern(p Pattern) {
+	f := Finding{ID: IDTarget, Severity: Pass, Subject: p.Pattern, Found: "the visible redelivery topics are checked: " + listNames(p.Topics)}
+	if len(p.Topics) == 0 {
+		f.Found = "no redelivery topic exists, or access is denied"
+	}
+	if len(p.Topics) == 0 || j.Security.Secured {
+		f.Note = true
+		f.Do = "if a consumer group retries and its topic is not listed, create it (scheduler topics create --topic TOPIC --consumer-group GROUP), or grant WRITE on it"
+	}
+	j.findings = append(j.findings, f)
+}
+
 func (j *judge) redeliveries() {
+	for _, p := range j.RedeliveryPatterns {
+		j.redeliveryPattern(p)
+	}
 	for _, b := range j.Redeliveries {
 		j.findings = append(j.findings, b.Finding())
 	}

@@ -2,7 +2,9 @@ package inspect
 
 import (
 	"context"
+	"slices"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/preflight"
 )
@@ -27,6 +29,44 @@ func (g *gatherer) redeliveries(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// redeliveryPatterns finds the topics for each entry of targets.allow such as orders-*-redelivery.
+func (g *gatherer) redeliveryPatterns(ctx context.Context, sources, deadLetters []string) (patterns []preflight.Pattern, err error) {
+	if !slices.ContainsFunc(g.facts.Settings.Allow, redelivery.IsPattern) {
+		return nil, nil
+	}
+	all, err := g.admin.Topics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	notBusiness := slices.Concat(sources, deadLetters)
+	candidates := slices.DeleteFunc(TopicNames(all), func(name string) bool { return slices.Contains(notBusiness, name) })
+	for _, entry := range g.facts.Settings.Allow {
+		if !redelivery.IsPattern(entry) {
+			continue
+		}
+		p := preflight.Pattern{Path: "targets.allow", Pattern: entry}
+		for _, name := range candidates {
+			if delay.MatchGlob(entry, name) && g.redeliversTo(name, sources, candidates) {
+				p.Topics = append(p.Topics, name)
+			}
+		}
+		patterns = append(patterns, p)
+	}
+	return patterns, nil
+}
+
+// redeliversTo reports whether a source may send to a redelivery topic that belongs to one of its own topics. orders-*-redelivery
+// also matches those of orders-eu. If that is another scheduler's topic, this one needs no access to them.
+func (g *gatherer) redeliversTo(topic string, sources, businesses []string) bool {
+	owner, _ := redelivery.Split(topic, businesses)
+	return slices.ContainsFunc(sources, func(source string) bool {
+		rules := g.sources.Of(source).Rules
+		business, _ := g.sources.Locate(source)
+		foreign := owner != "" && owner != business && rules.Refuses(owner) != ""
+		return !foreign && rules.Refuses(topic) == ""
+	})
 }
 
 // RedeliveryBacklog converts a result to the facts of package preflight.

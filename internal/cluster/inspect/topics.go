@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// topics describes the source topics, their dead-letter topics, and the target topics that the configuration lists by name.
+// topics describes the source topics, their dead-letter topics, and the targets that are listed by name or are redelivery topics.
 func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error) {
 	var sources, deadLetters []string
 	of := map[string][]string{}
@@ -28,7 +28,12 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 		}
 		of[d] = append(of[d], t.Name)
 	}
-	targets := g.namedTargets(sources)
+	if g.full { // A running scheduler avoids a listing of all topics.
+		if g.facts.RedeliveryPatterns, err = g.redeliveryPatterns(ctx, sources, deadLetters); err != nil {
+			return err
+		}
+	}
+	targets := g.targets(sources)
 	names := slices.Concat(sources, deadLetters, targets)
 	slices.Sort(names)
 	names = slices.Compact(names)
@@ -66,11 +71,15 @@ func (g *gatherer) configs(ctx context.Context, states map[string]kafka.TopicSta
 	return configTexts(all, failed)
 }
 
-// namedTargets returns the configured business topics, and the allowed targets that are neither
-// patterns nor sources.
-func (g *gatherer) namedTargets(sources []string) []string {
+// targets returns the configured business topics, the allowed targets that are neither patterns nor sources, and the topics
+// that were found for redelivery patterns.
+func (g *gatherer) targets(sources []string) []string {
+	allowed := slices.Clone(g.facts.Settings.Allow)
+	for _, p := range g.facts.RedeliveryPatterns {
+		allowed = append(allowed, p.Topics...)
+	}
 	names := slices.Clone(g.facts.Settings.Business)
-	for _, name := range g.facts.Settings.Allow {
+	for _, name := range allowed {
 		if delay.ValidTopic(name) && !slices.Contains(sources, name) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

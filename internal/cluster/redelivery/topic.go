@@ -13,6 +13,11 @@ import (
 // Suffix ends the name of every redelivery topic.
 const Suffix = "-redelivery"
 
+// IsPattern reports whether an entry of targets.allow is a pattern for redelivery topics, such as orders-*-redelivery.
+func IsPattern(entry string) bool {
+	return strings.HasSuffix(entry, Suffix) && strings.ContainsAny(entry, "*?")
+}
+
 // Topic is a redelivery topic, with the business topic and the consumer group in its name.
 type Topic struct{ Name, Business, Group string }
 
