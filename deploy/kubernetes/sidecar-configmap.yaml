@@ -1,4 +1,4 @@
-# The configuration of one service's sidecar. Copy it for each service and replace "orders". It is the output of:
+# The configuration of one service's sidecar. Replace "orders" with your topic. It is the output of:
 #
 #   scheduler config init --brokers kafka-bootstrap.kafka.svc:9092 --topic orders --group-id orders-delay-scheduler
 #
@@ -15,15 +15,15 @@ data:
     kafka:
       brokers: [kafka-bootstrap.kafka.svc:9092]
       # properties_file: client.properties  # for TLS and a login, in place of brokers
-    group:
-      id: orders-delay-scheduler  # for this service alone; keep it, as a new id can send records again
-    sources:  # only your own topics: one that two scheduler groups read is delivered twice
+    group:  # a topic has one scheduler group: a second team shares this file, and creates only its redelivery topic
+      id: orders-delay-scheduler  # keep it, as a new id can send records again
+    sources:  # a topic that two scheduler groups read is delivered twice
       - topics: [orders-delay]
         names: key  # a cancel or replacement reaches only its own key's record
       - topics: [orders-retry]
         retry: {}  # five retries within about a minute; or {steps: [30s, 5m, 1h]}
     targets:  # records for any other topic are dead-lettered
-      allow: [orders, "orders-*-redelivery"]
+      allow: [orders, "orders-*-redelivery"]  # * is any consumer group; it also matches orders-eu's redelivery topics
     forward:
       precision: 20ms  # records are up to this much later, for less CPU time
     memory:  # for a sidecar of 192 MiB: about 3 million pending records, or 750,000 named ones

@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin/provision"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/preflight"
 )
@@ -152,7 +153,11 @@ func (a *accessList) addTarget(pattern string) {
 	}
 	res, ok := preflight.TopicResource(pattern)
 	if !ok {
-		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, which no ACL can express: grant %s on the topics that it matches, one by one", pattern, operation))
+		fix := "grant " + operation + " on the topics that it matches, one by one"
+		if redelivery.IsPattern(pattern) {
+			fix = "run this again with --topic, and --consumer-group for each group that retries"
+		}
+		a.notes = append(a.notes, fmt.Sprintf("targets.allow has %s, which no ACL can express: %s", pattern, fix))
 		return
 	}
 	if res.Name == "*" {

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/admin/provision"
+	"delay-scheduler/internal/cluster/redelivery"
 	"delay-scheduler/preflight"
 )
 
@@ -260,6 +261,8 @@ func (e *exporter) addAllowedTargets() {
 			switch target, expressible := preflight.TopicResource(pattern); {
 			case delay.ValidTopic(pattern):
 				e.addIfAllowed(pattern, source.Name)
+			case redelivery.IsPattern(pattern):
+				e.list.Notef("targets.allow has %s, which no ACL can express: name every team's consumer group with --group, in one export", pattern)
 			case !expressible:
 				e.list.Notef("targets.allow has %s, which no ACL can express: only business and redelivery topics are covered, so list other targets by name", pattern)
 			case target.Name == "*" && !e.options.AllTargets:

@@ -20,8 +20,11 @@ func newConfigInit() *cobra.Command {
 		Long: `Print a short configuration file for one service, and the commands to run next. The file has its own
 group id, reads only the delay and retry topics of your topics, and is sized for a sidecar.
 
-Name each consumer group that retries. It gets a redelivery topic for each topic, such as
-orders-billing-redelivery, and must read that too.
+Name each consumer group that retries. The next commands give it a redelivery topic for each topic, such
+as orders-billing-redelivery, which it must read too. The settings are the same for any consumer group.
+
+A topic has one scheduler group. If another team runs one for your topic, use their file, and create only
+your redelivery topic.
 
 No broker is contacted. To change a running scheduler, edit its file: it must keep its group id.`,
 		Example: `  scheduler config init --topic orders --consumer-group billing > scheduler.yaml

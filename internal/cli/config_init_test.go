@@ -42,9 +42,7 @@ func TestConfigInitNamesOnlyTheServicesTopics(t *testing.T) {
 	require.Equal(t, "key", c.Sources[0].Names)
 	require.Equal(t, []string{"orders-retry", "pay-retry"}, c.Sources[1].Topics)
 	require.NotNil(t, c.Sources[1].Retry)
-	require.Equal(t, []string{
-		"orders", "orders-billing-redelivery", "orders-mail-redelivery", "pay", "pay-billing-redelivery", "pay-mail-redelivery",
-	}, c.Targets.Allow)
+	require.Equal(t, []string{"orders", "orders-*-redelivery", "pay", "pay-*-redelivery"}, c.Targets.Allow)
 	require.Equal(t, []string{"orders-dlq", "pay-dlq"}, c.DeadLetters.Topics)
 	require.LessOrEqual(t, strings.Count(text, "\n"), 25)
 
@@ -59,6 +57,16 @@ func TestConfigInitWithoutConsumerGroupSaysWhatRetriesNeed(t *testing.T) {
 
 	require.Equal(t, []string{"orders", "orders-*-redelivery"}, loadWithoutWarnings(t, text).Targets.Allow)
 	require.Contains(t, text, "add --consumer-group GROUP")
+}
+
+func TestAccessCommandsSayHowToCoverRedeliveryPattern(t *testing.T) {
+	t.Parallel()
+	path := testcli.File(t, "scheduler.yaml", configInit(t, "--topic orders --consumer-group billing"))
+
+	r := testcli.RequireOK(t, scheduler(t, "topics", "export", "-c", path, "--partitions", "1", "--group", "billing"))
+	require.Contains(t, r.Stdout+r.Stderr, "name every team's consumer group with --group")
+	r = testcli.RequireOK(t, scheduler(t, "topics", "acls", "-c", path, "--principal", "User:a"))
+	require.Contains(t, r.Stdout+r.Stderr, "--consumer-group for each group that retries")
 }
 
 func FuzzConfigInitKeepsValuesOrRefusesThem(f *testing.F) {

@@ -30,7 +30,7 @@ const (
 
 // beyondTutorial has the settings that the runbook and the console need in addition to the tutorial's.
 var beyondTutorial = []string{
-	"SCHEDULER_TARGETS_ALLOW=payments,payments-billing-redelivery,orders",
+	"SCHEDULER_TARGETS_ALLOW=payments,payments-*-redelivery,orders",
 	"SCHEDULER_DEAD_LETTERS_TOPICS=payments-dlq,orders-dlt",
 	"SCHEDULER_DEAD_LETTERS_MASK=card",
 	"SCHEDULER_DEAD_LETTERS_ALLOW_EDITS=true",
@@ -62,9 +62,9 @@ type secured struct {
 	list     provision.List
 }
 
-func newSecured(t *testing.T, delivery string) *secured {
+func newSecured(t *testing.T, delivery string, options ...testkafka.Option) *secured {
 	t.Helper()
-	options := []testkafka.Option{testkafka.WithACLs(), testkafka.WithListener(logins, testkafka.Listener{SASL: []string{testkafka.Plain}})}
+	options = append(options, testkafka.WithACLs(), testkafka.WithListener(logins, testkafka.Listener{SASL: []string{testkafka.Plain}}))
 	for _, user := range []string{"platform", "scheduler", "dlq", "operator"} {
 		options = append(options, testkafka.WithUser(user, password))
 	}

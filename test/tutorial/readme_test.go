@@ -26,11 +26,8 @@ func TestReadmeRunsAsPrintedBesideAnotherTeam(t *testing.T) {
 	testkafka.Produce(t, b, &kgo.Record{Topic: "mail-retry", Key: []byte("mail-1"), Timestamp: time.Now().Add(-time.Minute)})
 	f := newFollower(t, b)
 	f.linkScheduler()
-	_, section, found := strings.Cut(readPage(t, "README.md"), "\n## Run it on your cluster\n")
-	require.True(t, found)
-	section, _, _ = strings.Cut(section, "\n## ")
 
-	f.followText(section)
+	f.followText(readmeSteps(t))
 	f.interrupt("bin/scheduler")
 
 	ends, err := testkafka.Admin(t, b).ListEndOffsets(t.Context(), "mail", "mail-dlq", "orders-dlq")
@@ -51,6 +48,14 @@ func TestReadmeRunsAsPrintedBesideAnotherTeam(t *testing.T) {
 
 	retried := testkafka.ReadExactly(t, b, "orders-billing-redelivery", 1)[0]
 	require.Equal(t, "order-3", string(retried.Key))
+}
+
+func readmeSteps(t *testing.T) string {
+	t.Helper()
+	_, section, found := strings.Cut(readPage(t, "README.md"), "\n## Run it on your cluster\n")
+	require.True(t, found)
+	section, _, _ = strings.Cut(section, "\n## ")
+	return section
 }
 
 // linkScheduler provides bin/scheduler, as "make build" does.

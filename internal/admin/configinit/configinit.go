@@ -26,7 +26,8 @@ type Options struct {
 	Brokers []string
 	// Topics are the business topics.
 	Topics []string
-	// ConsumerGroups each get a redelivery topic for each topic. With none, any group's redelivery topic is allowed.
+	// ConsumerGroups appear only in NextSteps. The settings allow every group, because a member with another team's file, or
+	// an older one, would dead-letter the retries of a group that it does not know.
 	ConsumerGroups []string
 	// GroupID is the scheduler's group. Empty means the first topic's name with "-scheduler".
 	GroupID string
@@ -76,6 +77,7 @@ func NextSteps(o Options) string {
 // values fill the template.
 type values struct {
 	GroupID          string
+	FirstTopic       string
 	Brokers          []string
 	DelayTopics      []string
 	RetryTopics      []string
@@ -84,20 +86,13 @@ type values struct {
 }
 
 func (o Options) values() values {
-	v := values{GroupID: o.groupID(), Brokers: o.Brokers}
-	groups := o.ConsumerGroups
-	if len(groups) == 0 {
-		groups = []string{"*"}
-	}
+	v := values{GroupID: o.groupID(), FirstTopic: o.Topics[0], Brokers: o.Brokers}
 	for _, topic := range o.Topics {
 		layout := delay.DefaultLayout(topic)
 		v.DelayTopics = append(v.DelayTopics, layout.Delay...)
 		v.RetryTopics = append(v.RetryTopics, layout.Retry...)
 		v.DeadLetterTopics = append(v.DeadLetterTopics, layout.DeadLetter)
-		v.Targets = append(v.Targets, topic)
-		for _, group := range groups {
-			v.Targets = append(v.Targets, delay.RedeliveryTopic(topic, group))
-		}
+		v.Targets = append(v.Targets, topic, delay.RedeliveryTopic(topic, "*"))
 	}
 	return v
 }
