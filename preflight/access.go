@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -101,17 +100,25 @@ func (j *judge) idempotence() {
 	}
 }
 
-// wildcardTargets reports that the WRITE ACL cannot be checked for the wildcard patterns in targets.allow.
+// wildcardTargets reports the patterns in targets.allow for which the WRITE ACL was not checked.
 func (j *judge) wildcardTargets() {
-	var open []string
+	if !j.Security.Known || !j.Security.Secured {
+		return
+	}
+	var open, unsearched []string
 	for _, pattern := range j.Settings.Allow {
-		searched := slices.ContainsFunc(j.RedeliveryPatterns, func(p Pattern) bool { return p.Pattern == pattern })
-		if strings.ContainsAny(pattern, "*?") && !searched {
+		switch {
+		case !strings.ContainsAny(pattern, "*?"):
+		case !strings.HasSuffix(pattern, "-redelivery"):
 			open = append(open, pattern)
+		case j.RedeliveryPatterns == nil:
+			unsearched = append(unsearched, pattern)
 		}
 	}
-	if len(open) > 0 && j.Security.Known && j.Security.Secured {
-		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)),
-			"grant WRITE on them; scheduler check verifies the targets that are listed by name or as TOPIC-*-redelivery")
+	if len(unsearched) > 0 {
+		j.add(IDAccess, Unknown, "redelivery topics", "a running scheduler does not verify WRITE in advance for "+listNames(unsearched), "run scheduler check after you add a consumer group")
+	}
+	if len(open) > 0 {
+		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)), "list targets by name where possible, and grant WRITE on them")
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -17,6 +18,8 @@ func TestReadmeRunsAsPrintedForTwoTeams(t *testing.T) {
 	b := testkafka.Start(t, testkafka.WithProperty("auto.create.topics.enable", "false"))
 	b.CreateTopic("orders", 4, nil)
 	for _, group := range []string{"billing", "shipping"} {
+		// Without the team's consumer, status would soon report that nobody reads the retries.
+		testkafka.Client(t, b, kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders", "orders-"+group+"-redelivery"))
 		f := newFollower(t, b)
 		f.linkScheduler()
 		f.followText(strings.ReplaceAll(readmeSteps(t), "billing", group))
