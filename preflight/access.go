@@ -100,15 +100,25 @@ func (j *judge) idempotence() {
 	}
 }
 
-// wildcardTargets reports that the WRITE ACL cannot be checked for the wildcard patterns in targets.allow.
+// wildcardTargets reports the patterns in targets.allow for which the WRITE ACL was not checked.
 func (j *judge) wildcardTargets() {
-	var open []string
+	if !j.Security.Known || !j.Security.Secured {
+		return
+	}
+	var open, unsearched []string
 	for _, pattern := range j.Settings.Allow {
-		if strings.ContainsAny(pattern, "*?") {
+		switch {
+		case !strings.ContainsAny(pattern, "*?"):
+		case !strings.HasSuffix(pattern, "-redelivery"):
 			open = append(open, pattern)
+		case j.RedeliveryPatterns == nil:
+			unsearched = append(unsearched, pattern)
 		}
 	}
-	if len(open) > 0 && j.Security.Known && j.Security.Secured {
+	if len(unsearched) > 0 {
+		j.add(IDAccess, Unknown, "redelivery topics", "a running scheduler does not verify WRITE in advance for "+listNames(unsearched), "run scheduler check after you add a consumer group")
+	}
+	if len(open) > 0 {
 		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)), "list targets by name where possible, and grant WRITE on them")
 	}
 }
