@@ -144,6 +144,7 @@ func (p *parts) describe(r *status.Report) {
 	r.Retries = p.scheduler.RecentRetries()
 	r.Intake = p.scheduler.RecentIntake()
 	r.Misspellings = p.scheduler.Misspellings()
+	r.Cache = p.scheduler.CacheProblems()
 	if p.schedules != nil {
 		r.Schedules = p.schedules.Notes()
 	}

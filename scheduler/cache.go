@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/figures"
 	"delay-scheduler/scheduler/internal/diskcache"
 )
 
@@ -25,6 +26,14 @@ func (s *Scheduler) startCache(reg prometheus.Registerer) (err error) {
 		s.cache, err = diskcache.New(diskcache.Config{Dir: o.CacheDir, Size: o.CacheSize, Memory: o.CacheMemory, Open: o.openCacheFile}, s.log, reg)
 	}
 	return err
+}
+
+// CacheProblems returns what is wrong with the payload cache. Delivery does not depend on it.
+func (s *Scheduler) CacheProblems() figures.CacheProblems {
+	if s.cache == nil {
+		return figures.CacheProblems{}
+	}
+	return s.cache.Problems()
 }
 
 // openCache returns a partition's part of the payload cache, or nil without a cache.

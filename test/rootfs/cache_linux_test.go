@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -50,6 +51,10 @@ func TestPayloadCacheNeedsOnlyItsDirectory(t *testing.T) {
 			require.Equal(t, name == "volume", hits)
 			if !hits {
 				require.Equal(t, 1, strings.Count(p.Output(), "the payload cache has failed"))
+				require.Eventually(t, func() bool {
+					out, _ := r.command(t, "status", "--brokers", b.Addrs()[0]).CombinedOutput() // Its exit code is the verdict.
+					return strings.Contains(string(out), "A payload cache is not working")
+				}, testkafka.Timeout, 500*time.Millisecond)
 			}
 		})
 	}

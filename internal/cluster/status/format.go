@@ -71,6 +71,7 @@ type body struct {
 	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`
 	Schedules    []figures.Schedules   `json:"schedules,omitempty"`
 	Intake       []figures.Intake      `json:"intake,omitempty"`
+	Cache        figures.CacheProblems `json:"cache,omitzero"`
 	Missing      []missing.Topic       `json:"missing,omitempty"`
 	Truncated    []string              `json:"truncated,omitempty"`
 }
@@ -177,7 +178,7 @@ func clean(text string, limit int) string {
 
 // cleanText applies clean to all text in b, in place.
 func (b *body) cleanText() {
-	names, texts := []*string{&b.Host, &b.Listen, &b.Version, &b.Store}, []*string{&b.NotReady}
+	names, texts := []*string{&b.Host, &b.Listen, &b.Version, &b.Store}, []*string{&b.NotReady, &b.Cache.Failure, &b.Cache.Shortage}
 	if d := b.DeadLetters; d != nil {
 		texts = append(texts, &d.Err, &d.Behind)
 	}

@@ -55,6 +55,7 @@ func fullReport() *Report {
 			Committed: -1, LogEnd: 8, AtRisk: 1, Refused: 2, Margin: -time.Hour, MarginKnown: true, Rebuilding: true, RebuildShare: 0.5, RebuildRecords: 6,
 			RebuildLeft: time.Second, Held: &scheduler.Held{Records: 1, From: 2, Below: 3, Due: maxInt},
 		}},
+		Cache:    figures.CacheProblems{Failure: "read-only", Shortage: "full"},
 		Forecast: f, Recent: period(time.Minute, 10, 2), Total: period(time.Hour, 99, 4),
 		Lanes:   []forward.LaneStatus{{Target: "a", State: "parked", Since: at, Error: "missing", LastError: "missing", LastErrorAt: &at}},
 		Outages: []monitor.Outage{{Target: "a", Out: true, Since: &at, Share: 0.9, Waiting: 1}},

@@ -57,6 +57,7 @@ type Report struct {
 	Misspellings  []figures.Misspelling
 	Schedules     []figures.Schedules
 	Intake        []figures.Intake
+	Cache         figures.CacheProblems
 	Missing       []missing.Topic // of the named sources and the targets of pending records
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".

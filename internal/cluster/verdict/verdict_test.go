@@ -132,6 +132,12 @@ var changes = map[string]struct {
 	"retries never help":  {retried(6, 3), Warn, "Records are on time, but something needs attention", "6 records ran out of retries"},
 	"retries mostly help": {retried(100, 3), OK, "Records are on time", "Some records have run out"},
 	"a few bad records":   {retried(2, 1), OK, "Records are on time", "Some records have run out"},
+	"failing cache": {
+		func(v *status.View) { v.Members[0].Report.Cache.Failure = "read-only" }, OK, "Records are on time", "{a  read-only}",
+	},
+	"full cache": {
+		func(v *status.View) { v.Members[1].Report.Cache.Shortage = "it is full" }, OK, "Records are on time", "{b  it is full}",
+	},
 	"misspelt header": {func(v *status.View) {
 		v.Members[0].Report.Misspellings = []figures.Misspelling{{Topic: "t", Offset: 7, Header: "delay_name", Meant: "delay-name"}}
 	}, OK, "Records are on time", `t/0 offset 7 has "delay_name": write delay-name`},

@@ -2,6 +2,7 @@
 package testdisk
 
 import (
+	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -30,6 +31,7 @@ const slowCall = 300 * time.Millisecond
 type Stats struct {
 	Read, Written, Discarded int64
 	Longest                  int64 // the greatest length that a file has had
+	Taken, MostTaken         int64 // the space that the files take now, and the most so far
 	Open                     int   // files
 }
 
@@ -40,6 +42,9 @@ type Disk struct {
 	changed chan struct{}
 	stats   Stats
 	last    *File
+
+	usable, total int64
+	noHoles       bool
 }
 
 // New returns a healthy disk.
@@ -64,6 +69,21 @@ func (d *Disk) SetRandom(r *rand.Rand) {
 	} else {
 		d.Set(Healthy)
 	}
+}
+
+// SetSpace sets what File.Space returns: the bytes that other programs leave, and the disk's size.
+func (d *Disk) SetSpace(usable, total int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.usable = usable
+	d.total = total
+}
+
+// RefuseHoles makes Discard fail, as on a file system without sparse files.
+func (d *Disk) RefuseHoles() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.noHoles = true
 }
 
 // Stats returns the counts so far.
@@ -103,6 +123,7 @@ func (d *Disk) begin() {
 type File struct {
 	disk   *Disk
 	data   []byte
+	pages  map[int64]int64 // the length of each write that takes space, by position; writes do not overlap in part
 	closed bool
 }
 
@@ -114,7 +135,7 @@ func (d *Disk) Open() (*File, error) {
 		return nil, syscall.EIO
 	}
 	d.stats.Open++
-	return &File{disk: d}, nil
+	return &File{disk: d, pages: map[int64]int64{}}, nil
 }
 
 // ReadAt implements io.ReaderAt.
@@ -157,18 +178,42 @@ func (f *File) WriteAt(p []byte, at int64) (n int, err error) {
 		f.data[int(at)+n/2]++
 	}
 	d.last = f
+	d.stats.Taken += int64(n) - f.pages[at]
+	d.stats.MostTaken = max(d.stats.MostTaken, d.stats.Taken)
+	f.pages[at] = int64(n)
 	d.stats.Written += int64(n)
 	d.stats.Longest = max(d.stats.Longest, int64(len(f.data)))
 	return n, err
 }
 
 // Discard zeroes a range.
-func (f *File) Discard(at, length int64) {
+func (f *File) Discard(at, length int64) error {
 	f.disk.begin()
 	defer f.disk.mu.Unlock()
+	if f.disk.noHoles {
+		return errors.ErrUnsupported
+	}
 	end := int64(len(f.data))
 	clear(f.data[min(at, end):min(at+length, end)])
 	f.disk.stats.Discarded += length
+	for end := at + length; at < end && f.pages[at] > 0; {
+		n := f.pages[at]
+		delete(f.pages, at)
+		f.disk.stats.Taken -= n
+		at += n
+	}
+	return nil
+}
+
+// Space returns the figures of SetSpace.
+func (f *File) Space() (usable, total int64, err error) {
+	d := f.disk
+	d.begin()
+	defer d.mu.Unlock()
+	if d.fault == Failing {
+		return 0, 0, syscall.EIO
+	}
+	return d.usable, d.total, nil
 }
 
 // Close deletes the file.
@@ -177,6 +222,10 @@ func (f *File) Close() error {
 	defer f.disk.mu.Unlock()
 	f.closed = true
 	f.data = nil
+	for _, n := range f.pages {
+		f.disk.stats.Taken -= n
+	}
+	f.pages = nil
 	f.disk.stats.Open--
 	return nil
 }

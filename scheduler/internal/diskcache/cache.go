@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/fips140"
 	"crypto/rand"
 	"fmt"
 	"sync"
@@ -60,14 +61,14 @@ func sizesOf(cfg Config) sizes {
 type Cache struct {
 	cfg     Config
 	sizes   sizes
-	aead    cipher.AEAD
+	aead    cipher.AEAD // nil: the cache is off
 	log     *zap.Logger
 	metrics metrics
 
 	stop        context.CancelFunc
 	wg          sync.WaitGroup
 	queued      chan struct{} // wakes a filler
-	freed       chan struct{} // wakes the goroutine that returns space
+	writing     chan struct{} // wakes the reclaimer
 	readBuffers chan []byte   // a read holds one, which limits the reads that can hang
 	opened      atomic.Int64  // the number of partitions
 	runs        atomic.Uint64 // the last run's id
@@ -76,39 +77,42 @@ type Cache struct {
 	partitions map[*Partition]struct{}
 	queue      []*Partition // those with sections to fill
 	file       File         // nil while nothing is cached
+	fileUsers  int          // the calls of withFile, which keep an empty file open
 	space      space
 	indexBytes int64
 	health     health
 }
 
 // New starts an empty cache. A directory that cannot be used is no error: the cache warns, and tries again when it is needed.
-// reg may be nil.
-func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Cache, error) {
-	aead, err := newAEAD()
-	if err != nil {
-		return nil, fmt.Errorf("make a key for the payload cache: %w; unset memory.cache_dir", err)
-	}
+// In FIPS 140-only mode it warns and stays off. reg may be nil.
+func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (_ *Cache, err error) {
 	if cfg.Open == nil {
 		cfg.Open = OpenUnlinked
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Cache{
-		cfg: cfg, sizes: sizesOf(cfg), aead: aead, log: log.With(zap.String("cache_dir", cfg.Dir)), stop: stop,
-		queued: make(chan struct{}, fillers), freed: make(chan struct{}, 1), readBuffers: make(chan []byte, readers),
+		cfg: cfg, sizes: sizesOf(cfg), log: log.With(zap.String("cache_dir", cfg.Dir)), stop: stop,
+		queued: make(chan struct{}, fillers), writing: make(chan struct{}, 1), readBuffers: make(chan []byte, readers),
 		partitions: map[*Partition]struct{}{},
 	}
 	c.space.limit = int(cfg.Size / int64(c.sizes.page))
+	c.space.diskLimit = c.space.limit
 	c.metrics = newMetrics(c, reg)
+	if fips140.Enforced() {
+		c.log.Warn("the payload cache is off, so payloads are read from Kafka: " + offInFIPS)
+		return c, nil
+	}
+	c.aead, err = newAEAD()
+	if err != nil {
+		return nil, fmt.Errorf("make a key for the payload cache: %w; unset memory.cache_dir", err)
+	}
 	for range readers {
 		c.readBuffers <- nil
 	}
 	for range fillers {
 		c.wg.Go(func() { c.runFiller(ctx) })
 	}
-	c.wg.Go(func() {
-		c.checkDir()
-		c.runReclaimer(ctx)
-	})
+	c.wg.Go(func() { c.runReclaimer(ctx) })
 	return c, nil
 }
 
@@ -122,19 +126,6 @@ func newAEAD() (cipher.AEAD, error) {
 		return nil, err
 	}
 	return cipher.NewGCM(block)
-}
-
-// checkDir reports a wrong directory at the start, rather than when the first backlog needs it.
-func (c *Cache) checkDir() {
-	f, err := c.cfg.Open(c.cfg.Dir)
-	if err != nil {
-		c.failed(opWrite, err)
-		return
-	}
-	_ = f.Close() // It is empty.
-	if inMemory(c.cfg.Dir) {
-		c.log.Warn("memory.cache_dir is a tmpfs, so the payload cache counts against the memory limit: use a directory on a disk")
-	}
 }
 
 // Close stops the cache and deletes its file. Call it after the last lookup has ended. A call to a hanging disk cannot be

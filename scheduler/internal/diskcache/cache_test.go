@@ -325,6 +325,8 @@ func (l *fakeLog) randomOperation(faults bool) (hits int) {
 		l.next = 0
 	case op < 35 && faults:
 		l.f.disk.SetRandom(r)
+	case op < 36:
+		l.f.disk.SetSpace(r.Int64N(2<<20), 2<<20)
 	default:
 		after(time.Duration(1+r.IntN(20_000)) * time.Millisecond)
 	}

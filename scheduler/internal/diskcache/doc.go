@@ -12,6 +12,7 @@
 //
 // A block is freed when its last record ends. If a run does not fit, the blocks that are due last are evicted, in any partition.
 // A section is filled again when lookups reach its evicted records.
+// The free space of the file system is measured before each run and every second, and blocks are evicted to keep a reserve free.
 //
 // # Ownership
 //

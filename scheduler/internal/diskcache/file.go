@@ -11,8 +11,10 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Discard returns a range's space to the file system, if that can take it.
-	Discard(at, length int64)
+	// Discard returns a range's space to the file system. It fails if that has no sparse files.
+	Discard(at, length int64) error
+	// Space returns the bytes that the file takes plus those that are free, and the size of the file system, or 0 if it is unknown.
+	Space() (usable, total int64, err error)
 }
 
 type unlinkedFile struct{ *os.File }
@@ -32,7 +34,31 @@ func OpenUnlinked(dir string) (File, error) {
 	return unlinkedFile{f}, nil
 }
 
-// openFile returns the cache's file. The caller must have allocated pages, which keep the file open.
+// withFile measures the disk and calls use with the cache's file. It reports a disk that fails or hangs.
+func (c *Cache) withFile(use func(File) error) (ok bool) {
+	c.addFileUsers(1)
+	defer c.addFileUsers(-1)
+	done := c.watchForHang()
+	defer done()
+	f, err := c.openFile()
+	if err == nil {
+		err = c.measure(f)
+	}
+	if err == nil {
+		err = use(f)
+	}
+	if err != nil {
+		c.failed(opWrite, err)
+	}
+	return err == nil
+}
+
+func (c *Cache) addFileUsers(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.fileUsers += n
+}
+
 func (c *Cache) openFile() (File, error) {
 	c.mu.Lock()
 	f := c.file
@@ -45,7 +71,7 @@ func (c *Cache) openFile() (File, error) {
 		return nil, err
 	}
 	c.mu.Lock()
-	if c.file == nil { // The other filler may have been faster.
+	if c.file == nil { // Another goroutine may have been faster.
 		c.file = spare
 		spare = nil
 	}

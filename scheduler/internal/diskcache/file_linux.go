@@ -7,12 +7,12 @@ const (
 	tmpfsMagic = 0x01021994
 )
 
-// Discard implements File. If the file system has no holes, the space is still reused.
-func (f unlinkedFile) Discard(at, length int64) {
-	if raw, err := f.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = syscall.Fallocate(int(fd), punchHole, at, length) })
-	}
+// Discard implements File.
+func (f unlinkedFile) Discard(at, length int64) error {
+	return f.control(func(fd int) error { return syscall.Fallocate(fd, punchHole, at, length) })
 }
+
+func bytesOf(fs *syscall.Statfs_t, blocks uint64) int64 { return int64(blocks * uint64(fs.Frsize)) }
 
 func inMemory(dir string) bool {
 	var fs syscall.Statfs_t

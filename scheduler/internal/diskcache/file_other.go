@@ -2,7 +2,9 @@
 
 package diskcache
 
-// Discard implements File. The space is reused, and returns when the cache is empty.
-func (unlinkedFile) Discard(_, _ int64) {}
+import "errors"
+
+// Discard implements File.
+func (unlinkedFile) Discard(_, _ int64) error { return errors.ErrUnsupported }
 
 func inMemory(string) bool { return false }

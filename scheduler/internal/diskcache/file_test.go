@@ -18,7 +18,7 @@ func TestFileHasNoName(t *testing.T) {
 	defer f.Close()
 	_, err = f.WriteAt([]byte("kept"), minPageBytes)
 	require.NoError(t, err)
-	f.Discard(0, minPageBytes)
+	_ = f.Discard(0, minPageBytes) // Not every file system has holes.
 	got := make([]byte, 4)
 	_, err = f.ReadAt(got, minPageBytes)
 	require.NoError(t, err)

@@ -57,6 +57,9 @@ func (r *run) cutLast() []page {
 	return block
 }
 
+// partial reports whether the run was written, and some of its records were evicted.
+func (r *run) partial() bool { return r.id != 0 && r.end != bucket.Endless }
+
 // compact frees the memory of unused entries once they are the majority.
 func (r *run) compact() {
 	if 2*(len(r.pages)-r.freed) >= cap(r.pages) {

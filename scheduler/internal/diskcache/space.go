@@ -1,29 +1,32 @@
 package diskcache
 
-import (
-	"container/heap"
-	"context"
-	"slices"
-	"time"
+import "container/heap"
 
-	"delay-scheduler/internal/base/wait"
-)
+// A shortage says how to make room for the records that do not fit.
+type shortage string
 
 const (
-	// reclaimDelay lets freed pages collect, so that neighbours are discarded together or reused first.
-	reclaimDelay = time.Second
-	// Pages cannot be allocated while they are discarded, so at most 1/reclaimDivisor of them are at a time.
-	reclaimDivisor = 64
+	shortOfSize   shortage = "raise memory.cache_size"
+	shortOfMemory shortage = "raise memory.budget"
+	shortOfDisk   shortage = "free space on the disk of memory.cache_dir"
 )
 
 // space allocates the pages of the file, which never grows beyond limit pages.
 type space struct {
 	limit, length, used int
+	diskLimit           int     // the pages that leave the file system its reserve; at most limit
 	freed               []int32 // unused pages that still take disk space
 	holes               []int32
+	discardFailed       bool // holes take disk space too
 }
 
-func (s *space) available() int { return s.limit - s.length + len(s.freed) + len(s.holes) }
+// available returns how many more pages may be used. It is negative if others have filled the disk.
+func (s *space) available() int {
+	if s.discardFailed && s.length > s.diskLimit { // Only closing the file returns its space.
+		return -s.used
+	}
+	return s.diskLimit - s.length + len(s.freed) + len(s.holes)
+}
 
 func (s *space) take() int32 {
 	s.used++
@@ -51,7 +54,6 @@ func (c *Cache) freeLocked(pages []page) {
 			c.space.freed = append(c.space.freed, p.number)
 			c.space.used--
 			p.number = noPage
-			signal(c.freed)
 		}
 	}
 }
@@ -73,36 +75,64 @@ func (c *Cache) chargeLocked(s *section) {
 	c.indexBytes += s.charged
 }
 
-// shortageLocked returns the setting that is too small for n more pages, or "" if they fit.
-func (c *Cache) shortageLocked(n int) string {
+// shortageLocked returns what is lacking for n more pages, or "" if they fit.
+func (c *Cache) shortageLocked(n int) shortage {
+	fit := n <= c.space.available()
 	switch {
-	case n > c.space.available():
-		return "memory.cache_size"
+	case !fit && c.space.diskLimit < c.space.limit:
+		return shortOfDisk
+	case !fit:
+		return shortOfSize
 	case c.indexBytes+int64(n)*pageEntryBytes > c.sizes.index-c.sizes.index/8: // The rest is for new sections.
-		return "memory.budget"
+		return shortOfMemory
 	}
 	return ""
 }
 
 // allocate gives pages to r, which replaces the run of s. If they do not fit, it evicts the blocks that are due last, which may
-// be those of r, and returns the setting to raise.
-func (c *Cache) allocate(s *section, r *run) (shortage string) {
+// be those of r, and returns what is lacking.
+func (c *Cache) allocate(s *section, r *run) shortage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dropRunLocked(s)
-	shortage = c.shortageLocked(len(r.pages))
-	if shortage != "" {
+	lacking := c.shortageLocked(len(r.pages))
+	if lacking != "" {
 		c.evictLocked(r)
 	}
 	for i := range r.pages {
 		r.pages[i].number = c.space.take()
 	}
 	r.freed = 0
-	return shortage
+	return lacking
 }
 
 func (c *Cache) evictLocked(r *run) {
-	var latest latestFirst
+	latest := c.latestLocked()
+	for len(r.pages) > 0 && c.shortageLocked(len(r.pages)) != "" {
+		if len(latest) == 0 || latest[0].run.lastDue() <= r.lastDue() {
+			r.cutLast()
+		} else {
+			c.evictLastLocked(&latest)
+		}
+	}
+}
+
+// shrink evicts the blocks that are due last until the rest fit on the disk, and reports whether there were any.
+func (c *Cache) shrink() (evicted bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.space.available() >= 0 {
+		return false
+	}
+	latest := c.latestLocked()
+	for len(latest) > 0 && c.space.available() < 0 {
+		c.evictLastLocked(&latest)
+		evicted = true
+	}
+	return evicted
+}
+
+func (c *Cache) latestLocked() (latest latestFirst) {
 	for p := range c.partitions {
 		for _, s := range p.sections {
 			if len(s.run.pages) > 0 {
@@ -111,17 +141,15 @@ func (c *Cache) evictLocked(r *run) {
 		}
 	}
 	heap.Init(&latest)
-	for len(r.pages) > 0 && c.shortageLocked(len(r.pages)) != "" {
-		if len(latest) == 0 || latest[0].run.lastDue() <= r.lastDue() {
-			r.cutLast()
-			continue
-		}
-		s := heap.Pop(&latest).(*section)
-		c.freeLocked(s.run.cutLast())
-		c.chargeLocked(s)
-		if len(s.run.pages) > 0 {
-			heap.Push(&latest, s)
-		}
+	return latest
+}
+
+func (c *Cache) evictLastLocked(latest *latestFirst) {
+	s := heap.Pop(latest).(*section)
+	c.freeLocked(s.run.cutLast())
+	c.chargeLocked(s)
+	if len(s.run.pages) > 0 {
+		heap.Push(latest, s)
 	}
 }
 
@@ -139,60 +167,6 @@ func (h *latestFirst) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return last
-}
-
-// runReclaimer returns the space of freed pages to the file system.
-func (c *Cache) runReclaimer(ctx context.Context) {
-	for {
-		select {
-		case <-c.freed:
-		case <-ctx.Done():
-			return
-		}
-		more := wait.Sleep(ctx, reclaimDelay)
-		for more && ctx.Err() == nil {
-			closeFile(c.takeFileIfEmpty())
-			more = c.discardFreed()
-		}
-	}
-}
-
-func (c *Cache) takeFileIfEmpty() File {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.space.used > 0 {
-		return nil
-	}
-	f := c.file
-	c.file = nil
-	c.space = space{limit: c.space.limit}
-	return f
-}
-
-// discardFreed turns some freed pages into holes, and reports whether there were more.
-func (c *Cache) discardFreed() (more bool) {
-	c.mu.Lock()
-	f := c.file
-	n := min(len(c.space.freed), c.space.limit/reclaimDivisor+1)
-	numbers := slices.Clone(c.space.freed[:n])
-	c.space.freed = c.space.freed[n:]
-	more = len(c.space.freed) > 0
-	c.mu.Unlock()
-
-	slices.Sort(numbers)
-	for rest := numbers; len(rest) > 0 && f != nil; {
-		adjacent := 1
-		for adjacent < len(rest) && rest[adjacent] == rest[adjacent-1]+1 {
-			adjacent++
-		}
-		f.Discard(c.position(rest[0]), int64(adjacent)*int64(c.sizes.page))
-		rest = rest[adjacent:]
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.space.holes = append(c.space.holes, numbers...)
-	return more
 }
 
 func (c *Cache) position(number int32) int64 { return int64(number) * int64(c.sizes.page) }

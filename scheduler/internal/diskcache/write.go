@@ -1,7 +1,6 @@
 package diskcache
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,7 +13,6 @@ const (
 	tagBytes       = 16 // what encryption adds to a block
 	// A block grows by another page if ending it would leave more than 1/paddingDivisor of it unused.
 	paddingDivisor = 8
-	writeTimeout   = 10 * time.Second
 )
 
 // builder collects the records of one run.
@@ -75,18 +73,16 @@ func (b *builder) layOut(limits sizes) (pages []page) {
 // store writes the records in b as the run of s. If the disk fails, it returns false and the section stays requested.
 func (c *Cache) store(s *section, b *builder) bool {
 	r := run{id: c.runs.Add(1), pages: b.layOut(c.sizes), end: bucket.Endless}
-	if shortage := c.allocate(s, &r); shortage != "" {
-		c.full(shortage)
-	}
-	hanging := time.AfterFunc(writeTimeout, func() { c.failed(opWrite, fmt.Errorf("no answer within %v", writeTimeout)) })
-	err := c.write(&r, b)
-	hanging.Stop()
-	if err != nil {
-		c.failed(opWrite, err)
-	}
+	written := c.withFile(func(f File) error {
+		signal(c.writing)
+		if lacking := c.allocate(s, &r); lacking != "" {
+			c.full(lacking)
+		}
+		return c.write(f, &r, b)
+	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
+	if !written {
 		c.freeLocked(r.pages)
 		c.health.writes.fail(time.Now())
 		return false
@@ -96,14 +92,7 @@ func (c *Cache) store(s *section, b *builder) bool {
 	return true
 }
 
-func (c *Cache) write(r *run, b *builder) error {
-	if len(r.pages) == 0 {
-		return nil
-	}
-	f, err := c.openFile()
-	if err != nil {
-		return err
-	}
+func (c *Cache) write(f File, r *run, b *builder) error {
 	for entries := b.entries; len(entries) > 0 && entries[0].key.Less(r.end); {
 		block := r.find(entries[0].key)
 		size := len(block) * c.sizes.page
