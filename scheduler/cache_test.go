@@ -162,3 +162,34 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 		})
 	}
 }
+
+// The cache is filled from a log that has other records at the pending offsets, as a leader's may before it is truncated.
+func TestCachedRecordThatDoesNotMatchIsReadFromKafka(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		setTargets := func(target string) {
+			w.topic.mu.Lock()
+			defer w.topic.mu.Unlock()
+			for i := range w.topic.records {
+				rec := &w.topic.records[i]
+				rec.Headers = slices.Clone(rec.Headers)
+				rec.Headers[0] = header("target-topic", target)
+			}
+		}
+		w.limit = small
+		w.useCache(8<<20, 256<<10)
+		w.cache.disk.Set(testdisk.Failing) // until the records are indexed
+		w.start()
+		w.scatter(cachedRecords, time.Minute, 2*time.Minute)
+		w.after(time.Second)
+		setTargets("other")
+		w.cache.disk.Set(testdisk.Healthy)
+		w.after(15 * time.Second)
+		require.Positive(t, w.s.cache.Used())
+		setTargets("a")
+
+		w.after(105 * time.Second)
+		require.Positive(t, w.cache.disk.Stats().Read)
+		w.once(cachedRecords)
+		w.noneLate()
+	})
+}
