@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/base/tiered"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/kafka/internal/fetch"
 )
@@ -53,12 +54,14 @@ func (a *Admin) EachFirstRecord(ctx context.Context, from map[string]map[int32]i
 }
 
 // ReadRecord reads one record. The error is ErrNoRecord if the offset is outside the log, or holds a transaction marker,
-// belongs to an aborted or open transaction, or was compacted away.
+// belongs to an aborted or open transaction, or was compacted away. It waits up to a minute for tiered storage.
 func (a *Admin) ReadRecord(ctx context.Context, topic string, partition int32, offset int64) (delay.Record, error) {
 	var record delay.Record
-	err := connection.Retry(ctx, func() (err error) {
-		record, err = a.readRecord(ctx, topic, partition, offset)
-		return err
+	err := tiered.Retry(ctx, func() error {
+		return connection.Retry(ctx, func() (err error) {
+			record, err = a.readRecord(ctx, topic, partition, offset)
+			return err
+		})
 	})
 	if err != nil {
 		return delay.Record{}, fmt.Errorf("read %s/%d at offset %d: %w", topic, partition, offset, connection.Needs(err, acl.Read, acl.Topic, topic))

@@ -53,11 +53,9 @@ func (p *Partition) fetch(ctx context.Context, log Log, offsets []int64, take fu
 }
 
 func (p *Partition) drain(ctx context.Context, stream scheduler.Stream, next, end int64, take batchFunc) (int64, error) {
-	for b, err := range logread.Batches(ctx, stream) {
-		if err == nil {
-			if err = b.Err; b.Truncated {
-				err = errTruncated
-			}
+	for b, err := range logread.UntilFailure(ctx, stream) {
+		if err == nil && b.Truncated {
+			err = errTruncated
 		}
 		if err != nil {
 			return next, fmt.Errorf("read %s at offset %d: %w", p, next, err)

@@ -38,12 +38,17 @@ func Next(ctx context.Context, s scheduler.Stream, timeout <-chan time.Time) (sc
 // Batches yields the batches of s, and closes s when the loop ends. A batch and its records are valid
 // only for one iteration. If ctx is cancelled, the last iteration has a nil batch and the cause.
 func Batches(ctx context.Context, s scheduler.Stream) iter.Seq2[*scheduler.Batch, error] {
+	return batches(s, func() (scheduler.Batch, error) { return Next(ctx, s, nil) })
+}
+
+func batches(s scheduler.Stream, next func() (scheduler.Batch, error)) iter.Seq2[*scheduler.Batch, error] {
 	return func(yield func(*scheduler.Batch, error) bool) {
 		defer s.Close()
 		var b scheduler.Batch
 		for more := true; more; b.GiveBack() {
 			var err error
-			if b, err = Next(ctx, s, nil); err != nil {
+			b, err = next()
+			if err != nil {
 				if !errors.Is(err, ErrEnd) {
 					yield(nil, err)
 				}

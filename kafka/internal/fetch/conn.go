@@ -8,13 +8,14 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/base/tiered"
 	"delay-scheduler/kafka/internal/connection"
 )
 
 // remoteWait is how long a broker may take to read from tiered storage. It must be below connection.RequestTimeout.
 const remoteWait = 8 * time.Second
 
-var errWithheld = errors.New("the broker returned no records although the log has some; if the topic is tiered, check the remote storage and the broker's remote.fetch.max.wait.ms")
+var errWithheld = tiered.ErrWithheld
 
 // newFetchRequest returns a fetch request that waits up to maxWait for new records.
 //
@@ -33,7 +34,7 @@ func newFetchRequest(isolation sarama.IsolationLevel, maxWait time.Duration, max
 }
 
 // withheld reports whether the broker returned no records although the log has some at the requested offset.
-// For a request that named only one partition, that means that a read from tiered storage timed out.
+// For a request that named only one partition, that means that a read from tiered storage timed out or is over its quota.
 func withheld(p *partitionData, from int64) bool {
 	return errors.Is(p.Err, sarama.ErrNoError) && p.empty() && from < stableEnd(p)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/base/tiered"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/scheduler"
@@ -67,6 +68,14 @@ func (t *failure) backoff() time.Duration {
 	return d/2 + rand.N(d/2)
 }
 
+// pauseAfter returns the wait before the next fetch. At first it stays short for withheld records, to get a share of the quota.
+func (t *failure) pauseAfter(err error) time.Duration {
+	if errors.Is(err, errWithheld) && time.Since(t.since) < tiered.RetryFor {
+		return min(t.backoff(), tiered.RetryPause)
+	}
+	return t.backoff()
+}
+
 // report sends an error to the stream's reader once fetches have been failing for reportAfter. It does not repeat the same error.
 func (s *stream) report(ctx context.Context, err error) {
 	s.failure.begin(time.Now())
@@ -84,7 +93,7 @@ func (s *stream) fail(ctx context.Context, err error) {
 	}
 	s.fetcher.metrics.failures.WithLabelValues(causeOf(err)).Inc()
 	s.report(ctx, connection.Needs(err, acl.Read, acl.Topic, s.topic))
-	wait.Sleep(ctx, s.failure.backoff())
+	wait.Sleep(ctx, s.failure.pauseAfter(err))
 }
 
 func (s *stream) handleRequestError(ctx context.Context, err error) {

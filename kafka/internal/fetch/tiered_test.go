@@ -1,6 +1,7 @@
 package fetch_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -128,12 +129,29 @@ func readTiered(t *testing.T, b testkafka.Broker) {
 
 func TestTieredStorageErrorIsNotDataLoss(t *testing.T) {
 	t.Parallel()
-	admin := startAdmin(t, fakeTiered(t, func(*testkafka.FakeCluster, time.Duration) bool { return false }))
-	_, err := admin.ReadRecord(t.Context(), tieredTopic, 0, 5)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var fetches atomic.Int32
+	admin := startAdmin(t, fakeTiered(t, func(*testkafka.FakeCluster, time.Duration) bool {
+		if fetches.Add(1) > 4 {
+			cancel()
+		}
+		return false
+	}))
+	_, err := admin.ReadRecord(ctx, tieredTopic, 0, 5)
 	require.NotErrorIs(t, err, kafka.ErrNoRecord)
 	require.ErrorContains(t, err, "remote storage")
 	_, err = admin.FirstRecords(t.Context(), tieredTopic, map[int32]int64{0: 5})
 	require.ErrorContains(t, err, "remote storage")
+}
+
+func TestOneRecordIsReadOnceTheRemoteQuotaAllows(t *testing.T) {
+	t.Parallel()
+	var fetches atomic.Int32
+	admin := startAdmin(t, fakeTiered(t, func(*testkafka.FakeCluster, time.Duration) bool { return fetches.Add(1) > 4 }))
+	got, err := admin.ReadRecord(t.Context(), tieredTopic, 0, 5)
+	require.NoError(t, err)
+	require.Equal(t, "5", string(got.Value))
 }
 
 func TestTieredStorageTimeoutIsRetried(t *testing.T) {
