@@ -31,7 +31,8 @@ type Stop struct {
 	ProgressRetention time.Duration
 	Schedules         bool
 
-	keptFor time.Duration // offsets.retention.minutes; 0: unknown
+	keptFor    time.Duration // offsets.retention.minutes; 0: unknown
+	keptForErr error         // why keptFor is only Kafka's default
 }
 
 // Partition is a source partition of the member.
@@ -56,16 +57,25 @@ func (s *Stop) Log(ctx context.Context, admin *kafka.Admin, log *zap.Logger) {
 		return
 	}
 	s.lookUp(ctx, admin)
-	limits := s.limits()
-	if len(limits) == 0 {
-		return
+	if fields := s.fields(); len(fields) > 0 {
+		log.Info("if this was the last member, one must run again in time", fields...)
 	}
-	var later []string
-	for _, l := range limits[1:] {
-		later = append(later, l.at.UTC().Format(time.RFC3339)+": "+l.why)
+}
+
+func (s *Stop) fields() (fields []zap.Field) {
+	if limits := s.limits(); len(limits) > 0 {
+		var later []string
+		for _, l := range limits[1:] {
+			later = append(later, l.at.UTC().Format(time.RFC3339)+": "+l.why)
+		}
+		fields = append(fields, zap.String("by", limits[0].at.UTC().Format(time.RFC3339)), zap.String("otherwise", limits[0].why), zap.Strings("later", later))
 	}
-	log.Info("if this was the last member, one must run again in time",
-		zap.String("by", limits[0].at.UTC().Format(time.RFC3339)), zap.String("otherwise", limits[0].why), zap.Strings("later", later))
+	if s.keptForErr != nil {
+		// A start that cannot read the setting either takes a commit that expires within 7 days for a deleted one.
+		fields = append(fields, zap.String("assumed", "offsets.retention.minutes is 7 days. If it is less, start a member within that time, "+
+			"or overdue records can be held, even those that were sent. Reading it needs DescribeConfigs on the cluster, and failed: "+s.keptForErr.Error()))
+	}
+	return fields
 }
 
 func (s *Stop) lookUp(ctx context.Context, admin *kafka.Admin) {
@@ -73,12 +83,7 @@ func (s *Stop) lookUp(ctx context.Context, admin *kafka.Admin) {
 	defer cancel()
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() {
-		var facts evidence.Facts
-		search := admin.RetentionLookup(zap.NewNop()).Begin(nil)
-		search.AddTo(&facts, evidence.Partition{}, search.Continue(ctx))
-		s.keptFor = facts.KeptFor
-	})
+	running.Go(func() { s.keptFor, s.keptForErr = admin.OffsetsRetention(ctx) })
 	from := map[string]map[int32]int64{}
 	wanted := map[delay.Position]*Partition{}
 	for i, p := range s.Partitions {

@@ -5,6 +5,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/kafka"
 )
 
 func TestEarliestLimitComesFirst(t *testing.T) {
@@ -31,4 +38,32 @@ func TestEarliestLimitComesFirst(t *testing.T) {
 		require.Contains(t, first.why, tt.why, name)
 	}
 	require.Empty(t, (&Stop{Restorable: true}).limits())
+}
+
+func TestLogSaysThatItsDeadlineIsAssumed(t *testing.T) {
+	fake := testkafka.Fake(t)
+	fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.ClusterAuthorizationFailed.Code}}
+		return resp, nil, true
+	})
+	admin, err := kafka.NewAdmin(kafka.Options{Brokers: fake.Addrs()})
+	require.NoError(t, err)
+	defer admin.Close()
+	for _, retention := range []time.Duration{30 * 24 * time.Hour, 0} {
+		core, lines := observer.New(zap.InfoLevel)
+		stop := Stop{Restorable: true, ProgressRetention: retention, Partitions: []Partition{{}}}
+		stop.Log(t.Context(), admin, zap.New(core))
+		require.Equal(t, 1, lines.FilterFieldKey("assumed").Len())
+		require.Contains(t, lines.All()[0].ContextMap()["assumed"], "DescribeConfigs on the cluster")
+	}
+}
+
+func TestKnownRetentionIsNotCalledAssumed(t *testing.T) {
+	var keys []string
+	for _, field := range (&Stop{keptFor: time.Hour}).fields() {
+		keys = append(keys, field.Key)
+	}
+	require.Equal(t, []string{"by", "otherwise", "later"}, keys)
 }
