@@ -113,6 +113,10 @@ resources:
   limits: {memory: 512Mi}
 # Such as 4Gi: gives each scheduler a payload cache of that size in an emptyDir, and requests that much
 # ephemeral storage. For backlogs beyond config.memory.budget (docs/operate/memory.md#payload-cache).
+# This size is the only bound: the kubelet does not count the cache's unlinked file.
+# If the namespace has a LimitRange with a smaller default limit, the pod is rejected. Then set a
+# limit of cacheSize plus room for the logs:
+#   resources: {limits: {ephemeral-storage: 5Gi}}
 cacheSize: ""
 # Must exceed config.shutdown.drain_timeout plus 10 s for leaving the group.
 terminationGracePeriodSeconds: 45

@@ -53,6 +53,13 @@ spec:
             # Do not set GOMEMLIMIT: the process computes its own. No CPU limit, because throttling
             # makes records late.
             limits: {memory: 192Mi}
+            # With a payload cache, request memory.cache_size, such as 4GiB:
+            #   requests: {cpu: 100m, memory: 192Mi, ephemeral-storage: 4Gi}
+            # If the namespace has a LimitRange with a smaller default limit, the pod is rejected.
+            # Then set a limit of that size plus room for the logs:
+            #   limits: {memory: 192Mi, ephemeral-storage: 5Gi}
+            # Set none otherwise: a limit on the sidecar alone becomes the whole pod's, and could
+            # evict the service.
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
@@ -85,5 +92,6 @@ spec:
         - name: scheduler-token
           secret:
             secretName: orders-delay-scheduler-token
-        # For memory.cache_dir, with the mount above. Request memory.cache_size as ephemeral-storage too.
+        # For memory.cache_dir, with the mount above. memory.cache_size is the only bound: the kubelet
+        # does not count the cache's unlinked file against a sizeLimit.
         # - {name: payload-cache, emptyDir: {}}

@@ -16,6 +16,10 @@ kafka:
 # targets:
 #   allow: ["orders"]
 
+# The payload cache, for backlogs beyond memory.budget. The unit creates this directory.
+# memory:
+#   cache_dir: /var/cache/delay-scheduler
+
 http:
   # To serve other machines, use 0.0.0.0:8080 and set http.tls.
   listen: 127.0.0.1:8080
@@ -25,7 +29,7 @@ http:
 dead_letters:
   # true runs the DLQ service in this process.
   enabled: false
-  # The unit lets the service write only here.
+  # The unit lets the service keep data only here.
   data_dir: /var/lib/delay-scheduler
 
 shutdown:

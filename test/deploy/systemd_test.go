@@ -26,3 +26,12 @@ func TestSystemdStopTimeoutAndDataDirFitPackagedConfig(t *testing.T) {
 	require.Contains(t, unit, "\nStateDirectory="+strings.TrimPrefix(e.DeadLetters.DataDir, "/var/lib/")+"\n")
 	require.Equal(t, "127.0.0.1:8080", e.HTTP.Listen)
 }
+
+func TestSystemdUnitCanWriteToTheDocumentedCacheDir(t *testing.T) {
+	unit := file(t, "deploy/systemd/delay-scheduler.service")
+	for _, path := range []string{"docs/operate/memory.md", "deploy/systemd/scheduler.yaml"} {
+		dir := regexp.MustCompile(`(?m)cache_dir: /var/cache/(\S+)$`).FindStringSubmatch(file(t, path))
+		require.NotNil(t, dir, path)
+		require.Contains(t, unit, "\nCacheDirectory="+dir[1]+"\n")
+	}
+}
