@@ -65,6 +65,7 @@ func (l *verifier) dueOf(s sent, rec *producedRecord) (due int64, fault string) 
 	for _, c := range rec.changes {
 		// A copy that is due after it expires is dead-lettered when it is read, not at its due time.
 		matches := c.due == s.due || c.due > rec.expires && s.target == "dlq"
+		unconfirmed := s.at.UnixMilli() < c.acceptedAt
 		switch {
 		case s.offset < c.offset:
 			if s.at.UnixMilli() > c.acceptedAt && !l.byZombie(s) {
@@ -72,6 +73,8 @@ func (l *verifier) dueOf(s sent, rec *producedRecord) (due int64, fault string) 
 			}
 		case c.acceptedAt != notEver && rec.byNameAt < c.writtenAt:
 			return 0, "a change undid its cancel"
+		// Under at-least-once, an owner may reject a change, carry and send the record, and end before it commits any of that.
+		case !matches && unconfirmed && l.mayRepeat(s, s):
 		case c.acceptedAt != notEver:
 			due, asked = c.due, matches
 		// Under at-least-once, an owner may send a copy and end before it commits the verdict.
