@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 	"time"
@@ -117,6 +118,40 @@ func TestCheckpointWithCommitIsReadAfterRollback(t *testing.T) {
 
 		s = d.start(release, "run")
 		s.awaitHold(true)
+		d.deliver(want, "after", 1)
+		s.stop()
+	})
+}
+
+// expireCommits leaves a stopped group as it is after eight days: without commits, and with a checkpoint of that age.
+func (d *deployment) expireCommits() {
+	d.t.Helper()
+	topic := "__" + d.name + "-progress"
+	testkafka.SetTopicConfig(d.t, d.broker, topic, "message.timestamp.type", "CreateTime")
+	last := d.awaitRecord(topic, "the checkpoint of a clean stop", func(r *kgo.Record) bool {
+		return bytes.Contains(r.Value, []byte(`"drained":true`))
+	})
+	d.produce(&kgo.Record{Topic: topic, Partition: last.Partition, Key: last.Key, Value: last.Value, Timestamp: time.Now().AddDate(0, 0, -8)})
+	d.deleteGroup(d.name)
+}
+
+func TestCheckpointReplacesExpiredCommitAfterUpgradeAndRollback(t *testing.T) {
+	eachSupportedMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
+		d := deploy(t, 1, "").with("\nsources:", smallCommits)
+		paused := d.name + "-paused"
+		d.broker.CreateTopic(paused, 1, nil)
+		d.cli(from, "targets", "pause", paused)
+		want, backlog := d.scatter(paused)
+		s := d.start(from, "run")
+		d.requireDelivered(d.name, want)
+		d.awaitRecords(1)
+		s.stop()
+		d.expireCommits()
+
+		s = d.start(to, "run")
+		s.awaitUnheld(len(backlog))
+		d.changeTarget(to, 1, "resume", paused)
+		d.requireDelivered(paused, backlog)
 		d.deliver(want, "after", 1)
 		s.stop()
 	})

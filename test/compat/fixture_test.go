@@ -65,7 +65,12 @@ func deploy(t *testing.T, partitions int, deadLetters string) *deployment {
 
 func deployOn(t *testing.T, broker testkafka.Broker, partitions int, deadLetters string) *deployment {
 	t.Helper()
-	d := &deployment{t: t, broker: broker, name: testkafka.UniqueName(t), config: filepath.Join(t.TempDir(), "scheduler.yaml"), data: t.TempDir()}
+	return deployAs(t, broker, testkafka.UniqueName(t), partitions, deadLetters)
+}
+
+func deployAs(t *testing.T, broker testkafka.Broker, name string, partitions int, deadLetters string) *deployment {
+	t.Helper()
+	d := &deployment{t: t, broker: broker, name: name, config: filepath.Join(t.TempDir(), "scheduler.yaml"), data: t.TempDir()}
 	broker.CreateTopic(d.name, 1, nil)
 	broker.CreateTopic(d.name+"-retry", 1, nil)
 	for _, suffix := range []string{"-delay", "-dlq"} {
@@ -181,6 +186,35 @@ func (d *deployment) awaitRecord(topic, what string, match func(*kgo.Record) boo
 		}
 		require.NoError(d.t, ctx.Err(), "%s has no record with %s", topic, what)
 	}
+}
+
+// committedRecords reads a topic with one partition to its end.
+func (d *deployment) committedRecords(topic string) (records []*kgo.Record) {
+	d.t.Helper()
+	ctx, cancel := context.WithTimeout(d.t.Context(), timeout)
+	defer cancel()
+	end := d.endOf(topic)
+	client := testkafka.Client(d.t, d.broker, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer client.PurgeTopicsFromConsuming(topic)
+	for next := int64(0); next < end; {
+		for _, r := range client.PollFetches(ctx).Records() {
+			next = r.Offset + 1
+			if !r.Attrs.IsControl() {
+				records = append(records, r)
+			}
+		}
+		require.NoError(d.t, ctx.Err(), "%s was read to offset %d of %d", topic, next, end)
+	}
+	return records
+}
+
+// endOf returns the end offset of a topic's first partition.
+func (d *deployment) endOf(topic string) int64 {
+	d.t.Helper()
+	ends, err := testkafka.Admin(d.t, d.broker).ListEndOffsets(d.t.Context(), topic)
+	require.NoError(d.t, err)
+	require.NoError(d.t, ends.Error())
+	return ends[topic][0].Offset
 }
 
 // awaitStored waits until one of the group's own topics, such as "progress", has a record whose value matches the pattern.

@@ -48,6 +48,9 @@ func startExercise(t *testing.T, v, release version) exercised {
 		d = d.withSchedules()
 		d.setReport(v)
 	}
+	if release.since("0.6.0") {
+		d = d.with("\nsources:", "\nmemory: {cache_dir: "+t.TempDir()+"}\nsources:")
+	}
 	d.produce(
 		d.delayed(0, "pending", time.Hour), d.delayed(0, "due", 0),
 		d.record("-retry", 0, "retried", "original-topic", d.name, "retry-count", "1"),

@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"errors"
 	"strconv"
 	"testing"
 
@@ -29,9 +28,7 @@ func TestKilledReplayOfShuffledKeysResumesAfterVersionChange(t *testing.T) {
 		half := d.killReplay(from, s, "", d.name+"-dlq", n)
 		s.stop()
 
-		db := d.openStore("")
-		_, err := db.Exec("update replay set alive = 0") // Saves waiting for the lease to end.
-		require.NoError(t, errors.Join(err, db.Close()))
+		d.endReplayLeases()
 		done := decode[replay](t, d.cli(to, "dlq", "replay", "--resume", half.ID, "--yes", "-o", "json"))
 		require.Equal(t, replay{ID: half.ID, State: "done", Selected: n, Sent: n}, done)
 		d.requireDelivered(d.name, want)
