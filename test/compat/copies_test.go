@@ -72,7 +72,6 @@ func TestCarriedRecordsArriveOnceAfterUpgradeOrRollback(t *testing.T) {
 // 0.2.0 does not carry held records, but it must hold the copies that later versions make of them.
 func TestCarriedHeldRecordStaysHeldAfterRollback(t *testing.T) {
 	eachRelease(t, since("0.2.0"), func(t *testing.T, release version) {
-		const day = 24 * time.Hour
 		d := deploy(t, 2, "").with("-delay]", "-delay], carry: true").exactlyOnce()
 		d.retain(30 * day)
 		var held []string

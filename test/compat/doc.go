@@ -5,6 +5,9 @@
 // for releases that lack a feature. A new test needs a mixed group and a rollback only with the last release. Do not use
 // lastRelease for a release that lacks a feature, because the next one has it.
 //
+// TestOperationsEndAsInLastRelease runs ordinary operations through the last release and this checkout, and compares the
+// targets, the dead letters and the commands' answers. An intended change needs an entry in differences, with its reason.
+//
 // TestAPI* compare the public interfaces, and TestUpgrade* is one rolling upgrade. CI selects them by these prefixes, so
 // give other tests other names. With TEST_RELEASES=last, only the last release is built and tested:
 //
