@@ -42,6 +42,8 @@ type recipe struct {
 	size func(number int) int
 	// named gives each record a delay-name header, with the record's key as its value. The scheduler does not forward that header.
 	named bool
+	// compressible makes all but the first sixteenth of the value zeros.
+	compressible bool
 }
 
 // at returns a function that gives every record the same due time.
@@ -99,6 +101,9 @@ func (r recipe) make(first, n int) []delay.Outgoing {
 		key := take(appendKey(free, number))
 		due := take(strconv.AppendInt(free, r.due(number).UnixMilli(), 10))
 		value := take(load.Noise(append(free, due...), uint64(number), r.valueBytes(number)-len(due)))
+		if r.compressible {
+			clear(value[max(len(value)/16, len(due)):])
+		}
 		start := len(headers)
 		headers = append(headers,
 			delay.Header{Key: []byte(traceHeader), Value: take(load.Noise(free, ^uint64(number), traceBytes))},

@@ -44,7 +44,16 @@ func (b *bench) reads(ctx context.Context, w readsRow) {
 	f := b.withExactProgress().fixture(ctx)
 	defer f.close()
 	p := f.startForReads(ctx, w, brokers)
+	if w.overdue {
+		p.stop() // It has committed offsets; without any, overdue records would wait for an operator.
+	}
 	size, first := f.loadForReads(ctx, w, p)
+	var began time.Time
+	if w.overdue {
+		syncDisks()
+		began = time.Now()
+		p = f.startForReads(ctx, w, brokers)
+	}
 
 	before := p.usage()
 	readBefore := p.bytesRead()
@@ -72,9 +81,26 @@ func (b *bench) reads(ctx context.Context, w readsRow) {
 	b.say("  %.0f fetch requests in all; after indexing, %.0f MB from sockets and files, and %v of CPU time",
 		metrics["delay_scheduler_fetch_requests_total"], read/1e6, after.cpu-before.cpu)
 	b.reportFetched(w, fetched, float64(size))
-	b.reportReadsTiming(w, b.cluster.read(ctx, f.target))
+	delivered := b.cluster.read(ctx, f.target)
+	reportFaults(b.report, w.title(), delivered.faults(w.records))
+	if w.backlog() {
+		firstAppend, lastAppend := delivered.appendSpan()
+		b.reportBacklogTime(w, lastAppend.Sub(cmp.Or(began, firstAppend)), f.copyTime(ctx, w.records, brokers))
+	} else {
+		b.reportReadsTiming(w, delivered)
+	}
 	b.report.judge(goalOverBudget, quotientFigure(w.title()+": peak RSS / documented total", float64(after.peak)/float64(documented)).
 		detail("%d MiB of %d MiB", after.peak>>20, documented>>20))
+}
+
+// copyTime returns how long a plain copy of the source's n records takes through the given addresses.
+func (f *fixture) copyTime(ctx context.Context, n int, brokers []string) time.Duration {
+	own := *f.b
+	own.o.records = n
+	own.cluster = must(openCluster(brokers))
+	f.onClose(func() { _ = own.cluster.close() })
+	syncDisks()
+	return own.copy(ctx, f.source, f.topic(ctx, "copy"), openOwn).took
 }
 
 // distantCluster starts a broker that the returned bench reaches directly. At the returned addresses, its answers are delayed.
@@ -124,20 +150,26 @@ func (f *fixture) limitFetches(ctx context.Context, clientID string, rate float6
 	f.onClose(func() { alter(true) })
 }
 
-// loadForReads writes the records and waits until they are pending. It returns their size and the first due time.
+// loadForReads writes the records and waits until a running scheduler has read them. It returns their size and the first due time.
 func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (size int64, first time.Time) {
 	began := time.Now()
 	first = began.Add(cmp.Or(f.b.o.readsLead, w.lead()))
-	if w.paused {
+	if w.backlog() {
 		first = began.Add(-w.span)
 	}
 	records := recipe{target: f.target, due: dueWithin(first, w.span), size: func(int) int { return smallValue }}
+	records.named = w.named
+	records.compressible = w.compressed
 	if w.ordered {
 		records.due = func(number int) time.Time {
 			return first.Add(w.span / time.Duration(w.records) * time.Duration(number))
 		}
 	}
-	sender := must(load.NewSender(kafka.ProducerOptions{Options: f.b.cluster.options(), Linger: linger, MaxBatchBytes: javaBatchBytes}))
+	producer := kafka.ProducerOptions{Options: f.b.cluster.options(), Linger: linger, MaxBatchBytes: javaBatchBytes}
+	if w.compressed {
+		producer.Compression = "zstd"
+	}
+	sender := must(load.NewSender(producer))
 	defer func() { _ = sender.Close(ctx) }() // The sender is already closed unless writing failed.
 	must(load.Plan{Count: w.records}.Run(ctx, began, func(_ time.Time, from, n int) error {
 		batch := records.make(from, n)
@@ -145,6 +177,9 @@ func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (siz
 		return sender.Send(ctx, f.source, batch)
 	}))
 	check(sender.Close(ctx))
+	if w.overdue {
+		return size, first
+	}
 	if w.paused {
 		p.await(ctx, timeoutFor(w.records), slowPoll, "the backlog to be paused", func(s status) bool { return s.limited(f.target) == w.records })
 	} else if err := try(func() { p.awaitPendingBefore(ctx, w.records, first) }); err != nil {
@@ -174,21 +209,31 @@ func (p *process) countExplanations(ctx context.Context) int {
 
 func (b *bench) reportFetched(w readsRow, fetched, delivered float64) {
 	f := quotientFigure(w.title()+": bytes refetched / delivered", fetched/delivered).detail("%.2f GB", fetched/1e9)
-	if w.exceedsQuota() {
+	if w.exceedsQuota() || w.most == 0 {
 		b.report.add(f)
 		return
 	}
 	b.report.judge(w.goal(), f)
 }
 
+func (b *bench) reportBacklogTime(w readsRow, took, copied time.Duration) {
+	f := quotientFigure(w.title()+": time to deliver / plain copy", took.Seconds()/copied.Seconds()).
+		detail("%.1f s against %.1f s", took.Seconds(), copied.Seconds())
+	if w.needsLink() && w.copies > 0 {
+		b.report.judge(goal{must: w.copies}, f)
+		return
+	}
+	b.report.add(f)
+}
+
 func (b *bench) reportReadsTiming(w readsRow, delivered deliveries) {
-	reportFaults(b.report, w.title(), delivered.faults(w.records))
 	late := spreadOf(delivered.lateness())
 	f := valueFigure(w.title()+": p99 lateness", wholeMillis, late.P99).detail("p50: %.0f ms, max: %.0f ms", late.P50, late.Max)
 	switch {
-	case w.paused:
-		first, last := delivered.appendSpan()
-		b.report.add(valueFigure(w.title()+": time to deliver", seconds, last.Sub(first).Seconds()))
+	case w.needsLink() && w.p99 > 0:
+		required := goalScattered
+		required.must = w.p99
+		b.report.judge(required, f)
 	case w.exceedsQuota():
 		b.report.add(f)
 	default:

@@ -14,6 +14,8 @@ func (all results) readsSummary(measurement string) string {
 		case f.Measurement != measurement:
 		case strings.HasSuffix(f.Name, "refetched / delivered"):
 			parts = append(parts, fmt.Sprintf("%.1f times", f.Value))
+		case strings.HasSuffix(f.Name, "deliver / plain copy"):
+			parts = append(parts, fmt.Sprintf("(as long as %.1f plain copies)", f.Value))
 		case strings.HasSuffix(f.Name, "p99 lateness"):
 			parts = append(parts, fmt.Sprintf("(p99 lateness %s ms)", withCommas(int(f.Value))))
 		}

@@ -22,12 +22,19 @@ type readsRow struct {
 	records  int
 	span     time.Duration // the period in which the records are due
 	budget   int64
-	most     float64 // bytes refetched for each one delivered, without the cache
+	most     float64 // bytes refetched for each one delivered, without the cache; 0: no requirement
 	quota    float64 // consumer_byte_rate; 0: none
 
-	ordered   bool // the records are due in log order, not at random
-	paused    bool // the target is resumed when all records are due
-	simulated bool // it runs under synctest, with batches of 1 MB
+	// These are required with a round trip and without the cache. Zero adds no requirement.
+	copies float64 // the time to deliver, in plain copies of the log
+	p99    float64 // lateness in ms
+
+	overdue    bool // the scheduler starts when all records are due
+	named      bool // nothing can be sent before the log is read to its end
+	compressed bool // the batches compress to about a tenth
+	ordered    bool // the records are due in log order, not at random
+	paused     bool // the target is resumed when all records are due
+	simulated  bool // it runs under synctest, with batches of 1 MB
 
 	cache     bool
 	roundTrip time.Duration
@@ -36,15 +43,19 @@ type readsRow struct {
 var readsRows = []readsRow{
 	{id: "fixed", what: "in due order", records: 500_000, span: time.Minute, budget: leastBudget, most: 1.6, ordered: true},
 	{id: "50k", what: "scattered", records: 50_000, span: time.Minute, budget: leastBudget, most: 2.1},
-	{id: "500k", what: "scattered", records: 500_000, span: time.Minute, budget: leastBudget, most: 25},
+	{id: "500k", what: "scattered", records: 500_000, span: time.Minute, budget: leastBudget, most: 25, p99: 500},
 	{id: "quota", what: "under a quota", records: 500_000, span: time.Minute, budget: leastBudget, most: 25, quota: 50e6},
-	{id: "pause", what: "after a pause", records: 500_000, span: time.Minute, budget: leastBudget, most: 19, paused: true},
+	{id: "pause", what: "after a pause", records: 500_000, span: time.Minute, budget: leastBudget, most: 19, copies: 13, paused: true},
 	{id: "2m", what: "scattered", records: 2_000_000, span: 2 * time.Minute, budget: usualBudget, most: 12},
 	{id: "import", what: "imported", records: 500_000, span: 48 * time.Hour, budget: usualBudget, most: 10, simulated: true},
 	{id: "5m", what: "scattered", records: 5_000_000, span: 2 * time.Minute, budget: usualBudget, most: cachedReads, cache: true},
+	{id: "overdue", what: "overdue", records: 1_500_000, span: time.Minute, budget: usualBudget, most: 0.2, copies: 2, overdue: true},
+	{id: "named", what: "overdue with names", records: 1_000_000, span: time.Minute, budget: usualBudget, overdue: true, named: true},
+	{id: "zstd", what: "overdue with names, zstd", records: 250_000, span: time.Minute, budget: leastBudget, overdue: true, named: true, compressed: true},
 }
 
-// readsMeasurements returns each row without and with the cache, on loopback and with a network's round trip.
+// readsMeasurements returns each row without and with the cache, on loopback and with a network's round trip. An overdue
+// backlog is measured only without the cache.
 func readsMeasurements() (all []measurement) {
 	add := func(w readsRow) {
 		for _, roundTrip := range []time.Duration{0, networkRoundTrip} {
@@ -57,8 +68,10 @@ func readsMeasurements() (all []measurement) {
 		if !w.cache {
 			add(w)
 		}
-		w.cache = true
-		add(w)
+		if !w.overdue {
+			w.cache = true
+			add(w)
+		}
 	}
 	return all
 }
@@ -101,6 +114,12 @@ func (w readsRow) cacheSize() int64 { return max(2*int64(w.records)*smallValue, 
 
 // exceedsQuota reports whether the refetches need more than the quota, so that records must be late.
 func (w readsRow) exceedsQuota() bool { return w.quota > 0 && !w.cache }
+
+// backlog reports whether all records are due before the first can be sent.
+func (w readsRow) backlog() bool { return w.paused || w.overdue }
+
+// needsLink reports whether the round trip limits how fast payloads are read again.
+func (w readsRow) needsLink() bool { return w.roundTrip > 0 && !w.cache }
 
 func (w readsRow) goal() goal {
 	if w.cache {

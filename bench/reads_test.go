@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -22,6 +23,15 @@ func TestReadsAreMergedIntoPageAndHeadline(t *testing.T) {
 	}
 	require.Contains(t, all.render("benchmarks.md"), "| 500 k scattered | 1 min | 32 MiB | 14.0 times (p99 lateness 30 ms) | 1.1 times (p99 lateness 30 ms) |")
 	require.Regexp(t, `\n- .*14\.0 times.*1\.1 times.*\n<!-- End`, all.render("headline.md"))
+}
+
+func TestBacklogIsJudgedAgainstPlainCopy(t *testing.T) {
+	w := readsRow{id: "overdue", copies: 2, roundTrip: networkRoundTrip}
+	for took, missed := range map[time.Duration]bool{19 * time.Second: false, 21 * time.Second: true} {
+		b := &bench{report: reportOf("Monday")}
+		b.reportBacklogTime(w, took, 10*time.Second)
+		require.Equal(t, missed, b.report.missed(), took)
+	}
 }
 
 func TestScaledReadsAreNotPublished(t *testing.T) {
