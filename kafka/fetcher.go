@@ -37,15 +37,17 @@ type FetchOptions struct {
 	PollInterval time.Duration
 	// BufferBytes limits the memory of fetch responses for lagging partitions, summed over all brokers. A response counts from
 	// its request until its batches are released (Batch.Release), but for at most half a second. Responses for Recall have a
-	// separate limit of the same size. Default: no limit.
+	// separate limit of the same size, or of twice RecallBytes if that is more. Default: no limit.
 	BufferBytes int64
+	// RecallBytes limits one response for Recall. Default and minimum: MaxBytes.
+	RecallBytes int32
 }
 
 func (o FetchOptions) forFetcher() fetch.Options {
 	return fetch.Options{
 		Options: o.forConnection(), MaxWait: o.MaxWait, MaxBytes: o.MaxBytes,
 		PartitionBytes: o.PartitionBytes, HangingAfter: o.HangingAfter, IdleInterval: o.IdleInterval, PollInterval: o.PollInterval,
-		BufferBytes: o.BufferBytes,
+		BufferBytes: o.BufferBytes, RecallBytes: o.RecallBytes,
 	}
 }
 

@@ -31,13 +31,17 @@ const (
 const DLQMemoryNeed = fixedMemory + dlqMemory
 
 const (
-	// FetchResponses is how many full fetch responses may be in memory at once.
+	// FetchResponses is how many full fetch responses may be in memory at once for lagging readers. As many again are for refetches.
 	FetchResponses = 3
-	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. A response doubles when decompressed, so the
-	// three that may be in memory at once take about a fifth of the budget.
-	fetchShare = 32
-	minFetch   = 1 << 20
-	maxFetch   = 16 << 20
+	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. Those six responses, the connections' spare
+	// buffers and the decoded records take about a fifth of the budget.
+	fetchShare = 64
+	// With responses below efficientFetch, a connection mostly waits for round trips. Refetches read the log many times, so they
+	// get that size even with a small budget, up to memory.budget / refetchShare. The excess comes out of fixedMemory.
+	efficientFetch = 4 << 20
+	refetchShare   = 8
+	minFetch       = 1 << 20
+	maxFetch       = 16 << 20
 	// maxPartitionFetch limits the bytes of one partition in a fetch response.
 	maxPartitionFetch = 1 << 20
 )
@@ -46,6 +50,12 @@ const (
 func FetchBytes(c *config.Config) (response, partition int32) {
 	n := int32(min(max(int64(c.Memory.Budget)/fetchShare, minFetch), maxFetch))
 	return n, min(n, maxPartitionFetch)
+}
+
+// RefetchBytes returns the size limit of a response that reads payloads again.
+func RefetchBytes(c *config.Config) int32 {
+	response, _ := FetchBytes(c)
+	return max(response, int32(min(int64(c.Memory.Budget)/refetchShare, efficientFetch)))
 }
 
 // LimitMemory sets the Go runtime's memory limit, unless GOMEMLIMIT is set. Without a limit the

@@ -8,6 +8,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -143,6 +144,10 @@ func (d *decoder) appendRecords(b *batch) error {
 			return b.malformed(n)
 		}
 		at = r.offset + 1
+	}
+	kept := d.records[before:]
+	if b.is(codecMask) && len(kept) < b.count/2 { // A few records must not keep the whole decompressed batch in memory.
+		copy(kept, clone.Records(kept))
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ type Options struct {
 	IdleInterval   time.Duration
 	PollInterval   time.Duration
 	BufferBytes    int64
+	RecallBytes    int32
 }
 
 func (o Options) withDefaults() Options {
@@ -37,6 +38,17 @@ func (o Options) withDefaults() Options {
 	o.HangingAfter = cmp.Or(o.HangingAfter, DefaultHangingAfter)
 	o.IdleInterval = cmp.Or(o.IdleInterval, statusInterval)
 	return o
+}
+
+// refetchResponseBytes returns the size limit of a refetch's response.
+func (o Options) refetchResponseBytes() int32 { return max(o.RecallBytes, o.MaxBytes) }
+
+// refetchBufferBytes returns the limit on all such responses. It lets one be fetched while the last is decoded.
+func (o Options) refetchBufferBytes() int64 {
+	if o.BufferBytes <= 0 {
+		return 0
+	}
+	return max(o.BufferBytes, 2*int64(o.RecallBytes))
 }
 
 func (o Options) validate() error {
@@ -106,7 +118,8 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 		nodes:    make(map[string]*nodeRef),
 		sizes:    make(map[connection.TopicPartition]logSizes),
 	}
-	f.quickLimit, f.refetchLimit = newResponseLimit(o.BufferBytes), newResponseLimit(o.BufferBytes)
+	f.quickLimit = newResponseLimit(o.BufferBytes)
+	f.refetchLimit = newResponseLimit(o.refetchBufferBytes())
 	f.throttling = connection.NewThrottling(conf.ClientID, "consumer_byte_rate", f.metrics.throttled, f.log)
 	f.wg.Go(func() { f.leaders.run(ctx) })
 	return f, nil

@@ -90,6 +90,7 @@ func newNode(f *Fetcher, addr string) *node {
 	n.tail = newPoller(n, "tail", f.conf, f.metrics)
 	for i := range n.refetch {
 		n.refetch[i] = newPoller(n, "past", f.conf, f.metrics)
+		n.refetch[i].maxBytes = n.opts.refetchResponseBytes()
 		if i > 0 { // Each connection keeps a buffer of its largest response.
 			n.refetch[i].maxBytes = n.opts.PartitionBytes
 		}

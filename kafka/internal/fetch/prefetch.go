@@ -70,7 +70,7 @@ func (s *stream) gapBytes() int64 {
 	first := r.ranges[0].From
 	done := float64(s.next-first) / float64(r.ranges[len(r.ranges)-1].Below-first)
 	now := time.Now()
-	requestBytes := min(s.node.refetch[0].latency.gapBytes(), int64(s.fetcher.opts.MaxBytes))
+	requestBytes := min(s.node.refetch[0].latency.gapBytes(), int64(s.fetcher.opts.refetchResponseBytes()))
 	return r.prefetch.gapBytes(done, requestBytes/int64(s.node.usableConnections(now)), now)
 }
 

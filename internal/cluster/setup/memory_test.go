@@ -1,0 +1,20 @@
+package setup
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+)
+
+func TestFetchSizeFollowsBudget(t *testing.T) {
+	for budgetMiB, wantMiB := range map[config.Bytes]struct{ read, refetch int32 }{8: {1, 1}, 32: {1, 4}, 256: {4, 4}, 4096: {16, 16}} {
+		var c config.Config
+		c.Memory.Budget = budgetMiB << 20
+		response, partition := FetchBytes(&c)
+		require.Equal(t, wantMiB.read<<20, response, "a budget of %d MiB", budgetMiB)
+		require.Equal(t, wantMiB.refetch<<20, RefetchBytes(&c), "a budget of %d MiB", budgetMiB)
+		require.EqualValues(t, 1<<20, partition)
+	}
+}
