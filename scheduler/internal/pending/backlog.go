@@ -94,7 +94,7 @@ func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / en
 func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
 
 func (b *backlog) bytes() int64 {
-	n := int64(len(b.refetching.missing)) * refetchingBytes
+	n := b.refetching.bytes()
 	for _, l := range b.active {
 		n += l.evicted.keys.Bytes()
 	}
@@ -171,7 +171,9 @@ func (b *backlog) resolve(l *Lane, offset int64, m delay.Message) {
 		to = &l.evicted.refetched
 		b.activate(l)
 	}
-	*to = append(*to, b.refetching.resolve(l, offset, m)...)
+	sendable := b.refetching.resolve(l, offset, m)
+	*to = append(*to, sendable...)
+	clear(sendable) // They share an array with the records that still wait, which would keep their payloads in memory.
 }
 
 func (b *backlog) flushRefetched() {

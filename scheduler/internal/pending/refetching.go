@@ -1,13 +1,18 @@
 package pending
 
 import (
+	"maps"
 	"slices"
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 )
 
-const refetchingBytes = 96 // the memory that one record takes in the maps of a refetchSet
+// One record takes refetchingBytes in the maps of a refetchSet when they are full, and maxRefetchingBytes when they have just grown.
+const (
+	refetchingBytes    = 96
+	maxRefetchingBytes = 160
+)
 
 // tie identifies the records of a lane that have the same due time. These "tied" records are sent in offset order.
 type tie struct {
@@ -25,18 +30,27 @@ type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // records of one lane and due time, in offset order; the first of each slice lacks its payload
 	evicted int                      // how many records in missing came from a lane's evictedQueue, in due order
-	peak    int                      // the largest size that the map in the field missing has had
+	removed int                      // how many records have left the maps since those were made
 }
 
 func newRefetchSet() refetchSet {
 	return refetchSet{missing: map[int64]missingPayload{}, ties: map[tie][]bucket.Entry{}}
 }
 
-// trim replaces the maps once they are empty, because a map never shrinks.
+// trim replaces the maps once half of their records have left. A map never shrinks, and even grows while its keys are replaced.
 func (r *refetchSet) trim() {
-	if r.peak > leastRefetching && len(r.missing) == 0 && len(r.ties) == 0 {
-		*r = newRefetchSet()
+	if r.removed <= max(len(r.missing), leastRefetching) {
+		return
 	}
+	r.missing = maps.Collect(maps.All(r.missing))
+	r.ties = maps.Collect(maps.All(r.ties))
+	r.removed = 0
+}
+
+// bytes returns the size of the maps.
+func (r *refetchSet) bytes() int64 {
+	waiting := len(r.missing)
+	return int64(waiting+min(r.removed, waiting)) * maxRefetchingBytes
 }
 
 type missingPayload struct {
@@ -52,7 +66,6 @@ func (r *refetchSet) add(l *Lane, e bucket.Entry, evicted bool) {
 	at := tie{e.Due, e.Lane}
 	r.missing[e.Offset] = missingPayload{at, evicted}
 	r.ties[at] = append(r.ties[at], e)
-	r.peak = max(r.peak, len(r.missing))
 	if evicted {
 		r.evicted++
 		l.evicted.requested++
@@ -83,6 +96,7 @@ func (r *refetchSet) forget(l *Lane, offset int64) {
 		l.evicted.requested--
 	}
 	delete(r.missing, offset)
+	r.removed++
 }
 
 // resolve gives a waiting record its refetched payload m, or removes the record if m is nil. It removes and returns the records
