@@ -24,7 +24,7 @@ type page struct {
 	more bool
 }
 
-// pageLimit is how many decompressed bytes one decoding step may produce before it stops. 0 means no limit.
+// pageLimit is how many decompressed bytes one decoding step may keep before it stops. 0 means no limit.
 type pageLimit int
 
 // offsetFilter reports whether any offset in [first, last] should be decoded. It is called with ascending offsets.
@@ -71,7 +71,7 @@ type decoder struct {
 	from         int64
 	wanted       offsetFilter
 	headers      *headerSlab
-	decompressed int   // bytes decompressed so far
+	decompressed int   // decompressed bytes that the records keep in memory
 	limit        int64 // most decompressed bytes that one batch may have
 
 	aborted  []*sarama.AbortedTransaction // aborted transactions not yet reached, sorted by first offset
@@ -115,7 +115,6 @@ func (d *decoder) appendRecords(b *batch) error {
 	if err != nil {
 		return err
 	}
-	d.decompressed += len(plain)
 	if d.wanted == nil {
 		d.records = slices.Grow(d.records, b.count)
 	}
@@ -146,10 +145,23 @@ func (d *decoder) appendRecords(b *batch) error {
 		at = r.offset + 1
 	}
 	kept := d.records[before:]
+	size := len(plain)
 	if b.is(codecMask) && len(kept) < b.count/2 { // A few records must not keep the whole decompressed batch in memory.
 		copy(kept, clone.Records(kept))
+		size = payloadBytes(kept)
 	}
+	d.decompressed += size
 	return nil
+}
+
+func payloadBytes(records []delay.Record) (n int) {
+	for i := range records {
+		n += len(records[i].Key) + len(records[i].Value)
+		for _, h := range records[i].Headers {
+			n += len(h.Key) + len(h.Value)
+		}
+	}
+	return n
 }
 
 // messageSet decodes the format before Kafka 0.11, which has no headers or transactions.

@@ -77,7 +77,7 @@ func (s *stream) gapBytes() int64 {
 // seekWanted moves a prefetch to the next wanted offset, and sizes an ordinary fetch there.
 func (s *stream) seekWanted() {
 	r := s.refetch
-	read, ok := r.planRead(s.next, s.gapBytes(), s.fetcher.opts.PartitionBytes)
+	read, ok := r.planRead(s.next, s.gapBytes(), s.refetchSizeLimit())
 	if !ok {
 		r.at = len(r.ranges)
 		return
@@ -96,7 +96,7 @@ func (s *stream) deliverRound(ctx context.Context) bool {
 	p := s.refetch.prefetch
 	retrying := s.poll == pollAlone || !s.failure.since.IsZero()
 	if len(p.ahead) == 0 && !retrying {
-		if reads := s.refetch.planRound(s.next, s.gapBytes(), s.fetcher.opts.PartitionBytes); len(reads) > 1 {
+		if reads := s.refetch.planRound(s.next, s.gapBytes(), s.refetchSizeLimit()); len(reads) > 1 {
 			s.fetchRound(ctx, reads)
 		}
 	}
@@ -138,7 +138,7 @@ func (s *stream) fetchRound(ctx context.Context, reads []plannedRead) {
 	for failed := false; len(waiting) > 0 && !failed; {
 		select {
 		case a := <-replies:
-			results[waiting[a.request]] = s.decodeAhead(a, pageLimit(refetchBytes/len(reads)))
+			results[waiting[a.request]] = s.decodeAhead(a)
 			delete(waiting, a.request)
 			failed = a.err != nil
 		case now := <-check.C:
@@ -178,7 +178,7 @@ func (s *stream) queueRound(reads []plannedRead, replies chan result) map[*parti
 }
 
 // decodeAhead returns the zero value if the read failed.
-func (s *stream) decodeAhead(a result, limit pageLimit) readAhead {
+func (s *stream) decodeAhead(a result) readAhead {
 	if a.err != nil || !errors.Is(a.part.Err, sarama.ErrNoError) {
 		a.part.release()
 		return readAhead{}
@@ -186,7 +186,7 @@ func (s *stream) decodeAhead(a result, limit pageLimit) readAhead {
 	s.lastResponse = time.Now()
 	p := s.refetch.prefetch
 	p.sharing = max(p.sharing, a.served)
-	return readAhead{page: s.decodeRefetched(a.part, a.request.from, limit), from: a.request.from}
+	return readAhead{page: s.decodeRefetched(a.part, a.request.from), from: a.request.from}
 }
 
 // served counts the partitions that got records. With tiered storage, that can be just one of a request. f may be nil.

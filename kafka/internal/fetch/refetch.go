@@ -18,17 +18,16 @@ const (
 	minFetchBytes = 4 << 10
 	// initialRecordBytes is the assumed size of a record, for sizing a refetch before any record was seen.
 	initialRecordBytes = 512
-	// refetchBytes limits how much of a response is decompressed when records are read again. The remainder needs another fetch.
-	refetchBytes = 32 << 20
 )
 
 // refetch holds the offset ranges whose records a stream must read again, and how far the stream has got.
 type refetch struct {
 	logSizes
 
-	ranges   []scheduler.Range
-	at       int
-	prefetch *prefetch // nil unless the ranges have a deadline
+	ranges    []scheduler.Range
+	at        int
+	prefetch  *prefetch // nil unless the ranges have a deadline
+	expansion float64   // bytes of wanted records for each byte of the log, in the last response
 }
 
 // Recall starts a stream that reads the given offset ranges of a partition again. It implements scheduler.Recaller.
@@ -127,12 +126,21 @@ func (s *stream) seek() {
 	if r.ranges[r.at].Exact {
 		s.next = r.ranges[r.at].From
 	}
-	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.fetcher.opts.PartitionBytes)
+	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.refetchSizeLimit())
 }
 
-// decodeRefetched returns the wanted records of a fetch at an offset, and releases the response.
-func (s *stream) decodeRefetched(part *partitionData, from int64, limit pageLimit) (p page) {
+// refetchSizeLimit returns how much of the log holds about Options.PartitionBytes of wanted records, once they are decompressed.
+func (s *stream) refetchSizeLimit() int32 {
+	limit := int64(s.fetcher.opts.PartitionBytes)
+	compressed := int64(float64(limit) / max(s.refetch.expansion, 1))
+	return int32(min(max(compressed, s.refetch.batchBytes, minFetchBytes), limit))
+}
+
+// decodeRefetched returns the wanted records of a fetch at an offset, and releases the response. Records beyond
+// Options.PartitionBytes need another fetch.
+func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
 	defer part.release()
+	limit := pageLimit(s.fetcher.opts.PartitionBytes)
 	s.fetcher.decoders.run(part, func() {
 		p = decodePage(s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
@@ -144,11 +152,14 @@ func (s *stream) decodeRefetched(part *partitionData, from int64, limit pageLimi
 	s.fetcher.metrics.refetched.Add(float64(p.scanned))
 	s.fetcher.metrics.refetchedBytes.Add(float64(len(part.records)))
 	s.refetch.measure(part.records)
+	if p.scanned > 0 {
+		s.refetch.expansion = float64(payloadBytes(p.records)) / float64(int64(p.scanned)*s.refetch.recordBytes)
+	}
 	return p
 }
 
 func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
-	p := s.decodeRefetched(part, s.next, refetchBytes)
+	p := s.decodeRefetched(part, s.next)
 	switch {
 	case p.next > s.next:
 	case p.err != nil:

@@ -3,12 +3,17 @@ package fetch
 import (
 	"runtime"
 	"testing"
+	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/scheduler"
 )
 
 func TestRefetchesHaveTheirOwnResponseSize(t *testing.T) {
@@ -26,6 +31,30 @@ func TestRefetchesHaveTheirOwnResponseSize(t *testing.T) {
 	require.Len(t, n.refetch[0].take(), 4)
 	require.EqualValues(t, 3<<20, f.quickLimit.bytes)
 	require.EqualValues(t, 8<<20, f.refetchLimit.bytes)
+}
+
+func TestRefetchOfCompressedLogComesInSmallBatches(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		const n, valueBytes, partitionBytes = 100, 20_000, 100_000
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		client := testkafka.Client(t, b, kgo.ProducerBatchCompression(kgo.SnappyCompression()))
+		for range n {
+			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, valueBytes)}).FirstErr())
+		}
+		for _, deadline := range []time.Time{{}, time.Now().Add(time.Hour)} {
+			f := startFetcher(t, b, func(o *Options) { o.PartitionBytes = partitionBytes })
+			batches, records := refetchAll(t, f.Recall(topic, 0, anyTopic, []scheduler.Range{{Below: n, Deadline: deadline}}))
+			require.Len(t, records, n)
+			for _, batch := range batches {
+				require.LessOrEqual(t, len(batch.Records), partitionBytes/valueBytes+1)
+			}
+			var fetched dto.Metric
+			require.NoError(t, f.metrics.refetchedBytes.Write(&fetched))
+			const logBytes = n * valueBytes / 20
+			require.Less(t, fetched.GetCounter().GetValue(), 2.5*logBytes)
+		}
+	})
 }
 
 func TestFewWantedRecordsDoNotKeepDecompressedBatch(t *testing.T) {
