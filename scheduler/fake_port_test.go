@@ -42,6 +42,8 @@ type fakeOut struct {
 	opening  func() // if set, called before a port is opened
 	// batchSize, if above 0, makes the next ports Batchers with room for that many records.
 	batchSize int
+	// capacity, if above 0, is how many records of one lane may be in flight.
+	capacity int
 }
 
 func newFakeOut(c *fakeClock) *fakeOut {
@@ -175,6 +177,10 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	if p.shut || p.out.refuse[target] || p.out.clock.boot() >= p.lease {
 		return 0
 	}
+	entries = p.withinCapacity(entries)
+	if len(entries) == 0 {
+		return 0
+	}
 	if p.room > 0 && o != delay.AwaitingDLQ {
 		return p.keep(target, entries, o)
 	}
@@ -210,6 +216,21 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 		afterFunc(wait, func() { p.end(flying, entries, outcome) })
 	}
 	return len(entries)
+}
+
+// withinCapacity returns the first entries that may be in flight. The caller holds both locks.
+func (p *fakePort) withinCapacity(entries []bucket.Entry) []bucket.Entry {
+	free := p.out.capacity
+	if free == 0 {
+		return entries
+	}
+	for _, e := range p.flying {
+		if e.Lane == entries[0].Lane {
+			free--
+		}
+	}
+	p.full = p.full || len(entries) >= free
+	return entries[:min(len(entries), free)]
 }
 
 // afterFunc is time.AfterFunc, but arms no timer with zero, which can crash the race detector (see wait.Reset).

@@ -73,6 +73,16 @@ type reader struct {
 
 	hanging      *Transaction
 	hangingSince int64
+
+	backpressure backpressure
+}
+
+// batches returns the stream's channel, or nil while the reader takes no batch.
+func (r *reader) batches() <-chan Batch {
+	if r.backpressure.waiting {
+		return nil
+	}
+	return r.cursor.batches()
 }
 
 // open starts reading at an offset, or at the log's start for -1. The stream first checks for a truncation below r.reached.
@@ -95,6 +105,7 @@ func (r *reader) resume(at int64, reached offset.Position) Stream {
 func (r *reader) close() {
 	r.cursor.close()
 	r.stalled, r.paused = false, false
+	r.backpressure = backpressure{}
 }
 
 // stall stops reading until memory is free. It drops the rest of the batch, which would pin a whole fetch response.
@@ -134,6 +145,7 @@ func (r *reader) extend(to offset.Position, position int64) {
 
 // observe saves a batch's fetch error, log end and hanging transaction, and logs errors and truncations.
 func (r *reader) observe(b *Batch, position int64) {
+	r.backpressure.observe(b, r.clock.Boot())
 	switch {
 	case b.Err != nil && r.err == nil:
 		r.log.Warn("partition cannot be read", zap.Error(b.Err))

@@ -25,11 +25,12 @@ func (p *partition) turn() time.Duration {
 	moreDue, sendAt := p.send(now)
 	carryAt := p.carry(now)
 	idleUntil, commitAt := p.commit(now)
+	readAt := p.awaitSender(now.boot)
 	p.publishStatus(now)
 	if moreDue || p.hasFetchedRecords() {
 		return 0
 	}
-	return p.sleep(now, idleUntil, min(sendAt, carryAt, commitAt))
+	return p.sleep(now, idleUntil, min(sendAt, carryAt, commitAt, readAt))
 }
 
 // readClock reads the time and tells the parts that keep it.

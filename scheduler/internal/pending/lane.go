@@ -39,6 +39,8 @@ type Lane struct {
 	ready   readyQueue
 	evicted evictedQueue
 
+	throughput throughput
+
 	// returnedUpTo is the greatest (due time, offset) among the records that the forwarder returned unsent. It is valid if
 	// hasReturned is true.
 	returnedUpTo bucket.Key

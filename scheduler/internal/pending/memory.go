@@ -37,6 +37,7 @@ type memory struct {
 	reserved  int64 // charged for payloads that are being prefetched
 	paced     int64 // charged for payloads that rate-limited lanes have requested
 	prepaid   int64 // charged for payloads that are about to be added (Store.Prepay)
+	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
 	average   int64 // moving average of a record's cost
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow

@@ -146,6 +146,9 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		s.cfg.Cache.Add(rec, due)
 	}
 	l.pending++
+	if due <= s.now {
+		l.throughput.countRead()
+	}
 	s.expiry.seen = s.expiry.seen || req.Expires > 0
 	s.hours.add(due, 1)
 	if req.Conflict == nil { // Otherwise the record will not need its target's metadata.
@@ -251,6 +254,7 @@ func (s *Store) Finish(e bucket.Entry, o delay.Outcome) {
 	l.inFlight--
 	switch o {
 	case delay.Sent:
+		l.throughput.countDelivered(s.due.boot)
 		s.complete(e, Delivered)
 	case delay.DeadLettered:
 		s.awaitingDLQ.retryAt = 0
@@ -293,6 +297,7 @@ func (s *Store) remove(l *Lane, k bucket.Key) {
 	s.cfg.Cache.Remove(k)
 	s.entries--
 	if l.pending--; l.due == 0 {
+		l.throughput = throughput{}
 		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))
 	}
 	s.due.lanes.removeIfEmpty(l)

@@ -1,0 +1,172 @@
+package scheduler
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The backlog takes 8 MiB. A reader that never waits needs backlogReadTime for it, at 5,000 records a second.
+const (
+	backlogRecords  = 6000
+	backlogReadTime = (backlogRecords/50 + 1) * 10 * time.Millisecond
+	// A target takes 100 records at a time. With this time for each 100, it has 5/8 of the reader's speed.
+	fastAck = 32 * time.Millisecond
+)
+
+// withOutage runs a test in both modes, on a stopped scheduler whose target "a" needs the time ack for 100 records.
+func withOutage(t *testing.T, ack time.Duration, f func(t *testing.T, w *harness)) {
+	t.Helper()
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.limit = 10 << 20 // A full budget would also stop the reader.
+		w.topic.fetchSize = 50
+		w.topic.fetchTime = 10 * time.Millisecond
+		w.out.slow["a"] = ack
+		w.out.capacity = 100
+		w.group.transact(func(records int) txnOutcome { return txnOutcome{decided: ack * time.Duration(records) / 100} })
+		w.start()
+		w.after(5 * time.Second)
+		w.stopCleanly()
+		f(t, w)
+	})
+}
+
+func (w *harness) addBacklog() {
+	for i := range backlogRecords {
+		w.topic.putLarge(1200, delayHeaders("a", time.Duration(i*7919%1000)*time.Millisecond)...)
+	}
+}
+
+// startOverdue starts the scheduler when all records are due, and returns that time.
+func (w *harness) startOverdue() time.Time {
+	w.after(2 * time.Second)
+	w.start()
+	return time.Now()
+}
+
+// readPosition returns the next offset to read, which the status shows only after a delay.
+func (w *harness) readPosition() int64 {
+	next := make(chan int64)
+	w.s.all()[0].do(func(p *partition) { next <- p.store.Offsets().Next() })
+	return <-next
+}
+
+func (w *harness) sentAt(offset int64) time.Time {
+	w.t.Helper()
+	all := w.out.all()
+	i := slices.IndexFunc(all, func(s sent) bool { return s.offset == offset })
+	require.GreaterOrEqual(w.t, i, 0, "offset %d was not sent", offset)
+	return all[i].at
+}
+
+func TestOverdueBacklogIsReadOnce(t *testing.T) {
+	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+		w.limit = 2 << 20
+		w.addBacklog()
+		timer := w.topic.add("b", 0)
+		began := w.startOverdue()
+		w.after(10 * time.Second)
+		w.once(backlogRecords + 1)
+		require.Zero(t, w.status().ReadBack)
+		require.LessOrEqual(t, w.sentAt(timer).Sub(began), 2*backlogReadTime)
+	})
+}
+
+func TestReaderKeepsHalfItsSpeed(t *testing.T) {
+	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+		w.addBacklog()
+		timer := w.topic.add("b", 0)
+		w.startOverdue()
+		w.after(2 * backlogReadTime)
+		require.Greater(t, w.readPosition(), timer)
+		w.after(time.Minute)
+		w.once(backlogRecords + 1)
+	})
+}
+
+func TestReaderDoesNotWaitForRestrictedTarget(t *testing.T) {
+	for name, c := range map[string]struct {
+		ack     time.Duration
+		limit   Limit
+		failing bool
+	}{
+		"slow":    {ack: 100 * time.Millisecond},
+		"limited": {ack: time.Millisecond, limit: Limit{Rate: 3000}},
+		"paused":  {ack: fastAck, limit: Limit{Paused: true}},
+		"failing": {ack: fastAck, failing: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOutage(t, c.ack, func(t *testing.T, w *harness) {
+				w.limits().set("a", c.limit)
+				w.out.set(func() { w.out.refuse["a"] = c.failing })
+				w.addBacklog()
+				timer := w.topic.add("b", 0)
+				began := w.startOverdue()
+				w.after(backlogReadTime)
+				require.Greater(t, w.readPosition(), timer)
+				w.after(time.Second)
+				require.LessOrEqual(t, w.sentAt(timer).Sub(began), backlogReadTime)
+			})
+		})
+	}
+}
+
+func TestNamedBacklogDrainsAndItsCancelsWin(t *testing.T) {
+	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+		const cancelled = 40
+		w.limit = 2 << 20
+		for i := range backlogRecords {
+			w.topic.putLarge(1200, append(delayHeaders("a", time.Second), header("delay-name", strconv.Itoa(i)))...)
+		}
+		for i := range cancelled {
+			w.topic.cancel(strconv.Itoa(i))
+		}
+		w.startOverdue()
+		w.after(time.Minute)
+		w.once(backlogRecords - cancelled)
+		require.EqualValues(t, cancelled, slices.Min(w.out.offsets()))
+	})
+}
+
+func TestReaderDoesNotWaitWhileNamedRecordNeedsIt(t *testing.T) {
+	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+		w.topic.addNamed("timer", "b", 0)
+		w.addBacklog()
+		w.startOverdue()
+		w.after(backlogReadTime)
+		require.EqualValues(t, backlogRecords+1, w.readPosition())
+	})
+}
+
+func TestReaderStopsWaitingWhenSendingStops(t *testing.T) {
+	for name, stop := range map[string]func(*harness, *fakeLimiter){
+		"rebalance": func(w *harness, _ *fakeLimiter) { w.s.Release(w.t.Context()) },
+		"pause": func(w *harness, limits *fakeLimiter) {
+			limits.set("a", Limit{Paused: true})
+			w.after(2 * fastAck)
+		},
+		"no answer": func(w *harness, _ *fakeLimiter) {
+			w.out.set(func() { w.out.slow["a"] = 3 * time.Second })
+			w.group.transactOnce(txnOutcome{decided: 3 * time.Second})
+			w.after(600 * time.Millisecond)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+				limits := w.limits()
+				w.addBacklog()
+				w.startOverdue()
+				w.after(backlogReadTime * 2 / 3)
+				require.Less(t, w.readPosition(), int64(backlogRecords*6/10), "the reader has not waited")
+				stop(w, limits)
+				left := backlogRecords - w.readPosition()
+				w.after(backlogReadTime * time.Duration(left) / backlogRecords)
+				require.EqualValues(t, backlogRecords, w.readPosition())
+				w.after(5 * time.Second)
+			})
+		})
+	}
+}
