@@ -72,6 +72,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	response, partition := setup.FetchBytes(c)
 	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
 		Options: cluster, MaxBytes: response, PartitionBytes: partition, BufferBytes: setup.FetchResponses * int64(response),
+		RecallBytes:  setup.RefetchBytes(c),
 		PollInterval: pollInterval(c.Forward.Precision),
 		IdleInterval: 30 * time.Second, // Long, because each empty batch wakes an idle partition's loop.
 	}, log, reg)
