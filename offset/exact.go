@@ -26,10 +26,9 @@ type exactState struct {
 	reopenedFrom, doneUntil int64
 
 	expiredRange expiredRange
-	// changedAt is the offset below which earlier rules accepted every pending record, or 0 if the rules never changed. It stays when
-	// the watermark passes it, because copies of those records may be pending.
+	// changedAt is the reading position at the last change of the rules, or 0. It stays when the watermark passes it, because copies
+	// of the records below it may be pending.
 	changedAt int64
-	refusal   firstRefusal
 	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some. A commit has no such
 	// field: it says so by an unpredictedEnd above its offset.
 	defers bool
@@ -145,8 +144,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 	x := &exact{exactState: from.exactState, segments: s.segments, predictable: from.predictable}
 	x.restoreExpired(s)
 	if !s.sameRules(fingerprint) {
-		x.changedAt = max(x.changedAt, from.acceptedEnd())
-		x.refusal = firstRefusal{} // The new rules may accept it.
+		x.changedAt = from.end
 		x.unpredictedEnd = max(x.unpredictedEnd, from.end)
 	}
 	if from.decoded && from.reopened {
@@ -247,8 +245,7 @@ func (x *exact) bytes() int64 {
 	return x.restored.bytes() + x.open.bytes() + x.deferred.bytes() + x.expired.bytes()
 }
 
-// exactSet returns the state to commit. The offsets in batch count as completed.
-func (enc *encoder) exactSet(batch []span) *exactSet {
+func (enc *encoder) exactSet() *exactSet {
 	enc.exact.trimExpired(enc.low, enc.order.lastDue)
 	st := enc.exact.exactState
 	st.lastDue = enc.order.lastDue
@@ -256,7 +253,6 @@ func (enc *encoder) exactSet(batch []span) *exactSet {
 	st.reopenedFrom = max(st.reopenedFrom, enc.next)
 	st.rereadEnd = enc.rules.rereadEnd()
 	st.movedEnd = enc.rules.movedEnd
-	st.refusal = enc.firstRefusal(batch)
 	st.defers = enc.exact.mayHaveDeferred(enc.low)
 	if enc.exact.reopensDeferred() {
 		st.unpredictedEnd = max(st.unpredictedEnd, enc.low+1)
@@ -275,7 +271,7 @@ func (enc *encoder) exactSnapshot() *Set {
 	} else {
 		pending = enc.knownPending().clone()
 	}
-	s.exact = enc.exactSet(nil)
+	s.exact = enc.exactSet()
 	s.exact.pending = &pending
 	s.segments, s.exact.predictable = enc.rollbackSegments(nil, maxSnapshotExceptions)
 	return s

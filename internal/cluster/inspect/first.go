@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/sourcelog"
@@ -13,19 +12,23 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// EachOldest is like kafka.Admin.EachFirstRecord, but yield may read the progress that Pending needs. A refused record therefore
-// comes last, when the read no longer occupies a connection, and without its value.
+// EachOldest is like kafka.Admin.EachFirstRecord, but yield may read the progress that Pending needs. A refused record is
+// therefore read again at the end, and yielded while no connection is in use.
 func EachOldest(ctx context.Context, admin *kafka.Admin, sources *setup.Sources, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
-	var refused []delay.Record
+	var refused []delay.Position
 	why = admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
 		if ref := judgeOne(&rec, sources.Of(rec.Topic), sourcelog.Unlisted{}).Refusal; ref == nil || !ref.Reason.Deferrable() {
 			yield(rec)
 			return
 		}
-		rec.Value = nil
-		refused = append(refused, clone.Records([]delay.Record{rec})...)
+		refused = append(refused, delay.Position{Topic: rec.Topic, Partition: rec.Partition, Offset: rec.Offset})
 	})
-	for _, rec := range refused {
+	for _, at := range refused {
+		rec, err := admin.ReadRecord(ctx, at.Topic, at.Partition, at.Offset)
+		if err != nil {
+			why[at.Topic] = err
+			continue
+		}
 		yield(rec)
 	}
 	return why

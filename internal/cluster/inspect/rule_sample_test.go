@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/offset"
@@ -89,6 +91,48 @@ func TestLowerMaxDelayHidesNoPendingRecordFromRetentionCheck(t *testing.T) {
 	h.commitListed()
 	h.config.Sources[0].MaxDelay = 48 * time.Hour
 	require.Contains(t, about(findingsOf(t, h.config), preflight.IDPending, h.topic+"/0").Found, "1 pending record is at risk")
+}
+
+// appendCopy appends a copy of the first record with another due time.
+func (h *history) appendCopy(b testkafka.Broker, due time.Time) {
+	admin, err := setup.Admin(h.config)
+	require.NoError(h.t, err)
+	defer admin.Close()
+	original, err := admin.ReadRecord(h.t.Context(), h.topic, 0, 0)
+	require.NoError(h.t, err)
+	out := delay.RescheduledCopyOf(&original, h.tracker.Snapshot().TopicID, due.UnixMilli())
+	r := &kgo.Record{Topic: h.topic, Key: out.Key, Value: out.Value}
+	for _, header := range out.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(header.Key), Value: header.Value})
+	}
+	testkafka.Produce(h.t, b, r)
+}
+
+func TestRecordThatWasBroughtForwardIsNotAtRiskWithoutCommit(t *testing.T) {
+	b := testkafka.Fake(t)
+	h := newHistory(t, b, "5184000000")
+	h.appendCopy(b, time.Now().Add(time.Hour))
+	require.Equal(t, preflight.Pass, about(findingsOf(t, h.config), preflight.IDPending, h.topic).Severity)
+}
+
+// A copy's checksum covers its value.
+func TestOldestRecordIsWholeEvenIfRefused(t *testing.T) {
+	b := testkafka.Fake(t)
+	h := newHistory(t, b, tomorrow)
+	h.config.Targets.Deny = []string{"orders"}
+	headers := []kgo.RecordHeader{{Key: "target-topic", Value: []byte("orders")}, {Key: "delay-ms", Value: []byte(tomorrow)}}
+	testkafka.Produce(t, b, &kgo.Record{Topic: h.topic, Value: []byte("payment"), Headers: headers})
+	sources, err := setup.NewSources(h.config)
+	require.NoError(t, err)
+	admin, err := setup.Admin(h.config)
+	require.NoError(t, err)
+	defer admin.Close()
+	var values []string
+	why := EachOldest(t.Context(), admin, sources, map[string]map[int32]int64{h.topic: {0: 1}}, func(rec delay.Record) {
+		values = append(values, string(rec.Value))
+	})
+	require.Empty(t, why)
+	require.Equal(t, []string{"payment"}, values)
 }
 
 func TestSampleIsBoundedAndSpread(t *testing.T) {

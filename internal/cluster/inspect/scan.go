@@ -102,8 +102,10 @@ type SourcePartition struct {
 }
 
 // Risk reads the partition's records from a stream, and counts those that a retention would delete before they are due.
+// It never counts too few, so a retention may be lowered on its result.
 func (p SourcePartition) Risk(ctx context.Context, stream scheduler.Stream, retention time.Duration) preflight.Risk {
 	s := newScan(p, retention)
+	s.upperBound = true
 	s.run(ctx, stream)
 	return s.risk
 }
@@ -117,6 +119,8 @@ type scan struct {
 	reader    sourcelog.Reader
 	retention time.Duration
 	now       int64
+	// upperBound counts a copy without a verdict beside its original. Otherwise it is taken to replace it, as most do.
+	upperBound bool
 
 	first  uncancelled[preflight.Pending] // the oldest records that are not cancelled so far, at most maxTracked
 	atRisk uncancelled[int64]             // the delays of the records that retention could delete before they are due
@@ -174,13 +178,13 @@ func (s *scan) add(rec *delay.Record) {
 	isOwnCopy := effect.Copy && !effect.Misplaced
 	verdict, judged := s.Commit.VerdictOn(rec.Offset)
 	switch {
-	case !isOwnCopy, judged && verdict == offset.CopyAccepted:
+	case isOwnCopy && judged && verdict == offset.CopyRejected:
+		return
+	case isOwnCopy && !judged && s.upperBound:
+		effect.Scoped = sourcelog.Name{}
+	default:
 		s.first.apply(&effect)
 		s.atRisk.apply(&effect)
-	case judged:
-		return
-	default: // Either the copy or its original will be sent, so both count.
-		effect.Scoped = sourcelog.Name{}
 	}
 	if effect.IsCommand() {
 		return
