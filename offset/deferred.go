@@ -8,7 +8,7 @@ import (
 // A deferred record is one that the current rules refuse, and that stays pending until it is due. Only exact progress allows that:
 // a due-time cutoff counts every refused record as complete.
 
-// MayDefer reports whether an unread record may be deferred: it, or a record that it has replaced, was accepted before the rules
+// MayDefer reports whether an unread record may be deferred: it, or a record that it has replaced, was pending when the rules
 // changed. For an accepted copy, first is the offset of the producer's record. Otherwise it is offset.
 func (t *Tracker) MayDefer(offset, first int64) bool {
 	if t.Ordered() {
@@ -18,40 +18,65 @@ func (t *Tracker) MayDefer(offset, first int64) bool {
 	return first < t.exact.changedAt && mayBePending
 }
 
-// firstRefusal is the first pending record that the rules refuse at once. The commit does not say which later ones they refuse.
-type firstRefusal struct {
-	exists bool
-	offset int64
+// tooLong describes the pending records that max_delay refuses, and that wait for the DLQ. They were never accepted, and may be due
+// after the retention, so a change of the rules must not defer them. The zero value describes none.
+type tooLong struct {
+	from  int64 // the offset of the first
+	delay int64 // the shortest of their delays, in ms
 }
 
-// MarkRefused marks a pending record that waits for the DLQ, so that a change of the rules does not defer it. Its delay may exceed
-// the retention.
-func (t *Tracker) MarkRefused(offset int64) {
-	if t.pending.has(offset) {
-		t.refused.insert(offset)
-	}
+func (l tooLong) exists() bool { return l.delay > 0 }
+
+// tooLongRecords tracks those records.
+type tooLongRecords struct {
+	maxDelay int64
+	offsets  offsetSet
+	shortest int64 // since offsets was last empty
 }
 
-func (s *state) firstRefusal(batch []span) firstRefusal {
-	for run := range s.refused.runs(s.low, s.next) {
-		for at := run.from; at < run.to; at++ {
-			if !contains(batch, at) {
-				return firstRefusal{exists: true, offset: at}
-			}
-		}
+// MarkTooLong marks a pending record that waits for the DLQ, and whose delay in ms exceeds max_delay.
+func (t *Tracker) MarkTooLong(offset, delay int64) {
+	if !t.pending.has(offset) {
+		return
 	}
-	if x := s.exact; x.restoring() && x.refusal.exists {
-		return firstRefusal{exists: true, offset: max(x.refusal.offset, s.next)}
+	r := &t.tooLong
+	// While records from before a change wait, later ones are left out. Their max_delay says nothing about the earlier records.
+	if x := t.exact; x != nil && offset >= x.changedAt && r.hasBelow(x.changedAt) {
+		return
 	}
-	return firstRefusal{}
+	if r.offsets.len() == 0 || delay < r.shortest {
+		r.shortest = delay
+	}
+	r.offsets.insert(offset)
 }
 
-// acceptedEnd returns the offset below which the set's rules accepted or deferred every pending record.
-func (x *exactSet) acceptedEnd() int64 {
-	if x.refusal.exists {
-		return min(x.refusal.offset, x.end)
+func (r *tooLongRecords) hasBelow(offset int64) bool {
+	return r.offsets.len() > 0 && r.offsets.min() < offset
+}
+
+// WasTooLong reports whether the restored commit shows that max_delay had refused a record. first is as for MayDefer.
+func (t *Tracker) WasTooLong(first, delay int64) bool {
+	if t.exact == nil {
+		return false
 	}
-	return x.end
+	l := t.exact.tooLong
+	return l.exists() && first >= l.from && delay >= l.delay
+}
+
+// describeTooLong includes the restored commit's records while some may be unread.
+func (s *state) describeTooLong() (l tooLong) {
+	if r := &s.tooLong; r.offsets.len() > 0 {
+		l = tooLong{from: r.offsets.min(), delay: r.shortest}
+	}
+	restored := s.exact.tooLong
+	switch {
+	case !s.exact.restoring() || restored.delay <= s.tooLong.maxDelay:
+	case l.exists():
+		l.delay = min(l.delay, restored.delay)
+	default:
+		l = tooLong{from: max(restored.from, s.next), delay: restored.delay}
+	}
+	return l
 }
 
 // impliedChange returns changedAt for a commit that does not store it. Release 0.6.0 only raises unpredictedEnd at a change.

@@ -29,6 +29,7 @@ type exactState struct {
 	// changedAt is the reading position at the last change of the rules, or 0. It stays when the watermark passes it, because copies
 	// of the records below it may be pending.
 	changedAt int64
+	tooLong   tooLong
 	// defers is true in a snapshot of a tracker that has deferred records, or may be about to read some. A commit has no such
 	// field: it says so by an unpredictedEnd above its offset.
 	defers bool
@@ -253,6 +254,7 @@ func (enc *encoder) exactSet() *exactSet {
 	st.reopenedFrom = max(st.reopenedFrom, enc.next)
 	st.rereadEnd = enc.rules.rereadEnd()
 	st.movedEnd = enc.rules.movedEnd
+	st.tooLong = enc.describeTooLong()
 	st.defers = enc.exact.mayHaveDeferred(enc.low)
 	if enc.exact.reopensDeferred() {
 		st.unpredictedEnd = max(st.unpredictedEnd, enc.low+1)

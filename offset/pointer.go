@@ -18,7 +18,8 @@ import (
 //	unpredicted end, effects end, reread end, moved end: each - the set's offset, uvarint,
 //	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
 //	the end of the expired records - the set's offset uvarint and their latest due time varint;
-//	changed at uvarint, unless the other fields imply it; the first refusal - the set's offset uvarint
+//	changed at uvarint, unless the other fields imply it; the first record above max_delay - the set's offset uvarint and
+//	the shortest such delay varint
 //
 // While an older release reads the partition again, it copies the segment into its own commits. The nonce in the segment then
 // differs from the commit's nonce, which shows that the segment is outdated.
@@ -42,7 +43,7 @@ const (
 	pointerChain
 	pointerExpired
 	pointerChanged
-	pointerRefusal
+	pointerTooLong
 )
 
 // pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
@@ -81,9 +82,10 @@ func (s *Set) pointerSegment(holds bool) segment {
 		flags |= pointerChanged
 		b = binary.AppendUvarint(b, uint64(x.changedAt))
 	}
-	if x.refusal.exists {
-		flags |= pointerRefusal
-		b = binary.AppendUvarint(b, uint64(max(x.refusal.offset-s.Offset, 0)))
+	if x.tooLong.exists() {
+		flags |= pointerTooLong
+		b = binary.AppendUvarint(b, uint64(max(x.tooLong.from-s.Offset, 0)))
+		b = binary.AppendVarint(b, x.tooLong.delay)
 	}
 	b[1] = flags
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
@@ -176,8 +178,8 @@ func (s *Set) readPointer(seg *segment) {
 	if flags&pointerChanged != 0 {
 		x.changedAt = r.offset()
 	}
-	if flags&pointerRefusal != 0 {
-		x.refusal = firstRefusal{exists: true, offset: s.Offset + r.offset()}
+	if flags&pointerTooLong != 0 {
+		x.tooLong = tooLong{from: s.Offset + r.offset(), delay: r.varint()}
 	}
 	tooLarge := x.chain.records == 0 && seg.to-seg.from-length(x.tail) > maxPending
 	lacksHold := !x.predictable && x.rollbackHold == nil

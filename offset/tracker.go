@@ -13,6 +13,8 @@ type Options struct {
 	// Nonce is written into each commit, so that the writer can recognise its own commits. Once Tracker.ScopeNames has been
 	// called, commits have only the nonce's lower 32 bits, and use the upper 32 for other data.
 	Nonce uint64
+	// MaxDelay is max_delay in ms. Commits stop calling the records within it too long; see MarkTooLong.
+	MaxDelay int64
 }
 
 // Tracker follows which records of one partition are read, due and completed. It belongs to one goroutine.
@@ -32,17 +34,17 @@ type Tracker struct {
 // state holds the parts of a Tracker. Each part is declared in its own file, beside the Tracker methods
 // that forward to it. The Tracker calls the parts, and no part refers to the Tracker.
 type state struct {
-	window                // the watermark, the reading position and the pending offsets
-	order    dueOrder     // the latest record that has fallen due, and the latest completed one
-	exact    *exact       // the state for committing exact offsets; nil if commits describe progress by due time
-	restored restoredSets // the completed sets that earlier owners of the partition committed
-	holds    holds        // records that wait for an operator
-	refused  offsetSet    // the pending records that the rules refuse at once; see MarkRefused
-	cancels  cancels      // the results of cancel requests, and how far a new owner must read to see them all
-	copies   copies       // which copies of pending records were accepted or rejected
-	skips    skips        // offset ranges that need not be read after a restart
-	rules    rules        // the settings' hash, and which records have headers that release 0.1.0 parses differently
-	readings readings     // how delay-name and null headers are interpreted, by offset
+	window                  // the watermark, the reading position and the pending offsets
+	order    dueOrder       // the latest record that has fallen due, and the latest completed one
+	exact    *exact         // the state for committing exact offsets; nil if commits describe progress by due time
+	restored restoredSets   // the completed sets that earlier owners of the partition committed
+	holds    holds          // records that wait for an operator
+	tooLong  tooLongRecords // the records above max_delay that wait for the DLQ
+	cancels  cancels        // the results of cancel requests, and how far a new owner must read to see them all
+	copies   copies         // which copies of pending records were accepted or rejected
+	skips    skips          // offset ranges that need not be read after a restart
+	rules    rules          // the settings' hash, and which records have headers that release 0.1.0 parses differently
+	readings readings       // how delay-name and null headers are interpreted, by offset
 }
 
 // New returns a Tracker that has read nothing.
@@ -54,6 +56,7 @@ func New(o Options) *Tracker {
 		restored: restoredSets{latest: noKey},
 		copies:   copies{doubtBelow: start, doubtUntil: math.MaxInt64},
 		skips:    skips{done: noKey},
+		tooLong:  tooLongRecords{maxDelay: o.MaxDelay},
 		rules:    rules{fingerprint: o.Fingerprint},
 	}}
 	t.encoder = encoder{state: &t.state, id: o.TopicID, nonce: o.Nonce}
@@ -193,8 +196,8 @@ func (t *Tracker) markDone(k Key, lane uint64) {
 }
 
 func (t *Tracker) recordEnd(offset int64) {
-	if t.refused.len() > 0 {
-		t.refused.remove(offset)
+	if t.tooLong.offsets.len() > 0 {
+		t.tooLong.offsets.remove(offset)
 	}
 	t.exact.remove(offset)
 	t.journal.add(offset)
@@ -220,5 +223,5 @@ func (t *Tracker) Open() int {
 // Bytes returns the tracker's memory use, within a few percent. It is cheap: it uses running totals and visits no record.
 func (t *Tracker) Bytes() int64 {
 	return t.pending.bytes() + t.prediction.bytes() + t.exact.bytes() + t.restored.bytes() + t.holds.bytes() +
-		t.copies.unsure.bytes() + t.skips.bytes() + t.encoder.sorter.bytes() + t.journal.bytes() + t.refused.bytes()
+		t.copies.unsure.bytes() + t.skips.bytes() + t.encoder.sorter.bytes() + t.journal.bytes() + t.tooLong.offsets.bytes()
 }

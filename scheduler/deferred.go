@@ -35,11 +35,23 @@ func (sc *scope) judgeAgain(offsets *offset.Tracker, rec *delay.Record) (delay.R
 
 // deferRefusal gives a refused record its due time and target, if it may stay pending. It reports whether it did.
 func (in *intake) deferRefusal(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal) bool {
-	if !ref.Reason.Deferrable() || !decide.MayDefer(offsets, in.claim.TopicID, rec) {
+	if !ref.Reason.Deferrable() {
 		return false
 	}
-	*req, ref = in.source.JudgePending(in.parser, rec)
-	return ref == nil
+	deferred, stillRefused := in.source.JudgePending(in.parser, rec)
+	if stillRefused != nil || !decide.MayDefer(offsets, in.claim.TopicID, rec, &deferred) {
+		return false
+	}
+	*req = deferred
+	return true
+}
+
+// markTooLong tells the tracker if a record that waits for the DLQ exceeds max_delay, whichever rule refused it first.
+func (in *intake) markTooLong(offsets *offset.Tracker, rec *delay.Record) {
+	req, ref := in.source.Judge(in.parser.Lenient(), rec)
+	if wait := decide.Delay(&req); ref == nil && wait > in.source.Rules.MaxDelay.Milliseconds() {
+		offsets.MarkTooLong(rec.Offset, wait)
+	}
 }
 
 func (in *intake) markDeferred(offsets *offset.Tracker, at int64, why *delay.Refusal) {

@@ -337,31 +337,27 @@ func TestCarriedDeadLetterStaysHeldAcrossRestart(t *testing.T) {
 }
 
 // The change may be the very one that corrects the name of the DLQ.
-func TestChangeOfRulesDefersNoRecordThatWasRefusedBefore(t *testing.T) {
-	withBothModes(t, func(t *testing.T, w *harness) {
-		w.rules.MaxDelay = time.Hour
-		w.out.refuse["dlq"] = true
-		w.topic.add("a", time.Hour)
-		refused := w.topic.add("b", 2*time.Hour)
-		w.start()
-		w.deploy(wrongRules["deny"])
-		w.crashAndRestart(time.Second)
-		w.allWell()
-		w.after(20 * time.Second)
-		require.Equal(t, []int64{refused}, w.sentTo("dlq"))
-		require.Equal(t, 1, w.status().Refused)
-	})
-}
-
-func TestDeadLetteredRecordLeavesLaterOnesProtected(t *testing.T) {
-	withBothModes(t, func(t *testing.T, w *harness) {
-		w.rules.MaxDelay = time.Hour
-		w.topic.add("a", time.Hour)
-		refused := w.topic.add("b", 2*time.Hour)
-		w.topic.add("a", time.Hour)
-		w.start()
-		w.deploy(wrongRules["deny"])
-		require.Equal(t, []int64{refused}, w.sentTo("dlq"))
-		require.Equal(t, 2, w.status().Refused)
-	})
+func TestChangeOfRulesDefersNoRecordThatWasTooLongBefore(t *testing.T) {
+	for _, rule := range []string{"deny", "max_delay"} {
+		t.Run(rule, func(t *testing.T) {
+			withBothModes(t, func(t *testing.T, w *harness) {
+				w.rules.MaxDelay = time.Hour
+				w.out.refuse["dlq"] = true
+				var refused []int64
+				for _, target := range []string{"a", "b"} {
+					refused = append(refused, w.topic.add(target, 2*time.Hour))
+					w.topic.add("a", time.Hour)
+				}
+				w.start()
+				w.deploy(wrongRules[rule])
+				w.topic.add("a", time.Minute)
+				w.after(5 * time.Second)
+				w.crashAndRestart(time.Second)
+				w.allWell()
+				w.after(20 * time.Second)
+				require.Subset(t, w.sentTo("dlq"), refused)
+				require.Equal(t, 2, w.status().Refused)
+			})
+		})
+	}
 }

@@ -250,7 +250,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if deferred {
 		in.markDeferred(store.Offsets(), rec.Offset, req.Conflict)
 	} else if ref != nil && ref.Reason.Deferrable() {
-		store.Offsets().MarkRefused(rec.Offset)
+		in.markTooLong(store.Offsets(), rec)
 	}
 	if !in.source.Carry {
 		in.risk.add(rec.Offset, rec.Timestamp, due, now)

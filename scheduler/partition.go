@@ -99,7 +99,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 }
 
 func (p *partition) newTracker(start int64) *offset.Tracker {
-	t := offset.New(offset.Options{TopicID: p.claim.TopicID, Start: start, Nonce: p.s.nonce, Fingerprint: p.source.Fingerprint})
+	t := offset.New(offset.Options{TopicID: p.claim.TopicID, Start: start, Nonce: p.s.nonce, Fingerprint: p.source.Fingerprint, MaxDelay: p.source.Rules.MaxDelay.Milliseconds()})
 	if p.source.Carry {
 		t.ExpectCopies()
 	}

@@ -19,4 +19,4 @@ func (p *Partition) judgeUnlisted(parser *delay.Parser, rec *delay.Record) sourc
 }
 
 // Defers implements sourcelog.Progress for the entry's own record, which the classifier has looked up in the commit.
-func (e entry) Defers(*delay.Record) bool { return e.is(deferred) }
+func (e entry) Defers(*delay.Record, *delay.Request) bool { return e.is(deferred) }

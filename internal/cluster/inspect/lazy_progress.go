@@ -24,7 +24,7 @@ type LazyProgress struct {
 }
 
 // Defers implements sourcelog.Progress. It is false after an error.
-func (l *LazyProgress) Defers(rec *delay.Record) bool {
+func (l *LazyProgress) Defers(rec *delay.Record, req *delay.Request) bool {
 	l.once.Do(func() {
 		set, err := l.load()
 		if err != nil {
@@ -34,7 +34,7 @@ func (l *LazyProgress) Defers(rec *delay.Record) bool {
 			l.commit.TopicID = set.TopicID
 		}
 	})
-	return l.commit.Defers(rec)
+	return l.commit.Defers(rec, req)
 }
 
 // Err returns why the progress was needed and could not be read.

@@ -8,22 +8,22 @@ import (
 
 // Progress is what a partition's commit says about its records. Judge asks it only about those that the rules refuse.
 type Progress interface {
-	// Defers reports whether the record was accepted before the rules changed, and is still pending.
-	Defers(rec *delay.Record) bool
+	// Defers reports whether the record stays pending until the due time in req.
+	Defers(rec *delay.Record, req *delay.Request) bool
 }
 
 // Unlisted is the Progress of a record that no commit lists as pending, such as one that is not written yet.
 type Unlisted struct{}
 
 // Defers implements Progress.
-func (Unlisted) Defers(*delay.Record) bool { return false }
+func (Unlisted) Defers(*delay.Record, *delay.Request) bool { return false }
 
 // Defers implements Progress.
-func (r *Rebuild) Defers(rec *delay.Record) bool {
+func (r *Rebuild) Defers(rec *delay.Record, req *delay.Request) bool {
 	if r.Set == nil || rec.Offset < r.Set.Offset {
 		return false
 	}
-	return decide.MayDefer(r.Tracker(rec.Offset), r.TopicID, rec)
+	return decide.MayDefer(r.Tracker(rec.Offset), r.TopicID, rec, req)
 }
 
 // Outcome is what the scheduler does with a record, unless it is cancelled or held.
@@ -39,12 +39,11 @@ type Outcome struct {
 // do not say whether a refused record stays pending.
 func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, progress Progress) Outcome {
 	req, ref := source.Judge(parser, rec)
-	deferrable := ref != nil && ref.Reason.Deferrable()
-	if !deferrable || !progress.Defers(rec) {
+	if ref == nil || !ref.Reason.Deferrable() {
 		return Outcome{Request: req, Refusal: ref}
 	}
 	deferred, stillRefused := source.JudgePending(parser, rec)
-	if stillRefused != nil {
+	if stillRefused != nil || !progress.Defers(rec, &deferred) {
 		return Outcome{Request: req, Refusal: ref}
 	}
 	return Outcome{Request: deferred, Deferred: ref}
