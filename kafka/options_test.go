@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
 
@@ -30,6 +31,7 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		&net.Dialer{}, &Security{}, &Client{}, &ExactlyOnce{}, func(string) bool { return true },
 		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
 		func(context.Context, []scheduler.Claim) {}, func(string, int) string { return "" },
+		func(map[string]offset.TopicID) {},
 		map[string]string{"a": "b"},
 		map[string]map[int32]Committed{"a": {}},
 	}
