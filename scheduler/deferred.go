@@ -48,7 +48,7 @@ func (in *intake) deferRefusal(offsets *offset.Tracker, rec *delay.Record, req *
 
 // markTooLong tells the tracker if a record that waits for the DLQ exceeds max_delay, whichever rule refused it first.
 func (in *intake) markTooLong(offsets *offset.Tracker, rec *delay.Record) {
-	req, ref := in.source.Judge(in.parser.Lenient(), rec)
+	req, ref := in.source.JudgePending(in.parser, rec)
 	if wait := decide.Delay(&req); ref == nil && wait > in.source.Rules.MaxDelay.Milliseconds() {
 		offsets.MarkTooLong(rec.Offset, wait)
 	}
