@@ -41,6 +41,18 @@ func (m *writeModel) changeRules() {
 	}
 }
 
+// refusalsDelayCarrying reports whether carrying is already as late as roughFor allows. With a full index, wrong rules can do that
+// without a fault, because the reader must first dead-letter every new record. More faults would exceed what carry promises.
+func (m *writeModel) refusalsDelayCarrying() bool {
+	if m.ruleChanges.undo == nil {
+		return false
+	}
+	committed, _, _ := m.group.committed()
+	records, _, _, _ := m.topic.from(max(committed, 0))
+	limit := modelRetention/2 + roughFor
+	return len(records) > 0 && nowMilli()-records[0].Timestamp > limit.Milliseconds()
+}
+
 // positionOf returns the reading position of the group's exact commit. Set.Reached also counts the scan beyond a full index.
 func (m *writeModel) positionOf(set *offset.Set) int64 {
 	if info := m.progressInfo(); info != nil {

@@ -321,7 +321,8 @@ func (m *writeModel) calm() {
 }
 
 func (m *writeModel) disturb() {
-	rough := !m.byAge || time.Since(m.began)%roughEvery < roughFor
+	mayStopCarrying := time.Since(m.began)%roughEvery < roughFor && !m.refusalsDelayCarrying()
+	rough := !m.byAge || mayStopCarrying
 	if !rough {
 		m.calm()
 	}
