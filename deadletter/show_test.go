@@ -32,7 +32,7 @@ func TestDetailViewDecodesRecordHeadersAndHidesSecrets(t *testing.T) {
 		{Name: "null", Form: deadletter.FormNull},
 		{Name: "empty", Form: deadletter.FormText},
 		{Name: "kafka_dlt-original-offset", Form: deadletter.FormNumber, Text: "77", Size: 8},
-		{Name: "kafka_dlt-original-partition", Form: deadletter.FormNumber, Text: "825373492", Size: 4},
+		{Name: "kafka_dlt-original-partition", Form: deadletter.FormText, Text: "1234", Size: 4},
 		{Name: "retry-count", Form: deadletter.FormText, Text: "3", Size: 1},
 		{Name: "retry-count", Form: deadletter.FormNumber, Text: "5", Size: 4},
 		{Name: "mine", Form: deadletter.FormHex, Text: "00000005", Size: 4},
