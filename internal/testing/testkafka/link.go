@@ -23,6 +23,15 @@ type link struct {
 // queued is how many chunks of response data the proxy can buffer for one connection while Proxy.Delay holds them back.
 const queued = 256
 
+// A benchmark passes hundreds of MB a second through a proxy, on the processors that it measures. Responses are therefore read in
+// large chunks, whose memory is reused. Less than minPooledBytes is copied instead, so that it holds no chunk while it waits.
+const (
+	chunkBytes     = 256 << 10
+	minPooledBytes = 8 << 10
+)
+
+var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
+
 type piece struct {
 	data []byte
 	due  time.Time
@@ -105,15 +114,30 @@ func (l *link) requests() {
 // read queues the broker's responses. It keeps reading while earlier ones are delayed, so a delay acts like
 // network latency, not like a slow broker.
 func (l *link) read(responses chan<- piece) {
-	buf := make([]byte, 32<<10)
 	for {
-		n, err := l.broker.Read(buf)
-		if n > 0 && !l.queue(responses, bytes.Clone(buf[:n])) {
+		data, err := readChunk(l.broker)
+		if len(data) > 0 && !l.queue(responses, data) {
 			return
 		}
 		if err != nil {
 			return
 		}
+	}
+}
+
+func readChunk(conn net.Conn) ([]byte, error) {
+	chunk := chunks.Get().(*[chunkBytes]byte)
+	n, err := conn.Read(chunk[:])
+	if n >= minPooledBytes {
+		return chunk[:n], err
+	}
+	defer chunks.Put(chunk)
+	return bytes.Clone(chunk[:n]), err
+}
+
+func releaseChunk(data []byte) {
+	if cap(data) == chunkBytes {
+		chunks.Put((*[chunkBytes]byte)(data[:chunkBytes]))
 	}
 }
 
@@ -138,6 +162,7 @@ func (l *link) deliver(responses <-chan piece) {
 		if _, err := l.client.Write(p.data); err != nil {
 			return
 		}
+		releaseChunk(p.data)
 	}
 }
 
