@@ -13,9 +13,9 @@ import (
 // headroom.
 const fixedMemory = 80 << 20
 
-// outsideHeap is the memory that the Go runtime's memory limit does not cover, mostly the executable's pages. LimitMemory sets
-// that limit to the process's expected peak minus outsideHeap.
-const outsideHeap = 44 << 20
+// outsideHeap is the memory that the Go runtime's memory limit does not cover: about 42 MiB of the executable's pages, and what is
+// allocated beyond the limit while a collection runs. LimitMemory sets that limit to the process's expected peak minus outsideHeap.
+const outsideHeap = 48 << 20
 
 // dlqMemory is the memory for the DLQ service's fetch responses, buffered incidents and store.
 const dlqMemory = 96 << 20
@@ -31,11 +31,11 @@ const (
 const DLQMemoryNeed = fixedMemory + dlqMemory
 
 const (
-	// FetchResponses is how many full fetch responses may be in memory at once for lagging readers. As many again are for refetches.
+	// FetchResponses is how many full fetch responses may be in memory at once for lagging readers. Refetches have their own limit.
 	FetchResponses = 3
-	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. Those six responses, the connections' spare
-	// buffers and the decoded records take about a fifth of the budget.
-	fetchShare = 64
+	// fetchShare sets the size of a fetch response: memory.budget / fetchShare. The responses of readers and refetches then take
+	// about a fifth of the budget. A restart reads one response per round trip from each broker, so smaller ones would prolong it.
+	fetchShare = 32
 	// With responses below efficientFetch, a connection mostly waits for round trips. Refetches read the log many times, so they
 	// get that size even with a small budget, up to memory.budget / refetchShare. The excess comes out of fixedMemory.
 	efficientFetch = 4 << 20
