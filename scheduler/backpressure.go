@@ -13,7 +13,7 @@ const (
 	maxTimedBatches = 32
 )
 
-// backpressure decides how long a lagging reader may wait for the sender. A reader that outran the sender would drop payloads that
+// backpressure decides how long a rebuild may wait for the sender. A reader that outran the sender would drop payloads that
 // are already due, and those would have to be fetched again. Times are on the boot clock.
 type backpressure struct {
 	records int           // in the last batch; 0: the reader does not lag
@@ -75,6 +75,7 @@ func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 func (p *partition) mustRead(boot time.Duration) bool {
 	switch {
 	case p.reader.busy:
+	case p.intake.rebuild.done: // A slowed reader could fall ever further behind new timers and cancels.
 	case p.phase != running, !p.maySend(boot):
 	case p.barrier.blocked >= 0, p.barrier.waiting:
 	case p.carrier != nil: // Kafka may delete an unread record before it is carried.

@@ -7,34 +7,38 @@ const (
 	// one within keepUpSilence.
 	keepUpDivisor = 4
 	keepUpSilence = 500 * time.Millisecond
-	// throughputWindow is about how many records that ratio covers. It is several times what one response can acknowledge.
-	throughputWindow = 1 << 16
+	// That ratio covers the current and the previous throughputPeriod, so that a target that turns slow soon shows.
+	throughputPeriod = 400 * time.Millisecond
 	// The sender has enough to do with half of the partition's memory share. For all partitions, that is a quarter of the budget.
 	sendableDivisor = 2
 )
 
-// throughput compares how fast a lane's overdue records are read and delivered, since it last had no due record.
+// throughput compares how fast a lane's overdue records are read and delivered. Times are on the boot clock.
 type throughput struct {
-	read, delivered int
-	deliveredAt     time.Duration // boot time
+	current, previous recordCounts
+	periodEnd         time.Duration
+	deliveredAt       time.Duration
 }
 
-func (t *throughput) countRead() {
-	t.read++
-	if t.read == throughputWindow {
-		t.read /= 2
-		t.delivered /= 2
-	}
-}
+type recordCounts struct{ read, delivered int }
+
+func (t *throughput) countRead() { t.current.read++ }
 
 func (t *throughput) countDelivered(boot time.Duration) {
-	t.delivered = min(t.delivered+1, t.read)
+	if boot >= t.periodEnd {
+		t.previous = t.current
+		t.current = recordCounts{}
+		t.periodEnd = boot + throughputPeriod
+	}
+	t.current.delivered++
 	t.deliveredAt = boot
 }
 
 func (t *throughput) keepsUp(boot time.Duration) bool {
-	recent := t.delivered > 0 && boot-t.deliveredAt < keepUpSilence
-	return recent && t.delivered*keepUpDivisor >= t.read
+	read := t.previous.read + t.current.read
+	delivered := t.previous.delivered + t.current.delivered
+	recent := delivered > 0 && boot-t.deliveredAt < keepUpSilence
+	return recent && read > 0 && delivered*keepUpDivisor >= read
 }
 
 // SenderIsBusy reports whether so many due records wait for targets that keep up, that reading more would only fill the memory.
