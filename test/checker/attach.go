@@ -27,7 +27,7 @@ func (r *run) useTopics(ctx context.Context) error {
 }
 
 // follow records the kills that the checker's parent process injects (flag -attach). It prints "attached" to tell the parent to
-// begin. Then it reads one line per killed scheduler until EOF: the time of the kill in epoch ms.
+// begin. Then it reads times in epoch ms until EOF, one a line: just before each kill, and just after it.
 func (r *run) follow(in io.Reader, out io.Writer) error {
 	defer r.detached.Store(true)
 	fmt.Fprintln(out, "attached")

@@ -146,6 +146,8 @@ func (r *run) kill(p *process) error {
 	defer r.faults.outage(time.Now())
 	r.faults.note(&r.faults.Kills, "SIGKILL process %d", p.index)
 	r.end(p, syscall.SIGKILL)
+	r.kills = append(r.kills, time.Now()) // The process could send until now.
+	time.Sleep(r.o.pause)
 	return p.start(r.bootstrap())
 }
 
@@ -154,6 +156,7 @@ func (r *run) stop(ctx context.Context, p *process) error {
 	r.faults.note(&r.faults.Stops, "SIGTERM process %d", p.index)
 	stopped := time.Now()
 	r.end(p, syscall.SIGTERM)
+	time.Sleep(r.o.pause)
 	if r.o.cluster && r.o.processes > 1 && !p.configured() {
 		// Let the other members take over the stopped process's partitions. A quick restart would move none.
 		await(ctx, 2*r.o.sessionTimeout, func() bool { return r.group.rebalances(stopped, time.Now()) > 0 })
@@ -166,7 +169,6 @@ func (r *run) end(p *process, sig syscall.Signal) {
 		r.exits++
 		r.faults.note(nil, "process %d did not end well: %v", p.index, p.child.Wait())
 	}
-	time.Sleep(r.o.pause)
 }
 
 // freeze suspends a process for longer than its session timeout. The process wakes believing that it still

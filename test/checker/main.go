@@ -99,7 +99,7 @@ func parse(args []string) (options, error) {
 	f.DurationVar(&o.retention, "retention", 0, "retention.ms of the sources, which turns carry on")
 	f.BoolVar(&o.trim, "trim", false, "let Kafka delete nothing, and delete below the committed offsets instead, so that no downtime can lose a record")
 	f.BoolVar(&o.keep, "keep", false, "keep the logs of a run that passes too")
-	f.StringVar(&o.attach, "attach", "", "start no scheduler, and use this business topic and its -delay, -retry and -dlq topics, which have -parts partitions; write until standard input ends, where each line is the time of a SIGKILL in epoch ms")
+	f.StringVar(&o.attach, "attach", "", "start no scheduler, and use this business topic and its -delay, -retry and -dlq topics, which have -parts partitions; write until standard input ends, where each line is a time in epoch ms, one just before each SIGKILL and one just after it")
 	f.StringVar(&o.group, "group", "", "with -attach: the schedulers' group.id")
 	f.IntVar(&o.lagging, "lagging", 0, "further targets, which get half of the records and are paused or missing for most of the run")
 	f.Float64Var(&o.skewed, "skewed", 0, "share of the records whose producer has a wrong clock, 0 to 1")

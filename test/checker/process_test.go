@@ -23,7 +23,7 @@ func TestKillIsTimestampedAfterFinalMetricsScrape(t *testing.T) {
 
 	require.NoError(t, r.kill(p))
 	<-p.child.Done()
-	require.Len(t, r.kills, 1)
+	require.Len(t, r.kills, 2, "the times before the signal and after the exit")
 	require.False(t, r.kills[0].Before(<-answered))
 }
 

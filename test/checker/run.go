@@ -23,8 +23,6 @@ import (
 
 const (
 	targetPartitions = 3
-	// slack is how long after a scheduler is killed the broker may still append its last produce request.
-	slack = time.Second
 	// recovery is how long after a fault the schedulers may be unable to commit. Records sent in that time may be repeated.
 	recovery = 15 * time.Second
 )
@@ -228,7 +226,14 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 		unfinished = append(unfinished, why)
 	}
 	r.log.annotate(want)
-	v := judge(want, got, r.rules())
+	rules := r.rules()
+	if len(rules.kills) > 0 {
+		rules.sends, err = r.readLastSends(ctx, got)
+		if err != nil {
+			return Verdict{}, err
+		}
+	}
+	v := judge(want, got, rules)
 	v.Replaced = written - len(want)
 	if v.ProgressRecords, err = r.progressRecords(ctx); err != nil {
 		return v, fmt.Errorf("read the progress topic: %w", err)
@@ -251,7 +256,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 }
 
 func (r *run) rules() rules {
-	rules := rules{window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions}
+	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions}
 	if r.o.attach != "" {
 		rules.partitions = int32(r.o.partitions)
 	}

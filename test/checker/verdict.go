@@ -39,10 +39,10 @@ type arrived struct {
 // are allowed, and how keys must be partitioned.
 type rules struct {
 	outages    []outage    // faults that may delay commits and acknowledgements
-	kills      []time.Time // times of SIGKILLs
+	kills      []time.Time // for each SIGKILL, a time just before it and one just after it
+	sends      lastSends
 	commits    commitTimes
 	window     time.Duration // how long before a kill a record may be uncommitted if commits are on time
-	slack      time.Duration // how long after a kill a request in flight may still be appended
 	murmur     func(key []byte, partitions int32) int32
 	partitions int32
 }
@@ -249,7 +249,9 @@ func (r rules) repeatable(from topicPartition, first arrived, again int64) bool 
 		}
 	}
 	for _, k := range r.kills {
-		if !at.Before(k.Add(-r.window)) && !at.After(k.Add(r.slack)) || r.commits.missed(from, at, k) {
+		justBefore := !at.Before(k.Add(-r.window)) && !at.After(k)
+		uncommitted := justBefore || r.commits.missed(from, at, k)
+		if uncommitted || r.sends.inFlight(first, k) {
 			return true
 		}
 	}

@@ -30,7 +30,7 @@ func good(n int) (sourceRecord, arrived) {
 
 func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 	kill := time.UnixMilli(1_790_000_001_000)
-	r := rules{kills: []time.Time{kill}, window: 2 * time.Second, slack: time.Second, murmur: javaPartition, partitions: 3}
+	r := rules{kills: []time.Time{kill}, window: 2 * time.Second, murmur: javaPartition, partitions: 3}
 	cases := map[string]struct {
 		change func(w *sourceRecord, c *[]arrived)
 		faulty func(v Verdict) int
