@@ -40,7 +40,7 @@ type changeLog []changeResult
 func (r *run) changeRecords(ctx context.Context) error {
 	rnd := rand.New(rand.NewPCG(r.o.seed, 8))
 	for _, at := range r.moments(rnd, r.o.changes) {
-		if !wait.Sleep(ctx, time.Until(at)) || time.Now().After(r.faults.until) {
+		if !wait.Sleep(ctx, time.Until(at)) || time.Since(r.began) > r.o.span() {
 			break
 		}
 		from := time.Now().Add(upTo(rnd, r.o.delay/3))

@@ -79,7 +79,8 @@ var (
 
 func (p part) run(t *testing.T) Verdict {
 	t.Helper()
-	args := append(strings.Fields(p.args), "-delivery", p.delivery, "-progress", p.progress)
+	// With this much overtime in all eight parts, make chaos still ends within its hour.
+	args := append(strings.Fields(p.args), "-overtime", "2m", "-delivery", p.delivery, "-progress", p.progress)
 	if p.progress == exact {
 		args = append(args, "-changes", "20")
 	}
@@ -109,12 +110,12 @@ func TestFullChaos(t *testing.T) {
 			f, least := v.Faults, part.least
 			require.True(t, f.Kills >= least.Kills && f.Stops >= least.Stops && f.Rolls >= least.Rolls && f.Rebalances >= least.Rebalances &&
 				f.BrokerKills+f.BrokerStops >= least.BrokerKills+least.BrokerStops && f.Cuts >= least.Cuts && f.Freezes >= least.Freezes,
-				"the guarantees held, but the machine was too slow to inject all faults while records were pending: %+v", f)
+				"the guarantees held, but the machine was too slow to inject all faults while records were pending, even in overtime: %+v", f)
 			if part.args == carryArgs {
 				require.Greater(t, v.Outlived, v.Records/10, "too few originals were deleted to prove anything")
 				require.Greater(t, v.Cancelled, v.Records/20, "too few cancels were in time to prove anything")
 			} else {
-				require.Greater(t, v.Waited, v.Records/5, "too few records waited for their targets to prove anything")
+				require.Greater(t, v.Waited, (v.Records-v.Overtime)/5, "too few records waited for their targets to prove anything")
 				require.Greater(t, v.Cancelled, v.Records/40, "too few cancels were in time to prove anything")
 			}
 			require.True(t, part.progress != exact || v.Rescheduled > 0, "no release or reschedule was confirmed")

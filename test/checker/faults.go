@@ -28,12 +28,18 @@ type tally struct {
 
 // journal records the faults injected into the processes and brokers.
 type journal struct {
-	until time.Time // when the last record is due
-
-	mu sync.Mutex // protects the rest
+	mu    sync.Mutex // protects the rest
+	until time.Time  // when the last record is due
 	tally
 	lines   []string
 	outages []outage
+}
+
+// extend makes faults count until the given time, at which the last record is now due.
+func (j *journal) extend(until time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.until = until
 }
 
 // outage is the time range of an injected fault that can cause duplicates. A graceful stop is not an outage.
@@ -63,13 +69,23 @@ func (r *run) disturb(ctx context.Context) error {
 	if r.o.attach != "" {
 		return r.follow(os.Stdin, os.Stdout)
 	}
+	return concurrently(ctx, r.injectFaults, r.lagTargets, r.changeRecords)
+}
+
+// injectFaults injects the faults that the tally counts.
+func (r *run) injectFaults(ctx context.Context) error {
+	defer r.injected.Store(true)
+	return concurrently(ctx, r.signalProcesses, r.restartBrokers, r.cutConnections)
+}
+
+func concurrently(ctx context.Context, tasks ...func(context.Context) error) error {
 	var wg sync.WaitGroup
-	var errs [5]error
-	for i, inject := range []func(context.Context) error{r.signalProcesses, r.restartBrokers, r.cutConnections, r.lagTargets, r.changeRecords} {
-		wg.Go(func() { errs[i] = inject(ctx) })
+	errs := make([]error, len(tasks))
+	for i, task := range tasks {
+		wg.Go(func() { errs[i] = task(ctx) })
 	}
 	wg.Wait()
-	return errors.Join(errs[:]...)
+	return errors.Join(errs...)
 }
 
 func (r *run) moments(rnd *rand.Rand, n int) []time.Time {

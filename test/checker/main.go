@@ -23,6 +23,7 @@ type options struct {
 	records, size         int
 	partitions, targets   int
 	delay, grace          time.Duration
+	overtime              time.Duration
 	processes             int
 	kills, terms          int
 	rate                  int
@@ -74,6 +75,7 @@ func parse(args []string) (options, error) {
 	f.IntVar(&o.targets, "targets", 4, "target topics")
 	f.DurationVar(&o.delay, "delay", 10*time.Second, "delays are uniform in [0,delay]")
 	f.DurationVar(&o.grace, "grace", 2*time.Minute, "how long after the last due time a record may still arrive")
+	f.DurationVar(&o.overtime, "overtime", 0, "if faults are late, write further records until all are injected, for at most this long")
 	f.IntVar(&o.processes, "procs", 2, "scheduler processes")
 	f.IntVar(&o.kills, "kill", 0, "SIGKILLs at random moments")
 	f.IntVar(&o.terms, "term", 0, "SIGTERMs at random moments")
@@ -152,6 +154,10 @@ func (o options) validateWorkloads() error {
 		return fmt.Errorf("-skewed is %v: use a share from 0 to 1", o.skewed)
 	case min(o.lagging, o.backlog, o.rolls, o.changes) < 0:
 		return fmt.Errorf("-lagging is %d, -backlog %d, -roll %d and -changes %d: use 0 or more", o.lagging, o.backlog, o.rolls, o.changes)
+	case o.overtime < 0:
+		return fmt.Errorf("-overtime is %v: use 0 or more", o.overtime)
+	case o.overtime > 0 && (o.rate == 0 || o.attach != ""):
+		return errors.New("-overtime needs a steady workload and the checker's own faults: set -rate, and remove -attach")
 	case o.changes > 0 && (o.progress != exact || o.transaction > 0):
 		return errors.New("-changes needs exact progress and a readable log: set -progress exact, and remove -transaction")
 	case o.progress != "" && o.progress != exact && o.progress != predicted:

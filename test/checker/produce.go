@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
-// produce writes the planned records. It returns their acknowledgement times in epoch ms, indexed by record number, with 0 for a
+// produce writes all records. It returns their acknowledgement times in epoch ms, indexed by record number, with 0 for a
 // record that was not written. Offsets and due times are not returned: the checker reads them from the source topic.
 func (r *run) produce(ctx context.Context) (acked []int64, err error) {
 	if r.o.pin || r.o.trim {
@@ -22,18 +22,31 @@ func (r *run) produce(ctx context.Context) (acked []int64, err error) {
 		}
 	}
 	writes := plan(r.o)
-	acked = make([]int64, len(writes))
+	r.planned = len(writes)
+	var overtime []int64
+	var overtimeErr error
+	var wg sync.WaitGroup
+	wg.Go(func() { overtime, overtimeErr = r.writeOvertime(ctx, len(writes), r.write) })
+	acked, err = r.writePlan(ctx, writes)
+	wg.Wait()
+	return append(acked, overtime...), errors.Join(err, overtimeErr)
+}
+
+// writePlan writes the planned records, and returns their acknowledgement times.
+func (r *run) writePlan(ctx context.Context, writes []write) ([]int64, error) {
+	acked := make([]int64, len(writes))
+	ack := func(number int, at int64) { acked[number] = at }
 	began := time.Now()
 	if r.o.transaction == 0 {
-		return acked, r.write(ctx, began, writes, acked)
+		return acked, r.write(ctx, began, writes, ack)
 	}
 	// Write the ordinary records first, and then the cancels and replacements. The plan has them in that order, because only the
 	// flag -rate would interleave them, and -transaction excludes -rate.
 	first, rest := writes[:r.o.records], writes[r.o.records:]
-	if err := r.write(ctx, began, first, acked); err != nil {
+	if err := r.write(ctx, began, first, ack); err != nil {
 		return nil, err
 	}
-	return acked, r.behindTransaction(ctx, first, func() error { return r.write(ctx, began, rest, acked) })
+	return acked, r.behindTransaction(ctx, first, func() error { return r.write(ctx, began, rest, ack) })
 }
 
 // writePin writes a record with a delay of one day, which keeps its partition's committed offset from
@@ -61,7 +74,7 @@ func text(key, value string) kgo.RecordHeader {
 }
 
 // write produces each record at its time and waits for all acknowledgements.
-func (r *run) write(ctx context.Context, began time.Time, writes []write, acked []int64) error {
+func (r *run) write(ctx context.Context, began time.Time, writes []write, ack func(number int, at int64)) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(writes))
 	for i, w := range writes {
@@ -74,7 +87,8 @@ func (r *run) write(ctx context.Context, began time.Time, writes []write, acked 
 		wg.Add(1)
 		r.client.Produce(ctx, r.record(w), func(_ *kgo.Record, err error) {
 			defer wg.Done()
-			acked[w.number], errs[i] = time.Now().UnixMilli(), err
+			ack(w.number, time.Now().UnixMilli())
+			errs[i] = err
 		})
 	}
 	wg.Wait()

@@ -42,6 +42,10 @@ type run struct {
 	faults  journal
 	commits commitWatch
 	changes changeLog
+	began   time.Time // when the workload began
+	planned int       // how many records the plan has; higher numbers are written in overtime
+	// injected is set when the last fault has ended.
+	injected atomic.Bool
 	// nextDown is the broker that is restarted next.
 	nextDown atomic.Int32
 	// detached tells the checker to stop producing. With the flag -attach, it is set when the parent process closes standard input.
@@ -182,7 +186,8 @@ func (r *run) checkUsage(v *Verdict) {
 func (r *run) execute(ctx context.Context) (Verdict, error) {
 	produced := make(chan error, 1)
 	var acked []int64
-	r.faults.until = time.Now().Add(r.o.span())
+	r.began = time.Now()
+	r.faults.extend(r.began.Add(r.o.span()))
 	go func() {
 		var err error
 		acked, err = r.produce(ctx)
@@ -239,7 +244,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 		return v, fmt.Errorf("read the progress topic: %w", err)
 	}
 	v.Seed, v.Faults = r.o.seed, r.faults.tally
-	v.Faults.Rebalances = r.group.rebalances(r.faults.until.Add(-r.o.span()), r.faults.until)
+	v.Faults.Rebalances = r.group.rebalances(r.began, r.faults.until)
 	for range r.exits {
 		v.fault(&v.Exits, "a process crashed or did not end well, see %s", r.o.dir)
 	}

@@ -195,6 +195,7 @@ func (r *run) readSources(ctx context.Context, acked []int64) (map[int]sourceRec
 	want := make(map[int]sourceRecord, written)
 	for n, rec := range l.originals {
 		w := sourceRecord{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli(), target: r.deadLetters(), record: rec, acked: acked[n]}
+		w.overtime = n >= r.planned
 		if !has(rec, reasonHeader) {
 			delay, _ := strconv.ParseInt(value(rec, "delay-ms"), 10, 64) // A cancel may have no delay-ms.
 			w.due, w.target = w.due+delay, value(rec, "target-topic")

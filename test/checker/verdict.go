@@ -24,6 +24,7 @@ type sourceRecord struct {
 	copies    []logged      // the copies that the schedulers appended, so that the record outlives the topic's retention
 	versions  []version     // its original and new due times, if a release or reschedule tried to change it
 	deleted   int64         // when its deletion was first seen, in epoch ms; 0: never
+	overtime  bool          // written beyond the plan, because faults were late
 }
 
 // arrived is one delivery of a record to a target or the dead-letter topic.
@@ -94,7 +95,8 @@ type Verdict struct {
 	OldestMS int64 `json:"oldest_carried_ms"`
 	Faults   tally `json:"faults"`
 
-	Waited          int `json:"waited"` // delivered more than longWait late
+	Waited          int `json:"waited"`           // planned records that were delivered more than longWait late
+	Overtime        int `json:"overtime_records"` // written beyond the plan, because faults were late
 	ProgressRecords int `json:"progress_records"`
 
 	Example string `json:"example,omitempty"` // the first violation found
@@ -118,6 +120,9 @@ func (v Verdict) String() string {
 	}
 	if v.Rescheduled+v.NotRescheduled > 0 {
 		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d replaced=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Replaced, v.Undone)
+	}
+	if v.Overtime > 0 {
+		cancels += fmt.Sprintf("overtime_records=%d ", v.Overtime)
 	}
 	if v.ProgressRecords > 0 {
 		cancels += fmt.Sprintf("progress_records=%d ", v.ProgressRecords)
@@ -149,7 +154,7 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 		}
 		if len(copies) > 0 && !has(w.record, reasonHeader) {
 			late = append(late, copies[0].at-max(w.asDelivered(copies[0]).due, w.acked))
-			if late[len(late)-1] > longWait.Milliseconds() {
+			if late[len(late)-1] > longWait.Milliseconds() && !w.overtime {
 				v.Waited++
 			}
 		}
@@ -165,6 +170,9 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	if has(w.record, nameHeader) {
 		v.Named++
+	}
+	if w.overtime {
+		v.Overtime++
 	}
 	v.carried(w)
 	v.checkChanges(n, w, copies, r)
