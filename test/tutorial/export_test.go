@@ -148,7 +148,22 @@ func (s *secured) apply(t *testing.T) {
 		s.applyJSON(t)
 		return
 	}
-	f.do(exportCommand+" >request.sh; sh request.sh --command-config platform.properties >/dev/null", "")
+	applyScript(t, f)
+}
+
+// applyScript runs the exported script one command at a time, because the follower's time limit is meant for one program.
+// test/export runs a script as a whole.
+func applyScript(t *testing.T, f *follower) {
+	t.Helper()
+	script, err := f.run(f.dir, exportCommand+" 2>/dev/null")
+	require.NoError(t, err)
+	preamble, commands, found := strings.Cut(script, "\n\n")
+	require.True(t, found, "no blank line precedes the commands:\n%s", script)
+	for command := range strings.SplitSeq(commands, "\n\n") {
+		require.NoError(t, os.WriteFile(filepath.Join(f.dir, "request.sh"), []byte(preamble+"\n"+command), 0o600))
+		_, err = f.run(f.dir, "sh request.sh --command-config platform.properties")
+		require.NoError(t, err, command)
+	}
 }
 
 func (s *secured) applyJSON(t *testing.T) {
