@@ -28,12 +28,18 @@ type tally struct {
 
 // journal records the faults injected into the processes and brokers.
 type journal struct {
-	until time.Time // when the last record is due
-
-	mu sync.Mutex // protects the rest
+	mu    sync.Mutex // protects the rest
+	until time.Time  // when the last record is due
 	tally
 	lines   []string
 	outages []outage
+}
+
+// extend makes faults count until the given time, at which the last record is now due.
+func (j *journal) extend(until time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.until = until
 }
 
 // outage is the time range of an injected fault that can cause duplicates. A graceful stop is not an outage.
@@ -63,13 +69,23 @@ func (r *run) disturb(ctx context.Context) error {
 	if r.o.attach != "" {
 		return r.follow(os.Stdin, os.Stdout)
 	}
+	return concurrently(ctx, r.injectFaults, r.lagTargets, r.changeRecords)
+}
+
+// injectFaults injects the faults that the tally counts.
+func (r *run) injectFaults(ctx context.Context) error {
+	defer r.injected.Store(true)
+	return concurrently(ctx, r.signalProcesses, r.restartBrokers, r.cutConnections)
+}
+
+func concurrently(ctx context.Context, tasks ...func(context.Context) error) error {
 	var wg sync.WaitGroup
-	var errs [5]error
-	for i, inject := range []func(context.Context) error{r.signalProcesses, r.restartBrokers, r.cutConnections, r.lagTargets, r.changeRecords} {
-		wg.Go(func() { errs[i] = inject(ctx) })
+	errs := make([]error, len(tasks))
+	for i, task := range tasks {
+		wg.Go(func() { errs[i] = task(ctx) })
 	}
 	wg.Wait()
-	return errors.Join(errs[:]...)
+	return errors.Join(errs...)
 }
 
 func (r *run) moments(rnd *rand.Rand, n int) []time.Time {
@@ -146,6 +162,8 @@ func (r *run) kill(p *process) error {
 	defer r.faults.outage(time.Now())
 	r.faults.note(&r.faults.Kills, "SIGKILL process %d", p.index)
 	r.end(p, syscall.SIGKILL)
+	r.kills = append(r.kills, time.Now()) // The process could send until now.
+	time.Sleep(r.o.pause)
 	return p.start(r.bootstrap())
 }
 
@@ -154,6 +172,7 @@ func (r *run) stop(ctx context.Context, p *process) error {
 	r.faults.note(&r.faults.Stops, "SIGTERM process %d", p.index)
 	stopped := time.Now()
 	r.end(p, syscall.SIGTERM)
+	time.Sleep(r.o.pause)
 	if r.o.cluster && r.o.processes > 1 && !p.configured() {
 		// Let the other members take over the stopped process's partitions. A quick restart would move none.
 		await(ctx, 2*r.o.sessionTimeout, func() bool { return r.group.rebalances(stopped, time.Now()) > 0 })
@@ -166,7 +185,6 @@ func (r *run) end(p *process, sig syscall.Signal) {
 		r.exits++
 		r.faults.note(nil, "process %d did not end well: %v", p.index, p.child.Wait())
 	}
-	time.Sleep(r.o.pause)
 }
 
 // freeze suspends a process for longer than its session timeout. The process wakes believing that it still

@@ -23,8 +23,6 @@ import (
 
 const (
 	targetPartitions = 3
-	// slack is how long after a scheduler is killed the broker may still append its last produce request.
-	slack = time.Second
 	// recovery is how long after a fault the schedulers may be unable to commit. Records sent in that time may be repeated.
 	recovery = 15 * time.Second
 )
@@ -44,6 +42,10 @@ type run struct {
 	faults  journal
 	commits commitWatch
 	changes changeLog
+	began   time.Time // when the workload began
+	planned int       // how many records the plan has; higher numbers are written in overtime
+	// injected is set when the last fault has ended.
+	injected atomic.Bool
 	// nextDown is the broker that is restarted next.
 	nextDown atomic.Int32
 	// detached tells the checker to stop producing. With the flag -attach, it is set when the parent process closes standard input.
@@ -184,7 +186,8 @@ func (r *run) checkUsage(v *Verdict) {
 func (r *run) execute(ctx context.Context) (Verdict, error) {
 	produced := make(chan error, 1)
 	var acked []int64
-	r.faults.until = time.Now().Add(r.o.span())
+	r.began = time.Now()
+	r.faults.extend(r.began.Add(r.o.span()))
 	go func() {
 		var err error
 		acked, err = r.produce(ctx)
@@ -228,13 +231,20 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 		unfinished = append(unfinished, why)
 	}
 	r.log.annotate(want)
-	v := judge(want, got, r.rules())
+	rules := r.rules()
+	if len(rules.kills) > 0 {
+		rules.sends, err = r.readLastSends(ctx, got)
+		if err != nil {
+			return Verdict{}, err
+		}
+	}
+	v := judge(want, got, rules)
 	v.Replaced = written - len(want)
 	if v.ProgressRecords, err = r.progressRecords(ctx); err != nil {
 		return v, fmt.Errorf("read the progress topic: %w", err)
 	}
 	v.Seed, v.Faults = r.o.seed, r.faults.tally
-	v.Faults.Rebalances = r.group.rebalances(r.faults.until.Add(-r.o.span()), r.faults.until)
+	v.Faults.Rebalances = r.group.rebalances(r.began, r.faults.until)
 	for range r.exits {
 		v.fault(&v.Exits, "a process crashed or did not end well, see %s", r.o.dir)
 	}
@@ -251,7 +261,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 }
 
 func (r *run) rules() rules {
-	rules := rules{window: r.o.commitInterval + time.Second, slack: slack, murmur: javaPartition, partitions: targetPartitions}
+	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions}
 	if r.o.attach != "" {
 		rules.partitions = int32(r.o.partitions)
 	}

@@ -24,6 +24,7 @@ type sourceRecord struct {
 	copies    []logged      // the copies that the schedulers appended, so that the record outlives the topic's retention
 	versions  []version     // its original and new due times, if a release or reschedule tried to change it
 	deleted   int64         // when its deletion was first seen, in epoch ms; 0: never
+	overtime  bool          // written beyond the plan, because faults were late
 }
 
 // arrived is one delivery of a record to a target or the dead-letter topic.
@@ -39,10 +40,10 @@ type arrived struct {
 // are allowed, and how keys must be partitioned.
 type rules struct {
 	outages    []outage    // faults that may delay commits and acknowledgements
-	kills      []time.Time // times of SIGKILLs
+	kills      []time.Time // for each SIGKILL, a time just before it and one just after it
+	sends      lastSends
 	commits    commitTimes
 	window     time.Duration // how long before a kill a record may be uncommitted if commits are on time
-	slack      time.Duration // how long after a kill a request in flight may still be appended
 	murmur     func(key []byte, partitions int32) int32
 	partitions int32
 }
@@ -94,7 +95,8 @@ type Verdict struct {
 	OldestMS int64 `json:"oldest_carried_ms"`
 	Faults   tally `json:"faults"`
 
-	Waited          int `json:"waited"` // delivered more than longWait late
+	Waited          int `json:"waited"`           // planned records that were delivered more than longWait late
+	Overtime        int `json:"overtime_records"` // written beyond the plan, because faults were late
 	ProgressRecords int `json:"progress_records"`
 
 	Example string `json:"example,omitempty"` // the first violation found
@@ -118,6 +120,9 @@ func (v Verdict) String() string {
 	}
 	if v.Rescheduled+v.NotRescheduled > 0 {
 		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d replaced=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Replaced, v.Undone)
+	}
+	if v.Overtime > 0 {
+		cancels += fmt.Sprintf("overtime_records=%d ", v.Overtime)
 	}
 	if v.ProgressRecords > 0 {
 		cancels += fmt.Sprintf("progress_records=%d ", v.ProgressRecords)
@@ -149,7 +154,7 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 		}
 		if len(copies) > 0 && !has(w.record, reasonHeader) {
 			late = append(late, copies[0].at-max(w.asDelivered(copies[0]).due, w.acked))
-			if late[len(late)-1] > longWait.Milliseconds() {
+			if late[len(late)-1] > longWait.Milliseconds() && !w.overtime {
 				v.Waited++
 			}
 		}
@@ -165,6 +170,9 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	if has(w.record, nameHeader) {
 		v.Named++
+	}
+	if w.overtime {
+		v.Overtime++
 	}
 	v.carried(w)
 	v.checkChanges(n, w, copies, r)
@@ -249,7 +257,9 @@ func (r rules) repeatable(from topicPartition, first arrived, again int64) bool 
 		}
 	}
 	for _, k := range r.kills {
-		if !at.Before(k.Add(-r.window)) && !at.After(k.Add(r.slack)) || r.commits.missed(from, at, k) {
+		justBefore := !at.Before(k.Add(-r.window)) && !at.After(k)
+		uncommitted := justBefore || r.commits.missed(from, at, k)
+		if uncommitted || r.sends.inFlight(first, k) {
 			return true
 		}
 	}
