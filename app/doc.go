@@ -3,4 +3,6 @@
 //
 // The package also exports the Go API behind the commands: Send, Offsets, Explain, PlanTopics and
 // others. They forward to internal/admin and share no state with an App.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package app

@@ -4,6 +4,8 @@
 // Config is loaded once and must not be changed afterwards, so any goroutine may read it.
 //
 // docs/reference/configuration.md and DefaultYAML are generated from the comments of the Config fields.
+//
+// This package is a part of the service. An application needs it only to share the scheduler's topic names, through Load.
 package config
 
 //go:generate go test . -run TestGeneratedFilesAreUpToDate -update

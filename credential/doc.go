@@ -3,4 +3,6 @@
 //
 // Errors name the file and the problem, never the content. The package starts no goroutine and watches
 // no file. Its values are safe for concurrent use.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package credential

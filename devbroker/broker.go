@@ -6,6 +6,8 @@
 // rate.
 //
 // A Broker is safe for concurrent use. Close ends its goroutines.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package devbroker
 
 import (

@@ -29,4 +29,6 @@
 // all four parts, and is never held while records are built or produced. A maintenance goroutine drops
 // idle lanes and sends queued dead letters, and each parked or new lane has a goroutine that probes the
 // cluster. Lock order: Forwarder.dlqSending, Forwarder.mu, Port.mu.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package forward

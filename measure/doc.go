@@ -6,4 +6,6 @@
 // use is one bit for each record, plus histograms.
 //
 // Run waits for the goroutines that it starts. A Sender is safe for concurrent use; the other types are not.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package measure

@@ -4,4 +4,6 @@
 //
 // The caller gathers the facts. Every function depends only on its arguments: none contacts a broker,
 // reads a clock or the environment, or changes anything.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package preflight

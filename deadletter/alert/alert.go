@@ -4,6 +4,8 @@
 //
 // Each alert is logged and, if a webhook is configured, posted to it. Notify never blocks: the Alerter's
 // goroutines log, post and retry, and Close stops them.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package alert
 
 import (

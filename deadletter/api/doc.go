@@ -3,4 +3,6 @@
 //
 // The Server owns the goroutines of the replays that it starts, and Close stops them. A client has no goroutines
 // and is safe for concurrent use.
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package api

@@ -14,4 +14,6 @@
 //	replay    the replay journal, with share (per partition) and item (per record)
 //	run       offsets that a replay wrote, to link second failures (trace.go)
 //	decision  the history of changes and silences, with decision_cause (per group)
+//
+// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package store
