@@ -44,6 +44,8 @@ type fakeOut struct {
 	batchSize int
 	// capacity, if above 0, is how many records of one lane may be in flight.
 	capacity int
+	// stoppedWaiting has the target of each call of StopWaiting.
+	stoppedWaiting []string
 }
 
 func newFakeOut(c *fakeClock) *fakeOut {
@@ -143,6 +145,11 @@ func (p *fakePort) EachInFlight(report func(int64)) {
 	for _, r := range p.ended {
 		report(r.e.Offset)
 	}
+}
+
+// StopWaiting implements waitingPort.
+func (p *fakePort) StopWaiting(target string) {
+	p.out.set(func() { p.out.stoppedWaiting = append(p.out.stoppedWaiting, target) })
 }
 
 // Apart implements Port.

@@ -76,3 +76,22 @@ func TestSenderObeysRateAndInFlightLimitsAndRefundsUnusedRate(t *testing.T) {
 		})
 	}
 }
+
+func TestPortStopsWaitingWhenLastBlockedRecordIsCancelled(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.out.refuse["a"] = true
+		first := w.topic.add("a", 0)
+		last := w.topic.add("a", 0)
+		w.topic.add("a", time.Hour) // A record that is not due does not wait for the target.
+		w.start()
+		w.after(5 * time.Second)
+
+		w.control(first)
+		w.after(5 * time.Second)
+		w.out.set(func() { require.Empty(t, w.out.stoppedWaiting) })
+
+		w.control(last)
+		w.after(5 * time.Second)
+		w.out.set(func() { require.Equal(t, []string{"a"}, w.out.stoppedWaiting) })
+	})
+}
