@@ -170,3 +170,14 @@ func TestReaderStopsWaitingWhenSendingStops(t *testing.T) {
 		})
 	}
 }
+
+// Kafka could delete an unread record before it is carried.
+func TestReaderDoesNotWaitUnderCarry(t *testing.T) {
+	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+		w.carrying(time.Hour)
+		w.addBacklog()
+		w.startOverdue()
+		w.after(backlogReadTime)
+		require.EqualValues(t, backlogRecords, w.readPosition())
+	})
+}

@@ -70,3 +70,16 @@ func TestOneRecordAtRiskIsFoundAmongManyCancelledOnes(t *testing.T) {
 		require.Zero(t, w.status().AtRisk)
 	})
 }
+
+func TestSampledRecountKeepsAllRecordsAtRisk(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		const n = 3 * recountSample
+		w.retention = 24 * time.Hour
+		for range n {
+			w.topic.add("a", 60*w.retention)
+		}
+		w.start()
+		w.after(3 * recountEvery)
+		require.EqualValues(t, n, w.status().AtRisk)
+	})
+}
