@@ -37,3 +37,25 @@ func TestCommitSaysWhereTheRulesChanged(t *testing.T) {
 	require.False(t, tr.MayDefer(3, 2), "a copy of a later record")
 	require.False(t, tr.MayDefer(2, 2))
 }
+
+// Memory has a due-time cutoff, which covers every refused record that is not among its exceptions.
+func TestMemoryKeepsDeferredRecordPending(t *testing.T) {
+	const otherRules = 1 << 40
+	log := new(memoryLog)
+	before := New(Options{})
+	before.Read(0, 2000, 7, false)
+
+	tr := New(Options{Fingerprint: otherRules})
+	tr.Restore(load(t, commitExactly(t, before, log, 4096), log))
+	require.True(t, tr.MayDefer(0, 0))
+	tr.Read(0, 2000, 7, false)
+	tr.MarkDeferred(0)
+	tr.Read(1, 1000, 7, false)
+	tr.Due(1, 1000, 7)
+	tr.Complete(1, 1000, 7)
+
+	next := New(Options{Fingerprint: otherRules})
+	next.Restore(tr.Memory())
+	require.False(t, next.Read(0, Refused, 7, false), "the deferred record counts as dead-lettered")
+	require.True(t, next.Read(1, 1000, 7, false))
+}

@@ -263,3 +263,22 @@ func TestReleaseWithoutSkipRangesSeesTheirRecordsAsComplete(t *testing.T) {
 	}
 	require.Zero(t, reading.prediction.early.len())
 }
+
+func TestSkipperPassesOnlyCompletedOffsets(t *testing.T) {
+	before := New(Options{})
+	for at := range int64(6) {
+		before.Read(at, 2000, 7, false)
+	}
+	for _, at := range []int64{1, 2, 4, 5} {
+		before.Complete(at, 2000, 7)
+	}
+	log := new(memoryLog)
+	tr := New(Options{})
+	tr.Restore(load(t, commitExactly(t, before, log, 4096), log))
+
+	skipTo := tr.Skipper()
+	require.NotNil(t, skipTo)
+	for from, want := range []int64{0, 3, 3, 3, 6, 6, 6, 7} {
+		require.Equal(t, want, skipTo(int64(from)), "from offset %d", from)
+	}
+}
