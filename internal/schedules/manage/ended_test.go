@@ -51,3 +51,20 @@ func TestDeletingEndedSchedulesDoesNotUndoRenewal(t *testing.T) {
 	require.Equal(t, []string{"renewed"}, f.names())
 	require.Equal(t, "active", f.show("renewed").State)
 }
+
+func TestRenewalIsNotRestoredOverLaterChange(t *testing.T) {
+	f := setUp(t, 1)
+	ended := endsIn(-time.Hour)
+	f.produce(record("renewed", "", ended), record("edited", "", ended), record("deleted", "", ended))
+	p, err := f.Plan(t.Context(), Request{Action: DeleteEnded, By: "ann"})
+	require.NoError(t, err)
+	f.produce(record("renewed", ""), record("edited", ""), record("deleted", ""))
+	_, err = f.write(t.Context(), p.Topic, p.writes...)
+	require.NoError(t, err)
+	f.produce(record("edited", "newer"), tombstone("deleted"))
+
+	restored, err := f.findRenewed(t.Context(), p)
+	require.NoError(t, err)
+	require.Len(t, restored, 1)
+	require.Equal(t, "renewed", string(restored[0].record.Key))
+}
