@@ -285,3 +285,20 @@ func TestJoinerGetsItsPartBesideAnOwnerThatNeverReportsAgain(t *testing.T) {
 	s.measure(3 * time.Second)
 	require.GreaterOrEqual(t, joiner.lanes[0].sent, 3*45)
 }
+
+// The former owner may have the whole limit in flight, although each present owner's part is a third.
+func TestLimitHoldsIfSeveralJoinersReplaceABlockedOwner(t *testing.T) {
+	const blocked = 12 * time.Second
+	s := simulateStandbys(t, 1, "100/s", 3, 1)
+	s.floodAll()
+	s.run(2 * time.Second)
+	s.processes[0].blockedUntil = s.now + blocked
+	s.run(time.Second)
+	for i := range 3 {
+		s.start("joiner"+strconv.Itoa(i), flood)
+	}
+	s.movePartition(0, "joiner2")
+	s.run(blocked + 3*time.Second)
+	s.requireCeiling()
+	require.GreaterOrEqual(t, s.measure(3*time.Second), 3*90)
+}
