@@ -61,7 +61,9 @@ func NewDLQService(c *config.Config, version string, log *zap.Logger) (*App, err
 }
 
 func (a *App) open() (*App, error) {
-	a.started, a.registry, a.health = time.Now(), prometheus.NewRegistry(), newHealth(a.log)
+	a.started = time.Now()
+	a.registry = prometheus.NewRegistry()
+	a.health = newHealth(a.log)
 	a.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newHealthGauges(a.health))
 	a.registry.MustRegister(a.infoGauge())
 	var err error
@@ -99,9 +101,11 @@ func (a *App) run(ctx, hurry context.Context) error {
 	a.log.Info("starting", zap.String("version", a.version), zap.Strings("brokers", a.config.Kafka.Brokers),
 		zap.String("group", a.config.Group.ID), zap.String("http", a.Address()))
 	kafka.SetLogger(a.log)
-	work, memory := a.runScheduler, setup.MemoryNeed(a.config)
+	work := a.runScheduler
+	memory := setup.MemoryNeed(a.config)
 	if a.dlqOnly {
-		work, memory = a.runDLQ, setup.DLQMemoryNeed
+		work = a.runDLQ
+		memory = setup.DLQMemoryNeed
 	}
 	setup.LimitMemory(memory, a.log)
 	defer context.AfterFunc(ctx, a.pending.Stop)() // At shutdown, a running cancel or reschedule finishes only its current batch.

@@ -162,7 +162,8 @@ func NewDev(o DevOptions, log *zap.Logger) (*Dev, error) {
 	if o.Sample {
 		d.sample = &sample.Options{Broker: broker.LocalAddr(), Checkpoint: o.file(devCheckpointFile), Log: log.Named("sample")}
 	}
-	c.Kafka.Brokers, c.HTTP.Listen = []string{broker.LocalAddr()}, o.HTTP
+	c.Kafka.Brokers = []string{broker.LocalAddr()}
+	c.HTTP.Listen = o.HTTP
 	d.app = &App{config: c, version: o.Version, log: log, skipPreflight: true, testClock: test}
 	if test != nil {
 		test.broker = broker

@@ -72,7 +72,9 @@ func writeDevConfig(path string, c config.Config, httpAddress string) (err error
 	if path == "" {
 		return nil
 	}
-	c.HTTP.Listen, c.HTTP.Token, c.HTTP.ReadToken = httpAddress, "", ""
+	c.HTTP.Listen = httpAddress
+	c.HTTP.Token = ""
+	c.HTTP.ReadToken = ""
 	c.Group.InstanceID = "" // A scheduler started with this file would otherwise fence dev's static member.
 	if c.DeadLetters.DataDir, err = filepath.Abs(c.DeadLetters.DataDir); err == nil {
 		err = os.WriteFile(path, []byte(devConfigHeader+newerKeys.ReplaceAllString(c.Show(), "")), 0o600)

@@ -53,12 +53,15 @@ func (h *health) set(phase string) {
 func (h *health) attach(member func() (bool, string), sources ...func() []Trouble) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.member, h.sources = member, sources
+	h.member = member
+	h.sources = sources
 }
 
 func (h *health) now() Health {
 	h.mu.Lock()
-	phase, member, sources := h.phase, h.member, h.sources
+	phase := h.phase
+	member := h.member
+	sources := h.sources
 	h.mu.Unlock()
 	out := Health{}
 	for _, troubles := range sources {

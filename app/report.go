@@ -67,7 +67,8 @@ func (r *reporter) watchIngest(ctx context.Context) {
 		var behind *string
 		pause = ingestInterval
 		if ingest := r.app.dlq.CheckIngest(ctx); ingest.State == deadletter.IngestBehind {
-			behind, pause = &ingest.Detail, status.Interval // Check again soon, to report promptly when the store has caught up.
+			behind = &ingest.Detail
+			pause = status.Interval // Check again soon, to report promptly when the store has caught up.
 		}
 		r.behind.Store(behind)
 	}
@@ -121,11 +122,20 @@ func (r *reporter) Forecast(ctx context.Context) (*figures.Forecast, error) {
 
 // describe adds the scheduler's state to a report.
 func (p *parts) describe(r *status.Report) {
-	now, membership, activity := wall.Now(), p.group.Status(), p.forwarder.Activity()
-	r.Member, r.Generation, r.NoSources = membership.Member, membership.Generation, membership.Idle
-	r.Used, r.Budget, r.Recent, r.Total, r.Pauses = p.budget.Used(), p.budget.Limit(), activity.Recent, activity.Total, p.targets.Pauses()
+	now := wall.Now()
+	membership := p.group.Status()
+	activity := p.forwarder.Activity()
+	r.Member = membership.Member
+	r.Generation = membership.Generation
+	r.NoSources = membership.Idle
+	r.Used = p.budget.Used()
+	r.Budget = p.budget.Limit()
+	r.Recent = activity.Recent
+	r.Total = activity.Total
+	r.Pauses = p.targets.Pauses()
 	r.Lanes = slices.DeleteFunc(p.forwarder.Lanes(), func(l forward.LaneStatus) bool { return l.Error == "" && l.LastError == "" })
-	r.Partitions, r.Limited = make([]status.Partition, 0, membership.Claims), map[string]int{}
+	r.Partitions = make([]status.Partition, 0, membership.Claims)
+	r.Limited = map[string]int{}
 	var keptBack []scheduler.PartitionStatus
 	for st := range p.scheduler.EachPartition {
 		partition := status.PartitionOf(&st, now)
