@@ -52,7 +52,8 @@ func (c *chunk) add(r record) bool {
 
 // encode writes a record to b and returns its length, or 0 if its offset is too far from the previous record's.
 func (c *chunk) encode(b []byte, r record) int {
-	n, last := 0, c.last
+	n := 0
+	last := c.last
 	if c.count == 0 {
 		n = binary.PutVarint(b, r.offset)
 		last = r.offset
@@ -62,7 +63,8 @@ func (c *chunk) encode(b []byte, r record) int {
 	if head>>63 != 0 {
 		return 0
 	}
-	if head <<= 1; r.lane != c.lane {
+	head <<= 1
+	if r.lane != c.lane {
 		n += binary.PutUvarint(b[n:], head|1)
 		n += binary.PutUvarint(b[n:], uint64(r.lane))
 	} else {
@@ -93,7 +95,8 @@ func (c *chunk) note(r record) bool {
 	if c.count == 0 || c.max.Less(k) {
 		c.max = k
 	}
-	c.last, c.lane = r.offset, r.lane
+	c.last = r.offset
+	c.lane = r.lane
 	c.count++
 	return true
 }
@@ -111,7 +114,8 @@ func (c *chunk) firstRecords(dst []record, count int) []record {
 		data = data[n:]
 		if head&1 != 0 {
 			v, n := binary.Uvarint(data)
-			lane, data = uint32(v), data[n:]
+			lane = uint32(v)
+			data = data[n:]
 		}
 		step := head >> 1
 		offset += int64(step>>1) ^ -int64(step&1)
@@ -150,7 +154,8 @@ func (h *chunkHeap) push(c *chunk) {
 }
 
 func (h *chunkHeap) siftUp(c *chunk) {
-	s, i := *h, int(c.at)
+	s := *h
+	i := int(c.at)
 	for i > 0 {
 		parent := (i - 1) / 4
 		if !c.min.Less(s[parent].min) {
@@ -160,7 +165,8 @@ func (h *chunkHeap) siftUp(c *chunk) {
 		s[i].at = int32(i)
 		i = parent
 	}
-	s[i], c.at = c, int32(i)
+	s[i] = c
+	c.at = int32(i)
 }
 
 // pop removes the chunk with the earliest record. It shrinks the slice once three quarters of its capacity are unused.
@@ -189,7 +195,8 @@ func (h chunkHeap) siftDown(c *chunk) {
 		h[i].at = int32(i)
 		i = least
 	}
-	h[i], c.at = c, int32(i)
+	h[i] = c
+	c.at = int32(i)
 }
 
 // minIndex returns the index of the chunk with the smallest key in [from, to), or -1.

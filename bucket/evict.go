@@ -104,7 +104,8 @@ func (s *second) each(visit func(e entry, size int)) {
 // evictSecond drops the payloads of the records in s that sort at or after from, and moves those records to the far tier. s must
 // be the latest second of the near tier. The remaining records may be moved within s.
 func (t *nearTier) evictSecond(number int64, s *second, from place, far *farTier) (freed int64, n int) {
-	start, after := number*msPerSecond, t.start()
+	start := number * msPerSecond
+	after := t.start()
 	var kept *second
 	all := s.len()
 	for pos := range all {

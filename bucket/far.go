@@ -91,12 +91,14 @@ func (f *farTier) put(b *bin, records ...record) {
 	if c == nil {
 		c = f.open(b, len(records))
 	}
-	least, size := c.min, cap(c.data)
+	least := c.min
+	size := cap(c.data)
 	for _, r := range records {
 		if !c.add(r) {
 			f.reheap(c, least, size)
 			c = f.open(b, 1)
-			least, size = c.min, cap(c.data)
+			least = c.min
+			size = cap(c.data)
 			c.add(r)
 		}
 	}
@@ -129,7 +131,8 @@ func (f *farTier) open(b *bin, n int) *chunk {
 // and the capacity that c had before the additions.
 func (f *farTier) reheap(c *chunk, least Key, size int) {
 	f.size += int64(cap(c.data) - size)
-	switch h := &f.heaps[c.bin.level]; {
+	h := &f.heaps[c.bin.level]
+	switch {
 	case c.at < 0:
 		h.push(c)
 	case c.min != least:
@@ -222,7 +225,8 @@ func (f *farTier) worthSplitting(c *chunk, next Key) bool {
 
 // split moves the records of the earliest chunk in f.heaps[level] into narrower ranges of due times (bins), one level down.
 func (f *farTier) split(level int) {
-	s, t := takeScratch(), takeScratch()
+	s := takeScratch()
+	t := takeScratch()
 	s.records = f.remove(level, s.records)
 	if level == lastLevel {
 		for _, r := range s.records {
@@ -305,7 +309,8 @@ func (f *farTier) take(n int, until int64, dst []record) []record {
 // untake puts back records that the method take has removed. They must be sorted, and precede all records in the tier.
 func (f *farTier) untake(records []record) {
 	if len(records) > 0 {
-		f.n, f.min = f.n+len(records), records[0].key()
+		f.n += len(records)
+		f.min = records[0].key()
 		f.putBack(records)
 	}
 }
@@ -340,9 +345,11 @@ func (f *farTier) putBack(records []record) {
 // loose encodes a few records into new chunks that belong to no bin (range of due times). One chunk is nearly always enough.
 func (f *farTier) loose(records []record) {
 	sortOffsets(records)
-	least, greatest := records[0].due, records[0].due
+	least := records[0].due
+	greatest := records[0].due
 	for _, r := range records {
-		least, greatest = min(least, r.due), max(greatest, r.due)
+		least = min(least, r.due)
+		greatest = max(greatest, r.due)
 	}
 	width := (bits.Len64(uint64(greatest)-uint64(least)) + 7) / 8
 	for len(records) > 0 {

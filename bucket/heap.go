@@ -25,7 +25,8 @@ func (h *heap[T]) push(v T) {
 // are unused.
 func (h *heap[T]) pop() T {
 	s := *h
-	top, last := s[0], s[len(s)-1]
+	top := s[0]
+	last := s[len(s)-1]
 	s = s[:len(s)-1]
 	if len(s) > 0 {
 		siftDown(s, last)

@@ -32,10 +32,12 @@ func (h *minMaxHeap) push(v int64) {
 	if i == 0 {
 		return
 	}
-	up, parent := isMinLevel(i), (i-1)/2
+	up := isMinLevel(i)
+	parent := (i - 1) / 2
 	if before(s[parent], v, up) {
 		s[i] = s[parent]
-		i, up = parent, !up
+		i = parent
+		up = !up
 	}
 	for i > 2 {
 		grand := ((i-1)/2 - 1) / 2

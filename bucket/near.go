@@ -38,10 +38,12 @@ func (t *nearTier) add(e Entry) (pos int) {
 			t.peak = max(t.peak, len(t.seconds))
 			t.numbers.push(number)
 			t.size += secondBytes
-			t.last, t.lastNumber = s, number
+			t.last = s
+			t.lastNumber = number
 			return 0
 		}
-		t.last, t.lastNumber = s, number
+		t.last = s
+		t.lastNumber = number
 	}
 	t.size += s.add(ms, &e)
 	pos = s.len() - 1
@@ -113,7 +115,8 @@ func (t *nearTier) forget(number int64) {
 func (t *nearTier) shrink() {
 	seconds := make(map[int64]*second, len(t.seconds))
 	maps.Copy(seconds, t.seconds)
-	t.seconds, t.peak = seconds, len(seconds)
+	t.seconds = seconds
+	t.peak = len(seconds)
 }
 
 // start returns the earliest due time in the tier, rounded down to a whole second, in epoch ms. The tier must not be empty.
@@ -187,9 +190,11 @@ func (t *nearTier) fill(w Wanted, m delay.Message, moved int) bool {
 
 func (t *nearTier) each(yield func(Entry) bool) {
 	for number, s := range t.seconds {
-		n, position := s.len(), func(i int) int { return i }
+		n := s.len()
+		position := func(i int) int { return i }
 		if s.low == draining {
-			n, position = t.runs[number].left, t.runs[number].remaining
+			n = t.runs[number].left
+			position = t.runs[number].remaining
 		}
 		for i := range n {
 			at, m := s.get(position(i))

@@ -12,7 +12,8 @@ func (x *Index) Pause(lanes func(uint32) bool, now int64) (freed int64, evicted 
 		if number, _ := split(e.Due); number <= lastDraining || !lanes(e.Lane) {
 			return false
 		}
-		if x.AddPaused(e, now); len(e.Message) > 0 {
+		x.AddPaused(e, now)
+		if len(e.Message) > 0 {
 			evicted++
 		}
 		return true

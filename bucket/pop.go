@@ -46,18 +46,22 @@ func (x *Index) pop(f, g *farTier, now int64, limit int, dst []Entry) []Entry {
 // due order. It also pops the near tier's records that sort between them, and returns the unused part of limit. f's first record
 // must be earlier than g's.
 func (x *Index) popFar(f, g *farTier, now int64, limit int, dst []Entry) ([]Entry, int) {
-	s, t := takeScratch(), takeScratch()
+	s := takeScratch()
+	t := takeScratch()
 	defer s.release()
 	defer t.release()
 	s.records = f.take(limit, now, s.records)
-	if slices.SortFunc(s.records, compareKeys); len(s.records) == limit {
+	slices.SortFunc(s.records, compareKeys)
+	if len(s.records) == limit {
 		now = s.records[limit-1].due // f alone has enough records, so take none from g that is due later than the last of them.
 	}
 	if g.n > 0 && g.min.Due <= now {
 		t.records = g.take(limit, now, t.records)
 		slices.SortFunc(t.records, compareKeys)
 	}
-	a, b, near := s.records, t.records, x.near.minKey()
+	a := s.records
+	b := t.records
+	near := x.near.minKey()
 	for limit > 0 && len(a)+len(b) > 0 {
 		from := &a
 		if len(a) == 0 || len(b) > 0 && b[0].key().Less(a[0].key()) {
@@ -67,7 +71,9 @@ func (x *Index) popFar(f, g *farTier, now int64, limit int, dst []Entry) ([]Entr
 			dst, limit = x.near.pop(r.key(), limit, dst)
 			near = x.near.minKey()
 		} else {
-			dst, limit, *from = append(dst, r.entry()), limit-1, (*from)[1:]
+			dst = append(dst, r.entry())
+			limit--
+			*from = (*from)[1:]
 		}
 	}
 	f.untake(a)

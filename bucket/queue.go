@@ -54,7 +54,8 @@ func (q *Queue) Pop(n int, dst []Key) []Key {
 		q.head, size = nextKey(q.head, q.chunks[0][q.read:])
 		dst = append(dst, q.head)
 		q.n--
-		if q.read += size; q.read == len(q.chunks[0]) {
+		q.read += size
+		if q.read == len(q.chunks[0]) {
 			q.drop()
 		}
 	}
@@ -63,12 +64,14 @@ func (q *Queue) Pop(n int, dst []Key) []Key {
 
 // All yields the keys in the order in which they were pushed, and removes none.
 func (q *Queue) All(yield func(Key) bool) {
-	k, read := q.head, q.read
+	k := q.head
+	read := q.read
 	for _, chunk := range q.chunks {
 		for rest := chunk[read:]; len(rest) > 0; {
 			var n int
 			k, n = nextKey(k, rest)
-			if rest = rest[n:]; !yield(k) {
+			rest = rest[n:]
+			if !yield(k) {
 				return
 			}
 		}

@@ -43,7 +43,8 @@ func (r *run) position(i int) int {
 
 // remaining returns the storage position of the i-th record that is still in r. The records are in no particular order.
 func (r *run) remaining(i int) int {
-	if i += r.cursor; i < r.end {
+	i += r.cursor
+	if i < r.end {
 		return r.position(i)
 	}
 	return int(r.late[i-r.end].pos)
@@ -83,7 +84,9 @@ func (r *run) writeOrder() {
 	for i := r.cursor; i < r.end; i++ {
 		order = append(order, uint32(i))
 	}
-	r.order, r.end, r.cursor = order, len(order), 0
+	r.order = order
+	r.end = len(order)
+	r.cursor = 0
 }
 
 // pop removes up to limit records whose Key is at most last, and appends them to dst. All records of r are due in

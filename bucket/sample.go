@@ -35,14 +35,16 @@ func (x *Index) Sample(s Sampler) (exact bool) {
 	total := 0
 	stride := x.near.eachSecond(s.From/msPerSecond, s.To/msPerSecond, s.Limit, func(at sampledSecond) {
 		if s.Group == nil || !s.Group(at.start, at.start+msPerSecond-1, at.weight) {
-			seconds, total = append(seconds, at), total+at.weight
+			seconds = append(seconds, at)
+			total += at.weight
 		}
 	})
 	for _, h := range slices.Concat(x.far.heaps[:], x.paused.heaps[:]) {
 		h.eachBefore(0, s.To, func(c *chunk) {
 			inside := s.From <= c.min.Due && c.max.Due < s.To
 			if c.max.Due >= s.From && (!inside || s.Group == nil || !s.Group(c.min.Due, c.max.Due, int(c.count))) {
-				chunks, total = append(chunks, c), total+int(c.count)
+				chunks = append(chunks, c)
+				total += int(c.count)
 			}
 		})
 	}
@@ -62,7 +64,8 @@ func (t *nearTier) eachSecond(from, to int64, limit int, visit func(sampledSecon
 	if t.n == 0 {
 		return 1
 	}
-	from, to = max(from, t.numbers.min()), min(to, t.numbers.max()+1)
+	from = max(from, t.numbers.min())
+	to = min(to, t.numbers.max()+1)
 	if to-from <= int64(min(limit, len(t.numbers)/scanPerLookup)) {
 		for number := from; number < to; number++ {
 			if s := t.seconds[number]; s != nil {
@@ -119,10 +122,12 @@ type sampleReader struct {
 
 // share returns how many of the next n records to sample, and their weight: the number of records that they stand for.
 func (r *sampleReader) share(n int) (read, weight int) {
-	if r.unread += n; r.unread < r.every*min(n, sampleRun) {
+	r.unread += n
+	if r.unread < r.every*min(n, sampleRun) {
 		return 0, 0
 	}
-	weight, r.unread = r.unread, 0
+	weight = r.unread
+	r.unread = 0
 	return min(n, weight/r.every), weight
 }
 

@@ -34,7 +34,8 @@ func selectNth(s []record, k int) {
 		case k < at:
 			s = s[:at]
 		case k > at:
-			s, k = s[at+1:], k-at-1
+			s = s[at+1:]
+			k -= at + 1
 		default:
 			return
 		}
@@ -43,7 +44,8 @@ func selectNth(s []record, k int) {
 
 // pivot partitions s around one of its records, and returns that record's index.
 func pivot(s []record) int {
-	mid, last := len(s)/2, len(s)-1
+	mid := len(s) / 2
+	last := len(s) - 1
 	if s[mid].key().Less(s[0].key()) {
 		s[mid], s[0] = s[0], s[mid]
 	}
@@ -94,16 +96,20 @@ func sortOffsets(records []record) {
 		slices.SortFunc(records, byOffset)
 		return
 	}
-	least, greatest, sorted := records[0].offset, records[0].offset, true
+	least := records[0].offset
+	greatest := records[0].offset
+	sorted := true
 	for i, r := range records {
 		sorted = sorted && (i == 0 || records[i-1].offset <= r.offset)
-		least, greatest = min(least, r.offset), max(greatest, r.offset)
+		least = min(least, r.offset)
+		greatest = max(greatest, r.offset)
 	}
 	if sorted {
 		return
 	}
 	s := takeScratch()
-	from, to := &records, &s.records
+	from := &records
+	to := &s.records
 	for shift := 0; shift < bits.Len64(uint64(greatest)-uint64(least)); shift += 8 {
 		distribute(*from, to, func(r record) uint8 { return uint8(uint64(r.offset-least) >> shift) })
 		from, to = to, from

@@ -145,7 +145,8 @@ func (s *second) slot(pos int, ms uint16, offset int64) *delay.Message {
 	if pos/blockSize >= len(s.blocks) {
 		return nil
 	}
-	b, i := &s.blocks[pos/blockSize], pos%blockSize
+	b := &s.blocks[pos/blockSize]
+	i := pos % blockSize
 	if i >= len(b.entries) || b.entries[i].offset != offset || b.entries[i].ms != ms {
 		return nil
 	}
@@ -156,16 +157,20 @@ func (s *second) slot(pos int, ms uint16, offset int64) *delay.Message {
 // when a full block loses its last record. A block that was never full is kept, because more records may be added to it.
 func (s *second) release(pos int) (freed int64) {
 	if pos == 0 {
-		s.ms, s.first = popped, nil
+		s.ms = popped
+		s.first = nil
 		return 0
 	}
 	pos--
-	b, i := &s.blocks[pos/blockSize], pos%blockSize
-	b.entries[i].ms, b.slots[i] = popped, nil
+	b := &s.blocks[pos/blockSize]
+	i := pos % blockSize
+	b.entries[i].ms = popped
+	b.slots[i] = nil
 	b.live--
 	if b.live == 0 && len(b.entries) == blockSize {
 		freed = b.bytes()
-		b.entries, b.slots = nil, nil
+		b.entries = nil
+		b.slots = nil
 	}
 	return freed
 }
@@ -187,13 +192,15 @@ func (s *second) order() []uint32 {
 }
 
 func (s *second) ascending() bool {
-	ms, offset := s.ms, s.offset
+	ms := s.ms
+	offset := s.offset
 	for i := range s.blocks {
 		for _, e := range s.blocks[i].entries {
 			if e.ms < ms || e.ms == ms && e.offset < offset {
 				return false
 			}
-			ms, offset = e.ms, e.offset
+			ms = e.ms
+			offset = e.offset
 		}
 	}
 	return true
@@ -244,7 +251,8 @@ func (s *second) countingOrder() []uint32 {
 }
 
 func (s *second) compare(a, b uint32) int {
-	x, y := s.at(int(a)), s.at(int(b))
+	x := s.at(int(a))
+	y := s.at(int(b))
 	switch {
 	case x.ms != y.ms:
 		return int(x.ms) - int(y.ms)

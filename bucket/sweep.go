@@ -36,14 +36,16 @@ func (t *nearTier) sweepSecond(number int64, s *second, drop func(Entry) bool) (
 		t.forget(number)
 	} else {
 		t.size += kept.bytes() - s.bytes()
-		t.seconds[number], t.last = kept, nil
+		t.seconds[number] = kept
+		t.last = nil
 	}
 	return freed
 }
 
 // sweep removes the records for which drop returns true, by encoding all other records again.
 func (f *farTier) sweep(drop func(Entry) bool) {
-	heaps, s := f.heaps, takeScratch()
+	heaps := f.heaps
+	s := takeScratch()
 	defer s.release()
 	f.clear()
 	for level, h := range heaps {
@@ -54,7 +56,8 @@ func (f *farTier) sweep(drop func(Entry) bool) {
 		for _, c := range h {
 			s.records = slices.DeleteFunc(c.records(s.records[:0]), func(r record) bool { return drop(r.entry()) })
 			c.data = nil
-			switch f.n += len(s.records); {
+			f.n += len(s.records)
+			switch {
 			case len(s.records) == 0:
 			case c.bin == nil:
 				f.loose(s.records)
