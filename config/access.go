@@ -65,7 +65,8 @@ const widestNetwork = 8
 func parseNetwork(s string) (netip.Prefix, error) {
 	n, err := netip.ParsePrefix(s)
 	if a, e := netip.ParseAddr(s); e == nil && a.Zone() == "" {
-		n, err = netip.PrefixFrom(a, a.BitLen()), nil
+		n = netip.PrefixFrom(a, a.BitLen())
+		err = nil
 	}
 	if err != nil {
 		return n, errors.New("want an IP address or a network, such as 127.0.0.1 or 10.42.0.0/24, without a host name or port")

@@ -61,7 +61,8 @@ func (a *Alerts) check(p *problems) {
 
 func (a *Alerts) checkFormat(p *problems) {
 	const path = "dead_letters.alerts.format"
-	webhook, key := a.Webhook != "" || a.WebhookFile != "", a.RoutingKey != "" || a.RoutingKeyFile != ""
+	webhook := a.Webhook != "" || a.WebhookFile != ""
+	key := a.RoutingKey != "" || a.RoutingKeyFile != ""
 	switch {
 	case a.TemplateFile != "" && a.Format != "json" && a.Format != "":
 		p.add(path, a.Format, "want one of this format and dead_letters.alerts.template_file, not both")

@@ -27,7 +27,8 @@ func (d *document) merge(n *yaml.Node, t reflect.Type, path string, values map[s
 	defer func() { d.merging-- }()
 	for _, m := range mappings {
 		d.nodes++
-		if p := joinPath(path, "<<"); aliased(m).Kind != yaml.MappingNode || d.merging > maxMergeDepth {
+		p := joinPath(path, "<<")
+		if aliased(m).Kind != yaml.MappingNode || d.merging > maxMergeDepth {
 			d.lines[p] = m.Line
 			d.report(p, "", "want a mapping or a list of mappings, such as *defaults, that does not merge itself")
 		} else if d.nodes <= maxNodes {

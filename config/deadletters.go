@@ -118,7 +118,8 @@ func (p *problems) checkURL(path string, secret Secret, file, example string, sc
 		if err != nil || secret != "" {
 			return // checkSecret reports it
 		}
-		path, text = path+"_file", held.Now()
+		path += "_file"
+		text = held.Now()
 	}
 	if text == "" {
 		return

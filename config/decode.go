@@ -114,7 +114,8 @@ func bracketed(s string) (inner string, ok bool) {
 
 func splitCommas(s string) (items []string) {
 	for item := range strings.SplitSeq(s, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

@@ -40,7 +40,8 @@ func Default() *Config {
 		Log:            Log{Level: "info", Format: "json"},
 		Shutdown:       Shutdown{DrainTimeout: 20 * time.Second},
 	}
-	delays, retries := defaultSource(), defaultSource()
+	delays := defaultSource()
+	retries := defaultSource()
 	delays.Topics = []string{"*-delay"}
 	retries.Topics = []string{"*-retry"}
 	retries.Retry = new(defaultRetry())

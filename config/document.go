@@ -162,7 +162,8 @@ func (d *document) mapping(n *yaml.Node, t reflect.Type, path string, values map
 	var merged []*yaml.Node
 	seen := map[string]bool{}
 	for i := 0; i+1 < len(n.Content) && d.nodes <= maxNodes; i += 2 {
-		key, value := aliased(n.Content[i]), n.Content[i+1]
+		key := aliased(n.Content[i])
+		value := n.Content[i+1]
 		p := joinPath(path, key.Value)
 		switch end := strings.IndexAny(key.Value, ":="); {
 		case key.Tag == mergeTag:
@@ -225,7 +226,8 @@ func (d *document) key(key string, n *yaml.Node, t reflect.Type, path string, va
 		if _, ok := d.lines[path]; !ok {
 			d.lines[path] = n.Line
 		}
-		if d.key(rest, n, s, path, inner); len(inner) > 0 {
+		d.key(rest, n, s, path, inner)
+		if len(inner) > 0 {
 			values[name] = inner
 		}
 	case d.section(n, s, path, inner):

@@ -34,7 +34,9 @@ func (d *decoder) expand(s, path string, secret bool) (string, bool) {
 	before := len(d.problems)
 	expanded := reference.ReplaceAllStringFunc(s, func(ref string) string {
 		m := reference.FindStringSubmatch(ref)
-		escaped, name, fallback := m[1] != "", m[2], m[3]
+		escaped := m[1] != ""
+		name := m[2]
+		fallback := m[3]
 		if escaped {
 			return ref[1:]
 		}

@@ -113,7 +113,8 @@ func mayBeSecret(path string) bool {
 		if !ok {
 			return false
 		}
-		if t = f.typ; t.Kind() == reflect.Slice {
+		t = f.typ
+		if t.Kind() == reflect.Slice {
 			t = t.Elem()
 		}
 	}
@@ -144,7 +145,8 @@ func IsSecret(path string) bool {
 func nearest(path string) string {
 	parent, name := splitPath(path)
 	generic := withoutIndexes(parent)
-	best, least := "", 1<<30
+	best := ""
+	least := 1 << 30
 	for _, known := range keys(configType, "") {
 		p, n := splitPath(known)
 		cost := 4 * distance(name, n)
@@ -155,7 +157,8 @@ func nearest(path string) string {
 			cost = min(cost, 5) // prefer a key that begins with the name, such as username for user
 		}
 		if cost < least {
-			best, least = known, cost
+			best = known
+			least = cost
 			if p == generic {
 				best = joinPath(parent, n)
 			}

@@ -27,7 +27,9 @@ type Kerberos struct {
 
 func (c *Config) checkKerberos(p *problems) {
 	const section = "kafka.sasl.kerberos"
-	s, k, before := c.Kafka.SASL, c.Kafka.SASL.Kerberos, len(*p)
+	s := c.Kafka.SASL
+	k := c.Kafka.SASL.Kerberos
+	before := len(*p)
 	if s.Mechanism != mechanismGSSAPI {
 		p.checkUnused(section, "set kafka.sasl.mechanism to gssapi, or remove this key",
 			setting{"keytab_file", k.KeytabFile}, setting{"service_name", k.ServiceName}, setting{"kdcs", k.KDCs}, setting{"config_file", k.ConfigFile})

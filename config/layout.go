@@ -110,7 +110,8 @@ func (s *Source) fillLadder() {
 }
 
 func (c *Config) checkBusinessTopic(p *problems, s *Source, path string) {
-	topic, key := s.BusinessTopic, path+".business_topic"
+	topic := s.BusinessTopic
+	key := path + ".business_topic"
 	_, source := c.SourceFor(topic)
 	switch {
 	case topic == "" && len(s.Ladder) > 0:
@@ -125,7 +126,8 @@ func (c *Config) checkBusinessTopic(p *problems, s *Source, path string) {
 	}
 	for i, name := range s.Topics {
 		first, read := c.SourceFor(name)
-		switch at := indexed(path+".topics", i); {
+		at := indexed(path+".topics", i)
+		switch {
 		case strings.ContainsAny(name, "*?"):
 			p.add(at, name, "want a topic name, not a pattern, because the source has a business_topic")
 		case slices.Index(s.Topics, name) < i:
@@ -140,7 +142,8 @@ func (c *Config) checkLadder(p *problems, s *Source, path string) {
 	if len(s.Ladder) == 0 {
 		return
 	}
-	key, delays := path+".ladder", make([]string, len(s.Ladder))
+	key := path + ".ladder"
+	delays := make([]string, len(s.Ladder))
 	for i, d := range s.Ladder {
 		delays[i] = formatDuration(d)
 		p.atMostMaxDelay(indexed(key, i), d, s)

@@ -11,7 +11,8 @@ import (
 // checkLimits checks every field of a section against its range and oneof tags.
 func (p *problems) checkLimits(v reflect.Value, path string) {
 	for _, f := range fieldsOf(v.Type()) {
-		fv, fp := v.Field(f.index), joinPath(path, f.name)
+		fv := v.Field(f.index)
+		fp := joinPath(path, f.name)
 		if fv.Kind() == reflect.Pointer {
 			if fv.IsNil() {
 				continue

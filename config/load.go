@@ -96,7 +96,9 @@ func decodeFile(doc *document, values map[string]any, overrides map[string]strin
 		// keys, so that files written for 0.1.0 still load.
 		earlier := &decoder{ignoreBare: true}
 		if old, wrong := earlier.decode(values, unknownOverrides(overrides)); len(wrong) == 0 {
-			d, c, found = earlier, old, nil
+			d = earlier
+			c = old
+			found = nil
 		}
 	}
 	warnings := slices.Concat(doc.warnings, d.warnings)
@@ -196,7 +198,9 @@ func merge(file map[string]any, overrides map[string]string) (map[string]any, er
 	}
 	for _, path := range known {
 		if file := path + "_file"; slices.Contains(known, file) {
-			switch a, b := precedence(path, overrides), precedence(file, overrides); {
+			a := precedence(path, overrides)
+			b := precedence(file, overrides)
+			switch {
 			case a > b:
 				v.Set(file, "")
 			case b > a:
@@ -245,7 +249,8 @@ func unknownOverrides(overrides map[string]string) problems {
 			}
 			want := unknownKey(path)
 			if advice := propertyAdvice(path); advice != "" {
-				value, want = "", advice
+				value = ""
+				want = advice
 			}
 			if list, _, item := strings.Cut(path, "["); item && slices.Contains(known, list) {
 				want = "a flag cannot set one item of a list: set " + list + " in the file"
@@ -284,10 +289,12 @@ func unknownEnvironment(environment []string) []string {
 }
 
 func nearestVariable(name string, known []string) string {
-	best, least := "", 1<<30
+	best := ""
+	least := 1 << 30
 	for _, path := range known {
 		if d := distance(name, envName(path)); d < least {
-			best, least = envName(path), d
+			best = envName(path)
+			least = d
 		}
 	}
 	return best

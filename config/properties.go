@@ -53,7 +53,8 @@ func (d *decoder) readProperties(c *Config) bool {
 	}
 	d.origins = map[string]string{}
 	for _, s := range r.Settings { // Set the values directly, so that ${...} in them is not expanded.
-		d.given[s.Key], d.origins[s.Key] = true, lineOf(path, s.From)+", "+s.From.Name
+		d.given[s.Key] = true
+		d.origins[s.Key] = lineOf(path, s.From) + ", " + s.From.Name
 		if to, f := fieldAt(c, s.Key); to.Kind() == reflect.Slice {
 			to.Set(reflect.ValueOf(splitCommas(s.Value)))
 		} else {

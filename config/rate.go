@@ -35,7 +35,8 @@ func (d *decoder) rate(v any, section reflect.Value, f field, path string) {
 		d.problems.add(path, s, "want "+err.Error())
 	case f.rate == rateOfLimit:
 		limit := section.Addr().Interface().(*TargetLimit)
-		if limit.Rate = r.Count; r.Per != time.Second {
+		limit.Rate = r.Count
+		if r.Per != time.Second {
 			limit.Per = r.Per
 		}
 	case perMinute%seconds != 0:

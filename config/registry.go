@@ -42,7 +42,8 @@ func (r SchemaRegistry) URLs() []string {
 func (c *Config) checkSchemaRegistry(p *problems) {
 	const section = "schema_registry"
 	r := c.SchemaRegistry
-	password, token := secretSettings("password", r.Password, r.PasswordFile), secretSettings("token", r.Token, r.TokenFile)
+	password := secretSettings("password", r.Password, r.PasswordFile)
+	token := secretSettings("token", r.Token, r.TokenFile)
 	if len(r.URLs()) == 0 {
 		const want = "there is no registry: set schema_registry.url, or remove this key"
 		p.checkUnused(section, want, append(append(password, token...), setting{"username", r.Username})...)
@@ -63,8 +64,11 @@ func (c *Config) checkSchemaRegistry(p *problems) {
 	}
 	if secure {
 		p.checkTLS(section+".tls", r.TLS)
-	} else if p.checkUnused(section+".tls", "TLS is off: use https in schema_registry.url, or remove this key", r.TLS.settings()...); r.TLS.Enabled {
-		p.add(section+".url", "", "want https, since schema_registry.tls.enabled is true")
+	} else {
+		p.checkUnused(section+".tls", "TLS is off: use https in schema_registry.url, or remove this key", r.TLS.settings()...)
+		if r.TLS.Enabled {
+			p.add(section+".url", "", "want https, since schema_registry.tls.enabled is true")
+		}
 	}
 	p.checkSecret(section+".password", r.Password, r.PasswordFile)
 	p.checkToken(section+".token", r.Token, r.TokenFile)

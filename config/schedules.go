@@ -42,8 +42,10 @@ type Schedules struct {
 
 // WithDefaults returns s with the default for each limit that is zero.
 func (s Schedules) WithDefaults() Schedules {
-	s.MaxCount, s.MaxBytes = cmp.Or(s.MaxCount, 100_000), cmp.Or(s.MaxBytes, 64*mib)
-	s.MissedAfter, s.MaxMissed = cmp.Or(s.MissedAfter, defaultMissedAfter), cmp.Or(s.MaxMissed, 1000)
+	s.MaxCount = cmp.Or(s.MaxCount, 100_000)
+	s.MaxBytes = cmp.Or(s.MaxBytes, 64*mib)
+	s.MissedAfter = cmp.Or(s.MissedAfter, defaultMissedAfter)
+	s.MaxMissed = cmp.Or(s.MaxMissed, 1000)
 	return s
 }
 

@@ -89,7 +89,8 @@ func (c *Config) checkTargets(p *problems) {
 			p.add(path, "[]", "want at least one name or pattern")
 		}
 		p.checkGlobs(path, limit.Topics)
-		switch path := indexed("targets.limits", i) + ".rate"; {
+		path = indexed("targets.limits", i) + ".rate"
+		switch {
 		case limit.Per < 0 || limit.Per%time.Second != 0:
 			p.add(path, limit.Per.String(), "want a period of whole seconds")
 		case limit.Rate > 0 && limit.Per/time.Duration(limit.Rate) > slowestRate:

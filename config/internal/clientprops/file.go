@@ -178,7 +178,8 @@ func javaProperty(line string, unicode bool) (p Property, ok bool) {
 		return p, false
 	}
 	for name, value := range all.Map() {
-		p.Name, p.value = name, value
+		p.Name = name
+		p.value = value
 	}
 	return p, true
 }

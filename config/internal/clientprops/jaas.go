@@ -50,7 +50,8 @@ func parseJAAS(text string) (m module, err error) {
 	if len(tokens) < 2 || tokens[0].symbol || !slices.Contains(flags, strings.ToLower(tokens[1].text)) {
 		return m, errors.New("it must begin with the class of a login module and the word required, without quotes around the whole")
 	}
-	m.class, tokens = tokens[0].text, tokens[2:]
+	m.class = tokens[0].text
+	tokens = tokens[2:]
 	for len(tokens) > 0 && !tokens[0].is(";") {
 		if len(tokens) < 3 || tokens[0].symbol || !tokens[1].is("=") || tokens[2].symbol {
 			return module{}, fmt.Errorf(`option %d is not name="value"; %s`, len(m.options)+1, quoteAdvice)
@@ -74,26 +75,32 @@ func (t token) is(symbol string) bool { return t.symbol && t.text == symbol }
 func tokenize(text string) (tokens []token, err error) {
 	for rest := text; ; {
 		space := jaasSpace.FindString(rest)
-		if rest = rest[len(space):]; rest == "" {
+		rest = rest[len(space):]
+		if rest == "" {
 			return tokens, nil
 		}
-		t, written := token{attached: space == ""}, ""
+		t := token{attached: space == ""}
+		written := ""
 		switch rest[0] {
 		case '=', ';':
 			written = rest[:1]
-			t.text, t.symbol = written, true
+			t.text = written
+			t.symbol = true
 		case '"', '\'':
-			if written = jaasQuoted.FindString(rest); written == "" {
+			written = jaasQuoted.FindString(rest)
+			if written == "" {
 				return nil, errors.New("a quote is not closed; " + quoteAdvice)
 			}
 			t.text = jaasEscape.ReplaceAllStringFunc(written[1:len(written)-1], unescape)
 		default:
-			if written = jaasWord.FindString(rest); written == "" {
+			written = jaasWord.FindString(rest)
+			if written == "" {
 				return nil, fmt.Errorf(`character %d is a symbol outside quotes: write each value as "value"`, utf8.RuneCountInString(text[:len(text)-len(rest)])+1)
 			}
 			t.text = written
 		}
-		tokens, rest = append(tokens, t), rest[len(written):]
+		tokens = append(tokens, t)
+		rest = rest[len(written):]
 	}
 }
 

@@ -44,13 +44,15 @@ var classes = map[string]struct{ modules, handlers []string }{
 
 // sasl translates the SASL properties. wanted says whether security.protocol asks for a SASL login.
 func (t *translator) sasl(protocol Property, wanted bool) {
-	p, own := t.take("sasl.mechanism", "sasl.mechanisms"), t.in.Own("kafka.sasl.mechanism")
+	p := t.take("sasl.mechanism", "sasl.mechanisms")
+	own := t.in.Own("kafka.sasl.mechanism")
 	mechanism := strings.ToLower(strings.ReplaceAll(p.value, "_", "-"))
 	switch {
 	case mechanism == byOAuth && t.left[loginHandler].value == mskHandler:
 		mechanism = byIAM
 	case mechanism == "" && wanted && (own == "" || own == "none"):
-		p, mechanism = protocol, byKerberos // GSSAPI is the default in both Java and librdkafka
+		p = protocol
+		mechanism = byKerberos // GSSAPI is the default in both Java and librdkafka
 	case mechanism == "":
 		mechanism = own
 	}
@@ -163,7 +165,8 @@ func (o options) take(names ...string) Property {
 	p := o.from.with("")
 	for _, option := range o.list {
 		if slices.Contains(names, option.name) {
-			p.value, o.taken[option.name] = option.value, true
+			p.value = option.value
+			o.taken[option.name] = true
 		}
 	}
 	return p

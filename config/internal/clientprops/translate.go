@@ -92,7 +92,8 @@ func (t *translator) connection() {
 		t.refuse(protocol, "want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")
 		return
 	}
-	encrypted, login := strings.HasSuffix(name, "SSL"), strings.HasPrefix(name, "SASL")
+	encrypted := strings.HasSuffix(name, "SSL")
+	login := strings.HasPrefix(name, "SASL")
 	if name == "" {
 		t.requireProtocol("ssl.", "kafka.tls.enabled")
 		t.requireProtocol("sasl.", "kafka.sasl.mechanism")
