@@ -11,7 +11,8 @@ var errConstrained = errors.New("a CA of its chain has name constraints, so it n
 
 // allowCommonName replaces the verification of crypto/tls, which ignores the common name, with verifyServer.
 func allowCommonName(c *tls.Config) {
-	roots, name := c.RootCAs, c.ServerName
+	roots := c.RootCAs
+	name := c.ServerName
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := verifyServer(s.PeerCertificates, roots, name); err != nil {

@@ -49,7 +49,8 @@ func (f *File[T]) Now() T {
 	defer f.mu.Unlock()
 	contents, err := f.read()
 	if err == nil && !slices.EqualFunc(contents, f.last, bytes.Equal) {
-		f.last, f.invalid = contents, nil
+		f.last = contents
+		f.invalid = nil
 		if value, err := f.parse(contents...); err == nil {
 			f.value = value
 		} else {

@@ -21,7 +21,8 @@ func blocks(data []byte) (all []*pem.Block, rest []byte) {
 		if block == nil {
 			return all, data
 		}
-		all, data = append(all, block), rest
+		all = append(all, block)
+		data = rest
 	}
 }
 

@@ -23,7 +23,8 @@ var (
 // assemble builds a PKCS#12 file from the parts, for the pkcs12 library to read. The file has a MAC (RFC 9579) only
 // because the library requires one when a password is given. It never leaves memory, so one PBKDF2 iteration is enough.
 func assemble(password string, parts ...contentInfo) []byte {
-	salt, sha := make([]byte, 16), pkix.AlgorithmIdentifier{Algorithm: oidHMACSHA256}
+	salt := make([]byte, 16)
+	sha := pkix.AlgorithmIdentifier{Algorithm: oidHMACSHA256}
 	mac := hmac.New(sha256.New, must(pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)))
 	mac.Write(must(asn1.Marshal(parts)))
 	kdf := sequence(oidPBKDF2, sequence(salt, 1, sha256.Size, sha))
@@ -52,7 +53,8 @@ func explicit(der []byte) asn1.RawValue {
 // placeholders returns a dummy key and a dummy certificate. The pkcs12 library requires a file to have one
 // of each, so they are added to a part that lacks them. They never leave this package.
 var placeholders = sync.OnceValue(func() (p struct{ key, certificate safeBag }) {
-	private, template := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), &x509.Certificate{}
+	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{}
 	certificate := must(x509.CreateCertificate(rand.Reader, template, template, private.Public(), private))
 	p.key = safeBag{ID: oidKeyBag, Value: explicit(must(x509.MarshalPKCS8PrivateKey(private)))}
 	p.certificate = safeBag{ID: oidCertBag, Value: explicit(must(asn1.Marshal(sequence(oidX509, explicit(must(asn1.Marshal(certificate)))))))}
