@@ -135,7 +135,8 @@ func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*d
 // sealEdit validates the operator's edit (r.Edit) against the dead letter, and replaces it with its encrypted form (r.Sealed).
 // It returns what the edit changes, or nil if the request has no edit.
 func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Difference, error) {
-	if r.Sealed = nil; r.Edit == nil {
+	r.Sealed = nil
+	if r.Edit == nil {
 		return nil, nil
 	}
 	if len(r.Filter.Positions) != 1 || r.Filter.Positions[0].Offset < 0 || r.Precheck != "" {
@@ -157,7 +158,8 @@ func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Differenc
 	if len(found) == 0 {
 		return nil, errNoChange
 	}
-	r.Edit, r.Sealed = nil, &SealedEdit{Record: editedRecord(at, found)}
+	r.Edit = nil
+	r.Sealed = &SealedEdit{Record: editedRecord(at, found)}
 	r.Sealed.Patch, err = patch.Seal(rec)
 	all := make([]Difference, len(found))
 	for i := range found {

@@ -70,7 +70,8 @@ func (f *Filter) matchGroup(id GroupID) bool {
 // part of a dotted class is enough: TimeoutException matches
 // java.util.concurrent.TimeoutException.
 func MatchClass(glob, class string) bool {
-	glob, class = strings.ToLower(glob), strings.ToLower(class)
+	glob = strings.ToLower(glob)
+	class = strings.ToLower(class)
 	return delay.MatchGlob(glob, class) || delay.MatchGlob(glob, class[strings.LastIndexByte(class, '.')+1:])
 }
 
@@ -138,7 +139,8 @@ func ParseWhen(s string, now time.Time) (time.Time, error) {
 	if days, ok := strings.CutSuffix(s, "d"); ok {
 		const day = 24 * time.Hour
 		var n uint64
-		if n, err = strconv.ParseUint(days, 10, 63); n > math.MaxInt64/uint64(day) {
+		n, err = strconv.ParseUint(days, 10, 63)
+		if n > math.MaxInt64/uint64(day) {
 			err = strconv.ErrRange
 		}
 		ago = time.Duration(n) * day

@@ -120,7 +120,8 @@ func (r *Reader) Assign(s scheduler.Session, claims []scheduler.Claim) {
 		return
 	}
 	r.countRecreated(claims)
-	r.session, r.partitions = s, make([]*partitionReader, 0, len(claims))
+	r.session = s
+	r.partitions = make([]*partitionReader, 0, len(claims))
 	for _, c := range claims {
 		r.partitions = append(r.partitions, r.startPartition(c))
 	}

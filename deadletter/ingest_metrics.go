@@ -58,7 +58,10 @@ func tallyReplays(all []Replay, now time.Time) *replayTotals {
 	t := &replayTotals{}
 	for i := range all {
 		if r := &all[i]; now.Sub(r.Began) < replayWindow {
-			t.sent, t.skipped, t.left, t.diedAgain = t.sent+r.Sent, t.skipped+r.Skipped, t.left+r.Left, t.diedAgain+r.DiedAgain
+			t.sent += r.Sent
+			t.skipped += r.Skipped
+			t.left += r.Left
+			t.diedAgain += r.DiedAgain
 		}
 	}
 	return t

@@ -145,7 +145,8 @@ func nextOfAll(ctx context.Context, in IngestStore, logs []Log) (next []int64, e
 
 // behind returns the status of a lagging store. It names the topics with the most unread offsets.
 func behind(unread []Extent) IngestStatus {
-	s, counts := IngestStatus{State: IngestBehind}, map[string]int64{}
+	s := IngestStatus{State: IngestBehind}
+	counts := map[string]int64{}
 	for _, e := range unread {
 		counts[e.Log.Topic] += e.Below - e.From
 		s.Unread += e.Below - e.From

@@ -69,7 +69,8 @@ func (b *ingestBuffer) add(next *bufferedPage) {
 			break
 		}
 		s.page.Incidents = append(s.page.Incidents, next.page.Incidents...)
-		s.page.Next, s.page.Epoch = next.page.Next, next.page.Epoch
+		s.page.Next = next.page.Next
+		s.page.Epoch = next.page.Epoch
 		s.page.Lost += next.page.Lost
 		s.size += next.size
 		return
@@ -127,7 +128,8 @@ func (w *ingestWriter) run(ctx context.Context) {
 // transaction, each partition's incidents are written separately, so that only the partition at fault is read again.
 func (w *ingestWriter) writeAll(ctx context.Context, buffered []*bufferedPage) {
 	for pause := writeBackoff; ; pause = min(2*pause, maxWriteBackoff) {
-		if buffered = w.dropRejected(buffered); len(buffered) == 0 {
+		buffered = w.dropRejected(buffered)
+		if len(buffered) == 0 {
 			return
 		}
 		news, err := w.add(ctx, buffered)

@@ -59,9 +59,11 @@ func (f *Filter) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &read); err != nil {
 		return err
 	}
-	if *f = Filter(read); f.Key != nil {
+	*f = Filter(read)
+	if f.Key != nil {
 		key := notation.ParseKey(*f.Key)
-		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil
+		f.Key = new(string(key.Bytes))
+		f.NullKey = key.Bytes == nil
 	}
 	return nil
 }

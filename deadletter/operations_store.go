@@ -318,7 +318,8 @@ func (d *storeOperations) checkTopic(ctx context.Context, name string, known boo
 		return uncoveredError(fmt.Sprintf("the incident store has no match in %s, which may be misspelt; %v", name, err))
 	}
 	topics := matching(name, all)
-	exists, pattern := len(topics) > 0, strings.ContainsAny(name, "*?")
+	exists := len(topics) > 0
+	pattern := strings.ContainsAny(name, "*?")
 	if d.opts.IsDeadLetter != nil && (pattern || !known) {
 		topics = slices.DeleteFunc(topics, func(t string) bool { return !d.opts.IsDeadLetter(t) })
 	}

@@ -301,9 +301,11 @@ func (r *Replayer) recoverOne(ctx context.Context, a Replay) error {
 	if err != nil {
 		return err
 	}
-	state, why := ReplayStopped, "its process died"
+	state := ReplayStopped
+	why := "its process died"
 	if len(left) == 0 {
-		state, why = ReplayDone, ""
+		state = ReplayDone
+		why = ""
 	}
 	r.log.Info("recovered a replay whose process had died", zap.String("replay", a.ID), zap.String("state", string(state)))
 	_, err = job.recordEnd(ctx, state, why)

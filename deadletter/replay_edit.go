@@ -41,7 +41,9 @@ func (l *loader) precheck(ctx context.Context) error {
 		return q
 	}
 	err := l.check.Check(ctx, len(asked.records), question, func(i int, a precheck.Answer) (err error) {
-		b, out, at := l.next, asked.records[i], asked.position(i)
+		b := l.next
+		out := asked.records[i]
+		at := asked.position(i)
 		if a.IgnoredEdit {
 			l.warn([]string{warnIgnoredEdit})
 		}

@@ -268,7 +268,8 @@ func (j *replayJob) acquire(ctx context.Context, topic string) (Producer, []Chec
 func (t *topicShares) log(m Checkpoint) (found *Log) {
 	for i := range t.shares {
 		if log := &t.shares[i].Log; log.Partition == m.Partition && log.TopicID.Matches(m.TopicID) {
-			if found = log; log.TopicID == m.TopicID {
+			found = log
+			if log.TopicID == m.TopicID {
 				break
 			}
 		}
@@ -293,7 +294,8 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience) // Allow time: the store may be busy ingesting replayed records that failed again.
 	defer cancel()
-	state, why := ReplayStopped, ""
+	state := ReplayStopped
+	why := ""
 	pause, paused := errors.AsType[pausedError](err)
 	repeat, refused := errors.AsType[*RepeatError](err)
 	switch {
@@ -304,11 +306,13 @@ func (j *replayJob) end(ctx context.Context, err error) (Replay, error) {
 	case err == nil:
 		state = ReplayDone
 	case stopped:
-		why, err = "stopped by "+cmp.Or(string(by), j.req.By, "its user"), nil
+		why = "stopped by " + cmp.Or(string(by), j.req.By, "its user")
+		err = nil
 	case refused:
 		why = repeat.Cause
 	case paused:
-		why, err = string(pause), nil
+		why = string(pause)
+		err = nil
 	default:
 		why = err.Error()
 	}

@@ -48,7 +48,8 @@ func (l *loader) run(ctx context.Context) error {
 
 func (l *loader) partition(ctx context.Context) error {
 	r := l.cluster.refetcher(l.log, l.opts.Patience)
-	r.Found, r.Missing = l.add, l.skip
+	r.Found = l.add
+	r.Missing = l.skip
 	err := l.pages(ctx, func(offsets []int64) error { return r.Read(ctx, offsets, false) })
 	if err != nil && !errors.Is(err, refetch.ErrRecreated) {
 		return err
@@ -81,7 +82,8 @@ func (l *loader) pages(ctx context.Context, each func(offsets []int64) error) er
 			offsets[i] = item.Position.Offset
 		}
 		err = each(offsets)
-		if unwritten := l.flushSkips(ctx); err == nil {
+		unwritten := l.flushSkips(ctx)
+		if err == nil {
 			err = unwritten
 		}
 		if err != nil {

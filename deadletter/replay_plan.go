@@ -72,7 +72,9 @@ func (o *Options) plan(ctx context.Context, c Cluster, r Request, bundles []Bund
 func planOf(l Layouts, r Request, bundles []Bundle) Plan {
 	var p Plan
 	warnings := map[string]int64{}
-	topics, classes, targets := map[string]int64{}, map[string]int64{}, map[string]int64{}
+	topics := map[string]int64{}
+	classes := map[string]int64{}
+	targets := map[string]int64{}
 	for _, b := range bundles {
 		switch {
 		case b.State != Open && !r.Again:
@@ -97,7 +99,9 @@ func planOf(l Layouts, r Request, bundles []Bundle) Plan {
 		}
 		targets[to] += b.Count
 	}
-	p.Topics, p.Classes, p.Targets = talliesOf(topics), talliesOf(classes), talliesOf(targets)
+	p.Topics = talliesOf(topics)
+	p.Classes = talliesOf(classes)
+	p.Targets = talliesOf(targets)
 	for _, w := range talliesOf(warnings)[:min(len(warnings), maxWarnings)] {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%d %s", w.Count, w.Name))
 	}

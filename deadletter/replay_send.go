@@ -195,7 +195,8 @@ func (b *replayBatch) runs(positions []delay.Position, at time.Time) []Run {
 		n, ok := ends[pos]
 		delete(ends, pos)
 		if !ok || len(runs[n].Sources) == MaxRun {
-			n, runs = len(runs), append(runs, Run{First: pos, At: at})
+			n = len(runs)
+			runs = append(runs, Run{First: pos, At: at})
 		}
 		runs[n].Sources = append(runs[n].Sources, b.letters[i].offset)
 		runs[n].Repeats += len(b.repeats[b.letters[i].offset])

@@ -98,7 +98,8 @@ func (s *sender) admit(ctx context.Context, b *replayBatch) (int, error) {
 	for {
 		n := 0
 		for n < len(b.records) {
-			target, run := b.records[n].Topic, 1
+			target := b.records[n].Topic
+			run := 1
 			for n+run < len(b.records) && b.records[n+run].Topic == target {
 				run++
 			}
@@ -106,7 +107,8 @@ func (s *sender) admit(ctx context.Context, b *replayBatch) (int, error) {
 			if err != nil {
 				return 0, err
 			}
-			if n += may; may < run {
+			n += may
+			if may < run {
 				break
 			}
 		}
@@ -124,7 +126,8 @@ func (s *sender) checkTargets(b *replayBatch, n int) error {
 	if s.throttle == nil {
 		return nil
 	}
-	rules, seen := s.throttle.Current(), map[string]bool{}
+	rules := s.throttle.Current()
+	seen := map[string]bool{}
 	for i := range n {
 		target := b.records[i].Topic
 		if seen[target] {

@@ -74,13 +74,17 @@ func (c *scanGroups) add(deltas []*groupDelta) {
 		g.Count += s.count
 		g.Rate += float64(s.recent)
 		if s.first < g.first {
-			g.first, g.Sample = s.first, s.sample
+			g.first = s.first
+			g.Sample = s.sample
 		}
 		g.last = max(g.last, s.last)
 		for _, hash := range s.keys {
 			g.keys.add(hash)
 		}
-		s.count, s.recent, s.keys, s.below = 0, 0, s.keys[:0], g.keys.below
+		s.count = 0
+		s.recent = 0
+		s.keys = s.keys[:0]
+		s.below = g.keys.below
 	}
 }
 
@@ -105,8 +109,10 @@ func (c *scanGroups) newGroup(s *groupDelta) *scanGroup {
 func (c *scanGroups) groups() []Group {
 	all := make([]Group, 0, len(c.known))
 	for _, g := range c.known {
-		g.Open, g.Keys = g.Count, g.keys.count()
-		g.First, g.Last = timeOf(g.first), timeOf(g.last)
+		g.Open = g.Count
+		g.Keys = g.keys.count()
+		g.First = timeOf(g.first)
+		g.Last = timeOf(g.last)
 		all = append(all, g.Group)
 	}
 	slices.SortFunc(all, func(a, b Group) int {
@@ -168,7 +174,8 @@ type groupDelta struct {
 func (g *groupDelta) add(millis int64, cause string) bool {
 	g.count++
 	if g.count == 1 || millis < g.first {
-		g.first, g.sample = millis, cause
+		g.first = millis
+		g.sample = cause
 	}
 	if g.count == 1 || millis > g.last {
 		g.last = millis
@@ -189,7 +196,8 @@ type groupDeltas struct {
 }
 
 func (s *groupDeltas) add(m *matcher, key []byte) {
-	t, millis := m.cause(), m.DeadLetteredAt()
+	t := m.cause()
+	millis := m.DeadLetteredAt()
 	if t.group.add(millis, t.text) {
 		s.deltas = append(s.deltas, t.group)
 	}

@@ -255,7 +255,8 @@ func (m *matcher) cause() cachedCause {
 
 // causeText returns the current record's error message. It must agree with Incident.Cause.
 func (m *matcher) causeText() string {
-	first, second := m.Message, m.Detail
+	first := m.Message
+	second := m.Detail
 	if m.Reason().IsRefusal() {
 		first, second = second, first
 	}
@@ -267,7 +268,9 @@ func (m *matcher) causeText() string {
 
 // groupOf returns the current record's error group, using the cache. It must agree with GroupOf.
 func (m *matcher) groupOf(cause string) *groupDelta {
-	c, reason, class := &m.causes, string(m.Reason()), m.Class()
+	c := &m.causes
+	reason := string(m.Reason())
+	class := m.Class()
 	c.key = fingerprint.AppendShape(fingerprint.AppendKey(c.key[:0], reason, class), cause)
 	if g := c.shapes[string(c.key)]; g != nil {
 		return g

@@ -275,15 +275,18 @@ func (w *stallDetector) observe(b *scheduler.Batch, next, below int64) error {
 		w.err = errTruncated // Keep waiting: a new leader may not know its log end yet.
 		return nil
 	}
-	w.err, w.failing = nil, 0
+	w.err = nil
+	w.failing = 0
 	return nil
 }
 
 // tick is called periodically while a fetch is awaited. It returns an error once this partition has been failing
 // for w.timeout, or no partition of the scan has made progress for that long.
 func (w *stallDetector) tick(steps int64) error {
-	if w.quiet++; steps != w.steps {
-		w.steps, w.quiet = steps, 0
+	w.quiet++
+	if steps != w.steps {
+		w.steps = steps
+		w.quiet = 0
 	}
 	if w.err != nil {
 		w.failing++
@@ -302,7 +305,8 @@ func (r *scanRun) report() (stop func()) {
 	if notify == nil {
 		return func() {}
 	}
-	quit, done := make(chan struct{}), make(chan struct{})
+	quit := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		tick := time.NewTicker(progressTick)

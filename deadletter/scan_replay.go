@@ -139,14 +139,16 @@ var _ Journal = (*scanJournal)(nil)
 
 // Begin implements Journal.
 func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error) {
-	s.shares, s.sent = map[Log][]scanItem{}, map[Log]int{}
+	s.shares = map[Log][]scanItem{}
+	s.sent = map[Log]int{}
 	err := s.scanner.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {
 		if i.Replays >= limit && !r.Force {
 			return nil
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		items, item := s.shares[i.Log()], scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli()}
+		items := s.shares[i.Log()]
+		item := scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli()}
 		if n := len(items); n > 0 {
 			item.millis = max(item.millis, items[n-1].millis)
 		}
@@ -220,7 +222,8 @@ func (s *scanJournal) limit(limit int64) {
 	for log, items := range s.shares {
 		n := lowerBoundOf(items, last)
 		for n < len(items) && items[n].millis == last && ties > 0 {
-			n, ties = n+1, ties-1
+			n++
+			ties--
 		}
 		s.shares[log] = items[:n]
 	}
@@ -287,7 +290,8 @@ func (s *scanJournal) Skip(_ context.Context, _ string, log Log, skips []Skip) e
 func (s *scanJournal) Sent(_ context.Context, _ string, log Log, below int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	items, n := s.shares[log], s.sent[log]
+	items := s.shares[log]
+	n := s.sent[log]
 	for ; n < len(items) && items[n].offset < below; n++ {
 		if !items[n].done {
 			items[n].done = true
@@ -306,7 +310,9 @@ func (s *scanJournal) Alive(context.Context, string) error { return nil }
 func (s *scanJournal) End(_ context.Context, _ string, state ReplayState, why string) (Replay, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.State, s.status.Why, s.status.Ended = state, why, wall.Now()
+	s.status.State = state
+	s.status.Why = why
+	s.status.Ended = wall.Now()
 	return s.status, nil
 }
 

@@ -38,7 +38,8 @@ func (s *Scanner) Stats(ctx context.Context, f Filter) (Stats, error) {
 		sampled: nameCounts{}, temporary: nameCounts{},
 	}
 	err := s.scan(ctx, f, func(m *matcher) visitor {
-		counts, sampled := map[statsKey]int64{}, nameCounts{}
+		counts := map[statsKey]int64{}
+		sampled := nameCounts{}
 		return func(records []delay.Record) error {
 			for at := range records {
 				if !m.prefilter(&records[at]) || m.needsIncident && m.read() == nil {

@@ -99,7 +99,8 @@ func (s Shown) Block() string {
 func (s Shown) ForPage() Shown {
 	const digits = 2 * (8 << 10)
 	if s.Form == FormHex && len(s.Text) > digits {
-		s.Text, s.Cut = s.Text[:digits], true
+		s.Text = s.Text[:digits]
+		s.Cut = true
 	}
 	return s
 }

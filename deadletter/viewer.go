@@ -25,7 +25,8 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 	k, val, fields := display.Record(v.Mask.rules(), rec)
 	headers = make([]Shown, len(fields))
 	for n, h := range fields {
-		if headers[n] = shownOf(h); display.IsRecordName(h.Name) {
+		headers[n] = shownOf(h)
+		if display.IsRecordName(h.Name) {
 			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
 		}
 	}
@@ -42,7 +43,8 @@ func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, 
 // showKey decodes a record's key with its schema, and formats it for display. If the key has no schema, it returns raw, the
 // key formatted without decoding.
 func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown {
-	d, key := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers), raw
+	d := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers)
+	key := raw
 	switch {
 	case d == nil:
 		return raw
@@ -71,7 +73,10 @@ func isPlainID(d *schemaregistry.Decoded, key []byte) bool {
 }
 
 func (s *Shown) describe(d *schemaregistry.Decoded) {
-	s.SchemaID, s.SchemaGUID, s.SchemaFormat, s.SchemaName = d.ID, d.GUID, d.Format, d.Name
+	s.SchemaID = d.ID
+	s.SchemaGUID = d.GUID
+	s.SchemaFormat = d.Format
+	s.SchemaName = d.Name
 	s.Undecoded = d.Unread
 	if d.Err != nil {
 		s.Undecoded = d.Err.Error()

@@ -120,9 +120,11 @@ func pagerDutyEvents(m *Message, routingKey string) ([]request, error) {
 	var requests []request
 	for i, line := range m.lines(escapePlain) {
 		payload := object{"summary": line, "source": source, "severity": "error", "timestamp": m.Time.Format(time.RFC3339)}
-		key, groups := m.ID, m.More
+		key := m.ID
+		groups := m.More
 		if i < len(m.Alerts) {
-			a, g := &m.Alerts[i], &m.Alerts[i].Group
+			a := &m.Alerts[i]
+			g := &m.Alerts[i].Group
 			key = a.subject()
 			groups = a.groups()
 			payload["component"] = fit(g.Topic, topicLimit, escapePlain)

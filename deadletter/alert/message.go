@@ -92,7 +92,8 @@ func (a *Alert) line(escape func(string) string) string {
 			what = append(what, s)
 		}
 	}
-	head, tail := a.title(escape)+": ", fmt.Sprintf(" (%d open", g.Open)
+	head := a.title(escape) + ": "
+	tail := fmt.Sprintf(" (%d open", g.Open)
 	if a.Kind == KindRate {
 		tail += fmt.Sprintf(", %d within a minute", a.Minute)
 	}

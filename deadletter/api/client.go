@@ -190,7 +190,8 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 		return fmt.Errorf("create a request to %s: %w", c.base, err)
 	}
 	if method == http.MethodPost {
-		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(sent)), int64(len(sent))
+		r.Body = io.NopCloser(bytes.NewReader(sent))
+		r.ContentLength = int64(len(sent))
 		r.Header.Set("Content-Type", "application/json")
 	}
 	if c.options.Token != "" {
@@ -236,7 +237,8 @@ func (c *client) refused(answer *http.Response, body []byte) error {
 	p = Problem{Code: httpapi.Internal, Message: fmt.Sprintf("%s answers %s", c.base, answer.Status)}
 	switch answer.StatusCode {
 	case http.StatusUnauthorized:
-		p.Code, p.Message = "token", httpapi.ErrToken.Error()
+		p.Code = "token"
+		p.Message = httpapi.ErrToken.Error()
 	case http.StatusNotFound:
 		p.Code = "path"
 		p.Message += ": is that a scheduler with dead_letters.enabled?"

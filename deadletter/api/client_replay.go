@@ -84,7 +84,8 @@ func (c *client) perform(ctx context.Context, path string, body any, watch func(
 		now, err := c.status(ctx, a.ID)
 		switch {
 		case err == nil:
-			a, heard = now, time.Now()
+			a = now
+			heard = time.Now()
 		case ctx.Err() != nil: // the next iteration stops the replay
 		case !errors.Is(err, deadletter.ErrUnavailable) && !errors.Is(err, errSlow), time.Since(heard) > c.options.Timeout:
 			return a.Replay, fmt.Errorf("lost contact with replay %s, which may still be running: %w", a.ID, err)

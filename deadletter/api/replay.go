@@ -86,7 +86,8 @@ func (s *Server) request(r *http.Request) (deadletter.Request, error) {
 	q.By = httpapi.IdentityOf(r).By(q.By)
 	q.Filter, err = parseFilter(&body.Filter, s.options.Now())
 	errs.Add("", err)
-	if q.To = body.To.Target; body.To.Delay != nil {
+	q.To = body.To.Target
+	if body.To.Delay != nil {
 		d, err := notation.Delay(*body.To.Delay)
 		q.To.Delay = deadletter.Span(d)
 		errs.Add("to.delay", err)
@@ -116,7 +117,8 @@ func (s *Server) steerReplay(r *http.Request) (any, error) {
 	if err := httpapi.ReadBody(r, &do, "action"); err != nil {
 		return nil, err
 	}
-	id, by := r.PathValue("id"), httpapi.IdentityOf(r).By("")
+	id := r.PathValue("id")
+	by := httpapi.IdentityOf(r).By("")
 	switch do.Action {
 	case stop:
 		return statusOf(s.desk.StopReplay(r.Context(), id, by))

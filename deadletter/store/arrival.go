@@ -69,7 +69,8 @@ func loadGroups(ctx context.Context, t *txn, byID map[deadletter.GroupID]*groupB
 			}
 			c.sketch = sketch
 			a := byID[c.ID]
-			a.cause, a.isNew = c, false
+			a.cause = c
+			a.isNew = false
 			return a, nil
 		})
 		if err != nil {
@@ -103,8 +104,12 @@ func loadBranches(ctx context.Context, t *txn, groups []*groupBatch) error {
 // begin inserts a new error group, with the reason, class, pattern and sample message of its first incident.
 func (a *groupBatch) begin(ctx context.Context, t *txn, first *deadletter.Incident) error {
 	_, pattern := deadletter.GroupOf(first)
-	a.Topic, a.Reason, a.Class = clean(first.Position.Topic), clean(string(first.Reason)), clean(first.Class)
-	a.Pattern, a.Sample, a.State = clean(pattern), clean(first.Cause()), deadletter.GroupOpen
+	a.Topic = clean(first.Position.Topic)
+	a.Reason = clean(string(first.Reason))
+	a.Class = clean(first.Class)
+	a.Pattern = clean(pattern)
+	a.Sample = clean(first.Cause())
+	a.State = deadletter.GroupOpen
 	return one(ctx, t, sqlf("insert into cause (code, topic, reason, class, state, first, last, count, open, keys, pattern, sample)"+
 		" values (?, ?, ?, ?, 0, 0, 0, 0, 0, 0, ?, ?) returning id",
 		string(a.ID), a.Topic, a.Reason, a.Class, a.Pattern, a.Sample), &a.id)
@@ -132,7 +137,8 @@ func (a *groupBatch) take(i *deadletter.Incident, now time.Time) {
 		a.keys = append(a.keys, i.Key)
 	}
 	if a.State == deadletter.GroupResolved {
-		a.State, a.reopened = deadletter.GroupOpen, true
+		a.State = deadletter.GroupOpen
+		a.reopened = true
 	}
 }
 

@@ -53,7 +53,8 @@ func (s *Store) GroupPage(ctx context.Context, g deadletter.GroupQuery) (page de
 		selected, err := all(ctx, t, q.add(" order by "+order), func(row *sql.Rows) (id int64, err error) {
 			var open int64
 			err = row.Scan(&id, &open)
-			page.Total, page.Open = page.Total+1, page.Open+open
+			page.Total++
+			page.Open += open
 			return id, err
 		})
 		if err != nil {
@@ -109,7 +110,8 @@ func readTrends(ctx context.Context, t *txn, page *deadletter.GroupPage, causes 
 		" where n.branch = b.id and n.hour >= ? and n.hour < ? and b.cause in "+ids(causes)+" group by b.cause, n.hour", first, first+deadletter.TrendHours)
 	_, err = all(ctx, t, q, func(row *sql.Rows) (n int64, err error) {
 		var id, at int64
-		if err = row.Scan(&id, &at, &n); err == nil {
+		err = row.Scan(&id, &at, &n)
+		if err == nil {
 			page.Groups[slices.Index(causes, id)].Hours[at-first] = n
 		}
 		return n, err
@@ -141,7 +143,8 @@ func (s *Store) Outcomes(ctx context.Context, p delay.Position, limit int) (outc
 // completeOutcome reads an outcome's replay and, if the record failed again, the position of its new dead letter.
 func completeOutcome(ctx context.Context, t *txn, p delay.Position, o *deadletter.Outcome) error {
 	a, err := loadReplay(ctx, t, o.Replay.ID)
-	if o.Replay = a.Replay; err != nil || !o.DiedAgain {
+	o.Replay = a.Replay
+	if err != nil || !o.DiedAgain {
 		return err
 	}
 	q := sqlf("select l.topic, l.partition, i.off from incident i join log l on l.id = i.log where i.died_again = ? and i.replayed_from = ? limit 1", a.id, p.String())

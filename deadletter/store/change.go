@@ -57,7 +57,8 @@ func moveSelected(ctx context.Context, t *txn, f deadletter.Filter, from []deadl
 	}
 	// Refuse to change incidents that a running replay may send. No replay can start after this check, because this
 	// transaction holds the write lock.
-	if err = refusePending(ctx, t, s.where); err == nil && to != deadletter.Open {
+	err = refusePending(ctx, t, s.where)
+	if err == nil && to != deadletter.Open {
 		err = withdraw(ctx, t, s.where)
 	}
 	if err != nil {

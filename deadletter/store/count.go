@@ -20,7 +20,9 @@ import (
 func (s *scope) sources() []condition {
 	// The unary + disables SQLite's index on i.branch, which it would otherwise scan in full just to avoid a sort.
 	const one = "select +i.branch as branch, i.died / 3600000 as hour, i.state, i.attempts, i.replays, 1 as count from "
-	first, last := s.since, s.until // the code below shrinks this time range to whole hours
+	// The code below shrinks this time range to whole hours.
+	first := s.since
+	last := s.until
 	if first != math.MinInt64 {
 		first = (first + hour - 1) / hour * hour
 	}
@@ -104,7 +106,8 @@ func statsOf(ctx context.Context, t *txn, s *scope) (stats deadletter.Stats, err
 	if len(s.rows) > 0 {
 		kind = "materialized" // The subquery searches the incident rows, which is slow, so run it only once.
 	}
-	q, sums := sqlf("with "), new(strings.Builder)
+	q := sqlf("with ")
+	sums := new(strings.Builder)
 	for i, source := range s.sources() {
 		if i > 0 {
 			q.add(", ")
@@ -116,7 +119,9 @@ func statsOf(ctx context.Context, t *txn, s *scope) (stats deadletter.Stats, err
 			union all select 1, attempts, hour, cast(sum(count) as bigint) from n%[1]d group by hour, attempts`, i)
 	}
 	q.add(" " + sums.String())
-	branches, attempts, hours := make(map[int64]int64), tallies{}, tallies{}
+	branches := make(map[int64]int64)
+	attempts := tallies{}
+	hours := tallies{}
 	_, err = all(ctx, t, q, func(row *sql.Rows) (_ struct{}, err error) {
 		var kind, a, b, n int64
 		err = row.Scan(&kind, &a, &b, &n)
@@ -133,7 +138,8 @@ func statsOf(ctx context.Context, t *txn, s *scope) (stats deadletter.Stats, err
 	if err != nil {
 		return stats, err
 	}
-	stats.Attempts, stats.Hours = attempts.list(), hours.list()
+	stats.Attempts = attempts.list()
+	stats.Hours = hours.list()
 	slices.SortFunc(stats.Hours, func(a, b deadletter.Tally) int { return cmp.Compare(a.Name, b.Name) })
 	return stats, countGroups(ctx, t, &stats, branches)
 }
@@ -141,7 +147,9 @@ func statsOf(ctx context.Context, t *txn, s *scope) (stats deadletter.Stats, err
 // countGroups fills in the counts by topic, reason and class, and the fraction of temporary errors. branches has the number of
 // matching incidents for each subset of an error group, keyed by row id in the SQL table "branch".
 func countGroups(ctx context.Context, t *txn, stats *deadletter.Stats, branches map[int64]int64) error {
-	topics, reasons, classes := tallies{}, tallies{}, tallies{}
+	topics := tallies{}
+	reasons := tallies{}
+	classes := tallies{}
 	var temporary int64
 	q := sqlf("select b.id, c.topic, c.reason, c.class, c.pattern from branch b join cause c on c.id = b.cause where b.id in " +
 		ids(slices.Collect(maps.Keys(branches))))
@@ -158,7 +166,9 @@ func countGroups(ctx context.Context, t *txn, stats *deadletter.Stats, branches 
 		}
 		return struct{}{}, err
 	})
-	stats.Topics, stats.Reasons, stats.Classes = topics.list(), reasons.list(), classes.list()
+	stats.Topics = topics.list()
+	stats.Reasons = reasons.list()
+	stats.Classes = classes.list()
 	stats.Temporary = float64(temporary) / float64(max(stats.Total, 1))
 	return err
 }
@@ -194,7 +204,8 @@ func (s *Store) Bundles(ctx context.Context, r deadletter.Request, limit int32) 
 		bundles, err = all(ctx, t, q, func(row *sql.Rows) (b deadletter.Bundle, err error) {
 			var state, limited int
 			err = row.Scan(&b.Topic, &b.Class, &b.Born, &b.TargetGroup, &b.Route.Target, &b.Route.Doubt, &b.RouteUnknown, &state, &limited, &b.Count)
-			b.State, b.Limited = states[state], limited != 0
+			b.State = states[state]
+			b.Limited = limited != 0
 			return b, err
 		})
 		return err

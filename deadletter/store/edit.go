@@ -51,8 +51,11 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 	if err := json.Unmarshal(text, &s); err != nil {
 		return err
 	}
-	a.Request, a.Resumes, a.edits = s.Request, s.Resumes, s.Edits
-	a.Edited, a.Edits = s.Edits.Count, s.Edits.Records
+	a.Request = s.Request
+	a.Resumes = s.Resumes
+	a.edits = s.Edits
+	a.Edited = s.Edits.Count
+	a.Edits = s.Edits.Records
 	a.merges = s.Merges
 	a.Merged = s.Merges.Sent
 	a.recovery = s.Recovery
@@ -64,8 +67,10 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 	if encoded, ok := strings.CutPrefix(s.Precheck, editGuard); ok {
 		var e deadletter.SealedEdit
 		if sealed, err := base64.StdEncoding.DecodeString(encoded); err == nil && json.Unmarshal(sealed, &e) == nil {
-			a.Request.Precheck, a.Request.Sealed = "", &e
-			a.Edited, a.Edits = 1, []deadletter.EditedRecord{e.Record}
+			a.Request.Precheck = ""
+			a.Request.Sealed = &e
+			a.Edited = 1
+			a.Edits = []deadletter.EditedRecord{e.Record}
 		}
 	}
 	return nil
@@ -105,7 +110,8 @@ func (e *precheckEdits) add(partition int64, records []deadletter.EditedRecord) 
 	}
 	for _, r := range records {
 		if r.Position.Offset >= e.Below[partition] {
-			e.Count, e.Below[partition] = e.Count+1, r.Position.Offset+1
+			e.Count++
+			e.Below[partition] = r.Position.Offset + 1
 		}
 		switch i := slices.IndexFunc(e.Records, func(known deadletter.EditedRecord) bool { return known.Position == r.Position }); {
 		case len(r.Differences) == 0:

@@ -42,7 +42,9 @@ func scanCause(row *sql.Rows, now time.Time, more ...any) (c cause, err error) {
 		return cause{}, err
 	}
 	c.State = groupStates[state]
-	c.First, c.Last, c.Silence = moment(first), moment(last), moment(silence)
+	c.First = moment(first)
+	c.Last = moment(last)
+	c.Silence = moment(silence)
 	c.recent = readMinutes(recent)
 	c.Rate = float64(c.recent.since(now))
 	// Cap the estimate of distinct keys at the number of incidents, because it still counts the keys of expired incidents.
@@ -112,7 +114,8 @@ type minute struct{ at, count int64 } // at is in minutes since the epoch
 
 // add counts an incident. It ignores one that is over an hour old or dated in the future.
 func (m minutes) add(died, now time.Time) minutes {
-	at, last := died.Unix()/60, now.Unix()/60
+	at := died.Unix() / 60
+	last := now.Unix() / 60
 	if at <= last-60 || at > last {
 		return m
 	}
@@ -152,7 +155,8 @@ func readMinutes(b []byte) (m minutes) {
 		if n <= 0 || k <= 0 {
 			return m
 		}
-		m, b = append(m, minute{at, count}), b[n+k:]
+		m = append(m, minute{at, count})
+		b = b[n+k:]
 	}
 	return m
 }

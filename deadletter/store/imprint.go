@@ -106,7 +106,8 @@ func mergeStored(ctx context.Context, t *txn, log int64, blocks map[int64]*block
 	stored, err := all(ctx, t, sqlf("select log, block, last, bits from imprint where log = ? and block in "+ids(list), log), scanBlock)
 	for _, old := range stored {
 		b := blocks[old.number]
-		b.last, b.bits = max(b.last, old.last), b.bits.merge(old.bits)
+		b.last = max(b.last, old.last)
+		b.bits = b.bits.merge(old.bits)
 	}
 	return err
 }
@@ -127,7 +128,8 @@ func blocksWith(ctx context.Context, t *txn, text string, since int64) ([]block,
 	if len(grams) == 0 {
 		return nil, nil
 	}
-	found, seen := []block{}, 0
+	found := []block{}
+	seen := 0
 	_, err := all(ctx, t, sqlf("select log, block, last, bits from imprint where last >= ?", since), func(row *sql.Rows) (_ struct{}, err error) {
 		b, err := scanBlock(row)
 		seen++

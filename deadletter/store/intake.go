@@ -156,9 +156,11 @@ func truncateLog(ctx context.Context, t *txn, log, from int64) error {
 }
 
 func withoutStored(ctx context.Context, t *txn, log int64, incidents []deadletter.Incident) ([]*incoming, error) {
-	first, last := incidents[0].Position.Offset, incidents[0].Position.Offset
+	first := incidents[0].Position.Offset
+	last := incidents[0].Position.Offset
 	for i := range incidents {
-		first, last = min(first, incidents[i].Position.Offset), max(last, incidents[i].Position.Offset)
+		first = min(first, incidents[i].Position.Offset)
+		last = max(last, incidents[i].Position.Offset)
 	}
 	stored, err := all(ctx, t, sqlf("select off from incident where log = ? and off between ? and ?", log, first, last), number)
 	if err != nil {

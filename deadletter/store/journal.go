@@ -33,7 +33,8 @@ func scanReplay(row *sql.Rows) (a storedReplay, err error) {
 		return storedReplay{}, err
 	}
 	a.DiedAgainUnknown = a.DiedAgain < a.Sent && (unlinked == withoutPosition || unlinked == withPosition && traced < a.Sent)
-	a.Began, a.Ended = moment(began), moment(ended)
+	a.Began = moment(began)
+	a.Ended = moment(ended)
 	if err := a.decodeRequest(request); err != nil {
 		return storedReplay{}, fmt.Errorf("read the request of replay %s: %w", a.ID, err)
 	}
@@ -62,7 +63,8 @@ func loadOwned(ctx context.Context, t *txn, id string, resumes int64) (storedRep
 }
 
 func replayID(ctx context.Context, t *txn, name string) (id int64, err error) {
-	if err = one(ctx, t, sqlf("select id from replay where name = ?", name), &id); errors.Is(err, deadletter.ErrUnknown) {
+	err = one(ctx, t, sqlf("select id from replay where name = ?", name), &id)
+	if errors.Is(err, deadletter.ErrUnknown) {
 		return 0, fmt.Errorf("replay %s: %w", name, err)
 	}
 	return id, err
@@ -114,7 +116,8 @@ func (s *Store) Begin(ctx context.Context, id string, r deadletter.Request, limi
 	err = s.write(ctx, "begin a replay", func(t *txn) error {
 		a, err := loadReplay(ctx, t, id)
 		if errors.Is(err, deadletter.ErrUnknown) {
-			if err = begin(ctx, t, id, r, limit); err == nil {
+			err = begin(ctx, t, id, r, limit)
+			if err == nil {
 				a, err = loadReplay(ctx, t, id)
 			}
 		}

@@ -65,7 +65,8 @@ func linkSome(ctx context.Context, t *txn, logs []int64, back []*incoming) error
 			s = new(replayItem)
 			var sent, again int
 			err = row.Scan(&s.replay, &s.log, &s.off, &s.began, &sent, &again)
-			s.sent, s.again = sent != 0, again != 0
+			s.sent = sent != 0
+			s.again = again != 0
 			return s, err
 		})
 	if err != nil {

@@ -93,7 +93,8 @@ func (s *scope) newest(ctx context.Context, t *txn, after *sortKey, most int) ([
 	}
 	return merge(s.blocks, blocksAtOnce, func(b block) int64 { return b.last }, s.since, most, func(blocks []block, since int64) ([]sortKey, error) {
 		part := *s
-		part.blocks, part.since = blocks, since
+		part.blocks = blocks
+		part.since = since
 		return some(part)
 	})
 }

@@ -121,7 +121,8 @@ func (p *postgres) insert(ctx context.Context, tx *sql.Tx, table string, columns
 
 // pick returns column i of the rows, with nil for NULL.
 func pick[T any](rows [][]any, i int) []*T {
-	values, there := make([]T, len(rows)), make([]*T, len(rows))
+	values := make([]T, len(rows))
+	there := make([]*T, len(rows))
 	for n, row := range rows {
 		if v, ok := row[i].(T); ok {
 			values[n] = v

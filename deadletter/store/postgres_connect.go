@@ -117,7 +117,8 @@ func (c *connector) rotate(ctx context.Context, good *address, text string) (dri
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.good.url != text {
-		c.good, c.rejected = next, ""
+		c.good = next
+		c.rejected = ""
 		c.log.Info("using the changed address of the incident store", zap.Stringer("store", next))
 	}
 	return conn, nil

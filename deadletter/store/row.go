@@ -84,7 +84,8 @@ func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again
 	}
 	if i.Key != nil {
 		kept := cutKey(i.Key)
-		slot, key = keySlot(kept), kept
+		slot = keySlot(kept)
+		key = kept
 	}
 	if m := clean(i.Message); m != sample {
 		message = m
@@ -132,7 +133,9 @@ func scanIncident(row *sql.Rows) (f listed, err error) {
 	}
 	copy(i.TopicID[:], topicID)
 	i.State = states[state]
-	i.Died, i.FirstFailure, i.ReplayedAt = moment(f.died), moment(firstFailure), moment(replayedAt)
+	i.Died = moment(f.died)
+	i.FirstFailure = moment(firstFailure)
+	i.ReplayedAt = moment(replayedAt)
 	if i.ReplayedFrom, err = delay.ParsePosition(from); err != nil {
 		i.ReplayedFrom = delay.Position{Topic: from, Partition: -1, Offset: -1} // Not a valid position: keep the header's text.
 	}

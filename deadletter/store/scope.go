@@ -65,7 +65,9 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 	if err := check(f); err != nil {
 		return scope{}, err
 	}
-	s.engine, s.since, s.until = t.engine, bound(f.Since, math.MinInt64), bound(f.Until, math.MaxInt64)
+	s.engine = t.engine
+	s.since = bound(f.Since, math.MinInt64)
+	s.until = bound(f.Until, math.MaxInt64)
 	for _, state := range f.States {
 		if !slices.Contains(s.states, code(state)) {
 			s.states = append(s.states, code(state))
@@ -89,7 +91,8 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 		}
 	}
 	if f.Key != nil && !f.NullKey || len(f.Positions) > 0 || f.Replay != "" || f.DiedAgain != "" || s.blocks != nil {
-		s.aside, s.order = "+", "+"
+		s.aside = "+"
+		s.order = "+"
 	}
 	for _, conditionOf := range []func(context.Context, *txn, *deadletter.Filter) (condition, error){
 		positionCondition, replayCondition, againCondition, snapshotCondition,

@@ -88,7 +88,8 @@ func applyCounts(ctx context.Context, t *txn, l countDeltas, d *decision) ([]int
 	if err := l.write(ctx, t); err != nil {
 		return nil, err
 	}
-	count, opened := make(map[int64]int64), make(map[int64]int64)
+	count := make(map[int64]int64)
+	opened := make(map[int64]int64)
 	for a, n := range l {
 		count[a.branch] += n
 		if a.state == open {

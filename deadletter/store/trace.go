@@ -61,13 +61,19 @@ func (s *Store) Wrote(ctx context.Context, id string, log deadletter.Log, runs [
 // traceStored links already stored dead letters to the replay that sent their records. It is needed because a
 // replayed record can fail again, and be stored, before the replay has recorded the offsets that it wrote.
 func traceStored(ctx context.Context, t *txn, cluster string, runs []deadletter.Run) error {
-	since, low, high := millis(runs[0].At), runs[0].First.Offset, int64(0)
+	since := millis(runs[0].At)
+	low := runs[0].First.Offset
+	var high int64
 	for _, r := range runs {
-		since, low, high = min(since, millis(r.At)), min(low, r.First.Offset), max(high, r.First.Offset+int64(len(r.Sources)))
+		since = min(since, millis(r.At))
+		low = min(low, r.First.Offset)
+		high = max(high, r.First.Offset+int64(len(r.Sources)))
 	}
 	// Read in pages to bound the memory.
 	const page = 5000
-	for at, log, off := since-traceSkew.Milliseconds(), int64(0), int64(0); ; {
+	at := since - traceSkew.Milliseconds()
+	var log, off int64
+	for {
 		dead, err := all(ctx, t, sqlf("select coalesce(i.arrived, i.died), i.log, i.off, i.key, (select born from branch where id = i.branch), i.born_partition, i.born_offset"+
 			" from incident i where coalesce(i.arrived, i.died) >= ? and (coalesce(i.arrived, i.died), i.log, i.off) > (?, ?, ?)"+
 			" and i.replayed_from = '' and i.born_offset >= ? and i.born_offset < ? and (select cluster from log where id = i.log) = ? order by 1, 2, 3 limit ?",
@@ -196,8 +202,11 @@ func (r *storedRun) link(ctx context.Context, t *txn, d *incoming, source int64)
 		return err
 	}
 	i := d.edit()
-	i.Replays, i.ReplayedFrom, i.ReplayedAt = max(i.Replays, replays, replays+1), r.from, moment(r.written) // replays+1 may overflow.
-	i.ReplayedFrom.Offset, d.again = source, r.replay
+	i.Replays = max(i.Replays, replays, replays+1) // replays+1 may overflow.
+	i.ReplayedFrom = r.from
+	i.ReplayedFrom.Offset = source
+	i.ReplayedAt = moment(r.written)
+	d.again = r.replay
 	return s.countFailure(ctx, t)
 }
 
@@ -213,7 +222,8 @@ func hasPosition(i *deadletter.Incident) bool {
 func noteUnlinked(ctx context.Context, t *txn, dead []*incoming) error {
 	levels := map[string]int{}
 	for _, d := range dead {
-		switch topic := d.Position.Topic; {
+		topic := d.Position.Topic
+		switch {
 		case !d.ReplayedFrom.IsZero() && d.ReplayedFrom.Offset >= 0:
 		case hasPosition(d.Incident):
 			levels[topic] = max(levels[topic], withPosition)

@@ -58,7 +58,8 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 // withhold is not empty, the value is hidden, and withhold is shown as the reason.
 func Decoded(m *mask.Mask, text []byte, size int, withhold string) Field {
 	f := format(m, text, maxValue, withhold)
-	f.Form, f.Size = JSON, size
+	f.Form = JSON
+	f.Size = size
 	return f
 }
 
@@ -71,11 +72,13 @@ func header(m *mask.Mask, h delay.Header, limit int) Field {
 	case m.MatchesHeader(string(h.Key)):
 		f.Masked = true
 	case isNumber:
-		f.Form, f.Text = Number, strconv.FormatInt(n, 10)
+		f.Form = Number
+		f.Text = strconv.FormatInt(n, 10)
 	case mask.IsText(h.Value) && !mask.LooksLikeJSON(h.Value) && !looksLikeXML(h.Value):
 		text := m.Redact(string(h.Value))
 		f = format(nil, []byte(text), limit, "")
-		f.Size, f.Masked = len(h.Value), text != string(h.Value)
+		f.Size = len(h.Value)
+		f.Masked = text != string(h.Value)
 	case IsRecordName(string(h.Key)):
 		f = format(m, h.Value, limit, m.WithholdsKey(h.Value))
 	default:
@@ -103,7 +106,8 @@ func format(m *mask.Mask, v []byte, limit int, withhold string) Field {
 	}
 	if withhold == "" && mask.LooksLikeJSON(v) {
 		if text, masked, ok := m.JSON(v, limit, "\n"); ok {
-			f.Form, f.Masked = JSON, masked
+			f.Form = JSON
+			f.Masked = masked
 			f.Text, f.Truncated = truncate(escapeUnprintable(text), limit)
 			return f
 		}
@@ -112,12 +116,14 @@ func format(m *mask.Mask, v []byte, limit int, withhold string) Field {
 	if len(part) < len(v) {
 		part = wholeRunes(part)
 	}
-	if f.Form = Hex; mask.IsText(part) {
+	f.Form = Hex
+	if mask.IsText(part) {
 		f.Form = Text
 	}
 	switch {
 	case withhold != "":
-		f.Masked, f.Withheld = true, withhold
+		f.Masked = true
+		f.Withheld = withhold
 		return f
 	case f.Form == Text:
 		f.Text, f.Truncated = truncate(escapeUnprintable(string(part)), limit)

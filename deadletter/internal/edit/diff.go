@@ -95,7 +95,8 @@ func align[T any](before, after []T, equal func(a, b T) bool, visit func(i int, 
 		start++
 	}
 	for start < min(len(before), len(after)) && equal(before[len(before)-1], after[len(after)-1]) {
-		before, after = before[:len(before)-1], after[:len(after)-1]
+		before = before[:len(before)-1]
+		after = after[:len(after)-1]
 	}
 	for i := start; i < max(len(before), len(after)); i++ {
 		var a, b T
@@ -122,7 +123,8 @@ func compareLines(before, after string) (all []Difference) {
 		case b == "":
 			d.Change = Removed
 		case d.Before == d.After: // Only the line ending differs, so show it.
-			d.Before, d.After = a, b
+			d.Before = a
+			d.After = b
 		}
 		all = append(all, d)
 	})
@@ -131,7 +133,8 @@ func compareLines(before, after string) (all []Difference) {
 
 // Clip shortens d.Before and d.After to about limit bytes each.
 func (d Difference) Clip(limit int) Difference {
-	d.Before, d.After = clip(d.Before, limit), clip(d.After, limit)
+	d.Before = clip(d.Before, limit)
+	d.After = clip(d.After, limit)
 	return d
 }
 

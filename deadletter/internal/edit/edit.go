@@ -95,7 +95,8 @@ func (e Editor) read(ctx context.Context, value []byte, headers []delay.Header, 
 	case c.schema != nil && c.schema.Unread != "":
 		return c, refuse("the value cannot be edited, because that would lose the %s", c.schema.Unread)
 	case c.schema != nil:
-		c.data, c.json = c.schema.JSON, true
+		c.data = c.schema.JSON
+		c.json = true
 		c.mask = e.Mask.ForValue(c.schema.Bytes)
 	case !mask.IsText(value):
 		return c, refuse("the value is binary and has no schema id, so it cannot be edited as text")
@@ -172,10 +173,11 @@ func (e Editor) editJSON(ctx context.Context, value []byte, headers []delay.Head
 	sent := content{data: m.out, mask: e.Mask}
 	if old.schema != nil {
 		if encoded, err = e.Schemas.Encode(ctx, schemaregistry.Value, value, headers, m.out); err != nil {
+			err = schemaError(ctx, err)
 			// Hide the error if it might quote a masked value. Avro and Protobuf errors normally quote only what the operator typed,
 			// because the masked values already fit the schema. The exceptions are an edit by a precheck command, and a Protobuf Any
 			// whose type was changed. JSON Schema errors are always suspect, because the original was never validated.
-			if err = schemaError(ctx, err); c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
+			if c.Unmasked || old.schema.Format == "json" || bytes.Contains(old.data, []byte(`"@type":`)) {
 				err = e.withhold(ctx, err, value, headers, old.masked(edited.raw))
 			}
 			return nil, nil, err
@@ -250,17 +252,21 @@ func (e Editor) Draft(ctx context.Context, value []byte, headers []delay.Header)
 		d.Locked = err.Error()
 		return d
 	}
-	if d.Text, d.Format = string(c.data), "text"; c.json {
+	d.Text = string(c.data)
+	d.Format = "text"
+	if c.json {
 		d.Text, _, _ = c.mask.JSON(c.data, maxDraft, "\n")
 		d.Format = "json"
 	}
 	if c.schema != nil {
-		if d.Format = c.schema.Format; d.Format == "json" {
+		d.Format = c.schema.Format
+		if d.Format == "json" {
 			d.Format = "json schema"
 		}
 	}
 	if len(d.Text) > maxDraft {
-		d.Text, d.Locked = "", fmt.Sprintf("the value is larger than %d KiB as text: edit it with scheduler dlq replay --precheck", maxDraft>>10)
+		d.Text = ""
+		d.Locked = fmt.Sprintf("the value is larger than %d KiB as text: edit it with scheduler dlq replay --precheck", maxDraft>>10)
 	}
 	return d
 }

@@ -54,13 +54,17 @@ func (e Editor) showHeader(headers []delay.Header, name string) (h Header, ok bo
 	case len(values) == 0:
 		return h, false
 	case slices.ContainsFunc(values, func(v []byte) bool { return e.hidesHeader(name, v) }):
-		h.Text, h.Masked = Stars, true
+		h.Text = Stars
+		h.Masked = true
 	case len(values) > 1:
-		h.Text, h.Opaque = fmt.Sprintf("(%d values)", len(values)), true
+		h.Text = fmt.Sprintf("(%d values)", len(values))
+		h.Opaque = true
 	case values[0] == nil:
-		h.Text, h.Opaque = "(null)", true
+		h.Text = "(null)"
+		h.Opaque = true
 	case !printable(string(values[0])) || len(values[0]) > maxHeaderText:
-		h.Text, h.Opaque = fmt.Sprintf("(%d bytes)", len(values[0])), true
+		h.Text = fmt.Sprintf("(%d bytes)", len(values[0]))
+		h.Opaque = true
 	default:
 		h.Text = string(values[0])
 	}

@@ -36,7 +36,8 @@ func (m *merger) value(path string, from source, edited *node) error {
 	case edited.is(array) && from.shown.is(array):
 		return m.array(path, from, edited)
 	case from.hides():
-		m.replaced, from = append(m.replaced, path), source{}
+		m.replaced = append(m.replaced, path)
+		from = source{}
 	}
 	if edited.starred && (!edited.is(str) || !from.real.is(str) || addsStars(from.real.text, edited.text)) {
 		return errStars(path)
@@ -65,10 +66,13 @@ func (m *merger) object(path string, from source, edited *node) error {
 	now, kept := edited.members()
 	m.out = append(m.out, '{')
 	for n, field := range now {
-		key, child, at := edited.keys[n], source{}, fieldPath(path, field.name)
+		key := edited.keys[n]
+		child := source{}
+		at := fieldPath(path, field.name)
 		switch i, known := index[field]; {
 		case known:
-			key, child = from.real.keys[i], from.child(i)
+			key = from.real.keys[i]
+			child = from.child(i)
 			at = fieldPath(path, from.shown.keys[i].text)
 		case field.earlier > 0:
 			return refuse("%s: the field is there twice: remove one", at)
@@ -116,7 +120,8 @@ func (m *merger) array(path string, from source, edited *node) error {
 		case found && i != several && !from.child(i).hides():
 			child = from.child(i)
 		case found && i >= next:
-			child, next = from.child(i), i+1
+			child = from.child(i)
+			next = i + 1
 		case item.starred && from.hides():
 			return refuse("%s: items were added, removed or moved, and it is not clear whose masked content this one has: "+
 				"keep the items in place, or write its masked fields in full", itemPath(path, n))

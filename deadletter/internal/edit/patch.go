@@ -32,7 +32,8 @@ func (p *Patch) Apply(out *delay.Outgoing, replay string) {
 	for _, h := range append(slices.Clip(p.Set), mark) {
 		named := func(other delay.Header) bool { return string(other.Key) == string(h.Key) }
 		at := slices.IndexFunc(headers, named)
-		if headers = slices.DeleteFunc(headers, named); at < 0 {
+		headers = slices.DeleteFunc(headers, named)
+		if at < 0 {
 			at = len(headers)
 		}
 		headers = slices.Insert(headers, at, h)

@@ -62,11 +62,13 @@ type member struct {
 
 // members lists an object's fields in order, and maps each to its index.
 func (n *node) members() (list []member, index map[member]int) {
-	uses, index := map[string]int{}, map[member]int{}
+	uses := map[string]int{}
+	index = map[member]int{}
 	for i, key := range n.keys {
 		m := member{key.text, uses[key.text]}
 		uses[key.text]++
-		list, index[m] = append(list, m), i
+		list = append(list, m)
+		index[m] = i
 	}
 	return list, index
 }
@@ -125,13 +127,15 @@ func (p *parser) value(d *json.Decoder, doc []byte, depth int) (*node, error) {
 			return nil, err
 		}
 	case string:
-		n.text, n.starred = token, strings.Contains(token, Stars)
+		n.text = token
+		n.starred = strings.Contains(token, Stars)
 		identity = append([]byte{str}, token...)
 	default:
 		identity = fmt.Append(nil, token)
 	}
 	n.raw = bytes.TrimLeft(doc[from:d.InputOffset()], ":, \t\r\n")
-	if n.id = p.ids[string(identity)]; n.id == 0 {
+	n.id = p.ids[string(identity)]
+	if n.id == 0 {
 		n.id = len(p.ids) + 1
 		p.ids[string(identity)] = n.id
 	}

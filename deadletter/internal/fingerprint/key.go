@@ -36,7 +36,8 @@ const longNumber = 4
 func appendShape(b []byte, message string, digit byte) []byte {
 	start := len(b)
 	b = append(b, message...)
-	for text, i := b[start:], 0; i < len(text); i++ {
+	text := b[start:]
+	for i := 0; i < len(text); i++ {
 		from := i
 		for i < len(text) && isDigit(text[i]) {
 			i++

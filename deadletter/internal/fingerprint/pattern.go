@@ -69,7 +69,8 @@ func (s *lexer) run(end int) {
 			s.pos++
 		}
 	}
-	s.pos, s.end = end, outer
+	s.pos = end
+	s.end = outer
 }
 
 func (s *lexer) space() {

@@ -105,7 +105,8 @@ func (s *lexer) segment(end int) {
 
 // email replaces the e-mail address around the @ at index at with a placeholder, if there is such an address.
 func (s *lexer) email(at, end int) {
-	from, to := at, at+1
+	from := at
+	to := at + 1
 	for from > s.pos && (isWord(s.text[from-1]) || strings.IndexByte(".%+-", s.text[from-1]) >= 0) {
 		from--
 	}
@@ -150,7 +151,10 @@ func (s *lexer) word(end int) {
 // part appends the pattern of one part of a word, between - and _ separators. It returns true if the part looks
 // like a random id. The caller then drops the rest of the word, because the id may continue after a separator.
 func (s *lexer) part(text string) bool {
-	digits, transitions, hex, before := 0, 0, true, false
+	digits := 0
+	transitions := 0
+	hex := true
+	before := false
 	for i := range len(text) {
 		digit := isDigit(text[i])
 		if digit {
@@ -159,7 +163,8 @@ func (s *lexer) part(text string) bool {
 		if i > 0 && digit != before {
 			transitions++
 		}
-		hex, before = hex && isHex(text[i]), digit
+		hex = hex && isHex(text[i])
+		before = digit
 	}
 	letters := len(text) - digits
 	afterAt := len(s.out) > 0 && s.out[len(s.out)-1] == '@' // a hash code follows the @ in Java's Object@1b6d3586

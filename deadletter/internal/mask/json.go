@@ -31,10 +31,12 @@ func (m *Mask) JSON(v []byte, limit int, line string) (text string, masked, ok b
 // InPlace returns valid JSON with its masked fields hidden and every other byte unchanged.
 func (m *Mask) InPlace(v []byte) []byte {
 	w := m.rewrite(v, math.MaxInt, "", 0)
-	out, copied := make([]byte, 0, len(v)), 0
+	out := make([]byte, 0, len(v))
+	copied := 0
 	for _, e := range w.edits {
 		start := e.to - len(bytes.TrimLeft(v[e.from:e.to], ":, \t\r\n"))
-		out, copied = append(append(out, v[copied:start]...), e.text...), e.to
+		out = append(append(out, v[copied:start]...), e.text...)
+		copied = e.to
 	}
 	return append(out, v[copied:]...)
 }
@@ -139,7 +141,8 @@ func (w *jsonWriter) field(line string) {
 	if !LooksLikeJSON([]byte(name)) {
 		w.out = appendQuoted(w.out, name)
 	} else if parts := extension.FindStringSubmatch(name); parts != nil {
-		w.out, masked = appendQuoted(w.out, name), masked || w.mask.Matches(parts[1])
+		w.out = appendQuoted(w.out, name)
+		masked = masked || w.mask.Matches(parts[1])
 	} else { // A JSON key may itself be a JSON document.
 		w.text(from, name)
 	}

@@ -27,7 +27,8 @@ func New(patterns []string) *Mask {
 	var m Mask
 	var names []string
 	for _, p := range patterns {
-		if p = strings.ToLower(p); p == "" {
+		p = strings.ToLower(p)
+		if p == "" {
 			continue
 		}
 		m.names = append(m.names, p)

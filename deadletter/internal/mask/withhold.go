@@ -78,12 +78,14 @@ func MayBeID(v []byte) bool { return len(v) == longSize || len(v) == uuidSize }
 // isDocument reports whether valid JSON is an object or array, or a string that contains one.
 func isDocument(v []byte) bool {
 	for range maxStringDepth {
-		if v = bytes.TrimSpace(v); v[0] != '"' {
+		v = bytes.TrimSpace(v)
+		if v[0] != '"' {
 			return v[0] == '{' || v[0] == '['
 		}
 		var inner string
 		_ = json.Unmarshal(v, &inner) // cannot fail for a valid string
-		if v = []byte(inner); !json.Valid(v) {
+		v = []byte(inner)
+		if !json.Valid(v) {
 			return false
 		}
 	}

@@ -45,7 +45,8 @@ type Process struct {
 func Start(ctx context.Context, command string, timeout time.Duration) (*Process, error) {
 	ctx, kill := context.WithCancel(context.WithoutCancel(ctx))
 	c := &Process{cmd: exec.CommandContext(ctx, "sh", "-c", command), timeout: timeout, kill: kill}
-	c.cmd.Stderr, c.cmd.WaitDelay = &c.stderr, time.Second
+	c.cmd.Stderr = &c.stderr
+	c.cmd.WaitDelay = time.Second
 	var err error
 	if c.in, err = c.cmd.StdinPipe(); err == nil {
 		if c.out, err = c.cmd.StdoutPipe(); err == nil {
@@ -140,7 +141,8 @@ func (c *Process) readAnswer() (Answer, error) {
 	var line []byte
 	for len(line) <= maxLine {
 		part, err := c.lines.ReadSlice('\n')
-		switch line = append(line, part...); {
+		line = append(line, part...)
+		switch {
 		case err == nil:
 			return parseAnswer(line)
 		case !errors.Is(err, bufio.ErrBufferFull):

@@ -97,7 +97,8 @@ func (r *Reader) match(ctx context.Context, offsets []int64, b *scheduler.Batch,
 		for len(records) > 0 && records[0].Offset < at {
 			records = records[1:]
 		}
-		n, err := 1, error(nil)
+		n := 1
+		var err error
 		if len(records) > 0 && records[0].Offset == at {
 			err = r.Found(ctx, &records[0])
 		} else {
