@@ -18,7 +18,9 @@ func (o Outgoing) WithChanges(values ...[]byte) Outgoing {
 	o.Headers = append(o.Headers, slices.DeleteFunc(slices.Clone(rec.Headers), func(h Header) bool { return isChange(h.Key) })...)
 	if isCopy {
 		signed := c.record(rec, o.Headers[:len(o.Headers)-1])
-		o.Key, o.Value, o.Headers = signed.Key, signed.Value, signed.Headers
+		o.Key = signed.Key
+		o.Value = signed.Value
+		o.Headers = signed.Headers
 	}
 	return o
 }

@@ -86,9 +86,13 @@ func copyOf(rec *Record, topicID [16]byte, held bool) Outgoing {
 	c := Copy{First: rec.Offset, Timestamp: max(rec.Timestamp, -1), AppendTime: rec.AppendTime}
 	headers := rec.Headers
 	if earlier, ok := copyIn(rec); ok {
-		c, headers = earlier, headers[:len(headers)-1]
+		c = earlier
+		headers = headers[:len(headers)-1]
 	}
-	c.TopicID, c.Partition, c.Of, c.Held = topicID, rec.Partition, rec.Offset, held
+	c.TopicID = topicID
+	c.Partition = rec.Partition
+	c.Of = rec.Offset
+	c.Held = held
 	return c.record(rec, headers)
 }
 
@@ -139,7 +143,8 @@ func ReadCopy(rec *Record) (Copy, error) {
 	if !endsWithCarry(rec.Headers) {
 		return Copy{}, errCarryNotLast
 	}
-	others, value := rec.Headers[:len(rec.Headers)-1], rec.Headers[len(rec.Headers)-1].Value
+	others := rec.Headers[:len(rec.Headers)-1]
+	value := rec.Headers[len(rec.Headers)-1].Value
 	c, text, sum, err := parseCarry(value)
 	if err != nil {
 		return Copy{}, err
@@ -172,7 +177,9 @@ func copyIn(rec *Record) (Copy, bool) {
 // rec's delay-carry header.
 func (c Copy) firstOf(rec *Record) Record {
 	first := *rec
-	first.Offset, first.Timestamp, first.AppendTime = c.First, c.Timestamp, c.AppendTime
+	first.Offset = c.First
+	first.Timestamp = c.Timestamp
+	first.AppendTime = c.AppendTime
 	first.Headers = rec.Headers[:len(rec.Headers)-1]
 	return first
 }
@@ -200,13 +207,16 @@ func parseCarry(value []byte) (c Copy, text []byte, sum [4]byte, err error) {
 		r.bad = true
 	}
 	c.Partition = int32(r.number(carryPartition, 0, math.MaxInt32))
-	if c.Held = c.Partition >= heldMark; c.Held {
+	c.Held = c.Partition >= heldMark
+	if c.Held {
 		c.Partition -= heldMark
 	}
 	// Limit the offsets to MaxInt64-1, so that adding 1 to them cannot overflow.
-	c.Of, c.First = r.number(carryOf, 0, math.MaxInt64-1), r.number(carryFirst, 0, math.MaxInt64-1)
+	c.Of = r.number(carryOf, 0, math.MaxInt64-1)
+	c.First = r.number(carryFirst, 0, math.MaxInt64-1)
 	kind := carryCreateTime
-	if c.AppendTime = bytes.HasPrefix(r.rest, []byte(carryAppendTime)); c.AppendTime {
+	c.AppendTime = bytes.HasPrefix(r.rest, []byte(carryAppendTime))
+	if c.AppendTime {
 		kind = carryAppendTime
 	}
 	c.Timestamp = r.number(kind, -1, math.MaxInt64)
@@ -244,7 +254,8 @@ func (r *carryReader) number(label string, least, most int64) int64 {
 	v := r.field(label)
 	n, kind := readDecimal(v)
 	if string(v) == "-1" { // a record without a timestamp
-		n, kind = -1, whole
+		n = -1
+		kind = whole
 	}
 	if kind != whole || n < least || n > most {
 		r.bad = true

@@ -33,8 +33,9 @@ func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now i
 			headers = append(headers, onDeadLetter(h))
 		}
 	}
+	d := dialect.ID(r.Dialect)
 	// If the record's headers disagree about its original topic, leave them unchanged, so that a replay can detect the conflict.
-	d, conflict := dialect.ID(r.Dialect), r.conflict(&past.History, o.Topic) != ""
+	conflict := r.conflict(&past.History, o.Topic) != ""
 	if conflict {
 		d = dialect.Native
 	}

@@ -60,7 +60,9 @@ func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
 		return d, false
 	}
 	at, kind, ref := readTime(HeaderDelayDeadline, Find(headers, HeaderDelayDeadline))
-	d.at, d.topic, d.group = at, topic, Find(headers, HeaderTargetGroup)
+	d.at = at
+	d.topic = topic
+	d.group = Find(headers, HeaderTargetGroup)
 	return d, ref == nil && kind == whole
 }
 
@@ -125,13 +127,15 @@ func (q *Request) followDeadline(rec *Record, h *dialect.History) {
 		return
 	}
 	if at := retryDeadline(rec, h, q.Target); at > 0 && (q.Expires == 0 || at < q.Expires) {
-		q.Expires, q.ExpiresFromDelivery = at, true
+		q.Expires = at
+		q.ExpiresFromDelivery = true
 	}
 }
 
 // appendDeadline appends the deadline headers of a record that is forwarded to target.
 func (p *parts) appendDeadline(headers []Header, target string, space *Space) []Header {
-	topic, sums := withoutGroup(target, Find(headers, HeaderTargetGroup)), checksumsOf(p.key, p.value)
+	topic := withoutGroup(target, Find(headers, HeaderTargetGroup))
+	sums := checksumsOf(p.key, p.value)
 	b := space.bytes(len(topic) + 1 + hex.EncodedLen(len(sums)) + digits(p.expires))
 	headers, b = appendNumber(headers, b, keyDelayDeadline, p.expires)
 	from := len(b)

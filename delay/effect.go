@@ -72,7 +72,8 @@ func effectOf(rec *Record, keepsNulls bool) Effect {
 		return Effect{Copy: carried, Extended: carried}
 	}
 	e, _ := f.effect(rec)
-	e.Copy, e.Extended = carried, e.Extended || carried
+	e.Copy = carried
+	e.Extended = e.Extended || carried
 	return e
 }
 
@@ -103,9 +104,11 @@ func (f *lifecycleFields) none() bool {
 // effect returns the record's effect, or the problem that makes its name or cancel header invalid.
 func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 	e.Extended = !f.none()
-	h, kind := f.name, Replaces
+	h := f.name
+	kind := Replaces
 	if h == nil {
-		h, kind = f.cancel, Cancels
+		h = f.cancel
+		kind = Cancels
 	}
 	switch {
 	case f.carry != nil:
@@ -124,7 +127,8 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 	case rec.Key == nil:
 		return e, string(h.Key) + " needs a record key: give a record and its cancel the same key, so that they share a partition"
 	default:
-		e.Kind, e.Name = kind, h.Value
+		e.Kind = kind
+		e.Name = h.Value
 	}
 	return e, ""
 }

@@ -33,7 +33,9 @@ const (
 
 // Take points the Envelope at rec, which must not change until the next call.
 func (e *Envelope) Take(rec *Record) {
-	e.rec, e.history, e.whyRead = rec, history{}, false
+	e.rec = rec
+	e.history = history{}
+	e.whyRead = false
 	for i := range rec.Headers {
 		h := &rec.Headers[i]
 		if i >= len(e.names) || len(h.Key) > envelopeName {
@@ -55,7 +57,8 @@ func (e *Envelope) Take(rec *Record) {
 // cause returns the error for which the current record was dead-lettered. It parses the stack trace only once.
 func (e *Envelope) cause() *cause {
 	if !e.whyRead {
-		e.why, e.whyRead = e.history.cause(), true
+		e.why = e.history.cause()
+		e.whyRead = true
 	}
 	return &e.why
 }

@@ -27,7 +27,8 @@ func (p *Parser) Last() Findings { return p.numbers.Findings }
 func (p *Parser) Released() *Parser {
 	if p.released == nil {
 		p.released = NewParser(p.topic, p.rules)
-		p.released.numbers.released, p.released.nullsFrom = true, allOffsets
+		p.released.numbers.released = true
+		p.released.nullsFrom = allOffsets
 	}
 	return p.released
 }

@@ -37,7 +37,8 @@ func (h *history) add(header *Header) {
 func (h *history) dropOwnError() {
 	t := h.Get(dialect.ErrorClass)
 	if t != nil && slices.Contains(reasons[:], Reason(t.Bytes)) {
-		h.Values[dialect.ErrorClass], h.Values[dialect.ErrorMessage] = dialect.Value{}, dialect.Value{}
+		h.Values[dialect.ErrorClass] = dialect.Value{}
+		h.Values[dialect.ErrorMessage] = dialect.Value{}
 	}
 }
 
@@ -75,7 +76,8 @@ func numberOf(t *dialect.Value) int64 {
 // Hand-written consumers put text into the headers that Spring fills with binary. Spring's values are never printable: that would
 // take a partition above 500 million. A shorter binary value can look like digits, so the two are text only together.
 func (h *history) originNumbers() (partition, offset int64) {
-	p, o := h.Origin(dialect.OriginPartition), h.Origin(dialect.OriginOffset)
+	p := h.Origin(dialect.OriginPartition)
+	o := h.Origin(dialect.OriginOffset)
 	isBinary := func(t *dialect.Value) bool { return t != nil && !printable(t.Bytes) }
 	if isBinary(p) || isBinary(o) {
 		return numberOf(p), numberOf(o)

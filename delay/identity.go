@@ -60,8 +60,10 @@ func retryIdentity(rec *Record, as *numbers) uint64 {
 	}
 	var past history
 	past.readAs(rec.Headers, as)
-	if partition, offset := past.Origin(dialect.OriginPartition), past.Origin(dialect.OriginOffset); partition != nil && offset != nil && len(offset.Bytes) > 0 {
-		return uint64(h.bytes(past.Get(dialect.OriginTopic).Bytes).bytes(partition.Bytes).bytes(offset.Bytes))
+	originPartition := past.Origin(dialect.OriginPartition)
+	originOffset := past.Origin(dialect.OriginOffset)
+	if originPartition != nil && originOffset != nil && len(originOffset.Bytes) > 0 {
+		return uint64(h.bytes(past.Get(dialect.OriginTopic).Bytes).bytes(originPartition.Bytes).bytes(originOffset.Bytes))
 	}
 	// No header gives the original offset, so hash the record's own offset to give each record a different retry jitter.
 	first := rec.Offset

@@ -69,7 +69,8 @@ func (n *numbers) integer(v []byte) (int64, integerKind) {
 			return loose, kind
 		}
 	}
-	if n.binary = n.binary || isBinary; !isBinary || n.order == TextOnly {
+	n.binary = n.binary || isBinary
+	if !isBinary || n.order == TextOnly {
 		return 0, unreadable
 	}
 	return value, whole
@@ -156,7 +157,8 @@ func readDecimal(v []byte) (int64, integerKind) {
 			return 0, unreadable
 		}
 		if n > math.MaxInt64/10 || n*10 > math.MaxInt64-d {
-			kind, n = overflow, 0 // keep scanning: after a later non-digit, the result is unreadable instead of overflow
+			kind = overflow // keep scanning: after a later non-digit, the result is unreadable instead of overflow
+			n = 0
 		}
 		n = n*10 + d
 	}
@@ -202,7 +204,8 @@ func (n *numbers) read(name string, v []byte) (int64, integerKind) {
 	value, kind := n.integer(v)
 	if n.binary {
 		if little, ok := n.swapped(v); ok {
-			n.Swapped, n.LittleEndian = name, little
+			n.Swapped = name
+			n.LittleEndian = little
 		}
 	}
 	n.binary = n.binary || earlier

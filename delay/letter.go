@@ -183,7 +183,8 @@ func (h *history) originPosition() Position {
 	}
 	partition, offset := h.originNumbers()
 	if partition >= 0 && partition <= math.MaxInt32 && offset >= 0 {
-		p.Partition, p.Offset = int32(partition), offset
+		p.Partition = int32(partition)
+		p.Offset = offset
 	}
 	return p
 }

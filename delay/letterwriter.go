@@ -20,14 +20,17 @@ type letterWriter struct {
 func (s *letterWriter) collect(o Origin, attempt int32, now int64) {
 	for f := range dialect.NumFields {
 		t := s.history.Get(f)
-		if s.numbers[f] = numberOf(t); t != nil && t.Spec.Encoding == dialect.Text {
+		s.numbers[f] = numberOf(t)
+		if t != nil && t.Spec.Encoding == dialect.Text {
 			s.texts[f] = t.Bytes
 		}
 	}
 	s.numbers[dialect.OriginPartition], s.numbers[dialect.OriginOffset] = s.history.originNumbers()
 	if s.history.Get(dialect.OriginTopic) == nil {
 		s.texts[dialect.OriginTopic] = []byte(o.Topic)
-		s.numbers[dialect.OriginPartition], s.numbers[dialect.OriginOffset], s.numbers[dialect.OriginTime] = int64(o.Partition), o.Offset, s.message.Timestamp()
+		s.numbers[dialect.OriginPartition] = int64(o.Partition)
+		s.numbers[dialect.OriginOffset] = o.Offset
+		s.numbers[dialect.OriginTime] = s.message.Timestamp()
 	}
 	if attempt > 0 {
 		s.numbers[dialect.Failures] = int64(attempt) // the highest of the record's attempt counts, as chosen by the parser
@@ -40,7 +43,8 @@ func (s *letterWriter) collect(o Origin, attempt int32, now int64) {
 // explain uses the dead-letter reason as the error class and detail as the error message, if the record has neither.
 func (s *letterWriter) explain(reason Reason, detail string) {
 	if s.texts[dialect.ErrorClass] == nil && s.texts[dialect.ErrorMessage] == nil {
-		s.texts[dialect.ErrorClass], s.texts[dialect.ErrorMessage] = []byte(reason), []byte(detail)
+		s.texts[dialect.ErrorClass] = []byte(reason)
+		s.texts[dialect.ErrorMessage] = []byte(detail)
 	}
 }
 
@@ -94,7 +98,8 @@ func (s *letterWriter) value(t *dialect.Spec) []byte {
 func (m Message) value(t *dialect.Spec) (v []byte) {
 	for p := m.parts(); p.headers > 0; {
 		if h := p.header(); string(h.Key) == t.Name && h.Value != nil {
-			if v = h.Value; t.FirstWins {
+			v = h.Value
+			if t.FirstWins {
 				break
 			}
 		}

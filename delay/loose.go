@@ -22,7 +22,8 @@ func readLoose(v []byte) (int64, integerKind) {
 		if kind != whole || e > maxLoose {
 			return 0, unreadable
 		}
-		v, shift = v[:i], int(e)
+		v = v[:i]
+		shift = int(e)
 	}
 	integer, fraction, point := bytes.Cut(v, []byte("."))
 	if !allDigits(integer) || point && !allDigits(fraction) {
@@ -73,7 +74,8 @@ func nearMiss(headers []Header, names ...string) string {
 func letters(name []byte) []byte {
 	var out []byte
 	for _, c := range name {
-		if c |= 'a' - 'A'; 'a' <= c && c <= 'z' {
+		c |= 'a' - 'A'
+		if 'a' <= c && c <= 'z' {
 			out = append(out, c)
 		}
 	}

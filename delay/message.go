@@ -58,16 +58,20 @@ func Pack(rec *Record, req *Request, ref *Refusal) Message {
 		if ref.FromRules {
 			flags |= flagFromRules
 		}
-		reason, detail = string(ref.Reason), oneLine(ref.Detail, maxDetail)
+		reason = string(ref.Reason)
+		detail = oneLine(ref.Detail, maxDetail)
 	}
-	timestamp, count := rec.Timestamp, uint64(len(rec.Headers))<<2
+	timestamp := rec.Timestamp
+	count := uint64(len(rec.Headers)) << 2
 	if rec.AppendTime {
 		count |= 2
 	}
 	size := packedSize(rec, req, flags, reason, detail)
 	c, carried := copyIn(rec)
 	if carried {
-		timestamp, count, size = c.Timestamp, count|1, size+varintSize(uint64(c.First))
+		timestamp = c.Timestamp
+		count |= 1
+		size += varintSize(uint64(c.First))
 	}
 	zigzag := uint64(timestamp)<<1 ^ uint64(timestamp>>63) // The encoding of AppendVarint.
 	b := make([]byte, 0, size+varintSize(zigzag)+varintSize(count))
@@ -157,21 +161,28 @@ func (m Message) parts() parts {
 	p.timestamp = int64(zigzag>>1) ^ -int64(zigzag&1) // The encoding of AppendVarint.
 	p.attempt = int32(r.uvarint())
 	p.hops = int32(r.uvarint())
-	key, value := r.uvarint(), r.uvarint()
+	key := r.uvarint()
+	value := r.uvarint()
 	count := r.uvarint()
-	if p.headers, p.appendTime, p.carried = int(count>>2), count&2 != 0, count&1 != 0; p.carried {
+	p.headers = int(count >> 2)
+	p.appendTime = count&2 != 0
+	p.carried = count&1 != 0
+	if p.carried {
 		p.first = int64(r.uvarint())
 	}
 	if p.flags&flagExpires != 0 {
 		p.expires = int64(r.uvarint())
 	}
 	if p.flags&flagRefusal != 0 {
-		p.reason, p.detail = r.take(r.uvarint()), r.take(r.uvarint())
+		p.reason = r.take(r.uvarint())
+		p.detail = r.take(r.uvarint())
 	}
-	if k := r.take(key); p.flags&flagKey != 0 {
+	k := r.take(key)
+	if p.flags&flagKey != 0 {
 		p.key = k
 	}
-	if v := r.take(value); p.flags&flagValue != 0 {
+	v := r.take(value)
+	if p.flags&flagValue != 0 {
 		p.value = v
 	}
 	p.rest = r.b

@@ -132,7 +132,8 @@ func NewParser(topic string, r *Rules) *Parser {
 // is parsed like its original. If a record has several defects, one that no configuration would accept is reported first.
 func (p *Parser) Parse(rec *Record) (q Request, ref *Refusal) {
 	var f fields
-	p.numbers, p.untrusted = numbers{order: p.rules.Integers, released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)}, false
+	p.numbers = numbers{order: p.rules.Integers, released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)}
+	p.untrusted = false
 	f.collect(rec.Headers, p.numbers.keepsNulls)
 	if f.lifecycle.none() {
 		ref = p.parse(rec, &f, &q)
@@ -148,7 +149,8 @@ func (p *Parser) Parse(rec *Record) (q Request, ref *Refusal) {
 }
 
 func (p *Parser) parseCopy(rec *Record, c Copy) (Request, *Refusal) {
-	p.untrusted, p.copiedAt = c.Timestamp-carrySkew > rec.Timestamp, rec.Timestamp
+	p.untrusted = c.Timestamp-carrySkew > rec.Timestamp
+	p.copiedAt = rec.Timestamp
 	first := c.firstOf(rec)
 	var f fields
 	f.collect(first.Headers, p.numbers.keepsNulls)
@@ -177,8 +179,10 @@ func (p *Parser) parseLifecycle(rec *Record, f *fields) (Request, *Refusal) {
 	}
 	var q Request
 	ref = p.parse(rec, f, &q)
-	if q.Named = named; expires > 0 && (q.Expires == 0 || expires <= q.Expires) {
-		q.Expires, q.ExpiresFromDelivery = expires, false
+	q.Named = named
+	if expires > 0 && (q.Expires == 0 || expires <= q.Expires) {
+		q.Expires = expires
+		q.ExpiresFromDelivery = false
 	}
 	return q, ref
 }
@@ -194,7 +198,8 @@ func (p *Parser) parse(rec *Record, f *fields, q *Request) *Refusal {
 	case ref == nil:
 		q.FromRules = true
 	default:
-		if ref.FromRules = true; p.numbers.Swapped != "" {
+		ref.FromRules = true
+		if p.numbers.Swapped != "" {
 			ref.Detail = oneLine(ref.Detail+"; "+p.numbers.SwappedHint(), maxDetail)
 		}
 	}
@@ -253,7 +258,9 @@ func (p *Parser) After(q *Request, interval time.Duration) *Refusal {
 	if ref := p.checkCopyDue(q.Base + ms); ref != nil {
 		return ref
 	}
-	q.Due, q.HasDue, q.FromRules = q.Base+ms, true, true
+	q.Due = q.Base + ms
+	q.HasDue = true
+	q.FromRules = true
 	return nil
 }
 
@@ -386,7 +393,8 @@ func (p *Parser) readDue(rec *Record, f *fields, t *times, q *Request) *Refusal 
 		q.FromRules = true
 		return p.after("the source's delay", nil, p.fixedDelay, whole, q)
 	case p.rules.Retry:
-		q.HasDue, q.FromRules = false, true
+		q.HasDue = false
+		q.FromRules = true
 		return nil
 	}
 	return malformedHere("none of " + HeaderNextRetryTime + ", " + HeaderDeliverAt + ", " + HeaderDelayMS +
@@ -403,7 +411,8 @@ func (p *Parser) at(name string, v []byte, due int64, kind integerKind, q *Reque
 		return outOfRange(name + " " + decimal(due) + " is " + decimal(due-q.Base) + " ms after the base time " +
 			decimal(q.Base) + ", above max_delay " + p.rules.MaxDelay.String())
 	}
-	q.Due, p.numbers.Absolute = due, true
+	q.Due = due
+	p.numbers.Absolute = true
 	return nil
 }
 

@@ -52,7 +52,8 @@ func (p *Parser) readAttempt(f *fields, q *Request) *Refusal {
 	q.Attempt = int32(min(n, math.MaxInt32))
 	if q.Attempt > 1 && (f.attempt != nil || f.excused != nil) {
 		e := readExcuses(f.excused, q.Attempt)
-		q.Excused, q.Trial = e.n, e.last > 0
+		q.Excused = e.n
+		q.Trial = e.last > 0
 		q.Again = f.excused != nil || leniently(f.attempt.Value) > 0
 	}
 	return nil
@@ -110,8 +111,10 @@ func (p *Parser) countFromFailure(rec *Record, f *fields, q *Request) {
 		}
 	}
 	if ahead := failed - rec.Timestamp; ahead > inheritedAfter && ahead <= p.maxDelay {
-		q.Base, q.FromRules = failed, true
-		p.numbers.Reread, p.numbers.FromFailure = true, true
+		q.Base = failed
+		q.FromRules = true
+		p.numbers.Reread = true
+		p.numbers.FromFailure = true
 	}
 }
 

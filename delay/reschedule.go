@@ -39,7 +39,8 @@ func RescheduledCopyOf(rec *Record, topicID [16]byte, due int64) Outgoing {
 
 // IsRescheduled reports whether rec was made by RescheduledCopyOf, or is a later copy of such a record.
 func IsRescheduled(rec *Record) bool {
-	h, n := rec.Headers, len(rec.Headers)
+	h := rec.Headers
+	n := len(rec.Headers)
 	return n >= 2 && endsWithCarry(h) && string(h[n-2].Key) == HeaderDelayRescheduled
 }
 

@@ -43,7 +43,8 @@ func (p *Parser) readTarget(f *fields, q *Request) *Refusal {
 			return malformedHere("the record has no " + HeaderTargetTopic + " and no " + HeaderOriginalTopic +
 				", and the source's name has no suffix to leave out")
 		}
-		name, what = p.targets.derived(p.defaultTarget, f.group), "the derived target"
+		name = p.targets.derived(p.defaultTarget, f.group)
+		what = "the derived target"
 		q.FromRules = true
 	}
 	v := p.targets.judge(name)
@@ -190,19 +191,23 @@ func (t *targets) allowed(name string) bool {
 // MatchGlob says whether a name matches a pattern, in which * stands for any
 // number of characters and ? for one.
 func MatchGlob(pattern, name string) bool {
-	p, n := 0, 0
-	star, mark := -1, 0 // the index of the last * in pattern, and the index in name at which its match ends so far
+	p := 0
+	n := 0
+	star := -1 // the index of the last * in pattern
+	mark := 0  // the index in name at which its match ends so far
 	for n < len(name) {
 		switch {
 		case p < len(pattern) && pattern[p] == '*':
-			star, mark = p, n
+			star = p
+			mark = n
 			p++
 		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
 			p++
 			n++
 		case star >= 0:
 			mark++
-			p, n = star+1, mark
+			p = star + 1
+			n = mark
 		default:
 			return false
 		}

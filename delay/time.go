@@ -57,7 +57,8 @@ func readDate(text string) (at int64, why string) {
 			if err != nil {
 				continue
 			}
-			if at = t.Add(time.Millisecond - 1).UnixMilli(); at < leastTime {
+			at = t.Add(time.Millisecond - 1).UnixMilli()
+			if at < leastTime {
 				return 0, " is before September 2001: the producer may not have set it"
 			}
 			return at, ""

@@ -42,7 +42,8 @@ func (h *History) Conflict(topic string, business bool) (first, second *Value) {
 	if named == nil {
 		return nil, nil
 	}
-	origin, f := stem(named.Bytes), &h.failedIn
+	origin := stem(named.Bytes)
+	f := &h.failedIn
 	for _, claim := range [...]*Value{&f.appended, &f.prepended, &f.other} {
 		if claim.Spec == nil || belongsTo(claim.Bytes, origin) || bytes.Equal(claim.Bytes, named.Bytes) {
 			continue

@@ -47,7 +47,8 @@ func (h *History) Get(f Field) *Value {
 // Origin returns the header with the record's original topic, partition or offset, as f selects, or nil. It ignores a
 // partition or offset from a different framework than the topic, because that mix could point at an unrelated record.
 func (h *History) Origin(f Field) *Value {
-	topic, t := h.Get(OriginTopic), h.Get(f)
+	topic := h.Get(OriginTopic)
+	t := h.Get(f)
 	if topic == nil || t == nil || t.Spec.Dialect != topic.Spec.Dialect {
 		return nil
 	}

@@ -137,7 +137,8 @@ var byName = func() map[string]*Spec {
 	named := make(map[string]*Spec, len(Specs))
 	for i := range Specs {
 		t := &Specs[i]
-		t.Key, t.rank = []byte(t.Name), i
+		t.Key = []byte(t.Name)
+		t.rank = i
 		named[t.Name] = t
 	}
 	return named

@@ -20,7 +20,8 @@ func (e Exception) equal(o Exception) bool {
 
 // Text returns "class: message", with each part truncated to its limit.
 func (e Exception) Text() []byte {
-	class, message := Clip(e.Class, MaxClass), Clip(e.Message, MaxMessage)
+	class := Clip(e.Class, MaxClass)
+	message := Clip(e.Message, MaxMessage)
 	if len(class) == 0 || len(message) == 0 {
 		return slices.Concat(class, message)
 	}
@@ -86,7 +87,8 @@ func pythonCause(stack []byte) (root Exception) {
 			if !isWrapper(e.Class) {
 				return e
 			}
-			root, inTraceback = e, false
+			root = e
+			inTraceback = false
 		}
 	}
 	return root
@@ -94,13 +96,16 @@ func pythonCause(stack []byte) (root Exception) {
 
 // chainCause returns the root cause in a Java, .NET, Node or Go stack trace. These traces list the outermost exception first.
 func chainCause(stack []byte) (root Exception) {
-	lines, margin, inFrames := 0, 0, false
+	lines := 0
+	margin := 0
+	inFrames := false
 	for line := range bytes.Lines(stack) {
 		text, indent := trimLine(line)
 		if len(text) == 0 {
 			continue
 		}
-		if lines++; lines == 1 {
+		lines++
+		if lines == 1 {
 			margin = indent
 		}
 		switch {
