@@ -51,7 +51,9 @@ func (s *delayDemo) endAlternate(ctx context.Context, brokers string, from int) 
 			})
 			continue
 		}
-		successor, now, wait := s.o.Records+id, time.Now().Truncate(time.Millisecond), (s.o.MaxDelay / 2).Truncate(time.Millisecond)
+		successor := s.o.Records + id
+		now := time.Now().Truncate(time.Millisecond)
+		wait := (s.o.MaxDelay / 2).Truncate(time.Millisecond)
 		e.replaced = append(e.replaced, id)
 		records = append(records, withName(record(successor, now, wait), id))
 		if err := post(ctx, s.requests, request{successor, now.Add(wait)}); err != nil {

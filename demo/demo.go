@@ -146,7 +146,8 @@ func (s *delayDemo) awaitReady(ctx context.Context) error {
 // watch counts sent and delivered records, and kills and restarts the scheduler, until the demo is finished.
 func (s *delayDemo) watch(ctx context.Context) error {
 	s.view.began = time.Now()
-	kill, restart := time.After(s.o.KillAt), (<-chan time.Time)(nil)
+	kill := time.After(s.o.KillAt)
+	var restart <-chan time.Time
 	tick := time.NewTicker(drawEvery)
 	defer tick.Stop()
 	for {
@@ -162,7 +163,8 @@ func (s *delayDemo) watch(ctx context.Context) error {
 			s.tally.end(e)
 			s.view.say("cancelled %d records by name and replaced %d (scheduler %s)", len(e.cancelled), len(e.replaced), s.state)
 		case <-s.produced:
-			s.produced, s.sendDone = nil, true
+			s.produced = nil
+			s.sendDone = true
 		case a := <-s.arrivals:
 			if a.id != probeID {
 				s.lastArrival = a.arrived

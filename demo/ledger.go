@@ -91,7 +91,8 @@ func (b *ledger) setCharged(charged map[int]int, again int, now time.Time) {
 	if len(charged) > len(b.charged) {
 		b.progress = now
 	}
-	b.charged, b.again = charged, again
+	b.charged = charged
+	b.again = again
 }
 
 // settled reports whether every payment is either charged or dead-lettered.

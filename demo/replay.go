@@ -66,7 +66,8 @@ func (s *retryDemo) awaitDeadLetters(ctx context.Context, dead int) (deadletter.
 		dlq, err := s.o.OpenDesk(ctx, s.child.ConfigFile())
 		if err == nil {
 			var n int64
-			if n, err = dlq.Count(ctx, deadletter.Filter{}); n >= int64(dead) {
+			n, err = dlq.Count(ctx, deadletter.Filter{})
+			if n >= int64(dead) {
 				return dlq, err
 			}
 			err = errors.Join(fmt.Errorf("found %d", n), err, dlq.Close())

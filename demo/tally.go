@@ -131,7 +131,9 @@ func (t *tally) result(down []span) Result {
 	}
 	if len(late) > 0 {
 		slices.Sort(late)
-		r.P50, r.P99, r.Max = late[len(late)/2], late[len(late)*99/100], late[len(late)-1]
+		r.P50 = late[len(late)/2]
+		r.P99 = late[len(late)*99/100]
+		r.Max = late[len(late)-1]
 	}
 	return r
 }
