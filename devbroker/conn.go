@@ -106,16 +106,20 @@ func setAddress(response kmsg.Response, to *net.TCPAddr) {
 	switch r := response.(type) {
 	case *kmsg.MetadataResponse:
 		for i := range r.Brokers {
-			r.Brokers[i].Host, r.Brokers[i].Port = host, port
+			r.Brokers[i].Host = host
+			r.Brokers[i].Port = port
 		}
 	case *kmsg.DescribeClusterResponse:
 		for i := range r.Brokers {
-			r.Brokers[i].Host, r.Brokers[i].Port = host, port
+			r.Brokers[i].Host = host
+			r.Brokers[i].Port = port
 		}
 	case *kmsg.FindCoordinatorResponse:
-		r.Host, r.Port = host, port
+		r.Host = host
+		r.Port = port
 		for i := range r.Coordinators {
-			r.Coordinators[i].Host, r.Coordinators[i].Port = host, port
+			r.Coordinators[i].Host = host
+			r.Coordinators[i].Port = port
 		}
 	}
 }
