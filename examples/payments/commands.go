@@ -43,7 +43,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	log.SetFlags(0) // Error messages need no timestamp.
 	command := "serve"
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		command, args = args[0], args[1:]
+		command = args[0]
+		args = args[1:]
 	}
 	s, err := parse(args, out)
 	if errors.Is(err, flag.ErrHelp) {
@@ -95,7 +96,8 @@ func parse(args []string, out io.Writer) (s settings, err error) {
 func (settings) watched(h retry.Handler) retry.Handler {
 	h, _ = retry.Simulate(os.Getenv("SIMULATE_TEMPORARY"), h)
 	return func(ctx context.Context, rec *delay.Record) error {
-		outcome, err := "done", h(ctx, rec)
+		outcome := "done"
+		err := h(ctx, rec)
 		if err != nil {
 			outcome = err.Error()
 		}

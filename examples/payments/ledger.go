@@ -74,7 +74,10 @@ func open(file, tables string) (*sql.DB, error) {
 }
 
 // close closes both databases. It ignores errors, because committed data is already in the files.
-func (l *ledger) close() { _, _ = l.db.Close(), l.provider.db.Close() }
+func (l *ledger) close() {
+	_ = l.db.Close()
+	_ = l.provider.db.Close()
+}
 
 // charge charges a payment unless it was charged before. After an error the ledger is unchanged, so the
 // payment can be retried.
@@ -111,7 +114,8 @@ func isDue(ctx context.Context, tx *sql.Tx, p payment) (bool, error) {
 	if _, err := tx.ExecContext(ctx, claim, p.ID, p.Account, p.Cents); err != nil {
 		return false, fmt.Errorf("claim %s: %w", p.ID, err)
 	}
-	known, state := payment{ID: p.ID}, ""
+	known := payment{ID: p.ID}
+	state := ""
 	if err := tx.QueryRowContext(ctx, look, p.ID).Scan(&known.Account, &known.Cents, &state); err != nil {
 		return false, fmt.Errorf("look up %s: %w", p.ID, err)
 	}

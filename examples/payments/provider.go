@@ -59,7 +59,8 @@ func (p *provider) charge(ctx context.Context, key, account string, cents int64)
 // crash kills the process at the n-th charge, where n is the environment variable SIMULATE_CRASH. That simulates a crash after the
 // provider has charged and before the ledger has recorded the charge.
 func (p *provider) crash() {
-	if p.charges++; p.charges != p.crashAt {
+	p.charges++
+	if p.charges != p.crashAt {
 		return
 	}
 	self, err := os.FindProcess(os.Getpid())
