@@ -152,7 +152,8 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 // apply carries out the action that was chosen for a record after a produce error. It hands the record back to
 // its port, or queues a dead letter. Called with mu held.
 func (f *Forwarder) apply(h handling, s *delivery, err *Error, at time.Duration) {
-	switch p := s.port; h.action {
+	p := s.port
+	switch h.action {
 	case returnRecord:
 		p.end(s, delay.Returned)
 	case reportInDoubt:
