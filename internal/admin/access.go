@@ -80,14 +80,17 @@ type accessList struct {
 func newAccessList(c *config.Config, o AccessOptions) (*accessList, error) {
 	a := &accessList{config: c, request: preflight.AccessRequest{Group: c.Group.ID, Decisions: DecisionGroup(c), Old: o.Old, Checks: o.Checks, OtherGroups: o.Checks}}
 	if c.DeadLetters.Enabled {
-		a.request.Desk, a.request.Replays = setup.DLQGroup(c), setup.ReplayGroup(c)
+		a.request.Desk = setup.DLQGroup(c)
+		a.request.Replays = setup.ReplayGroup(c)
 	}
 	if o.Pause || o.Operator || c.UsesStateTopic() || c.DeadLetters.Enabled { // A dead-letter replay also reads the pauses.
 		a.request.State = c.StateTopic()
 	}
-	a.request.Progress, a.request.CreateProgress = c.ProgressTopic(), c.UsesProgressTopic() && c.Group.CreateTopics
+	a.request.Progress = c.ProgressTopic()
+	a.request.CreateProgress = c.UsesProgressTopic() && c.Group.CreateTopics
 	if c.Status.Enabled {
-		a.request.Status, a.request.CreateStatus = c.StatusTopic(), c.Group.CreateTopics
+		a.request.Status = c.StatusTopic()
+		a.request.CreateStatus = c.Group.CreateTopics
 	}
 	if c.ExactlyOnce() {
 		a.request.Transactions = c.TransactionalIDPrefix()

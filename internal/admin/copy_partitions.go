@@ -126,7 +126,8 @@ func readSourceCommit(ctx context.Context, commit kafka.Committed, id offset.Top
 	if c.absent() || c.mirrored {
 		return c, nil
 	}
-	if c.set, c.err = offset.Decode(commit.Metadata, id, commit.Offset); c.set == nil {
+	c.set, c.err = offset.Decode(commit.Metadata, id, commit.Offset)
+	if c.set == nil {
 		return c, nil
 	}
 	c.linked = c.set.NeedsLoad()
@@ -206,7 +207,8 @@ func progressAction(from, to *sourceCommit) (CopyAction, string) {
 	order := from.set.Compare(to.set)
 	// A commit that seems older but has the later leader epoch may follow a truncation, after which offsets are reused.
 	if from.Epoch.Known() && to.Epoch.Known() {
-		fromLater, toLater := from.Epoch.Number() > to.Epoch.Number(), to.Epoch.Number() > from.Epoch.Number()
+		fromLater := from.Epoch.Number() > to.Epoch.Number()
+		toLater := to.Epoch.Number() > from.Epoch.Number()
 		if order == offset.Ahead && toLater || order == offset.Behind && fromLater {
 			order = offset.Diverged
 		}
@@ -231,7 +233,8 @@ func planSchedule(p *CopiedPartition) {
 	to, toErr := spec.ReadProgress(p.to.Metadata, p.topicID.String())
 	switch {
 	case fromErr != nil || toErr != nil:
-		p.Action, p.Detail = ActionConflict, "a later release wrote a commit: use that release's command"
+		p.Action = ActionConflict
+		p.Detail = "a later release wrote a commit: use that release's command"
 	case p.from.Offset < 0:
 		p.Action = ActionNone
 	case p.from == p.to:
@@ -239,10 +242,13 @@ func planSchedule(p *CopiedPartition) {
 	case p.to.Offset < 0:
 		p.Action = ActionCopy
 	case from == nil:
-		p.Action, p.Detail = ActionKeep, "the old group's commit was set by hand, or written for another topic id"
+		p.Action = ActionKeep
+		p.Detail = "the old group's commit was set by hand, or written for another topic id"
 	case to == nil || from.Compare(to) > 0:
-		p.Action, p.Detail = ActionCopy, "replaces an older commit"
+		p.Action = ActionCopy
+		p.Detail = "replaces an older commit"
 	default:
-		p.Action, p.Detail = ActionKeep, "the configured group is further"
+		p.Action = ActionKeep
+		p.Detail = "the configured group is further"
 	}
 }

@@ -113,7 +113,9 @@ func (k *copier) usedLimits(e state.Entry, now int64) map[string]usedLimit {
 // planTargets returns the records to write to the configured state topic.
 func (k *copier) planTargets(ctx context.Context) ([]state.Entry, error) {
 	k.plan.Targets = []CopiedTarget{}
-	fromName, toName, now := k.from.StateTopic(), k.to.StateTopic(), time.Now().UnixMilli()
+	fromName := k.from.StateTopic()
+	toName := k.to.StateTopic()
+	now := time.Now().UnixMilli()
 	from, err := k.readState(ctx, fromName, now)
 	switch {
 	case err != nil:
@@ -147,7 +149,8 @@ func (k *copier) planPauses(from, to targetState) (entries []state.Entry) {
 	targets := slices.Concat(slices.Collect(maps.Keys(from.changes)), slices.Collect(maps.Keys(to.changes)))
 	slices.Sort(targets)
 	for _, target := range slices.Compact(targets) {
-		old, own := from.changes[target], to.changes[target]
+		old := from.changes[target]
+		own := to.changes[target]
 		coversOthers := old.Pause != nil && old.Pause.Redelivery
 		switch {
 		case reflect.DeepEqual(old.Pause, own.Pause), !k.permits(target) && !coversOthers:
@@ -171,13 +174,16 @@ func (k *copier) permits(target string) bool {
 
 // planLimits returns reports, as of a process that has stopped, with the records that still count against rate limits.
 func (k *copier) planLimits(from, to targetState, now int64) (entries []state.Entry) {
-	used, changed := maps.Clone(to.used), false // Compaction keeps only the last report, so it repeats the configured group's own.
+	used := maps.Clone(to.used) // Compaction keeps only the last report, so it repeats the configured group's own.
+	changed := false
 	for _, target := range slices.Sorted(maps.Keys(from.used)) {
-		old, own := from.used[target], to.used[target]
+		old := from.used[target]
+		own := to.used[target]
 		if old.until <= own.until || !k.permits(target) {
 			continue
 		}
-		used[target], changed = usedLimit{max(old.records, own.records), old.until}, true
+		used[target] = usedLimit{max(old.records, own.records), old.until}
+		changed = true
 		k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: target, Action: ActionLimit, Until: time.UnixMilli(old.until).UTC()})
 	}
 	if !changed {

@@ -152,13 +152,15 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
 	e := Explanation{Topic: rec.Topic, Source: name, DeadLetter: rules.Rules.DeadLetter(rec.Topic), Notes: slices.Clone(x.notes)}
 	first := e.setPosition(rec, x.topicID)
-	if e.setEffect(rec, x.topicID); e.Name != "" && rules.NamesPerKey {
+	e.setEffect(rec, x.topicID)
+	if e.Name != "" && rules.NamesPerKey {
 		e.Notes = append(e.Notes, "the name reaches only a record with the same key, because sources[].names is key")
 	}
 	if delay.HasNull(rec.Headers) {
 		e.Notes = append(e.Notes, "its null headers count as absent, unless release 0.2.0 or older has read the record")
 	}
-	if e.Name = maskedName(c, e.Name); e.Effect == EffectCancel || e.Effect == EffectControl {
+	e.Name = maskedName(c, e.Name)
+	if e.Effect == EffectCancel || e.Effect == EffectControl {
 		return e, nil
 	}
 	parser := x.parser(rec.Topic, rules.Rules)
@@ -166,20 +168,27 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	req := outcome.Request
 	ref := outcome.Refusal
 	if ref == nil && req.Conflict != nil {
-		ref, e.Due, e.DueMS = req.Conflict, new(safejson.Time(req.Due)), req.Due
+		ref = req.Conflict
+		e.Due = new(safejson.Time(req.Due))
+		e.DueMS = req.Due
 	}
 	if ref != nil {
 		e.Refused = &Refused{Reason: string(ref.Reason), Detail: ref.Detail}
 		return e, nil
 	}
-	base, due := safejson.Time(req.Base), safejson.Time(req.Due)
-	e.Base, e.Due, e.DueMS = &base, &due, req.Due
+	base := safejson.Time(req.Base)
+	due := safejson.Time(req.Due)
+	e.Base = &base
+	e.Due = &due
+	e.DueMS = req.Due
 	found := parser.Last()
 	e.BaseFrom = baseFrom(src, first, found)
 	if found.Swapped != "" {
 		e.Notes = append(e.Notes, found.SwappedHint())
 	}
-	e.Target, e.Attempt, e.Hops = req.Target, req.Attempt, req.Hops
+	e.Target = req.Target
+	e.Attempt = req.Attempt
+	e.Hops = req.Hops
 	e.setExpiry(rules.Rules, first, &req)
 	if req.Expires == 0 && hasHeader(rec, delay.HeaderDelayDeadline) {
 		e.Notes = append(e.Notes, delay.HeaderDelayDeadline+" is ignored: it applies only to a retry of the record that was delivered with it")
@@ -198,12 +207,15 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 func (e *Explanation) setEffect(rec *delay.Record, topicID offset.TopicID) {
 	switch effect := delay.EffectOf(rec); effect.Kind {
 	case delay.Replaces:
-		e.Effect, e.Name = EffectReplace, string(effect.Name)
+		e.Effect = EffectReplace
+		e.Name = string(effect.Name)
 	case delay.Cancels:
-		e.Effect, e.Name = EffectCancel, string(effect.Name)
+		e.Effect = EffectCancel
+		e.Name = string(effect.Name)
 	case delay.Controls:
 		if control, err := delay.ReadControl(rec); err == nil && control.For(topicID.String()) {
-			e.Effect, e.Cancels = EffectControl, control.Offsets
+			e.Effect = EffectControl
+			e.Cancels = control.Offsets
 		}
 	case delay.NoEffect:
 	}
@@ -215,7 +227,8 @@ func (e *Explanation) setExpiry(rules *delay.Rules, rec *delay.Record, req *dela
 	if deadline == math.MaxInt64 {
 		return
 	}
-	e.Expires, e.ExpiresMS = new(safejson.Time(deadline)), deadline
+	e.Expires = new(safejson.Time(deadline))
+	e.ExpiresMS = deadline
 	e.ExpiresFrom = "max_lateness " + rules.MaxLateness.String() + " after the due time"
 	switch {
 	case deadline != req.Expires:
@@ -277,10 +290,13 @@ func (e *Explanation) setPosition(rec *delay.Record, topicID offset.TopicID) *de
 		e.DelayID = fmt.Sprintf("%s/<partition>/<offset>/%d", rec.Topic, rec.Timestamp)
 		return rec
 	}
-	e.Partition, e.Offset = new(rec.Partition), new(rec.Offset)
+	e.Partition = new(rec.Partition)
+	e.Offset = new(rec.Offset)
 	first := *rec
 	if c, err := delay.ReadCopy(rec); err == nil {
-		first.Offset, first.Timestamp, first.AppendTime = c.First, c.Timestamp, c.AppendTime
+		first.Offset = c.First
+		first.Timestamp = c.Timestamp
+		first.AppendTime = c.AppendTime
 		e.CopyOf = delay.Position{Topic: rec.Topic, Partition: c.Partition, Offset: c.Of}.String()
 		note := "a copy is sent only if its record was still pending; scheduler pending show tells"
 		if !c.For(topicID, rec.Partition) || c.Of >= rec.Offset {

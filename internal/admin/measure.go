@@ -45,7 +45,8 @@ var ErrMeasure = errors.New("the run does not fit the configuration")
 func Measure(ctx, hurry context.Context, c *config.Config, o MeasureOptions, newScheduler NewScheduler) (measure.Result, error) {
 	o.Cluster = setup.Cluster(c, zap.NewNop())
 	o.Cluster.ClientID += "-bench"
-	o.Compression, o.Linger = c.Forward.Compression, c.Forward.Linger
+	o.Compression = c.Forward.Compression
+	o.Linger = c.Forward.Linger
 	of := ""
 	if o.Self {
 		var cancel context.CancelCauseFunc
@@ -53,13 +54,15 @@ func Measure(ctx, hurry context.Context, c *config.Config, o MeasureOptions, new
 		defer cancel(nil)
 		s := &selfRun{config: selfConfig(c, o.Topics), newScheduler: newScheduler, abort: cancel}
 		o.Start = func(ctx context.Context) (func() error, error) { return s.start(ctx, hurry) }
-		o.Memory, of = s.memory, "this process (scheduler and load generator)"
+		o.Memory = s.memory
+		of = "this process (scheduler and load generator)"
 	} else {
 		m, err := newMemoryQuery(c, o.Metrics)
 		if err != nil {
 			return measure.Result{}, err
 		}
-		o.Memory, of = m.total, m.describe()
+		o.Memory = m.total
+		of = m.describe()
 	}
 	r, err := measure.Run(ctx, hurry, o.Options)
 	if r.Memory.Most > 0 {
@@ -99,14 +102,19 @@ func CheckMeasure(c *config.Config, topics measure.Topics, delays measure.Delays
 func selfConfig(c *config.Config, topics measure.Topics) *config.Config {
 	own := *c
 	source := config.Default().Sources[0]
-	source.Topics, source.DeadLetterTopic = []string{topics.Source}, topics.DeadLetters
+	source.Topics = []string{topics.Source}
+	source.DeadLetterTopic = topics.DeadLetters
 	own.Sources = []config.Source{source}
-	own.Targets.Allow, own.Targets.Deny = topics.Targets, nil
-	own.Group.ID, own.Group.InstanceID = topics.Source, ""
+	own.Targets.Allow = topics.Targets
+	own.Targets.Deny = nil
+	own.Group.ID = topics.Source
+	own.Group.InstanceID = ""
 	// Name the progress topic like the benchmark's other topics, so that the same prefix ACLs cover it.
-	own.Progress.Topic, own.Group.CreateTopics = topics.Source+"-progress", true
+	own.Progress.Topic = topics.Source + "-progress"
+	own.Group.CreateTopics = true
 	own.HTTP = config.HTTP{Listen: "127.0.0.1:0"}
-	own.DeadLetters.Enabled, own.Status.Enabled = false, false
+	own.DeadLetters.Enabled = false
+	own.Status.Enabled = false
 	return &own
 }
 

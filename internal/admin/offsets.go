@@ -175,7 +175,8 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 	p := PartitionOffsets{Topic: t.Name, Partition: partition, LogStart: b.Start, LogEnd: b.End, Lag: b.End - b.Start}
 	if commit.Metadata == offset.Candidate {
 		p.Known = max(b.Start, commit.Offset)
-		if p.Lag = max(0, b.End-p.Known); p.Lag > 0 { // an empty partition has no problem to report
+		p.Lag = max(0, b.End-p.Known)
+		if p.Lag > 0 { // an empty partition has no problem to report
 			p.Problem = "not scheduled yet: only a pattern matches the topic, and no record had scheduling headers at the last commit; list the topic by name in sources to schedule it"
 		}
 		return p
@@ -185,7 +186,8 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 		p.Known = b.Start
 		return p
 	}
-	p.Committed, p.Known = &commit.Offset, commit.Offset
+	p.Committed = &commit.Offset
+	p.Known = commit.Offset
 	p.Lag = max(0, b.End-max(commit.Offset, b.Start))
 	p.MetadataCharacters = len(commit.Metadata)
 	if from, copied := offset.Copied(commit.Metadata, t.ID, commit.Offset); copied {
@@ -197,7 +199,10 @@ func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kaf
 		p.describe(info)
 	}
 	if _, err := offset.Decode(commit.Metadata, t.ID, commit.Offset); err != nil {
-		p.Problem, p.Progress, p.ProgressRecords, p.RollbackHolds = inspect.MetadataProblem(err), "", 0, false
+		p.Problem = inspect.MetadataProblem(err)
+		p.Progress = ""
+		p.ProgressRecords = 0
+		p.RollbackHolds = false
 	}
 	return p
 }
@@ -208,19 +213,24 @@ func (p *PartitionOffsets) observeHorizon(k *offset.Key) {
 		return
 	}
 	if h := safejson.Time(k.Due); p.Horizon == nil || h.After(*p.Horizon) {
-		p.Horizon, p.HorizonOffset = &h, k.Offset
+		p.Horizon = &h
+		p.HorizonOffset = k.Offset
 	}
 }
 
 func (p *PartitionOffsets) describe(info offset.Info) {
-	p.MetadataVersion, p.Known, p.Progress = info.Version, max(p.Known, info.Reached), pending.KindOf(&info)
-	p.CopiesJudged, p.CopiesRejected = info.Judged, info.RejectedCopies
+	p.MetadataVersion = info.Version
+	p.Known = max(p.Known, info.Reached)
+	p.Progress = pending.KindOf(&info)
+	p.CopiesJudged = info.Judged
+	p.CopiesRejected = info.RejectedCopies
 	if h := info.Hold; h != nil {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held
 	}
 	if x := info.Progress; x != nil { // The commit lists exact offsets. Ignore its due-time summary, which is only for older releases.
-		p.ProgressRecords, p.RollbackHolds = x.Records, x.RollbackHolds
+		p.ProgressRecords = x.Records
+		p.RollbackHolds = x.RollbackHolds
 		p.observeHorizon(x.Horizon)
 		return
 	}

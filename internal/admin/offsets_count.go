@@ -51,6 +51,7 @@ func (p *PartitionOffsets) setCount(c *pending.Count) {
 	}
 	p.Counted = &Counted{Read: c.Read, Pending: c.Pending, Done: c.Read - c.Pending, All: c.All, since: c.Since}
 	if c.HasDue {
-		p.Counted.NextDue, p.Counted.LastDue = new(safejson.Time(c.NextDue)), new(safejson.Time(c.LastDue))
+		p.Counted.NextDue = new(safejson.Time(c.NextDue))
+		p.Counted.LastDue = new(safejson.Time(c.LastDue))
 	}
 }

@@ -188,7 +188,8 @@ func newSender(c *config.Config, o SendOptions) (*sender, error) {
 	dead := (&delay.Rules{}).DeadLetter(o.Topic)
 	switch e, err := s.explain.explain(s.record(0, -1, wall.Now().UnixMilli())); {
 	case err == nil:
-		s.target, dead = e.Target, e.DeadLetter
+		s.target = e.Target
+		dead = e.DeadLetter
 	case !errors.Is(err, ErrNoSource):
 		return nil, err
 	}
@@ -233,7 +234,8 @@ func (s *sender) record(partition int32, offset, timestamp int64) *delay.Record 
 
 func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 	defer w.Finish()
-	began, partition := time.Now(), int32(-1)
+	began := time.Now()
+	partition := int32(-1)
 	if s.o.partition != nil {
 		partition = *s.o.partition
 	}
@@ -262,7 +264,9 @@ func (s *sender) collect(ctx context.Context, w *kafka.Writer) error {
 		select {
 		case r, ok := <-results:
 			if !ok {
-				results, s.allWritten, s.took = nil, true, time.Since(s.began)
+				results = nil
+				s.allWritten = true
+				s.took = time.Since(s.began)
 				continue
 			}
 			s.wrote(r)
@@ -309,7 +313,8 @@ func (s *sender) pending() int {
 
 func (s *sender) wrote(r kafka.Written) {
 	if r.Err != nil {
-		if s.failed++; s.failed == 1 {
+		s.failed++
+		if s.failed == 1 {
 			s.writeErr = r.Err
 		}
 		return
@@ -387,7 +392,11 @@ func (s *sender) claim(sent *Sent, d delivery) {
 
 func (s *sender) result() SendResult {
 	r := s.counts
-	r.Topic, r.Target, r.Written, r.Failed, r.Took = s.o.Topic, s.target, s.written, s.failed, s.took
+	r.Topic = s.o.Topic
+	r.Target = s.target
+	r.Written = s.written
+	r.Failed = s.failed
+	r.Took = s.took
 	if s.o.Wait {
 		r.Missing = s.pending()
 	}

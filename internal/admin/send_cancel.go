@@ -35,7 +35,8 @@ func (w *nameWatch) recognise(rec *delay.Record, now time.Time) (delivery, bool)
 	}
 	w.pending = -1
 	if effect.Kind == delay.Replaces {
-		d.cancelledBy.Effect, w.pending = EffectReplace, rec.Offset
+		d.cancelledBy.Effect = EffectReplace
+		w.pending = rec.Offset
 	}
 	return d, d.from.offset >= 0
 }

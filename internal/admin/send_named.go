@@ -69,7 +69,8 @@ func SendRouted(ctx context.Context, c *config.Config, o SendOptions, how Routin
 		return result, err
 	}
 	if effect.Kind == delay.Cancels {
-		result.Written, result.Records = result.Written+len(cancels), append(result.Records, cancels...)
+		result.Written += len(cancels)
+		result.Records = append(result.Records, cancels...)
 	}
 	acked := wall.Now()
 	if o.Wait && len(result.Records) > 0 {

@@ -91,7 +91,8 @@ func countPending(ctx context.Context, c *config.Config, o StagesOptions, s *sta
 		}
 		n, exact, known := all[i].Estimate()
 		if !known {
-			if s.Unknown = "pending records were not counted"; all[i].Progress == pending.Exact && all[i].Problem != "" {
+			s.Unknown = "pending records were not counted"
+			if all[i].Progress == pending.Exact && all[i].Problem != "" {
 				s.Unknown = all[i].Problem
 			}
 			return
@@ -102,7 +103,8 @@ func countPending(ctx context.Context, c *config.Config, o StagesOptions, s *sta
 			s.ObserveOldest(counted.since)
 		}
 	}
-	if s.Waiting = &waiting; waiting == 0 {
+	s.Waiting = &waiting
+	if waiting == 0 {
 		s.LastError = "" // nothing is pending, so the record with that error has been delivered
 	}
 }

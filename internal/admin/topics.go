@@ -143,15 +143,19 @@ func addSources(c *config.Config, o TopicsOptions, r *preflight.TopicRequest) (n
 		// Match by suffix: a configured ladder topic need not begin with the business topic's name.
 		i := slices.IndexFunc(l.Ladder, func(name string) bool { return strings.HasSuffix(name, delay.LadderTopic("", rung.Name)) })
 		if i < 0 {
-			i, l.Ladder = len(l.Ladder), append(l.Ladder, delay.LadderTopic(o.Topic, rung.Name))
+			i = len(l.Ladder)
+			l.Ladder = append(l.Ladder, delay.LadderTopic(o.Topic, rung.Name))
 		}
 		errs = append(errs, checkRetrySource(c, l.Ladder[i], o.Topic, rung))
 	}
 	if len(l.Delay) > 0 {
-		r.Delay, r.MoreDelays = l.Delay[0], l.Delay[1:]
+		r.Delay = l.Delay[0]
+		r.MoreDelays = l.Delay[1:]
 	}
-	if r.Ladder = l.Ladder; len(l.Retry) > 0 {
-		r.Retry, r.Ladder = l.Retry[0], slices.Concat(l.Retry[1:], l.Ladder)
+	r.Ladder = l.Ladder
+	if len(l.Retry) > 0 {
+		r.Retry = l.Retry[0]
+		r.Ladder = slices.Concat(l.Retry[1:], l.Ladder)
 	}
 	usual := delay.RetryTopic(o.Topic)
 	switch {
@@ -223,7 +227,8 @@ func addExistingTopics(ctx context.Context, admin *kafka.Admin, r *preflight.Top
 	if err != nil {
 		return err
 	}
-	r.Brokers, r.DefaultSize = len(cluster.Brokers), brokerSetting(ctx, admin, cluster, "message.max.bytes")
+	r.Brokers = len(cluster.Brokers)
+	r.DefaultSize = brokerSetting(ctx, admin, cluster, "message.max.bytes")
 	states, err := admin.DescribeTopics(ctx, names...)
 	if err != nil {
 		return err

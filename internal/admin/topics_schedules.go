@@ -69,7 +69,8 @@ func (a *accessList) addSchedules() {
 		} else if source.Pattern == "literal" {
 			continue
 		}
-		s.Topics, s.Sources = append(s.Topics, topic), append(s.Sources, source)
+		s.Topics = append(s.Topics, topic)
+		s.Sources = append(s.Sources, source)
 	}
 	a.request.Schedules = s
 }

@@ -179,7 +179,8 @@ func (f *benchFlags) measure(ctx, abort context.Context, stderr io.Writer, cfg *
 			return measure.Result{}, err
 		}
 	}
-	bar, phase := terminal.NewProgress(stderr), ""
+	bar := terminal.NewProgress(stderr)
+	phase := ""
 	o.Progress = func(p measure.Progress) {
 		if p.Phase != phase {
 			phase = p.Phase

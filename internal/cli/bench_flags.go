@@ -64,7 +64,8 @@ var errDelays = errors.New("must be 30s, fixed:30s, uniform:1s..1m, exponential:
 func parseDelays(s string) (measure.Delays, error) {
 	kind, rest, named := strings.Cut(s, ":")
 	if !named {
-		kind, rest = "fixed", s
+		kind = "fixed"
+		rest = s
 	}
 	bad := func() (measure.Delays, error) { return nil, fmt.Errorf("--delay is %q, %w", s, errDelays) }
 	switch kind {

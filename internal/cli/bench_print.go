@@ -14,7 +14,8 @@ import (
 const mib = 1 << 20
 
 func printBenchPlan(w io.Writer, o measure.Options) error {
-	records, bytes := "", ""
+	records := ""
+	bytes := ""
 	if n := o.Planned(); n > 0 {
 		records = strconv.Itoa(n) + " records"
 		times := 2.0 // each record is stored in the source and in a target

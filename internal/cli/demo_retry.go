@@ -81,13 +81,15 @@ func printDemoRetry(w io.Writer, r demo.RetryResult) error {
 		}
 		fmt.Fprintln(w)
 	}
-	head, row := []string{"PAYMENTS", "CHARGED"}, []string{strconv.Itoa(r.Payments), strconv.Itoa(r.Charged)}
+	head := []string{"PAYMENTS", "CHARGED"}
+	row := []string{strconv.Itoa(r.Payments), strconv.Itoa(r.Charged)}
 	for retries, n := range r.ByRetries {
 		name := "AT ONCE"
 		if retries > 0 {
 			name = "RETRY " + strconv.Itoa(retries)
 		}
-		head, row = append(head, name), append(row, strconv.Itoa(n))
+		head = append(head, name)
+		row = append(row, strconv.Itoa(n))
 	}
 	head = append(head, "REPLAYED", "LEFT", "LOST", "TWICE")
 	row = append(row, strconv.Itoa(r.Replayed), strconv.Itoa(r.Open), strconv.Itoa(r.Lost), strconv.Itoa(r.Twice))

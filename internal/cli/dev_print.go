@@ -74,7 +74,8 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	}
 
 	// Use the invoked path, so that the examples work if the binary is not in PATH.
-	self, file := notation.ShellQuote(os.Args[0]), notation.ShellQuote(d.ConfigFile())
+	self := notation.ShellQuote(os.Args[0])
+	file := notation.ShellQuote(d.ConfigFile())
 	switch {
 	case o.File != nil: // The examples need the built-in sources.
 	case !o.Sample:
@@ -105,7 +106,8 @@ A sample shop is writing orders, payments, emails and subscriptions. Log in and 
 `
 
 func printDevExamples(w io.Writer, d *app.Dev, o app.DevOptions, self string) {
-	brokers, flag := d.Brokers(), ""
+	brokers := d.Brokers()
+	flag := ""
 	if brokers != "127.0.0.1:9092" {
 		flag = " --brokers " + brokers
 	}
@@ -120,7 +122,8 @@ func printDevExamples(w io.Writer, d *app.Dev, o app.DevOptions, self string) {
 	// Without -c, the example commands would use the system-wide configuration and its cluster, or the machine's clock.
 	if command.HasDefaultFile() || o.TestClock || o.Advertise != "" {
 		file = " -c " + notation.ShellQuote(d.ConfigFile())
-		flag, url = file+flag, file+url
+		flag = file + flag
+		url = file + url
 	}
 	fmt.Fprintf(w, `
 Try these in another terminal. Send a record with a 5-second delay:

@@ -191,7 +191,8 @@ func offsetList(offsets []int64) string {
 	for _, o := range offsets[:min(len(offsets), maxListed)] {
 		words = append(words, strconv.FormatInt(o, 10))
 	}
-	switch list := strings.Join(words, ", "); {
+	list := strings.Join(words, ", ")
+	switch {
 	case len(offsets) == 1:
 		return "offset " + list
 	case len(offsets) > maxListed:

@@ -81,14 +81,16 @@ func completeQuery(q admin.HealthQuery, settings *command.Config, tokenFile stri
 		return q, err
 	}
 	if tokenFile != "" {
-		cfg.HTTP.Token, cfg.HTTP.TokenFile = "", tokenFile
+		cfg.HTTP.Token = ""
+		cfg.HTTP.TokenFile = tokenFile
 	}
 	own, err := admin.OwnHealth(cfg)
 	if err != nil {
 		return q, err
 	}
 	if q.URL == "" {
-		q.URL, q.CertFile = own.URL, own.CertFile
+		q.URL = own.URL
+		q.CertFile = own.CertFile
 	}
 	q.Token = own.Token
 	return q, nil

@@ -127,7 +127,8 @@ func offsetsRow(p *admin.PartitionOffsets, now time.Time) []string {
 		if exact {
 			about = ""
 		}
-		row[4], row[5] = about+strconv.FormatInt(n, 10), about+strconv.FormatInt(p.Lag-n, 10)
+		row[4] = about + strconv.FormatInt(n, 10)
+		row[5] = about + strconv.FormatInt(p.Lag-n, 10)
 	}
 	if p.Counted != nil && p.Counted.NextDue != nil {
 		row[6] = terminal.Relative(p.Counted.NextDue.Sub(now))

@@ -199,7 +199,8 @@ func (a *acceptFlags) report(c *cobra.Command, held, left []admin.HeldPartition)
 func printHeld(w io.Writer, held []admin.HeldPartition) error {
 	var rows [][]string
 	for _, h := range held {
-		due, state := "any time", "held"
+		due := "any time"
+		state := "held"
 		if h.CopiesOnly {
 			due = "any time, only copies from another log"
 		} else if h.DueBy != nil {

@@ -91,7 +91,8 @@ func newSchedulesList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if command.Warn(c, list.Warnings...); s.output == "json" {
+			command.Warn(c, list.Warnings...)
+			if s.output == "json" {
 				return safejson.Encode(c.OutOrStdout(), list)
 			}
 			return printSchedules(c.OutOrStdout(), list)
@@ -111,7 +112,8 @@ func newSchedulesShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if command.Warn(s.Command, d.Warnings...); s.output == "json" {
+			command.Warn(s.Command, d.Warnings...)
+			if s.output == "json" {
 				return safejson.Encode(s.OutOrStdout(), d)
 			}
 			return printSchedule(s.OutOrStdout(), &d.Schedule)
@@ -156,7 +158,8 @@ func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Req
 				return err
 			}
 		}
-		if printScheduleOutcome(view, plan); s.output == "json" {
+		printScheduleOutcome(view, plan)
+		if s.output == "json" {
 			return safejson.Encode(c.OutOrStdout(), plan)
 		}
 		return nil
@@ -223,7 +226,8 @@ A paused schedule stays paused unless you pass --paused=false.`,
 	fs.BoolVar(&paused, "paused", false, "store the schedule paused")
 	headers.add(c)
 	return newScheduleChange(c, func(args []string) (r manage.Request, err error) {
-		if f.Name = args[0]; len(args) > 1 {
+		f.Name = args[0]
+		if len(args) > 1 {
 			f.Value = args[1]
 		}
 		if fs.Changed("paused") {
@@ -235,7 +239,8 @@ A paused schedule stays paused unless you pass --paused=false.`,
 }
 
 func newSchedulesApply() *cobra.Command {
-	r, path := manage.Request{Action: manage.Set}, ""
+	r := manage.Request{Action: manage.Set}
+	path := ""
 	c := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Make a topic's schedules match a file",
@@ -254,7 +259,8 @@ and nothing if they all match. A paused schedule stays paused unless the file ha
 	return newScheduleChange(c, func([]string) (manage.Request, error) {
 		file, err := readSchedules(c.InOrStdin(), path)
 		if err == nil {
-			r.Topic, r.Forms = file.Topic, file.Schedules
+			r.Topic = file.Topic
+			r.Forms = file.Schedules
 		}
 		return r, err
 	})

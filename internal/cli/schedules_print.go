@@ -98,7 +98,8 @@ func printRuns(w io.Writer, s *manage.Schedule) {
 		fmt.Fprintf(w, "  no runs (%s)\n", s.State)
 	}
 	for _, t := range s.NextRuns {
-		if fmt.Fprint(w, "  ", runTime(t)); s.Zone != "UTC" {
+		fmt.Fprint(w, "  ", runTime(t))
+		if s.Zone != "UTC" {
 			fmt.Fprint(w, "   ", runTime(t.UTC()))
 		}
 		fmt.Fprintln(w)

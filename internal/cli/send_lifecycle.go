@@ -39,12 +39,20 @@ func effectOf(o admin.SendOptions) delay.Effect {
 }
 
 func (f *lifecycleFlags) addName(c *cobra.Command, o *admin.SendOptions) error {
-	flag, header, text, copies := "--name", delay.HeaderDelayName, f.name, "each copy would replace the one before"
-	switch named, cancels := c.Flags().Changed("name"), c.Flags().Changed("cancel"); {
+	flag := "--name"
+	header := delay.HeaderDelayName
+	text := f.name
+	copies := "each copy would replace the one before"
+	named := c.Flags().Changed("name")
+	cancels := c.Flags().Changed("cancel")
+	switch {
 	case named && cancels:
 		return errors.New("--name and --cancel cannot be combined: --name alone replaces the pending record")
 	case cancels:
-		flag, header, text, copies = "--cancel", delay.HeaderDelayCancel, f.cancel, "only one record with a name is pending"
+		flag = "--cancel"
+		header = delay.HeaderDelayCancel
+		text = f.cancel
+		copies = "only one record with a name is pending"
 	case !named:
 		return nil
 	}
@@ -102,7 +110,9 @@ func checkCancel(c *cobra.Command, args []string) error {
 func (f *lifecycleFlags) addExpiry(c *cobra.Command, cfg *config.Config, o *admin.SendOptions, due, now time.Time) (err error) {
 	var expires time.Time
 	var fix string
-	switch at, in := c.Flags().Changed("expires-at"), c.Flags().Changed("expires-in"); {
+	at := c.Flags().Changed("expires-at")
+	in := c.Flags().Changed("expires-in")
+	switch {
 	case at && in:
 		return errors.New("--expires-at and --expires-in cannot be combined")
 	case at:
@@ -115,7 +125,8 @@ func (f *lifecycleFlags) addExpiry(c *cobra.Command, cfg *config.Config, o *admi
 		if err != nil {
 			return fmt.Errorf("--expires-in %w", err)
 		}
-		expires, fix = time.UnixMilli(now.UnixMilli()+ms), "pass a longer --expires-in, which counts from now"
+		expires = time.UnixMilli(now.UnixMilli() + ms)
+		fix = "pass a longer --expires-in, which counts from now"
 	default:
 		return nil
 	}

@@ -66,7 +66,8 @@ The exit code is 3 if a missing ACL leaves a count unknown.`,
 		if err != nil {
 			return err
 		}
-		if all := admin.ExportStages(stages); output == "json" {
+		all := admin.ExportStages(stages)
+		if output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), all)
 		} else {
 			err = printStages(c.OutOrStdout(), all, wall.Now())

@@ -128,7 +128,9 @@ func (f *statusFlags) watchSource(ctx context.Context, source status.Source, w i
 	const loadingPoll = 50 * time.Millisecond
 	for end := time.Now().Add(f.timeout); source.View(ctx).Loading && time.Now().Before(end) && wait.Sleep(ctx, loadingPoll); {
 	}
-	out, exit, seen := statusWatcher{w: w, json: f.output == "json"}, command.ErrUnknown, false
+	out := statusWatcher{w: w, json: f.output == "json"}
+	exit := command.ErrUnknown
+	seen := false
 	for ; ctx.Err() == nil; wait.Sleep(ctx, f.interval) {
 		v := source.View(ctx)
 		if ctx.Err() != nil {
@@ -181,7 +183,8 @@ func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
 	if bytes.Equal(gist, s.gist) && now.Sub(s.printed) < time.Minute {
 		return nil
 	}
-	s.gist, s.printed = gist, now
+	s.gist = gist
+	s.printed = now
 	_, err := fmt.Fprintln(s.w, text)
 	return err
 }

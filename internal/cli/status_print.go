@@ -198,18 +198,28 @@ func (p *statusPage) members(members []verdict.MemberDocument) {
 	}
 	var rows, notes [][]string
 	for _, m := range members {
-		state, partitions, pending, overdue, rate, p99, age := m.Summary, human.Count(m.Assigned), "-", "-", "-", "-", "-"
+		state := m.Summary
+		partitions := human.Count(m.Assigned)
+		pending := "-"
+		overdue := "-"
+		rate := "-"
+		p99 := "-"
+		age := "-"
 		if m.Role == verdict.RoleDLQ {
-			state, partitions = state+" (DLQ service)", "-"
+			state += " (DLQ service)"
+			partitions = "-"
 		}
 		if m.Totals != nil {
-			pending, overdue = human.Count(m.Totals.Pending), human.Count(m.Totals.Overdue)
-			rate, p99 = human.Rate(m.LastMinute.ForwardedPerSecond), formatLateness(m.LastMinute.P99)
+			pending = human.Count(m.Totals.Pending)
+			overdue = human.Count(m.Totals.Overdue)
+			rate = human.Rate(m.LastMinute.ForwardedPerSecond)
+			p99 = formatLateness(m.LastMinute.P99)
 		}
 		if m.ReportAge != nil {
 			age = human.Relative(-seconds(*m.ReportAge))
 		}
-		rows, notes = append(rows, []string{m.Name, state, partitions, pending, overdue, rate, p99, age, cmp.Or(m.Version, "-")}), append(notes, nil)
+		rows = append(rows, []string{m.Name, state, partitions, pending, overdue, rate, p99, age, cmp.Or(m.Version, "-")})
+		notes = append(notes, nil)
 		if len(m.Truncated) > 0 {
 			notes[len(notes)-1] = []string{"its report leaves out " + strings.Join(m.Truncated, ", ")}
 		}

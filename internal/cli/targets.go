@@ -107,9 +107,14 @@ func printTargets(w io.Writer, list targets.List) error {
 	var rows [][]string
 	var failures []string
 	for _, t := range list.Targets {
-		state, since, by, reason := "active", "-", "-", "-"
+		state := "active"
+		since := "-"
+		by := "-"
+		reason := "-"
 		if p := t.Pause; p != nil {
-			since, by, reason = terminal.Timestamp(p.Since), cmp.Or(p.By, by), cmp.Or(p.Reason, reason)
+			since = terminal.Timestamp(p.Since)
+			by = cmp.Or(p.By, by)
+			reason = cmp.Or(p.Reason, reason)
 		} else if len(list.Warnings) > 0 {
 			state = "unknown"
 		}
@@ -196,7 +201,8 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 		defer service.Close()
 		ctx, cancel := command.Context(c, targetsTimeout+2*r.Wait)
 		defer cancel()
-		r.Target, r.By = args[0], command.Operator()
+		r.Target = args[0]
+		r.By = command.Operator()
 		change, err := do(service, ctx, *r)
 		if errors.Is(err, targets.ErrInvalid) {
 			return command.Usage(err)

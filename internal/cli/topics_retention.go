@@ -191,7 +191,8 @@ type retentionOutput struct {
 func newRetentionOutput(topic string, f retention.Facts, margin time.Duration) retentionOutput {
 	out := retentionOutput{Topic: topic, Carry: f.Carry, Retention: f.Retention.Milliseconds(), Margin: margin.Milliseconds(), Unsafe: f.Unsafe}
 	if f.Unsafe == "" {
-		out.OldestAge, out.LowestSafe = f.Age.Milliseconds(), f.Lowest(margin).Milliseconds()
+		out.OldestAge = f.Age.Milliseconds()
+		out.LowestSafe = f.Lowest(margin).Milliseconds()
 	}
 	return out
 }

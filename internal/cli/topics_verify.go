@@ -28,7 +28,8 @@ func (f *topicsFlags) verify(ctx context.Context, c *cobra.Command, view io.Writ
 		}
 	}
 	drift, fixable := plan.Drifts()
-	missing, all := plan.Missing(), "all topics"
+	missing := plan.Missing()
+	all := "all topics"
 	if len(missing) > 0 {
 		all = "all required topics"
 	}

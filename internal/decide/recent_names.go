@@ -6,7 +6,10 @@ import "hash/maphash"
 // carried copy that races with a cancel is near that cancel in the log.
 const recentNameCount = 1 << 10
 
-var nameSeed, keySeed = maphash.MakeSeed(), maphash.MakeSeed()
+var (
+	nameSeed = maphash.MakeSeed()
+	keySeed  = maphash.MakeSeed()
+)
 
 // Name is the value of a delay-name or delay-cancel header, with the record's key. A record cancels or replaces an earlier one with
 // the same name if their keys are equal, or if neither name has PerKey set.
@@ -34,7 +37,8 @@ type recentNames struct {
 
 func (r *recentNames) add(name Name, at int64) {
 	if r.newer == nil || len(r.newer) >= 2*recentNameCount {
-		r.newer, r.older = map[uint64]int64{}, r.newer
+		r.older = r.newer
+		r.newer = map[uint64]int64{}
 	}
 	for _, hash := range name.Hashes() {
 		r.newer[hash] = at

@@ -54,7 +54,8 @@ func (s *situation) skipped() Gap {
 		return Gap{}
 	}
 	gap := Gap{Lost: max(min(s.Committed, s.LogStart)-from, 0)}
-	if from = max(from, s.LogStart); from < s.Committed {
+	from = max(from, s.LogStart)
+	if from < s.Committed {
 		gap.Unaccounted = fmt.Sprintf("the offset was moved forward past offsets %d to %d, and pending records among them will not be sent: "+
 			"look at them with scheduler explain, and have the producers send them again", from, s.Committed-1)
 	}

@@ -31,13 +31,16 @@ func (p *Period) SetPercentiles() {
 	percentile := func(percent int64) (l Lateness) {
 		for i := 0; i < len(LatenessBuckets) && p.Forwarded > 0; i++ {
 			l.Bound = time.Duration(LatenessBuckets[i]*1000) * time.Millisecond
-			if l.Above = p.Within[i]*100 < p.Forwarded*percent; !l.Above {
+			l.Above = p.Within[i]*100 < p.Forwarded*percent
+			if !l.Above {
 				break
 			}
 		}
 		return l
 	}
-	p.P50, p.P99, p.Max = percentile(50), percentile(99), percentile(100)
+	p.P50 = percentile(50)
+	p.P99 = percentile(99)
+	p.Max = percentile(100)
 }
 
 // ForwardedPerSecond is the average rate of forwarded records.

@@ -83,7 +83,8 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 	log.Info("changing pending records")
 	if len(plan.scans) == 0 {
 		detail := "no pending record matches: it was sent, cancelled or never written"
-		if sum.Miss = plan.Miss; sum.Miss != nil {
+		sum.Miss = plan.Miss
+		if sum.Miss != nil {
 			detail = "no pending record matches. " + sum.Miss.Summary
 		}
 		record(Result{Outcome: NotFound, Detail: detail}, false)
@@ -111,7 +112,9 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	return s.withLog(func(log Log) error {
 		return runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
 			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: len(group.Members) > 0}
-			c.owner, c.rejections, c.began = &owner{missing: whyNoOwners(group), first: sc.p.set}, map[int64]int{}, began
+			c.owner = &owner{missing: whyNoOwners(group), first: sc.p.set}
+			c.rejections = map[int64]int{}
+			c.began = began
 			defer c.close()
 			if c.Action == Reschedule {
 				c.retention = s.retention(ctx, sc.p.topic)
@@ -152,7 +155,8 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 		fields = append(fields, zap.Stringer("delay_id", f.ID))
 	}
 	var r Record
-	if s.identify(&r, f.Key, f.Name); f.NullKey {
+	s.identify(&r, f.Key, f.Name)
+	if f.NullKey {
 		r.Key = nil
 	}
 	if f.Key != nil {
@@ -231,13 +235,15 @@ func (c *changer) pendingOfListed() (todo []entry) {
 	var offsets []int64
 	for _, listed := range c.listed {
 		at := c.w.trail.resolve(listed)
-		if offsets = append(offsets, at); at != listed {
+		offsets = append(offsets, at)
+		if at != listed {
 			c.requested[at] = listed
 		}
 	}
 	slices.Sort(offsets)
 	for _, at := range slices.Compact(offsets) {
-		st, e := c.statusOf(c.w, at, now), c.w.find(at)
+		st := c.statusOf(c.w, at, now)
+		e := c.w.find(at)
 		r := Result{Position: c.p.position(at), Requested: c.requestedAs(at), Outcome: NotFound, Detail: st.detail}
 		switch {
 		case st.state == StatePending, st.state == StateHeld:
@@ -296,7 +302,8 @@ func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Rec
 	c.w.next, err = c.p.read(ctx, c.reader, c.w.next, end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			effect := c.p.effectOf(&records[i])
-			if c.w.apply(&records[i], effect); observe != nil && effect.Kind != delay.NoEffect && effect.verdict != undecided {
+			c.w.apply(&records[i], effect)
+			if observe != nil && effect.Kind != delay.NoEffect && effect.verdict != undecided {
 				observe(&records[i], effect.Effect)
 			}
 		}

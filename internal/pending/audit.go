@@ -41,7 +41,8 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 				c.fitted = max(c.fitted, size)
 			}
 			result := c.shorten(ctx, run[k], own, written)
-			results, failed = append(results, result), failed || result.Err != nil
+			results = append(results, result)
+			failed = failed || result.Err != nil
 		}
 		run = nil
 	}
@@ -52,7 +53,8 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 // the delay-change header, and the third has no such header.
 func (c *changer) shorten(ctx context.Context, out delay.Outgoing, own audit.Entry, first kafka.Written) auditedWrite {
 	w := auditedWrite{Written: first}
-	if own.Reason = ""; isTooLarge(w.Err) {
+	own.Reason = ""
+	if isTooLarge(w.Err) {
 		w = auditedWrite{c.write(ctx, audit.Write(out, own))[0], "the record is near max.message.bytes, so it has the operator's name but no reason or earlier change"}
 	}
 	if isTooLarge(w.Err) {

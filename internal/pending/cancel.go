@@ -35,7 +35,8 @@ func (c *changer) cancel(ctx context.Context, batch []entry) (n int, err error) 
 			missed, err = c.cancelOnce(ctx, todo[:fit], missed)
 			todo = todo[fit:]
 		}
-		if todo = missed; round == maxRepairs || err != nil {
+		todo = missed
+		if round == maxRepairs || err != nil {
 			for _, e := range missed {
 				c.report(e, NotConfirmed, "the record was carried just before the cancel, and may still be pending: cancel it again")
 			}
@@ -49,7 +50,8 @@ func (c *changer) cancel(ctx context.Context, batch []entry) (n int, err error) 
 func (c *changer) fitting(batch []entry) int {
 	left := delay.MaxControlOffsets
 	for i, e := range batch {
-		if left -= len(c.w.candidates(e)); left < 0 {
+		left -= len(c.w.candidates(e))
+		if left < 0 {
 			return max(i, 1)
 		}
 	}
@@ -77,7 +79,9 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 		}
 		return missed, written.Err
 	}
-	a.offset, a.acked, a.byName = written.Offset, wall.Now(), byName
+	a.offset = written.Offset
+	a.acked = wall.Now()
+	a.byName = byName
 	// Read the log up to our cancel: a record of the batch may have been cancelled, replaced or copied to a new offset just
 	// before the cancel was written.
 	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1, nil)
@@ -120,7 +124,8 @@ func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int6
 	}
 	err = c.p.fetch(ctx, c.reader, offsetsOf(batch), func(rec *delay.Record) bool {
 		header := delay.Header{Key: []byte(delay.HeaderDelayCancel), Value: c.Filter.Name}
-		out, byName = delay.Outgoing{Topic: c.p.topic, Key: slices.Clone(rec.Key), Headers: []delay.Header{header}}, true
+		out = delay.Outgoing{Topic: c.p.topic, Key: slices.Clone(rec.Key), Headers: []delay.Header{header}}
+		byName = true
 		return false
 	})
 	return out, byName, err

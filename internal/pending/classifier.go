@@ -46,31 +46,17 @@ func (c *classifier) detectUnsent() {
 }
 
 func (c *classifier) rewind() {
-	if c.commit.Rewind(); c.sent != nil {
+	c.commit.Rewind()
+	if c.sent != nil {
 		c.sent.rewind()
 	}
 }
 
 // entry classifies a record. It also returns the record's target topic, if it has one.
 func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target string) {
-	e = entry{offset: rec.Offset, first: rec.Offset, due: rec.Timestamp, since: effect.Origin.Timestamp}
-	if effect.verdict == accepted {
-		e.first = min(effect.Origin.Offset, rec.Offset)
-	}
-	switch {
-	case effect.Kind == delay.Cancels:
-		e.flags = isCancel
+	e = c.baseEntry(rec, &effect)
+	if e.is(isCancel) || e.is(isControl) {
 		return e, ""
-	case effect.Cancelled != nil:
-		e.flags = isControl
-		return e, ""
-	case effect.Kind == delay.Replaces:
-		e.flags = named
-	}
-	if effect.rescheduled {
-		if e.flags |= rescheduled; c.p.isUnjudged(rec.Offset, effect) {
-			e.flags |= otherDue
-		}
 	}
 	outcome := c.judge(rec, &effect)
 	req := outcome.Request
@@ -84,12 +70,16 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	if ref == nil && req.Expires > 0 && req.Expires <= c.p.newDue {
 		e.flags |= expiresFirst
 	}
-	due, fromRules := req.Due, req.FromRules
+	due := req.Due
+	fromRules := req.FromRules
 	if ref == nil {
-		e.due, target = req.Due, req.Target
+		e.due = req.Due
+		target = req.Target
 	} else {
 		e.flags |= refused
-		target, due, fromRules = c.p.source.Rules.DeadLetter(rec.Topic), offset.Refused, ref.FromRules
+		target = c.p.source.Rules.DeadLetter(rec.Topic)
+		due = offset.Refused
+		fromRules = ref.FromRules
 	}
 	if fromRules && c.p.hasOtherRules() {
 		e.flags |= otherRules
@@ -103,7 +93,8 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	holding := c.holding(rec, &req, ref, &effect)
 	switch holding.Fate {
 	case offset.Kept:
-		if e.flags |= held; c.skips(rec) {
+		e.flags |= held
+		if c.skips(rec) {
 			e.flags |= done
 		}
 		return e, target
@@ -138,6 +129,31 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 		}
 	}
 	return e, target
+}
+
+// baseEntry returns the part of an entry that is known before the record's scheduling headers are judged.
+func (c *classifier) baseEntry(rec *delay.Record, effect *effect) entry {
+	e := entry{offset: rec.Offset, first: rec.Offset, due: rec.Timestamp, since: effect.Origin.Timestamp}
+	if effect.verdict == accepted {
+		e.first = min(effect.Origin.Offset, rec.Offset)
+	}
+	switch {
+	case effect.Kind == delay.Cancels:
+		e.flags = isCancel
+		return e
+	case effect.Cancelled != nil:
+		e.flags = isControl
+		return e
+	case effect.Kind == delay.Replaces:
+		e.flags = named
+	}
+	if effect.rescheduled {
+		e.flags |= rescheduled
+		if c.p.isUnjudged(rec.Offset, *effect) {
+			e.flags |= otherDue
+		}
+	}
+	return e
 }
 
 func (c *classifier) holding(rec *delay.Record, req *delay.Request, ref *delay.Refusal, e *effect) decide.Holding {

@@ -78,11 +78,14 @@ func (p *Partition) isUnjudged(at int64, e effect) bool {
 // judgeCopies decides which copies of pending records replace their originals, as a restarted scheduler would. It handles
 // only the copies that the scheduler had not read at its last commit.
 func (p *Partition) judgeCopies(ctx context.Context, log Log, read readFunc) error {
-	unjudged, predecessors, names := map[int64]unjudgedCopy{}, map[int64]bool{}, map[sourcelog.Name]bool{}
+	unjudged := map[int64]unjudgedCopy{}
+	predecessors := map[int64]bool{}
+	names := map[sourcelog.Name]bool{}
 	_, err := read(ctx, log, max(p.from, p.judged), p.end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
 			if e := p.effectOf(&records[i]); p.isUnjudged(records[i].Offset, e) && len(unjudged) < maxUnjudged {
-				unjudged[records[i].Offset], predecessors[e.Of] = unjudgedCopy{of: e.Of}, true
+				unjudged[records[i].Offset] = unjudgedCopy{of: e.Of}
+				predecessors[e.Of] = true
 				if e.Name != nil {
 					names[e.Scoped.Unscoped()] = true
 				}
@@ -236,7 +239,8 @@ func (t *trail) follow(w *matchSet, rec *delay.Record, eff effect, requested boo
 			before := t.resolve(at)
 			if by, isEnded := w.endings[before]; !isEnded || by.carried {
 				w.end(before, ending{offset: rec.Offset, carried: true})
-				t.latest[at], continues = rec.Offset, true
+				t.latest[at] = rec.Offset
+				continues = true
 			}
 		}
 	}

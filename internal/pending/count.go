@@ -38,7 +38,8 @@ func CountAll(ctx context.Context, log Log, counts map[*Partition]*Count, limit 
 	}
 	// Errors are reported in Count.Err.
 	_ = runAll(ctx, log, scans, DefaultCapacity, defaultParallel, onProgress, func(ctx context.Context, s *scan) error {
-		c, reached := counts[s.p], s.from
+		c := counts[s.p]
+		reached := s.from
 		err := s.run(ctx, func(w *matchSet) error {
 			reached = w.upTo
 			c.add(w)
@@ -47,7 +48,8 @@ func CountAll(ctx context.Context, log Log, counts map[*Partition]*Count, limit 
 		if s.p.foreign {
 			reached = max(reached, s.p.bounds.Stable)
 		}
-		c.Read, c.All = reached-s.from, reached >= s.p.bounds.Stable
+		c.Read = reached - s.from
+		c.All = reached >= s.p.bounds.Stable
 		if ctx.Err() == nil {
 			c.Err = err
 		}
@@ -72,9 +74,12 @@ func (c *Count) add(w *matchSet) {
 		switch {
 		case e.is(refused):
 		case c.HasDue:
-			c.NextDue, c.LastDue = min(c.NextDue, e.due), max(c.LastDue, e.due)
+			c.NextDue = min(c.NextDue, e.due)
+			c.LastDue = max(c.LastDue, e.due)
 		default:
-			c.HasDue, c.NextDue, c.LastDue = true, e.due, e.due
+			c.HasDue = true
+			c.NextDue = e.due
+			c.LastDue = e.due
 		}
 	}
 }

@@ -55,7 +55,8 @@ func (x *Extent) String() string {
 // ParseExtent parses the output of Extent.String.
 func ParseExtent(text string) (*Extent, error) {
 	ranges, last, _ := strings.Cut(text, ";")
-	parts, x := strings.Split(ranges, ","), &Extent{}
+	parts := strings.Split(ranges, ",")
+	x := &Extent{}
 	x.Matched, _ = strconv.ParseInt(parts[0], 10, 64) // Parse errors are caught below, by comparing x.String() with text.
 	x.last, _ = parseCursor(last)
 	valid := x.Matched >= 0
@@ -83,13 +84,17 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		r := x.ranges[i]
 		if sc.offsets == nil {
 			sc.ranks.last = x.last
-			sc.from, sc.wants = max(sc.from, r.from.Offset), func(e entry, _ string) bool {
+			sc.from = max(sc.from, r.from.Offset)
+			sc.wants = func(e entry, _ string) bool {
 				// Leave out a record that was rescheduled after the preview, because the operator has not seen its new copy. Keep one
 				// that the scheduler only copied forward (carry), if its first offset is in the previewed range.
 				return e.place() < r.below || sc.p.source.Carry && e.first < r.below
 			}
-		} else if sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below }); len(sc.offsets) == 0 {
-			continue
+		} else {
+			sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below })
+			if len(sc.offsets) == 0 {
+				continue
+			}
 		}
 		kept = append(kept, sc)
 	}

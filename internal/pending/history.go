@@ -109,7 +109,8 @@ func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 	if id == nil || id.First.Offset >= p.end {
 		return nil
 	}
-	if h.deleted = id.First.Offset < p.bounds.Start; h.deleted {
+	h.deleted = id.First.Offset < p.bounds.Start
+	if h.deleted {
 		return nil
 	}
 	return p.fetch(ctx, log, []int64{id.First.Offset}, func(rec *delay.Record) bool {
@@ -120,24 +121,28 @@ func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 
 func (h *history) readBack(ctx context.Context, log Log, partitions []*Partition) error {
 	// Each round reads further back: the size offsets before p.end-depth, where depth is the number of offsets already read.
-	for depth, size := int64(0), int64(firstWindow); ; depth, size = depth+size, size*4 {
+	var depth int64
+	for size := int64(firstWindow); ; size *= 4 {
 		partitions = slices.DeleteFunc(partitions, func(p *Partition) bool { return p.end-depth <= p.bounds.Start })
 		if len(partitions) == 0 || h.best == h.filter.identity() || h.best&idMatches != 0 || h.bytesLeft <= 0 {
 			return nil
 		}
-		if size = min(size, h.offsetsLeft/int64(len(partitions))); size == 0 {
+		size = min(size, h.offsetsLeft/int64(len(partitions)))
+		if size == 0 {
 			return nil
 		}
 		g, ctx := errgroup.WithContext(ctx)
 		g.SetLimit(h.parallel)
 		for _, p := range partitions {
-			from, end := max(p.end-depth-size, p.bounds.Start), p.end-depth
+			from := max(p.end-depth-size, p.bounds.Start)
+			end := p.end - depth
 			h.offsetsLeft -= end - from
 			g.Go(func() error { return h.readWindow(ctx, log, p, from, end) })
 		}
 		if err := g.Wait(); err != nil {
 			return err
 		}
+		depth += size
 	}
 }
 
@@ -194,7 +199,8 @@ func (h *history) take(ctx context.Context, p *Partition, rec *delay.Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if matched > h.best {
-		h.best, h.found = matched, nil
+		h.best = matched
+		h.found = nil
 	}
 	if matched == h.best {
 		h.found = append(h.found, sighting{p, rec.Offset, rec.Timestamp})

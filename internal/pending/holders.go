@@ -114,7 +114,8 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 	if err != nil {
 		return nil, hidden, err
 	}
-	snap, source := &snapshot{}, s.sources.Of(topic)
+	snap := &snapshot{}
+	source := s.sources.Of(topic)
 	source.Candidate = false
 	for _, n := range slices.Sorted(maps.Keys(bounds)) {
 		commit, found := committed[topic][n]

@@ -17,7 +17,8 @@ type ID struct {
 // ParseID parses topic/partition/offset/timestamp. Its error text is meant to follow the name of a flag or
 // field.
 func ParseID(text string) (*ID, error) {
-	id, cut := &ID{}, strings.LastIndexByte(text, '/')
+	id := &ID{}
+	cut := strings.LastIndexByte(text, '/')
 	id.First, _ = delay.ParsePosition(text[:max(cut, 0)]) // Parse errors are caught below, by comparing id.String() with text.
 	id.Timestamp, _ = strconv.ParseInt(text[cut+1:], 10, 64)
 	if id.First.IsZero() || id.First.Offset < 0 || id.String() != text {

@@ -91,7 +91,8 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 		return nil, err
 	}
 	limit := cmp.Or(q.Limit, DefaultLimit)
-	first, scans := newSoonest(limit+1), snap.scans(&q.Filter)
+	first := newSoonest(limit + 1)
+	scans := snap.scans(&q.Filter)
 	first.after = after
 	var total total
 	for _, sc := range scans {
@@ -112,9 +113,11 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 	if err != nil {
 		return nil, err
 	}
-	l, page := &Listing{Basis: snap.describe()}, first.matches
+	l := &Listing{Basis: snap.describe()}
+	page := first.matches
 	if q.Count {
-		l.Total, l.AtLeast = total.matches.Load(), total.skipped.Load()
+		l.Total = total.matches.Load()
+		l.AtLeast = total.skipped.Load()
 	}
 	if len(page) > limit {
 		page = page[:limit]
@@ -133,12 +136,14 @@ type total struct {
 // widen makes a scan keep all matching records, not only those of the requested page, so that they can be counted. Once half of
 // the scan's capacity is used, it again keeps only those that may be on the page, and the count becomes a lower bound.
 func (t *total) widen(sc *scan) {
-	forPage, kept := sc.wants, 0
+	forPage := sc.wants
+	kept := 0
 	sc.wants = func(e entry, target string) bool {
 		if e.is(notPending) || !sc.filter.hasRequest(e.due, target) {
 			return false
 		}
-		if kept++; kept <= sc.capacity/2 || forPage(e, target) {
+		kept++
+		if kept <= sc.capacity/2 || forPage(e, target) {
 			return true
 		}
 		t.skipped.Store(true)
@@ -249,7 +254,8 @@ func (s *soonest) add(w *matchSet) {
 		if e.is(notPending) || e.due > s.latest.Load() || s.after != nil && s.after.compare(w.match(e).rank()) >= 0 {
 			continue
 		}
-		if s.matches = append(s.matches, w.match(e)); len(s.matches) >= 2*s.size {
+		s.matches = append(s.matches, w.match(e))
+		if len(s.matches) >= 2*s.size {
 			s.trim()
 		}
 	}

@@ -18,9 +18,11 @@ const firstRetry = 50 * time.Millisecond
 // Result for each record that is not. It returns a changer that uses that commit, and the pending records at their current
 // offsets, in the same order.
 func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, found []entry, err error) {
-	positions, rejections := make([]delay.Position, len(entries)), 0
+	positions := make([]delay.Position, len(entries))
+	rejections := 0
 	for i, e := range entries {
-		positions[i], rejections = c.p.position(c.p.judgedPredecessor(e.offset)), max(rejections, c.rejections[e.first])
+		positions[i] = c.p.position(c.p.judgedPredecessor(e.offset))
+		rejections = max(rejections, c.rejections[e.first])
 	}
 	if rejections > 0 && !wait.Sleep(ctx, firstRetry<<(rejections-1)) {
 		return nil, nil, context.Cause(ctx)
@@ -39,8 +41,10 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 		return nil, nil, fmt.Errorf("topic %s was recreated during the change: select the records again", c.p.topic)
 	}
 	view = new(*c)
-	view.p, view.requested = sc.p, map[int64]int64{}
-	sc.log, sc.progress = c.reader, &progress{}
+	view.p = sc.p
+	view.requested = map[int64]int64{}
+	sc.log = c.reader
+	sc.progress = &progress{}
 	if err := sc.run(ctx, func(w *matchSet) error { view.w = w; return nil }); err != nil {
 		return nil, nil, err
 	}
@@ -48,7 +52,9 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 	now := wall.Now()
 	for i, e := range entries {
 		at := view.w.trail.resolve(positions[i].Offset)
-		switch st, current := c.statusOf(view.w, at, now), view.w.find(at); {
+		st := c.statusOf(view.w, at, now)
+		current := view.w.find(at)
+		switch {
 		case st.state == StatePending, st.state == StateHeld:
 			found = append(found, *current)
 			if listed, carried := c.requested[e.offset]; carried {

@@ -124,7 +124,8 @@ func (w *matchSet) targetID(target string) uint32 {
 	id, known := w.targetIDs[target]
 	if !known {
 		id = uint32(len(w.targets))
-		w.targets, w.targetIDs[target] = append(w.targets, target), id
+		w.targets = append(w.targets, target)
+		w.targetIDs[target] = id
 	}
 	return id
 }
@@ -155,7 +156,8 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 		}
 	case effect.Kind == delay.Controls:
 		for i, at := range effect.Cancelled {
-			if by.index = i; w.current(w.entryOf(at)) == at {
+			by.index = i
+			if w.current(w.entryOf(at)) == at {
 				w.end(w.entryOf(at), by)
 			}
 		}
@@ -183,7 +185,8 @@ func (w *matchSet) expectCopies() {
 // whether the copy replaces its original, so both records are tracked under the original's offset.
 func (w *matchSet) noteCopy(at int64, effect effect) {
 	if e := w.find(w.entryOf(effect.Of)); e != nil && !e.is(ended) {
-		w.copies[e.offset], w.copied[at] = append(w.copies[e.offset], at), e.offset
+		w.copies[e.offset] = append(w.copies[e.offset], at)
+		w.copied[at] = e.offset
 		if effect.rescheduled {
 			e.flags |= otherDue
 		}

@@ -76,7 +76,8 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 	if f.identity() == 0 {
 		return nil
 	}
-	m, h := &Miss{Records: []Seen{}}, newHistory(f, s.parallel)
+	m := &Miss{Records: []Seen{}}
+	h := newHistory(f, s.parallel)
 	h.viewer = s.viewer()
 	snap, err := s.snapshot(ctx, &Filter{ID: f.ID})
 	if err != nil { // The operator may lack access to the other sources.
@@ -92,7 +93,8 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 // fillMiss sets the records and the counts of m. After an error, m has what was found until then.
 func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, partitions []*Partition) error {
 	searchErr := h.search(ctx, log, partitions)
-	m.Searched, m.Offsets = h.searched, h.offsets
+	m.Searched = h.searched
+	m.Offsets = h.offsets
 	ctx, cancel := context.WithTimeoutCause(ctx, missTimeout, fmt.Errorf("no result within %v", missTimeout))
 	defer cancel()
 	for _, p := range partitions {
@@ -159,7 +161,8 @@ func (m *Miss) summarize(h *history, err error) {
 	switch {
 	case len(m.Records) > 0:
 		first := &m.Records[0]
-		if m.Reason = MissNotPending; first.isPending() {
+		m.Reason = MissNotPending
+		if first.isPending() {
 			m.Reason = MissFiltered
 		}
 		add("%s has this %s: %s.", first.Record.Position, strings.Join(h.best.names(), " and "), first.Why())

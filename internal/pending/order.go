@@ -19,7 +19,8 @@ func (p *Partition) inOrder(entries []entry) []entry {
 // keepFirstHalf frees memory by dropping the second half of the matching records, in a listing's sort order. It ends the
 // covered range (w.ranks) at the last record kept, so that the next read of the log finds the dropped records again.
 func (w *matchSet) keepFirstHalf() {
-	if w.compact(); len(w.entries) < 2 {
+	w.compact()
+	if len(w.entries) < 2 {
 		return
 	}
 	last := w.p.rankOf(w.p.inOrder(w.entries)[(len(w.entries)-1)/2])
@@ -28,7 +29,8 @@ func (w *matchSet) keepFirstHalf() {
 	w.live = len(w.entries)
 	w.names.RemoveFunc(func(at int64) bool { return w.find(at) == nil })
 	targets := w.targets
-	w.targets, w.targetIDs = nil, map[string]uint32{}
+	w.targets = nil
+	w.targetIDs = map[string]uint32{}
 	for i, e := range w.entries {
 		w.entries[i].target = w.targetID(targets[e.target])
 	}

@@ -47,8 +47,10 @@ const keepsRejecting = "the scheduler keeps rejecting the change, because the re
 // noteRejection counts one rejection, by the scheduler, of a record's rescheduled copy. After too many rejections the record is
 // given up. Once a full batch of records is given up, no more copies are written, because the scheduler's index is probably full.
 func (c *changer) noteRejection(e entry) {
-	if c.rejections[e.first]++; c.rejections[e.first] > maxRepairs {
-		if c.owner.givenUp++; c.owner.givenUp >= offset.MaxCopiesPerRequest {
+	c.rejections[e.first]++
+	if c.rejections[e.first] > maxRepairs {
+		c.owner.givenUp++
+		if c.owner.givenUp >= offset.MaxCopiesPerRequest {
 			c.owner.missing = keepsRejecting
 		}
 	}
@@ -70,7 +72,8 @@ func (c *changer) submit(ctx context.Context, copies ...delay.Outgoing) ([]audit
 		c.owner.missing = fmt.Sprintf("the scheduler that owns %s has not answered within %v: check its health, or raise the timeout", c.p, c.Timeout)
 		return written, context.Cause(ctx)
 	}
-	if c.owner.answer = set; c.owner.first == nil {
+	c.owner.answer = set
+	if c.owner.first == nil {
 		c.owner.first = set
 	}
 	return written, nil
@@ -92,7 +95,8 @@ func (s *Service) pollCommit(ctx context.Context, p *Partition, wanted func(*off
 			continue // Try again: the group coordinator may be moving.
 		}
 		commit := committed[p.topic][p.number]
-		if set, _ = offset.Decode(commit.Metadata, p.id, commit.Offset); wanted(set) {
+		set, _ = offset.Decode(commit.Metadata, p.id, commit.Offset)
+		if wanted(set) {
 			return set, true
 		}
 	}

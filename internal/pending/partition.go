@@ -86,11 +86,14 @@ func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b ka
 }
 
 func (p *Partition) use(set *offset.Set) {
-	p.set, p.unreadable = set, nil
-	if p.verdicts = p.newVerdicts(); set == nil {
+	p.set = set
+	p.unreadable = nil
+	p.verdicts = p.newVerdicts()
+	if set == nil {
 		return
 	}
-	if p.judged = set.Judged(); set.NeedsLoad() {
+	p.judged = set.Judged()
+	if set.NeedsLoad() {
 		p.unreadable = errNotLoaded
 	}
 }
@@ -126,7 +129,8 @@ func (p *Partition) interpret(commit kafka.Committed) {
 		p.note = inspect.MetadataProblem(err)
 		return
 	}
-	p.set, p.hold = set, set.Hold
+	p.set = set
+	p.hold = set.Hold
 	info, _ := offset.Inspect(commit.Metadata)
 	p.predicted = KindOf(&info) == Predicted
 	if p.hasOtherRules() {

@@ -17,7 +17,8 @@ const (
 // load fetches as many records from the start of entries as fit in loadBytes, and returns their number.
 // The map lacks the records that Kafka has deleted. The entries may be in any order.
 func (p *Partition) load(ctx context.Context, log Log, entries []entry) (records map[int64]*delay.Record, n int, err error) {
-	records, n = map[int64]*delay.Record{}, len(entries)
+	records = map[int64]*delay.Record{}
+	n = len(entries)
 	index := make(map[int64]int, n)
 	for i, e := range entries {
 		index[e.offset] = i

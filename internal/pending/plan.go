@@ -201,7 +201,8 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 	if len(plan.scans) == 0 && c.Confirmed == nil {
 		plan.Miss = s.explainMiss(ctx, &c.Filter)
 	}
-	if plan.Basis = snap.describe(); plan.expiring > 0 {
+	plan.Basis = snap.describe()
+	if plan.expiring > 0 {
 		plan.Basis.Notes = append(plan.Basis.Notes, fmt.Sprintf(
 			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", plan.expiring, plan.Matched))
 	}
@@ -233,9 +234,13 @@ func (p *Plan) count(w *matchSet) {
 // limitTo reduces the plan to its first matches. It stores the sort key of the last of them rather than their number. Otherwise,
 // if a selected record were sent before Apply, the next match would take its place without having been previewed.
 func (p *Plan) limitTo(first []match) {
-	last, partitions := first[len(first)-1].rank(), map[*Partition]bool{}
-	p.last, p.BeyondLimit = &last, p.Matched-int64(len(first))
-	p.Matched, p.Unnamed, p.expiring = int64(len(first)), 0, 0
+	last := first[len(first)-1].rank()
+	partitions := map[*Partition]bool{}
+	p.last = &last
+	p.BeyondLimit = p.Matched - int64(len(first))
+	p.Matched = int64(len(first))
+	p.Unnamed = 0
+	p.expiring = 0
 	for _, m := range first {
 		partitions[m.p] = true
 		p.Unnamed += one(!m.is(named))

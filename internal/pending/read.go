@@ -70,7 +70,9 @@ func (p *Partition) drain(ctx context.Context, stream scheduler.Stream, next, en
 
 func clone(rec *delay.Record) *delay.Record {
 	c := *rec
-	c.Key, c.Value, c.Headers = slices.Clone(rec.Key), slices.Clone(rec.Value), slices.Clone(rec.Headers)
+	c.Key = slices.Clone(rec.Key)
+	c.Value = slices.Clone(rec.Value)
+	c.Headers = slices.Clone(rec.Headers)
 	for i, h := range c.Headers {
 		c.Headers[i] = delay.Header{Key: slices.Clone(h.Key), Value: slices.Clone(h.Value)}
 	}

@@ -137,8 +137,10 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 		req := sourcelog.Judge(m.p.source, parser, rec, m.entry)
 		ref := cmp.Or(req.Refusal, req.Deferred)
 		r.DelayID = delay.Identity(m.p.topic, m.p.number, effect.Origin.Offset, effect.Origin.Timestamp)
-		r.Due, r.Attempt = safejson.Time(m.due), req.Attempt
-		if deadline := m.p.source.Rules.Deadline(m.due, req.Expires); ref != nil {
+		r.Due = safejson.Time(m.due)
+		r.Attempt = req.Attempt
+		deadline := m.p.source.Rules.Deadline(m.due, req.Expires)
+		if ref != nil {
 			r.Refused = string(ref.Reason)
 		} else if deadline < delay.LatestTime {
 			r.Expires = safejson.Time(deadline)
@@ -148,7 +150,9 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 	s.identify(&r, rec.Key, effect.Name)
 	var hidden bool
 	if r.KeyJSON, hidden = s.viewer().Key(ctx, rec.Key, rec.Headers); hidden {
-		r.Key, r.KeyEncoding, r.KeyText = new("***"), EncodingMasked, ""
+		r.Key = new("***")
+		r.KeyEncoding = EncodingMasked
+		r.KeyText = ""
 	}
 	return r
 }
@@ -156,7 +160,8 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 func (s *Service) identify(r *Record, key, name []byte) {
 	shown, _, headers := s.mask.Show(&delay.Record{Key: key, Headers: []delay.Header{{Key: []byte(delay.HeaderDelayName), Value: name}}})
 	if key != nil {
-		r.Key, r.KeyTruncated = new(string), len(key) > maxKey
+		r.Key = new(string)
+		r.KeyTruncated = len(key) > maxKey
 		*r.Key, r.KeyEncoding = s.encode(key, shown)
 		r.KeyText = textOf(key, *r.Key, r.KeyEncoding)
 	} else {

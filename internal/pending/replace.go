@@ -43,7 +43,8 @@ type move struct {
 // replaceBatch reschedules named records without the scheduler's help, in the order given. For each, it appends a record
 // with the same delay-name and the new due time, which replaces the old one. whyNoCopy says why the scheduler cannot help.
 func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[int64]*delay.Record, whyNoCopy string) (err error) {
-	now, parser := wall.Now(), delay.NewParser(c.p.topic, c.p.source.Rules)
+	now := wall.Now()
+	parser := delay.NewParser(c.p.topic, c.p.source.Rules)
 	due := max(c.Due.UnixMilli(), now.Add(releaseAfter).UnixMilli())
 	var moves []*move
 	for _, e := range batch {
@@ -78,7 +79,8 @@ func (c *changer) prepare(e entry, rec *delay.Record, parser *delay.Parser, due 
 		c.report(e, Refused, why)
 		return nil
 	}
-	if m.result.NewDue = safejson.Time(due); c.DryRun {
+	m.result.NewDue = safejson.Time(due)
+	if c.DryRun {
 		m.result.Outcome = WouldChange
 	}
 	return m
@@ -102,7 +104,9 @@ func (c *changer) replace(ctx context.Context, moves []*move) (failure error) {
 			if m.before == nil {
 				continue
 			}
-			m.result.Outcome, m.result.Detail, m.result.NewDue = NotFound, c.endedMeanwhile(*m.before), time.Time{}
+			m.result.Outcome = NotFound
+			m.result.Detail = c.endedMeanwhile(*m.before)
+			m.result.NewDue = time.Time{}
 			switch {
 			case m.superseded:
 				c.noteWithdrawn(m)
@@ -145,9 +149,12 @@ func (c *changer) writeMoves(ctx context.Context, moves []*move, restored bool) 
 			failure = cmp.Or(failure, err)
 			continue
 		}
-		m.ours, m.before, m.result.Written = results[i].Offset, nil, c.p.position(results[i].Offset)
+		m.ours = results[i].Offset
+		m.before = nil
+		m.result.Written = c.p.position(results[i].Offset)
 		m.result.Detail = cmp.Or(m.result.Detail, results[i].omitted)
-		if written = append(written, m); !c.notDue(m.ends, acked) {
+		written = append(written, m)
+		if !c.notDue(m.ends, acked) {
 			markUnconfirmed(moves[i:i+1], fmt.Sprintf("%s may have been sent before %s replaced it, so both may be delivered", c.p.position(m.ends.offset), m.result.Written))
 		}
 	}
@@ -241,20 +248,25 @@ func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err
 	markUnconfirmed(moves, "the replacement has undone a producer's newer record: send that again")
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	now, j := wall.Now(), newClassifier(c.p)
+	now := wall.Now()
+	j := newClassifier(c.p)
 	err = c.p.fetch(ctx, c.reader, offsets, func(rec *delay.Record) bool {
 		i, _ := slices.BinarySearch(offsets, rec.Offset)
 		m := moves[i]
 		newer, _ := j.entry(rec, c.p.effectOf(rec))
-		m.result.Outcome, m.result.Detail = NotFound, c.endedMeanwhile(*m.before)+", and that record was written again with its own due time"
+		m.result.Outcome = NotFound
+		m.result.Detail = c.endedMeanwhile(*m.before) + ", and that record was written again with its own due time"
 		if !c.notDue(newer, now) {
 			m.result.Outcome = NotConfirmed
 			m.result.Detail += ": it was nearly due, so it may be delivered twice"
 		}
-		m.ends, m.due = entry{offset: m.ours, due: m.due}, newer.due
+		m.ends = entry{offset: m.ours, due: m.due}
+		m.due = newer.due
+		m.out = replacement(clone(rec), newer.due, now)
 		// If the producer's record is invalid, keep its headers and timestamp, so that it is still dead-lettered.
-		if m.out = replacement(clone(rec), newer.due, now); newer.is(refused) {
-			m.out.Headers, m.out.Timestamp = clone(rec).Headers, rec.Timestamp
+		if newer.is(refused) {
+			m.out.Headers = clone(rec).Headers
+			m.out.Timestamp = rec.Timestamp
 		}
 		next = append(next, m)
 		return true
@@ -264,6 +276,7 @@ func (c *changer) restore(ctx context.Context, moves []*move) (next []*move, err
 
 func markUnconfirmed(moves []*move, why string) {
 	for _, m := range moves {
-		m.result.Outcome, m.result.Detail = NotConfirmed, why
+		m.result.Outcome = NotConfirmed
+		m.result.Detail = why
 	}
 }

@@ -38,12 +38,14 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 	timestamps := []int64{out.Timestamp}
 	// The broker will set the new timestamp, so validate the record with the earliest and the
 	// latest timestamp that clock skew allows.
-	if skew := c.config.Clock.MaxSkew.Milliseconds(); original.AppendTime {
+	if original.AppendTime {
+		skew := c.config.Clock.MaxSkew.Milliseconds()
 		timestamps = []int64{out.Timestamp - skew, out.Timestamp + skew}
 	}
 	for _, timestamp := range timestamps {
 		rec := *original
-		rec.Timestamp, rec.Headers = timestamp, out.Headers
+		rec.Timestamp = timestamp
+		rec.Headers = out.Headers
 		req := c.p.judgeUnlisted(parser, &rec)
 		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
 			return "with the new time, the record would be dead-lettered: " + ref.Detail

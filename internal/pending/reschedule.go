@@ -60,7 +60,8 @@ func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) 
 		default:
 			again, err = c.copyBatch(ctx, batch, records)
 		}
-		if todo = todo[len(batch):]; len(again) > 0 || err != nil {
+		todo = todo[len(batch):]
+		if len(again) > 0 || err != nil {
 			return n, append(again, todo...), err
 		}
 	}
@@ -88,7 +89,8 @@ func (c *changer) beginBatch(ctx context.Context) error {
 // nextBatch returns the first records of todo that can be rescheduled in the same way. whyNoCopy is empty if that way is a
 // copy for the scheduler to accept. Otherwise it says why the records must be replaced instead.
 func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
-	parser, now := c.p.newParser(), wall.Now()
+	parser := c.p.newParser()
+	now := wall.Now()
 	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
 	whyNoCopy = why(todo[0])
 	most := offset.MaxCopiesPerRequest
@@ -116,7 +118,8 @@ func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, no
 		return ""
 	}
 	copied := *rec
-	copied.Headers, copied.Timestamp = delay.RescheduledCopyOf(rec, c.p.id, c.newDue(e, now)).Headers, now.UnixMilli()
+	copied.Headers = delay.RescheduledCopyOf(rec, c.p.id, c.newDue(e, now)).Headers
+	copied.Timestamp = now.UnixMilli()
 	if ref := c.p.judgeUnlisted(parser, &copied).Refusal; ref != nil && ref.Reason == delay.ReasonDelayOutOfRange {
 		return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time", c.p.source.Rules.MaxDelay)
 	}
@@ -149,11 +152,13 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 	for i, e := range batch {
 		r := c.result(e, NotConfirmed, "")
 		if written[i].Err != nil {
-			r.Detail, err = written[i].Err.Error(), cmp.Or(err, written[i].Err)
+			r.Detail = written[i].Err.Error()
+			err = cmp.Or(err, written[i].Err)
 			c.record(r, true)
 			continue
 		}
-		r.Written, r.NewDue = c.p.position(written[i].Offset), safejson.Time(dues[i])
+		r.Written = c.p.position(written[i].Offset)
+		r.NewDue = safejson.Time(dues[i])
 		switch verdict, known := c.owner.answer.VerdictOn(written[i].Offset); {
 		case !known:
 			r.Detail = "the copy is written, and takes effect if a scheduler reads it before it sends the record; " +
@@ -165,7 +170,8 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 		case c.owner.answer.Nonce != c.owner.first.Nonce && !c.config.ExactlyOnce() && !c.notDue(e, wall.Now()):
 			r.Detail = "the record has its new due time, but the partition has a new owner, and the previous one may have sent the record"
 		default:
-			r.Outcome, r.Detail = Rescheduled, written[i].omitted
+			r.Outcome = Rescheduled
+			r.Detail = written[i].omitted
 		}
 		c.w.end(e.offset, ending{offset: written[i].Offset, carried: true})
 		c.record(r, true)
@@ -176,7 +182,8 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 // prepareCopies builds a copy with the new due time for each record of a batch. It returns the records, the copies and the
 // due times. A record that cannot be rescheduled, and every record in a dry run, is left out and gets its Result here.
 func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) (todo []entry, copies []delay.Outgoing, dues []int64) {
-	parser, now := c.p.newParser(), wall.Now()
+	parser := c.p.newParser()
+	now := wall.Now()
 	for _, e := range batch {
 		rec := records[e.offset]
 		if c.reportIfUnchangeable(e, rec) {
@@ -193,7 +200,9 @@ func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) 
 			r.NewDue = safejson.Time(due)
 			c.record(r, true)
 		default:
-			todo, copies, dues = append(todo, e), append(copies, out), append(dues, due)
+			todo = append(todo, e)
+			copies = append(copies, out)
+			dues = append(dues, due)
 		}
 	}
 	return todo, copies, dues

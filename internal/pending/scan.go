@@ -61,7 +61,8 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 	if s.p.foreign && s.offsets == nil {
 		return nil
 	}
-	if s.classifier = newClassifier(s.p); s.offsets != nil {
+	s.classifier = newClassifier(s.p)
+	if s.offsets != nil {
 		s.classifier.detectUnsent()
 	}
 	s.read = s.chooseRead()
@@ -75,8 +76,11 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 		}
 		if err == nil && w.ranks != s.ranks {
 			s.ranks.after = w.ranks.last
-		} else if from = w.upTo; err != nil || from >= s.p.end {
-			return err
+		} else {
+			from = w.upTo
+			if err != nil || from >= s.p.end {
+				return err
+			}
 		}
 		s.progress.total.Add(s.p.end - from)
 	}
@@ -93,16 +97,21 @@ func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 	if err := s.p.judgeCopies(ctx, s.log, s.read); err != nil {
 		return w, err
 	}
-	s.offsets, s.needsVerdicts, s.surveyed = offsets, false, false
+	s.offsets = offsets
+	s.needsVerdicts = false
+	s.surveyed = false
 	s.progress.total.Add(s.p.end - from)
 	return s.pass(ctx, from)
 }
 
 func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 	w := newMatchSet(s.p)
-	w.ranks, w.upTo, w.next = s.ranks, math.MaxInt64, s.p.end
+	w.ranks = s.ranks
+	w.upTo = math.MaxInt64
+	w.next = s.p.end
 	if s.offsets != nil {
-		w.endings, w.trail = map[int64]ending{}, newTrail(s.p, s.offsets)
+		w.endings = map[int64]ending{}
+		w.trail = newTrail(s.p, s.offsets)
 	}
 	s.classifier.rewind()
 	take := s.take
@@ -138,7 +147,8 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 		return
 	}
 	effect := s.p.effectOf(rec)
-	if w.apply(rec, effect); w.trail != nil && w.trail.follow(w, rec, effect, selected) {
+	w.apply(rec, effect)
+	if w.trail != nil && w.trail.follow(w, rec, effect, selected) {
 		selected = true
 	}
 	if effect.Copy {
@@ -166,7 +176,8 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	case w.hasCapacity(s.capacity):
 		w.add(e, target, effect)
 	case s.byRank:
-		if w.keepFirstHalf(); w.ranks.has(s.p, e) {
+		w.keepFirstHalf()
+		if w.ranks.has(s.p, e) {
 			w.add(e, target, effect)
 		}
 	default:

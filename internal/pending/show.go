@@ -92,7 +92,8 @@ func (s *Service) ShowID(ctx context.Context, id *ID, onProgress Progress) (*Det
 }
 
 func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*Detail, error) {
-	p, status := w.p, s.statusOf(w, at, wall.Now())
+	p := w.p
+	status := s.statusOf(w, at, wall.Now())
 	if status.state == "" {
 		return nil, fmt.Errorf("%w at %s: %s", ErrNoRecord, p.position(at), status.detail)
 	}
@@ -102,7 +103,10 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 	}
 	err := p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
 		d.Record = s.describe(ctx, w.match(*w.find(at)), p.newParser(), rec)
-		d.State, d.EndedBy, d.Detail, d.Content = status.state, status.endedBy, status.detail, &Content{}
+		d.State = status.state
+		d.EndedBy = status.endedBy
+		d.Detail = status.detail
+		d.Content = &Content{}
 		if delay.IsVerdictRequest(rec) {
 			d.Detail = "a reschedule or release wrote it to ask the scheduler for a commit; it is never forwarded"
 		}
@@ -117,13 +121,15 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 }
 
 func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snapshot, []*scan, error) {
-	wanted, topics := map[delay.Position][]int64{}, map[string]bool{}
+	wanted := map[delay.Position][]int64{}
+	topics := map[string]bool{}
 	for _, at := range positions {
 		if !delay.ValidTopic(at.Topic) || at.Partition < 0 || at.Offset < 0 {
 			return nil, nil, invalidf("%q: %v", at, delay.ErrPosition)
 		}
 		partition := delay.Position{Topic: at.Topic, Partition: at.Partition}
-		wanted[partition], topics[at.Topic] = append(wanted[partition], at.Offset), true
+		wanted[partition] = append(wanted[partition], at.Offset)
+		topics[at.Topic] = true
 	}
 	snap, err := s.snapshot(ctx, &Filter{Sources: slices.Sorted(maps.Keys(topics))})
 	if err != nil {
@@ -155,7 +161,8 @@ type status struct {
 // statusOf returns the state of the record at an offset. w must have been set to keep cancelled and replaced records
 // (w.endings is not nil).
 func (s *Service) statusOf(w *matchSet, at int64, now time.Time) status {
-	p, e := w.p, w.find(at)
+	p := w.p
+	e := w.find(at)
 	switch {
 	case at < p.bounds.Start:
 		return status{state: StateDeleted, detail: deletedDetail}
@@ -206,7 +213,8 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 	case p.receiptSaysCancelled(by):
 	case e.is(unknown):
 		st.detail = fmt.Sprintf("either %s, or it was sent: %v", st.detail, p.unreadable)
-		st.state, st.inDoubt = StateUnknown, true
+		st.state = StateUnknown
+		st.inDoubt = true
 	case !e.is(done):
 		st.inDoubt = true
 		st.detail += ", unless it was sent between the last commit and the reading of that record"
@@ -217,7 +225,8 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 		}
 		st.detail = fmt.Sprintf("it is no longer pending: either %s, which has the %s timestamp %s, or it was sent before that record was read",
 			st.detail, clock, utc(safejson.Time(by.timestamp)))
-		st.state, st.inDoubt = StateUnknown, true
+		st.state = StateUnknown
+		st.inDoubt = true
 	}
 	return st
 }

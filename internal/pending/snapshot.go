@@ -67,11 +67,13 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 		return nil, err
 	}
 	if f.ID != nil {
-		if topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Name != f.ID.First.Topic }); len(topics) == 0 {
+		topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Name != f.ID.First.Topic })
+		if len(topics) == 0 {
 			return nil, invalidf("the delay-id names topic %s, which is not among the sources: check the id, the source filter and the configuration", f.ID.First.Topic)
 		}
 	}
-	group, now := s.config.Group.ID, wall.Now()
+	group := s.config.Group.ID
+	now := wall.Now()
 	snap := &snapshot{viewer: s.viewer(), basis: Basis{Group: group, At: now.Truncate(time.Millisecond), CommitIntervalMS: s.config.Commit.Interval.Milliseconds()}}
 	if len(topics) == 0 {
 		snap.basis.Notes = []string{"no topic matches a configured source"}
@@ -169,7 +171,8 @@ func (snap *snapshot) describe() Basis {
 	var notes []string
 	affected := map[string][]*Partition{}
 	add := func(p *Partition, note string) {
-		if affected[note] = append(affected[note], p); len(affected[note]) == 1 {
+		affected[note] = append(affected[note], p)
+		if len(affected[note]) == 1 {
 			notes = append(notes, note)
 		}
 	}
@@ -263,7 +266,9 @@ func runAll(ctx context.Context, log Log, scans []*scan, capacity, parallel int,
 	finished := make(chan error, 1)
 	go func() {
 		for i, s := range scans {
-			s.log, s.progress, s.capacity = log, &state, int(float64(capacity)*float64(lengths[i])/longest)+1
+			s.log = log
+			s.progress = &state
+			s.capacity = int(float64(capacity)*float64(lengths[i])/longest) + 1
 			g.Go(func() error { return run(ctx, s) })
 		}
 		finished <- g.Wait()

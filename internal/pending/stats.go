@@ -91,9 +91,12 @@ func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQue
 		return nil, err
 	}
 	stats := &t.stats
-	stats.Sources, stats.Targets, stats.Basis = largestFirst(t.sources), largestFirst(t.targets), snap.describe()
+	stats.Sources = largestFirst(t.sources)
+	stats.Targets = largestFirst(t.targets)
+	stats.Basis = snap.describe()
 	if stats.Pending > 0 {
-		stats.NextDue, stats.LastDue = safejson.Time(t.next), safejson.Time(t.last)
+		stats.NextDue = safejson.Time(t.next)
+		stats.LastDue = safejson.Time(t.last)
 	}
 	return stats, nil
 }
@@ -125,7 +128,8 @@ func newTally(q StatsQuery, now time.Time) *tally {
 	}
 	t.stats.Histogram = make([]Bucket, len(t.edges)+1)
 	for i, edge := range t.edges {
-		t.stats.Histogram[i].Before, t.stats.Histogram[i+1].From = safejson.Time(edge), safejson.Time(edge)
+		t.stats.Histogram[i].Before = safejson.Time(edge)
+		t.stats.Histogram[i+1].From = safejson.Time(edge)
 	}
 	return t
 }
@@ -140,10 +144,13 @@ func (t *tally) add(w *matchSet) error {
 			t.stats.Unknown++
 			continue
 		}
-		if t.stats.Pending++; t.stats.Pending == 1 {
-			t.next, t.last = e.due, e.due
+		t.stats.Pending++
+		if t.stats.Pending == 1 {
+			t.next = e.due
+			t.last = e.due
 		}
-		t.next, t.last = min(t.next, e.due), max(t.last, e.due)
+		t.next = min(t.next, e.due)
+		t.last = max(t.last, e.due)
 		byTarget[e.target]++
 		i, onEdge := slices.BinarySearch(t.edges, e.due)
 		t.stats.Histogram[i+int(one(onEdge))].Count++

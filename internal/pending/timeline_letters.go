@@ -138,7 +138,8 @@ func (k *keySearch) readLetters(ctx context.Context, sc *scan) error {
 		k.takeLetter(ctx, sc, rec)
 		return sc.keyErr == nil
 	})
-	if err = cmp.Or(err, sc.keyErr); err != nil {
+	err = cmp.Or(err, sc.keyErr)
+	if err != nil {
 		return err
 	}
 	for _, c := range k.coverage[sc.p.topic] {

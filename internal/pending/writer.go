@@ -58,7 +58,8 @@ func (w kafkaWriter) write(ctx context.Context, partition int32, records []delay
 	open := map[*kafka.Written]bool{} // this call's unacknowledged records; late results of an earlier call are ignored
 	for i, r := range records {
 		r.Tag = &results[i]
-		if results[i].Err = w.WriteTo(ctx, partition, r); results[i].Err == nil {
+		results[i].Err = w.WriteTo(ctx, partition, r)
+		if results[i].Err == nil {
 			open[&results[i]] = true
 		}
 	}

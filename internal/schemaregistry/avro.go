@@ -47,12 +47,14 @@ func compileAvro(text string, references []source) (func(frame) (codec, []byte, 
 	if err != nil {
 		return nil, err
 	}
-	c, node := &avroCodec{}, parsed.Root()
+	c := &avroCodec{}
+	node := parsed.Root()
 	if c.root, err = resolveAvro(node, "", map[string]*avroType{}); err != nil {
 		return nil, err
 	}
 	c.wire, err = node.Schema(anyName, avro.CustomType{Decode: func(v any, _ *avro.SchemaNode) (any, error) {
-		if c.values++; c.values > maxValues {
+		c.values++
+		if c.values > maxValues {
 			return nil, errTooMany
 		}
 		return v, nil
@@ -64,7 +66,10 @@ func compileAvro(text string, references []source) (func(frame) (codec, []byte, 
 func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroType) (t *avroType, err error) {
 	t = &avroType{kind: n.Type, name: n.Type, logical: n.LogicalType, size: n.Size, symbols: n.Symbols}
 	t.readDecimal(n.Props[decimalProperty])
-	n.LogicalType, n.Precision, n.Scale, n.Props = "", 0, 0, nil
+	n.LogicalType = ""
+	n.Precision = 0
+	n.Scale = 0
+	n.Props = nil
 	switch n.Type {
 	case "null", "boolean", "int", "long", "float", "double", "string", "bytes":
 	case "array":
@@ -77,7 +82,8 @@ func resolveAvro(n *avro.SchemaNode, namespace string, named map[string]*avroTyp
 			t.branches[i], err = resolveAvro(&n.Branches[i], namespace, named)
 		}
 	case "record", "error", "enum", "fixed":
-		t.kind, t.name = strings.Replace(n.Type, "error", "record", 1), fullName(n.Namespace, n.Name)
+		t.kind = strings.Replace(n.Type, "error", "record", 1)
+		t.name = fullName(n.Namespace, n.Name)
 		named[t.name] = t
 		t.fields = make([]avroField, len(n.Fields))
 		for i := 0; i < len(n.Fields) && err == nil; i++ {

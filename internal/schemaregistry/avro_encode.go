@@ -89,7 +89,8 @@ func (t *avroType) union(path string, v any) (any, error) {
 	b := t.optional()
 	if tagged, _ := v.(map[string]any); b == nil && len(tagged) == 1 {
 		for name, inner := range tagged {
-			b, v = t.branch(name), inner
+			b = t.branch(name)
+			v = inner
 		}
 	}
 	if b == nil || b.kind == "null" {
@@ -128,7 +129,8 @@ func (t *avroType) integer(path string, v any) (any, error) {
 func (t *avroType) float(path string, v any) (any, error) {
 	number, ok := v.(json.Number)
 	if text, _ := v.(string); text == "NaN" || text == "Infinity" || text == "-Infinity" {
-		number, ok = json.Number(text), true
+		number = json.Number(text)
+		ok = true
 	}
 	if !ok {
 		return nil, errorAt(path, "expected a number")

@@ -142,7 +142,8 @@ func (c *Client) store(id schemaID, e entry) {
 		if len(c.cache) < maxCached && c.size <= maxCachedText {
 			break
 		}
-		if delete(c.cache, other); old.schema != nil {
+		delete(c.cache, other)
+		if old.schema != nil {
 			c.size -= old.schema.size
 		}
 	}

@@ -104,7 +104,9 @@ func (c *Client) Decode(ctx context.Context, p Part, data []byte, headers []dela
 		if err != nil {
 			return fmt.Errorf("cannot decode with %v: %w", f.id, err)
 		}
-		d.JSON, d.Unread, d.Bytes = doc.json, doc.unread, doc.bytes
+		d.JSON = doc.json
+		d.Unread = doc.unread
+		d.Bytes = doc.bytes
 		return nil
 	})
 	return d

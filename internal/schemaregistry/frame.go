@@ -72,7 +72,8 @@ func (f frame) message() (indexes []int, payload []byte, err error) {
 	case !f.inHeader:
 		indexes, payload, err = wire.DecodeIndex(f.body, maxDepth)
 	case len(f.indexes) == 0:
-		indexes, payload = []int{0}, f.body
+		indexes = []int{0}
+		payload = f.body
 	default:
 		indexes, _, err = wire.DecodeIndex(f.indexes, maxDepth)
 		payload = f.body

@@ -49,7 +49,8 @@ type jsonParser struct {
 }
 
 func (p *jsonParser) value(path string, depth int) (any, error) {
-	if p.values++; p.values > 2*maxValues { // The limit is doubled, because field names are counted too.
+	p.values++
+	if p.values > 2*maxValues { // The limit is doubled, because field names are counted too.
 		return nil, errTooMany
 	}
 	if depth > 2*maxDepth { // The limit is doubled, because a Protobuf message in a list takes two levels of JSON.

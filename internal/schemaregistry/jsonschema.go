@@ -36,11 +36,13 @@ func (c *jsonCodec) encode(text []byte, tree any) ([]byte, error) {
 // Load implements jsonschema.URLLoader. It finds only the schemas that the Schema Registry lists as references, so that a $ref
 // can never read a file or fetch a URL.
 func (c *jsonCodec) Load(url string) (any, error) {
-	text, longest := "", 0
+	text := ""
+	longest := 0
 	for _, r := range c.references {
 		// Match by suffix too, because the library has turned a relative name into a full URL, using the referring schema's $id.
 		if name := strings.TrimLeft(r.name, "./"); len(name) > longest && (url == name || strings.HasSuffix(url, "/"+name)) {
-			text, longest = r.text, len(name)
+			text = r.text
+			longest = len(name)
 		}
 	}
 	if longest == 0 {
@@ -95,7 +97,8 @@ func (c *jsonCodec) validate(tree any) (err error) {
 type stepLimit int
 
 func (s *stepLimit) Validate(*jsonschema.ValidatorContext, any) {
-	if *s++; *s > maxValues {
+	*s++
+	if *s > maxValues {
 		panic("too many steps")
 	}
 }

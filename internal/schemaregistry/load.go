@@ -34,7 +34,8 @@ func (c *Client) load(ctx context.Context, id schemaID) (*schema, error) {
 		s.format = "protobuf"
 		s.open, err = compileProtobuf(ctx, root.Schema, r.sources)
 	case sr.TypeJSON:
-		s.format, s.open = "json", only(&jsonCodec{root.Schema, r.sources})
+		s.format = "json"
+		s.open = only(&jsonCodec{root.Schema, r.sources})
 	default:
 		s.format = "avro"
 		s.open, err = compileAvro(root.Schema, r.sources)
@@ -84,7 +85,8 @@ func (r *resolver) follow(ctx context.Context, refs []sr.SchemaReference, within
 			if err != nil {
 				return requestError(what, err)
 			}
-			if r.size += len(s.Schema.Schema); r.size > maxSchemaText {
+			r.size += len(s.Schema.Schema)
+			if r.size > maxSchemaText {
 				return fmt.Errorf("they are larger than %d MiB", maxSchemaText>>20)
 			}
 			r.texts[v] = s.Schema.Schema

@@ -41,7 +41,8 @@ func (in *protoInspector) message(m protoreflect.Message, field string, depth in
 	for i := range fields.Len() { // Count unset fields too, because the JSON includes them.
 		in.text += len(fields.Get(i).Name())
 	}
-	switch in.values += fields.Len(); {
+	in.values += fields.Len()
+	switch {
 	case depth > maxDepth:
 		return errTooDeep
 	case in.values > maxValues:
@@ -100,7 +101,8 @@ func hasJSON(m protoreflect.Message) bool {
 
 // packed inspects the message in an Any.
 func (in *protoInspector) packed(m protoreflect.Message, field string, depth int) error {
-	url, value := m.Descriptor().Fields().ByNumber(1), m.Descriptor().Fields().ByNumber(2)
+	url := m.Descriptor().Fields().ByNumber(1)
+	value := m.Descriptor().Fields().ByNumber(2)
 	if url == nil || value == nil || !m.Has(url) && !m.Has(value) {
 		return nil
 	}
@@ -138,7 +140,8 @@ func (in *protoInspector) field(m protoreflect.Message, f protoreflect.FieldDesc
 	}
 	switch v := m.Get(f); {
 	case f.IsList():
-		list, kept := v.List(), 0
+		list := v.List()
+		kept := 0
 		in.values += list.Len()
 		for i := 0; i < list.Len() && err == nil; i++ {
 			if keep(list.Get(i)) {

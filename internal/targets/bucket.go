@@ -59,15 +59,19 @@ func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.
 	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
 	burst := rate * burstTime.Seconds()
 	if now > b.filled { // now may be before b.filled, because callers read the clock before they get the lock.
-		b.tokens, b.filled = b.tokens+rate*(now-b.filled).Seconds(), now
+		b.tokens += rate * (now - b.filled).Seconds()
+		b.filled = now
 	}
-	b.tokens, b.asked = min(b.tokens, 1+burst), now
+	b.tokens = min(b.tokens, 1+burst)
+	b.asked = now
 	room := min(allowance-b.used(now), maxInFlight-b.taken)
 	may = max(min(n, room, int(b.tokens), b.queue.allow(p, burst, now)), 0)
 	b.queue.serve(p, may, max(waiting, n)-may)
 	if may > 0 {
 		b.tokens -= float64(may)
-		b.taken, p.taken, b.ticket = b.taken+may, p.taken+may, 0
+		b.taken += may
+		p.taken += may
+		b.ticket = 0
 	}
 	retry := maxRetry
 	switch {
@@ -86,9 +90,12 @@ func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.
 // giveBack refunds n records that the sender p was allowed but did not send. It removes p from the queue, so that other
 // senders do not wait for p to take its turn.
 func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
-	if n = min(n, p.taken); n > 0 {
+	n = min(n, p.taken)
+	if n > 0 {
 		b.tokens += float64(n)
-		b.taken, p.taken, p.refusedUntil = b.taken-n, p.taken-n, now+refusedFor
+		b.taken -= n
+		p.taken -= n
+		p.refusedUntil = now + refusedFor
 		b.queue.serve(p, 0, 0)
 	}
 }
@@ -98,7 +105,8 @@ func (b *bucket) giveBack(p *pace, n int, now time.Duration) {
 func (b *bucket) settle(now time.Duration) {
 	if p := &b.direct; p.taken > 0 {
 		b.sends.add(p.taken, b.limit.end(now))
-		b.taken, p.taken = b.taken-p.taken, 0
+		b.taken -= p.taken
+		p.taken = 0
 	}
 }
 

@@ -140,7 +140,8 @@ func (r *Request) validate() error {
 
 // prepareTopic creates the state topic if it is missing, or else checks that it is compacted, so that pauses do not expire.
 func (s *Service) prepareTopic(ctx context.Context) error {
-	admin, name := s.topic.Admin, s.topic.Name
+	admin := s.topic.Admin
+	name := s.topic.Name
 	switch _, err := s.topic.Bounds(ctx); {
 	case err == nil:
 		return topicadmin.RequireCompacted(ctx, admin, name)
@@ -170,7 +171,8 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 	pauses, err := s.topic.Pauses(ctx)
 	switch {
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
-		pauses, warnings = state.Pauses{}, []string{"pauses are not shown: " + err.Error()}
+		pauses = state.Pauses{}
+		warnings = []string{"pauses are not shown: " + err.Error()}
 	case errors.Is(err, kafka.ErrUnknownTopic):
 		pauses = state.Pauses{}
 	case err != nil:

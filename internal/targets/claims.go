@@ -45,7 +45,8 @@ func (g *grant) at(now time.Duration) int {
 // processes never add up to more than the limit. If a process has sent more than its share, what it sent counts instead.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 	lim := b.limit
-	reporting, lent := now < l.readBack+grantTime, now < l.lentUntil+lim.length
+	reporting := now < l.readBack+grantTime
+	lent := now < l.lentUntil+lim.length
 	switch {
 	case l.seats.standby():
 		return 0
@@ -95,7 +96,8 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	if len(l.limits) == 0 {
 		return nil, false
 	}
-	if l.observe(now); !l.seats.known || now-l.unread < readBackTimeout {
+	l.observe(now)
+	if !l.seats.known || now-l.unread < readBackTimeout {
 		return nil, len(l.buckets) > 0
 	}
 	if slices.ContainsFunc(l.overflow, func(b *bucket) bool { return b.used(now) > 0 }) {
@@ -122,18 +124,23 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	pages = l.newPages(role, promoted)
 	for target, b := range l.buckets {
 		c, soon := l.claim(target, b, now)
-		b.claimed, b.granted, b.announced = c.Count, min(l.allowance(b, now), c.Count), c.Need > 0
-		if b.later = min(b.later, c.Count); now >= b.laterAt || now >= l.readBack+grantTime {
+		b.claimed = c.Count
+		b.granted = min(l.allowance(b, now), c.Count)
+		b.announced = c.Need > 0
+		b.later = min(b.later, c.Count)
+		if now >= b.laterAt || now >= l.readBack+grantTime {
 			b.later = 0
 		}
 		c = b.addUsed(c, now)
-		if busy = busy || soon || b.taken > 0; c != (state.Claim{}) {
+		busy = busy || soon || b.taken > 0
+		if c != (state.Claim{}) {
 			pages[b.page].Claims[target] = c
 		}
 	}
 	l.addRelayed(pages[0], now)
 	l.paged = len(pages) > 1
-	l.unread, l.lentUntil = now, now+writeTimeout+lendTime
+	l.unread = now
+	l.lentUntil = now + writeTimeout + lendTime
 	return pages, busy
 }
 
@@ -143,7 +150,8 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 func (l *Limiter) written(failed bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lentUntil = now + lendTime; failed {
+	l.lentUntil = now + lendTime
+	if failed {
 		l.unread = never
 		l.owesReports = true
 	}
@@ -195,8 +203,10 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 		return c, false
 	}
 	lim := b.limit
-	used, waiting := b.used(now), b.queue.waiting(lim.n, now)
-	if c.Need = waiting; lim.n > 1 {
+	used := b.used(now)
+	waiting := b.queue.waiting(lim.n, now)
+	c.Need = waiting
+	if lim.n > 1 {
 		// Some earlier sends are about to stop counting against the limit, which makes room for as many waiting records. Request
 		// nothing for those records: they will be sent before a larger share could be granted.
 		c.Need = min(used+max(waiting-b.sends.leaving(now+grantTime/2), 0), lim.n)
@@ -215,7 +225,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 		}
 	}
 	share, spare := fairShare(l.capacity(target, lim, now), needs, l.process)
-	if c.Count = share; now-b.asked <= idleAfter && lim.n > 1 {
+	c.Count = share
+	if now-b.asked <= idleAfter && lim.n > 1 {
 		// Add only this member's fraction of the spare capacity, which no member needs now. The rest stays free, so that a member
 		// that begins to send gets a share at once.
 		c.Count += spare / max(len(needs), len(l.seats.owners))
@@ -225,7 +236,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 		// The limit allows one record per time window, so request it only shortly before sending. If this process crashed while it
 		// held the share, the other members would have to assume that it had sent, and wait a whole window.
 		if _, _, until := l.held(target, lim, now); max(until, b.sends.downTo(0), b.inherited, lim.raiseAt) > now+2*pollInterval {
-			c.Count, soon = 0, false
+			c.Count = 0
+			soon = false
 		}
 	}
 	return c, soon
@@ -237,7 +249,8 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 	c.Count = max(c.Count, b.taken)
 	if until := max(b.sends.downTo(c.Count-b.taken), b.inherited); until > now {
-		c.Over, c.OverMillis = max(b.used(now)-c.Count, 1), (until - now + time.Millisecond - 1).Milliseconds()
+		c.Over = max(b.used(now)-c.Count, 1)
+		c.OverMillis = (until - now + time.Millisecond - 1).Milliseconds()
 	}
 	return c
 }
@@ -252,7 +265,8 @@ func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, o
 			claimed += int64(c.Count)
 		}
 		if at := p.overUntil(c, lim); at > now {
-			over, until = over+int64(c.Over), max(until, at)
+			over += int64(c.Over)
+			until = max(until, at)
 		}
 	}
 	return claimed, over, until
@@ -265,7 +279,9 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 	if sequence != l.sequence || l.unread == never {
 		return
 	}
-	if l.readBack, l.unread = l.unread, never; now-l.readBack >= reportInterval {
+	l.readBack = l.unread
+	l.unread = never
+	if now-l.readBack >= reportInterval {
 		l.signal() // Wake the reporter: it could not write the next report until this one was read.
 	}
 	l.survey(now)
@@ -276,7 +292,8 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 		claimed, over, until := l.held(target, b.limit, now)
 		free := int64(l.capacity(target, b.limit, now)) - claimed
 		b.granted = max(b.at(now), int(max(min(int64(b.claimed), free-over), 0)))
-		b.later, b.laterAt = int(max(min(int64(b.claimed), free), 0)), until
+		b.later = int(max(min(int64(b.claimed), free), 0))
+		b.laterAt = until
 	}
 }
 
@@ -305,7 +322,8 @@ func fairShare(capacity int, needs []need, process string) (share, spare int) {
 		if inTurns {
 			gets = min(capacity, 1)
 		}
-		if capacity -= gets; n.process == process {
+		capacity -= gets
+		if n.process == process {
 			share = gets
 		}
 	}

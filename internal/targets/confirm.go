@@ -16,7 +16,8 @@ const confirmPoll = 500 * time.Millisecond
 // confirm waits until every member has reported that it applied the written pause or resume, or until ctx ends. It is
 // enough to list the members after the write: a member that starts later reads the change before it sends anything.
 func (s *Service) confirm(ctx context.Context, reader *state.Reader, written state.Entry, c *Change) {
-	confirmed, reverted := map[string]bool{}, false
+	confirmed := map[string]bool{}
+	reverted := false
 	note := func(e state.Entry) {
 		switch {
 		case e.Report != nil && e.Report.Applied > written.Offset:
@@ -27,7 +28,8 @@ func (s *Service) confirm(ctx context.Context, reader *state.Reader, written sta
 	}
 	var err error
 	for err == nil && ctx.Err() == nil && !c.InEffect && !reverted {
-		if err = s.countConfirmed(ctx, confirmed, written.Pause != nil, c); err != nil || c.InEffect {
+		err = s.countConfirmed(ctx, confirmed, written.Pause != nil, c)
+		if err != nil || c.InEffect {
 			break
 		}
 		poll, cancel := context.WithTimeout(ctx, confirmPoll)
@@ -54,7 +56,8 @@ func (s *Service) countConfirmed(ctx context.Context, confirmed map[string]bool,
 	if err != nil {
 		return err
 	}
-	c.Confirmed, c.Unconfirmed = 0, nil
+	c.Confirmed = 0
+	c.Unconfirmed = nil
 	for _, m := range group.Members {
 		if confirmed[m.ID] || !pause && !m.Subscription.Upgraded {
 			c.Confirmed++

@@ -187,7 +187,8 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 	}
 	b = newBucket(lim, now)
 	b.page = l.pages.add()
-	b.sends, l.buckets[target] = shared.sends, b // Copy the shared bucket's recent sends: some may have gone to this target.
+	b.sends = shared.sends // Copy the shared bucket's recent sends: some may have gone to this target.
+	l.buckets[target] = b
 	b.sends.entries = slices.Clone(b.sends.entries)
 	return b
 }
@@ -234,7 +235,9 @@ func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active b
 func (l *Limiter) setFallback(fallback, exists bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.fallback, l.unreported = fallback, fallback && exists; fallback {
+	l.fallback = fallback
+	l.unreported = fallback && exists
+	if fallback {
 		l.unread = never
 	}
 }
@@ -272,7 +275,9 @@ func (l *Limiter) shares(now time.Duration) (rates []float64, fallback bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for target, b := range l.buckets {
-		switch lim, i := b.limit, l.targets.LimitFor(target); {
+		lim := b.limit
+		i := l.targets.LimitFor(target)
+		switch {
 		case now-b.asked > grantTime:
 		case l.usesSlots(lim, now):
 			rates[i] += lim.rate(lim.n) / float64(len(l.seats.names))

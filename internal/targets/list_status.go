@@ -16,7 +16,8 @@ func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (L
 	note, known := coverage(v)
 	for i := 0; known && i < len(v.Targets); i++ {
 		t := &v.Targets[i]
-		reported[t.Name], names = StatusOf(t, trusted), append(names, t.Name)
+		reported[t.Name] = StatusOf(t, trusted)
+		names = append(names, t.Name)
 	}
 	list, err := s.List(ctx, names...)
 	list.Note = note

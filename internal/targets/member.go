@@ -120,12 +120,15 @@ func (m *Member) follow(ctx context.Context) error {
 		return err
 	}
 	defer reader.Close()
-	m.exists, m.missing = true, time.Time{}
+	m.exists = true
+	m.missing = time.Time{}
 	m.mu.Lock()
 	m.position = 0
 	m.checkpoint = nil
 	m.mu.Unlock()
-	pauses, applied, loaded := state.Pauses{}, int64(0), false
+	pauses := state.Pauses{}
+	var applied int64
+	loaded := false
 	apply := func(e state.Entry) {
 		switch {
 		case pauses.Apply(e):
@@ -139,7 +142,8 @@ func (m *Member) follow(ctx context.Context) error {
 		m.mu.Lock()
 		m.resumes = reader.Resumes() // Before the pauses, or a resumed target would look undecided for a moment.
 		m.mu.Unlock()
-		if loaded = true; applied != published {
+		loaded = true
+		if applied != published {
 			published = applied
 			m.publish(maps.Clone(pauses), applied, true)
 		}
@@ -156,7 +160,8 @@ func (m *Member) follow(ctx context.Context) error {
 // interrupted updates the member's state after reading the state topic has failed, and returns how
 // long to wait before the next attempt.
 func (m *Member) interrupted(err error) (retry time.Duration) {
-	missing, required := errors.Is(err, kafka.ErrUnknownTopic), m.config.Targets.StateTopic != ""
+	missing := errors.Is(err, kafka.ErrUnknownTopic)
+	required := m.config.Targets.StateTopic != ""
 	if !missing {
 		m.missing = time.Time{} // A failed lookup does not show that the topic is still missing.
 	}
@@ -177,7 +182,9 @@ func (m *Member) interrupted(err error) (retry time.Duration) {
 	m.exists = m.exists || errors.Is(err, state.ErrLayout)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.reading, m.failure, m.degraded = false, err, m.exists || required
+	m.reading = false
+	m.failure = err
+	m.degraded = m.exists || required
 	if m.Limiter.pauses.Load() == nil && !m.degraded {
 		return firstLoadRetry
 	}
@@ -202,7 +209,10 @@ func (m *Member) publish(pauses state.Pauses, applied int64, reading bool) {
 		}
 	}
 	m.mu.Lock()
-	m.reading, m.applied, m.failure, m.degraded = reading, applied, nil, false
+	m.reading = reading
+	m.applied = applied
+	m.failure = nil
+	m.degraded = false
 	if !reading {
 		m.resumes = nil
 	}

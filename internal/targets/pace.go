@@ -47,7 +47,8 @@ func (p *pace) Take(n, waiting int, now time.Duration) (int, scheduler.Limit, ti
 		if old != nil {
 			old.queue.serve(p, 0, 0)
 		}
-		p.bucket, p.served = b, 0
+		p.bucket = b
+		p.served = 0
 	}
 	return l.take(b, p, n, waiting, now)
 }
@@ -57,7 +58,9 @@ func (p *pace) Sent(n int, now time.Duration) {
 	p.limiter.mu.Lock()
 	defer p.limiter.mu.Unlock()
 	p.bucket.giveBack(p, p.taken-n, now)
-	p.bucket.taken, p.taken = p.bucket.taken-p.taken, 0 // From here on, meter.Begin and meter.End count the sent records.
+	// From here on, meter.Begin and meter.End count the sent records.
+	p.bucket.taken -= p.taken
+	p.taken = 0
 }
 
 // meter counts a target's records in flight, and implements forward.Meter.
@@ -92,7 +95,8 @@ func (m *meter) End(n int, produced bool) {
 	defer l.mu.Unlock()
 	now := l.boot()
 	b := l.bucket(m.target, m.limit, now)
-	if b.taken -= n; produced {
+	b.taken -= n
+	if produced {
 		b.sends.add(n, m.limit.end(now))
 	}
 }

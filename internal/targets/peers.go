@@ -38,9 +38,11 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.offset = e.Offset
-	read, heard := now, l.readBack
+	read := now
+	heard := l.readBack
 	if !live {
-		read, heard = now-min(max(l.wall().Sub(time.UnixMilli(e.Timestamp))-clockSkew, 0), -never), never
+		read = now - min(max(l.wall().Sub(time.UnixMilli(e.Timestamp))-clockSkew, 0), -never)
+		heard = never
 	}
 	r := e.Report.Limits
 	switch {
@@ -85,7 +87,8 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 		// Report at once if the shares of a rate limit should be divided anew. Either the other process now needs part of a limit
 		// that we are using, or it has given up part of a limit of which we got much less than we requested.
 		for target, b := range l.buckets {
-			c, before := p.Claims[target], old.Claims[target]
+			c := p.Claims[target]
+			before := old.Claims[target]
 			if c.Need > 0 && before.Need == 0 && b.claimed > 0 || c.Count < before.Count && b.at(now) < b.claimed-b.claimed/4 {
 				l.signal()
 			}
@@ -202,7 +205,8 @@ func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 		}
 		if until > now {
 			b := l.bucket(target, lim, now)
-			b.inherited, found = max(b.inherited, until), true
+			b.inherited = max(b.inherited, until)
+			found = true
 		}
 	}
 	return found

@@ -28,7 +28,9 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 	}
 	joins := !p.queued
 	if joins {
-		p.queued, p.served, q.lanes = true, max(p.served, q.least), append(q.lanes, p)
+		p.queued = true
+		p.served = max(p.served, q.least)
+		q.lanes = append(q.lanes, p)
 		q.changed = true
 	}
 	if len(q.lanes) == 1 {
@@ -45,7 +47,8 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 // serve notes that the sender p was allowed n records, and how many it still has waiting. With none waiting, p leaves the queue.
 func (q *queue) serve(p *pace, n, waiting int) {
 	q.changed = q.changed || p.served <= q.least && (n > 0 || waiting == 0)
-	p.served, p.waiting = p.served+int64(n), waiting
+	p.served += int64(n)
+	p.waiting = waiting
 	if waiting == 0 && p.queued {
 		p.queued = false
 		q.lanes = slices.DeleteFunc(q.lanes, func(other *pace) bool { return other == p })
@@ -55,7 +58,8 @@ func (q *queue) serve(p *pace, n, waiting int) {
 func (q *queue) scan(now time.Duration) {
 	least := int64(math.MaxInt64)
 	q.lanes = slices.DeleteFunc(q.lanes, func(p *pace) bool {
-		if p.queued = now-p.asked < laneTimeout; p.queued {
+		p.queued = now-p.asked < laneTimeout
+		if p.queued {
 			least = min(least, p.served)
 		}
 		return !p.queued
@@ -63,7 +67,8 @@ func (q *queue) scan(now time.Duration) {
 	if len(q.lanes) > 0 {
 		q.least = least
 	}
-	q.changed, q.scanned = false, now
+	q.changed = false
+	q.scanned = now
 }
 
 // waiting returns how many records the queued senders want to send now, but no more than most.

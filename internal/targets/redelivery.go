@@ -55,13 +55,16 @@ func (c catalog) plan(r Request, pause *state.Pause, exists map[string]bool, pau
 	}
 	own := *pause
 	if was {
-		if own.Since = before.Since; own.Reason == "" {
+		own.Since = before.Since
+		if own.Reason == "" {
 			own = before
 		}
-		own.Redelivery, own.Except = before.Redelivery, before.Except
+		own.Redelivery = before.Redelivery
+		own.Except = before.Except
 	}
 	if r.Redelivery {
-		own.Redelivery, own.Except = true, others
+		own.Redelivery = true
+		own.Except = others
 		// Also pause each existing redelivery topic by name, because version 0.2.0 ignores Pause.Redelivery.
 		for _, name := range e.redelivery {
 			if _, is := pauses[name]; !is {
@@ -80,7 +83,8 @@ func (e *edit) planResume(r Request, pauses state.Pauses) {
 		_, own := pauses[name]
 		switch pause, paused := pauses.Of(name); {
 		case r.Redelivery && own:
-			e.entries, e.changed = append(e.entries, state.Entry{Target: name}), true
+			e.entries = append(e.entries, state.Entry{Target: name})
+			e.changed = true
 		case !r.Redelivery && paused && !own: // Resuming the target must not resume this redelivery topic, so pause it by name.
 			e.entries = append(e.entries, state.Entry{Target: name, Pause: &pause})
 		}

@@ -168,7 +168,8 @@ func (t *Throttle) refresh(ctx context.Context) error {
 		if !isDenied(err) {
 			_, err = m.topic.Bounds(ctx)
 		}
-		if t.denied = isDenied(err); t.denied || errors.Is(err, kafka.ErrUnknownTopic) {
+		t.denied = isDenied(err)
+		if t.denied || errors.Is(err, kafka.ErrUnknownTopic) {
 			m.Limiter.pauses.CompareAndSwap(nil, &state.Pauses{})
 			t.checked = time.Now()
 			return nil

@@ -96,7 +96,8 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 		}
 	default:
 		var pages []*state.Limits
-		if pages, busy = r.Limiter.claims(r.now()); pages != nil || confirm || next.Checkpoint != nil {
+		pages, busy = r.Limiter.claims(r.now())
+		if pages != nil || confirm || next.Checkpoint != nil {
 			r.send(ctx, next, pages)
 		}
 	}

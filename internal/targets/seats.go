@@ -163,7 +163,8 @@ func (l *Limiter) usesSlots(lim *limit, now time.Duration) bool {
 // allows for clock skew between members.
 func (l *Limiter) inSlot(lim *limit) bool {
 	slot := max(minSlot, lim.length/20)
-	cycle, members := slot+lim.length+slot/2, int64(len(l.seats.names))
+	cycle := slot + lim.length + slot/2
+	members := int64(len(l.seats.names))
 	wall := time.Duration(l.wall().UnixNano())
 	first := int64(wall/cycle) % members * int64(lim.n) % members
 	return l.seats.known && l.seats.own >= 0 && wall%cycle < slot && (int64(l.seats.own)-first+members)%members < int64(lim.n)

@@ -98,7 +98,8 @@ func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 	if err != nil {
 		return list, err
 	}
-	list.Targets, list.Warnings = s.targets(exists, pauses, also), warnings
+	list.Targets = s.targets(exists, pauses, also)
+	list.Warnings = warnings
 	return list, s.markHidden(ctx, list.Targets)
 }
 
@@ -153,11 +154,13 @@ func (c catalog) targets(exists map[string]bool, pauses state.Pauses, also []str
 func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 	t := Target{Name: name, Exists: exists}
 	if p, ok := pauses.Of(name); ok {
-		t.Paused, t.Pause = true, &p
+		t.Paused = true
+		t.Pause = &p
 	}
 	if i := c.config.Targets.LimitFor(name); i >= 0 {
 		limit := c.config.Targets.Limits[i]
-		t.Rate, t.Limit = int(math.Ceil(limit.PerSecond())), limit.String()
+		t.Rate = int(math.Ceil(limit.PerSecond()))
+		t.Limit = limit.String()
 	}
 	return t
 }

@@ -15,7 +15,8 @@ type window struct {
 // windowOf converts a configured limit to a shorter window of at least a second, so that 30/m becomes 1 record in 2 s. A
 // short window spreads the records evenly, and members need to remember fewer sends. Rounding costs at most 2% of the rate.
 func windowOf(l config.TargetLimit) window {
-	n, period := max(l.Rate, 1), l.Period()
+	n := max(l.Rate, 1)
+	period := l.Period()
 	parts := int(max(min(time.Duration(n), period/time.Second), 1))
 	for n%parts > n/50 {
 		parts = n / (n/parts + 1)
@@ -51,7 +52,8 @@ func (s *sends) add(n int, until time.Duration) {
 		return
 	}
 	if s.head > len(s.entries)/2 {
-		s.entries, s.head = s.entries[:copy(s.entries, s.entries[s.head:])], 0
+		s.entries = s.entries[:copy(s.entries, s.entries[s.head:])]
+		s.head = 0
 	}
 	s.entries = append(s.entries, sent{until, n})
 }
@@ -76,12 +78,14 @@ func (s *sends) leaving(by time.Duration) (n int) {
 // downTo returns the time from which no more than the given number of records count against the rate limit. If that is already so,
 // it returns the constant never, which here is earlier than every real time.
 func (s *sends) downTo(keep int) time.Duration {
-	at, left := never, s.total
+	at := never
+	left := s.total
 	for _, e := range s.entries[s.head:] {
 		if left <= keep {
 			break
 		}
-		at, left = e.until, left-e.n
+		at = e.until
+		left -= e.n
 	}
 	return at
 }

@@ -61,7 +61,8 @@ var actions = map[[2]string][]string{
 func New(c Cluster, rules []preflight.AccessRule) (Policy, error) {
 	// All our producers are idempotent, and MSK requires WriteDataIdempotently for that in every Kafka version.
 	cluster := c.arn(preflight.Resource{Type: "cluster"})
-	arns, granted := []string{cluster}, map[string][]string{cluster: {"Connect", "WriteDataIdempotently"}}
+	arns := []string{cluster}
+	granted := map[string][]string{cluster: {"Connect", "WriteDataIdempotently"}}
 	for _, r := range rules {
 		names, ok := actions[[2]string{r.Type, r.Operation}]
 		if !ok {
@@ -81,7 +82,8 @@ func New(c Cluster, rules []preflight.AccessRule) (Policy, error) {
 		}
 		i := slices.IndexFunc(p.Statement, func(s Statement) bool { return slices.Equal(s.Action, names) })
 		if i < 0 {
-			i, p.Statement = len(p.Statement), append(p.Statement, Statement{Effect: "Allow", Action: names})
+			i = len(p.Statement)
+			p.Statement = append(p.Statement, Statement{Effect: "Allow", Action: names})
 		}
 		p.Statement[i].Resource = append(p.Statement[i].Resource, arn)
 	}

@@ -84,7 +84,8 @@ func (c *cache) get(ctx context.Context, service string, s secret) (*ticket, err
 		}
 	}
 	defer func() { <-c.fetching }()
-	if old, due, err = c.lookup(service, s); !due {
+	old, due, err = c.lookup(service, s)
+	if !due {
 		return old, err
 	}
 	limited := ctx
@@ -109,7 +110,8 @@ func (c *cache) get(ctx context.Context, service string, s secret) (*ticket, err
 func (c *cache) lookup(service string, s secret) (t *ticket, due bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, e := wallClock(), c.entries[service]
+	now := wallClock()
+	e := c.entries[service]
 	if now.Before(e.expiry) {
 		t = e.ticket
 	}

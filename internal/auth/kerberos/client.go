@@ -88,7 +88,8 @@ func (c *Client) openConfig() error {
 		if err != nil {
 			return &credential.SettingError{Key: KeyKDCs, Err: err}
 		}
-		c.config, c.kdcs.setting = func() *krbconfig.Config { return config }, KeyKDCs
+		c.config = func() *krbconfig.Config { return config }
+		c.kdcs.setting = KeyKDCs
 		return nil
 	}
 	path := cmp.Or(c.o.ConfigFile, defaultConfigFile())
@@ -99,7 +100,8 @@ func (c *Client) openConfig() error {
 		}
 		return &credential.SettingError{Key: KeyConfig, Err: err}
 	}
-	c.config, c.kdcs.setting = file.Now, "the kdc lines in "+path
+	c.config = file.Now
+	c.kdcs.setting = "the kdc lines in " + path
 	c.realm = cmp.Or(c.realm, file.Now().LibDefaults.DefaultRealm)
 	return nil
 }

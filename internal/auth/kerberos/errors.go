@@ -41,7 +41,8 @@ func (c *Client) explain(err error, service string) error {
 }
 
 func skewError(kdcTime time.Time) error {
-	skew, direction := time.Since(kdcTime), "ahead of"
+	skew := time.Since(kdcTime)
+	direction := "ahead of"
 	if skew < 0 {
 		direction = "behind"
 	}

@@ -35,7 +35,8 @@ var errNoKeytab = errors.New("it is not a keytab, or is incomplete: check it wit
 // parseKeytab returns the principal's AES keys of the latest version.
 func (c *Client) parseKeytab(contents ...[]byte) (_ *keytab.Keytab, err error) {
 	defer survive(&err, errNoKeytab)
-	all, own := keytab.New(), keytab.New()
+	all := keytab.New()
+	own := keytab.New()
 	if all.Unmarshal(contents[0]) != nil {
 		return nil, errNoKeytab
 	}
@@ -78,7 +79,8 @@ func configOf(realm, kdcs string) (*krbconfig.Config, error) {
 func kdcAddress(kdc string) (string, bool) {
 	host, port, err := net.SplitHostPort(kdc)
 	if err != nil {
-		host, port = strings.Trim(kdc, "[]"), "88"
+		host = strings.Trim(kdc, "[]")
+		port = "88"
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	valid := err == nil && number > 0 && host != "" && (net.ParseIP(host) != nil || !strings.ContainsAny(host, " \t:/@"))

@@ -68,7 +68,8 @@ func parseProfile(text string) (*krbconfig.Config, error) {
 	config := krbconfig.New()
 	defaults := map[string]string{}
 	for _, r := range slices.Backward(relations) { // The first of repeated settings wins.
-		section, name := r.path[0], r.path[len(r.path)-1]
+		section := r.path[0]
+		name := r.path[len(r.path)-1]
 		switch {
 		case section == "libdefaults" && len(r.path) == 2:
 			defaults[name] = r.value

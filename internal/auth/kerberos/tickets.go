@@ -31,7 +31,8 @@ func (c *Client) fetch(ctx context.Context, service string, s secret) (t *ticket
 	// usable type from this one list, both for the client's key and for the session key.
 	own := s.encryptionTypes()
 	others := slices.DeleteFunc(slices.Clone(aes), func(id int32) bool { return slices.Contains(own, id) })
-	config.LibDefaults.DefaultTktEnctypeIDs, config.LibDefaults.DefaultTGSEnctypeIDs = slices.Concat(own, others), aes
+	config.LibDefaults.DefaultTktEnctypeIDs = slices.Concat(own, others)
+	config.LibDefaults.DefaultTGSEnctypeIDs = aes
 	if t, err = c.logIn(ctx, &config, s); err == nil {
 		t, err = c.serviceTicket(ctx, &config, t, service)
 	}

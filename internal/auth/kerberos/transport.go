@@ -57,7 +57,8 @@ func (t *transport) send(ctx context.Context, config *krbconfig.Config, realm st
 		default:
 			return nil, refusal
 		}
-		t.failed, failures = append(t.failed, kdc), append(failures, kdc+": "+cause(err))
+		t.failed = append(t.failed, kdc)
+		failures = append(failures, kdc+": "+cause(err))
 		if ctx.Err() != nil {
 			break
 		}

@@ -127,14 +127,18 @@ func (c *Cache) store(token Token, err error, now time.Time) {
 	if err == nil && lifetime <= 0 {
 		err = errExpired
 	}
-	c.fetching, c.err = nil, err
+	c.fetching = nil
+	c.err = err
 	if err != nil {
 		c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
-		c.failedAt, c.nextFetch = now, now.Add(c.backoff)
+		c.failedAt = now
+		c.nextFetch = now.Add(c.backoff)
 		return
 	}
+	c.token = token
+	c.fetchedAt = now
+	c.backoff = 0
 	// Fetch the next token after half of this one's remaining lifetime. minBackoff keeps that interval from shrinking
 	// towards zero if the issuer returns the same token again and again until it expires.
-	c.token, c.fetchedAt, c.backoff = token, now, 0
 	c.nextFetch = now.Add(min(max(lifetime/2, minBackoff), lifetime))
 }

@@ -92,7 +92,8 @@ func (v *Value[T]) Run(ctx context.Context) {
 		}
 		v.mu.Lock()
 		close(v.reading)
-		v.last, v.reading = result, nil
+		v.last = result
+		v.reading = nil
 		v.mu.Unlock()
 	}
 }

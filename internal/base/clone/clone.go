@@ -9,7 +9,8 @@ func Records(records []delay.Record) []delay.Record {
 	if len(records) == 0 {
 		return records
 	}
-	bytes, headers := 0, 0
+	bytes := 0
+	headers := 0
 	for i := range records {
 		r := &records[i]
 		bytes += len(r.Key) + len(r.Value)
@@ -21,7 +22,8 @@ func Records(records []delay.Record) []delay.Record {
 	c := copier{buffer: make([]byte, 0, bytes), headers: make([]delay.Header, 0, headers)}
 	copies := make([]delay.Record, len(records))
 	for i, r := range records {
-		r.Key, r.Value = c.bytes(r.Key), c.bytes(r.Value)
+		r.Key = c.bytes(r.Key)
+		r.Value = c.bytes(r.Value)
 		start := len(c.headers)
 		for _, h := range r.Headers {
 			c.headers = append(c.headers, delay.Header{Key: c.bytes(h.Key), Value: c.bytes(h.Value)})

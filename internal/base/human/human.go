@@ -76,9 +76,11 @@ func Plural(value any, noun string, plural ...string) string {
 
 // Size formats a number of bytes.
 func Size(value any) string {
-	n, units := number(value), []string{"B", "KiB", "MiB", "GiB", "TiB"}
+	n := number(value)
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	for n >= 1024 && len(units) > 1 {
-		n, units = n/1024, units[1:]
+		n /= 1024
+		units = units[1:]
 	}
 	return rounded(n) + " " + units[0]
 }
@@ -95,7 +97,8 @@ func Duration(d time.Duration) string {
 		}
 		return s
 	}
-	switch d = d.Abs(); {
+	d = d.Abs()
+	switch {
 	case d >= day:
 		return two(day, time.Hour, "d", "h")
 	case d >= time.Hour:
@@ -113,7 +116,8 @@ func Relative(d time.Duration) string {
 	if d.Abs() >= 10*time.Minute {
 		d = d.Round(time.Minute)
 	}
-	switch d = d.Round(time.Second); {
+	d = d.Round(time.Second)
+	switch {
 	case d > 0:
 		return "in " + Duration(d)
 	case d < 0:

@@ -63,7 +63,8 @@ func Duration(s string) (time.Duration, error) {
 		if d > math.MaxInt64-sum {
 			return 0, errTooLong
 		}
-		sum, rest = sum+d, rest[len(m[0]):]
+		sum += d
+		rest = rest[len(m[0]):]
 	}
 	if negative {
 		return -sum, nil
@@ -77,13 +78,16 @@ func termDuration(number, unit string) (time.Duration, error) {
 	}
 	unit = strings.ToLower(unit)
 	factor := time.Duration(1)
-	switch unit = cmp.Or(unitNames[unit], unit); unit {
+	unit = cmp.Or(unitNames[unit], unit)
+	switch unit {
 	case "y":
 		return 0, errCalendar
 	case "w":
-		unit, factor = "h", 7*24
+		unit = "h"
+		factor = 7 * 24
 	case "d":
-		unit, factor = "h", 24
+		unit = "h"
+		factor = 24
 	}
 	d, err := time.ParseDuration(number + unit)
 	if err != nil {

@@ -29,7 +29,8 @@ func (e *FieldErrors) Add(field string, err error) {
 func (e FieldErrors) Join(labels map[string]string) error {
 	all := make([]error, len(e))
 	for i, f := range e {
-		if all[i] = f.Err; f.Field != "" {
+		all[i] = f.Err
+		if f.Field != "" {
 			all[i] = fmt.Errorf("%s %w", cmp.Or(labels[f.Field], f.Field+":"), f.Err)
 		}
 	}
@@ -52,7 +53,8 @@ func List[T any](errs *FieldErrors, field string, values []string, parse func(st
 		}
 		for _, item := range items {
 			v, err := parse(item)
-			if errs.Add(field, err); err == nil {
+			errs.Add(field, err)
+			if err == nil {
 				all = append(all, v)
 			}
 		}

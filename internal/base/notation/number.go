@@ -31,7 +31,8 @@ func Size(s string) (int64, error) {
 	if m == nil {
 		return 0, errSize
 	}
-	number, unit := m[1], m[2]
+	number := m[1]
+	unit := m[2]
 	factor, known := sizeUnits[strings.ToLower(unit)]
 	switch {
 	case unit == "" || factor == 1:

@@ -38,7 +38,9 @@ func ParseRate(s string, plain time.Duration) (Rate, error) {
 	if m == nil {
 		return Rate{}, errRate
 	}
-	number, times, unit := m[1], m[2], m[3]
+	number := m[1]
+	times := m[2]
+	unit := m[3]
 	if strings.HasSuffix(number, ".000") { // 1.000 is a thousand in German
 		return Rate{}, errRateGrouped
 	}
@@ -69,7 +71,8 @@ func (r Rate) PerSecond() float64 { return float64(r.Count) / r.Per.Seconds() }
 
 // String formats the rate in a form that ParseRate reads, such as 30/m or 3/10s.
 func (r Rate) String() string {
-	times, unit := r.Per/time.Second, "s"
+	times := r.Per / time.Second
+	unit := "s"
 	for _, u := range []struct {
 		factor time.Duration
 		name   string
@@ -77,7 +80,8 @@ func (r Rate) String() string {
 		if times%u.factor != 0 {
 			break
 		}
-		times, unit = times/u.factor, u.name
+		times /= u.factor
+		unit = u.name
 	}
 	if times != 1 {
 		unit = strconv.FormatInt(int64(times), 10) + unit

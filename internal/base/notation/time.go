@@ -36,8 +36,12 @@ func ReadTime(s string) (t Time, ok bool) {
 	if m == nil {
 		return t, false
 	}
-	date, clock, seconds, zone := m[1], m[2], m[3], m[4]
-	t.hasDate, t.hasClock = date != "", clock != ""
+	date := m[1]
+	clock := m[2]
+	seconds := m[3]
+	zone := m[4]
+	t.hasDate = date != ""
+	t.hasClock = clock != ""
 	wall, err := time.Parse(time.DateTime, cmp.Or(date, "2000-01-01")+" "+cmp.Or(clock, "00:00")+cmp.Or(seconds, ":00"))
 	if err != nil || !t.hasDate && !t.hasClock {
 		return t, false
@@ -80,7 +84,8 @@ func (t Time) HasClock() bool { return t.hasClock }
 // Resolve returns the instant that t means. The argument now supplies the local zone and the current day. Resolve
 // fails if daylight saving skips or repeats the time.
 func (t Time) Resolve(now time.Time, which Occurrence) (time.Time, error) {
-	zone, wall := cmp.Or(t.zone, now.Location()), t.wall
+	zone := cmp.Or(t.zone, now.Location())
+	wall := t.wall
 	if !t.hasDate {
 		y, m, d := now.In(zone).Date()
 		wall = time.Date(y, m, d, wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), time.UTC)
@@ -107,11 +112,14 @@ func readings(wall time.Time, zone *time.Location) (early, late time.Time) {
 		_, offset := wall.AddDate(0, 0, days).In(zone).Zone()
 		return wall.Add(-time.Duration(offset) * time.Second).In(zone)
 	}
-	early, late = read(-1), read(1)
+	early = read(-1)
+	late = read(1)
 	if late.Before(early) {
 		early, late = late, early
 	}
-	switch earlyOK, lateOK := shows(early, wall), shows(late, wall); {
+	earlyOK := shows(early, wall)
+	lateOK := shows(late, wall)
+	switch {
 	case earlyOK && !lateOK:
 		return early, early
 	case lateOK && !earlyOK:

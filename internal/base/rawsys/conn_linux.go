@@ -38,7 +38,8 @@ func (c *conn) Read(b []byte) (n int, err error) {
 		n, errno = transfer(syscall.SYS_READ, fd, b)
 		return errno != syscall.EAGAIN
 	})
-	if err = c.result("read", err, errno); err == nil && n == 0 {
+	err = c.result("read", err, errno)
+	if err == nil && n == 0 {
 		return 0, io.EOF
 	}
 	return n, err

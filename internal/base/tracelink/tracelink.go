@@ -48,7 +48,10 @@ func For(template, header, value string) *Link {
 	if m == nil {
 		return nil
 	}
-	version, trace, span, more := m[1], m[2], m[3], m[4]
+	version := m[1]
+	trace := m[2]
+	span := m[3]
+	more := m[4]
 	if version == "ff" || version == "00" && more != "" || strings.Trim(trace, "0") == "" || strings.Trim(span, "0") == "" {
 		return nil
 	}

@@ -88,7 +88,10 @@ func ofCommit(line string) (string, bool) {
 	if tag == nil {
 		return "v0.0.0-" + revision, true
 	}
-	minor, patch, prerelease, distance := tag[1], tag[2], tag[3], tag[4]
+	minor := tag[1]
+	patch := tag[2]
+	prerelease := tag[3]
+	distance := tag[4]
 	switch {
 	case distance == "":
 		return commit[3], true

@@ -54,7 +54,8 @@ func (a *Alarm) advance(now time.Time) {
 	if passed == 0 {
 		return
 	}
-	if a.times = a.times[passed:]; len(a.times) > 0 {
+	a.times = a.times[passed:]
+	if len(a.times) > 0 {
 		a.kernel.set(a.times[0].Sub(now))
 	}
 }

@@ -26,7 +26,8 @@ func (k *kernelTimer) set(d time.Duration) {
 			k.disabled = true
 			return
 		}
-		k.fd, k.file = fd, os.NewFile(uintptr(fd), "timerfd") // NewFile adds a non-blocking descriptor to the poller.
+		k.fd = fd
+		k.file = os.NewFile(uintptr(fd), "timerfd") // NewFile adds a non-blocking descriptor to the poller.
 	}
 	// Ignore errors: without the alarm, the Go timer still fires, only less punctually.
 	_ = unix.TimerfdSettime(k.fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}, nil)

@@ -122,17 +122,23 @@ func Lookalike(s string) string {
 		case c < utf8.RuneSelf:
 			continue
 		case c == '\u00a0' || c == '\u202f':
-			what, fix = "a non-breaking space", "replace it with a plain space"
+			what = "a non-breaking space"
+			fix = "replace it with a plain space"
 		case unicode.IsSpace(c):
-			what, fix = "a Unicode space", "replace it with a plain space"
+			what = "a Unicode space"
+			fix = "replace it with a plain space"
 		case unicode.Is(unicode.Cf, c):
-			what, fix = "an invisible character", "delete it"
+			what = "an invisible character"
+			fix = "delete it"
 		case unicode.Is(unicode.Quotation_Mark, c):
-			what, fix = "a typographic quote", `replace it with " or '`
+			what = "a typographic quote"
+			fix = `replace it with " or '`
 		case unicode.Is(unicode.Dash, c):
-			what, fix = "a typographic dash", "replace it with -"
+			what = "a typographic dash"
+			fix = "replace it with -"
 		case c == '：' || c == '，':
-			what, fix = "full-width punctuation", "replace it with : or ,"
+			what = "full-width punctuation"
+			fix = "replace it with : or ,"
 		default:
 			continue
 		}

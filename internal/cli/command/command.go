@@ -26,7 +26,8 @@ const (
 
 // Root prepares the top-level command: it stops cobra from printing errors and usage, because Execute prints the errors.
 func Root(c *cobra.Command) *cobra.Command {
-	c.SilenceUsage, c.SilenceErrors = true, true
+	c.SilenceUsage = true
+	c.SilenceErrors = true
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return Usagef("%w%s (see %s --help)", err, didYouMean(similarFlags(c, err)), c.CommandPath())
 	})

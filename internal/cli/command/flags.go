@@ -85,7 +85,8 @@ func MessageWriter(c *cobra.Command, output string) io.Writer {
 
 // FlagArgs returns the command-line arguments that would set flag f to its current value. It leaves out secrets.
 func FlagArgs(f *pflag.Flag) (words []string) {
-	name, values := "--"+f.Name, []string{f.Value.String()}
+	name := "--" + f.Name
+	values := []string{f.Value.String()}
 	if f.Name == "config" {
 		name = "-c"
 	}

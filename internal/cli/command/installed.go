@@ -38,14 +38,16 @@ func (s *Config) findFile(overrides map[string]string) error {
 	if s.File != "" || flags.Changed("config") {
 		return nil
 	}
-	if s.File = os.Getenv(fileVariable); s.File != "" {
+	s.File = os.Getenv(fileVariable)
+	if s.File != "" {
 		return nil
 	}
 	// If a flag names a broker or server, skip the system-wide configuration file: its credentials are meant for another address.
 	if _, brokers := overrides["kafka.brokers"]; brokers || overrides["kafka.properties_file"] != "" || slices.ContainsFunc([]string{"server", "url"}, flags.Changed) {
 		return nil
 	}
-	service, byEnvironment := s.command.Name() == "run", os.Getenv(brokersVariable) != ""
+	service := s.command.Name() == "run"
+	byEnvironment := os.Getenv(brokersVariable) != ""
 	if service && byEnvironment {
 		return nil // Skip the system-wide file: it could change group.id, and a new group would deliver records again.
 	}

@@ -36,7 +36,8 @@ type backendFlags struct {
 }
 
 func (d *backendFlags) add(c *cobra.Command, open Opener) {
-	d.opener, d.flags = open, c.Flags()
+	d.opener = open
+	d.flags = c.Flags()
 	d.stderr = c.ErrOrStderr
 	d.notFoundHint = d.groupsHint
 	d.config = command.ClusterFlags(c)
@@ -185,7 +186,9 @@ func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Operatio
 	if d.o.Scan {
 		page = scanPageSize
 	}
-	for left, after := limit, ""; ; {
+	left := limit
+	after := ""
+	for {
 		size := page
 		if limit > 0 {
 			size = min(page, left)
@@ -197,7 +200,8 @@ func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Operatio
 		if err := do(l); err != nil {
 			return err
 		}
-		left, after = left-len(l.Incidents), l.Next
+		left -= len(l.Incidents)
+		after = l.Next
 		if after == "" || limit > 0 && left <= 0 {
 			return nil
 		}

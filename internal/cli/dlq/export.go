@@ -201,7 +201,8 @@ func eachDetailConcurrently(ctx context.Context, backend deadletter.Operations, 
 	var inFlight []chan result
 	for next := 0; next < len(all) || len(inFlight) > 0; {
 		for ; next < len(all) && len(inFlight) < detailConcurrency; next++ {
-			at, to := all[next].Position, make(chan result, 1)
+			at := all[next].Position
+			to := make(chan result, 1)
 			inFlight = append(inFlight, to)
 			reading.Go(func() {
 				e, err := backend.Show(ctx, at)

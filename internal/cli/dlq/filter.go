@@ -115,7 +115,8 @@ func addArguments(form *dlqfilter.Form, args []string) error {
 			if used != nil && used != field {
 				return fmt.Errorf("%s: cannot mix error groups, records and topics as arguments (use --topic to filter by topic)", strings.Join(args, " "))
 			}
-			*field, used = append(*field, item), field
+			*field = append(*field, item)
+			used = field
 		}
 	}
 	return nil

@@ -194,7 +194,8 @@ func (d *backendFlags) printNextSteps(w io.Writer, groups []deadletter.Group) er
 	var open int64
 	in := 0
 	for i := range groups {
-		if open += groups[i].Open; groups[i].Open > 0 {
+		open += groups[i].Open
+		if groups[i].Open > 0 {
 			in++
 		}
 	}

@@ -237,7 +237,8 @@ func (f *replayFlags) target() (t deadletter.Target, err error) {
 	case f.to == "retry":
 		t.Retry = true
 	case name == "redelivery":
-		if t.Redelivery = group; group == "" {
+		t.Redelivery = group
+		if group == "" {
 			t.Redelivery = f.filters.form.TargetGroup
 		}
 		if t.Redelivery == "" {

@@ -24,7 +24,8 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", terminal.Escape(describeFilter(&r.Filter)))
 	} else {
 		// p.Total is capped by --limit, so sum the per-target counts to get the number of all matching dead letters.
-		total, what := max(p.Total, sumOf(p.Targets)), terminal.Count(int(p.Total), "dead letter")
+		total := max(p.Total, sumOf(p.Targets))
+		what := terminal.Count(int(p.Total), "dead letter")
 		if total > p.Total {
 			what = fmt.Sprintf("the first %d of %d dead letters", p.Total, total)
 		}
@@ -90,7 +91,8 @@ func newReplayBar(w io.Writer) *replayBar { return &replayBar{Progress: terminal
 func (b *replayBar) show(r deadletter.Replay, now time.Time) {
 	done := r.Sent + r.Skipped
 	if b.began.IsZero() {
-		b.began, b.done = now, done
+		b.began = now
+		b.done = done
 	}
 	b.Show("%s", replayLine(r, done-b.done, now.Sub(b.began)))
 }

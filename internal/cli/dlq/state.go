@@ -147,12 +147,15 @@ func (change *stateChange) count(ctx context.Context, backend deadletter.Operati
 
 // preview prints how many dead letters the action would change. For ack, it counts error groups.
 func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, output string) error {
-	noun, field := "dead letter", "incidents"
+	noun := "dead letter"
+	field := "incidents"
 	n, err := change.count(ctx, backend, f)
 	if change.action == deadletter.Ack {
 		var groups []deadletter.Group
 		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
-		noun, field, n = "group", "groups", int64(len(groups))
+		noun = "group"
+		field = "groups"
+		n = int64(len(groups))
 	}
 	if err == nil && n == 0 {
 		change.explainMiss(ctx, c, backend, f)

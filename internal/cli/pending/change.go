@@ -75,9 +75,13 @@ func parseDue(at, after string, now time.Time) (time.Time, error) {
 	if (at == "") == (after == "") {
 		return time.Time{}, command.Usagef("give the new due time with either --at or --delay")
 	}
-	flag, text, parse := "--at", at, pendingfilter.Due
+	flag := "--at"
+	text := at
+	parse := pendingfilter.Due
 	if at == "" {
-		flag, text, parse = "--delay", after, pendingfilter.DueAfter
+		flag = "--delay"
+		text = after
+		parse = pendingfilter.DueAfter
 	}
 	due, err := parse(text, now)
 	if err != nil {

@@ -69,14 +69,16 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 // listPages returns up to q.Limit pending records, or all if q.Limit is 0. Each page of pending.MaxLimit records costs one read
 // of the source topics.
 func (s *session) listPages(ctx context.Context, q pending.Query, tell pending.Progress) (*pending.Listing, error) {
-	limit, all := cmp.Or(q.Limit, math.MaxInt), []pending.Record{}
+	limit := cmp.Or(q.Limit, math.MaxInt)
+	all := []pending.Record{}
 	for {
 		q.Limit = min(limit-len(all), pending.MaxLimit)
 		l, err := s.List(ctx, q, tell)
 		if err != nil {
 			return nil, err
 		}
-		if all = append(all, l.Records...); l.Next == "" || len(all) >= limit {
+		all = append(all, l.Records...)
+		if l.Next == "" || len(all) >= limit {
 			l.Records = all
 			return l, nil
 		}
@@ -168,9 +170,11 @@ func printRecordsCSV(w io.Writer, records []pending.Record) error {
 	rows := make([][]string, len(records))
 	for i := range records {
 		r := &records[i]
-		key, encoding := "", "null"
+		key := ""
+		encoding := "null"
 		if r.Key != nil {
-			key, encoding = *r.Key, string(r.KeyEncoding)
+			key = *r.Key
+			encoding = string(r.KeyEncoding)
 		}
 		rows[i] = []string{
 			r.Position.String(), string(r.State), terminal.CSVTime(r.Due), r.Target, key, encoding, strconv.FormatBool(r.KeyTruncated), r.Name, string(r.NameEncoding),

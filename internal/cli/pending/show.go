@@ -92,7 +92,9 @@ func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.
 }
 
 func printDetail(w io.Writer, d *pending.Detail) error {
-	state, attempt, now := d.State.Label(), "", d.Basis.At
+	state := d.State.Label()
+	attempt := ""
+	now := d.Basis.At
 	if d.Expired {
 		state += ", expired (it goes to the DLQ)"
 	}

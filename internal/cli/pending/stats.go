@@ -115,9 +115,11 @@ func histogramRows(s *pending.Stats) (rows [][]string) {
 		most = max(most, b.Count)
 	}
 	for _, b := range buckets {
-		from, relative := "earlier", ""
+		from := "earlier"
+		relative := ""
 		if !b.From.IsZero() {
-			from, relative = b.From.Local().Format(time.DateTime), terminal.Relative(b.From.Sub(s.Basis.At))
+			from = b.From.Local().Format(time.DateTime)
+			relative = terminal.Relative(b.From.Sub(s.Basis.At))
 		}
 		if b.Before.IsZero() {
 			relative += " or later"

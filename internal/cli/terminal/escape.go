@@ -24,7 +24,8 @@ func EscapeN(s string, limit int) string {
 	var b strings.Builder
 	n := 0
 	for _, c := range s {
-		if n++; n > limit {
+		n++
+		if n > limit {
 			b.WriteString("...")
 			break
 		}

@@ -68,8 +68,10 @@ func render(head []string, rows [][]string, formatLast func(string) string) stri
 	for _, cells := range append([][]string{head}, rows...) {
 		var row table.Row
 		for _, cell := range cells[:last] {
-			if cell = Escape(cell); text.StringWidth(cell) > maxAligned {
-				wide, cell = append(wide, cell), wideCell
+			cell = Escape(cell)
+			if text.StringWidth(cell) > maxAligned {
+				wide = append(wide, cell)
+				cell = wideCell
 			}
 			row = append(row, cell)
 		}
@@ -105,7 +107,8 @@ func lastColumnWidth(total int, head []string, rows [][]string) int {
 func Wrap(s string, width int) string {
 	words := strings.Fields(Escape(s))
 	if i := slices.IndexFunc(words, func(word string) bool { return text.StringWidth(word) > width }); i >= 0 {
-		before, after := strings.Join(words[:i], " "), strings.Join(words[i+1:], " ")
+		before := strings.Join(words[:i], " ")
+		after := strings.Join(words[i+1:], " ")
 		return strings.TrimSpace(Wrap(before, width) + "\n" + words[i] + "\n" + Wrap(after, width))
 	}
 	lines := strings.Split(text.WrapSoft(strings.Join(words, " "), width), "\n")

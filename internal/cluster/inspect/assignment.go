@@ -86,7 +86,8 @@ func membersOf(group kafka.GroupState, rules map[string]string) (members []Membe
 	for _, m := range group.Members {
 		member := Member{ID: m.ID, InstanceID: m.InstanceID, Host: m.Host}
 		if s := m.Subscription; s != nil {
-			member.Known, member.Upgraded = true, setup.Upgraded(s.Announced)
+			member.Known = true
+			member.Upgraded = setup.Upgraded(s.Announced)
 			for key, digest := range setup.AnnouncedRules(s.Announced) {
 				if ours, ok := rules[key]; ok && ours != digest {
 					member.Differs = append(member.Differs, key)

@@ -47,19 +47,22 @@ func (g *gatherer) collect(ctx context.Context, joined bool) error {
 		return err
 	}
 	defer g.fetcher.Close()
-	g.admin, g.commits = admin, map[string][]ownCommit{}
+	g.admin = admin
+	g.commits = map[string][]ownCommit{}
 	g.starts = map[progress.Source]*evidence.Facts{}
 	g.facts.Settings = Settings(g.config)
 	g.facts.Settings.Joined = joined
 	if g.full { // Only "scheduler check" warns of an unprotected HTTP listener. A running scheduler has already logged that warning.
-		g.facts.Settings.Listen, g.facts.Settings.Unprotected = g.config.HTTP.Listen, g.config.Unprotected()
+		g.facts.Settings.Listen = g.config.HTTP.Listen
+		g.facts.Settings.Unprotected = g.config.Unprotected()
 	}
 	g.facts.Machine = thisMachine()
 	if err := g.gather(ctx); err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			return fmt.Errorf("check the cluster: %w", cause)
 		}
-		g.facts.Unreachable, g.facts.LoginFailed = err.Error(), errors.Is(err, kafka.ErrLogin)
+		g.facts.Unreachable = err.Error()
+		g.facts.LoginFailed = errors.Is(err, kafka.ErrLogin)
 	}
 	return nil
 }

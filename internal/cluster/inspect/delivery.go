@@ -33,8 +33,10 @@ func (g *gatherer) delivery(ctx context.Context) error {
 		limited, cancel = context.WithTimeout(limited, probeTimeout)
 		defer cancel()
 		err := g.admin.ProbeTransactions(limited, t.Prefix+probeSuffix, t.Timeout)
-		t.Probed, t.Err = true, ErrText(err)
-		t.Forbidden, t.TooLong = errors.Is(err, kafka.ErrForbidden), errors.Is(err, kafka.ErrTransactionTimeout)
+		t.Probed = true
+		t.Err = ErrText(err)
+		t.Forbidden = errors.Is(err, kafka.ErrForbidden)
+		t.TooLong = errors.Is(err, kafka.ErrTransactionTimeout)
 	}
 	// If __transaction_state cannot be described, package preflight checks the brokers' settings for that topic instead.
 	if states, err := g.admin.DescribeTopics(ctx, transactionLog); err == nil {

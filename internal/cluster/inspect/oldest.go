@@ -45,7 +45,8 @@ func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (
 	if err != nil {
 		return Backlog{}, err
 	}
-	b, from := Backlog{id: states[topic].ID, sets: map[int32]*offset.Set{}, ends: map[int32]int64{}}, map[int32]int64{}
+	b := Backlog{id: states[topic].ID, sets: map[int32]*offset.Set{}, ends: map[int32]int64{}}
+	from := map[int32]int64{}
 	for p, log := range bounds {
 		at := int64(-1)
 		if c, ok := committed[topic][p]; ok && c.Offset <= log.End {
@@ -53,7 +54,8 @@ func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (
 			b.sets[p] = decodeCommit(b.id, c)
 			b.ends[p] = log.End
 		}
-		if at = max(at, log.Start); at < log.End {
+		at = max(at, log.Start)
+		if at < log.End {
 			from[p] = at
 		}
 	}

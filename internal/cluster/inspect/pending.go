@@ -53,7 +53,8 @@ func (g *gatherer) readProgress(ctx context.Context, topics []string) (why map[s
 		return nil, err
 	}
 	maps.Copy(g.bounds, bounds)
-	oldest, newest := map[string]map[int32]int64{}, map[string]map[int32]int64{}
+	oldest := map[string]map[int32]int64{}
+	newest := map[string]map[int32]int64{}
 	for topic := range bounds {
 		s := g.sourceNamed(topic)
 		first, last := g.keepCommits(s, committed[topic])
@@ -72,7 +73,8 @@ func (g *gatherer) readProgress(ctx context.Context, topics []string) (why map[s
 
 // keepCommits saves a source's commits, and returns the first and last offset that may be pending in each partition.
 func (g *gatherer) keepCommits(s *preflight.Source, committed map[int32]kafka.Committed) (first, last map[int32]int64) {
-	first, last = map[int32]int64{}, map[int32]int64{}
+	first = map[int32]int64{}
+	last = map[int32]int64{}
 	for p, b := range g.bounds[s.Name] {
 		if g.full {
 			g.keepCommit(s.Name, p, committed[p], b)

@@ -75,7 +75,8 @@ func (k *keySample) add(rec *delay.Record) {
 		return
 	}
 	name := placedName{string(rec.Key), string(effect.Name), rec.Partition}
-	if delete(k.pending, name); effect.Kind == delay.Cancels {
+	delete(k.pending, name)
+	if effect.Kind == delay.Cancels {
 		k.cancels = append(k.cancels, placement.Placed{Key: bytes.Clone(rec.Key), Partition: rec.Partition})
 	} else if req := sourcelog.Judge(k.source, k.parser, rec, k.progress); req.Refusal == nil && req.Due > k.now {
 		k.pending[name] = true

@@ -15,13 +15,15 @@ import (
 
 // progressTopic describes the progress topic. If the topic is missing, it tests whether a scheduler would be able to create it.
 func (g *gatherer) progressTopic(ctx context.Context) error {
-	c, name := g.config, g.config.ProgressTopic()
+	c := g.config
+	name := c.ProgressTopic()
 	wanted := progress.Wanted(g.progressCluster())
 	p := &preflight.ProgressTopic{
 		Topic: preflight.Topic{Name: name}, Required: c.RequiresProgressTopic(), Off: progressOff(c),
 		LeastSize: progress.LeastMessageBytes, Wanted: wanted.Configs,
 	}
-	if g.facts.Progress = p; p.Off != "" {
+	g.facts.Progress = p
+	if p.Off != "" {
 		return nil
 	}
 	states, err := g.admin.DescribeTopics(ctx, name)
@@ -29,7 +31,8 @@ func (g *gatherer) progressTopic(ctx context.Context) error {
 		return err
 	}
 	settings, why := g.configs(ctx, states)
-	p.Topic, p.Hidden = topicOf(name, states[name], settings[name], why[name]), errors.Is(states[name].Err, kafka.ErrForbidden)
+	p.Topic = topicOf(name, states[name], settings[name], why[name])
+	p.Hidden = errors.Is(states[name].Err, kafka.ErrForbidden)
 	if p.Missing {
 		p.NotCreated = g.notCreated(ctx, wanted.Topic(name))
 	}

@@ -72,9 +72,11 @@ func (s *ruleScan) unsure(rec *delay.Record) bool {
 	s.commit.Extended = s.commit.Extended || ref != nil && effect.Extended
 	tracker := s.commit.Tracker(rec.Offset)
 	s.source.MarkReread(tracker, s.set.Hold, s.parser, rec, &req, ref)
-	due, fromRules := req.Due, req.FromRules
+	due := req.Due
+	fromRules := req.FromRules
 	if ref != nil {
-		due, fromRules = offset.Refused, fromRules || ref.FromRules
+		due = offset.Refused
+		fromRules = fromRules || ref.FromRules
 	}
 	record := decide.Record{Record: rec, Request: &req, Refusal: ref, Copy: s.reader.CopyOf(rec, effect)}
 	if fate := decide.Held(decide.Situation{Hold: s.set.Hold, Offsets: tracker}, record).Fate; fate == offset.Kept || fate == offset.Dropped {

@@ -79,7 +79,9 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 		if one.extended {
 			g.facts.Settings.Use(preflight.FeatureHeaders)
 		}
-		switch first, p := s.Pending[k], one.oldest; {
+		first := s.Pending[k]
+		p := one.oldest
+		switch {
 		case p == nil && one.risk.Err == "":
 		case p == nil || p.Offset == first.Offset:
 			pending = append(pending, first)
@@ -149,7 +151,8 @@ func (s *scan) run(ctx context.Context, stream scheduler.Stream) {
 // readStream calls yield for each record, until yield returns false or the read reaches the log end
 // offset that the first batch reported. It closes the stream, and returns why the read failed, or "".
 func readStream(ctx context.Context, stream scheduler.Stream, yield func(*delay.Record) bool) (why string) {
-	end, read := int64(-1), 0
+	end := int64(-1)
+	read := 0
 	for b, err := range logread.Batches(ctx, stream) {
 		if err != nil {
 			return fmt.Sprintf("timed out after %d records", read)
@@ -162,7 +165,8 @@ func readStream(ctx context.Context, stream scheduler.Stream, yield func(*delay.
 				return ""
 			}
 		}
-		if read += len(b.Records); end < 0 {
+		read += len(b.Records)
+		if end < 0 {
 			end = b.LogEnd
 		}
 		if b.Next >= end {
@@ -195,7 +199,8 @@ func (s *scan) add(rec *delay.Record) {
 	if s.oldest == nil {
 		p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
 		if refused == nil {
-			p.Due, p.Target = safejson.Time(req.Due), req.Target
+			p.Due = safejson.Time(req.Due)
+			p.Target = req.Target
 		}
 		if !s.first.add(rec.Offset, name, p) {
 			s.oldest = new(p)
@@ -225,5 +230,6 @@ func (s *scan) finish() {
 			s.oldest = &r.value
 		}
 	}
-	s.first, s.atRisk = uncancelled[preflight.Pending]{}, uncancelled[int64]{}
+	s.first = uncancelled[preflight.Pending]{}
+	s.atRisk = uncancelled[int64]{}
 }

@@ -17,7 +17,8 @@ func Seats(group preflight.Group, id string, limited []string) (names []string, 
 	var ownName string
 	for _, m := range sharers(group.Members, limited) {
 		name := cmp.Or(m.InstanceID, m.ID)
-		if names = append(names, name); m.ID == id {
+		names = append(names, name)
+		if m.ID == id {
 			ownName = name
 		}
 	}

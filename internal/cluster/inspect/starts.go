@@ -138,9 +138,11 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 		f.FrameworkBelow = head.FrameworkBelow
 	}
 	gap := evidence.FindGap(*f)
-	start.Lost, start.Unaccounted = gap.Lost, gap.Unaccounted
+	start.Lost = gap.Lost
+	start.Unaccounted = gap.Unaccounted
 	d := evidence.Decide(*f)
-	start.Holds, start.Why = d.Action == evidence.Hold, d.Why
+	start.Holds = d.Action == evidence.Hold
+	start.Why = d.Why
 	start.OtherGroup = d.OtherGroup
 	return start
 }

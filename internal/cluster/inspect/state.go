@@ -15,7 +15,8 @@ import (
 )
 
 func (g *gatherer) stateTopic(ctx context.Context) error {
-	c, name := g.config, g.config.StateTopic()
+	c := g.config
+	name := c.StateTopic()
 	if !g.facts.Topics[name] && !c.UsesStateTopic() {
 		return nil
 	}
@@ -34,9 +35,13 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	if err != nil && ctx.Err() != nil {
 		return errOutOfTime
 	}
-	s.Hidden, s.Missing, s.ReadErr = errors.Is(err, state.ErrHidden), errors.Is(err, kafka.ErrUnknownTopic), ErrText(err)
-	g.pauses, g.resumes = pauses, resumes
-	if s.Paused = pausedTargets(pauses); s.Paused != nil {
+	s.Hidden = errors.Is(err, state.ErrHidden)
+	s.Missing = errors.Is(err, kafka.ErrUnknownTopic)
+	s.ReadErr = ErrText(err)
+	g.pauses = pauses
+	g.resumes = resumes
+	s.Paused = pausedTargets(pauses)
+	if s.Paused != nil {
 		g.facts.Settings.Use(preflight.FeaturePause)
 	}
 	return nil
@@ -58,6 +63,7 @@ func (g *gatherer) previousPauses(ctx context.Context) error {
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	previous, err := PreviousStates(ctx, g.admin, nil, g.config, g.sources, groups...)
-	g.facts.Previous, g.facts.PreviousErr = Undecided(previous, g.pauses, g.resumes), ErrText(err)
+	g.facts.Previous = Undecided(previous, g.pauses, g.resumes)
+	g.facts.PreviousErr = ErrText(err)
 	return nil
 }

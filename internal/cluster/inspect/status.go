@@ -11,7 +11,8 @@ import (
 
 // statusTopic describes the status topic. If the topic is missing, it tests whether a scheduler would be able to create it.
 func (g *gatherer) statusTopic(ctx context.Context) error {
-	c, name := g.config, g.config.StatusTopic()
+	c := g.config
+	name := c.StatusTopic()
 	if !c.Status.Enabled {
 		return nil
 	}
@@ -21,7 +22,8 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 	}
 	settings, why := g.configs(ctx, states)
 	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
-	if g.facts.Status = s; s.Missing {
+	g.facts.Status = s
+	if s.Missing {
 		s.NotCreated = g.notCreated(ctx, preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil))
 	}
 	return nil

@@ -55,7 +55,8 @@ func (p *BrokerProbe) Run(ctx context.Context) {
 			return
 		}
 		p.mu.Lock()
-		if p.err = err; err == nil {
+		p.err = err
+		if err == nil {
 			p.last = time.Now()
 			p.took = took
 		}

@@ -157,7 +157,8 @@ func (m *missedMonitor) poll(ctx context.Context, r sourceReader) {
 // watch updates m.topics from this process's partitions. It returns the topics in which this process has pending records with a
 // delay-name.
 func (m *missedMonitor) watch(now time.Time) []string {
-	named, local := map[string][]int32{}, map[delay.Position]bool{}
+	named := map[string][]int32{}
+	local := map[delay.Position]bool{}
 	for st := range m.partitions {
 		if st.NameBytes > 0 {
 			named[st.Topic] = append(named[st.Topic], st.Partition)
@@ -281,12 +282,14 @@ func (m *missedMonitor) lookUp(ctx context.Context, t *watchedTopic, requests []
 				return true
 			}
 			at := rest[0]
-			if rest = rest[1:]; at < 0 {
+			rest = rest[1:]
+			if at < 0 {
 				return s.end(now)
 			}
 			// If the delay-name is now at another offset, the pending record was either copied or replaced. Mark the suspect as
 			// unconfirmed, so that the method verify fetches the new record and finds out which.
-			s.record.Offset, s.proven = at, s.proven && at == s.record.Offset
+			s.proven = s.proven && at == s.record.Offset
+			s.record.Offset = at
 			return true
 		})
 		for i, req := range requests {
@@ -304,12 +307,14 @@ func (t *watchedTopic) trim() {
 	unproven := slices.DeleteFunc(slices.Clone(t.suspects), func(s suspect) bool { return s.proven })
 	slices.SortStableFunc(unproven, func(a, b suspect) int { return cmp.Compare(b.timestamp, a.timestamp) })
 	t.suspects = append(t.proven(), unproven...)
-	size, seen := 0, map[delay.Position]bool{}
+	size := 0
+	seen := map[delay.Position]bool{}
 	t.keep(func(s *suspect) bool {
 		if seen[s.record] || size >= maxSuspectBytes {
 			return false
 		}
-		seen[s.record], size = true, size+len(s.Key)+len(s.Name)+suspectBytes
+		seen[s.record] = true
+		size += len(s.Key) + len(s.Name) + suspectBytes
 		return true
 	})
 }
@@ -318,7 +323,8 @@ func (t *watchedTopic) trim() {
 // if that record has another key, or is not older than the cancel.
 func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTopic) {
 	source := m.source(t.name)
-	parser, left := delay.NewParser(t.name, source.Rules), maxProven-len(t.proven())
+	parser := delay.NewParser(t.name, source.Rules)
+	left := maxProven - len(t.proven())
 	t.keep(func(s *suspect) bool {
 		if s.proven || left <= 0 {
 			return true
@@ -326,7 +332,8 @@ func (m *missedMonitor) verify(ctx context.Context, r sourceReader, t *watchedTo
 		left--
 		err := r.sample(ctx, t.name, s.record.Partition, s.record.Offset, s.record.Offset+1, func(rec *delay.Record) {
 			req := sourcelog.Judge(source, parser, rec, r.progress(ctx, source, s.record))
-			s.proven, s.due = bytes.Equal(rec.Key, s.Key) && sourcelog.OriginOf(rec).Timestamp < s.timestamp, time.UnixMilli(req.Due)
+			s.proven = bytes.Equal(rec.Key, s.Key) && sourcelog.OriginOf(rec).Timestamp < s.timestamp
+			s.due = time.UnixMilli(req.Due)
 		})
 		return s.proven || err != nil
 	})
@@ -349,7 +356,8 @@ func (t *watchedTopic) describe() string {
 	}
 	// Prefer an example that the operator can still cancel.
 	s := misses[max(slices.IndexFunc(misses, func(s suspect) bool { return s.sent.IsZero() }), 0)]
-	what, state := "cancel", "is still pending"
+	what := "cancel"
+	state := "is still pending"
 	if s.kind == delay.Replaces {
 		what = "replacement"
 	}

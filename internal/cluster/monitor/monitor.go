@@ -81,7 +81,8 @@ type Set struct {
 
 // New creates the monitors and registers their metrics.
 func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
-	c, partitions := o.Config, o.Scheduler.Partitions
+	c := o.Config
+	partitions := o.Scheduler.Partitions
 	s := &Set{
 		o: o, log: log,
 		preflight: &preflightMonitor{

@@ -117,9 +117,12 @@ func (m *preflightMonitor) refresh(ctx context.Context) ([]preflight.Finding, er
 	findings, err := m.check(ctx, m.joined())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ended, m.latest.Running, m.latest.Err = time.Now(), false, err
+	m.ended = time.Now()
+	m.latest.Running = false
+	m.latest.Err = err
 	if err == nil {
-		m.latest.Findings, m.latest.At = findings, m.ended
+		m.latest.Findings = findings
+		m.latest.At = m.ended
 	}
 	return findings, err
 }

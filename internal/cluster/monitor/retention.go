@@ -142,7 +142,8 @@ func (m *retentionMonitor) known(key topicPartition) (oldestRecord, bool) {
 }
 
 func (m *retentionMonitor) margin(st *scheduler.PartitionStatus, now time.Time) (time.Duration, bool) {
-	oldest, retention := m.oldestOf(st), m.cache.Of(st.Topic)
+	oldest := m.oldestOf(st)
+	retention := m.cache.Of(st.Topic)
 	if oldest == nil || retention == 0 {
 		return 0, false
 	}
@@ -201,12 +202,14 @@ func (m *retentionMonitor) risk(st *scheduler.PartitionStatus, carry bool, reten
 	var why, fix string
 	switch {
 	case !carry:
-		why, fix = preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}.Describe(oldest, retention, now), ", or set sources[].carry: true"
+		why = preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}.Describe(oldest, retention, now)
+		fix = ", or set sources[].carry: true"
 	case st.Pending > 0 && st.Watermark < st.LogStart && !st.Rebuilding:
 		why = fmt.Sprintf("Kafka deleted offsets %d to %d before their pending records were carried, so those are at best in memory", st.Watermark, st.LogStart-1)
 		fix = " to protect the others"
 	case oldest != nil:
-		why, fix = preflight.CarryBehind(*oldest, retention, now), ", and look for the degraded reasons carry, rules_changed, held and hanging_transaction"
+		why = preflight.CarryBehind(*oldest, retention, now)
+		fix = ", and look for the degraded reasons carry, rules_changed, held and hanging_transaction"
 	}
 	if why == "" {
 		return ""

@@ -119,7 +119,8 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 		case <-tick.C:
 			topics = r.inUse()
 		case <-r.missed:
-			topics, retry = r.inUse(), carryRetry
+			topics = r.inUse()
+			retry = carryRetry
 		case <-carried:
 			topics = slices.DeleteFunc(r.inUse(), uncarried)
 		}
@@ -127,7 +128,8 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 		unknown := r.store(topics, settings, failed)
 		switch {
 		case len(slices.DeleteFunc(unknown, uncarried)) > 0:
-			carried, retry = time.After(retry), min(2*retry, carryRefresh)
+			carried = time.After(retry)
+			retry = min(2*retry, carryRefresh)
 		case c.Carries():
 			carried = time.After(carryRefresh)
 		}
@@ -162,7 +164,10 @@ func (r *RetentionCache) store(topics []string, settings map[string]map[string]s
 			}
 			continue
 		}
-		entry.known, entry.since, entry.err, entry.retention = true, time.Now(), "", 0
+		entry.known = true
+		entry.since = time.Now()
+		entry.err = ""
+		entry.retention = 0
 		if limited {
 			entry.retention = max(kept, time.Millisecond) // retention.ms=0 is a limit too, but 0 here means unlimited.
 		}

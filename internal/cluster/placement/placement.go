@@ -64,7 +64,8 @@ type Pair struct {
 func Cause(pairs []Pair, count int32) string {
 	fitting := slices.DeleteFunc(splits(count), func(s Split) bool {
 		return slices.ContainsFunc(pairs, func(p Pair) bool {
-			a, b := s.first.partition(p.Key), s.second.partition(p.Key)
+			a := s.first.partition(p.Key)
+			b := s.second.partition(p.Key)
 			return (a != p.A || b != p.B) && (a != p.B || b != p.A)
 		})
 	})
@@ -107,9 +108,11 @@ func Detect(sample []Placed, count int32) (_ Split, found bool) {
 // chance returns the probability that the sample fits s by coincidence: that every key, placed at random, would land in one of
 // the two partitions that s computes for it. It returns -1 if a key of the sample is in neither partition.
 func (s Split) chance(sample []Placed) float64 {
-	chance, seen := 1.0, map[string]bool{}
+	chance := 1.0
+	seen := map[string]bool{}
 	for _, p := range sample {
-		a, b := s.first.partition(p.Key), s.second.partition(p.Key)
+		a := s.first.partition(p.Key)
+		b := s.second.partition(p.Key)
 		switch {
 		case len(p.Key) == 0, seen[string(p.Key)] && (p.Partition == a || p.Partition == b): // librdkafka does not hash an empty key.
 			continue
@@ -118,7 +121,8 @@ func (s Split) chance(sample []Placed) float64 {
 		case a != b:
 			chance *= 2
 		}
-		chance, seen[string(p.Key)] = chance/float64(s.second.count), true
+		chance /= float64(s.second.count)
+		seen[string(p.Key)] = true
 	}
 	return chance
 }

@@ -102,7 +102,8 @@ func (m *Member) Announcement(ctx context.Context, newGroup bool) (pairs map[str
 	if assume && !m.isDecided() {
 		m.announce(true)
 	}
-	if pairs = setup.Announcement(m.config); m.announced {
+	pairs = setup.Announcement(m.config)
+	if m.announced {
 		pairs = setup.WithProgress(pairs)
 	}
 	return pairs, m.changed
@@ -165,7 +166,9 @@ func (m *Member) Run(ctx context.Context) {
 		return
 	}
 	began := time.Now()
-	for probe, pause := true, minPause; ; {
+	probe := true
+	pause := minPause
+	for {
 		timeout := checkTimeout
 		if !m.isDecided() && !m.config.RequiresProgressTopic() {
 			timeout = max(time.Until(began.Add(joinTimeout)), maxPause)
@@ -181,7 +184,8 @@ func (m *Member) Run(ctx context.Context) {
 		}
 		next := m.refresh()
 		if urgent := m.observe(err, time.Since(began) >= joinTimeout, time.Now()); urgent {
-			next, pause = min(next, pause), min(2*pause, maxPause)
+			next = min(next, pause)
+			pause = min(2*pause, maxPause)
 		} else {
 			pause = minPause
 		}
@@ -211,12 +215,16 @@ func (m *Member) pause(ctx context.Context, d time.Duration) bool {
 func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	capable, required, decided := m.capable.Load(), m.config.RequiresProgressTopic(), m.isDecided()
+	capable := m.capable.Load()
+	required := m.config.RequiresProgressTopic()
+	decided := m.isDecided()
 	if err != nil && capable && !isRefusal(err) {
 		return true // Keep using the progress topic during a broker outage. The source partitions report the outage themselves.
 	}
-	first, grace := m.problem == nil, min(lossGrace, m.refresh())
-	if m.problem = err; first {
+	first := m.problem == nil
+	grace := min(lossGrace, m.refresh())
+	m.problem = err
+	if first {
 		m.since = now
 	}
 	switch {
@@ -258,7 +266,8 @@ func (m *Member) observe(err error, overdue bool, now time.Time) (urgent bool) {
 func (m *Member) announce(capable bool) {
 	if m.announced != capable {
 		close(m.changed)
-		m.announced, m.changed = capable, make(chan struct{})
+		m.announced = capable
+		m.changed = make(chan struct{})
 	}
 }
 
@@ -295,7 +304,10 @@ func (m *Member) Troubles() []scheduler.Trouble {
 
 func (m *Member) trouble() string {
 	m.mu.Lock()
-	problem, capable, lost, decided := m.problem, m.capable.Load(), m.lost, m.isDecided()
+	problem := m.problem
+	capable := m.capable.Load()
+	lost := m.lost
+	decided := m.isDecided()
 	m.mu.Unlock()
 	switch {
 	case problem != nil && capable:

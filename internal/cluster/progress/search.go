@@ -133,7 +133,8 @@ func (s *search) run(ctx context.Context) error {
 func (s *search) backwards(ctx context.Context, b kafka.Bounds, read func(scheduler.Range) scheduler.Stream) error {
 	from := max(b.Start, b.Stable-searchRecords)
 	size := 0
-	for below, n := b.Stable, int64(firstWindow); below > from && size < searchBytes; n = min(2*n, maxWindow) {
+	below := b.Stable
+	for n := int64(firstWindow); below > from && size < searchBytes; n = min(2*n, maxWindow) {
 		r := scheduler.Range{From: max(below-n, from), Below: below}
 		w, err := readWindow(ctx, read(r), s.config.Group.ID)
 		if err != nil {

@@ -161,7 +161,8 @@ func (e examiner) backlog(ctx context.Context, topic string, groups []string) (b
 		return backlog{}, err
 	}
 	recent, why, err := e.admin.BoundsSince(ctx, time.Now().Add(-grace), topic)
-	if err = errors.Join(err, why[topic]); err != nil {
+	err = errors.Join(err, why[topic])
+	if err != nil {
 		return backlog{}, err
 	}
 	var b backlog

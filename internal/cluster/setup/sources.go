@@ -30,7 +30,9 @@ func NewSources(c *config.Config) (*Sources, error) {
 			if err != nil {
 				return nil, fmt.Errorf("sources[%d].retry: %w", i, err)
 			}
-			source.Policy, source.Attempts, policy = p, p.MaxAttempts, *p
+			source.Policy = p
+			source.Attempts = p.MaxAttempts
+			policy = *p
 			if err := s.addBreaker(&source, &src.Retry.Outage); err != nil {
 				return nil, fmt.Errorf("sources[%d].retry.outage: %w", i, err)
 			}
@@ -49,7 +51,8 @@ func (s *Sources) addBreaker(source *scheduler.Source, o *config.Outage) error {
 	if err != nil {
 		return err
 	}
-	source.Guard, source.CatchUp = g, o.CatchUp
+	source.Guard = g
+	source.CatchUp = o.CatchUp
 	s.Guards = append(s.Guards, g)
 	return nil
 }
@@ -108,7 +111,8 @@ func (s *Sources) Of(topic string) scheduler.Source {
 // The lower 32 bits hash the settings that decide due times and targets. The upper 32 bits hash the settings that
 // make a record invalid. Those include the list of all sources, because a source topic is not a valid target.
 func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint64 {
-	dues, refusals := fnv.New32a(), fnv.New32a()
+	dues := fnv.New32a()
+	refusals := fnv.New32a()
 	fmt.Fprintf(dues, "%v|%v|%+v", src.Delay, src.Base, policy)
 	if src.BusinessTopic != "" { // Hash this only if it is set, so that older commits' fingerprints stay valid.
 		fmt.Fprintf(dues, "|%q|%v", src.BusinessTopic, src.LadderDelays())

@@ -52,7 +52,9 @@ func (r Reader) EffectOf(rec *delay.Record) Effect {
 	switch {
 	case e.Copy:
 		c := decide.ReadCopy(rec, id, rec.Partition)
-		e.Origin, e.Of, e.Held = Origin{c.First, c.Timestamp}, c.Of, c.Held
+		e.Origin = Origin{c.First, c.Timestamp}
+		e.Of = c.Of
+		e.Held = c.Held
 		e.Misplaced = !c.Own
 	case e.Kind == delay.Controls:
 		if c, err := delay.ReadControl(rec); err == nil && c.For(id.String()) {

@@ -37,7 +37,8 @@ func (r *Rebuild) Rewind() { r.tracker = nil }
 
 // Tracker returns the tracker in which to look up the record at an offset.
 func (r *Rebuild) Tracker(at int64) *offset.Tracker {
-	if r.reads++; r.tracker == nil || r.reads%trackerReads == 0 {
+	r.reads++
+	if r.tracker == nil || r.reads%trackerReads == 0 {
 		r.Restart(at)
 	}
 	if r.Extended {

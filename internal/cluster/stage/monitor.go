@@ -157,7 +157,8 @@ func (m *Monitor) Stages() []Stage {
 		}
 		i := slices.IndexFunc(all, func(s Stage) bool { return s.Topic == st.Topic })
 		if i < 0 {
-			i, all = len(all), append(all, sourceStage(m.sources, st.Topic))
+			i = len(all)
+			all = append(all, sourceStage(m.sources, st.Topic))
 		}
 		all[i].add(&st)
 	}
@@ -172,7 +173,8 @@ func (s *Stage) add(st *scheduler.PartitionStatus) {
 	}
 	s.Waiting = &waiting
 	if at := safejson.Time(st.OldestRetry); st.OldestRetry != 0 && (s.Oldest == nil || at.Before(*s.Oldest)) {
-		s.Oldest, s.LastError = &at, st.LastError
+		s.Oldest = &at
+		s.LastError = st.LastError
 	}
 }
 

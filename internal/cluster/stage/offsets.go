@@ -39,7 +39,8 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 		}
 		var end, kept int64
 		for _, b := range bounds {
-			end, kept = end+b.End, kept+b.End-b.Start
+			end += b.End
+			kept += b.End - b.Start
 		}
 		s.EndOffset = &end
 		switch s.Stage {
@@ -78,7 +79,8 @@ func (v *offsets) lags(ctx context.Context, admin *kafka.Admin, stages []Stage, 
 			}
 			s.Groups = append(s.Groups, GroupLag{group, lag.Offsets})
 			if s.Waiting == nil || lag.Offsets > *s.Waiting {
-				s.Waiting, v.next[s.Topic] = &lag.Offsets, lag.Next
+				s.Waiting = &lag.Offsets
+				v.next[s.Topic] = lag.Next
 			}
 		}
 	}

@@ -92,7 +92,8 @@ func filter(stages []Stage, topics []string) ([]Stage, error) {
 		found := false
 		for i := range stages {
 			if s := &stages[i]; s.Topic == name || s.Business == name {
-				found, wanted = true, append(wanted, s.Business)
+				found = true
+				wanted = append(wanted, s.Business)
 			}
 		}
 		if !found {

@@ -58,7 +58,8 @@ type GroupLag struct {
 // find returns a Stage for each topic in names that is a source, or a source's business, redelivery or dead-letter topic. It
 // includes a source's dead-letter topic even if that does not exist yet.
 func find(sources *setup.Sources, names []string) []Stage {
-	exists, known := map[string]bool{}, map[[2]string]bool{}
+	exists := map[string]bool{}
+	known := map[[2]string]bool{}
 	for _, name := range names {
 		exists[name] = true
 	}

@@ -37,7 +37,8 @@ func (v *Survey) Read(ctx context.Context, admin *kafka.Admin, sources *setup.So
 }
 
 func (v *Survey) addRates(stages []Stage, now time.Time) {
-	ends, span := map[string]int64{}, now.Sub(v.readAt)
+	ends := map[string]int64{}
+	span := now.Sub(v.readAt)
 	for i := range stages {
 		s := &stages[i]
 		if s.EndOffset == nil {
@@ -49,5 +50,6 @@ func (v *Survey) addRates(stages []Stage, now time.Time) {
 			s.Rate = new(float64(*s.EndOffset-before) / span.Seconds())
 		}
 	}
-	v.ends, v.readAt = ends, now
+	v.ends = ends
+	v.readAt = now
 }

@@ -102,7 +102,8 @@ func bodyOf(r *Report, shrink int) *body {
 func (b *body) addTroubles(all []scheduler.Trouble, limit int) {
 	seen := map[string]int{}
 	for _, t := range all {
-		if seen[t.Reason]++; seen[t.Reason] > limit {
+		seen[t.Reason]++
+		if seen[t.Reason] > limit {
 			continue
 		}
 		if t.Reason == scheduler.DegradedNameCollision {
@@ -120,7 +121,8 @@ func (b *body) addPartitions(all []Partition) {
 		key := [3]string{p.Topic, p.Phase, p.Progress}
 		at, ok := index[key]
 		if !ok {
-			at, index[key] = len(b.Partitions), len(b.Partitions)
+			at = len(b.Partitions)
+			index[key] = at
 			b.Partitions = append(b.Partitions, partitionRows{Topic: p.Topic, Phase: p.Phase, Progress: p.Progress})
 		}
 		b.Partitions[at].Rows = append(b.Partitions[at].Rows, p.row())
@@ -145,7 +147,10 @@ func (p *Partition) row() []int64 {
 	}
 	if h := p.Held; h != nil {
 		row[colFlags] |= flagHeld
-		row[colHeldRecords], row[colHeldFrom], row[colHeldBelow], row[colHeldDue] = h.Records, h.From, h.Below, h.Due
+		row[colHeldRecords] = h.Records
+		row[colHeldFrom] = h.From
+		row[colHeldBelow] = h.Below
+		row[colHeldDue] = h.Due
 	}
 	for i, bounds := range columnBounds {
 		row[i] = min(max(row[i], bounds[0]), bounds[1])

@@ -62,29 +62,34 @@ func newForecaster(count func(context.Context) (*figures.Forecast, error)) *fore
 // briefly for it. It returns nil if there is no recent count for exactly this set of partitions.
 func (f *forecaster) get(ctx context.Context, partitions []Partition, watched bool) *figures.Forecast {
 	now := fingerprint{ahead: wall.Offset()}
-	pending, rebuilding := 0, 0
+	pending := 0
+	rebuilding := 0
 	for i := range partitions {
 		p := &partitions[i]
 		owned := maphash.Comparable(f.seed, partitionKey{p.Topic, p.Partition})
 		now.owned += owned
 		now.state += maphash.Comparable(f.seed, [...]int64{int64(owned), int64(p.Pending), int64(p.Overdue), int64(p.Limited), p.LogEnd, p.RebuildRecords})
-		if pending += p.Pending; p.Rebuilding {
+		pending += p.Pending
+		if p.Rebuilding {
 			rebuilding++
 		}
 	}
 	if pending == 0 {
 		empty := figures.NewForecast(wall.Now())
-		empty.Partitions, empty.Incomplete = len(partitions), rebuilding
+		empty.Partitions = len(partitions)
+		empty.Incomplete = rebuilding
 		return empty
 	}
 	f.mu.Lock()
 	if f.counting == nil && f.last.outdated(now, watched) {
-		f.wanted, f.counting = now, make(chan struct{})
+		f.wanted = now
+		f.counting = make(chan struct{})
 		wait.Signal(f.wake)
 	}
 	counting := f.counting
 	f.mu.Unlock()
-	if limit := forecastWait; counting != nil {
+	if counting != nil {
+		limit := forecastWait
 		if watched {
 			limit = watchedWait
 		}

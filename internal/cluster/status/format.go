@@ -178,20 +178,23 @@ func clean(text string, limit int) string {
 
 // cleanText applies clean to all text in b, in place.
 func (b *body) cleanText() {
-	names, texts := []*string{&b.Host, &b.Listen, &b.Version, &b.Store}, []*string{&b.NotReady, &b.Cache.Failure, &b.Cache.Shortage}
+	names := []*string{&b.Host, &b.Listen, &b.Version, &b.Store}
+	texts := []*string{&b.NotReady, &b.Cache.Failure, &b.Cache.Shortage}
 	if d := b.DeadLetters; d != nil {
 		texts = append(texts, &d.Err, &d.Behind)
 	}
 	for i := range b.Troubles {
 		t := &b.Troubles[i]
-		names, texts = append(names, &t.Reason, &t.Subject), append(texts, &t.Detail)
+		names = append(names, &t.Reason, &t.Subject)
+		texts = append(texts, &t.Detail)
 	}
 	for i := range b.Partitions {
 		names = append(names, &b.Partitions[i].Phase, &b.Partitions[i].Progress)
 	}
 	for i := range b.Lanes {
 		l := &b.Lanes[i]
-		names, texts = append(names, &l.Target, &l.State), append(texts, &l.Error, &l.LastError)
+		names = append(names, &l.Target, &l.State)
+		texts = append(texts, &l.Error, &l.LastError)
 	}
 	for i := range b.Outages {
 		names = append(names, &b.Outages[i].Target)
@@ -221,7 +224,8 @@ func (b *body) cleanText() {
 		}
 	}
 	for target, p := range b.Pauses {
-		p.By, p.Reason = clean(p.By, maxText), clean(p.Reason, maxText)
+		p.By = clean(p.By, maxText)
+		p.Reason = clean(p.Reason, maxText)
 		b.Pauses[target] = p
 	}
 	for _, s := range names {

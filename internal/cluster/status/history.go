@@ -82,7 +82,8 @@ func (h *history) points(only string, now time.Time) (points []Point) {
 		if n >= stepOf(now) || n < stepOf(now.Add(-historyFor)) {
 			continue
 		}
-		pending, generation := map[int32]int64{}, int32(-1<<31)
+		pending := map[int32]int64{}
+		generation := int32(-1 << 31)
 		periods = periods[:0]
 		for process, s := range h.steps[n] {
 			if only != "" && process != only {
@@ -116,10 +117,13 @@ func since(to, from *figures.Period) figures.Period {
 // sumPeriods adds up the counts of several processes. Their periods differ in length, so the result's Length is chosen such that
 // its records per second equal the sum of the processes' records per second.
 func sumPeriods(all []figures.Period, end time.Time) figures.Period {
-	sum, rate := figures.Period{End: end}, 0.0
+	sum := figures.Period{End: end}
+	rate := 0.0
 	for i := range all {
 		p := &all[i]
-		sum.Length, sum.Forwarded, sum.DeadLettered = max(sum.Length, p.Length), sum.Forwarded+p.Forwarded, sum.DeadLettered+p.DeadLettered
+		sum.Length = max(sum.Length, p.Length)
+		sum.Forwarded += p.Forwarded
+		sum.DeadLettered += p.DeadLettered
 		rate += p.ForwardedPerSecond() + p.DeadLetteredPerSecond()
 		for b, n := range p.Within {
 			sum.Within[b] += n

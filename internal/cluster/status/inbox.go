@@ -66,12 +66,14 @@ func newInbox(group string, end int64) *inbox {
 // add parses one record of the status topic. It updates the writer's latest report and the history, or notes why the record is
 // ignored.
 func (in *inbox) add(rec *delay.Record) {
-	live, at := rec.Offset >= in.end, time.UnixMilli(rec.Timestamp).UTC()
+	live := rec.Offset >= in.end
+	at := time.UnixMilli(rec.Timestamp).UTC()
 	if !rec.AppendTime {
 		// The timestamp was set by the producer, as on the embedded broker, and cannot be trusted. Use the arrival time instead
 		// if the record has just been written, or if its timestamp is in the future.
 		now := cmp.Or(in.clock.now(), time.Now().UTC())
-		if in.clock.observe(now, false); live || at.After(now) {
+		in.clock.observe(now, false)
+		if live || at.After(now) {
 			at = now
 		}
 	}
@@ -106,10 +108,12 @@ func (in *inbox) keep(r *received) {
 		in.lastDLQ = max(in.lastDLQ, r.offset)
 	}
 	if old := in.latest[r.reporter()]; old != nil {
-		r.first, r.verified = old.first, old.verified
+		r.first = old.first
+		r.verified = old.verified
 		in.remove(old)
 	}
-	in.latest[r.reporter()], in.bytes = r, in.bytes+r.bytes
+	in.latest[r.reporter()] = r
+	in.bytes += r.bytes
 	for len(in.latest) > maxProcesses || in.bytes > maxInboxBytes {
 		// Evict the oldest report whose writer is not known to be a group member. If there is none, evict the oldest of all.
 		var worst *received
@@ -132,7 +136,8 @@ func (in *inbox) reject(why rejection, at time.Time) {
 		why.member = "" // Count by reason alone. That bounds the map, because there are only a few reasons.
 	}
 	all := in.rejected[why]
-	if all.count++; at.After(all.last) {
+	all.count++
+	if at.After(all.last) {
 		all.last = at
 	}
 	in.rejected[why] = all
@@ -185,15 +190,18 @@ func (c *brokerClock) observe(at time.Time, live bool) (back time.Duration) {
 	case !c.live:
 		now = at
 	case c.last.Sub(at) > time.Second:
-		back, now = now.Sub(at), at
+		back = now.Sub(at)
+		now = at
 	default:
 		// The timestamp is behind the estimate: either the record was delayed, or the local clock runs fast. Move the estimate
 		// back by at most 1% of the elapsed time. That corrects a fast clock, while one delayed record changes little.
 		now = now.Add(-min(now.Sub(at), time.Since(c.read)/100))
 	}
-	c.at, c.read = now, time.Now()
+	c.at = now
+	c.read = time.Now()
 	if live {
-		c.last, c.live = at, true
+		c.last = at
+		c.live = true
 	}
 	return back
 }

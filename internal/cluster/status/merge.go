@@ -63,7 +63,8 @@ func merge(in inputs) *View {
 		v.Unreachable = fmt.Sprintf("the coordinator of group %s has not answered for %v", in.group, age.Round(time.Second))
 	}
 	if v.Unreachable == "" {
-		v.Local, v.Loading = in.local, d.asked.IsZero() || in.inbox == nil && in.local == ""
+		v.Local = in.local
+		v.Loading = d.asked.IsZero() || in.inbox == nil && in.local == ""
 		v.Loading = v.Loading || in.loadingPauses
 	}
 	if len(d.Members) == 0 {
@@ -91,7 +92,8 @@ func (m *merger) addMembers() {
 		}
 		switch {
 		case g.Subscription != nil && !setup.WritesStatus(g.Subscription.Announced):
-			member.State, member.Why = Old, "it writes no reports: upgrade it, if it is a scheduler of version 0.2.0 or older"
+			member.State = Old
+			member.Why = "it writes no reports: upgrade it, if it is a scheduler of version 0.2.0 or older"
 		case m.inbox == nil:
 			member.Why = "its reports cannot be read without the status topic"
 		}
@@ -110,16 +112,20 @@ func shortID(id string) string {
 
 // addReports attaches each group member's latest report to the view. It also lists the processes that run only the DLQ service.
 func (m *merger) addReports() {
-	in, v := m.inbox, m.view
+	in := m.inbox
+	v := m.view
 	in.expire(m.members)
-	now, strangers := in.clock.now(), map[string]bool{}
-	if v.history = in.history; in.clock.live {
+	now := in.clock.now()
+	strangers := map[string]bool{}
+	v.history = in.history
+	if in.clock.live {
 		v.Now = now
 	}
 	described := now.Add(-time.Since(m.description.asked))
 	// Take the processes in the order of their first reports. If two claim the same member id, the newer process is then ignored.
 	for _, r := range slices.SortedFunc(maps.Values(in.latest), func(a, b *received) int { return cmp.Compare(a.first, b.first) }) {
-		member, age := m.members[r.Member], max(now.Sub(r.at), 0)
+		member := m.members[r.Member]
+		age := max(now.Sub(r.at), 0)
 		switch {
 		case m.self != nil && r.reporter() == m.self.reporter():
 			r.verified = true
@@ -153,25 +159,31 @@ func (m *merger) addReports() {
 	for why, r := range in.rejected {
 		m.ignored[why] += r.count
 		if member := m.members[why.member]; member != nil && member.State == Silent && now.Sub(r.last) < SilentAfter {
-			member.State, member.Why = Unreadable, why.reason
+			member.State = Unreadable
+			member.Why = why.reason
 		}
 	}
 }
 
 func (m *merger) attach(member *Member, r *received, age time.Duration) {
-	member.Report, member.Age = r.Report, age
+	member.Report = r.Report
+	member.Age = age
 	switch {
 	case r.Stopped:
-		member.State, member.Why = Stopped, "it has stopped; the group waits up to group.session_timeout for its restart"
+		member.State = Stopped
+		member.Why = "it has stopped; the group waits up to group.session_timeout for its restart"
 	case age >= SilentAfter:
 		member.State = Silent
 		member.Why = fmt.Sprintf("its last report is %v old: it has crashed, hangs, or cannot reach Kafka", age.Round(time.Second))
 	case !m.inbox.clock.live || r.untimed:
 		// The broker's current time is not known yet, so even the newest report may be old. Show the view as loading until a new
 		// record arrives, or until the report counts as too old.
-		member.State, member.Why, m.view.Loading = Silent, "the age of its report is not known yet", m.view.Unreachable == ""
+		member.State = Silent
+		member.Why = "the age of its report is not known yet"
+		m.view.Loading = m.view.Unreachable == ""
 	default:
-		member.State, member.Why = Reporting, ""
+		member.State = Reporting
+		member.Why = ""
 	}
 }
 
@@ -184,7 +196,10 @@ func (m *merger) addSelf() {
 	if known := m.members[clean(r.Member, maxName)]; known != nil {
 		self = *known
 	}
-	self.Self, self.State, self.Why, self.Report = true, Reporting, m.selfErr, r
+	self.Self = true
+	self.State = Reporting
+	self.Why = m.selfErr
+	self.Report = r
 	if r.DLQOnly {
 		m.view.Services = append(m.view.Services, self)
 	} else {
@@ -195,8 +210,10 @@ func (m *merger) addSelf() {
 // addPartitions takes each partition's figures from exactly one member's report. In a stable group, that member is the owner
 // according to DescribeGroups. During a rebalance no owners are known, so the report with the latest generation wins.
 func (m *merger) addPartitions() {
-	v, d := m.view, &m.description
-	owners, stable := d.owners(), d.State == "Stable" && v.Unreachable == ""
+	v := m.view
+	d := &m.description
+	owners := d.owners()
+	stable := d.State == "Stable" && v.Unreachable == ""
 	var reporting []*Member
 	for _, member := range m.members {
 		if member.State == Reporting {
@@ -216,7 +233,8 @@ func (m *merger) addPartitions() {
 					m.ignored[rejection{member.ID, "the report lists partitions that are not assigned to this member"}] = 1
 				}
 			case !covered[key]:
-				p.Owner, covered[key] = member.ID, true
+				p.Owner = member.ID
+				covered[key] = true
 				v.Partitions = append(v.Partitions, p)
 			}
 		}

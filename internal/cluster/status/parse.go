@@ -27,7 +27,8 @@ var (
 // second line. Even after an error, h has the member id if that was readable.
 func parseHead(value []byte, group string) (h head, total figures.Period, rest []byte, err error) {
 	line, rest, _ := bytes.Cut(value, []byte("\n"))
-	if err = errMalformed; len(line) <= maxHead {
+	err = errMalformed
+	if len(line) <= maxHead {
 		err = json.Unmarshal(line, &h) // Unmarshal fills the other fields even if a newer format has changed one field's type.
 	}
 	h.Member = clean(h.Member, maxName)
@@ -93,7 +94,8 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 	}
 	for target, p := range b.Pauses {
 		v.require(delay.ValidTopic(target))
-		if p.Pause.Except = p.Except; r.Pauses == nil {
+		p.Pause.Except = p.Except
+		if r.Pauses == nil {
 			r.Pauses = state.Pauses{}
 		}
 		r.Pauses[target] = p.Pause
@@ -130,11 +132,13 @@ func (v *validator) time(t time.Time) time.Time {
 }
 
 func (v *validator) period(row []int64) (p figures.Period) {
-	if v.require(len(row) >= 3+len(p.Within)); v.failed {
+	v.require(len(row) >= 3+len(p.Within))
+	if v.failed {
 		return p
 	}
 	p.Length = time.Duration(v.within(row[0], maxMillis)) * time.Millisecond
-	p.Forwarded, p.DeadLettered = v.within(row[1], maxTotal), v.within(row[2], maxTotal)
+	p.Forwarded = v.within(row[1], maxTotal)
+	p.DeadLettered = v.within(row[2], maxTotal)
 	for i := range p.Within {
 		p.Within[i] = v.within(row[3+i], p.Forwarded)
 	}
@@ -144,7 +148,8 @@ func (v *validator) period(row []int64) (p figures.Period) {
 
 func (v *validator) partitions(sets []partitionRows) (all []Partition) {
 	for _, set := range sets {
-		if v.require(delay.ValidTopic(set.Topic) && len(all)+len(set.Rows) <= maxPartitions); v.failed {
+		v.require(delay.ValidTopic(set.Topic) && len(all)+len(set.Rows) <= maxPartitions)
+		if v.failed {
 			return nil
 		}
 		for _, short := range set.Rows {
@@ -177,11 +182,15 @@ func (v *validator) forecast(b *forecastBody) *figures.Forecast {
 		return nil
 	}
 	f := figures.NewForecast(v.time(b.At))
-	f.Incomplete, f.Pending, f.Due, f.TargetsEstimated = v.count(b.Incomplete), v.count(b.Pending), v.count(b.Due), b.Estimated
+	f.Incomplete = v.count(b.Incomplete)
+	f.Pending = v.count(b.Pending)
+	f.Due = v.count(b.Due)
+	f.TargetsEstimated = b.Estimated
 	for i, r := range f.Ranges() {
 		from := b.Ranges[i]
 		v.require(copy(r.Counts, from.Counts) == len(from.Counts))
-		r.Later, r.Estimated = v.count(from.Later), from.Estimated
+		r.Later = v.count(from.Later)
+		r.Estimated = from.Estimated
 		for _, n := range r.Counts {
 			v.count(n)
 		}

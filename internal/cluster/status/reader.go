@@ -63,7 +63,8 @@ func Read(ctx context.Context, c *config.Config) (*View, error) {
 // View implements Source.
 func (r *Reader) View(ctx context.Context) *View {
 	r.mu.Lock()
-	if r.viewed = time.Now(); r.watch == nil {
+	r.viewed = time.Now()
+	if r.watch == nil {
 		r.watch = &watch{config: r.config, self: r.self, recentOnly: r.recentOnly, began: r.viewed}
 		wait.Signal(r.wake)
 	}
@@ -105,7 +106,8 @@ func (r *Reader) Run(ctx context.Context) {
 		running.Go(func() { w.run(watching) })
 		for left := watchFor; left > 0 && wait.Sleep(ctx, left); {
 			r.mu.Lock()
-			if left = watchFor - time.Since(r.viewed); left <= 0 {
+			left = watchFor - time.Since(r.viewed)
+			if left <= 0 {
 				r.watch = nil
 			}
 			r.mu.Unlock()

@@ -113,7 +113,10 @@ func PartitionOf(st *scheduler.PartitionStatus, now time.Time) Partition {
 		p.Limited += n
 	}
 	if st.Rebuilding {
-		p.Rebuilding, p.RebuildShare, p.RebuildRecords, p.RebuildLeft = true, st.RebuildShare, st.RebuildRecords, st.RebuildLeft
+		p.Rebuilding = true
+		p.RebuildShare = st.RebuildShare
+		p.RebuildRecords = st.RebuildRecords
+		p.RebuildLeft = st.RebuildLeft
 	}
 	return p
 }

@@ -17,8 +17,12 @@ import (
 // that comes from a Source is already summed.
 func (v *View) Sum() {
 	v.sumPartitions()
-	v.Forecast, v.Pauses, v.Troubles, v.History = figures.NewForecast(v.Now), state.Pauses{}, nil, nil
-	v.Forecast.Partitions, v.Forecast.Incomplete = len(v.Partitions)+len(v.Uncovered), len(v.Uncovered)
+	v.Forecast = figures.NewForecast(v.Now)
+	v.Pauses = state.Pauses{}
+	v.Troubles = nil
+	v.History = nil
+	v.Forecast.Partitions = len(v.Partitions) + len(v.Uncovered)
+	v.Forecast.Incomplete = len(v.Uncovered)
 	targets := targetSet{}
 	var recent []figures.Period
 	for _, m := range slices.Concat(v.Members, v.Services) {
@@ -44,7 +48,8 @@ func (v *View) Sum() {
 		if whole && r.Forecast != nil {
 			addForecast(v.Forecast, r.Forecast, r.At.Add(m.Age))
 		} else if m.Totals.Partitions > 0 {
-			v.Forecast.Incomplete, v.Forecast.TargetsEstimated = v.Forecast.Incomplete+m.Totals.Partitions, true
+			v.Forecast.Incomplete += m.Totals.Partitions
+			v.Forecast.TargetsEstimated = true
 		}
 	}
 	v.Recent = sumPeriods(recent, v.Now)
@@ -76,10 +81,14 @@ func (v *View) sumPartitions() {
 	byID := map[string]*Member{}
 	for i := range v.Members {
 		m := &v.Members[i]
-		byID[m.ID], m.Assigned, m.Totals = m, 0, Totals{}
+		byID[m.ID] = m
+		m.Assigned = 0
+		m.Totals = Totals{}
 		if m.State == Reporting && m.Report != nil {
-			m.Totals.Used, m.Totals.Budget = m.Report.Used, m.Report.Budget
-			v.Totals.Used, v.Totals.Budget = v.Totals.Used+m.Report.Used, v.Totals.Budget+m.Report.Budget
+			m.Totals.Used = m.Report.Used
+			m.Totals.Budget = m.Report.Budget
+			v.Totals.Used += m.Report.Used
+			v.Totals.Budget += m.Report.Budget
 		}
 	}
 	for i := range v.Partitions {
@@ -99,7 +108,10 @@ func (v *View) sumPartitions() {
 
 func (t *Totals) add(p *Partition) {
 	t.Partitions++
-	t.Pending, t.Overdue, t.Limited, t.AtRisk = t.Pending+p.Pending, t.Overdue+p.Overdue, t.Limited+p.Limited, t.AtRisk+p.AtRisk
+	t.Pending += p.Pending
+	t.Overdue += p.Overdue
+	t.Limited += p.Limited
+	t.AtRisk += p.AtRisk
 	t.OverdueFor = max(t.OverdueFor, p.OverdueFor)
 	if p.Rebuilding {
 		t.Rebuilding++
@@ -107,10 +119,12 @@ func (t *Totals) add(p *Partition) {
 		t.RebuildLeft = max(t.RebuildLeft, p.RebuildLeft)
 	}
 	if p.Held != nil {
-		t.Holds, t.Held = t.Holds+1, t.Held+p.Held.Records
+		t.Holds++
+		t.Held += p.Held.Records
 	}
 	if p.MarginKnown && (!t.MarginKnown || p.Margin < t.Margin) {
-		t.Margin, t.MarginKnown = p.Margin, true
+		t.Margin = p.Margin
+		t.MarginKnown = true
 	}
 }
 
@@ -123,14 +137,20 @@ func addForecast(sum, f *figures.Forecast, now time.Time) {
 			passed += n
 		}
 	}
-	sum.Incomplete, sum.Pending, sum.Due = sum.Incomplete+f.Incomplete, sum.Pending+max(f.Pending-passed, 0), sum.Due+f.Due
+	sum.Incomplete += f.Incomplete
+	sum.Pending += max(f.Pending-passed, 0)
+	sum.Due += f.Due
 	sum.TargetsEstimated = sum.TargetsEstimated || f.TargetsEstimated
 	for k, from := range f.Ranges() {
-		to, skip := sum.Ranges()[k], passed
-		to.Later, to.Estimated = to.Later+from.Later, to.Estimated || from.Estimated
+		to := sum.Ranges()[k]
+		skip := passed
+		to.Later += from.Later
+		to.Estimated = to.Estimated || from.Estimated
 		shift := int(from.Start.Sub(to.Start) / to.Step)
 		for i, n := range from.Counts {
-			n, skip = max(n-skip, 0), max(skip-n, 0)
+			skipped := min(n, skip)
+			n -= skipped
+			skip -= skipped
 			if at := max(i+shift, 0); at < len(to.Counts) {
 				to.Counts[at] += n
 			} else {
@@ -156,7 +176,8 @@ func (s targetSet) addBacklogs(r *Report) {
 	if r.Forecast != nil {
 		for _, b := range r.Forecast.Targets {
 			t := s.get(b.Target)
-			t.Pending, t.Waiting = t.Pending+b.Pending, t.Waiting+b.Waiting
+			t.Pending += b.Pending
+			t.Waiting += b.Waiting
 		}
 	}
 }
@@ -169,10 +190,13 @@ func (s targetSet) addFailures(m *Member) {
 		t := s.get(o.Target)
 		before := cmp.Or(t.Outage, &monitor.Outage{})
 		if before.Out {
-			o.Out, o.Since, o.Share = true, before.Since, max(o.Share, before.Share)
+			o.Out = true
+			o.Since = before.Since
+			o.Share = max(o.Share, before.Share)
 		}
 		o.Waiting += before.Waiting
-		t.Outage, t.FailingOn = &o, append(t.FailingOn, m.Name)
+		t.Outage = &o
+		t.FailingOn = append(t.FailingOn, m.Name)
 	}
 }
 
@@ -180,15 +204,18 @@ func (s targetSet) addLane(m *Member, lane *forward.LaneStatus) {
 	name, partition, isolated := strings.Cut(lane.Target, "/")
 	t := s.get(name)
 	if at := lane.LastErrorAt; at != nil && at.After(t.LastErrorAt) {
-		t.LastError, t.LastErrorAt = lane.LastError, *at
+		t.LastError = lane.LastError
+		t.LastErrorAt = *at
 	}
 	if lane.Error == "" {
 		return
 	}
 	if lane.State != "parked" && lane.Error != lane.LastError { // The error is still occurring, as when a broker does not answer, so it gets the time of the report.
-		t.LastError, t.LastErrorAt = lane.Error, m.Report.At
+		t.LastError = lane.Error
+		t.LastErrorAt = m.Report.At
 	}
-	switch t.FailingOn = append(t.FailingOn, m.Name); {
+	t.FailingOn = append(t.FailingOn, m.Name)
+	switch {
 	case isolated:
 		t.Partitions = append(t.Partitions, partition)
 	case t.Failing == nil || lane.Since.Before(t.Failing.Since):
@@ -211,7 +238,8 @@ func (v *View) listTargets(targets targetSet) {
 		_, t.Paused = v.Pauses.Of(name)
 		t.PauseIgnoredBy = v.Ignoring(name)
 		slices.SortFunc(t.Partitions, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
-		t.Partitions, t.FailingOn = slices.Compact(t.Partitions), slices.Compact(t.FailingOn)
+		t.Partitions = slices.Compact(t.Partitions)
+		t.FailingOn = slices.Compact(t.FailingOn)
 		v.Targets = append(v.Targets, *t)
 		if t.Pending > 0 {
 			v.Forecast.Targets = append(v.Forecast.Targets, figures.Backlog{Target: name, Pending: t.Pending, Waiting: t.Waiting})

@@ -63,7 +63,8 @@ func (t *topicWriter) connect(ctx context.Context) (err error) {
 	if t.open != nil {
 		return nil
 	}
-	cluster, name := setup.Cluster(t.config, zap.NewNop()), t.config.StatusTopic()
+	cluster := setup.Cluster(t.config, zap.NewNop())
+	name := t.config.StatusTopic()
 	if t.open, err = kafka.NewWriter(ctx, cluster, name, MaxReport); !errors.Is(err, kafka.ErrUnknownTopic) {
 		return err
 	}

@@ -98,7 +98,9 @@ func (v *View) Select(id string) *View {
 		return nil
 	}
 	one := *v
-	one.Selected, one.Members, one.Services = m.ID, []Member{*m}, nil
+	one.Selected = m.ID
+	one.Members = []Member{*m}
+	one.Services = nil
 	one.Partitions = slices.DeleteFunc(slices.Clone(v.Partitions), func(p Partition) bool { return p.Owner != m.ID })
 	one.Uncovered = slices.DeleteFunc(slices.Clone(v.Uncovered), func(p Uncovered) bool { return p.Owner != m.ID })
 	one.Sum()

@@ -99,7 +99,10 @@ func (w *watch) run(ctx context.Context) {
 	}
 	for ctx.Err() == nil {
 		if err := w.follow(ctx, admin); err != nil && ctx.Err() == nil {
-			w.update(func() { w.inbox, w.topicErr = nil, explain(w.config.StatusTopic(), err) })
+			w.update(func() {
+				w.inbox = nil
+				w.topicErr = explain(w.config.StatusTopic(), err)
+			})
 			wait.Sleep(ctx, Interval)
 		}
 	}
@@ -277,7 +280,8 @@ func (r *backwardReader) readUntil(ctx context.Context, span time.Duration, size
 		if err := r.readChunk(ctx, chunk, size); err != nil {
 			return err
 		}
-		r.bounds.End, r.chunk = chunk.From, min(2*r.chunk, lastChunk)
+		r.bounds.End = chunk.From
+		r.chunk = min(2*r.chunk, lastChunk)
 	}
 	return nil
 }
@@ -301,7 +305,8 @@ func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, s
 		for i := range b.Records {
 			rec := &b.Records[i]
 			r.bytes += len(rec.Value) + recordOverhead
-			r.oldest, r.newest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp), max(r.newest, rec.Timestamp)
+			r.oldest = min(cmp.Or(r.oldest, rec.Timestamp), rec.Timestamp)
+			r.newest = max(r.newest, rec.Timestamp)
 		}
 		if r.bytes >= 2*size { // Allow twice the size limit before cutting a chunk short, because its newest records come last.
 			break

@@ -96,7 +96,9 @@ func (w *Writer) OmitStop() { w.omitStop.Store(true) }
 // report returns the process's current report. watched is true if a reader, such as a console page, is waiting for it.
 func (w *Writer) report(ctx context.Context, watched bool) *Report {
 	r := w.process.Report()
-	r.Group, r.Process, r.At = w.group, w.id, wall.Now().UTC()
+	r.Group = w.group
+	r.Process = w.id
+	r.At = wall.Now().UTC()
 	r.Forecast = w.forecaster.get(ctx, r.Partitions, watched)
 	r.Missing = w.missing.Among(w.neededTopics(r))
 	return r
@@ -127,14 +129,16 @@ func (w *Writer) Run(ctx, hurry context.Context) {
 	var last *Report // the last report written; nil if that write failed
 	var retryAt time.Time
 	for timer := time.NewTimer(0); ctx.Err() == nil; {
-		began, r := time.Now(), w.report(ctx, false)
+		began := time.Now()
+		r := w.report(ctx, false)
 		timer.Reset(Interval)
 		w.history.add(r.reporter(), began, sample{r.Total, headOf(r).Pending, r.Generation})
 		// A scheduler writes no report until it has a member id, because the status topic's readers would ignore it.
 		if w.topic != nil && (r.Member != "" || r.DLQOnly) && !time.Now().Before(retryAt) {
 			last = r
 			if err := w.write(writing, r); err != nil {
-				if last = nil; errors.As(err, new(refusal)) {
+				last = nil
+				if errors.As(err, new(refusal)) {
 					retryAt = time.Now().Add(w.retry)
 				}
 			}

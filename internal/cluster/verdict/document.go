@@ -154,7 +154,9 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 		d.Problems = append(d.Problems, ProblemDocument{p.Severity.Name(), p.Title, p.Reason, string(p.Remedy), p.Members, p.Parts, p.More})
 	}
 	if slices.ContainsFunc(reporting(v), func(m *status.Member) bool { return !isService(m) }) {
-		d.Totals, d.LastMinute, d.Due = newTotals(v.Totals), newActivity(v.Recent), newDue(v.Forecast)
+		d.Totals = newTotals(v.Totals)
+		d.LastMinute = newActivity(v.Recent)
+		d.Due = newDue(v.Forecast)
 	}
 	if letters := OpenDeadLetters(v); letters != nil {
 		d.OpenDeadLetters = &letters.Open
@@ -215,12 +217,15 @@ func newMember(v *status.View, m *status.Member) MemberDocument {
 		Name: m.Name, ID: m.ID, Role: RoleScheduler, State: string(m.State), Why: m.Why, Verdict: severity.verdict(), Summary: summary, Assigned: m.Assigned,
 	}
 	if m.Report != nil {
-		d.Version, d.ReportAge, d.Truncated = m.Report.Version, new(m.Age.Round(time.Millisecond).Seconds()), m.Report.Truncated
+		d.Version = m.Report.Version
+		d.ReportAge = new(m.Age.Round(time.Millisecond).Seconds())
+		d.Truncated = m.Report.Truncated
 	}
 	if isService(m) {
 		d.Role = RoleDLQ
 	} else if m.State == status.Reporting {
-		d.Totals, d.LastMinute = newTotals(m.Totals), newActivity(m.Report.Recent)
+		d.Totals = newTotals(m.Totals)
+		d.LastMinute = newActivity(m.Report.Recent)
 	}
 	for _, t := range v.Troubles {
 		if t.Member == m.Name && !slices.Contains(d.Degraded, t.Reason) {
@@ -237,7 +242,8 @@ func newTotals(t status.Totals) *Totals {
 func newActivity(p figures.Period) *Activity {
 	a := &Activity{Forwarded: p.Forwarded, ForwardedPerSecond: p.ForwardedPerSecond(), DeadLettered: p.DeadLettered, DeadLetteredPerSecond: p.DeadLetteredPerSecond()}
 	if p.Forwarded > 0 {
-		a.P50, a.P99 = &Lateness{p.P50.Bound.Seconds(), p.P50.Above}, &Lateness{p.P99.Bound.Seconds(), p.P99.Above}
+		a.P50 = &Lateness{p.P50.Bound.Seconds(), p.P50.Above}
+		a.P99 = &Lateness{p.P99.Bound.Seconds(), p.P99.Above}
 	}
 	return a
 }

@@ -55,9 +55,11 @@ func notReady(v *status.View) (problems []Problem) {
 		h := r.headline("A member", m.Report)
 		i := slices.IndexFunc(problems, func(p Problem) bool { return p.Title == h.Title })
 		if i < 0 {
-			i, problems = len(problems), append(problems, Problem{Severity: h.Severity, Title: h.Title, Remedy: h.Text, Link: toMembers})
+			i = len(problems)
+			problems = append(problems, Problem{Severity: h.Severity, Title: h.Title, Remedy: h.Text, Link: toMembers})
 		}
-		if problems[i].on(m.Name); h.Cause != "" {
+		problems[i].on(m.Name)
+		if h.Cause != "" {
 			problems[i].add(Part{Member: m.Name, Detail: h.Cause})
 		}
 	}
@@ -69,7 +71,8 @@ func notReady(v *status.View) (problems []Problem) {
 func unavailable(v *status.View, o Observer) (h Headline, is bool) {
 	current := reporting(v)
 	if kafka := o.Kafka; kafka.Lost {
-		since, effect := "since this process started", "Due records cannot be sent; they follow when Kafka is back."
+		since := "since this process started"
+		effect := "Due records cannot be sent; they follow when Kafka is back."
 		if !kafka.Last.IsZero() {
 			since = "for " + human.Duration(o.Now.Sub(kafka.Last).Round(time.Second))
 		}
@@ -109,7 +112,8 @@ func working(v *status.View, worst Severity) Headline {
 	const seeList = "The list below says why, and what to do."
 	current := reporting(v)
 	schedulers := slices.DeleteFunc(slices.Clone(current), isService)
-	records, whole := "Records", isComplete(v)
+	records := "Records"
+	whole := isComplete(v)
 	if v.Selected != "" || v.Local != "" && !whole {
 		records = "This member's records"
 	}

@@ -102,7 +102,8 @@ func limits(v *status.View, trusted bool) []Problem {
 		Severity: Info, Title: "Due records wait for a rate limit", Link: toTargets,
 		Remedy: "If they fall due faster than the limit allows, raise the rate in `targets.limits`.",
 	}
-	waiting, late := map[string]int{}, wasLate(v)
+	waiting := map[string]int{}
+	late := wasLate(v)
 	for i := range v.Targets {
 		t := &v.Targets[i]
 		waiting[t.Name] = t.Limited

@@ -143,7 +143,8 @@ func Judge(v *status.View, o Observer) Verdict {
 	if !down {
 		out.Headline = working(v, worst)
 	}
-	if out.Severity = worse(out.Severity, worst); !isComplete(v) {
+	out.Severity = worse(out.Severity, worst)
+	if !isComplete(v) {
 		out.Severity = worse(out.Severity, Unknown)
 	}
 	return out
@@ -168,10 +169,12 @@ func Member(v *status.View, m *status.Member) (Severity, string) {
 	case m.State != status.Reporting:
 		return Unknown, string(m.State)
 	}
-	severity, text := OK, "healthy"
+	severity := OK
+	text := "healthy"
 	note := func(s Severity, why string) {
 		if s.rank() < severity.rank() {
-			severity, text = s, why
+			severity = s
+			text = why
 		}
 	}
 	if r, is := readinessOf(m.Report); is {

@@ -39,7 +39,8 @@ func newChecks(all []preflight.Finding, kafkaLost bool) checks {
 			continue
 		}
 		g := &(*groups)[i]
-		if g.OtherCount++; g.OtherCount <= maxOthers {
+		g.OtherCount++
+		if g.OtherCount <= maxOthers {
 			g.Others = append(g.Others, f)
 		}
 	}

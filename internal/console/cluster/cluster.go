@@ -94,7 +94,8 @@ func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.
 		data.Self = data.Members[i].Name
 	}
 	all := partitions(&a.Value, data.Scope, data.Stable)
-	data.Partitions, data.Holds = f.apply(all, data.Scope.Selected), newHolds(all, c)
+	data.Partitions = f.apply(all, data.Scope.Selected)
+	data.Holds = newHolds(all, c)
 	if l := data.Local; l != nil {
 		if l.Check.At.IsZero() && l.Check.Err == nil {
 			p.CheckAgain()
@@ -123,7 +124,8 @@ func members(s *State, in *scope.Scope) (all []member) {
 	for _, p := range in.Processes {
 		m := member{Member: p, Joined: joined[p.ID], Host: strings.TrimPrefix(p.Address, "/")} // Kafka reports a host as "/10.0.0.1"
 		if p.Report != nil {
-			m.Host, m.Service = cmp.Or(m.Host, p.Report.Host), p.Report.DLQOnly
+			m.Host = cmp.Or(m.Host, p.Report.Host)
+			m.Service = p.Report.DLQOnly
 		}
 		all = append(all, m)
 	}

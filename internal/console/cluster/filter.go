@@ -51,7 +51,8 @@ func (f filter) apply(all []partition, member string) partitionList {
 			continue
 		}
 		l.Total++
-		local, attention := p.Member != nil && p.Member.Self, p.NeedsAttention()
+		local := p.Member != nil && p.Member.Self
+		attention := p.NeedsAttention()
 		if attention {
 			l.Attention++
 		}
@@ -62,7 +63,9 @@ func (f filter) apply(all []partition, member string) partitionList {
 	}
 	pages := max(1, (len(matches)+partitionsPerPage-1)/partitionsPerPage)
 	number := min(f.page, pages) // the list may have shrunk since the link was made
-	l.Matches, l.First, l.Last = len(matches), (number-1)*partitionsPerPage+1, min(number*partitionsPerPage, len(matches))
+	l.Matches = len(matches)
+	l.First = (number-1)*partitionsPerPage + 1
+	l.Last = min(number*partitionsPerPage, len(matches))
 	l.Rows = matches[l.First-1 : l.Last]
 	if number > 1 {
 		l.Previous = f.link(number - 1)

@@ -41,7 +41,8 @@ func partitions(a *inspect.Assignment, s *scope.Scope, stable bool) []partition 
 	}
 	for _, known := range a.Partitions {
 		p := row(known.Topic, known.Number)
-		p.Partition, p.Unowned = known, stable && known.Owner == ""
+		p.Partition = known
+		p.Unowned = stable && known.Owner == ""
 	}
 	for i := range s.Whole.Partitions {
 		r := &s.Whole.Partitions[i]
@@ -74,7 +75,10 @@ func partitions(a *inspect.Assignment, s *scope.Scope, stable bool) []partition 
 }
 
 func (p *partition) addReport(r *status.Partition) {
-	p.Report, p.Owner, p.Unowned, p.Hold = r, r.Owner, false, nil
+	p.Report = r
+	p.Owner = r.Owner
+	p.Unowned = false
+	p.Hold = nil
 	if r.Committed >= 0 {
 		p.Committed = r.Committed
 	}

@@ -57,7 +57,8 @@ func New(f *figures.Forecast, route string, query url.Values) View {
 	if at < 0 {
 		at = hour
 	}
-	s, r := spans[at], f.Ranges()[at]
+	s := spans[at]
+	r := f.Ranges()[at]
 	v := View{
 		Chart: web.Chart{Label: "Records due in the next " + s.name, Unit: "record"},
 		Range: s.name, Due: f.Due, Total: r.Total(), Later: r.Later, Estimated: r.Estimated,

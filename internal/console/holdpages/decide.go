@@ -62,11 +62,16 @@ func (v *decideView) count(counts pendingservice.HeldCounts) {
 	v.Warnings = pending.PauseWarnings(counts)
 	for i, h := range v.Holds.Held {
 		n, counted := counts[delay.Position{Topic: h.Topic, Partition: h.Partition}]
-		if v.Send, v.Drop = v.Send+n.Send, v.Drop+n.Drop; !counted {
-			v.Uncounted, v.Offsets = v.Uncounted+1, v.Offsets+max(h.Below-h.From, 0)
+		v.Send += n.Send
+		v.Drop += n.Drop
+		if !counted {
+			v.Uncounted++
+			v.Offsets += max(h.Below-h.From, 0)
 		}
 		if i < len(v.Rows) {
-			v.Rows[i].Counted, v.Rows[i].Send, v.Rows[i].Drop = counted, n.Send, n.Drop
+			v.Rows[i].Counted = counted
+			v.Rows[i].Send = n.Send
+			v.Rows[i].Drop = n.Drop
 		}
 	}
 	for _, d := range v.Holds.Decisions {

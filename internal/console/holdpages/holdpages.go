@@ -90,7 +90,8 @@ func (v *view) read(r *web.Request, s Service) bool {
 		return false
 	}
 	holds, err := s.Holds(r.Context(), caller(r), v.topics())
-	if v.Err = err; err != nil {
+	v.Err = err
+	if err != nil {
 		return false
 	}
 	v.Holds = holds
@@ -120,9 +121,11 @@ func (p pages) list(r *web.Request) (_ web.Response, err error) {
 	if v.view, err = newView(r); err != nil {
 		return nil, err
 	}
-	if v.read(r, p.service); v.Holds != nil {
+	v.read(r, p.service)
+	if v.Holds != nil {
 		all := v.Holds.Decisions
-		v.Decisions, v.MoreDecisions = all[:min(len(all), maxRows)], max(0, len(all)-maxRows)
+		v.Decisions = all[:min(len(all), maxRows)]
+		v.MoreDecisions = max(0, len(all)-maxRows)
 	}
 	return web.Page{Template: listTemplate, Section: web.Cluster, Title: "Held records", Data: v}, nil
 }

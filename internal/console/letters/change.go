@@ -81,7 +81,8 @@ func readChange(r *request) (*changePreview, error) {
 	if c.preview, err = readPreview(r, p); err != nil {
 		return c, err
 	}
-	switch c.action = actions[c.Name]; {
+	c.action = actions[c.Name]
+	switch {
 	case c.action == nil:
 		p.Complain("action", fmt.Errorf("is %.40q, must be ack, unack, resolve, discard or reopen", c.Name))
 	case c.groups != "" && (len(c.filter.Groups) == 0 || len(encode(&c.filter)) > 1):
@@ -91,10 +92,12 @@ func readChange(r *request) (*changePreview, error) {
 }
 
 func (c *changePreview) count(ctx context.Context, r *request) error {
-	c.Count, c.States = 0, nil
+	c.Count = 0
+	c.States = nil
 	if c.groups != "" {
 		found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: c.filter, States: []deadletter.GroupState{c.groups}, Limit: pageSize})
-		c.Count, c.Groups = found.Total, found.Groups
+		c.Count = found.Total
+		c.Groups = found.Groups
 		return err
 	}
 	for _, state := range c.records {
@@ -107,7 +110,8 @@ func (c *changePreview) count(ctx context.Context, r *request) error {
 		if err != nil {
 			return err
 		}
-		if c.Count += n; n > 0 {
+		c.Count += n
+		if n > 0 {
 			c.States = append(c.States, deadletter.Tally{Name: string(state), Count: n})
 		}
 	}

@@ -26,16 +26,21 @@ type editForm struct {
 	At    delay.Position
 	Draft deadletter.Draft
 
-	Text              string
-	Headers           []headerField
-	NewName, NewValue string
-	To, Note          string
-	Force             bool
-	MayRepeat         bool // the operator is asked to accept a duplicate
+	editOptions
+	Text      string
+	Headers   []headerField
+	MayRepeat bool // the operator is asked to accept a duplicate
 
 	Plan    *deadletter.Plan // the planned replay; nil until the review step
 	Problem string
 	MaxNote int
+}
+
+// editOptions are the edit form's fields that do not come from the record: a header to add, and how to replay.
+type editOptions struct {
+	NewName, NewValue string
+	To, Note          string
+	Force             bool
 }
 
 // headerField is one header in the edit form. Text is its original value; Value and Remove are the operator's input.
@@ -85,7 +90,8 @@ func (f *editForm) page(r *request, status int) web.Page {
 func (f *editForm) read(r *request, p parameters) *deadletter.Edit {
 	e := &deadletter.Edit{Headers: map[string]string{}}
 	if r.Form.Has("value") {
-		if f.Text = keepLineEndings(f.Draft.Text, r.Form.Get("value")); f.Text != f.Draft.Text || f.Draft.Locked != "" {
+		f.Text = keepLineEndings(f.Draft.Text, r.Form.Get("value"))
+		if f.Text != f.Draft.Text || f.Draft.Locked != "" {
 			e.Value = &f.Text
 		}
 		f.Draft.Locked = "" // Keep showing the operator's text, even if the Schema Registry has failed since the form was opened.
@@ -95,7 +101,8 @@ func (f *editForm) read(r *request, p parameters) *deadletter.Edit {
 		if typed := r.Form[headerParameter+h.Name]; len(typed) > 0 {
 			h.Value = typed[0]
 		}
-		switch h.Remove = slices.Contains(p.Values["remove"], h.Name); {
+		h.Remove = slices.Contains(p.Values["remove"], h.Name)
+		switch {
 		case h.Remove:
 			e.RemoveHeaders = append(e.RemoveHeaders, h.Name)
 		case h.Value != h.Text:
@@ -118,20 +125,26 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 			p.Take(name) // Mark the parameter as known; editForm.read parses it.
 		}
 	}
-	step, to, note, force := p.Text("step"), strings.TrimSpace(p.Text("to")), p.Text("note"), p.Text("force") == "true"
-	name, value := strings.TrimSpace(p.Text("new_name")), p.Text("new_value")
+	step := p.Text("step")
+	options := editOptions{
+		To:       strings.TrimSpace(p.Text("to")),
+		Note:     p.Text("note"),
+		Force:    p.Text("force") == "true",
+		NewName:  strings.TrimSpace(p.Text("new_name")),
+		NewValue: p.Text("new_value"),
+	}
 	again := p.Text(acceptParameter) == "true"
-	if len([]rune(note)) > maxNote {
+	if len([]rune(options.Note)) > maxNote {
 		p.Complain("note", errors.New("is too long: keep it to "+web.Plural(maxNote, "character")))
 	}
 	f, err := openEdit(ctx, r, p)
 	if err != nil {
 		return nil, err
 	}
-	f.To, f.Note, f.Force, f.NewName, f.NewValue = to, note, force, name, value
+	f.editOptions = options
 	request := deadletter.Request{
-		Filter: deadletter.Filter{Positions: []delay.Position{f.At}}, To: deadletter.Target{Topic: to}, Force: force,
-		By: r.Viewer.Name, Note: note, Edit: f.read(r, p),
+		Filter: deadletter.Filter{Positions: []delay.Position{f.At}}, To: deadletter.Target{Topic: options.To}, Force: options.Force,
+		By: r.Viewer.Name, Note: options.Note, Edit: f.read(r, p),
 	}
 	if step != stepReview && step != stepSend {
 		return f.page(r, http.StatusOK), nil
@@ -145,10 +158,12 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 		f.MayRepeat = true
 		return f.page(r, http.StatusConflict), nil
 	case isInvalid(err):
-		f.Plan, f.Problem = nil, strings.TrimPrefix(err.Error(), deadletter.ErrRequest.Error()+": ")
+		f.Plan = nil
+		f.Problem = strings.TrimPrefix(err.Error(), deadletter.ErrRequest.Error()+": ")
 		return f.page(r, http.StatusBadRequest), nil
 	case errors.Is(err, deadletter.ErrSchemas):
-		f.Plan, f.Problem = nil, err.Error()
+		f.Plan = nil
+		f.Problem = err.Error()
 		return f.page(r, http.StatusServiceUnavailable), nil
 	case errors.Is(err, deadletter.ErrRunning):
 		f.Problem = err.Error() + ". Wait for it or stop it"
@@ -161,7 +176,9 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send, again bool) (web.Response, error) {
 	plan, err := r.desk.Plan(ctx, request)
 	if err == nil && plan.Limited > 0 { // The record was replayed too often. Warn first; the next submit sends it anyway.
-		request.Force, f.Force, send = true, true, false
+		request.Force = true
+		f.Force = true
+		send = false
 		plan, err = r.desk.Plan(ctx, request)
 	}
 	switch {
@@ -191,13 +208,15 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 // keepLineEndings undoes a browser's conversion of every line ending to CRLF. Unchanged lines at the start and the end get
 // their original endings back. The lines between get the ending that is most common in the original.
 func keepLineEndings(original, posted string) string {
-	old, now := splitLines(original), splitLines(posted)
+	old := splitLines(original)
+	now := splitLines(posted)
 	same := func(a, b line) bool { return a.text == b.text && (a.ending == "") == (b.ending == "") }
 	usual := "\n"
 	if 2*strings.Count(original, "\r\n") > strings.Count(original, "\n") {
 		usual = "\r\n"
 	}
-	start, end := 0, 0
+	start := 0
+	end := 0
 	for start < min(len(old), len(now)) && same(old[start], now[start]) {
 		start++
 	}
@@ -232,7 +251,8 @@ func splitLines(text string) (lines []line) {
 		if strings.HasPrefix(text[from:], "\r\n") {
 			to++
 		}
-		lines, text = append(lines, line{text[:from], text[from:to]}), text[to:]
+		lines = append(lines, line{text[:from], text[from:to]})
+		text = text[to:]
 	}
 	return lines
 }

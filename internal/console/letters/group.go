@@ -92,15 +92,23 @@ func names(replay *deadletter.Replay, id deadletter.GroupID) bool {
 // the counts end. Each bar links to the dead letters of its period.
 func chartOf(p parameters, hours []deadletter.Tally, end time.Time, days bool) web.Chart {
 	chart := web.Chart{Label: "Dead letters in each of the last 24 hours", Unit: "dead letter", Bars: make([]web.Bar, deadletter.TrendHours)}
-	step, label, tick, ticks := time.Hour, "from Jan 2 15:04 UTC", "15:04", 6
+	step := time.Hour
+	label := "from Jan 2 15:04 UTC"
+	tick := "15:04"
+	ticks := 6
 	if days {
-		chart.Label, chart.Bars = "Dead letters on each of the last 30 days", make([]web.Bar, chartDays)
-		step, label, tick, end = day, "on Jan 2 (UTC)", "Jan 2", end.Add(-time.Hour).Truncate(day).Add(day)
+		chart.Label = "Dead letters on each of the last 30 days"
+		chart.Bars = make([]web.Bar, chartDays)
+		step = day
+		label = "on Jan 2 (UTC)"
+		tick = "Jan 2"
+		end = end.Add(-time.Hour).Truncate(day).Add(day)
 	}
 	start := end.Add(-time.Duration(len(chart.Bars)) * step).UTC()
 	for i := range chart.Bars {
 		from := start.Add(time.Duration(i) * step)
-		since, until := from.Format("2006-01-02 15:04"), from.Add(step).Format("2006-01-02 15:04")
+		since := from.Format("2006-01-02 15:04")
+		until := from.Add(step).Format("2006-01-02 15:04")
 		chart.Bars[i] = web.Bar{
 			Label: from.Format(label), Link: p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
 			Selected: p.Values.Get("since") == since && p.Values.Get("until") == until,

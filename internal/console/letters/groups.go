@@ -51,7 +51,8 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 		Query: p, Topics: r.topics(), Filtered: len(describe(&q.Filter)) > 0, Records: p.With(recordsRoute, "state", "", "sort", "", "page", ""),
 	}
 	page := r.page(groupsTemplate, "Dead letters", list)
-	if list.Invalid = p.End(); list.Invalid != nil {
+	list.Invalid = p.End()
+	if list.Invalid != nil {
 		page.Status = http.StatusBadRequest
 		return page, nil
 	}
@@ -65,7 +66,8 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 	if len(found.Groups) == 0 {
 		list.Miss = dlqfilter.ExplainNoGroups(ctx, r.desk, &q.Filter, q.States)
 	}
-	list.Total, list.Open = found.Total, found.Open
+	list.Total = found.Total
+	list.Open = found.Open
 	list.Pager = p.pager(groupsRoute, "page", q.Offset, pageSize, len(found.Groups), int64(q.Offset+pageSize) < found.Total)
 	// The link to an error group's page keeps the key and time filters, because they also apply to the
 	// records listed there. The other filters only select groups.

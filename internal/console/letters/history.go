@@ -26,7 +26,8 @@ type history struct {
 func showHistory(ctx context.Context, r *request) (web.Response, error) {
 	p := parametersOf(r.Form)
 	h := &history{Group: deadletter.GroupID(p.Text("group"))}
-	replaysFrom, decisionsFrom := p.offset("replays", historySize), p.offset("decisions", historySize)
+	replaysFrom := p.offset("replays", historySize)
+	decisionsFrom := p.offset("decisions", historySize)
 	if err := p.End(); err != nil {
 		return nil, err
 	}

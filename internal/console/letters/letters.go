@@ -165,13 +165,17 @@ func (r *request) failure(err error) (web.Response, error) {
 		o.Title = web.DeniedTitle
 		o.Fix = web.DeniedFix
 	case errors.Is(err, deadletter.ErrBrokers):
-		o.Title, o.Fix = "The brokers do not answer", "A replay needs Kafka. Check the brokers and the network."
+		o.Title = "The brokers do not answer"
+		o.Fix = "A replay needs Kafka. Check the brokers and the network."
 	case errors.Is(err, deadletter.ErrSchemas):
-		o.Title, o.Fix = "The Schema Registry does not answer", "An edit needs the record's schema. Check schema_registry.url and the network."
+		o.Title = "The Schema Registry does not answer"
+		o.Fix = "An edit needs the record's schema. Check schema_registry.url and the network."
 	case errors.Is(err, context.DeadlineExceeded):
-		o.Title, o.Fix = "The incident store did not answer in time", "Check the database. If this is a search, narrow it to a shorter time or one topic."
+		o.Title = "The incident store did not answer in time"
+		o.Fix = "Check the database. If this is a search, narrow it to a shorter time or one topic."
 	default:
-		o.Title, o.Fix = "The incident store is not available", "Check the database, or the disk of dead_letters.data_dir. New dead letters wait in their topics until it is back."
+		o.Title = "The incident store is not available"
+		o.Fix = "Check the database, or the disk of dead_letters.data_dir. New dead letters wait in their topics until it is back."
 	}
 	if r.Method == http.MethodPost {
 		return nil, &web.Problem{Status: http.StatusServiceUnavailable, Title: o.Title, Err: fmt.Errorf(

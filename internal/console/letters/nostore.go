@@ -33,7 +33,8 @@ func RoutesWithoutStore(group scope.Source) []web.Route {
 		}
 		page := web.Page{Template: disabledTemplate, Section: web.DeadLetters, Title: "Dead letters", Data: hosts}
 		if r.Method == http.MethodPost {
-			page.Status, page.Title = http.StatusConflict, "Nothing was changed"
+			page.Status = http.StatusConflict
+			page.Title = "Nothing was changed"
 		}
 		return page, nil
 	}

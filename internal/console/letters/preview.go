@@ -63,7 +63,8 @@ func readPreview(r *request, p parameters) (*preview, error) {
 	if len(r.PostForm) > 0 && v.filter.Snapshot == "" {
 		p.Add(errors.New("the form has no snapshot: open the preview again"))
 	}
-	v.Terms, v.Back = describe(&v.filter), backTo(v.filter)
+	v.Terms = describe(&v.filter)
+	v.Back = backTo(v.filter)
 	if pick != "" && pick != "all" && !p.Values.Has(pick) {
 		return v, errNothingTicked
 	}

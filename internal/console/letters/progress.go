@@ -118,7 +118,8 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.DiedAgain, s.DiedAgainUnknown = stored.DiedAgain, stored.DiedAgainUnknown
+		s.DiedAgain = stored.DiedAgain
+		s.DiedAgainUnknown = stored.DiedAgainUnknown
 	}
 	p := &progress{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
 	if errors.As(s.Err, new(*deadletter.RepeatError)) {
@@ -150,7 +151,9 @@ func stopReplay(ctx context.Context, r *request) (web.Response, error) {
 	}
 	to := web.Redirect{To: progressLink(s.ID)}
 	if _, err = r.desk.StopReplay(ctx, s.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
-		to.Notice, to.Warn, err = "Not stopped: "+err.Error()+".", true, nil
+		to.Notice = "Not stopped: " + err.Error() + "."
+		to.Warn = true
+		err = nil
 	}
 	return to, err
 }
@@ -174,7 +177,9 @@ func resumeReplay(ctx context.Context, r *request) (web.Response, error) {
 	to := web.Redirect{To: progressLink(v.ID)}
 	again := r.PostForm.Get(acceptParameter) == "true"
 	if _, err = r.desk.ResumeReplay(ctx, v.ID, r.Viewer.Name, again); errors.Is(err, deadletter.ErrRunning) {
-		to.Notice, to.Warn, err = "Not resumed: "+err.Error()+".", true, nil
+		to.Notice = "Not resumed: " + err.Error() + "."
+		to.Warn = true
+		err = nil
 	}
 	return to, err
 }

@@ -53,7 +53,8 @@ func showRecords(ctx context.Context, r *request) (web.Response, error) {
 }
 
 func listRecords(ctx context.Context, r *request, p parameters, route string, group deadletter.GroupID) (*recordList, error) {
-	f, order := p.recordFilter(wall.Now()), deadletter.Order{After: p.Text("after"), Most: pageSize}
+	f := p.recordFilter(wall.Now())
+	order := deadletter.Order{After: p.Text("after"), Most: pageSize}
 	if err := r.permit(&f); err != nil {
 		return nil, err
 	}
@@ -74,7 +75,8 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if err != nil {
 		return nil, err
 	}
-	list.Rows, list.Selection = found.Incidents, encode(&f)
+	list.Rows = found.Incidents
+	list.Selection = encode(&f)
 	if len(list.Rows) == 0 && order.After == "" {
 		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
 	}

@@ -78,12 +78,14 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 	if v.Plan, err = r.desk.Plan(ctx, v.request()); err != nil {
 		return err
 	}
-	v.Send, v.Targets = 0, nil
+	v.Send = 0
+	v.Targets = nil
 	for _, t := range v.Plan.Targets {
 		// Leave out records with no known target topic, unless the operator chose a target. For such records, t.Name holds an
 		// explanation instead of a topic name.
 		if delay.ValidTopic(t.Name) || v.To != "" {
-			v.Send, v.Targets = v.Send+t.Count, append(v.Targets, t)
+			v.Send += t.Count
+			v.Targets = append(v.Targets, t)
 		}
 	}
 	v.Unroutable = v.Plan.Total - v.Send
@@ -165,7 +167,9 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 		return v.show(ctx, r, http.StatusOK)
 	}
 	request := v.request()
-	request.By, request.Rate, request.Max = r.Viewer.Name, rate, v.seen
+	request.By = r.Viewer.Name
+	request.Rate = rate
+	request.Max = v.seen
 	if most > 0 {
 		request.Max = min(most, v.seen)
 	}

@@ -44,7 +44,8 @@ func parametersOf(form url.Values) parameters {
 func (p parameters) With(route string, pairs ...string) string {
 	values := maps.Clone(p.Values)
 	for i := 0; i+1 < len(pairs); i += 2 {
-		if values.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
+		values.Set(pairs[i], pairs[i+1])
+		if pairs[i+1] == "" {
 			values.Del(pairs[i])
 		}
 	}
@@ -76,10 +77,12 @@ func (p parameters) filterIn(states []string, now time.Time) deadletter.Filter {
 		Key: p.Optional("key"), Text: p.Text("text"), Replay: p.Text("replay"), DiedAgain: p.Text("again"),
 	}
 	if p.Text("hex") != "" {
-		form.Key, form.KeyHex = nil, form.Key
+		form.KeyHex = form.Key
+		form.Key = nil
 	}
 	for _, class := range p.Take("class") {
-		if class = strings.TrimSpace(class); class != "" {
+		class = strings.TrimSpace(class)
+		if class != "" {
 			form.Classes = append(form.Classes, class)
 		}
 	}
@@ -220,7 +223,8 @@ func (p parameters) offset(name string, size int) int {
 
 func (p parameters) pager(route, name string, offset, size, n int, more bool) pager {
 	g := pager{From: offset + 1, To: offset + n}
-	if page := offset/size + 1; more {
+	page := offset/size + 1
+	if more {
 		g.Next = p.With(route, name, strconv.Itoa(page+1))
 	}
 	if offset > 0 {

@@ -34,7 +34,8 @@ func (r *request) store() storeID { return storeID(r.desk.StoreID) }
 // checkStore refuses a form or link that carries the id of a different dead-letter store. A GET without a store id, such as a
 // URL typed by hand, is accepted.
 func (r *request) checkStore() error {
-	named, post := r.Form.Get(storeParameter), r.Method == http.MethodPost
+	named := r.Form.Get(storeParameter)
+	post := r.Method == http.MethodPost
 	switch err := dlqops.CheckStore(named, r.desk.StoreID); {
 	case post && named == "":
 		return web.Invalid(errors.New("the form names no incident store: open the preview again"))

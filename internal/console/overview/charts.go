@@ -21,13 +21,16 @@ type figureRow struct {
 
 func newFigureRow(v *status.View) figureRow {
 	f := figureRow{P50: bound(v.Recent.P50), P99: bound(v.Recent.P99), Late: verdict.IsLate(v.Recent), Overdue: verdict.IsOverdue(v.Totals)}
-	history, during := v.History, ""
+	history := v.History
+	during := ""
 	if len(history) == 0 {
 		history = []status.Point{{Period: v.Recent, Pending: v.Totals.Pending}}
 	} else if span := history[len(history)-1].End.Sub(history[0].End).Round(time.Minute); span > 0 {
 		during = " in the last " + web.Duration(span)
 	}
-	f.Pending.Label, f.Forwarded.Label, f.Lateness.Label = "Pending records"+during, "Forwarded records per second"+during, "99th percentile of lateness"+during
+	f.Pending.Label = "Pending records" + during
+	f.Forwarded.Label = "Forwarded records per second" + during
+	f.Lateness.Label = "99th percentile of lateness" + during
 	for i := range history {
 		p := &history[i]
 		f.Pending.Values = append(f.Pending.Values, float64(p.Pending))

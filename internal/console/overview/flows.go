@@ -56,9 +56,12 @@ type step struct {
 func newFlows(s *page, number int, chosenRange string) flows {
 	var f flows
 	survey := s.Survey
-	stages, counts := s.Stages, countSources(s.View)
-	if f.Err = survey.Err; f.Err == nil && !survey.Loading() && !s.Kafka.Lost {
-		f.Read, stages = survey.At, survey.Value
+	stages := s.Stages
+	counts := countSources(s.View)
+	f.Err = survey.Err
+	if f.Err == nil && !survey.Loading() && !s.Kafka.Lost {
+		f.Read = survey.At
+		stages = survey.Value
 	}
 	stages = slices.Clone(stages)
 	slices.SortStableFunc(stages, func(a, b stage.Stage) int {
@@ -71,7 +74,9 @@ func newFlows(s *page, number int, chosenRange string) flows {
 	businesses = slices.Compact(businesses)
 	pages := max(1, (len(businesses)+flowsPerPage-1)/flowsPerPage)
 	number = min(number, pages)
-	f.Total, f.First, f.Last = len(businesses), (number-1)*flowsPerPage+1, min(number*flowsPerPage, len(businesses))
+	f.Total = len(businesses)
+	f.First = (number-1)*flowsPerPage + 1
+	f.Last = min(number*flowsPerPage, len(businesses))
 	if number > 1 {
 		f.Previous = web.Link("", "range", chosenRange, "page", strconv.Itoa(number-1)) + "#flows"
 	}
@@ -124,9 +129,11 @@ func newStep(s *page, counts map[string]sourceCount, st *stage.Stage) step {
 		p.Link = web.Link("pending", "source", st.Topic)
 		switch c := counts[st.Topic]; {
 		case c.covered && c.uncovered:
-			p.Count, p.Unit = &c.pending, "or more pending"
+			p.Count = &c.pending
+			p.Unit = "or more pending"
 		case c.covered:
-			p.Count, p.Unit = &c.pending, "pending"
+			p.Count = &c.pending
+			p.Unit = "pending"
 		case !c.uncovered && s.Member != nil:
 			p.Unit = "no partition here"
 		}
@@ -136,12 +143,15 @@ func newStep(s *page, counts map[string]sourceCount, st *stage.Stage) step {
 	default:
 		p.Link = "targets"
 		if st.Waiting != nil {
-			p.Count, p.Unit = st.Waiting, "consumer lag"
+			p.Count = st.Waiting
+			p.Unit = "consumer lag"
 		} else if st.EndOffset != nil {
-			p.Count, p.Unit = st.EndOffset, "written"
+			p.Count = st.EndOffset
+			p.Unit = "written"
 		}
 		if _, paused := s.Pauses.Of(st.Topic); paused {
-			p.Severity, p.Badge = verdict.Warn, "paused"
+			p.Severity = verdict.Warn
+			p.Badge = "paused"
 		}
 	}
 	if s.Ignoring(st.Topic) != nil {
@@ -153,7 +163,10 @@ func newStep(s *page, counts map[string]sourceCount, st *stage.Stage) step {
 		p.Badge = "no access"
 	}
 	if st.Missing {
-		p.Severity, p.Badge, p.Count, p.Unit = verdict.Warn, "missing", nil, "no such topic"
+		p.Severity = verdict.Warn
+		p.Badge = "missing"
+		p.Count = nil
+		p.Unit = "no such topic"
 	}
 	p.Unit = cmp.Or(p.Unit, "not known")
 	return p
@@ -165,7 +178,9 @@ func (p *step) countDeadLetters(d *DeadLetters, st *stage.Stage) {
 	if d != nil && d.Err == nil {
 		for _, t := range d.Topics {
 			if t.Topic == st.Topic {
-				if p.Count, p.Unit = &t.Open, "open"; t.Open > 0 {
+				p.Count = &t.Open
+				p.Unit = "open"
+				if t.Open > 0 {
 					p.Severity = verdict.Warn
 				}
 				return
@@ -173,7 +188,8 @@ func (p *step) countDeadLetters(d *DeadLetters, st *stage.Stage) {
 		}
 	}
 	if st.Waiting != nil {
-		p.Count, p.Unit = st.Waiting, "in the topic"
+		p.Count = st.Waiting
+		p.Unit = "in the topic"
 	}
 }
 

@@ -76,7 +76,8 @@ func show(r *web.Request, p Process, group scope.Source) (web.Response, error) {
 	}
 	data := &page{State: p.Overview(r.Context()), Scope: scope.Of(r, group)}
 	observer := verdict.Observer{Trusted: r.Viewer.Trusted, Kafka: data.Kafka, Now: time.Now()}
-	data.Verdict, data.OpenLetters = verdict.Judge(data.View, observer), verdict.OpenDeadLetters(data.Whole)
+	data.Verdict = verdict.Judge(data.View, observer)
+	data.OpenLetters = verdict.OpenDeadLetters(data.Whole)
 	if data.Member != nil {
 		data.WholeVerdict = new(verdict.Judge(data.Whole, observer))
 	} else if !data.Kafka.Lost {

@@ -63,7 +63,9 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 }
 
 func (v *previewView) describe(plan *pending.Plan) {
-	v.Plan, v.Changeable, v.More = plan, plan.Changeable(), plan.Matched-int64(len(plan.Sample))
+	v.Plan = plan
+	v.Changeable = plan.Changeable()
+	v.More = plan.Matched - int64(len(plan.Sample))
 	confirmed := *v.selection
 	// If the preview lists every match, select the records by partition and offset, so that the result page can name any that are
 	// no longer pending. Keep a filter by delay-name, though: unlike offsets, a name also works in a mirrored topic.
@@ -73,7 +75,8 @@ func (v *previewView) describe(plan *pending.Plan) {
 			confirmed.Positions = append(confirmed.Positions, plan.Sample[i].Position)
 		}
 	}
-	v.Selection, v.Extent = confirmed.resolved().Encode(), plan.Extent().String()
+	v.Selection = confirmed.resolved().Encode()
+	v.Extent = plan.Extent().String()
 }
 
 func (p *pages) apply(r *web.Request) (web.Response, error) {

@@ -85,7 +85,8 @@ func (p *pages) search(r *web.Request, v *listView) {
 		v.Problem = explain(err, v.Self)
 		return
 	}
-	v.Listing, v.Matching = listing, map[string]string{}
+	v.Listing = listing
+	v.Matching = map[string]string{}
 	for _, action := range actions {
 		v.Matching[string(action)] = web.LinkQuery(changeRoute, with(v.Search.Query(), actionParameter, string(action), matchingParameter, "1"))
 	}
@@ -126,7 +127,8 @@ func (p *pages) detail(r *web.Request) (web.Response, error) {
 	v := &detailView{At: at}
 	if r.Partial {
 		if v.Detail, err = p.service.Show(r.Context(), caller(r), at); err != nil {
-			v.Detail, v.Problem = nil, explain(err, web.Link(detailRoute, positionParameter, at.String()))
+			v.Detail = nil
+			v.Problem = explain(err, web.Link(detailRoute, positionParameter, at.String()))
 		}
 	}
 	return web.Page{Template: detailTemplate, Section: web.Pending, Title: at.String(), Data: v}, nil

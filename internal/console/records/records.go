@@ -72,20 +72,24 @@ func explain(err error, retry string) *problem {
 	p := &problem{Title: "The request failed", Text: err.Error(), Retry: retry}
 	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
 	case invalid:
-		p.Title, p.Retry = "This request is not valid", ""
+		p.Title = "This request is not valid"
+		p.Retry = ""
 	case errors.Is(err, pending.ErrNoRecord):
-		p.Title, p.Retry = "No such record", ""
+		p.Title = "No such record"
+		p.Retry = ""
 	case errors.Is(err, pending.ErrOldMembers):
 		p.Title = "An old member would ignore this change"
 	case errors.Is(err, pending.ErrUnknownState):
 		p.Title = "The progress of these records cannot be read"
 	case errors.Is(err, pendingservice.ErrBusy):
-		p.Title, p.Fix = "Other requests are still running", "Try again later, or use the scheduler pending and history commands, which do not wait for them."
+		p.Title = "Other requests are still running"
+		p.Fix = "Try again later, or use the scheduler pending and history commands, which do not wait for them."
 	case errors.Is(err, acl.ErrDenied):
 		p.Title = web.DeniedTitle
 		p.Fix = web.DeniedFix
 	case errors.Is(err, pendingservice.ErrKafka):
-		p.Title, p.Fix = "The request to Kafka failed", "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."
+		p.Title = "The request to Kafka failed"
+		p.Fix = "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."
 	}
 	return p
 }

@@ -62,7 +62,8 @@ func (rs *runs) add(r *run) (id string) {
 		excess--
 		return excess >= 0 && old.ended()
 	})
-	r.ID, rs.all = rand.Text(), append(rs.all, r)
+	r.ID = rand.Text()
+	rs.all = append(rs.all, r)
 	return r.ID
 }
 
@@ -145,7 +146,8 @@ func (r *run) result() web.Page {
 		v.describe(report)
 		err = report.Err
 	}
-	if again := web.LinkQuery(changeRoute, r.resolved()); report != nil && errors.Is(err, pendingservice.ErrInterrupted) {
+	again := web.LinkQuery(changeRoute, r.resolved())
+	if report != nil && errors.Is(err, pendingservice.ErrInterrupted) {
 		v.Again = again
 	} else if err != nil {
 		v.Problem = explain(err, "")
@@ -155,12 +157,15 @@ func (r *run) result() web.Page {
 }
 
 func (v *resultView) describe(report *pendingservice.Report) {
-	if v.Report = report; v.Matching {
+	v.Report = report
+	if v.Matching {
 		v.Gone = v.Confirmed - report.Matched
 	}
-	v.Complete, v.Doubtful = report.Complete && v.Gone == 0, report.Outcomes[pending.NotConfirmed] > 0
+	v.Complete = report.Complete && v.Gone == 0
+	v.Doubtful = report.Outcomes[pending.NotConfirmed] > 0
 	for _, o := range outcomes {
-		if o.Count = report.Outcomes[o.Outcome]; o.Count == 0 || v.Matching && report.Matched == 0 { // If nothing matched any more, v.Gone already counts these records.
+		o.Count = report.Outcomes[o.Outcome]
+		if o.Count == 0 || v.Matching && report.Matched == 0 { // If nothing matched any more, v.Gone already counts these records.
 			continue
 		}
 		for _, result := range report.Results {

@@ -26,7 +26,8 @@ func newField(query url.Values, name, label, placeholder string) field {
 	case 1:
 		f.Value = values[0]
 	default: // Picking one of the values could select the wrong records.
-		f.Value, f.Error = values[0], "Give only one value."
+		f.Value = values[0]
+		f.Error = "Give only one value."
 	}
 	return f
 }
@@ -95,7 +96,8 @@ func readSearch(query url.Values, now time.Time) *search {
 		DueFrom: s.From.trimmed(), DueBefore: s.Before.trimmed(),
 	}
 	if s.Hex {
-		form.Key, form.KeyHex = nil, form.Key
+		form.KeyHex = form.Key
+		form.Key = nil
 	}
 	if s.ID.Value != "" {
 		form.DelayID = new(strings.TrimSpace(s.ID.Value))
@@ -107,7 +109,8 @@ func readSearch(query url.Values, now time.Time) *search {
 	for _, e := range errs {
 		inputs[e.Field].refuse(e.Err)
 	}
-	f.DueFrom, f.DueBefore = s.From.checkYear(f.DueFrom), s.Before.checkYear(f.DueBefore)
+	f.DueFrom = s.From.checkYear(f.DueFrom)
+	f.DueBefore = s.Before.checkYear(f.DueBefore)
 	s.Filter = f
 	return s
 }

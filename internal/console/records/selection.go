@@ -106,7 +106,9 @@ func (s *selection) query(query url.Values) url.Values {
 func (s *selection) change(by string) pending.Change {
 	c := pending.Change{Action: s.Action, Positions: s.Positions, Due: s.NewDue, By: by}
 	if s.Matching {
-		c.Filter, c.All, c.Limit = s.Search.Filter, s.Search.Empty(), s.first
+		c.Filter = s.Search.Filter
+		c.All = s.Search.Empty()
+		c.Limit = s.first
 	}
 	return c
 }

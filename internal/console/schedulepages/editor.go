@@ -66,7 +66,8 @@ type preview struct {
 func previewOf(plan *manage.Plan) *preview {
 	p := &preview{Topic: plan.Topic, Digest: plan.Digest(), Counts: map[string]int{}, Unchanged: plan.Unchanged, Warnings: plan.Warnings}
 	for _, c := range plan.Changes {
-		if p.Counts[c.Action]++; p.Counts[c.Action] <= maxPreviewed {
+		p.Counts[c.Action]++
+		if p.Counts[c.Action] <= maxPreviewed {
 			p.Changes = append(p.Changes, c)
 		}
 	}
@@ -76,7 +77,8 @@ func previewOf(plan *manage.Plan) *preview {
 
 func (e editor) page(status int, v editorView) web.Page {
 	title := e.title
-	if v.Route = e.route; v.Input["existing"] != "" {
+	v.Route = e.route
+	if v.Input["existing"] != "" {
 		title = "Edit " + v.Input["name"]
 	}
 	return web.Page{Template: e.template, Section: web.Schedules, Title: title, Status: status, Data: v}
@@ -86,7 +88,8 @@ func (e editor) open(r *web.Request) (web.Response, error) {
 	if !r.Viewer.Trusted {
 		return nil, web.ErrWithheld
 	}
-	topic, name := r.Form.Get("topic"), r.Form.Get("name")
+	topic := r.Form.Get("topic")
+	name := r.Form.Get("name")
 	if e.route != setRoute || name == "" {
 		return e.page(http.StatusOK, editorView{Input: input{"topic": topic}}), nil
 	}
@@ -99,15 +102,21 @@ func (e editor) open(r *web.Request) (web.Response, error) {
 
 func (e editor) submit(r *web.Request) (web.Response, error) {
 	in, inputErr := readInput(r.PostForm, e.fields)
-	step, status, v := r.PostForm.Get("step"), http.StatusOK, editorView{Input: in, Outcome: "Nothing was written"}
+	step := r.PostForm.Get("step")
+	status := http.StatusOK
+	v := editorView{Input: in, Outcome: "Nothing was written"}
 	if step == "edit" {
 		return e.page(status, v), nil
 	}
 	request, err := e.request(in)
-	if err = cmp.Or(inputErr, err); err != nil {
+	err = cmp.Or(inputErr, err)
+	if err != nil {
 		return e.failed(v, web.Invalid(err)), nil
 	}
-	request.Action, request.By, request.Reason, request.Confirmed = manage.Set, r.Viewer.Name, in.trimmed("reason"), r.PostForm.Get("digest")
+	request.Action = manage.Set
+	request.By = r.Viewer.Name
+	request.Reason = in.trimmed("reason")
+	request.Confirmed = r.PostForm.Get("digest")
 	if step == "write" && request.Confirmed != "" {
 		plan, err := e.service.ChangeSchedules(r.Context(), caller(r), request, false)
 		if err == nil {
@@ -116,7 +125,8 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 		if !errors.Is(err, manage.ErrConflict) {
 			return e.failed(v, err), nil
 		}
-		status, v.Problem = http.StatusConflict, "the schedules have changed since the preview. Check this new one."
+		status = http.StatusConflict
+		v.Problem = "the schedules have changed since the preview. Check this new one."
 	}
 	plan, err := e.service.ChangeSchedules(r.Context(), caller(r), request, true)
 	if err != nil {

@@ -42,7 +42,8 @@ func inputOf(d *manage.Detail) input {
 	}
 	for name, keep := range map[string]bool{"value": f.KeepValue, "headers": f.KeepHeaders} {
 		if keep {
-			in["withheld_"+name], in["keep_"+name] = "1", "1"
+			in["withheld_"+name] = "1"
+			in["keep_"+name] = "1"
 		}
 	}
 	return in
@@ -76,7 +77,8 @@ func readHeaders(text string) (headers []delay.Header, _ error) {
 			continue
 		}
 		name, value, found := strings.Cut(line, "=")
-		if name = strings.TrimSpace(name); !found || name == "" {
+		name = strings.TrimSpace(name)
+		if !found || name == "" {
 			return nil, fmt.Errorf("line %d of the headers: want NAME=VALUE", i+1)
 		}
 		headers = append(headers, delay.Header{Key: []byte(name), Value: []byte(value)})
@@ -96,6 +98,7 @@ func fileRequest(in input) (manage.Request, error) {
 	case len(file.Schedules) == 0 && !r.AllowEmpty:
 		return r, errors.New(`the YAML has no schedules: if that is intended, select "Allow YAML without schedules"`)
 	}
-	r.Topic, r.Forms = cmp.Or(r.Topic, file.Topic), file.Schedules
+	r.Topic = cmp.Or(r.Topic, file.Topic)
+	r.Forms = file.Schedules
 	return r, nil
 }

@@ -23,7 +23,11 @@ const (
 //go:embed templates
 var templates embed.FS
 
-var listTemplate, detailTemplate, changeTemplate = newTemplate("list"), newTemplate("detail"), newTemplate("change")
+var (
+	listTemplate   = newTemplate("list")
+	detailTemplate = newTemplate("detail")
+	changeTemplate = newTemplate("change")
+)
 
 func newTemplate(name string) *web.Template {
 	return web.NewTemplate(templates, "templates/shared.html", "templates/"+name+".html")

@@ -52,7 +52,8 @@ func Of(r *web.Request, source Source) *Scope {
 	whole := source.View(r.Context())
 	s := &Scope{View: whole, Whole: whole, Kafka: source.Contact(), WholeLink: selecting(r, "")}
 	if r.Member != "" {
-		if s.View = cmp.Or(whole.Select(r.Member), whole); s.View == whole {
+		s.View = cmp.Or(whole.Select(r.Member), whole)
+		if s.View == whole {
 			s.Missing = r.Member
 		}
 	}
@@ -61,9 +62,11 @@ func Of(r *web.Request, source Source) *Scope {
 			m := Member{Member: &list[i], Link: selecting(r, list[i].Name), Selected: s.Selected != "" && list[i].ID == s.Selected}
 			m.Severity, m.Condition = verdict.Member(whole, m.Member)
 			if s.Kafka.Lost { // Without Kafka no new status reports arrive, so even a recent report may be wrong.
-				m.Severity, m.Condition = verdict.Unknown, "unknown"
+				m.Severity = verdict.Unknown
+				m.Condition = "unknown"
 			}
-			if s.Processes = append(s.Processes, m); m.Selected {
+			s.Processes = append(s.Processes, m)
+			if m.Selected {
 				s.Member = &m
 			}
 		}

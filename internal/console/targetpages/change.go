@@ -59,7 +59,8 @@ func (c change) read(r *web.Request) *changeView {
 func (v *changeView) Named() bool { return v.Target != "" && v.TargetError == "" }
 
 func (c change) page(r *web.Request, v *changeView) web.Page {
-	title, name := "Resume ", "a target"
+	title := "Resume "
+	name := "a target"
 	if c.pause {
 		title = "Pause "
 	}
@@ -147,7 +148,8 @@ func describe(c *targets.Change) string {
 	if c.Confirmed == 0 {
 		return text + " No member is running, and any that starts will obey."
 	}
-	if text += " Confirmed by " + web.Plural(c.Confirmed, "member") + "."; t.Paused {
+	text += " Confirmed by " + web.Plural(c.Confirmed, "member") + "."
+	if t.Paused {
 		text += " Records already in flight may still arrive."
 	}
 	return text

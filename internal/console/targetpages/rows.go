@@ -81,7 +81,8 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 	}
 	reported := make(map[string]status.Target, len(s.Targets))
 	for _, target := range s.Targets {
-		reported[target.Name], also = target, append(also, target.Name)
+		reported[target.Name] = target
+		also = append(also, target.Name)
 	}
 	list, err := d.List(r.Context(), also)
 	if err != nil && len(s.Targets) == 0 {
@@ -100,7 +101,8 @@ func (p *pages) readTable(r *web.Request, also ...string) table {
 	}
 	for _, target := range list.Targets {
 		if pause, is := s.Pauses.Of(target.Name); is && t.Warnings != nil && !target.Paused { // This process may have failed to read the pauses, so use those that the members report.
-			target.Paused, target.Pause = true, &pause
+			target.Paused = true
+			target.Pause = &pause
 		}
 		t.Rows = append(t.Rows, &row{Target: target, Reported: reported[target.Name], ignoredBy: s.Ignoring(target.Name), DeadLettersOnly: !d.Pausable(target.Name)})
 	}

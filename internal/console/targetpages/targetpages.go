@@ -46,7 +46,8 @@ type pages struct {
 // Routes returns the pages. directory returns nil until the process has started.
 func Routes(service Service, directory func() Directory, group scope.Source) []web.Route {
 	p := &pages{service: service, directory: directory, group: group}
-	pause, resume := change{p, true}, change{p, false}
+	pause := change{p, true}
+	resume := change{p, false}
 	return []web.Route{
 		{Name: listRoute, Get: p.list},
 		{Name: pauseRoute, Get: pause.ask, Post: pause.apply},

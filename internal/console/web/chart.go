@@ -53,7 +53,8 @@ func (c Chart) Half() int64 { return c.Scale() / 2 }
 
 // Columns returns the bars with their heights scaled to the axis.
 func (c Chart) Columns() []Column {
-	columns, scale := make([]Column, len(c.Bars)), float64(c.Scale())
+	columns := make([]Column, len(c.Bars))
+	scale := float64(c.Scale())
 	first := slices.IndexFunc(c.Bars, func(b Bar) bool { return b.Count > 0 })
 	for i, b := range c.Bars {
 		columns[i] = Column{Bar: b, First: i == first, Top: fmt.Sprintf("%.1f%%", 100-max(minBar, 100*float64(b.Count)/scale))}

@@ -53,7 +53,8 @@ func Text(value any) string {
 func Clip(limit int, value any) string {
 	s := Text(value)
 	for i := range s {
-		if limit--; limit < 0 {
+		limit--
+		if limit < 0 {
 			return s[:i] + "…"
 		}
 	}

@@ -33,9 +33,11 @@ func (h *Handler) loginPage(r *Request, refusal error) Page {
 	status := http.StatusOK
 	switch {
 	case errors.Is(refusal, httpapi.ErrAttempts):
-		status, data.Limit = http.StatusTooManyRequests, refusal.Error()
+		status = http.StatusTooManyRequests
+		data.Limit = refusal.Error()
 	case refusal != nil:
-		status, data.Refused = http.StatusForbidden, true
+		status = http.StatusForbidden
+		data.Refused = true
 	case !h.options.Public && !r.Viewer.CanLogIn:
 		status = http.StatusForbidden
 	}

@@ -123,7 +123,9 @@ func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
 		view.Login = Link(loginRoute, "next", r.here())
 	}
 	if h.options.Public || r.Viewer.Trusted {
-		view.Group, view.Version, view.Navigation = h.options.Group, h.options.Version, navigation
+		view.Group = h.options.Group
+		view.Version = h.options.Version
+		view.Navigation = navigation
 		view.Ahead = wall.Offset()
 	}
 	var body bytes.Buffer

@@ -42,7 +42,8 @@ func (p Plan) Run(ctx context.Context, start time.Time, write func(now time.Time
 		if err := write(now, written, n); err != nil {
 			return written, err
 		}
-		if written += n; last {
+		written += n
+		if last {
 			return written, nil
 		}
 		if p.Rate == 0 && ctx.Err() == nil {

@@ -67,7 +67,8 @@ func produce(ctx context.Context, send sendFunc, from time.Time, checkpoint stri
 		if err := send(context.WithoutCancel(ctx), traffic(from, now)...); err != nil {
 			return fmt.Errorf("produce sample records: %w", err)
 		}
-		if from = now; now.Sub(saved) >= saveEvery {
+		from = now
+		if now.Sub(saved) >= saveEvery {
 			if err := writeCheckpoint(checkpoint, from); err != nil {
 				return err
 			}

@@ -59,7 +59,9 @@ func (s service) handle(rec *delay.Record, now time.Time) (delay.Outgoing, bool)
 		return delay.Outgoing{}, false
 	}
 	report := f.report(rec)
-	report.At, report.Group, report.Topic = now.UnixMilli(), s.group, s.topic
+	report.At = now.UnixMilli()
+	report.Group = s.group
+	report.Topic = s.topic
 	layout := delay.DefaultLayout(s.topic)
 	// A record with an old timestamp was generated as sample history. Use that timestamp as its failure time.
 	past := rec.Topic == s.topic && !replayed && now.Sub(time.UnixMilli(rec.Timestamp)) > liveWithin
@@ -70,7 +72,8 @@ func (s service) handle(rec *delay.Record, now time.Time) (delay.Outgoing, bool)
 	case f.reason == "" && report.Attempt(rec) > f.attempts:
 		return delay.Outgoing{}, false
 	case f.reason == delay.ReasonMaxRetryExceeded && past:
-		report.Earlier, report.Since = int32(retry.DefaultBackoff.MaxAttempts), report.At-time.Minute.Milliseconds()
+		report.Earlier = int32(retry.DefaultBackoff.MaxAttempts)
+		report.Since = report.At - time.Minute.Milliseconds()
 	case f.reason == "", f.reason == delay.ReasonMaxRetryExceeded:
 		return report.Retry(rec, layout.Retry[0]), true
 	}

@@ -35,7 +35,8 @@ var streams = []stream{
 
 // placeOrder schedules a record that closes an unpaid order, and cancels the record if the order is paid.
 func placeOrder(e *event) {
-	key, name := fmt.Sprintf("order-%d", e.id), fmt.Sprintf("close-order-%d", e.id)
+	key := fmt.Sprintf("order-%d", e.id)
+	name := fmt.Sprintf("close-order-%d", e.id)
 	e.schedule(orders, closeAfter, with(record(orders, key, `{"action":"close_unpaid","order_id":%q,"customer_id":%q,"total_cents":%d}`,
 		key, e.customer(), e.cents()), delay.HeaderDelayName, name))
 	if e.Float64() < 0.55 {
@@ -50,7 +51,8 @@ func capturePayment(e *event) {
 		r = with(r, headerFailure, gatewayBusy.name)
 	}
 	e.schedule(payments, e.between(45*time.Second, 75*time.Second), r)
-	if mail := receipt(e); e.Float64() < 0.3 {
+	mail := receipt(e)
+	if e.Float64() < 0.3 {
 		if e.Float64() < 0.2 {
 			mail = with(mail, headerFailure, greylisted.name)
 		}
@@ -66,9 +68,11 @@ func remindOfCart(e *event) {
 }
 
 func renewSubscription(e *event) {
-	plan, after := "monthly", 30*day
+	plan := "monthly"
+	after := 30 * day
 	if e.Float64() < 0.3 {
-		plan, after = "weekly", 7*day
+		plan = "weekly"
+		after = 7 * day
 	}
 	e.schedule(subscriptions, after, with(renewal(e, plan), delay.HeaderDelayName, fmt.Sprintf("renew-subscription-%d", e.id)))
 }
@@ -107,7 +111,8 @@ func pickupOrder(e *event) delay.Outgoing {
 }
 
 func legacyOrder(e *event) delay.Outgoing {
-	key, cents := fmt.Sprintf("order-%d", e.id), e.cents()
+	key := fmt.Sprintf("order-%d", e.id)
+	cents := e.cents()
 	return record(orders, key, `{"action":"ship","order_id":%q,"customer_id":%q,"total_cents":"%d,%02d"}`, key, e.customer(), cents/100, cents%100)
 }
 

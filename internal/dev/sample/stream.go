@@ -85,7 +85,8 @@ func (e *event) schedule(business string, after time.Duration, r delay.Outgoing)
 	}
 	r.Headers = append(r.Headers,
 		header(delay.HeaderTargetTopic, r.Topic), header(delay.HeaderDelayMS, strconv.FormatInt(max(left.Milliseconds(), 0), 10)))
-	r.Topic, r.Timestamp = delayTopic(business), e.now.UnixMilli()
+	r.Topic = delayTopic(business)
+	r.Timestamp = e.now.UnixMilli()
 	*e.out = append(*e.out, r)
 }
 

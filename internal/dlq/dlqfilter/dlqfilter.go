@@ -59,13 +59,15 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 		Text: form.Text, Payload: form.Payload, Replay: form.Replay, DiedAgain: form.DiedAgain,
 	}
 	key, err := notation.KeyOf(form.Key, form.KeyHex)
-	if errs.Add("key_hex", err); key != nil {
+	errs.Add("key_hex", err)
+	if key != nil {
 		// The key was copied from truncated output. Cut it to MaxKey bytes, because the filter takes a key of that length as a
 		// prefix.
 		if key.Cut {
 			key.Bytes = key.Bytes[:deadletter.MaxKey]
 		}
-		f.Key, f.NullKey = new(string(key.Bytes)), key.Bytes == nil
+		f.Key = new(string(key.Bytes))
+		f.NullKey = key.Bytes == nil
 	}
 	errs.Add("", f.Validate())
 	return f, errs

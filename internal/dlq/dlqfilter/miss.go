@@ -51,7 +51,8 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 			failed = append(failed, c.name)
 		}
 	}
-	have, why := fmt.Sprintf("%d dead letters have this key, but none of them matches", len(all.Incidents)), "all the other filters"
+	have := fmt.Sprintf("%d dead letters have this key, but none of them matches", len(all.Incidents))
+	why := "all the other filters"
 	if all.Next != "" {
 		have = fmt.Sprintf("More than %d dead letters have this key, but none of the newest %[1]d matches", len(all.Incidents))
 	} else if len(all.Incidents) == 1 {

@@ -59,7 +59,8 @@ func (o *Operations) Silence(ctx context.Context, groups []deadletter.GroupID, u
 	if err := errors.Join(err, CheckFilter(&deadletter.Filter{Groups: groups})); err != nil {
 		return invalid(err)
 	}
-	if err = o.Operations.Silence(ctx, groups, until, by, note); err == nil {
+	err = o.Operations.Silence(ctx, groups, until, by, note)
+	if err == nil {
 		o.log.Info("error groups silenced", zap.String("by", by), zap.Int("groups", len(groups)), zap.Time("until", until))
 	}
 	return err

@@ -113,7 +113,8 @@ func (s *replays) enter(r *run) error {
 		return errStopping
 	}
 	if s.running == nil {
-		s.running, s.failed = map[*run]bool{}, map[string]error{}
+		s.running = map[*run]bool{}
+		s.failed = map[string]error{}
 	}
 	s.running[r] = true
 	return nil

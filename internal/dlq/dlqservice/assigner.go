@@ -84,7 +84,8 @@ func (a *assigner) share(ctx context.Context) error {
 			before := stuck
 			stuck = map[storePosition]int{}
 			for _, p := range behind {
-				if stuck[p] = before[p] + 1; stuck[p] == splitChecks {
+				stuck[p] = before[p] + 1
+				if stuck[p] == splitChecks {
 					a.log.Warn("the group has committed dead letters that this incident store lacks: leaving it to read all partitions; "+
 						"give all replicas the same dead_letters.store", zap.String("topic", p.log.Topic), zap.Int32("partition", p.log.Partition))
 					leave()

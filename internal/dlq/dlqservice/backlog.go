@@ -64,7 +64,8 @@ func (c *backlogCounter) count(ctx context.Context, store deadletter.Browser) {
 	}
 	b := Backlog{Topics: topics}
 	for _, t := range topics {
-		b.Open, b.Groups = b.Open+t.Open, b.Groups+t.Groups
+		b.Open += t.Open
+		b.Groups += t.Groups
 	}
 	c.last.Store(&backlogResult{Backlog: b})
 }

@@ -115,7 +115,8 @@ func (s *Service) CheckIngest(ctx context.Context) deadletter.IngestStatus {
 
 // Ready reports whether dead letters can be ingested, and if not, why.
 func (s *Service) Ready() (bool, string) {
-	c, why := s.current.Load(), s.failure.Load()
+	c := s.current.Load()
+	why := s.failure.Load()
 	switch {
 	case why != nil:
 		return false, *why

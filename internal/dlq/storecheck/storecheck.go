@@ -63,7 +63,8 @@ func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (
 			continue
 		}
 		found := compare(v, own)
-		if c.found.Store(&found); len(found) > 0 {
+		c.found.Store(&found)
+		if len(found) > 0 {
 			pause = min(pause, degradedPause)
 		}
 	}

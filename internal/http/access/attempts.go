@@ -117,7 +117,8 @@ func (a *attempts) makeRoom() {
 	var until time.Time
 	for c, f := range a.clients {
 		if until.IsZero() || f.until.Before(until) {
-			oldest, until = c, f.until
+			oldest = c
+			until = f.until
 		}
 	}
 	delete(a.clients, oldest)

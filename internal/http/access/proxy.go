@@ -53,7 +53,8 @@ func (g *Guard) proxyUser(r *http.Request) (httpapi.Identity, error) {
 
 func roleOf(p *config.Access, h http.Header) (httpapi.Identity, error) {
 	names := h.Values(p.UserHeader)
-	user, groups := names[0], h.Values(p.GroupsHeader)
+	user := names[0]
+	groups := h.Values(p.GroupsHeader)
 	var err error
 	switch {
 	case len(names) > 1:
@@ -100,7 +101,8 @@ func (g *Guard) client(r *http.Request) netip.Addr {
 		if !previous.IsValid() {
 			break
 		}
-		address, rest = previous, rest[:max(comma, 0)]
+		address = previous
+		rest = rest[:max(comma, 0)]
 	}
 	return address
 }

@@ -74,13 +74,15 @@ func (codes Codes) Problem(err error) (*Problem, int) {
 	status := http.StatusInternalServerError
 	for _, c := range codes {
 		if c.Err != nil && errors.Is(err, c.Err) {
-			p.Code, status = c.Name, c.Status
+			p.Code = c.Name
+			status = c.Status
 			break
 		}
 	}
 	// errors.Join puts each error on its own line.
 	if lines := strings.Split(p.Message, "\n"); len(lines) > 1 {
-		p.Problems, p.Message = lines, strings.Join(lines, "; ")
+		p.Problems = lines
+		p.Message = strings.Join(lines, "; ")
 	}
 	return p, status
 }

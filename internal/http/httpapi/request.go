@@ -33,7 +33,8 @@ func ReadBody(r *http.Request, into any, required ...string) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	if err = d.Decode(into); err == nil {
+	err = d.Decode(into)
+	if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
 			err = errors.New("unexpected data after the JSON object")
 		}

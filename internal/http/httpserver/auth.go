@@ -22,7 +22,8 @@ var codes = httpapi.NewCodes()
 func NewGuard(c *config.Config, log *zap.Logger) (*access.Guard, error) {
 	token, err := setup.Secret("http.token", c.HTTP.Token, c.HTTP.TokenFile, log)
 	read, readErr := setup.Secret("http.read_token", c.HTTP.ReadToken, c.HTTP.ReadTokenFile, log)
-	if err = errors.Join(err, readErr); err != nil {
+	err = errors.Join(err, readErr)
+	if err != nil {
 		return nil, err
 	}
 	return access.New(access.Options{Token: token, ReadToken: read, Proxy: c.Access, Hosts: c.Console.Hosts, Log: log.Named("http")}), nil

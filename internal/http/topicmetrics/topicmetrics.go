@@ -35,7 +35,8 @@ func Gatherer(g prometheus.Gatherer) prometheus.Gatherer {
 func aggregate(series []*dto.Metric, r rule) []*dto.Metric {
 	combined := map[string]*dto.Metric{}
 	for _, m := range series {
-		k, value := key(m), m.GetGauge().GetValue()
+		k := key(m)
+		value := m.GetGauge().GetValue()
 		if c, ok := combined[k]; ok {
 			*c.Gauge.Value = r.combine(*c.Gauge.Value, value)
 			continue

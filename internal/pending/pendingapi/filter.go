@@ -27,7 +27,8 @@ func identityOf(q *httpapi.Query) *pendingfilter.Form {
 		Sources: q.Take("sources"), Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Name: q.Optional("name"), DelayID: q.Optional("delay_id"),
 	}
 	if s := q.Optional("key_partition_only"); s != nil {
-		if form.KeyPartitionOnly = *s == "true"; *s != "true" && *s != "false" {
+		form.KeyPartitionOnly = *s == "true"
+		if *s != "true" && *s != "false" {
 			q.Complain("key_partition_only", fmt.Errorf("is %.40q, must be true or false", *s))
 		}
 	}

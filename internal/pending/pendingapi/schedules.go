@@ -64,6 +64,8 @@ func (s *Server) changeSchedules(r *http.Request, body *scheduleRequest, request
 	if err := body.validate(); err != nil {
 		return nil, httpapi.Invalid(err)
 	}
-	request.Topic, request.By, request.Reason = r.PathValue("topic"), body.By, body.Reason
+	request.Topic = r.PathValue("topic")
+	request.By = body.By
+	request.Reason = body.Reason
 	return s.service.ChangeSchedules(r.Context(), s.caller(r), request, body.DryRun)
 }

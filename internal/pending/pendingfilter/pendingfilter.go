@@ -42,11 +42,15 @@ func (form *Form) Parse(now time.Time, maxPatterns int) (pending.Filter, notatio
 		KeyPartitionOnly: form.KeyPartitionOnly,
 	}
 	key, err := notation.KeyOf(form.Key, form.KeyHex)
-	if errs.Add("key_hex", err); key != nil {
-		f.Key, f.NullKey, f.CutKey = append([]byte{}, key.Bytes...), key.Bytes == nil, key.Cut
+	errs.Add("key_hex", err)
+	if key != nil {
+		f.Key = append([]byte{}, key.Bytes...)
+		f.NullKey = key.Bytes == nil
+		f.CutKey = key.Cut
 	}
 	if form.Name != nil {
-		if f.Name = append([]byte{}, notation.ParseKey(*form.Name).Bytes...); len(f.Name) == 0 || len(f.Name) > delay.MaxName {
+		f.Name = append([]byte{}, notation.ParseKey(*form.Name).Bytes...)
+		if len(f.Name) == 0 || len(f.Name) > delay.MaxName {
 			errs.Add("name", fmt.Errorf("is %.40q: the name has %d bytes, must have 1 to %d", *form.Name, len(f.Name), delay.MaxName))
 		}
 	}

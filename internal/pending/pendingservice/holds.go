@@ -84,7 +84,8 @@ func (s *Service) Decide(ctx context.Context, c Caller, topics []string, version
 		ctx, cancel := context.WithTimeout(ctx, applyWait)
 		defer cancel()
 		left, _ := admin.AwaitAccepted(ctx, s.config, holds.Held, func(int) {}) // Ignore the error: the decision is already stored.
-		done.Partitions, done.Waiting = len(holds.Held), len(left)
+		done.Partitions = len(holds.Held)
+		done.Waiting = len(left)
 		return done, nil
 	}
 	log := s.changeLog(c, choice.By, false).With(zap.Strings("sources", topics), zap.Int64("since", choice.Since), zap.String("reason", choice.Reason))

@@ -45,7 +45,8 @@ func (c Caller) withholdAll(records []pending.Record) {
 func (c Caller) withholdMiss(m *pending.Miss) {
 	if m != nil && !c.Trusted {
 		for i := range m.Records {
-			m.Records[i].Record, m.Records[i].Changes = withhold(m.Records[i].Record), nil
+			m.Records[i].Record = withhold(m.Records[i].Record)
+			m.Records[i].Changes = nil
 		}
 	}
 }
@@ -81,7 +82,9 @@ func (s *Service) Show(ctx context.Context, c Caller, at delay.Position) (*pendi
 	return scan(ctx, s, c, &pending.Filter{}, func(ctx context.Context, service Pending) (*pending.Detail, error) {
 		d, err := service.Show(ctx, at, nil)
 		if err == nil && !c.Trusted {
-			d.Record, d.Content, d.Changes = withhold(d.Record), nil, nil
+			d.Record = withhold(d.Record)
+			d.Content = nil
+			d.Changes = nil
 		}
 		return d, err
 	})

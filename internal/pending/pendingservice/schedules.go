@@ -24,7 +24,8 @@ func (s *Service) Schedules(ctx context.Context, c Caller, q manage.Query) (*man
 	use := func(ctx context.Context, service *manage.Service) (*manage.Listing, error) {
 		list, err := service.List(ctx, q)
 		if err == nil && !c.Trusted {
-			list.Schedules, list.Next = []manage.Schedule{}, ""
+			list.Schedules = []manage.Schedule{}
+			list.Next = ""
 			list.Warnings = append(list.Warnings, "only counts are shown: "+errNames.Error()+": set http.token_file")
 		}
 		return list, err
@@ -57,7 +58,8 @@ func (s *Service) ChangeSchedules(ctx context.Context, c Caller, r manage.Reques
 	}
 	change := call[*manage.Service, *manage.Plan]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}
 	if !dryRun {
-		change.slots, change.log = s.scheduleChanges, s.changeLog(c, r.By, false).With(zap.String("action", r.Action), zap.String("reason", r.Reason))
+		change.slots = s.scheduleChanges
+		change.log = s.changeLog(c, r.By, false).With(zap.String("action", r.Action), zap.String("reason", r.Reason))
 		change.audit = func(log *zap.Logger, p *manage.Plan) {
 			var names []string
 			for _, done := range p.Changes[:min(len(p.Changes), maxLoggedSchedules)] {

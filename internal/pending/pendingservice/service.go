@@ -154,7 +154,8 @@ func (s *Service) track(ctx context.Context) (_ context.Context, done func(), er
 		cancel(nil)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if delete(s.cancels, &cancel); s.stopped && len(s.cancels) == 0 {
+		delete(s.cancels, &cancel)
+		if s.stopped && len(s.cancels) == 0 {
 			close(s.finished)
 		}
 	}, nil
@@ -178,7 +179,8 @@ func (c call[S, T]) run(ctx context.Context, s *Service) (answer T, err error) {
 	ctx, done, err := s.track(ctx)
 	if err == nil {
 		defer done()
-		if err = c.slots.acquire(ctx, c.Interactive); err == nil {
+		err = c.slots.acquire(ctx, c.Interactive)
+		if err == nil {
 			defer c.slots.release()
 			answer, err = c.connectAndUse(ctx)
 		}

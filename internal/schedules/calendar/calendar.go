@@ -63,12 +63,15 @@ func Parse(expr, zone string) (*Cron, error) {
 	if err != nil {
 		return nil, err
 	}
-	clock, date := fields[:len(fields)-3], fields[len(fields)-3:]
+	clock := fields[:len(fields)-3]
+	date := fields[len(fields)-3:]
 	wall, err := parser.Parse(strings.Join(fields, " "))
 	if err != nil {
 		return nil, fmt.Errorf("cron expression %q: %w", expr, err)
 	}
-	if day, weekday := date[0], date[2]; restricts(day) && restricts(weekday) {
+	day := date[0]
+	weekday := date[2]
+	if restricts(day) && restricts(weekday) {
 		return nil, fmt.Errorf("cron expression %q is ambiguous: some dialects run on day %s or weekday %s, others only when both match: put * in one of the two fields",
 			expr, day, weekday)
 	}
@@ -151,7 +154,8 @@ func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
 		if wall < current.end+following.offset { // the clocks jump forward over this wall-clock time
 			return current.end * 1000, true
 		}
-		last, current = current.end-1, following
+		last = current.end - 1
+		current = following
 	}
 }
 

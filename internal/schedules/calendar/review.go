@@ -84,7 +84,8 @@ func shiftedFields(expr string) string {
 // fromEventBridge says what to write for EventBridge's six fields.
 func fromEventBridge(list []string) string {
 	const general = "remove the year, and write the weekdays as names"
-	f, year := fieldsOf(list[:5]), list[5]
+	f := fieldsOf(list[:5])
+	year := list[5]
 	names, ok := quartzWeekdays(f[weekday])
 	if !ok {
 		return general

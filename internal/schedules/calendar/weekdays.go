@@ -70,7 +70,9 @@ func quartzRangeBits(item string) (bits uint64, ok bool) {
 	if m == nil {
 		return 0, false
 	}
-	from, to, stepText := m[1], m[2], m[3]
+	from := m[1]
+	to := m[2]
+	stepText := m[3]
 	if len(from) > 1 && stepText != "" { // Quartz ignores a step after a name, which its author cannot have meant.
 		return 0, false
 	}

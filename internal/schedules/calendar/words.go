@@ -85,7 +85,8 @@ func unitWords(position int, list []int) (text string, repeats bool) {
 
 func dayWords(s *cron.SpecSchedule) string {
 	var list []string
-	days, weekdays := values(day, s.Dom), values(weekday, s.Dow)
+	days := values(day, s.Dom)
+	weekdays := values(weekday, s.Dow)
 	switch {
 	case !isAll(day, days):
 		if days != nil {

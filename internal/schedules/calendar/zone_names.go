@@ -45,9 +45,11 @@ func offsetZone(name, prefix, sign, hourText, minuteText string) (string, error)
 	if hours == 0 && wholeHours {
 		return "UTC", nil
 	}
-	direction, opposite := "ahead of", "-"
+	direction := "ahead of"
+	opposite := "-"
 	if sign == "-" {
-		direction, opposite = "behind", "+"
+		direction = "behind"
+		opposite = "+"
 	}
 	etc := "Etc/GMT" + opposite + strconv.Itoa(hours)
 	if _, err := Zone(etc); err != nil || !wholeHours {

@@ -59,7 +59,9 @@ func (s *Service) checkUnchanged(ctx context.Context, p *Plan) error {
 		return err
 	}
 	for i, part := range p.topic.partitions {
-		index, bases, changed := int32(i), map[string]*delay.Record{}, map[string]bool{}
+		index := int32(i)
+		bases := map[string]*delay.Record{}
+		changed := map[string]bool{}
 		for _, w := range p.writes {
 			if w.partition == index {
 				bases[string(w.record.Key)] = w.base
@@ -96,7 +98,9 @@ func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
 	defer cancel()
-	action, own, from := p.request.Action, recordOf(w.record), p.topic.partitions[w.partition].end
+	action := p.request.Action
+	own := recordOf(w.record)
+	from := p.topic.partitions[w.partition].end
 	for restores := range maxRestores {
 		offset, err := s.write(ctx, p.Topic, w)
 		last := w.base
@@ -112,7 +116,8 @@ func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 		case err != nil:
 			return fmt.Errorf("%s the schedule: %w: check it with scheduler schedules show, because a simultaneous change may be undone", action, err)
 		case differences(w.base, last) != nil:
-			from, w.base = offset+1, last
+			from = offset + 1
+			w.base = last
 			w.record = delay.Outgoing{Key: last.Key, Value: last.Value, Headers: last.Headers}
 		case restores > 0:
 			return conflictf("someone else changed or deleted the schedule at the same moment: that was restored, and the %s is not in effect: check the schedule and try again", action)
@@ -145,12 +150,15 @@ func (s *Service) write(ctx context.Context, topic string, writes ...write) (off
 	})
 	written := 0
 	for result := range writer.Results() {
-		if err = cmp.Or(err, result.Err); result.Err == nil {
-			written, offset = written+1, max(offset, result.Offset)
+		err = cmp.Or(err, result.Err)
+		if result.Err == nil {
+			written++
+			offset = max(offset, result.Offset)
 		}
 	}
 	sending.Wait()
-	if err = cmp.Or(err, unsent); err != nil && len(writes) > 1 {
+	err = cmp.Or(err, unsent)
+	if err != nil && len(writes) > 1 {
 		err = fmt.Errorf("%d of %d records were written, and it is safe to repeat the request: %w", written, len(writes), err)
 	}
 	return offset, err

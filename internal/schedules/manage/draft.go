@@ -31,7 +31,8 @@ func (s *Service) draft(printed string, rec *delay.Record) Form {
 		f.Name = "hex:" + hex.EncodeToString(rec.Key)
 	}
 	_, value, headers := s.mask.Show(&delay.Record{Value: d.Value, Headers: d.Headers})
-	if f.KeepValue = len(d.Value) > 0 && !isEditable(value, string(d.Value)); !f.KeepValue {
+	f.KeepValue = len(d.Value) > 0 && !isEditable(value, string(d.Value))
+	if !f.KeepValue {
 		f.Value = string(d.Value)
 	}
 	size := 0

@@ -122,7 +122,8 @@ func isMistyped(c rune) bool {
 // epochMillis parses a time in the schedule's zone, and returns it as epoch ms. The text must include a date: a time of day
 // alone would mean another time when the same file is applied on another day.
 func epochMillis(field, text string, zone *time.Location) (string, error) {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return "", nil
 	}
 	if t, ok := notation.ReadTime(text); ok && !t.HasDate() {

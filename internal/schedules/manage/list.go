@@ -105,7 +105,8 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, text := &Listing{Schedules: []Schedule{}, States: map[string]int{}}, strings.ToLower(q.Text)
+	l := &Listing{Schedules: []Schedule{}, States: map[string]int{}}
+	text := strings.ToLower(q.Text)
 	if len(topics) == 0 {
 		l.Warnings = []string{"no schedule topic exists: " + createTopic}
 	}
@@ -131,7 +132,8 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 			if !selected {
 				continue
 			}
-			switch l.Matched++; {
+			l.Matched++
+			switch {
 			case cmp.Or(strings.Compare(t.name, afterTopic), strings.Compare(row.printed, afterName)) <= 0:
 			case q.Limit == 0 || len(l.Schedules) < q.Limit:
 				l.Schedules = append(l.Schedules, s.describe(t, found, now, 1))
@@ -191,9 +193,11 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	}
 	d := &Detail{s.describe(t, found, wall.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
 	rec := *found[0].record
-	d.Schedule.Changes, rec.Headers = audit.Of(rec.Headers), without(rec.Headers, delay.HeaderDelayChange)
+	d.Schedule.Changes = audit.Of(rec.Headers)
+	rec.Headers = without(rec.Headers, delay.HeaderDelayChange)
 	_, value, headers := s.mask.Show(&rec)
-	d.Schedule.Value, d.Schedule.Headers = &value, headers
+	d.Schedule.Value = &value
+	d.Schedule.Headers = headers
 	return d, nil
 }
 
@@ -255,7 +259,9 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	if doubt := v.timing.Doubt(); doubt != nil {
 		d.Warning = doubt.Text
 	}
-	for next, more := now, v.timing != nil && !t.stopped; more && len(d.NextRuns) < runs; {
+	next := now
+	more := v.timing != nil && !t.stopped
+	for more && len(d.NextRuns) < runs {
 		if next, more = v.timing.Next(next); more {
 			d.NextRuns = append(d.NextRuns, at(next))
 		}
@@ -286,7 +292,8 @@ func (v *version) history(progress *spec.Progress, until int64, maxMissed int) (
 		}
 		if period.timing != nil {
 			l, n := p.History(period.timing, period.since, until, maxMissed)
-			last, skipped = max(last, l), skipped+n
+			last = max(last, l)
+			skipped += n
 		}
 		until = min(until, period.since)
 	}

@@ -79,7 +79,9 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 	if err != nil {
 		return nil, err
 	}
-	t, parser, omitted := &topic{name: info.Name}, &spec.Parser{}, 0
+	t := &topic{name: info.Name}
+	parser := &spec.Parser{}
+	omitted := 0
 	for i := range int32(len(bounds)) {
 		t.partitions = append(t.partitions, &partition{versions: map[string]*version{}, end: bounds[i].Stable})
 	}
@@ -129,10 +131,13 @@ func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *
 	}
 	v := &version{partition: index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods}
 	v.Definition, v.timing, v.problem = parser.Parse(rec)
-	if v.size = v.Size(); v.problem == nil {
+	v.size = v.Size()
+	if v.problem == nil {
 		v.problem = p.quota.Admit(rec.Offset, v.size)
 	}
-	if v.Value, v.Headers = nil, nil; v.problem != nil {
+	v.Value = nil
+	v.Headers = nil
+	if v.problem != nil {
 		v.timing = nil
 	}
 	p.pauses.Apply(rec, v.timing)
@@ -155,7 +160,8 @@ func (s *Service) read(ctx context.Context, topic string, partition int32, from,
 	}
 	for b, err := range logread.Batches(ctx, s.fetcher.Open(topic, partition, from)) {
 		if err == nil {
-			if err = b.Err; b.Truncated {
+			err = b.Err
+			if b.Truncated {
 				err = errors.New("the log was truncated: try again")
 			}
 		}
@@ -174,7 +180,9 @@ func (s *Service) read(ctx context.Context, topic string, partition int32, from,
 
 func clone(rec *delay.Record) *delay.Record {
 	c := *rec
-	c.Key, c.Value, c.Headers = bytes.Clone(rec.Key), bytes.Clone(rec.Value), make([]delay.Header, len(rec.Headers))
+	c.Key = bytes.Clone(rec.Key)
+	c.Value = bytes.Clone(rec.Value)
+	c.Headers = make([]delay.Header, len(rec.Headers))
 	for i, h := range rec.Headers {
 		c.Headers[i] = delay.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
 	}
@@ -194,9 +202,11 @@ func (s *Service) readSettings(ctx context.Context, t *topic) {
 	t.maxRecord, _ = strconv.Atoi(settings["max.message.bytes"])
 	problems, stops := spec.CheckTopic(settings)
 	if source, read := s.config.ScheduleSource(t.name); !read {
-		problems, stops = append(problems, "no source reads "+source+": add it to sources"), true
+		problems = append(problems, "no source reads "+source+": add it to sources")
+		stops = true
 	}
-	if t.stopped = stops; stops {
+	t.stopped = stops
+	if stops {
 		t.warnf("its schedules have no runs: %s", strings.Join(problems, "; "))
 	} else if len(problems) > 0 {
 		t.warnf("%s", strings.Join(problems, "; "))

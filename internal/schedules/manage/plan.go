@@ -139,7 +139,8 @@ func (r *Request) validate() (definitions []spec.Definition, wanted map[string]b
 		if err != nil {
 			problems = append(problems, r.problem(i, err))
 		}
-		definitions, wanted[d.Name] = append(definitions, d), true
+		definitions = append(definitions, d)
+		wanted[d.Name] = true
 	}
 	return definitions, wanted, join(problems)
 }
@@ -190,10 +191,13 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 // planSet plans to create or change a schedule. An existing schedule stays in its partition. A new one goes to the partition
 // that the Java client's partitioner chooses for its name.
 func (s *Service) planSet(p *Plan, d *spec.Definition) error {
-	out, found := d.Record(p.Topic), p.topic.find(d.Name)
-	old, change := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}, Change{Action: "create"}
+	out := d.Record(p.Topic)
+	found := p.topic.find(d.Name)
+	old := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}
+	change := Change{Action: "create"}
 	if found != nil {
-		old, change = found[0], Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
+		old = found[0]
+		change = Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
 		for _, other := range found[1:] {
 			p.remove(other)
 			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
@@ -218,14 +222,16 @@ func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Ou
 		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
 	}
 	rec := recordOf(out)
-	rec.Timestamp, rec.Offset = p.now, p.topic.partitions[old.partition].end
+	rec.Timestamp = p.now
+	rec.Offset = p.topic.partitions[old.partition].end
 	v := p.topic.partitions[old.partition].apply(&p.parser, old.partition, rec)
 	if v.problem != nil {
 		return v.problem
 	}
 	v.forgotten = v.forgotten && old.record != nil // A new schedule has had no run.
 	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
-	p.Changes, p.writes = append(p.Changes, change), append(p.writes, write{old.partition, out, old.record})
+	p.Changes = append(p.Changes, change)
+	p.writes = append(p.writes, write{old.partition, out, old.record})
 	return nil
 }
 

@@ -89,7 +89,8 @@ func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicI
 	}
 	exists = map[string]bool{}
 	for _, t := range all {
-		if exists[t.Name] = true; t.Name == name || name == "" && s.config.IsScheduleTopic(t.Name) {
+		exists[t.Name] = true
+		if t.Name == name || name == "" && s.config.IsScheduleTopic(t.Name) {
 			found = append(found, t)
 		}
 	}

@@ -129,7 +129,8 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 	}
 	s := runSearch{clients: p.clients, source: p.source, history: h, since: h.since}
 	if e.other != nil {
-		s.since, s.known = e.other.Time, e.other.Time
+		s.since = e.other.Time
+		s.known = e.other.Time
 	}
 	const name = "the search for earlier runs in the source"
 	p.lookUp(ctx, name, func(ctx context.Context) (err error) {
@@ -179,7 +180,8 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 	if err != nil {
 		return nil, err
 	}
-	h, parser := &history{versions: map[uint64]version{}}, &spec.Parser{}
+	h := &history{versions: map[uint64]version{}}
+	parser := &spec.Parser{}
 	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
 		if rec.Offset == 0 {
 			h.since = rec.Timestamp
@@ -266,7 +268,8 @@ func (s *runSearch) run(ctx context.Context) (complete bool, err error) {
 		return false, err
 	}
 	recent, why, err := s.admin.BoundsSince(ctx, time.UnixMilli(max(s.since-searchMargin, 0)), s.source)
-	if err = cmp.Or(err, why[s.source]); err != nil {
+	err = cmp.Or(err, why[s.source])
+	if err != nil {
 		return false, err
 	}
 	complete = true

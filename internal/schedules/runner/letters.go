@@ -62,7 +62,8 @@ func (l *letters) add(rec *delay.Record, one letter) {
 		return
 	}
 	one.message = delay.Pack(rec, nil, nil)
-	l.waiting, l.bytes = append(l.waiting, one), l.bytes+len(one.message)+letterBytes
+	l.waiting = append(l.waiting, one)
+	l.bytes += len(one.message) + letterBytes
 }
 
 // doneBelow returns the offset to commit: every invalid schedule record below it has been dead-lettered.
@@ -79,12 +80,14 @@ func (l *letters) doneBelow(position int64) int64 {
 func (p *partition) deadLetterRejected(ctx context.Context, again, rejected []delay.Outgoing) (next []delay.Outgoing) {
 	usable := len(rejected) > 0 && !time.Now().Before(p.letters.retryAt) && p.resolveDeadLetters(ctx) == nil
 	for _, r := range slices.Concat(again, rejected) {
-		t, queue := r.Tag.(*ticket), false
+		t := r.Tag.(*ticket)
+		queue := false
 		switch {
 		case r.Topic != p.source:
 			queue = t.err.Class != forward.Aborted
 		case isPermanent(t.err):
-			r, queue = p.runLetter(&r), !usable
+			r = p.runLetter(&r)
+			queue = !usable
 		}
 		if queue {
 			p.letters.add(&delay.Record{Key: r.Key, Headers: r.Headers}, letter{offset: t.offset, run: true, pointer: true})
@@ -166,7 +169,8 @@ func (p *partition) attemptLetters(ctx context.Context, topic string) error {
 		return err
 	}
 	sent := l.waiting
-	l.waiting, l.bytes = nil, 0
+	l.waiting = nil
+	l.bytes = 0
 	for i, one := range sent {
 		failure := records[i].Tag.(*ticket).err
 		switch permanent := failure != nil && isPermanent(failure); {
@@ -178,7 +182,8 @@ func (p *partition) attemptLetters(ctx context.Context, topic string) error {
 		case permanent:
 			one.pointer = true
 		}
-		l.waiting, l.bytes = append(l.waiting, one), l.bytes+len(one.message)+letterBytes
+		l.waiting = append(l.waiting, one)
+		l.bytes += len(one.message) + letterBytes
 	}
 	if len(rejected) > 0 {
 		return nil

@@ -27,8 +27,10 @@ func newMetrics() *metrics {
 		schedules: prometheus.NewDesc("delay_scheduler_schedules", "Schedules in this process's partitions, by state.", []string{"state"}, nil),
 		lag:       prometheus.NewDesc("delay_scheduler_schedule_lag_seconds", "Age of the oldest run that is not written yet.", nil, nil),
 	}
-	m.onTime, m.late = m.runs.WithLabelValues("on_time"), m.runs.WithLabelValues("late")
-	m.skipped, m.rejected = m.runs.WithLabelValues("skipped"), m.runs.WithLabelValues("rejected")
+	m.onTime = m.runs.WithLabelValues("on_time")
+	m.late = m.runs.WithLabelValues("late")
+	m.skipped = m.runs.WithLabelValues("skipped")
+	m.rejected = m.runs.WithLabelValues("rejected")
 	return m
 }
 
@@ -67,7 +69,9 @@ func (r *Runner) Collect(ch chan<- prometheus.Metric) {
 		if s.deleted {
 			continue
 		}
-		sum.valid, sum.paused, sum.invalid = sum.valid+s.counts.valid, sum.paused+s.counts.paused, sum.invalid+s.counts.invalid
+		sum.valid += s.counts.valid
+		sum.paused += s.counts.paused
+		sum.invalid += s.counts.invalid
 		if s.next > 0 {
 			lag = max(lag, r.now()-s.next)
 		}

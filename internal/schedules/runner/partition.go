@@ -82,9 +82,15 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 }
 
 func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
-	p.table, p.letters = newTable(p.limits, p.source, progress), letters{from: lettersFrom, overflow: never}
-	p.position, p.reached = 0, offset.Position{}
-	p.status.update(func(s *state) { s.next, s.counts, s.gap = progress.Time, counts{}, progress.Gap })
+	p.table = newTable(p.limits, p.source, progress)
+	p.letters = letters{from: lettersFrom, overflow: never}
+	p.position = 0
+	p.reached = offset.Position{}
+	p.status.update(func(s *state) {
+		s.next = progress.Time
+		s.counts = counts{}
+		s.gap = progress.Gap
+	})
 }
 
 // awaitTopic waits until a check has found the schedule topic's settings usable.
@@ -165,7 +171,9 @@ func (p *partition) round(ctx context.Context) error {
 		return nil
 	}
 	p.status.update(func(s *state) {
-		s.busySince, s.err, s.next = time.Time{}, nil, p.table.next()
+		s.busySince = time.Time{}
+		s.err = nil
+		s.next = p.table.next()
 		s.notes = p.notes(now)
 	})
 	return nil
@@ -252,7 +260,8 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 		}
 		p.observePause(rec)
 	}
-	p.position, p.reached = b.Next, b.Reached
+	p.position = b.Next
+	p.reached = b.Reached
 	p.status.update(func(s *state) { s.counts = p.table.counts })
 	if p.table.replacedBytes > int64(p.limits.MaxBytes) { // Outdated schedule records use too much memory. Writing their remaining runs frees them.
 		if err := p.advance(ctx, now, from); err != nil {

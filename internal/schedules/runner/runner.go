@@ -159,13 +159,15 @@ func (h *handler) Assign(s scheduler.Session, claims []scheduler.Claim) {
 	var partitions []*partition
 	for _, c := range claims {
 		p := h.partition(c)
-		p.session, p.stop = s, running.Done()
+		p.session = s
+		p.stop = running.Done()
 		p.status.begin()
 		partitions = append(partitions, p)
 		wg.Go(func() { p.watchTopic(running) })
 		wg.Go(func() { p.run(ctx, c) })
 	}
-	h.partitions, h.current = partitions, g
+	h.partitions = partitions
+	h.current = g
 	go func() {
 		wg.Wait()
 		close(g.done)

@@ -95,7 +95,8 @@ func (s *status) fail(err error) {
 // Troubles lists the reasons why schedules may not run as they should.
 func (r *Runner) Troubles() []scheduler.Trouble {
 	r.mu.Lock()
-	all, partitions := slices.Clone(r.missing), r.partitions
+	all := slices.Clone(r.missing)
+	partitions := r.partitions
 	r.mu.Unlock()
 	add := func(applies bool, reason, subject, detail string) {
 		if t := (scheduler.Trouble{Reason: reason, Subject: subject, Detail: detail}); applies && !slices.Contains(all, t) {
@@ -109,7 +110,8 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 	ahead := r.clock.ahead()
 	add(ahead > 0, ReasonClock, "clock", fmt.Sprintf("this machine's clock is %v ahead of the brokers', so runs are written by the brokers' time", ahead.Round(time.Second)))
 	for _, p := range partitions {
-		s, subject := p.status.get(), fmt.Sprintf("%s/%d", p.topic, p.id)
+		s := p.status.get()
+		subject := fmt.Sprintf("%s/%d", p.topic, p.id)
 		if s.deleted {
 			continue
 		}

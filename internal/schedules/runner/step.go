@@ -55,9 +55,11 @@ func (t *table) begin(now, limit int64) bool {
 	case p.Step != nil && limit < p.Step.Until:
 		return false
 	case p.Step != nil:
-		s.until, s.missed = p.Step.Until, p.Step.Missed
+		s.until = p.Step.Until
+		s.missed = p.Step.Missed
 	case t.isDowntime(now):
-		s.until, s.missed = min(now, limit), true
+		s.until = min(now, limit)
+		s.missed = true
 	case s.earliest <= now+lead:
 		s.until = min(now+lead, s.earliest+maxStep, limit)
 	default:
@@ -86,12 +88,14 @@ func (t *table) isDowntime(now int64) bool {
 
 // take returns the next batch of runs in the current step, and advances t.progress as if they were written.
 func (t *table) take(maxRuns int) batch {
-	s, p := t.step, &t.progress
+	s := t.step
+	p := &t.progress
 	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), maxRuns))}
 	var hash uint64
 	for len(s.due) > 0 && (len(b.runs) < maxRuns && b.bytes < batchBytes || s.due[0].hash == hash) {
 		e := s.due[0].entry
-		hash, s.due = s.due[0].hash, s.due[1:]
+		hash = s.due[0].hash
+		s.due = s.due[1:]
 		s.segments = t.segments(s.segments[:0], e)
 		if s.missed {
 			t.addMissed(&b, e.name)
@@ -107,7 +111,9 @@ func (t *table) take(maxRuns int) batch {
 	if len(s.due) > 0 {
 		p.Step = &spec.Step{Until: s.until, Hash: hash, Missed: s.missed}
 	} else {
-		p.Time, p.Step, t.step = s.until, nil, nil
+		p.Time = s.until
+		p.Step = nil
+		t.step = nil
 	}
 	return b
 }
@@ -138,7 +144,8 @@ func (t *table) addMissed(b *batch, name string) {
 	var skipped int64
 	for i, s := range spans {
 		n := s.Total - int64(len(s.Last))
-		skipped, b.skipped = skipped+n, b.skipped+n
+		skipped += n
+		b.skipped += n
 		for _, at := range s.Last {
 			t.add(b, name, &t.step.segments[i].version, at, skipped)
 			skipped = 0
@@ -157,7 +164,8 @@ func (t *table) skippedBefore(v *version, at int64) (n int64) {
 		if ran, ok := v.timing.Next(max(d.To, v.since)); ok && ran <= upTo {
 			break
 		}
-		n, upTo = n+t.step.counter.Between(v.timing, max(d.From, v.since), d.To, 0).Total, d.From
+		n += t.step.counter.Between(v.timing, max(d.From, v.since), d.To, 0).Total
+		upTo = d.From
 	}
 	return n
 }
@@ -168,5 +176,6 @@ func (t *table) add(b *batch, name string, v *version, nominal, skipped int64) {
 	due := v.timing.Due(name, nominal)
 	run := d.Run(t.source, nominal, due, skipped)
 	run.Tag = &ticket{offset: v.offset, due: due}
-	b.runs, b.bytes = append(b.runs, run), b.bytes+len(name)+len(v.body)
+	b.runs = append(b.runs, run)
+	b.bytes += len(name) + len(v.body)
 }

@@ -106,7 +106,8 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	}
 	v := version{from: max(from, e.from), offset: rec.Offset}
 	why := t.admit(rec, e, &v)
-	if v.since = v.from; e.timing.Equal(v.timing) {
+	v.since = v.from
+	if e.timing.Equal(v.timing) {
 		v.since = e.since
 		if bytes.Equal(e.body, v.body) {
 			e.offset = v.offset
@@ -135,9 +136,11 @@ func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 		return nil
 	}
 	d, timing, err := t.parser.Parse(rec)
-	valid, reason := err == nil, delay.ReasonMalformedHeader
+	valid := err == nil
+	reason := delay.ReasonMalformedHeader
 	if valid {
-		err, reason = t.quota.Admit(rec.Offset, d.Size()), delay.ReasonScheduleLimit
+		err = t.quota.Admit(rec.Offset, d.Size())
+		reason = delay.ReasonScheduleLimit
 	}
 	if err != nil {
 		if len(rec.Key) > 0 && len(t.refused) < t.limits.MaxCount {
@@ -146,7 +149,8 @@ func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
 		}
 		return &delay.Refusal{Reason: reason, Detail: err.Error()}
 	}
-	v.timing, e.size = timing, int32(d.Size())
+	v.timing = timing
+	e.size = int32(d.Size())
 	v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
 	t.count(timing, 1)
 	return nil
@@ -164,7 +168,8 @@ func (t *table) count(timing *spec.Timing, n int) {
 }
 
 func (t *table) countRefused(overLimit bool, n int) {
-	if t.counts.invalid += n; overLimit {
+	t.counts.invalid += n
+	if overLimit {
 		t.counts.overLimit += n
 	}
 }
@@ -175,10 +180,12 @@ func (t *table) requeue(e *entry, done int64) {
 	old := t.replaced[e]
 	for len(old) > 0 && old[0].first(done) == never {
 		t.replacedBytes -= int64(len(old[0].body)) + segmentBytes
-		old[0], old = segment{}, old[1:]
+		old[0] = segment{}
+		old = old[1:]
 	}
 	if len(old) > 0 {
-		t.replaced[e], e.next = old, old[0].first(done)
+		t.replaced[e] = old
+		e.next = old[0].first(done)
 	} else {
 		delete(t.replaced, e)
 		e.next = (&segment{e.version, never}).first(done)
@@ -221,17 +228,21 @@ func (q queue) Less(i, j int) bool { return q[i].next < q[j].next }
 
 func (q queue) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
-	q[i].index, q[j].index = int32(i), int32(j)
+	q[i].index = int32(i)
+	q[j].index = int32(j)
 }
 
 func (q *queue) Push(x any) {
 	e := x.(*entry)
-	e.index, *q = int32(len(*q)), append(*q, e)
+	e.index = int32(len(*q))
+	*q = append(*q, e)
 }
 
 func (q *queue) Pop() any {
 	last := len(*q) - 1
 	e := (*q)[last]
-	(*q)[last], *q, e.index = nil, (*q)[:last], -1
+	(*q)[last] = nil
+	*q = (*q)[:last]
+	e.index = -1
 	return e
 }

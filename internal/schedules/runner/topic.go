@@ -32,7 +32,8 @@ func (p *partition) watchTopic(ctx context.Context) {
 	names := placements{limit: p.limits.MaxCount, twice: map[uint64]bool{}}
 	for pause := time.Duration(0); pause == 0 || wait.Sleep(ctx, pause); {
 		checking, cancel := wait.WithTimeout(ctx, checkTimeout)
-		if pause = p.config.Kafka.MetadataRefresh; !p.checkSettings(checking) {
+		pause = p.config.Kafka.MetadataRefresh
+		if !p.checkSettings(checking) {
 			pause = recheckAfter
 		}
 		if p.id == 0 && p.status.get().usable { // Only the owner of partition 0 looks for duplicate names, in the whole topic.
@@ -51,7 +52,8 @@ func (p *partition) checkSettings(ctx context.Context) bool {
 	unsupported := errors.Is(err, kafka.ErrUnsupported)
 	if err != nil && !forbidden && !unsupported {
 		p.status.update(func(s *state) {
-			if s.deleted = errors.Is(err, kafka.ErrUnknownTopic); !s.usable && s.err == nil {
+			s.deleted = errors.Is(err, kafka.ErrUnknownTopic)
+			if !s.usable && s.err == nil {
 				s.err = err
 			}
 		})
@@ -71,13 +73,19 @@ func (p *partition) checkSettings(ctx context.Context) bool {
 		problems = append(problems, "its settings cannot be checked: grant DescribeConfigs on it")
 	}
 	if _, read := p.config.ScheduleSource(p.topic); !read {
-		problems, stops = append(problems, "its runs would go to "+p.source+", which is not a source: add that topic to sources"), true
+		problems = append(problems, "its runs would go to "+p.source+", which is not a source: add that topic to sources")
+		stops = true
 	}
 	detail := strings.Join(problems, "; ")
 	if stops {
 		detail = "no runs are written: " + detail
 	}
-	p.status.update(func(s *state) { s.usable, s.deleted, s.settings, s.stopped = !stops, false, detail, stops })
+	p.status.update(func(s *state) {
+		s.usable = !stops
+		s.deleted = false
+		s.settings = detail
+		s.stopped = stops
+	})
 	return true
 }
 
@@ -107,7 +115,8 @@ func (n *placements) read(ctx context.Context, p *partition) {
 	}
 	for id, b := range bounds {
 		part := &n.partitions[id]
-		if part.next = max(part.next, b.Start); part.next >= b.End {
+		part.next = max(part.next, b.Start)
+		if part.next >= b.End {
 			continue
 		}
 		for batch, err := range logread.Batches(ctx, p.fetcher.Recall(p.topic, id, p.topicID, []scheduler.Range{{From: part.next, Below: b.End}})) {
@@ -137,11 +146,14 @@ func (n *placements) add(part *placement, rec *delay.Record) {
 	var live, written, deleted int64
 	for _, other := range n.partitions {
 		at := other.written[hash]
-		if written, deleted = max(written, at), max(deleted, -at); at > 0 {
+		written = max(written, at)
+		deleted = max(deleted, -at)
+		if at > 0 {
 			live++
 		}
 	}
-	if delete(n.twice, hash); live > 1 || live == 1 && deleted > written {
+	delete(n.twice, hash)
+	if live > 1 || live == 1 && deleted > written {
 		n.twice[hash] = true
 	}
 }

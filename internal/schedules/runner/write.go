@@ -40,7 +40,8 @@ type acks struct {
 func acknowledge(all []forward.Ack) {
 	for _, a := range all {
 		t := a.Tag.(*ticket)
-		if t.err = a.Err; a.Uncertain {
+		t.err = a.Err
+		if a.Uncertain {
 			t.err = &forward.Error{Class: forward.Transient, Err: errUncertain}
 		}
 		if waiting := t.acks; waiting.pending.Add(-1) == 0 {
@@ -56,7 +57,8 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 	waiting.pending.Store(int64(len(records)))
 	for i := range records {
 		t := records[i].Tag.(*ticket)
-		t.err, t.acks = nil, waiting
+		t.err = nil
+		t.acks = waiting
 	}
 	result := make(chan error, 1)
 	commit := scheduler.Commit{
@@ -143,7 +145,8 @@ func (p *partition) write(ctx context.Context, b batch) error {
 		if err == nil {
 			break
 		}
-		if records = p.deadLetterRejected(ctx, again, rejected); len(rejected) > 0 || len(records) < len(again) {
+		records = p.deadLetterRejected(ctx, again, rejected)
+		if len(rejected) > 0 || len(records) < len(again) {
 			continue
 		}
 		p.status.fail(fmt.Errorf("write runs to %s and commit them: %w", p.source, err))

@@ -37,11 +37,14 @@ func (c *Counter) Between(t *Timing, after, upTo int64, keep int) (s Span) {
 	if known, ok := c.spans[key]; ok {
 		return known
 	}
-	if s.Total, s.Last = t.Between(after, upTo, keep); t.cron != nil {
+	s.Total, s.Last = t.Between(after, upTo, keep)
+	if t.cron != nil {
 		if c.spans == nil || c.words > maxCounted {
-			c.spans, c.words = map[spanKey]Span{}, 0
+			c.spans = map[spanKey]Span{}
+			c.words = 0
 		}
-		c.spans[key], c.words = s, c.words+cap(s.Last)+16
+		c.spans[key] = s
+		c.words += cap(s.Last) + 16
 	}
 	return s
 }

@@ -61,7 +61,8 @@ func (p *Parser) Parse(rec *delay.Record) (Definition, *Timing, error) {
 			err = cmp.Or(err, d.set(name, v))
 		}
 	}
-	if err = cmp.Or(err, d.check()); err != nil {
+	err = cmp.Or(err, d.check())
+	if err != nil {
 		return d, nil, err
 	}
 	t, err := p.timing(&d)
@@ -79,7 +80,8 @@ func checkOther(h delay.Header) error {
 		return fmt.Errorf("a schedule cannot have %s, because its runs would cancel or replace records: remove the header", name)
 	}
 	meant := strings.ReplaceAll(strings.ToLower(string(h.Key)), "_", "-")
-	if meant = cmp.Or(misspelt[meant], meant); slices.Contains(settings, meant) {
+	meant = cmp.Or(misspelt[meant], meant)
+	if slices.Contains(settings, meant) {
 		return fmt.Errorf("the header %q is unknown: write %s", h.Key, meant)
 	}
 	return nil
@@ -108,11 +110,13 @@ func (d *Definition) set(name string, v []byte) (err error) {
 	case HeaderEnd:
 		d.End, err = readTime(name, v)
 	case HeaderMissed:
-		if d.Missed = Missed(strings.ToLower(text)); d.Missed != MissedLatest && d.Missed != MissedAll && d.Missed != MissedNone {
+		d.Missed = Missed(strings.ToLower(text))
+		if d.Missed != MissedLatest && d.Missed != MissedAll && d.Missed != MissedNone {
 			err = fmt.Errorf("%s %q is unknown: want latest, all or none", name, text)
 		}
 	case HeaderPaused:
-		if d.Paused = strings.EqualFold(text, "true"); !d.Paused && !strings.EqualFold(text, "false") {
+		d.Paused = strings.EqualFold(text, "true")
+		if !d.Paused && !strings.EqualFold(text, "false") {
 			err = fmt.Errorf("%s %q is unknown: want true or false", name, text)
 		}
 	}

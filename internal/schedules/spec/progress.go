@@ -89,7 +89,8 @@ func ProgressVariant(metadata string, n int) string {
 
 // Compare returns a positive number if p has written more of the partition's runs than other, and a negative one if fewer.
 func (p *Progress) Compare(other *Progress) int {
-	ours, theirs := cmp.Or(p.Step, &Step{}), cmp.Or(other.Step, &Step{})
+	ours := cmp.Or(p.Step, &Step{})
+	theirs := cmp.Or(other.Step, &Step{})
 	return cmp.Or(cmp.Compare(p.Time, other.Time), cmp.Compare(ours.Until, theirs.Until), cmp.Compare(ours.Hash, theirs.Hash))
 }
 
@@ -116,7 +117,8 @@ func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, sk
 	if g := p.Gap; g != nil && g.From > 0 {
 		skipped = counter.Between(t, max(since, g.From), min(g.To, now), 0).Total
 	}
-	since, keep := max(since, p.Began), int64(t.missed.Keeps(maxMissed))
+	since = max(since, p.Began)
+	keep := int64(t.missed.Keeps(maxMissed))
 	last, _ = t.Last(since, min(p.Time, now))
 	for _, d := range slices.Backward(p.Downtimes) {
 		skipped += max(counter.Between(t, max(since, d.From), d.To, 0).Total-keep, 0)

@@ -68,7 +68,9 @@ func (q *Quota) Admit(offset int64, size int) (err error) {
 	case r.Contains(offset):
 		err = errRefusedBefore
 	default:
-		q.count, q.bytes, q.admitted = q.count+1, q.bytes+int64(size), offset
+		q.count++
+		q.bytes += int64(size)
+		q.admitted = offset
 		return nil
 	}
 	q.refuse(offset)
@@ -94,12 +96,17 @@ func (q *Quota) PercentUsed() (count, bytes int) {
 }
 
 // Release undoes Admit.
-func (q *Quota) Release(size int) { q.count, q.bytes = q.count-1, q.bytes-int64(size) }
+func (q *Quota) Release(size int) {
+	q.count--
+	q.bytes -= int64(size)
+}
 
 // Truncate forgets the refusals from the offset end on, because new records reuse the offsets of a truncated log.
 func (q *Quota) Truncate(end int64) {
-	ranges, i := q.refusals.Ranges, q.refusals.search(end)
-	if q.refusals.Ranges = ranges[:i:i]; i < len(ranges) && ranges[i][0] < end {
+	ranges := q.refusals.Ranges
+	i := q.refusals.search(end)
+	q.refusals.Ranges = ranges[:i:i]
+	if i < len(ranges) && ranges[i][0] < end {
 		q.refusals.Ranges = append(q.refusals.Ranges, [2]int64{ranges[i][0], end - 1})
 	}
 }

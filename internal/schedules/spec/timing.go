@@ -64,13 +64,16 @@ func (t *Timing) Next(after int64) (at int64, ok bool) {
 	if t.paused || after >= t.end {
 		return 0, false
 	}
-	switch after = max(after, t.start-1); {
+	after = max(after, t.start-1)
+	switch {
 	case t.cron != nil:
 		at, ok = t.cron.Next(after)
 	case after < t.start:
-		at, ok = t.start, true
+		at = t.start
+		ok = true
 	default:
-		at, ok = after+t.every-(after-t.start)%t.every, true
+		at = after + t.every - (after-t.start)%t.every
+		ok = true
 	}
 	return at, ok && at <= t.end
 }
@@ -124,7 +127,8 @@ func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64
 	}
 	for ; ok && at <= upTo; at, ok = t.Next(at) {
 		total++
-		if last = append(last, at); len(last) > keep {
+		last = append(last, at)
+		if len(last) > keep {
 			last = last[1:]
 		}
 	}

@@ -56,7 +56,9 @@ func (l *Limits) validate() error {
 		return errors.New("the report has no valid process id, or too many claims")
 	}
 	for target, c := range l.Claims {
-		count, need, over := int64(c.Count), int64(c.Need), int64(c.Over)
+		count := int64(c.Count)
+		need := int64(c.Need)
+		over := int64(c.Over)
 		if !delay.ValidTopic(target) || min(count, need, over, c.OverMillis, c.Ticket) < 0 || max(count, need, over, c.OverMillis) > maxCount {
 			return errors.New("the report has an invalid claim")
 		}

@@ -39,7 +39,8 @@ func (p Pauses) Covering(topic string) string {
 		return ""
 	}
 	for end := len(topic) - len(redeliverySuffix); end > 0; {
-		if end = strings.LastIndexByte(topic[:end], '-'); end > 0 {
+		end = strings.LastIndexByte(topic[:end], '-')
+		if end > 0 {
 			if pause := p[topic[:end]]; pause.Redelivery && IsRedelivery(topic, topic[:end], pause.Except) {
 				return topic[:end]
 			}

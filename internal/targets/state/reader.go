@@ -131,7 +131,8 @@ func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
 func (r *Reader) nextBatch(ctx context.Context, each func(*delay.Record)) error {
 	b, err := logread.Next(ctx, r.stream, nil)
 	defer b.GiveBack()
-	if err = cmp.Or(err, b.Err); err == nil && (b.Truncated || b.Lost > 0) {
+	err = cmp.Or(err, b.Err)
+	if err == nil && (b.Truncated || b.Lost > 0) {
 		err = errors.New("records were truncated or deleted")
 	}
 	if err != nil {

@@ -57,7 +57,8 @@ func (g *Group) View(context.Context) *status.View {
 	v.Members = slices.Clone(v.Members)
 	for _, m := range v.Members {
 		for _, p := range m.Report.Partitions {
-			if p.Owner = m.ID; m.State == status.Reporting {
+			p.Owner = m.ID
+			if m.State == status.Reporting {
 				v.Partitions = append(v.Partitions, p)
 			} else {
 				v.Uncovered = append(v.Uncovered, status.Uncovered{Topic: p.Topic, Partition: p.Partition, Owner: m.ID})

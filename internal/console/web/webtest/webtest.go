@@ -141,7 +141,8 @@ func (c *Client) follow(method, link string, fields url.Values) Response {
 // Balance simulates a round-robin load balancer: the client's requests go in turn to its own console and to the consoles of the
 // other clients.
 func (c *Client) Balance(others ...*Client) {
-	handlers, turn := []http.Handler{c.Handler}, 0
+	handlers := []http.Handler{c.Handler}
+	turn := 0
 	for _, other := range others {
 		handlers = append(handlers, other.Handler)
 	}
@@ -155,7 +156,8 @@ func (c *Client) Balance(others ...*Client) {
 func (c *Client) Do(method, link string, fields url.Values) Response {
 	ctx := context.WithValue(c.t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(c.Address)})
 	r := httptest.NewRequestWithContext(ctx, method, "/ui/"+strings.TrimPrefix(link, "./"), strings.NewReader(fields.Encode()))
-	r.Header, r.Host = c.Header.Clone(), c.Header.Get("Host")
+	r.Header = c.Header.Clone()
+	r.Host = c.Header.Get("Host")
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	for _, cookie := range c.cookies {
 		r.AddCookie(cookie)
@@ -165,7 +167,8 @@ func (c *Client) Do(method, link string, fields url.Values) Response {
 	for _, line := range w.Header().Values("Set-Cookie") {
 		cookie, err := http.ParseSetCookie(line)
 		require.NoError(c.t, err)
-		if c.cookies[cookie.Name] = cookie; cookie.MaxAge < 0 {
+		c.cookies[cookie.Name] = cookie
+		if cookie.MaxAge < 0 {
 			delete(c.cookies, cookie.Name)
 		}
 	}
