@@ -26,9 +26,11 @@ func (a *Admin) AllBounds(ctx context.Context, topics ...string) (all map[string
 // BoundsSince is like AllBounds, but Start is the first offset with a timestamp at or after since, or
 // End if there is none.
 func (a *Admin) BoundsSince(ctx context.Context, since time.Time, topics ...string) (all map[string]map[int32]Bounds, why map[string]error, err error) {
-	all, why = map[string]map[int32]Bounds{}, map[string]error{}
+	all = map[string]map[int32]Bounds{}
+	why = map[string]error{}
 	_ = connection.Retry(ctx, func() (moved error) { // The errors are in err and why.
-		if err = a.addBounds(ctx, startAt(since), topics, all, why); err != nil {
+		err = a.addBounds(ctx, startAt(since), topics, all, why)
+		if err != nil {
 			return nil //nolint:nilerr // no broker answers
 		}
 		topics = nil
@@ -93,7 +95,8 @@ func startAt(since time.Time) int64 {
 
 // Bounds returns the bounds of all partitions of a topic, or ErrUnknownTopic.
 func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
-	all, why := map[string]map[int32]Bounds{}, map[string]error{}
+	all := map[string]map[int32]Bounds{}
+	why := map[string]error{}
 	err := connection.Retry(ctx, func() error {
 		if err := a.addBounds(ctx, sarama.OffsetOldest, []string{topic}, all, why); err != nil {
 			return err

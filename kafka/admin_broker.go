@@ -55,7 +55,9 @@ func (a *Admin) Offers(ctx context.Context, addr string) ([]RequestOffer, error)
 		o := RequestOffer{Name: kind.name, Need: kind.need, Speak: kind.speak}
 		for _, k := range resp.ApiKeys {
 			if k.ApiKey == kind.key {
-				o.Offered, o.Least, o.Most = true, k.MinVersion, k.MaxVersion
+				o.Offered = true
+				o.Least = k.MinVersion
+				o.Most = k.MaxVersion
 			}
 		}
 		offers = append(offers, o)

@@ -155,7 +155,8 @@ const configsPerRequest = 250
 
 // AllTopicConfigs is like TopicConfigs, but returns the error of each topic whose settings cannot be read, and the others' settings.
 func (a *Admin) AllTopicConfigs(ctx context.Context, topics ...string) (all map[string]map[string]ConfigValue, why map[string]error) {
-	all, why = map[string]map[string]ConfigValue{}, map[string]error{}
+	all = map[string]map[string]ConfigValue{}
+	why = map[string]error{}
 	for chunk := range slices.Chunk(topics, configsPerRequest) {
 		req := connection.ConfigRequest(a.handle.Config)
 		for _, name := range chunk {

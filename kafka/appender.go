@@ -67,10 +67,12 @@ func (a *Appender) Append(ctx context.Context, topic string, partition int32, re
 	if afterFailure {
 		_ = a.producer.Resolve(ctx, topic) // After a failure the producer rejects new records until Resolve.
 	}
-	tagged, results := make([]delay.Outgoing, len(records)), make([]produce.Result, len(records))
+	tagged := make([]delay.Outgoing, len(records))
+	results := make([]produce.Result, len(records))
 	for i, r := range records {
 		results[i] = produce.Result{Tag: call, Partition: partition, Offset: produce.NoOffset}
-		r.Topic, r.Tag = topic, &results[i]
+		r.Topic = topic
+		r.Tag = &results[i]
 		tagged[i] = r
 	}
 	a.producer.Produce(topic, tagged)
@@ -128,7 +130,8 @@ func (c *appendCall) take(result *produce.Result, err *forward.Error) {
 	case err == nil:
 		c.end = max(c.end, result.Offset+1) // The broker may return no offset for a batch that it deduplicated.
 	case err.Class == forward.TooLarge || err.Class == forward.Rejected:
-		if c.refused++; c.refusal == nil {
+		c.refused++
+		if c.refusal == nil {
 			c.refusal = err
 		}
 	case c.failure == nil:

@@ -87,7 +87,8 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 	if c.producer, err = NewProducer(ProducerOptions{Options: o.Options}, sendDone, log, nil); err != nil {
 		return nil, err
 	}
-	if err = c.wire(h, log, reg); err != nil {
+	err = c.wire(h, log, reg)
+	if err != nil {
 		c.close()
 		return nil, err
 	}

@@ -107,7 +107,8 @@ func (c *gssapiClient) Begin(_, _, _ string) (err error) {
 func (c *gssapiClient) Step(challenge string) (string, error) {
 	var message []byte
 	var err error
-	switch c.steps++; c.steps {
+	c.steps++
+	switch c.steps {
 	case 1:
 		message, err = c.exchange.Request()
 	case 2:

@@ -61,7 +61,8 @@ func NewLink(config *sarama.Config, addr string) *Link {
 	if config.Net.Proxy.Enable {
 		l.dialer = config.Net.Proxy.Dialer
 	}
-	l.config.Net.Proxy.Enable, l.config.Net.Proxy.Dialer = true, l
+	l.config.Net.Proxy.Enable = true
+	l.config.Net.Proxy.Dialer = l
 	if l.security != nil {
 		l.tokens.link = l
 		l.security.login(l)

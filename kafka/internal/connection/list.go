@@ -30,7 +30,8 @@ func (c *Conn) ListBounds(ctx context.Context, since int64, partitions []TopicPa
 			return nil, nil, err
 		}
 	}
-	found, failed := map[TopicPartition]Bounds{}, map[TopicPartition]error{}
+	found := map[TopicPartition]Bounds{}
+	failed := map[TopicPartition]error{}
 	for _, p := range partitions {
 		start, startErr := ListedOffset(responses[0], nil, p)
 		stable, stableErr := ListedOffset(responses[1], nil, p)

@@ -38,7 +38,8 @@ func (s *Security) openTokens() error {
 	if s.extensions, err = bearer.ParseExtensions(s.opts.Extensions); err != nil {
 		return withKey("kafka.sasl.oauth.extensions", err)
 	}
-	if s.tokens = s.opts.Tokens; s.tokens != nil {
+	s.tokens = s.opts.Tokens
+	if s.tokens != nil {
 		return nil
 	}
 	if s.opts.TokenFile == "" {

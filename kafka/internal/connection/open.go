@@ -87,7 +87,8 @@ func (l *Link) open(atLeast time.Duration) (aborted bool, err error) {
 
 // identify asks for the cluster id, which roundTrip checks. Its results are those of open.
 func (l *Link) identify() (aborted bool, err error) {
-	if err = l.awaitUnmutedInOpen(); err != nil {
+	err = l.awaitUnmutedInOpen()
+	if err != nil {
 		l.Close()
 		return true, err
 	}

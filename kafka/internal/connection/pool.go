@@ -192,7 +192,8 @@ func (p *pool) serve(b borrower) (link *Link, wakeAt time.Time, err error) {
 	now := time.Now()
 	deadline := p.deadline(b)
 	wakeAt = deadline
-	free, throttled := -1, 0
+	free := -1
+	throttled := 0
 	for i, l := range p.idle {
 		mutedUntil := l.MutedUntil()
 		lastResort := free < 0 && !l.served.Load() // The broker would throttle another new connection too.

@@ -96,7 +96,8 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 	} else if s.mechanism != "" && s.password == nil && !keytab {
 		var file *credential.File[string]
 		file, err = credential.OpenSecret(o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
-		if errs = append(errs, withKey("kafka.sasl.password_file", err)); err == nil {
+		errs = append(errs, withKey("kafka.sasl.password_file", err))
+		if err == nil {
 			s.password = file.Now
 		}
 	}
@@ -155,7 +156,8 @@ func (s *Security) login(l *Link) {
 	}
 	c.Net.SASL.User = s.opts.Username
 	if s.kerberos != nil {
-		c.Net.SASL.Mechanism, c.Net.SASL.Password = gssapiCarrier, "unused"
+		c.Net.SASL.Mechanism = gssapiCarrier
+		c.Net.SASL.Password = "unused"
 		c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &gssapiClient{link: l} }
 		return
 	}

@@ -71,7 +71,8 @@ func (t *Throttling) Observe(addr string, d time.Duration, now time.Time) {
 		return
 	}
 	known := b.reported(now)
-	b.until, b.total = now.Add(d), b.total+added
+	b.until = now.Add(d)
+	b.total += added
 	if t.seconds != nil {
 		t.seconds.Add(added.Seconds())
 	}

@@ -141,7 +141,8 @@ func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, r
 		}
 	}
 	add := func(a forward.Ack) {
-		if acks = append(acks, a); len(acks) == ackChunk {
+		acks = append(acks, a)
+		if len(acks) == ackChunk {
 			flush()
 		}
 	}

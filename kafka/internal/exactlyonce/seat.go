@@ -40,12 +40,14 @@ func (s *session) takeSeat(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("describe the group to choose transactional ids: %w", err)
 	}
-	if s.seat = slices.Index(members, s.member.Member); s.seat < 0 {
+	s.seat = slices.Index(members, s.member.Member)
+	if s.seat < 0 {
 		// The group has dropped this member, so its transactional ids belong to another member now.
 		s.member.Lose(errNotMember)
 		return fmt.Errorf("%w: %w", scheduler.ErrFenced, errNotMember)
 	}
-	s.pool, s.seatedAt = s.producer.client.Open(strconv.Itoa(s.seat)), time.Now()
+	s.pool = s.producer.client.Open(strconv.Itoa(s.seat))
+	s.seatedAt = time.Now()
 	s.producer.client.Use(s.pool)
 	for _, seat := range vacated(s.producer.members, members, s.member.Member) {
 		s.wg.Go(func() {

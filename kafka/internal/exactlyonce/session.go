@@ -153,7 +153,8 @@ func (s *session) run() {
 		txn, err := s.begin(oldest)
 		if err != nil {
 			s.failQueued(err)
-			if backoff = min(max(2*backoff, minBackoff), maxBackoff); !s.member.Lost() {
+			backoff = min(max(2*backoff, minBackoff), maxBackoff)
+			if !s.member.Lost() {
 				wait.Sleep(s.ctx, backoff)
 			}
 			continue
@@ -193,7 +194,8 @@ func (s *session) due() (since time.Time, ok bool) {
 		if s.taken[c.partition()] {
 			continue
 		}
-		if records += len(c.Records); since.IsZero() {
+		records += len(c.Records)
+		if since.IsZero() {
 			since = c.since
 		}
 	}
@@ -229,7 +231,8 @@ func (s *session) take() (calls []*call) {
 		if s.taken[c.partition()] || s.writing >= limit {
 			return false
 		}
-		s.taken[c.partition()], calls = true, append(calls, c)
+		s.taken[c.partition()] = true
+		calls = append(calls, c)
 		s.writing += len(c.Records)
 		return true
 	})
@@ -251,7 +254,8 @@ func (s *session) commit(txn *produce.Txn, calls []*call) error {
 	for i, c := range calls {
 		parts[i] = &c.Call
 	}
-	m, began := s.member, time.Now()
+	m := s.member
+	began := time.Now()
 	err := txn.Commit(s.ctx, produce.Member{Group: m.Group, ID: m.Member, Instance: m.Instance, Generation: m.Generation}, parts)
 	switch {
 	case err == nil:
@@ -291,7 +295,8 @@ func (s *session) settle(calls []*call, result error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open--
-	s.queue, s.writing = append(again, s.queue...), s.writing-records
+	s.queue = append(again, s.queue...)
+	s.writing -= records
 	for _, c := range calls {
 		delete(s.taken, c.partition())
 		delete(s.reserved, c.partition())
@@ -349,7 +354,8 @@ func (s *session) failQueued(cause error) {
 	s.queue = slices.DeleteFunc(s.queue, func(c *call) bool {
 		err := s.giveUp(c, cause)
 		if err != nil {
-			over, results = append(over, c), append(results, err)
+			over = append(over, c)
+			results = append(results, err)
 		}
 		return err != nil
 	})

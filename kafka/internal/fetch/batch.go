@@ -78,7 +78,9 @@ func (b *batch) is(attribute uint16) bool { return b.attributes&attribute != 0 }
 // records verifies the batch's checksum and returns its decompressed records. It fails if they exceed limit
 // bytes.
 func (b *batch) records(limit int64) ([]byte, error) {
-	if want, is := binary.BigEndian.Uint32(b.raw[checksumAt:]), crc32.Checksum(b.raw[coveredFrom:], castagnoli); want != is {
+	want := binary.BigEndian.Uint32(b.raw[checksumAt:])
+	is := crc32.Checksum(b.raw[coveredFrom:], castagnoli)
+	if want != is {
 		return nil, fmt.Errorf("%w: the batch at offset %d has checksum %08x and should have %08x", errUndecodable, b.first, is, want)
 	}
 	plain, err := decompress(int(b.attributes&codecMask), b.raw[batchHeader:], limit)
@@ -159,11 +161,13 @@ func (s *headerSlab) reset() {
 		}
 		clear(piece)
 	}
-	s.used, s.left = 0, nil
+	s.used = 0
+	s.left = nil
 }
 
 func (r *rawRecord) fill(to *delay.Record, slab *headerSlab) bool {
-	to.Key, to.Value = r.rest.varbytes(), r.rest.varbytes()
+	to.Key = r.rest.varbytes()
+	to.Value = r.rest.varbytes()
 	n := r.rest.varint()
 	if r.rest.bad || n < 0 || n > int64(r.rest.left()/2) {
 		return false

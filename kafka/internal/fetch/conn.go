@@ -25,7 +25,8 @@ var errWithheld = tiered.ErrWithheld
 func newFetchRequest(isolation sarama.IsolationLevel, maxWait time.Duration, maxBytes int32) *sarama.FetchRequest {
 	minBytes := int32(1)
 	if maxWait == 0 {
-		minBytes, maxWait = 0, remoteWait
+		minBytes = 0
+		maxWait = remoteWait
 	}
 	return &sarama.FetchRequest{
 		Version: 11, SessionEpoch: -1, Isolation: isolation,

@@ -44,7 +44,8 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 	slices.SortFunc(d.aborted, func(a, b *sarama.AbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	d.next, d.limit = from, cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
+	d.next = from
+	d.limit = cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
 			break // The old message format ends here. The next fetch reads the record batches that follow.
@@ -52,11 +53,13 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 		d.messageSet(set.MsgSet)
 	}
 	for rest := p.records; d.err == nil; {
-		if d.more = maxBytes > 0 && d.decompressed >= int(maxBytes); d.more {
+		d.more = maxBytes > 0 && d.decompressed >= int(maxBytes)
+		if d.more {
 			break
 		}
 		var b *batch
-		if b, rest, d.err = nextBatch(rest); b == nil {
+		b, rest, d.err = nextBatch(rest)
+		if b == nil {
 			break
 		}
 		d.batch(b)
@@ -93,15 +96,18 @@ func (d *decoder) batch(b *batch) {
 	switch {
 	case b.is(control):
 		var abort bool
-		if abort, err = b.isAbort(); abort {
+		abort, err = b.isAbort()
+		if abort {
 			delete(d.aborting, b.producer)
 		}
 	case b.last < d.from, aborting && b.is(transactional):
 	default:
 		err = d.appendRecords(b)
 	}
-	if d.err = err; err == nil {
-		d.next, d.epoch = max(d.next, b.last+1), b.epoch
+	d.err = err
+	if err == nil {
+		d.next = max(d.next, b.last+1)
+		d.epoch = b.epoch
 	}
 }
 
@@ -118,7 +124,8 @@ func (d *decoder) appendRecords(b *batch) error {
 	if d.wanted == nil {
 		d.records = slices.Grow(d.records, b.count)
 	}
-	before, at := len(d.records), d.from
+	before := len(d.records)
+	at := d.from
 	in := cursor{raw: plain}
 	for n := range b.count {
 		r, ok := b.nextRecord(&in)
@@ -172,12 +179,15 @@ func (d *decoder) messageSet(set *sarama.MessageSet) {
 			continue
 		}
 		for _, m := range inner {
-			offset, appended, stamp := m.Offset, m.Msg.LogAppendTime, m.Msg.Timestamp
+			offset := m.Offset
+			appended := m.Msg.LogAppendTime
+			stamp := m.Msg.Timestamp
 			if m.Msg.Version >= 1 {
 				// Offsets inside a compressed message are relative; the outer message has the last inner one's offset.
 				offset += outer.Offset - inner[len(inner)-1].Offset
 				if outer.Msg.LogAppendTime {
-					appended, stamp = true, outer.Msg.Timestamp
+					appended = true
+					stamp = outer.Msg.Timestamp
 				}
 			}
 			d.next = max(d.next, offset+1)

@@ -101,10 +101,12 @@ func zstdExceeded(err error) bool {
 func decompressStream(codec string, r io.Reader, rewind func() error, limit int64) (plain []byte, err error) {
 	defer func() {
 		if err != nil {
-			plain, err = nil, fmt.Errorf("decompress %s: %w", codec, err)
+			plain = nil
+			err = fmt.Errorf("decompress %s: %w", codec, err)
 		}
 	}()
-	if err = rewind(); err != nil {
+	err = rewind()
+	if err != nil {
 		return nil, err
 	}
 	var head bytes.Buffer
@@ -117,10 +119,12 @@ func decompressStream(codec string, r io.Reader, rewind func() error, limit int6
 	if err != nil {
 		return nil, err
 	}
-	if size += rest; size > limit {
+	size += rest
+	if size > limit {
 		return nil, batchTooLarge(limit)
 	}
-	if err = rewind(); err != nil {
+	err = rewind()
+	if err != nil {
 		return nil, err
 	}
 	plain = make([]byte, size)
@@ -165,7 +169,8 @@ func snappySize(compressed []byte) (size int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		size, rest = size+block, rest[n:]
+		size += block
+		rest = rest[n:]
 	}
 	return size, nil
 }

@@ -152,8 +152,11 @@ func (s *stream) handleOutOfRange(ctx context.Context) {
 
 // resetPosition makes the stream continue at another offset, and sends b to the reader. b gives the reason, such as a truncation.
 func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to int64, b scheduler.Batch) {
-	s.next, s.start, s.end = to, bounds.Start, bounds.Stable
-	s.beyond, s.earliest = false, false
+	s.next = to
+	s.start = bounds.Start
+	s.end = bounds.Stable
+	s.beyond = false
+	s.earliest = false
 	s.poll = pollQuick
 	s.failure.clear()
 	s.deliver(ctx, b)

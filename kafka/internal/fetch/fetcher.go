@@ -137,7 +137,8 @@ func (f *Fetcher) ResumeSparse(topic string, partition int32, id offset.TopicID,
 ) scheduler.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, from, cancel)
-	s.id, s.validation.reached = id, reached
+	s.id = id
+	s.validation.reached = reached
 	if skipTo != nil && reached.Epoch.Known() { // Without an epoch, new records could take those offsets unnoticed.
 		s.sparse = newSparse(skipTo, reached.Next)
 	}

@@ -48,6 +48,7 @@ func (s *stream) watchTransactions(ctx context.Context, p *partitionData) {
 	}
 	h.known = true
 	if b, err := s.node.batchAt(ctx, s.topic, s.partition, h.at); err == nil {
-		h.producer, h.timestamp = b.producer, max(b.maxTime, 0)
+		h.producer = b.producer
+		h.timestamp = max(b.maxTime, 0)
 	}
 }

@@ -93,7 +93,9 @@ func (t *interceptor) Write(b []byte) (int, error) {
 // Read implements net.Conn.
 func (t *interceptor) Read(b []byte) (int, error) {
 	t.mu.Lock()
-	awaited, version, correlationID := t.expecting, t.version, t.correlationID
+	awaited := t.expecting
+	version := t.version
+	correlationID := t.correlationID
 	n := copy(b, t.rest)
 	t.rest = t.rest[n:]
 	t.mu.Unlock()
@@ -111,7 +113,8 @@ func (t *interceptor) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n = copy(b, response)
-	t.rest, t.buffer = response[n:], buffer
+	t.rest = response[n:]
+	t.buffer = buffer
 	return n, nil
 }
 
@@ -169,7 +172,8 @@ func (s *splitter) response(version int16) {
 	for range s.in.length() {
 		topic := string(s.in.text())
 		for range s.in.length() {
-			if s.partition(topic, version); s.in.bad {
+			s.partition(topic, version)
+			if s.in.bad {
 				return
 			}
 		}
@@ -198,6 +202,7 @@ func (s *splitter) partition(topic string, version int16) {
 	s.in.at = size
 	s.flush()
 	s.out = append(s.out, 0, 0, 0, 0) // no records
-	s.in.at, s.from = end, end
+	s.in.at = end
+	s.from = end
 	s.records[connection.TopicPartition{Topic: topic, Partition: index}] = records
 }

@@ -130,7 +130,8 @@ func (n *node) useOneConnection(now time.Time) {
 func (n *node) enqueue(w *partitionRequest) (overdue <-chan struct{}) {
 	p := n.pollerOf(w)
 	n.mu.Lock()
-	p.waiting, overdue = append(p.waiting, w), p.overdue
+	p.waiting = append(p.waiting, w)
+	overdue = p.overdue
 	switch p {
 	case n.tail:
 		delete(n.rejoining, w)

@@ -222,7 +222,8 @@ func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, maxWai
 	case err == nil && resp.ErrorCode != 0:
 		err = sarama.KError(resp.ErrorCode)
 	case err == nil:
-		p.shrink, resp.incremental = max(0, p.shrink-1), incremental
+		p.shrink = max(0, p.shrink-1)
+		resp.incremental = incremental
 	case !connection.IsTransport(err):
 		err = fmt.Errorf("%w: %w", errUndecodable, err)
 	case connection.IsTimeout(err):
@@ -271,10 +272,12 @@ func (p *poller) distribute(requests []*partitionRequest, resp *response, err er
 				n.rejoining[w] = now
 			}
 		}
-		done, results = append(done, w), append(results, a)
+		done = append(done, w)
+		results = append(results, a)
 	}
 	n.mu.Unlock()
-	if p.session.unchanged = nil; repeatable && len(done) == 0 {
+	p.session.unchanged = nil
+	if repeatable && len(done) == 0 {
 		p.session.unchanged = requests
 	}
 	// Reply without the lock, because the stream may call enqueue at once.

@@ -19,18 +19,23 @@ type fetchSession struct {
 // prepare sets the session fields of a request, and reports whether it is incremental.
 func (s *fetchSession) prepare(req *sarama.FetchRequest, requests []*partitionRequest, full bool) (incremental bool) {
 	if !full && s.epoch < math.MaxInt32 && slices.Equal(requests, s.unchanged) {
-		req.SessionID, req.SessionEpoch = s.id, s.epoch // If both are 0, this opens a session.
+		// If both are 0, this opens a session.
+		req.SessionID = s.id
+		req.SessionEpoch = s.epoch
 		return s.id != 0
 	}
-	req.SessionID, req.SessionEpoch = s.id, -1
+	req.SessionID = s.id
+	req.SessionEpoch = -1
 	return false
 }
 
 // update stores the fetch session id from a response. A broker may decline to open a session.
 func (s *fetchSession) update(req *sarama.FetchRequest, resp *response, err error) {
-	s.id, s.epoch = 0, 0
+	s.id = 0
+	s.epoch = 0
 	if err == nil && resp.SessionID != 0 && req.SessionEpoch >= 0 {
-		s.id, s.epoch = resp.SessionID, req.SessionEpoch+1
+		s.id = resp.SessionID
+		s.epoch = req.SessionEpoch + 1
 	}
 }
 

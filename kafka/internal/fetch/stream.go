@@ -142,7 +142,8 @@ func (s *stream) detach() {
 	}
 	s.node.cancel(s.request)
 	s.fetcher.detach(s.node)
-	s.node, s.request = nil, nil
+	s.node = nil
+	s.request = nil
 	s.staleBefore = time.Now()
 }
 
@@ -150,11 +151,15 @@ func (s *stream) detach() {
 // the broker is unresponsive and the leader has changed.
 func (s *stream) fetch(ctx context.Context) (result, bool) {
 	w := s.request
-	w.poll, w.from, w.bytes = s.poll, s.next, s.requestBytes()
+	w.poll = s.poll
+	w.from = s.next
+	w.bytes = s.requestBytes()
 	if s.validation.needed {
 		w.from = s.validation.reached.Next - 1
 	}
-	w.start, w.end, w.lastDelivery = s.start, s.end, s.lastDelivery
+	w.start = s.start
+	w.end = s.end
+	w.lastDelivery = s.lastDelivery
 	if s.failure.reported != "" { // Ask for a reply even without records, to report the recovery.
 		w.lastDelivery = time.Time{}
 	}
@@ -210,8 +215,10 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 		part.release()
 		return
 	}
-	s.start, s.end = part.LogStartOffset, stableEnd(part)
-	s.beyond, s.earliest = false, false
+	s.start = part.LogStartOffset
+	s.end = stableEnd(part)
+	s.beyond = false
+	s.earliest = false
 	s.data = share(part)
 	defer s.releaseData()
 	buf := s.fetcher.buffers.get()
@@ -230,7 +237,8 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	s.advance(ctx, p, s.data.batch(&s.fetcher.buffers, buf, p.records))
 	for p.more && s.data != nil && ctx.Err() == nil {
 		buf = s.fetcher.buffers.get()
-		if p = s.decodeNext(buf, part); p.next > s.next {
+		p = s.decodeNext(buf, part)
+		if p.next > s.next {
 			s.advance(ctx, p, s.data.batch(&s.fetcher.buffers, buf, p.records))
 		}
 	}
@@ -257,7 +265,8 @@ func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) (p page) {
 // advance moves the stream past the decoded records, chooses how to fetch next, and delivers the batch.
 func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
 	progress := p.next > s.next
-	if s.next = p.next; progress {
+	s.next = p.next
+	if progress {
 		s.validation.advance(p.next, p.epoch)
 	}
 	s.skipUnwanted()
@@ -293,8 +302,12 @@ func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 
 // deliver sets the stream's position and the log's bounds in the batch, and blocks until the reader has received it.
 func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
-	b.Next, b.LogStart, b.LogEnd, b.Reached = s.next, s.start, s.end, s.validation.reached
-	b.Hanging, b.HangingSince = s.openTxn.transaction(s.fetcher.opts.HangingAfter, time.Now()), s.openTxn.timestamp
+	b.Next = s.next
+	b.LogStart = s.start
+	b.LogEnd = s.end
+	b.Reached = s.validation.reached
+	b.Hanging = s.openTxn.transaction(s.fetcher.opts.HangingAfter, time.Now())
+	b.HangingSince = s.openTxn.timestamp
 	select {
 	case s.out <- b: // The reader usually waits already, and then no timer is needed.
 	default:

@@ -103,10 +103,12 @@ func (s *stream) findTruncation(ctx context.Context) {
 		s.fail(ctx, errBeyondEnd(reached-1, end))
 	default:
 		if cut == end && !v.later(v.leader) {
+			cut = bounds.Stable
 			// The log shrank without a leader election, so its remaining records may also differ from those that were read.
-			cut, v.reached.Epoch = bounds.Stable, offset.Epoch{}
+			v.reached.Epoch = offset.Epoch{}
 		}
-		v.reached, v.needed = v.reached.Below(cut), false
+		v.reached = v.reached.Below(cut)
+		v.needed = false
 		s.sparse = nil // New records take the offsets that were to be left out.
 		s.resetPosition(ctx, bounds, cut, scheduler.Batch{Truncated: true})
 	}
@@ -123,7 +125,8 @@ func (n *node) epochEnd(ctx context.Context, topic string, partition, epoch int3
 			return 0, err
 		}
 		if b.epoch > epoch {
-			to, end = mid, min(end, max(b.first, from)) // Compaction may have left a gap before the batch.
+			to = mid
+			end = min(end, max(b.first, from)) // Compaction may have left a gap before the batch.
 		} else {
 			from = b.last + 1
 		}

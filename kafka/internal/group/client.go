@@ -66,7 +66,8 @@ func (c *saramaClient) begin() {
 	defer c.mu.Unlock()
 	c.cancel()
 	c.attempt, c.cancel = context.WithCancel(context.Background())
-	c.planned, c.strategy.claims = nil, nil
+	c.planned = nil
+	c.strategy.claims = nil
 	c.coordinator.SetReadTimeout(0)
 }
 
@@ -247,7 +248,8 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 			failed = 0
 			continue
 		}
-		if failed++; failed == 2 {
+		failed++
+		if failed == 2 {
 			c.report(fmt.Errorf("the group coordinator does not answer: %w", err))
 			c.coordinator.Abort()
 			failed = 0
@@ -284,7 +286,8 @@ func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, t
 // OnAssignment runs when the join is complete. It saves the assigned partitions and hides them from sarama.
 // Otherwise sarama would fetch their offsets one round trip at a time, and keep two goroutines for each partition.
 func (s *strategy) OnAssignment(a *sarama.ConsumerGroupMemberAssignment, _ int32) {
-	s.assigned, s.claims = slices.Clone(a.UserData), maps.Clone(a.Topics)
+	s.assigned = slices.Clone(a.UserData)
+	s.claims = maps.Clone(a.Topics)
 	clear(a.Topics)
 	for _, partitions := range s.claims {
 		slices.Sort(partitions)

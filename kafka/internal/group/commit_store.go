@@ -109,12 +109,14 @@ func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp
 				p.Done(fmt.Errorf("%w: %w", scheduler.ErrMetadataTooLarge, code))
 				continue
 			}
-			t.split, t.limit = true, (len(batch)+1)/2
+			t.split = true
+			t.limit = (len(batch) + 1) / 2
 			rest = append(rest, p)
 		case connection.CommitDenied:
 			p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
 		case connection.CommitRetry:
-			t.last, t.ambiguous = code, true
+			t.last = code
+			t.ambiguous = true
 			busy := connection.CoordinatorLoading(code) || connection.Throttled(code)
 			moved = moved || !busy
 			rest = append(rest, p)

@@ -65,8 +65,10 @@ func (p pendingCommit) key() connection.TopicPartition {
 
 func (c *committer) start() {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.requestSize, c.stored = commitRequestSize, make(map[connection.TopicPartition]committedState)
-	c.wake, c.done = make(chan struct{}, 1), make(chan struct{})
+	c.requestSize = commitRequestSize
+	c.stored = make(map[connection.TopicPartition]committedState)
+	c.wake = make(chan struct{}, 1)
+	c.done = make(chan struct{})
 	go c.run()
 }
 
@@ -77,7 +79,8 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 		fresh[i] = pendingCommit{Commit: commit, session: s, since: now}
 	}
 	c.mu.Lock()
-	lost, closed := s.Lost(), c.closed
+	lost := s.Lost()
+	closed := c.closed
 	if !lost && !closed {
 		c.queue = append(c.queue, fresh...)
 	}
@@ -141,7 +144,9 @@ func (c *committer) next() []pendingCommit {
 		return nil
 	}
 	var batch, rest []pendingCommit
-	size, seen, now := 0, map[connection.TopicPartition]bool{}, time.Now()
+	size := 0
+	seen := map[connection.TopicPartition]bool{}
+	now := time.Now()
 	for _, p := range c.queue {
 		separate := len(batch) > 0 && (p.session != batch[0].session || size+commitSize(p) > c.requestSize)
 		if separate || seen[p.key()] || now.Before(p.notBefore) {

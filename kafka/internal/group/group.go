@@ -83,7 +83,8 @@ func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registe
 	}
 	o.Options = o.WithClient()
 	g := &Group{opts: o, handler: h, log: log.Named("group").With(zap.String("group", o.ID)), metrics: newMetrics(reg)}
-	g.status.session, g.leaveTimeout = o.SessionTimeout, defaultLeaveTimeout
+	g.status.session = o.SessionTimeout
+	g.leaveTimeout = defaultLeaveTimeout
 	if _, err := newAnnouncement(o.Announce); err != nil {
 		return nil, fmt.Errorf("configure group %s: %w", o.ID, err)
 	}
@@ -172,7 +173,10 @@ func (g *Group) runGeneration(ctx context.Context, view subscription) error {
 	}
 	ctx, g.consumeEnd = context.WithCancelCause(ctx)
 	defer g.consumeEnd(nil)
-	g.subscribed, g.cause, g.began, g.member = view, nil, time.Time{}, ""
+	g.subscribed = view
+	g.cause = nil
+	g.began = time.Time{}
+	g.member = ""
 	g.client.begin()
 	if g.isStopping() {
 		// Check for a shutdown only after client.begin, which replaces the client's context and so discards an earlier
@@ -249,7 +253,8 @@ func (g *Group) open() error {
 		return fmt.Errorf("create the consumer group: %w", err)
 	}
 	g.client.strategy.assigned = nil // a new member has no previous assignment
-	g.group, g.errorsDone = group, make(chan struct{})
+	g.group = group
+	g.errorsDone = make(chan struct{})
 	go func(done chan struct{}) {
 		defer close(done)
 		for err := range group.Errors() {

@@ -28,7 +28,8 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	g.began, g.member = time.Now(), s.MemberID()
+	g.began = time.Now()
+	g.member = s.MemberID()
 	g.quiesce()
 	g.committer.deleted.Clear()
 	assigned := g.client.strategy.claims
@@ -49,7 +50,9 @@ func (h *saramaHandler) Setup(s sarama.ConsumerGroupSession) error {
 		g.opts.Joining(next.Member)
 	}
 	g.handler.Assign(session, claims)
-	g.current, g.active, g.quiesced = next, true, false
+	g.current = next
+	g.active = true
+	g.quiesced = false
 	g.metrics.joined(len(claims))
 	g.status.joined(next, len(claims))
 	if g.opts.Joined != nil {

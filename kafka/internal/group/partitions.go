@@ -38,7 +38,8 @@ func AnnouncedPartitions(member *sarama.ConsumerGroupMemberMetadata) map[string]
 	if len(fields) != len(member.Topics) {
 		return nil
 	}
-	counts, total := make(map[string]int, len(fields)), 0
+	counts := make(map[string]int, len(fields))
+	total := 0
 	for i, field := range fields {
 		n, err := strconv.Atoi(field)
 		if err != nil || n < 0 || n > maxAnnouncedPartitions-total {

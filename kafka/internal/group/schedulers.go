@@ -150,7 +150,8 @@ func (s *CommitSearch) remaining(types map[string]string) []string {
 }
 
 func (s *CommitSearch) fetch(ctx context.Context, addr string, groups []string) ([]sarama.OffsetFetchResponseGroup, error) {
-	named, n := s.partitions, 0
+	named := s.partitions
+	n := 0
 	for _, partitions := range named {
 		n += len(partitions)
 	}

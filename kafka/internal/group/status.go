@@ -37,10 +37,12 @@ func (b *statusTracker) get() Status {
 	defer b.mu.Unlock()
 	s := b.current
 	if err := cmp.Or(b.group, b.broker); err != nil {
-		s.LastError, s.Idle = err.Error(), errors.Is(err, errNoTopic)
+		s.LastError = err.Error()
+		s.Idle = errors.Is(err, errNoTopic)
 	}
 	if s.Joined && time.Since(heard) > b.session {
-		s.Joined, s.Since = false, heard.Add(b.session)
+		s.Joined = false
+		s.Since = heard.Add(b.session)
 		s.LastError = cmp.Or(s.LastError, "the group coordinator does not answer")
 	}
 	return s
@@ -49,7 +51,8 @@ func (b *statusTracker) get() Status {
 func (b *statusTracker) setBrokerError(err error) (was error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	was, b.broker = b.broker, err
+	was = b.broker
+	b.broker = err
 	return was
 }
 
@@ -66,13 +69,16 @@ func (b *statusTracker) joined(s *Session, claims int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.current = Status{Joined: true, Member: s.Member, Generation: s.Generation, Since: time.Now(), Claims: claims}
-	b.group, b.broker = nil, nil
+	b.group = nil
+	b.broker = nil
 }
 
 func (b *statusTracker) released(cause error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.current.Joined, b.current.Since, b.current.Claims = false, time.Now(), 0
+	b.current.Joined = false
+	b.current.Since = time.Now()
+	b.current.Claims = 0
 	b.group = cause
 }
 

@@ -100,7 +100,8 @@ func (g *Group) idle() {
 	if !g.idling {
 		g.log.Warn("waiting for a matching topic", zap.Error(errNoTopic))
 	}
-	g.idling, g.subscribed = true, nil
+	g.idling = true
+	g.subscribed = nil
 	g.leave()
 	_ = g.status.setJoinError(errNoTopic)
 }
@@ -215,7 +216,8 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 			return covered
 		case err != nil:
 			g.log.Debug("the group could not be described", zap.Error(err))
-			if failures++; failures == describeTries {
+			failures++
+			if failures == describeTries {
 				g.coverageChecked = true
 				return false
 			}
@@ -233,7 +235,8 @@ func (g *Group) covered(ctx context.Context, base map[string]topicBaseline) (cov
 		return false, false, err
 	}
 	settled = group.State == stateStable
-	assigned, wanted := map[string]int{}, map[string]int{}
+	assigned := map[string]int{}
+	wanted := map[string]int{}
 	for _, m := range group.Members {
 		if meta, err := m.GetMemberMetadata(); err == nil && meta != nil {
 			for topic, count := range AnnouncedPartitions(meta) {

@@ -84,6 +84,8 @@ func (ak *acknowledger) requeueWindow(p *partitionState) {
 		back = append(back, b)
 	}
 	clear(p.window)
-	p.window, p.deferred, p.skipped = p.window[:0], nil, 0
+	p.window = p.window[:0]
+	p.deferred = nil
+	p.skipped = 0
 	p.queue = slices.Insert(p.queue, 0, back...)
 }

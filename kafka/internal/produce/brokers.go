@@ -43,7 +43,9 @@ func (bt *brokerTable) dispatchAll(mayLinger bool, now time.Time) {
 func (bt *brokerTable) dispatch(n *node, mayLinger bool, now time.Time) {
 	n.lingering = false
 	if now.Before(n.throttledUntil) {
-		n.downSince, n.slowDownSince = time.Time{}, time.Time{} // Throttled time does not count as an outage.
+		// Throttled time does not count as an outage.
+		n.downSince = time.Time{}
+		n.slowDownSince = time.Time{}
 		return
 	}
 	if bt.transaction == nil && bt.sequencer.identity.generation == 0 && n.waiting() {
@@ -54,7 +56,8 @@ func (bt *brokerTable) dispatch(n *node, mayLinger bool, now time.Time) {
 		if !n.fast.free() {
 			break
 		}
-		if n.lingering = mayLinger && n.shouldLinger(now); n.lingering {
+		n.lingering = mayLinger && n.shouldLinger(now)
+		if n.lingering {
 			break
 		}
 		r := bt.buildRequest(n)
@@ -92,7 +95,8 @@ func (bt *brokerTable) freeSlow(n *node, now time.Time) *conn {
 }
 
 func (bt *brokerTable) buildRequest(n *node) *request {
-	r, room := new(request), bt.requestRoom()
+	r := new(request)
+	room := bt.requestRoom()
 	for p := n.front(&n.ready); p != nil; p = n.front(&n.ready) {
 		if len(r.parts) > 0 && r.bytes+p.nextBatch().requestShare() > room {
 			break
@@ -106,7 +110,8 @@ func (bt *brokerTable) buildRequest(n *node) *request {
 // buildSlowRequest builds a request for a connection that is reserved for slow partitions. The request holds either a single
 // slow partition, or the ready partitions of one slow topic.
 func (bt *brokerTable) buildSlowRequest(n *node) *request {
-	r, room := new(request), bt.requestRoom()
+	r := new(request)
+	room := bt.requestRoom()
 	first := n.front(&n.slowReady)
 	rest := n.slowReady[:0]
 	for i, p := range n.slowReady {
@@ -143,9 +148,13 @@ func (bt *brokerTable) send(c *conn, r *request, now time.Time) {
 			// Set the timestamp for records that have none. If the clock was set back, use the time of the Produce call (floorMS).
 			b.stampMS = max(ms, b.floorMS)
 		}
-		b.part.conn, b.part.sentAt, b.part.overdue = c, now, false
+		b.part.conn = c
+		b.part.sentAt = now
+		b.part.overdue = false
 	}
-	r.conn, r.sentAt, r.alone = c, now, len(c.sent) == 0
+	r.conn = c
+	r.sentAt = now
+	r.alone = len(c.sent) == 0
 	c.sent = append(c.sent, r)
 	c.lastUse = now
 	bt.metrics.requests.Inc()
@@ -179,12 +188,14 @@ func (bt *brokerTable) handleOpen(c *conn, err error, now time.Time) {
 	case err != nil:
 		bt.handleConnError(c, err, now)
 	default:
-		c.up, c.node.unreachable = true, false
+		c.up = true
+		c.node.unreachable = false
 		if bt.transaction != nil {
 			bt.partitions.scanSoon(now) // Retry the partitions that waited for this connection.
 		}
 		c.lastUse = now
-		c.node.dialFailed, c.node.dialErr = 0, nil
+		c.node.dialFailed = 0
+		c.node.dialErr = nil
 		if until := c.link.MutedUntil(); until.After(c.node.throttledUntil) {
 			c.node.throttledUntil = until
 		}
@@ -198,7 +209,8 @@ func (bt *brokerTable) handleResponse(r *request, a response, now time.Time) {
 	}
 	bt.metrics.requestTime.Observe(now.Sub(r.sentAt).Seconds())
 	c.remove(r)
-	c.lastResponse, c.lastUse = now, now
+	c.lastResponse = now
+	c.lastUse = now
 	if a.isTransport() {
 		bt.handleConnError(c, a.err, now)
 	}

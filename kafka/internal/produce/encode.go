@@ -57,7 +57,9 @@ func (s *recordSlab) grow(records, headers int) {
 func (s *recordSlab) release() {
 	clear(s.records)
 	clear(s.headers)
-	s.records, s.refs, s.headers = s.records[:0], s.refs[:0], s.headers[:0]
+	s.records = s.records[:0]
+	s.refs = s.refs[:0]
+	s.headers = s.headers[:0]
 	recordSlabs.Put(s)
 }
 
@@ -130,7 +132,8 @@ var fallbackCodecs = [...]fallbackCodec{
 func (b *batch) applyFallback(out *sarama.RecordBatch) *sarama.RecordBatch {
 	if b.fallback > 0 {
 		c := fallbackCodecs[b.fallback-1]
-		out.Codec, out.CompressionLevel = c.codec, c.level
+		out.Codec = c.codec
+		out.CompressionLevel = c.level
 	}
 	return out
 }

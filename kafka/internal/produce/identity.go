@@ -79,7 +79,9 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	if sq.identity.generation <= p.id.generation || doubt && sq.identity.id == p.id.id {
 		sq.renewIdentity(mayBump && !doubt)
 	}
-	p.id, p.next, p.established = sq.identity, 0, false
+	p.id = sq.identity
+	p.next = 0
+	p.established = false
 }
 
 // inDoubt reports whether any batch's outcome is unknown, in which case the producer epoch must not be bumped.
@@ -155,7 +157,8 @@ func (sq *sequencer) handleIdentity(resp *sarama.InitProducerIDResponse, err err
 	}
 	sq.generation++
 	sq.identity = identity{id: resp.ProducerID, epoch: resp.ProducerEpoch, generation: sq.generation}
-	sq.identityRequested, sq.identityErr = false, nil
+	sq.identityRequested = false
+	sq.identityErr = nil
 	sq.onIdentity(now)
 }
 

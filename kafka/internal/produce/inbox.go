@@ -99,8 +99,10 @@ func (in *inbox) take() ([]inboxItem, []delay.Outgoing) {
 	defer in.mu.Unlock()
 	items := in.items
 	in.taken = in.records
-	in.items, in.records = in.spareItems[:0], in.spareRecords[:0]
-	in.spareItems, in.spareRecords = nil, nil
+	in.items = in.spareItems[:0]
+	in.records = in.spareRecords[:0]
+	in.spareItems = nil
+	in.spareRecords = nil
 	return items, in.taken
 }
 
@@ -110,7 +112,8 @@ func (in *inbox) recycle(items []inboxItem) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if cap(in.taken) <= inboxKeep {
-		in.spareItems, in.spareRecords = items, in.taken
+		in.spareItems = items
+		in.spareRecords = in.taken
 	}
 	in.taken = nil
 }
@@ -120,7 +123,8 @@ func (in *inbox) close() {
 	in.mu.Lock()
 	in.closed = true
 	records := in.records
-	in.items, in.records = nil, nil
+	in.items = nil
+	in.records = nil
 	in.mu.Unlock()
 	if len(records) > 0 {
 		in.reject(records)

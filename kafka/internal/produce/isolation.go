@@ -59,7 +59,8 @@ func (h *isolation) observe(quick bool, now time.Time) bool {
 	case h.fastSince.IsZero():
 		h.fastSince = now
 	case now.Sub(h.fastSince) >= h.penalty:
-		h.slow, h.ended = false, now
+		h.slow = false
+		h.ended = now
 		return true
 	}
 	return false

@@ -8,7 +8,8 @@ const lingerBytes = 64 << 10
 // limitLinger sets the deadline for the next request to the partition's leader, so that the partition's batch waits for more
 // records no longer than Options.Linger.
 func (ps *partitionScheduler) limitLinger(p *partitionState) {
-	n, b := p.node, p.nextBatch()
+	n := p.node
+	b := p.nextBatch()
 	if n == nil || b == nil || n.isolated(p) {
 		return
 	}

@@ -103,9 +103,11 @@ func (l *eventLoop) turn() {
 			part := left[:min(len(left), turnRecords-since)]
 			left = left[len(part):]
 			l.accept(item.topic, part, item.ms, now)
-			if since += len(part); since == turnRecords {
+			since += len(part)
+			if since == turnRecords {
 				l.flush(now)
-				since, now = 0, time.Now()
+				since = 0
+				now = time.Now()
 			}
 		}
 		records = records[item.n:]

@@ -73,7 +73,9 @@ func (n *node) isolated(p *partitionState) bool {
 // requeue sorts a broker's waiting partitions into n.ready and n.slowReady again, after one of them became slow or recovered.
 func (n *node) requeue() {
 	all := slices.Concat(n.slowReady, n.ready)
-	n.ready, n.slowReady, n.lingerUntil = nil, nil, time.Time{}
+	n.ready = nil
+	n.slowReady = nil
+	n.lingerUntil = time.Time{}
 	seen := make(map[*partitionState]bool, len(all))
 	for _, p := range all {
 		if p.ready && p.node == n && !seen[p] {

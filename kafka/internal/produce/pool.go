@@ -116,7 +116,8 @@ func (p *Pool) note(s *slot, err error) {
 	defer p.mu.Unlock()
 	if !s.tried {
 		s.tried = true
-		if p.untried--; p.untried == 0 {
+		p.untried--
+		if p.untried == 0 {
 			close(p.tried)
 		}
 	}
@@ -183,7 +184,8 @@ func (p *Pool) take(ctx context.Context, choose func() *slot) (*slot, error) {
 	p.users.RLock()
 	for p.ctx.Err() == nil && ctx.Err() == nil {
 		p.mu.Lock()
-		s, freed := choose(), p.freed
+		s := choose()
+		freed := p.freed
 		if s != nil {
 			s.use = slotTaken
 		}
@@ -267,7 +269,8 @@ func (c *PoolClient) newSlot(suffix string) *slot {
 	o.ID += suffix
 	s := &slot{offsetBytes: offsetRequestBytes}
 	loop := newEventLoop(o.Options, s.acks.add, c.log, c.metrics)
-	loop.throttling, loop.metadata.writability = c.throttling, c.writability
+	loop.throttling = c.throttling
+	loop.metadata.writability = c.writability
 	s.txnDriver = newTxnDriver(o, &Producer{loop: loop}, c.txnMetrics)
 	loop.transaction.pooled = true
 	loop.start()
@@ -277,14 +280,16 @@ func (c *PoolClient) newSlot(suffix string) *slot {
 // begin opens a transaction by adding the consumer group to it (AddOffsetsToTxn). This is done before the records are ready, to
 // save time later. It also shows whether the transactional id is usable before any record is written.
 func (s *slot) begin(ctx context.Context, group string) error {
-	add, at := s.addGroup(group), time.Now()
+	add := s.addGroup(group)
+	at := time.Now()
 	s.state.open = true
 	var answeredAt time.Time // of the first response, which may have waited for a quota
 	for {
 		busy := false
 		_, err := s.send(ctx, s.coordinator, func(b *sarama.Broker) (any, sarama.KError, error) {
 			resp, code, err := add(b)
-			if busy = code == sarama.ErrConcurrentTransactions; busy {
+			busy = code == sarama.ErrConcurrentTransactions
+			if busy {
 				return resp, sarama.ErrNoError, nil
 			}
 			return resp, code, err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -102,7 +101,8 @@ func (x *Txn) prepare(ctx context.Context, m Member, calls []*Call) error {
 // writeTogether saves time: a second goroutine sends the offsets and checks the source topics' ids while the records are written.
 func (x *Txn) writeTogether(ctx context.Context, m membership, calls []*Call) error {
 	s := x.slot
-	sent, stored := make(chan struct{}), make(chan error, 1)
+	sent := make(chan struct{})
+	stored := make(chan error, 1)
 	go func() {
 		err := s.storeOffsets(ctx, m, calls)
 		close(sent)
@@ -112,7 +112,8 @@ func (x *Txn) writeTogether(ctx context.Context, m membership, calls []*Call) er
 		stored <- err
 	}()
 	err := x.pool.write(ctx, s, calls, sent)
-	if other := <-stored; err == nil {
+	other := <-stored
+	if err == nil {
 		err = other
 	}
 	return err
@@ -167,49 +168,6 @@ func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*forward.
 	return call.Refusals, p.client.explain(err)
 }
 
-// ackCounter counts the acknowledgements of one transaction's records. It stores only the failures, so that a successful
-// record needs no extra memory.
-type ackCounter struct {
-	mu        sync.Mutex // guards the fields below
-	remaining int
-	failed    map[any]*forward.Error // by tag
-	done      chan struct{}          // closed when remaining is 0
-}
-
-func (a *ackCounter) expect(n int) <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.remaining, a.failed, a.done = n, make(map[any]*forward.Error), make(chan struct{})
-	return a.done
-}
-
-func (a *ackCounter) add(acks []forward.Ack) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for i := range acks {
-		if acks[i].Err != nil {
-			a.failed[acks[i].Tag] = acks[i].Err
-		}
-	}
-	if a.remaining -= len(acks); a.remaining == 0 {
-		close(a.done)
-	}
-}
-
-func (a *ackCounter) left() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.remaining
-}
-
-func (a *ackCounter) takeFailed() map[any]*forward.Error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	failed := a.failed
-	a.failed = nil
-	return failed
-}
-
 // write produces the records of each Call and sets Call.Refusals. A returned error concerns the whole transaction.
 // The channel offsets, if not nil, is closed when the transaction's offsets have been sent.
 func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan struct{}) error {
@@ -220,7 +178,9 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 	if n == 0 {
 		return nil
 	}
-	loop, id, done := s.producer.loop, s.state.id, s.acks.expect(n)
+	loop := s.producer.loop
+	id := s.state.id
+	done := s.acks.expect(n)
 	failures := p.client.writability.changes.Load()
 	outdated := failures != s.failures
 	s.failures = failures
@@ -268,7 +228,9 @@ func (s *slot) awaitAcks(ctx context.Context, done, offsets <-chan struct{}) err
 	loop := s.producer.loop
 	tick := time.NewTicker(stalledAfter / 10)
 	defer tick.Stop()
-	for left, since := s.acks.left(), time.Now(); ; {
+	left := s.acks.left()
+	since := time.Now()
+	for {
 		select {
 		case <-done:
 			return nil
@@ -289,7 +251,8 @@ func (s *slot) awaitAcks(ctx context.Context, done, offsets <-chan struct{}) err
 			return loop.withQuota(context.Cause(ctx), time.Now())
 		case now := <-tick.C:
 			if n := s.acks.left(); n != left || loop.anyThrottled(now) {
-				left, since = n, now
+				left = n
+				since = now
 			} else if now.Sub(since) >= stalledAfter {
 				return fmt.Errorf("%w: no acknowledgement for %v", errTooSlow, stalledAfter)
 			}
@@ -336,7 +299,8 @@ func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) (e
 		size := 0
 		for _, c := range calls {
 			const fixed = 14 // partition, offset, epoch
-			if size += fixed + len(c.Topic) + len(c.Metadata); size > s.offsetBytes && len(offsets) > 0 {
+			size += fixed + len(c.Topic) + len(c.Metadata)
+			if size > s.offsetBytes && len(offsets) > 0 {
 				break
 			}
 			offsets = append(offsets, txnOffset{
@@ -348,7 +312,8 @@ func (s *slot) storeOffsets(ctx context.Context, m membership, calls []*Call) (e
 		codes, err = s.commitOffsets(ctx, m, offsets)
 		switch {
 		case errors.Is(err, sarama.ErrInvalidCommitOffsetSize) && len(offsets) > 1:
-			s.offsetBytes, err = min(s.offsetBytes, size)/2, nil
+			s.offsetBytes = min(s.offsetBytes, size) / 2
+			err = nil
 			continue
 		case len(codes) >= len(offsets):
 			err = refuseOffsets(calls[:len(offsets)], codes)

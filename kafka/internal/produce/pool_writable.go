@@ -76,7 +76,8 @@ func (w *writability) apply(ctx context.Context, h *connection.Handle, topics []
 			if p.leader < 0 {
 				continue
 			}
-			if p.unwritable = unwritable(p, minInSync[t.name], s, time.Now()); p.unwritable != nil {
+			p.unwritable = unwritable(p, minInSync[t.name], s, time.Now())
+			if p.unwritable != nil {
 				p.leader = -1
 			}
 		}

@@ -188,7 +188,8 @@ func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
 func fillResults(b *batch) {
 	for i := range b.records {
 		r := b.records[i].Tag.(*Result)
-		r.Partition, r.Timestamp = b.part.index, b.timestamp(i)
+		r.Partition = b.part.index
+		r.Timestamp = b.timestamp(i)
 		if b.offset != NoOffset {
 			r.Offset = b.offset + int64(i)
 		}

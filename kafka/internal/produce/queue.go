@@ -147,7 +147,9 @@ func newBatch(p *partitionState, now time.Time) *batch {
 	if cap(b.records) < p.hint {
 		b.records = make([]delay.Outgoing, 0, p.hint)
 	}
-	b.part, b.first, b.bytes = p, now, batchOverhead
+	b.part = p
+	b.first = now
+	b.bytes = batchOverhead
 	return b
 }
 
@@ -179,7 +181,8 @@ func (b *batch) restamp(err error, now time.Time) bool {
 	if b.restamped || !errors.Is(err, sarama.ErrInvalidTimestamp) || ms-b.stampMS < restampAfter.Milliseconds() {
 		return false
 	}
-	b.stampMS, b.restamped = ms, true
+	b.stampMS = ms
+	b.restamped = true
 	return true
 }
 

@@ -79,7 +79,8 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 		return
 	}
 	if s.class == forward.Rejected && s.action == actionResend {
-		if b.corrupt++; b.corrupt >= corruptTries {
+		b.corrupt++
+		if b.corrupt >= corruptTries {
 			s.action = actionSplit
 		}
 	}
@@ -104,8 +105,10 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 
 // handleSuccess completes a written batch once all earlier ones are complete.
 func (ps *partitionScheduler) handleSuccess(p *partitionState, b *batch, now time.Time) {
-	b.inFlight, b.written = false, true
-	p.established, p.establishedAt = true, now
+	b.inFlight = false
+	b.written = true
+	p.established = true
+	p.establishedAt = now
 	p.failure = failure{}
 	p.resolveSkipped(b)
 	for len(p.window) > 0 && p.window[0].written {
@@ -135,7 +138,8 @@ func (ps *partitionScheduler) split(p *partitionState, b *batch, err *forward.Er
 	p.pop()
 	p.failure = failure{}
 	ps.metrics.splits.Inc()
-	single, large := len(b.records) == 1, err.Class == forward.TooLarge
+	single := len(b.records) == 1
+	large := err.Class == forward.TooLarge
 	if single && (!large || b.fallback == len(fallbackCodecs)) {
 		ps.acks.complete(b, err, false)
 		ps.schedule(p, now)
@@ -203,7 +207,8 @@ func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *forward.Erro
 
 func (ps *partitionScheduler) subBatch(b *batch, records []delay.Outgoing, refused *forward.Error) *batch {
 	n := newBatch(b.part, b.first)
-	n.stampMS, n.rejected = b.stampMS, refused
+	n.stampMS = b.stampMS
+	n.rejected = refused
 	for i := range records {
 		n.add(&records[i], recordSize(&records[i]), b.floorMS)
 	}

@@ -175,7 +175,8 @@ func (t *failure) record(err error, class forward.Class, now time.Time) {
 	if t.since.IsZero() {
 		t.since = now
 	}
-	t.err, t.class = err, class
+	t.err = err
+	t.class = class
 }
 
 func retryAfter(failed int) time.Duration {
@@ -314,7 +315,8 @@ func (ps *partitionScheduler) awaitIdentity(n *node, now time.Time) {
 func (ps *partitionScheduler) resumePartition(p *partitionState, now time.Time) {
 	p.failFast.err = nil
 	if !p.failure.since.IsZero() {
-		p.failure.since, p.failure.retryAt = now, time.Time{}
+		p.failure.since = now
+		p.failure.retryAt = time.Time{}
 		ps.schedule(p, now)
 	}
 }
@@ -325,7 +327,10 @@ func (ps *partitionScheduler) setLeader(p *partitionState, n *node, now time.Tim
 	if p.node == n {
 		return
 	}
-	p.node, p.ready, p.established, p.skipped = n, false, false, 0
+	p.node = n
+	p.ready = false
+	p.established = false
+	p.skipped = 0
 	p.failure.retryAt = time.Time{}
 	if n != nil {
 		p.resendAll()

@@ -78,9 +78,12 @@ func (tt *topicTable) assignPartitions(t *topicState, records []delay.Outgoing, 
 			continue
 		} else if n >= 0 {
 			p = t.parts[n]
-		} else if p = t.keyless(); p.full(size, &tt.opts) {
-			p.closeBatch()
+		} else {
 			p = t.keyless()
+			if p.full(size, &tt.opts) {
+				p.closeBatch()
+				p = t.keyless()
+			}
 		}
 		if p.failFast.active(now) {
 			tt.acks.ack(records[i:i+1], p.failFast.err, false)
@@ -170,7 +173,8 @@ func (tt *topicTable) failTopic(t *topicState, err *forward.Error, now time.Time
 
 func (tt *topicTable) assignWaiting(t *topicState, now time.Time) {
 	records := t.unassigned
-	t.unassigned, t.lookupErr = nil, nil
+	t.unassigned = nil
+	t.lookupErr = nil
 	delete(tt.waiting, t)
 	tt.assignPartitions(t, records, t.unassignedMS, now)
 }
@@ -204,7 +208,9 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	if v.id == t.id && v.id != (sarama.Uuid{}) {
 		count = max(count, t.count) // A topic never loses partitions, so a lower count is stale.
 	}
-	t.id, t.count, t.sticky = v.id, count, nil
+	t.id = v.id
+	t.count = count
+	t.sticky = nil
 	for len(t.parts) < len(v.parts) {
 		t.parts = append(t.parts, &partitionState{topic: t, index: int32(len(t.parts)), epoch: -1})
 	}
@@ -223,7 +229,8 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 		// Ignore metadata with an older leader epoch, unless the broker reports no topic ids. Without ids, a lower epoch may mean that
 		// the topic was recreated. If the metadata is merely stale, accepting it costs only a retry.
 		if pv := v.parts[i]; pv.epoch >= p.epoch || v.id == (sarama.Uuid{}) {
-			p.epoch, p.unwritable = pv.epoch, pv.unwritable
+			p.epoch = pv.epoch
+			p.unwritable = pv.unwritable
 			tt.partitions.setLeader(p, tt.brokers.nodes[pv.leader], now)
 		}
 	}
@@ -232,7 +239,11 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 // resetLog resets a partition's state after its topic was recreated. It does not restart the sequence numbers at 0: stale metadata
 // can report one recreation twice, and the broker would drop batches with reused numbers as duplicates.
 // If the broker insists on 0, its error makes the producer renew its id or epoch.
-func (p *partitionState) resetLog() { p.epoch, p.established, p.skipped = -1, false, 0 }
+func (p *partitionState) resetLog() {
+	p.epoch = -1
+	p.established = false
+	p.skipped = 0
+}
 
 func (tt *topicTable) cleanup(now time.Time) {
 	for name, t := range tt.byName {

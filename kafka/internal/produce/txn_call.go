@@ -119,7 +119,8 @@ func (t *Transactor) take() (calls []*txnCall, closed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	taken := make(map[offsetOf]bool)
-	n, records := 0, 0
+	n := 0
+	records := 0
 	for _, c := range t.queue {
 		records += len(c.records)
 		again := slices.ContainsFunc(c.offsets, func(o txnOffset) bool { return taken[offsetOf{c.session.group, o.TopicPartition}] })

@@ -69,7 +69,11 @@ func (s *txnState) idle() bool { return s.fenced != nil || !s.open && s.committi
 
 func (s *txnState) needsRenewal() bool { return s.stale || time.Since(s.renewed) > identityLife }
 
-func (s *txnState) markClosed() { s.open, s.since, s.stale = false, time.Time{}, true }
+func (s *txnState) markClosed() {
+	s.open = false
+	s.since = time.Time{}
+	s.stale = true
+}
 
 func (s *txnState) markBegun(at time.Time) {
 	if s.since.IsZero() {
@@ -153,9 +157,11 @@ func (d *txnDriver) commit(ctx context.Context) error {
 	s.committing = nil
 	switch {
 	case err == nil:
+		s.open = false
+		s.since = time.Time{}
 		// If any request of this transaction was resent, mark the epoch for renewal. Otherwise a delayed first attempt could
 		// arrive later and be accepted as part of the next transaction.
-		s.open, s.since, s.stale = false, time.Time{}, d.producer.loop.transaction.repeated.Load()
+		s.stale = d.producer.loop.transaction.repeated.Load()
 		d.metrics.committed.Inc()
 		d.metrics.seconds.Observe(time.Since(e.began).Seconds())
 		e.reply(nil)

@@ -51,7 +51,9 @@ func (l *eventLoop) beginTxn(id identity, topics map[string][]delay.Outgoing) {
 				l.brokers.connectShared(n, time.Now())
 			}
 			if renewed {
-				p.id, p.next, p.established = identity{}, 0, false
+				p.id = identity{}
+				p.next = 0
+				p.established = false
 			}
 		}
 	}
@@ -70,7 +72,8 @@ func (x *loopTxn) admit(p *partitionState, now time.Time) error {
 		return errNotInTxn
 	}
 	x.brokers.connectShared(n, now)
-	if n.unreachable = n.dialErr != nil; n.unreachable {
+	n.unreachable = n.dialErr != nil
+	if n.unreachable {
 		x.brokers.refreshMetadata(p.topic, now)
 	}
 	return cmp.Or(n.dialErr, errNotConnected)
@@ -81,9 +84,12 @@ func (x *loopTxn) limitFirstBatch(p *partitionState, size int) {
 	if len(p.queue) > 0 || p.addedIn == x.number || p.open == nil || p.open.bytes+size <= firstBatchBytes {
 		return
 	}
-	sticky, hint := p.topic.sticky, p.hint
+	sticky := p.topic.sticky
+	hint := p.hint
 	p.closeBatch()
-	p.topic.sticky, p.hint = sticky, hint // Records without a key stay here, because each further partition costs a marker.
+	// Records without a key stay here, because each further partition costs a marker.
+	p.topic.sticky = sticky
+	p.hint = hint
 }
 
 func (x *loopTxn) begin() {
@@ -147,7 +153,10 @@ func (l *eventLoop) discardTxn(cause error) {
 				}
 			}
 			delete(l.partitions.blocked, p)
-			p.ready, p.established, p.deferred, p.failure = false, false, nil, failure{}
+			p.ready = false
+			p.established = false
+			p.deferred = nil
+			p.failure = failure{}
 		}
 	}
 }

@@ -99,9 +99,11 @@ func (d *txnDriver) renewIdentity(ctx context.Context) error {
 	})
 	switch {
 	case err == nil:
-		s.id.id, s.id.epoch = resp.ProducerID, resp.ProducerEpoch
+		s.id.id = resp.ProducerID
+		s.id.epoch = resp.ProducerEpoch
 		s.id.generation++
-		s.stale, s.renewed = false, time.Now()
+		s.stale = false
+		s.renewed = time.Now()
 		loop := d.producer.loop
 		loop.transaction.repeated.Store(false)
 		loop.inbox.post(loop.topics.forgetAll)
@@ -207,7 +209,8 @@ func (d *txnDriver) commitOffsets(ctx context.Context, s membership, offsets []t
 		if err != nil {
 			return nil, 0, err
 		}
-		if codes = partitionCodes(resp.Topics); len(codes) < len(offsets) {
+		codes = partitionCodes(resp.Topics)
+		if len(codes) < len(offsets) {
 			return nil, 0, sarama.ErrIncompleteResponse
 		}
 		if code := worst(codes); code != sarama.ErrUnknownTopicOrPartition || !d.producer.loop.transaction.pooled {

@@ -146,7 +146,8 @@ func (t *Transactor) produce(ctx context.Context, calls []*txnCall) error {
 	if len(d.records) == 0 {
 		return nil
 	}
-	loop, id := t.producer.loop, t.state.id
+	loop := t.producer.loop
+	id := t.state.id
 	loop.inbox.post(func(time.Time) { loop.beginTxn(id, d.topics) })
 	for topic, records := range d.topics {
 		t.producer.Produce(topic, records)
@@ -179,7 +180,8 @@ func (t *Transactor) abort(calls []*txnCall, err error) (again []*txnCall) {
 	t.metrics.aborted.Inc()
 	unwatch := failOnCancel(calls, errAborted)
 	if t.state.open {
-		if fatal := t.ensureReady(t.ctx); t.state.fenced != nil {
+		fatal := t.ensureReady(t.ctx)
+		if t.state.fenced != nil {
 			err = fatal // Another producer took the id over, which is the real cause.
 		}
 	}

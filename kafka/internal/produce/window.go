@@ -119,7 +119,9 @@ func (p *partitionState) sequence(b *batch, current identity) {
 	if p.id.generation == 0 {
 		p.id = current
 	}
-	b.id, b.seq, b.sequenced = p.id, p.next, true
+	b.id = p.id
+	b.seq = p.next
+	b.sequenced = true
 	p.next = nextSequence(p.next, len(b.records))
 }
 
@@ -142,7 +144,9 @@ func (p *partitionState) probeNext(err error) bool {
 	if !b.ambiguous && !b.written {
 		return false // This batch is unwritten, and so are all later ones.
 	}
-	b.ambiguous, b.written = true, false // The broker may have lost a batch that it had acknowledged.
+	// The broker may have lost a batch that it had acknowledged.
+	b.ambiguous = true
+	b.written = false
 	p.skipped = next
 	return true
 }
@@ -162,7 +166,8 @@ func (p *partitionState) resolveSkipped(b *batch) {
 		p.deferred = &deferredAction{outcome: classify(sarama.ErrUnknownProducerID), err: sarama.ErrUnknownProducerID}
 	default:
 		for _, before := range p.window[:p.skipped] {
-			before.written, before.offset = true, NoOffset
+			before.written = true
+			before.offset = NoOffset
 		}
 	}
 	p.skipped = 0

@@ -93,7 +93,8 @@ func (w *requestWriter) encode(r *request, slab *recordSlab) *sarama.ProduceRequ
 	if w.transaction != nil {
 		req.TransactionalID = &w.transaction.id
 	}
-	records, headers := 0, 0
+	records := 0
+	headers := 0
 	for i := range r.parts {
 		records += len(r.parts[i].batch.records)
 		headers += r.parts[i].batch.headers

@@ -52,7 +52,8 @@ func (f *failures) choose(v *view, start uint32) (best int32, ok bool) {
 			return p, true
 		}
 		if !ok || f.at[p].Before(f.at[best]) {
-			best, ok = p, true
+			best = p
+			ok = true
 		}
 	}
 	return best, ok

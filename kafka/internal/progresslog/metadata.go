@@ -128,7 +128,8 @@ func (m *metadataCache) confirmed(ctx context.Context, topic string, after time.
 		if err := cmp.Or(v.err, v.doubt); err != nil {
 			return nil, err
 		}
-		if after = v.missingSince.Add(missingGrace); !v.missing() || v.requested.After(after) {
+		after = v.missingSince.Add(missingGrace)
+		if !v.missing() || v.requested.After(after) {
 			return v, nil
 		}
 		wait.Sleep(ctx, time.Until(after))
@@ -138,12 +139,15 @@ func (m *metadataCache) confirmed(ctx context.Context, topic string, after time.
 func (m *metadataCache) request(ctx context.Context, topic string, compare bool) *view {
 	v := &view{requested: time.Now(), compared: compare}
 	all, err := m.handle.Metadata(ctx, topic)
-	if v.err = err; err != nil {
+	v.err = err
+	if err != nil {
 		return v
 	}
-	v.topic, v.brokers = topicIn(all, topic), all.Brokers
+	v.topic = topicIn(all, topic)
+	v.brokers = all.Brokers
 	if compare {
-		if v.doubt = m.compare(ctx, topic, v); v.doubt != nil {
+		v.doubt = m.compare(ctx, topic, v)
+		if v.doubt != nil {
 			m.handle.Rotate() // The broker that was asked first may be the stale one.
 		}
 	}

@@ -1,0 +1,53 @@
+package produce
+
+import (
+	"sync"
+
+	"delay-scheduler/forward"
+)
+
+// ackCounter counts the acknowledgements of one transaction's records. It stores only the failures, so that a successful
+// record needs no extra memory.
+type ackCounter struct {
+	mu        sync.Mutex // guards the fields below
+	remaining int
+	failed    map[any]*forward.Error // by tag
+	done      chan struct{}          // closed when remaining is 0
+}
+
+func (a *ackCounter) expect(n int) <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.remaining = n
+	a.failed = make(map[any]*forward.Error)
+	a.done = make(chan struct{})
+	return a.done
+}
+
+func (a *ackCounter) add(acks []forward.Ack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i := range acks {
+		if acks[i].Err != nil {
+			a.failed[acks[i].Tag] = acks[i].Err
+		}
+	}
+	a.remaining -= len(acks)
+	if a.remaining == 0 {
+		close(a.done)
+	}
+}
+
+func (a *ackCounter) left() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.remaining
+}
+
+func (a *ackCounter) takeFailed() map[any]*forward.Error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	failed := a.failed
+	a.failed = nil
+	return failed
+}
