@@ -13,7 +13,8 @@ import (
 
 // judge reads the target and dead-letter topics from the start, and counts the delivered records and their lateness.
 func (r *run) judge(ctx context.Context) error {
-	r.tally, r.result.DeadLetters = newTally(r.began.Unix()), 0
+	r.tally = newTally(r.began.Unix())
+	r.result.DeadLetters = 0
 	var read atomic.Int64
 	reported := time.Now()
 	var mu sync.Mutex // guards reported
@@ -121,10 +122,13 @@ func (c *copier) writeBatch(ctx context.Context, records []delay.Record) (n int,
 }
 
 func (r *run) conclude() {
-	t, res := r.tally, &r.result
+	t := r.tally
+	res := &r.result
 	res.Forwarded = t.late.Count()
 	res.Late = latenessOf(t.late)
-	res.Early, res.EarlyMost, res.Duplicates = t.early, t.worstEarly, t.duplicates
+	res.Early = t.early
+	res.EarlyMost = t.worstEarly
+	res.Duplicates = t.duplicates
 	res.Lost = max(res.Records-res.Forwarded-res.DeadLetters, 0)
 	res.BrokerStamped = t.unstamped == 0
 	res.Seconds = t.series.seconds()

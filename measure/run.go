@@ -217,14 +217,16 @@ func (r *run) sample(ctx context.Context) (most func() int64) {
 // await waits until the given number of records are delivered or dead-lettered, and a little longer to notice
 // duplicates. It gives up if no record arrives within Options.Patience. It returns the number that arrived.
 func (r *run) await(ctx context.Context, want int) (n int, err error) {
-	moved, last := time.Now(), -1
+	moved := time.Now()
+	last := -1
 	for {
 		if n, err = r.out(ctx); err != nil {
 			return n, err
 		}
 		now := time.Now()
 		if n != last {
-			moved, last = now, n
+			moved = now
+			last = n
 		}
 		left := r.lastDue.Sub(now)
 		r.report("until the last is due", max(n-r.warmUps, 0), r.result.Records, max(left, 0))

@@ -45,7 +45,8 @@ func scanPartition(ctx context.Context, f *kafka.Fetcher, topic string, partitio
 		if err != nil {
 			return errors.Join(fetchErr, err)
 		}
-		fetchErr, batch.Release = batch.Err, nil // Never release the buffers, because visit may keep the records.
+		fetchErr = batch.Err
+		batch.Release = nil // Never release the buffers, because visit may keep the records.
 		if len(batch.Records) > 0 {
 			if err := visit(partition, batch.Records); err != nil {
 				return err

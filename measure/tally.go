@@ -63,7 +63,8 @@ type numbers []uint64
 
 // set adds a number and reports whether it was new.
 func (b *numbers) set(n uint64) bool {
-	word, bit := int(n/64), uint64(1)<<(n%64)
+	word := int(n / 64)
+	bit := uint64(1) << (n % 64)
 	if word >= len(*b) {
 		*b = append(*b, make([]uint64, word+1-len(*b))...)
 	}

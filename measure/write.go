@@ -115,7 +115,8 @@ func (p *generator) progress(now time.Time) {
 	}
 	p.reported = now
 	since := now.Sub(p.began)
-	left, total := time.Duration(-1), p.Planned()
+	left := time.Duration(-1)
+	total := p.Planned()
 	switch {
 	case p.Rate > 0:
 		left = max(time.Duration(float64(total)/p.Rate*float64(time.Second))-since, 0)
