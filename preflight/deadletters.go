@@ -53,7 +53,8 @@ func (j *judge) deadLetterSize(d *DeadLetter) {
 			continue
 		}
 		if n, err := strconv.ParseInt(s.Configs[keySize], 10, 64); err == nil && n > largest {
-			largest, of = n, s.Name
+			largest = n
+			of = s.Name
 		}
 	}
 	switch want := largest + deadLetterOverhead; {

@@ -10,7 +10,8 @@ import (
 const protocolType = "consumer"
 
 func (j *judge) group() {
-	g, name := j.Group, j.Settings.Group
+	g := j.Group
+	name := j.Settings.Group
 	switch {
 	case g.Err != "":
 		j.add(IDGroup, Unknown, name, "the group cannot be described: "+g.Err, "grant READ on the group")

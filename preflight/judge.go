@@ -167,7 +167,8 @@ func (j *judge) keptFor(b Broker, key string, kept time.Duration) {
 	// A commit must not expire before the next one, which follows within a third of the session timeout. This matters
 	// for brokers older than 2.1, which expire commits even while the group has members.
 	every := j.Settings.SessionTimeout / 3
-	switch do := "raise " + key + " to 10080 (7 days) or more"; {
+	do := "raise " + key + " to 10080 (7 days) or more"
+	switch {
 	case kept <= 3*every:
 		j.add(IDOffsets, Fail, b.name(), fmt.Sprintf("commits are kept for %s and made every %s: a commit may expire before the next one", Long(kept), Long(every)), do)
 	case kept < 24*time.Hour:
@@ -182,7 +183,8 @@ func (j *judge) clock() {
 	var of string
 	for _, s := range j.Sources {
 		if s.Newest.After(newest) {
-			newest, of = s.Newest, s.Name
+			newest = s.Newest
+			of = s.Name
 		}
 	}
 	const fresh = time.Minute
@@ -202,7 +204,8 @@ func (j *judge) clock() {
 }
 
 func (j *judge) memory() {
-	m, s := j.Machine, j.Settings
+	m := j.Machine
+	s := j.Settings
 	need := s.MemoryNeed
 	text := fmt.Sprintf("the process needs up to %s (1.2 x memory.budget + memory.max_in_flight + fixed overhead)", size(need))
 	if m.GoLimit > 0 && m.GoLimit < s.Budget+s.MaxInFlight {

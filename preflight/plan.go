@@ -136,7 +136,8 @@ func PlanTopics(r TopicRequest) (TopicPlan, error) {
 	largest := body + deadLetterOverhead
 	var longest time.Duration
 	for _, name := range r.Sources() {
-		largest, longest = max(largest, p.sizeOf(name)), max(longest, p.wantedRetention(name))
+		largest = max(largest, p.sizeOf(name))
+		longest = max(longest, p.wantedRetention(name))
 	}
 	dead := map[string]string{
 		keyCleanup: "delete", keyRetention: millis(2 * cmp.Or(longest, wantedRetention(r.MaxDelay))),
@@ -277,7 +278,8 @@ func (p *planner) topic(name, role string, configs map[string]string) PlannedTop
 		}
 		keepRecords(&t, is.Configs)
 		t.Drift = slices.Concat(layoutDrift(t, is), settingsDrift(t, is))
-		t.Partitions, t.Replication = is.Partitions, is.Replication
+		t.Partitions = is.Partitions
+		t.Replication = is.Replication
 	}
 	if slices.Contains(p.Carried, name) {
 		planSegments(&t, is)
@@ -334,7 +336,8 @@ func settingsDrift(t PlannedTopic, is ExistingTopic) (drift []Drift) {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
-		value, want := is.Configs[key], t.Configs[key]
+		value := is.Configs[key]
+		want := t.Configs[key]
 		switch {
 		case fits(key, value, want):
 		case value == "" && mayDelete(key, want):

@@ -43,7 +43,8 @@ func (p *ProgressTopic) unusable() (why, do string) {
 	case p.Rights.Known && !p.Rights.Has(opWrite):
 		return "WRITE on the progress topic is not allowed", grantProgress
 	}
-	if why = tooSmall(p.Configs, p.LeastSize); why != "" {
+	why = tooSmall(p.Configs, p.LeastSize)
+	if why != "" {
 		return why, alter(p.Name, keySize, p.Wanted[keySize])
 	}
 	return "", ""
@@ -110,9 +111,11 @@ func progressFaults(configs map[string]string, offsetsMinutes, leastSize int64) 
 		}
 		faults = append(faults, settingFault{keyCleanup, fmt.Sprintf("%s is %s: no two progress records share a key, so %s", keyCleanup, policy, effect)})
 	}
-	commits, assumed := defaultOffsetsRetention, " by default"
+	commits := defaultOffsetsRetention
+	assumed := " by default"
 	if offsetsMinutes > 0 {
-		commits, assumed = ofMinutes(offsetsMinutes), ""
+		commits = ofMinutes(offsetsMinutes)
+		assumed = ""
 	}
 	if kept, limited, _ := Retention(configs); limited && kept < 2*commits {
 		faults = append(faults, settingFault{keyRetention, fmt.Sprintf("progress records are kept for %s, less than twice as long as commits (%s is %s%s): a long stop can lose them",
@@ -169,7 +172,8 @@ func (j *judge) progressMembers(p *ProgressTopic) {
 func (j *judge) highestBrokerSetting(key string) (highest int64, known bool) {
 	for _, b := range j.Brokers {
 		if n, err := strconv.ParseInt(b.Configs[key], 10, 64); err == nil && (!known || n > highest) {
-			highest, known = n, true
+			highest = n
+			known = true
 		}
 	}
 	return highest, known
@@ -198,7 +202,8 @@ func PlanProgressTopic(r ProgressRequest) PlannedTopic {
 		t.RetentionReason = "at least twice the brokers' " + keyOffsetsRetention + ", because commits refer to its records"
 		return t
 	}
-	t.Exists, t.Partitions = true, is.Partitions
+	t.Exists = true
+	t.Partitions = is.Partitions
 	t.Configs = map[string]string{keyMinInSync: leastInSync(is.Replication)}
 	for _, f := range progressFaults(is.Configs, r.OffsetsRetentionMinutes, r.LeastSize) {
 		t.Configs[f.key] = r.Configs[f.key]

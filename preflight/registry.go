@@ -8,7 +8,8 @@ const IDSchemaRegistry = "schema_registry"
 func WithSchemaRegistry(findings []Finding, url string, err error) []Finding {
 	f := Finding{ID: IDSchemaRegistry, Severity: Pass, Subject: url, Found: "it answers"}
 	if err != nil {
-		f.Severity, f.Found = Warn, "keys and values cannot be decoded: "+err.Error()
+		f.Severity = Warn
+		f.Found = "keys and values cannot be decoded: " + err.Error()
 		f.Do = "check the settings in schema_registry, the network, and that the registry is up"
 	}
 	return sorted(append(findings, f))

@@ -73,7 +73,8 @@ func keepRecords(t *PlannedTopic, is map[string]string) {
 		delete(t.Configs, keyRetention)
 		t.RetentionReason = ""
 	case compactOnly(is):
-		t.Configs[keyRetention], t.Configs[keyRetentionBytes] = unlimited, unlimited
+		t.Configs[keyRetention] = unlimited
+		t.Configs[keyRetentionBytes] = unlimited
 		t.RetentionReason = "the topic is compacted now, so it may have records of any age, and a limit would delete them"
 	case want != "" && is[keyRetention] != want && fits(keyRetention, is[keyRetention], want):
 		t.Configs[keyRetention] = is[keyRetention]
@@ -166,8 +167,10 @@ func planSegments(t *PlannedTopic, is ExistingTopic) {
 	default:
 		d := Drift{Setting: keySegment, Is: is.Configs[keySegment], Want: millis(want), Do: is.Oldest.needsSegments(kept), Optional: true}
 		if d.Do == "" {
-			d.Do, d.Fixable = alter(t.Name, keySegment, d.Want), true
+			d.Do = alter(t.Name, keySegment, d.Want)
+			d.Fixable = true
 		}
-		t.Configs[keySegment], t.Drift = d.Want, append(t.Drift, d)
+		t.Configs[keySegment] = d.Want
+		t.Drift = append(t.Drift, d)
 	}
 }

@@ -23,7 +23,8 @@ const (
 // ACL cannot express, because ACLs support only literal names and prefixes.
 func TopicResource(pattern string) (Resource, bool) {
 	r := Resource{Type: "topic", Name: pattern, Pattern: literal}
-	head, meta := strings.TrimRight(pattern, "*"), strings.ContainsAny(pattern, "*?")
+	head := strings.TrimRight(pattern, "*")
+	meta := strings.ContainsAny(pattern, "*?")
 	switch {
 	case !meta:
 		return r, true
@@ -33,7 +34,8 @@ func TopicResource(pattern string) (Resource, bool) {
 		r.Name = "*"
 		return r, true
 	}
-	r.Name, r.Pattern = head, prefixed
+	r.Name = head
+	r.Pattern = prefixed
 	return r, true
 }
 
@@ -165,7 +167,8 @@ func Access(r AccessRequest) []AccessRule {
 // progressRules returns a member's ACLs on the progress topic. They are needed even with
 // progress.enabled: false, because a member uses the topic as long as a commit refers to it.
 func (r AccessRequest) progressRules() (rules []AccessRule) {
-	why, operations := "the progress topic stores which records are complete, so that a restart repeats none", []string{"Read", "Write", "DescribeConfigs"}
+	why := "the progress topic stores which records are complete, so that a restart repeats none"
+	operations := []string{"Read", "Write", "DescribeConfigs"}
 	switch {
 	case r.Progress == "":
 		return nil

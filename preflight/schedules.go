@@ -31,7 +31,8 @@ func PlanScheduleTopic(name string, source PlannedTopic, settings map[string]str
 	// Use one partition, so that producers with different partitioners cannot write the same schedule to two partitions.
 	p := planner{TopicRequest{Partitions: 1, Replication: source.Replication}}
 	if existing != nil {
-		p.Existing, p.Partitions = map[string]ExistingTopic{name: *existing}, existing.Partitions
+		p.Existing = map[string]ExistingTopic{name: *existing}
+		p.Partitions = existing.Partitions
 	}
 	return p.topic(name, "schedules", settings)
 }

@@ -24,14 +24,19 @@ func PlanStatusTopic(name string, brokers int, existing *ExistingTopic) PlannedT
 	p := planner{TopicRequest{Partitions: 1, Replication: int16(min(max(brokers, 1), stateReplication))}}
 	configs := map[string]string{keyTimestamp: "LogAppendTime"}
 	if existing == nil {
-		configs[keyCleanup], configs[keySize] = "delete", strconv.Itoa(defaultSize)
-		configs[keyRetention], configs[keySegment] = millis(statusRetention), millis(statusSegment)
+		configs[keyCleanup] = "delete"
+		configs[keySize] = strconv.Itoa(defaultSize)
+		configs[keyRetention] = millis(statusRetention)
+		configs[keySegment] = millis(statusSegment)
 	} else {
+		p.Existing = map[string]ExistingTopic{name: *existing}
 		// Keep the topic's partition and replica counts. Any will do, because only partition 0 is used.
-		p.Existing, p.Partitions, p.Replication = map[string]ExistingTopic{name: *existing}, existing.Partitions, existing.Replication
+		p.Partitions = existing.Partitions
+		p.Replication = existing.Replication
 	}
 	t := p.topic(name, "status", configs)
-	if t.Optional = true; existing == nil {
+	t.Optional = true
+	if existing == nil {
 		t.RetentionReason = "the console's charts show the last hour"
 	}
 	return t

@@ -71,9 +71,11 @@ func (j *judge) replication(t *Topic) {
 	if len(t.Partitions) == 0 {
 		return
 	}
-	replicas, inSync := t.Partitions[0].Replicas, t.Partitions[0].InSync
+	replicas := t.Partitions[0].Replicas
+	inSync := t.Partitions[0].InSync
 	for _, p := range t.Partitions {
-		replicas, inSync = min(replicas, p.Replicas), min(inSync, p.InSync)
+		replicas = min(replicas, p.Replicas)
+		inSync = min(inSync, p.InSync)
 	}
 	least, err := strconv.Atoi(t.Configs[keyMinInSync])
 	switch {

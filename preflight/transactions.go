@@ -77,7 +77,8 @@ func (j *judge) transactionLog(t *Transactions) (failed bool) {
 	least, _ := j.brokerSetting(keyLogInSync)
 	replicas, known := j.brokerSetting(keyLogReplicas)
 	if len(t.Log) > 0 {
-		replicas, known = int64(t.Log[0].Replicas), true
+		replicas = int64(t.Log[0].Replicas)
+		known = true
 	}
 	switch works := t.Probed && t.Err == ""; {
 	case !known:
@@ -102,7 +103,8 @@ func (j *judge) transactionLog(t *Transactions) (failed bool) {
 func (j *judge) brokerSetting(key string) (lowest int64, known bool) {
 	for _, b := range j.Brokers {
 		if n, err := strconv.ParseInt(b.Configs[key], 10, 64); err == nil && (!known || n < lowest) {
-			lowest, known = n, true
+			lowest = n
+			known = true
 		}
 	}
 	return lowest, known
