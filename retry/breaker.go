@@ -99,7 +99,8 @@ func (g *Breaker) target(name string, now time.Duration) *breakerState {
 		}
 		g.swept = now
 		for name, o := range g.targets {
-			if o.update(&g.rules, now); o.idle() {
+			o.update(&g.rules, now)
+			if o.idle() {
 				delete(g.targets, name)
 			}
 		}
@@ -125,7 +126,8 @@ func (g *Breaker) Outages(now time.Duration) []Outage {
 	defer g.mu.Unlock()
 	var out []Outage
 	for name, o := range g.targets {
-		if o.update(&g.rules, now); o.open {
+		o.update(&g.rules, now)
+		if o.open {
 			out = append(out, Outage{Target: name, Since: o.since, Share: o.share()})
 		}
 	}

@@ -48,7 +48,8 @@ func (o *breakerState) take(r *Rules, n int, now time.Duration) int {
 		if now < o.next {
 			return 0
 		}
-		if n = max(min(n, trials-o.tried), 0); n > 0 {
+		n = max(min(n, trials-o.tried), 0)
+		if n > 0 {
 			o.tried += n
 			o.triedAt = now
 		}
@@ -67,7 +68,8 @@ func (o *breakerState) giveBack(n int) {
 func (o *breakerState) fail(r *Rules, trial bool, ago, now time.Duration) {
 	o.update(r, now)
 	if trial && !o.open && ago < stale*r.Window && now-o.since < r.Window {
-		if o.found++; o.found >= inheritedTrials {
+		o.found++
+		if o.found >= inheritedTrials {
 			o.trip(now)
 			return
 		}
@@ -83,8 +85,13 @@ func (o *breakerState) fail(r *Rules, trial bool, ago, now time.Duration) {
 }
 
 func (o *breakerState) trip(now time.Duration) {
-	o.open, o.since, o.asked, o.next = true, now, now, now
-	o.tried, o.lost, o.gap = 0, 0, 0
+	o.open = true
+	o.since = now
+	o.asked = now
+	o.next = now
+	o.tried = 0
+	o.lost = 0
+	o.gap = 0
 }
 
 // reset closes the breaker and clears its counts. It moves o.since back by one Rules.Window, so that the target does not look new
@@ -100,7 +107,9 @@ func (o *breakerState) update(r *Rules, now time.Duration) {
 	// That overstates the failure rate: usually by a few percent, and by two thirds if a retry takes a whole Rules.Window to fail.
 	if d := now - o.decayed; d > r.Window/64 {
 		f := math.Exp(-float64(d) / float64(2*r.Window))
-		o.sent, o.failed, o.decayed = o.sent*f, o.failed*f, now
+		o.sent *= f
+		o.failed *= f
+		o.decayed = now
 	}
 	switch {
 	case !o.open:
@@ -111,7 +120,8 @@ func (o *breakerState) update(r *Rules, now time.Duration) {
 			o.reset(r, now)
 			return
 		}
-		o.tried, o.lost = 0, 0
+		o.tried = 0
+		o.lost = 0
 		o.gap = min(max(2*o.gap, 1), maxTrialGap)
 		o.next = o.triedAt + time.Duration(o.gap)*r.Window
 	}

@@ -132,7 +132,8 @@ func handle(parent context.Context, o *ConsumerOptions, h Handler, rec *delay.Re
 	}
 	k := kindOf(err, o.Rules)
 	f := &fault{kind: k, cause: causeOf(k), class: classOf(err), message: err.Error(), retryAfter: retryAfterOf(err)}
-	if f.late = !time.Now().Before(deadline); f.late && k == KindTemporary {
+	f.late = !time.Now().Before(deadline)
+	if f.late && k == KindTemporary {
 		f.cause = causeTimeout
 	}
 	return f

@@ -48,7 +48,10 @@ type committer struct {
 // begin starts committing in a new group generation. The partition has just been assigned, so begin also
 // renews the lease: the time for which this consumer is sure to own the partition.
 func (c *committer) begin(s Session) {
-	c.session, c.fenced, c.errors, c.dirty = s, false, 0, true
+	c.session = s
+	c.fenced = false
+	c.errors = 0
+	c.dirty = true
 	c.lease.clock.detectSuspension()
 	c.lease.end.Store(c.lease.endFrom(time.Now()))
 }
@@ -106,7 +109,8 @@ func (c *committer) dueAt(now time.Time, lingering, final bool) (time.Time, bool
 // records that the transaction writes to a retry or dead-letter topic. The commit counts those records as complete.
 func (c *committer) prepare(now time.Time, also map[*task]bool) sentCommit {
 	enc := c.progress.encode(c.limit, also)
-	c.dirty, c.inFlight = false, true
+	c.dirty = false
+	c.inFlight = true
 	c.markInDoubt = !c.markStored()
 	c.sent = sentCommit{
 		offset: enc.Offset, metadata: enc.Metadata, at: now, session: c.session, lease: c.lease.endFrom(now),
@@ -123,7 +127,8 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 		if c.errors > 0 {
 			c.log.Info("commits succeed again")
 		}
-		c.accepted, c.errors = sent, 0
+		c.accepted = sent
+		c.errors = 0
 		c.markInDoubt = false
 		c.lease.end.Store(sent.lease)
 		return nil
@@ -137,7 +142,8 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 		c.limit = len(sent.metadata) / 2 // halve the limit at each rejection, down to no metadata at all
 		c.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
 	default:
-		if c.errors++; c.errors == 1 {
+		c.errors++
+		if c.errors == 1 {
 			c.log.Warn("commit failed; retrying", zap.Error(err))
 		}
 		c.notBefore = now.Add(commitPause)
@@ -148,7 +154,8 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 // abort records that a transaction failed to commit. If the outcome is uncertain, no further commit is made
 // in this session, because a later commit could overwrite the offset that the transaction stored.
 func (c *committer) abort(uncertain bool) {
-	c.inFlight, c.dirty = false, true
+	c.inFlight = false
+	c.dirty = true
 	c.fenced = c.fenced || uncertain
 }
 
@@ -175,7 +182,8 @@ func (p *partition) commitFor(sent sentCommit) Commit {
 }
 
 func (p *partition) committed(sent sentCommit, err error) {
-	switch err = p.commits.finish(sent, err, p.now); {
+	err = p.commits.finish(sent, err, p.now)
+	switch {
 	case errors.Is(err, ErrFenced):
 		p.fence(sent.session)
 		p.c.fenced(sent.session)

@@ -310,7 +310,8 @@ func (c *Consumer) begin(at topicPartition, session Session, claim Claim) {
 	if c.stopping {
 		return
 	}
-	c.assigned[at], c.all[p] = p, struct{}{}
+	c.assigned[at] = p
+	c.all[p] = struct{}{}
 	c.wg.Go(func() {
 		p.run()
 		c.mu.Lock()

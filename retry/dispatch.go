@@ -38,7 +38,8 @@ func (p *partition) enqueueBatch() {
 		}
 		t := &tasks[n]
 		n++
-		t.rec, t.offset = rec, rec.Offset
+		t.rec = rec
+		t.offset = rec.Offset
 		p.progress.add(t)
 		if p.guard != nil && p.guard.count.exceeded(t.offset) {
 			p.guard.deadLetter(t)
@@ -152,12 +153,15 @@ func (p *partition) handlerFailed(q *keyQueue, t *task, f *fault) {
 
 // logFailure logs a failed call. The more final the decision, the higher the level.
 func (p *partition) logFailure(t *task, f *fault, s decision) {
-	level, text := zap.DebugLevel, "the handler failed; the record is retried in place"
+	level := zap.DebugLevel
+	text := "the handler failed; the record is retried in place"
 	switch s.action {
 	case toRetryTopic:
-		level, text = zap.InfoLevel, "the handler failed; the record goes to the retry topic"
+		level = zap.InfoLevel
+		text = "the handler failed; the record goes to the retry topic"
 	case toDLQ:
-		level, text = zap.WarnLevel, "the handler failed; the record goes to the dead-letter topic"
+		level = zap.WarnLevel
+		text = "the handler failed; the record goes to the dead-letter topic"
 	case retryQuickly, retryInPlace:
 	}
 	entry := p.log.Check(level, text)

@@ -61,7 +61,9 @@ func (d *drains) expire(stop bool, now time.Time) (expired bool) {
 		if o.stop != stop || o.expired {
 			continue
 		}
-		o.expired, o.giveUp, expired = true, now.Add(lastCommit), true
+		o.expired = true
+		o.giveUp = now.Add(lastCommit)
+		expired = true
 		if o.stop {
 			o.giveUp = o.giveUp.Add(cancelGrace)
 		}

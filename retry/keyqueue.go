@@ -113,7 +113,8 @@ func (l *keyQueues) pop(q *keyQueue, n int) {
 // removed if it is empty.
 func (l *keyQueues) release(q *keyQueue) {
 	if len(q.tasks) == 0 {
-		q.state, q.tasks = queueIdle, nil
+		q.state = queueIdle
+		q.tasks = nil
 		if q.id != 0 {
 			delete(l.byKey, q.id)
 		}
@@ -124,7 +125,8 @@ func (l *keyQueues) release(q *keyQueue) {
 }
 
 func (l *keyQueues) sleep(q *keyQueue, until time.Time) {
-	q.state, q.until = queueSleeping, until
+	q.state = queueSleeping
+	q.until = until
 	heap.Push(&l.sleeping, q)
 }
 
@@ -183,8 +185,10 @@ func (f *fifo) pop() *keyQueue {
 	}
 	q := f.items[f.head]
 	f.items[f.head] = nil
-	if f.head++; f.head == len(f.items) {
-		f.items, f.head = f.items[:0], 0
+	f.head++
+	if f.head == len(f.items) {
+		f.items = f.items[:0]
+		f.head = 0
 	}
 	return q
 }

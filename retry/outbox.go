@@ -152,7 +152,8 @@ func (b *outbox) written(w *destination, x *failedRecord) {
 	if w.logged {
 		b.log.Info("the topic accepts records again", zap.String("to", w.topic), zap.Int("waiting", len(w.waiting)))
 	}
-	w.failed, w.logged = 0, false
+	w.failed = 0
+	w.logged = false
 }
 
 // backOff pauses writes to a topic after an error, for longer each time.

@@ -74,7 +74,8 @@ type partition struct {
 func newPartition(c *Consumer, claim Claim) *partition {
 	known, reached := restore(&claim)
 	log := c.log.With(zap.String("topic", claim.Topic), zap.Int32("partition", claim.Partition))
-	m, route := c.metrics.of(claim.Topic), c.routes[claim.Topic]
+	m := c.metrics.of(claim.Topic)
+	route := c.routes[claim.Topic]
 	p := &partition{
 		c: c, claim: claim, log: log, metrics: m, box: newMailbox(), quit: make(chan struct{}),
 		retrier:  retrier{opts: &c.opts, backoff: c.backoff, route: route},

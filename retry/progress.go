@@ -37,8 +37,10 @@ type progress struct {
 func newProgress(id offset.TopicID, nonce uint64, start int64, known *offset.Set) progress {
 	g := progress{id: id, nonce: nonce, next: start, done: -1, known: known}
 	if known != nil {
-		if g.former = g.tracker(start); !g.former.Restoring() {
-			g.known, g.former = nil, nil
+		g.former = g.tracker(start)
+		if !g.former.Restoring() {
+			g.known = nil
+			g.former = nil
 		}
 	}
 	return g
@@ -90,14 +92,16 @@ func (g *progress) advance(next int64) {
 	if g.former != nil {
 		g.former.Advance(g.next)
 		if !g.former.Restoring() {
-			g.known, g.former = nil, nil
+			g.known = nil
+			g.former = nil
 		}
 	}
 }
 
 // truncate forgets the progress at or above the offset end, after a log truncation. No record there may be pending.
 func (g *progress) truncate(end int64) {
-	g.next, g.done = min(g.next, end), min(g.done, end-1)
+	g.next = min(g.next, end)
+	g.done = min(g.done, end-1)
 	for t := g.last; t != nil && t.offset >= g.done; t = t.before {
 		if t.offset == g.done {
 			g.done--
@@ -122,7 +126,9 @@ func (g *progress) finish(t *task) {
 	}
 	g.done = max(g.done, t.offset)
 	g.completed++
-	t.rec, t.before, t.after = nil, nil, nil
+	t.rec = nil
+	t.before = nil
+	t.after = nil
 }
 
 // encode returns the commit for the current progress, with at most limit bytes of metadata. For a transactional commit,
@@ -131,7 +137,8 @@ func (g *progress) finish(t *task) {
 // The encoder, an offset.Tracker, is given only the pending offsets and the highest completed offset. It treats every
 // offset in between as complete.
 func (g *progress) encode(limit int, also map[*task]bool) offset.Encoded {
-	done, first := g.done, g.first
+	done := g.done
+	first := g.first
 	for t := range also {
 		done = max(done, t.offset)
 	}

@@ -84,10 +84,12 @@ func (r *reader) consume(rec *delay.Record) bool {
 // endBatch moves the position past the current batch, once all its records are consumed.
 func (r *reader) endBatch() {
 	if r.at > 0 || !r.started || r.batch.Next > r.progress.next {
-		r.started, r.commits.dirty = true, true
+		r.started = true
+		r.commits.dirty = true
 	}
 	r.progress.advance(r.batch.Next)
-	r.batch, r.have = Batch{}, false
+	r.batch = Batch{}
+	r.have = false
 }
 
 // positioned reports whether the partition has an offset worth committing: it has an earlier commit, or
@@ -105,7 +107,9 @@ func (r *reader) accept(b Batch) {
 		r.metrics.lost.Add(float64(b.Lost))
 		r.log.Error("retention or a deletion removed records before they were read", zap.Int64("offsets", b.Lost))
 	}
-	r.batch, r.at, r.have = b, 0, true
+	r.batch = b
+	r.at = 0
+	r.have = true
 }
 
 // open starts reading at the given offset. If the Log is a Resumer, it first checks whether records read earlier were truncated.
@@ -143,8 +147,10 @@ func (r *reader) truncate() {
 		r.progress.advance(end)
 	}
 	r.reached = offset.Position{Next: end, Epoch: r.batch.Reached.Epoch}
-	r.batch, r.have = Batch{}, false
-	r.started, r.commits.dirty = true, true
+	r.batch = Batch{}
+	r.have = false
+	r.started = true
+	r.commits.dirty = true
 	// Reopen the stream at the next unread offset. The old stream would continue at the truncation point, which may be higher.
 	r.stream.Close()
 	r.stream = r.open(r.progress.next)

@@ -28,7 +28,8 @@ func (p *partition) beginDrain(o *drainRequest) {
 		return
 	}
 	p.phase = draining
-	p.lingerAt, p.lingers = time.Time{}, false
+	p.lingerAt = time.Time{}
+	p.lingers = false
 	p.workers.halt()
 }
 
@@ -90,7 +91,8 @@ func (p *partition) linger() {
 	}
 	p.lingerAt = time.Time{}
 	if p.phase == paused && !p.commits.fenced { // No need to check the lease: the loop does so before it starts a handler.
-		p.phase, p.lingers = running, true
+		p.phase = running
+		p.lingers = true
 		p.log.Info("the rebalance is slow: continuing under the old generation", zap.String("session", p.commits.session.ID()))
 	}
 }
@@ -111,7 +113,8 @@ func (p *partition) fence(s Session) {
 // shutdown keeps waiting for them.
 func (p *partition) quiesce() {
 	p.drains.dismiss(false)
-	p.lingerAt, p.lingers = time.Time{}, false
+	p.lingerAt = time.Time{}
+	p.lingers = false
 	p.fence(p.commits.session)
 	if p.phase != leaving && !p.drains.active() {
 		p.phase = paused
@@ -160,7 +163,8 @@ func (p *partition) beginSession(s Session) {
 // return. Their results are discarded, because the new owner handles the same records.
 func (p *partition) leave(patience time.Duration) {
 	p.drains.dismiss(false)
-	p.phase, p.leaveBy = leaving, p.now.Add(patience)
+	p.phase = leaving
+	p.leaveBy = p.now.Add(patience)
 	p.lingerAt = time.Time{}
 	p.workers.halt()
 	p.revoke(errRevoked)

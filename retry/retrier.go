@@ -144,6 +144,7 @@ func (r *retrier) failedRecord(t *task, f *fault, s decision, now time.Time) *fa
 	if s.why != "" {
 		x.why.Message = s.why + "; " + x.why.Message
 	}
-	x.why.Earlier, x.why.Since = t.rounds, t.first
+	x.why.Earlier = t.rounds
+	x.why.Since = t.first
 	return x
 }

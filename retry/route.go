@@ -37,7 +37,8 @@ func (o *ConsumerOptions) route(topic string) route {
 		r.retries = l.Retry[:min(len(l.Retry), 1)]
 	}
 	if !o.NoRedelivery {
-		r.reads, r.group = append(r.reads, delay.RedeliveryTopic(topic, o.Group)), o.Group
+		r.reads = append(r.reads, delay.RedeliveryTopic(topic, o.Group))
+		r.group = o.Group
 	}
 	return r
 }

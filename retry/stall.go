@@ -75,7 +75,8 @@ func (r *reader) noteStall(b *Batch) {
 // swapStall stores why the partition cannot be read (nil if it can), updates the metric and returns the previous reason.
 func (r *reader) swapStall(s *Stall) (was string) {
 	if old := r.stall.Swap(s); old != nil {
-		if was = old.Reason; s != nil && s.Reason == was {
+		was = old.Reason
+		if s != nil && s.Reason == was {
 			return was
 		}
 		r.metrics.stalled[was].Dec()

@@ -121,7 +121,8 @@ func (w *workerPool) work() {
 
 // runJob handles a job's records until one fails or j.halt is set. It returns false if the job was abandoned as hung.
 func (w *workerPool) runJob(j *job) bool {
-	o, now := &w.c.opts, time.Now()
+	o := &w.c.opts
+	now := time.Now()
 	j.began.Store(int64(now.Sub(w.c.clock.start)))
 	j.at.Store(0)
 	for i, rec := range j.recs {
