@@ -84,7 +84,8 @@ func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) 
 	var took atomic.Int64 // by the last request
 	return func(answers chan<- watermark, w watermark) {
 		s.wg.Go(func() {
-			if w.err = errNoWatermarks; ok {
+			w.err = errNoWatermarks
+			if ok {
 				// A short timeout finds a new leader soon, but would never let a slow one answer.
 				timeout := min(barrierGrace+time.Duration(took.Load()), maxWatermarkTimeout)
 				began := time.Now()
@@ -99,7 +100,9 @@ func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) 
 }
 
 func (b *barrier) accept(store *pending.Store, w watermark) {
-	if b.asking, b.err = false, w.err; w.err != nil {
+	b.asking = false
+	b.err = w.err
+	if w.err != nil {
 		return
 	}
 	if w.offset < w.scanned {
@@ -117,26 +120,31 @@ func (b *barrier) accept(store *pending.Store, w watermark) {
 	}
 	// Do not raise the offset that the barrier already waits for: under constant traffic, reading would never reach it.
 	if !b.waiting || w.offset <= b.target.offset {
-		b.target, b.waiting = w, true
+		b.target = w
+		b.waiting = true
 	}
 }
 
 // advance unblocks due records once the partition is read far enough to have seen their cancels. Call it before sending. If a full
 // index or commit has stopped the main reader, advance starts a second reader to look for cancels, and for copies if carrying is true.
 func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now int64) {
-	s, position := &b.scan, store.Offsets().Next()
+	s := &b.scan
+	position := store.Offsets().Next()
 	if s.outdated(position) {
 		s.reset(0)
 	}
 	b.turn = readState{at: now, position: position, scanned: s.next, floor: store.Offsets().Floor()}
 	// After the clock steps back, the saved times of high watermark requests lie in the future. Records due before those times
 	// would be sent without a check for cancels, so cap the times at now.
-	b.cleared, s.cleared, b.target.at = min(b.cleared, now), min(s.cleared, now), min(b.target.at, now)
+	b.cleared = min(b.cleared, now)
+	s.cleared = min(s.cleared, now)
+	b.target.at = min(b.target.at, now)
 	uncovered := b.blocked >= s.below
 	b.blocked = -1
 	if b.waiting && b.clear(uncovered) {
 		s.close()
-		b.waiting, b.blockedSince = false, never
+		b.waiting = false
+		b.blockedSince = never
 	}
 	switch {
 	case r.halted() && (b.waiting || carrying):
@@ -170,9 +178,11 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 	}
 	for i := range batch {
 		e := &batch[i]
-		read, cleared := b.turn.position, b.cleared
+		read := b.turn.position
+		cleared := b.cleared
 		if e.Offset < b.scan.below {
-			read, cleared = max(read, b.scan.next), max(cleared, b.scan.cleared)
+			read = max(read, b.scan.next)
+			cleared = max(cleared, b.scan.cleared)
 		}
 		if read < b.turn.floor || e.Due > cleared && e.Message.Named() {
 			if e.Due <= b.turn.at { // Due is later only after the clock has stepped back; no high watermark could then unblock the record.
@@ -187,7 +197,8 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 // ask requests the high watermark if a due record waits at the barrier, and returns when to call ask again. Call it after sending.
 // It also does so if a full index has stopped the reader (stalled). The answer then starts a scan for cancels, which may free memory.
 func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
-	if b.blockedSince = min(b.blockedSince, boot); b.blocked < 0 {
+	b.blockedSince = min(b.blockedSince, boot)
+	if b.blocked < 0 {
 		b.blockedSince = never
 	}
 	at := b.askedAt + barrierRefresh
@@ -203,7 +214,8 @@ func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
 	if boot < at {
 		return at
 	}
-	b.asking, b.askedAt = true, boot
+	b.asking = true
+	b.askedAt = boot
 	b.request(b.answers, watermark{readState: b.turn})
 	return never
 }
@@ -212,7 +224,8 @@ func (b *barrier) ask(stalled bool, boot time.Duration) (wakeAt time.Duration) {
 func (b *barrier) waited(boot time.Duration) time.Duration { return boot - min(b.blockedSince, boot) }
 
 func (b *barrier) describe(st *PartitionStatus, boot time.Duration) {
-	if st.BarrierWait = b.waited(boot); st.BarrierWait < barrierGrace {
+	st.BarrierWait = b.waited(boot)
+	if st.BarrierWait < barrierGrace {
 		return
 	}
 	read := max(b.turn.position, b.scan.next)

@@ -36,7 +36,8 @@ type canceller struct {
 }
 
 func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
-	m, topic := sc.metrics, sc.claim.Topic
+	m := sc.metrics
+	topic := sc.claim.Topic
 	return &canceller{
 		scope: sc, port: port, copies: &copies{scope: sc, port: port}, commitSoon: commitSoon, repeating: sc.claim.Committed >= 0, receiptAt: sc.clock.Boot(),
 		byName: m.cancelled.WithLabelValues(topic, "name"), byReplacement: m.cancelled.WithLabelValues(topic, "replacement"),
@@ -147,7 +148,8 @@ func (c *canceller) control(store *pending.Store, control int64, listed []int64,
 		}
 		return
 	}
-	outcomes, cancelled := c.inFlight(listed), 0
+	outcomes := c.inFlight(listed)
+	cancelled := 0
 	for i, at := range listed {
 		// A record to cancel that has not been read yet counts as pending: it will be cancelled before anything can send it.
 		isPending := store.Cancel(at) || at >= offsets.Next() && !offsets.IsRejected(at)

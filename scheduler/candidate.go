@@ -41,7 +41,8 @@ func (in *intake) examine(b *Batch) bool {
 	c := &in.candidate
 	ours := c.head.Add(in.source.Rules, b.Records...)
 	if !ours {
-		if c.skip(b, in.rebuild.target); c.skipped >= decide.ForeignAfter {
+		c.skip(b, in.rebuild.target)
+		if c.skipped >= decide.ForeignAfter {
 			in.reader.close()
 			in.log.Warn("ignoring the topic: none of its first records has scheduler headers; list it by name in sources to read it", zap.Int("records", c.skipped))
 		}

@@ -141,7 +141,11 @@ func (c *carrier) observeCommit(full bool) { c.commitFull = full }
 func (c *carrier) reset() {
 	if c != nil {
 		c.endPass()
-		c.round, c.roundAt, c.readTo, c.writing, c.results = nil, 0, 0, false, make(chan appended, 1)
+		c.round = nil
+		c.roundAt = 0
+		c.readTo = 0
+		c.writing = false
+		c.results = make(chan appended, 1)
 	}
 }
 
@@ -167,13 +171,17 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 	}
 	at := c.nextWork(store)
 	if at == math.MaxInt64 {
-		c.err, c.rescuing = nil, false
+		c.err = nil
+		c.rescuing = false
 	}
 	defer func() { store.PinPayloads(c.rescuing) }()
-	if c.blocked = blocked; blocked == "" && judged == c.judged && judged < c.readTo {
+	c.blocked = blocked
+	if blocked == "" && judged == c.judged && judged < c.readTo {
 		c.blocked = fmt.Sprintf("the last copies are not read, from offset %d on: look for the degraded reasons hanging_transaction, fetch and budget", judged)
 	}
-	if c.judged, c.blockedSince = judged, min(c.blockedSince, boot); at > now || c.blocked == "" {
+	c.judged = judged
+	c.blockedSince = min(c.blockedSince, boot)
+	if at > now || c.blocked == "" {
 		c.blockedSince = never
 	}
 	switch waiting := c.writing || judged < c.readTo; {
@@ -205,47 +213,60 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 func (c *carrier) endRound(now int64) {
 	c.endPass()
 	if !c.round.refused {
-		c.err, c.rescuing = nil, false
+		c.err = nil
+		c.rescuing = false
 	}
 	if !c.round.young {
 		c.round.againAt = now
 	}
 	// Start the next round of copying at once. The new copies may have freed index space, so that more old records can be read.
 	if r := c.round; r.wrote && !r.young && !r.refused {
-		c.roundAt, c.round = now, nil
+		c.roundAt = now
+		c.round = nil
 		return
 	}
-	c.roundAt, c.round = max(c.round.againAt, now+c.gap()), nil
+	c.roundAt = max(c.round.againAt, now+c.gap())
+	c.round = nil
 }
 
 func (c *carrier) gap() int64 { return max(min(c.retention/64, time.Minute.Milliseconds()), 1) }
 
 func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot time.Duration) {
-	offsets, r := store.Offsets(), c.round
-	most, gap := min(max(limit/charactersPerCopy, 1), maxCopies), slowGap
+	offsets := store.Offsets()
+	r := c.round
+	most := min(max(limit/charactersPerCopy, 1), maxCopies)
+	gap := slowGap
 	if len(c.unread) > 0 {
 		gap = c.pace(now - c.unread[0].Timestamp)
 	}
-	if r.urgent = gap == 0; r.urgent {
+	r.urgent = gap == 0
+	if r.urgent {
 		most *= urgentBatches
 	}
 	cautious := offsets.Rejections() > limit/charactersPerRejection
 	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
 	c.sendAfter = 0
-	for n, bytes := 0, 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
+	bytes := 0
+	for n := 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
-		if c.deadline = rec.Timestamp + c.retention; rec.Timestamp > now-c.retention/16*7 {
-			r.next, r.young, r.againAt = r.end, true, min(r.againAt, min(rec.Timestamp, now)+c.retention/2)
+		c.deadline = rec.Timestamp + c.retention
+		if rec.Timestamp > now-c.retention/16*7 {
+			r.next = r.end
+			r.young = true
+			r.againAt = min(r.againAt, min(rec.Timestamp, now)+c.retention/2)
 			break
 		}
 		if rec.Offset >= r.next && c.knownPending(offsets, rec.Offset) {
 			if cp, ok := c.copyOf(offsets, rec, cautious, now, boot); ok {
-				out, bytes = append(out, cp), bytes+len(cp.Key)+len(cp.Value)+headerBytes(cp.Headers)
+				out = append(out, cp)
+				bytes += len(cp.Key) + len(cp.Value) + headerBytes(cp.Headers)
 			}
 		}
-		r.next, c.unread = max(r.next, rec.Offset+1), c.unread[1:]
+		r.next = max(r.next, rec.Offset+1)
+		c.unread = c.unread[1:]
 	}
-	if c.movedAt = boot; r.next >= r.end {
+	c.movedAt = boot
+	if r.next >= r.end {
 		c.endPass()
 	} else if len(c.unread) == 0 {
 		c.endBatch()
@@ -275,7 +296,8 @@ func (c *carrier) copyOf(offsets *offset.Tracker, rec *delay.Record, cautious bo
 	req, ref := c.judgeAgain(offsets, rec)
 	half := rec.Timestamp + c.retention/2
 	dueSoon := ref != nil || req.Due <= now+time.Second.Milliseconds()
-	late, write := now >= half+c.retention/graceDivisor || now >= half && c.commitFull, delay.CopyOf
+	late := now >= half+c.retention/graceDivisor || now >= half && c.commitFull
+	write := delay.CopyOf
 	switch {
 	case offsets.IsKept(rec.Offset):
 		write = delay.HeldCopyOf
@@ -300,7 +322,9 @@ func headerBytes(headers []delay.Header) (n int) {
 }
 
 func (c *carrier) write(records []delay.Outgoing) {
-	s, claim, results := c.s, c.claim, c.results
+	s := c.s
+	claim := c.claim
+	results := c.results
 	c.writing = true
 	s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, appendTimeout)
@@ -312,7 +336,9 @@ func (c *carrier) write(records []delay.Outgoing) {
 
 // finish handles the result of appending a batch of copies. Those not written are retried in the next round of carrying.
 func (c *carrier) finish(a appended) {
-	c.writing, c.failing, c.readTo = false, a.err != nil, a.end
+	c.writing = false
+	c.failing = a.err != nil
+	c.readTo = a.end
 	if a.err == nil {
 		return
 	}
@@ -320,7 +346,9 @@ func (c *carrier) finish(a appended) {
 		c.log.Error("pending records cannot be carried, and retention may delete them", zap.Error(a.err))
 	}
 	c.metrics.carryErrors.WithLabelValues(c.claim.Topic).Inc()
-	c.err, c.round.refused, c.round.againAt = a.err, true, 0
+	c.err = a.err
+	c.round.refused = true
+	c.round.againAt = 0
 	if !errors.Is(a.err, ErrCopyRefused) {
 		c.endPass()
 		c.round.next = c.round.end

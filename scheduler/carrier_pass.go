@@ -13,7 +13,8 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 		c.round = &round{end: offsets.Next(), againAt: now + c.retention/2}
 	}
 	r := c.round
-	if r.next = max(r.next, offsets.Low()); r.next >= r.end {
+	r.next = max(r.next, offsets.Low())
+	if r.next >= r.end {
 		c.endRound(now)
 		return
 	}
@@ -27,7 +28,8 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 	// Partitions take turns to copy, earliest deadline (deletion by Kafka) first. Set a distant deadline until the next record
 	// is read, so that an unreadable partition does not block the others.
 	c.deadline = now + c.retention/2
-	if c.movedAt = boot; !c.readMemory(store) && !c.readLog(store) {
+	c.movedAt = boot
+	if !c.readMemory(store) && !c.readLog(store) {
 		c.endRound(now)
 	}
 }
@@ -37,17 +39,20 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 func (c *carrier) readMemory(store *pending.Store) bool {
 	r := c.round
 	records := store.Records(r.next, min(store.LogStart(), r.end), int(min(carryPass, 1+rescueBytes/store.RecordBytes())))
-	if c.rescuing = len(records) > 0 || c.rescuing && r.refused; len(records) == 0 {
+	c.rescuing = len(records) > 0 || c.rescuing && r.refused
+	if len(records) == 0 {
 		r.next = max(r.next, store.LogStart())
 		return false
 	}
 	for i := range records {
-		records[i].Topic, records[i].Partition = c.claim.Topic, c.claim.Partition
+		records[i].Topic = c.claim.Topic
+		records[i].Partition = c.claim.Partition
 	}
 	stream := make(oneBatch, 1)
 	stream <- Batch{Records: records}
 	close(stream)
-	c.stream, c.passEnd = stream, records[len(records)-1].Offset+1
+	c.stream = stream
+	c.passEnd = records[len(records)-1].Offset + 1
 	return true
 }
 
@@ -63,7 +68,8 @@ func (c *carrier) readLog(store *pending.Store) bool {
 		if !c.knownPending(store.Offsets(), at) {
 			continue
 		}
-		if wanted = append(wanted, at); len(wanted) == carryPass {
+		wanted = append(wanted, at)
+		if len(wanted) == carryPass {
 			break
 		}
 	}
@@ -82,7 +88,8 @@ func (c *carrier) knownPending(offsets *offset.Tracker, at int64) bool {
 }
 
 func (c *carrier) endPass() {
-	if c.close(); c.asked {
+	c.close()
+	if c.asked {
 		c.asked = false
 		c.s.carrying.release(c)
 	}
@@ -95,11 +102,13 @@ func (c *carrier) accept(store *pending.Store, b Batch, open bool) {
 	case !open:
 		c.close()
 		c.s.carrying.request(c) // Queue at once for another turn to copy: this partition's records may still be the oldest.
-		c.round.next, c.notBefore = c.passEnd, max(c.notBefore, boot+carryPause)
+		c.round.next = c.passEnd
+		c.notBefore = max(c.notBefore, boot+carryPause)
 	case b.Lost > 0: // Kafka has deleted the records, so the next pass copies them from memory.
 		c.endPass()
 		store.SetLogStart(max(store.LogStart(), b.LogStart))
-		c.deadline, c.notBefore = 0, max(c.notBefore, boot+carryPause)
+		c.deadline = 0
+		c.notBefore = max(c.notBefore, boot+carryPause)
 	case b.Err == nil:
 		c.beginBatch(b)
 		c.movedAt = boot

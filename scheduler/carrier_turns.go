@@ -61,6 +61,7 @@ func (t *carryTurns) grant() {
 		}
 	}
 	c := t.waiting[first].carrier
-	t.holders, t.waiting = append(t.holders, c), slices.Delete(t.waiting, first, first+1)
+	t.holders = append(t.holders, c)
+	t.waiting = slices.Delete(t.waiting, first, first+1)
 	c.wake()
 }

@@ -79,7 +79,9 @@ func (c *Clock) read() (now time.Time, boot time.Duration, jumps int) {
 	ahead := diff - c.baseline
 	if ahead-c.jump > c.maxSkew {
 		c.jumps++
-		c.refuted, c.behind = false, 0 // What the brokers reported before this jump no longer applies.
+		// What the brokers reported before this jump no longer applies.
+		c.refuted = false
+		c.behind = 0
 	}
 	if ahead > c.maxSkew && c.onJump == JumpHold {
 		c.jump = ahead
@@ -93,7 +95,10 @@ func (c *Clock) read() (now time.Time, boot time.Duration, jumps int) {
 
 // trust accepts the wall clock as correct, and forgets any jump. The caller holds mu.
 func (c *Clock) trust(diff time.Duration) {
-	c.baseline, c.jump, c.refuted, c.brokerErr = diff, 0, false, nil
+	c.baseline = diff
+	c.jump = 0
+	c.refuted = false
+	c.brokerErr = nil
 }
 
 func (c *Clock) unconfirmed() bool {
@@ -111,7 +116,8 @@ func (c *Clock) observeBroker(at time.Time, age time.Duration) {
 	lead := at.Sub(c.shift(wall))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.behind, c.brokerErr = 0, nil
+	c.behind = 0
+	c.brokerErr = nil
 	if lead > c.maxSkew {
 		c.behind = lead
 		c.behindAt = boot

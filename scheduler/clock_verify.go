@@ -42,7 +42,8 @@ func (s *Scheduler) pollBrokerClock() {
 			if !last.IsZero() && at.After(last) {
 				clock.observeBroker(at, clock.Boot()-lastAsked)
 			}
-			last, lastAsked = at, asked
+			last = at
+			lastAsked = asked
 		}
 		wait.Sleep(s.ctx, backoff)
 	}

@@ -35,8 +35,11 @@ func (c *collisions) add(name pending.Name, at int64) {
 		return
 	}
 	c.counter.Inc()
-	c.latest, c.name, c.at = at, append(c.name[:0], name.Name...), c.clock.Boot()
-	if c.count++; c.count == 1 {
+	c.latest = at
+	c.name = append(c.name[:0], name.Name...)
+	c.at = c.clock.Boot()
+	c.count++
+	if c.count == 1 {
 		c.log.Warn("a record has replaced or cancelled one with the same delay-name and another key: "+collisionFix,
 			zap.Int64("offset", at), zap.String("name", notation.FormatKey(name.Name)))
 	}

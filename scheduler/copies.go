@@ -29,7 +29,11 @@ type copies struct {
 }
 
 // forgetInFlight clears the cached offsets in flight. Call it after any send or outcome.
-func (c *copies) forgetInFlight() { c.inFlight, c.listed, c.tookBack = nil, false, false }
+func (c *copies) forgetInFlight() {
+	c.inFlight = nil
+	c.listed = false
+	c.tookBack = false
+}
 
 // forgetEarlierFrom drops the earlier verdicts on offsets that a truncation at end has freed.
 func (c *copies) forgetEarlierFrom(end int64) {
@@ -197,7 +201,8 @@ func (c *copies) accept(store *pending.Store, at, original int64, verdict offset
 }
 
 func (c *copies) reject(offsets *offset.Tracker, at, original int64, verdict offset.Verdict) {
-	if offsets.RejectCopyAhead(at); verdict == offset.CopyRejected {
+	offsets.RejectCopyAhead(at)
+	if verdict == offset.CopyRejected {
 		return
 	}
 	c.count(&c.rejected, c.metrics.copiesRejected)

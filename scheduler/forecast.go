@@ -48,9 +48,11 @@ func (s *Scheduler) Forecast(ctx context.Context) (*figures.Forecast, error) {
 }
 
 func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error) {
-	now, loops := s.parts.Clock.Now(), s.all()
+	now := s.parts.Clock.Now()
+	loops := s.all()
 	limits := forecastLimits(loops)
-	f, targets := figures.NewForecast(now), map[string]figures.Backlog{}
+	f := figures.NewForecast(now)
+	targets := map[string]figures.Backlog{}
 	answers := make([]<-chan *figures.Forecast, 0, len(loops))
 	for i, p := range loops {
 		for next := len(answers); next < min(i+forecastLoops, len(loops)); next++ {
@@ -71,7 +73,8 @@ func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error)
 		slices.SortFunc(f.Targets, func(a, b figures.Backlog) int {
 			return cmp.Or(b.Waiting-a.Waiting, b.Pending-a.Pending, strings.Compare(a.Target, b.Target))
 		})
-		f.Targets, f.TargetsEstimated = slices.Clone(f.Targets[:figures.MaxTargets]), true
+		f.Targets = slices.Clone(f.Targets[:figures.MaxTargets])
+		f.TargetsEstimated = true
 	}
 	slices.SortFunc(f.Targets, func(a, b figures.Backlog) int { return strings.Compare(a.Target, b.Target) })
 	return f, nil
@@ -80,10 +83,12 @@ func (s *Scheduler) countPending(ctx context.Context) (*figures.Forecast, error)
 // forecastLimits returns how many records each partition may sample, in proportion to its pending records. Each gets at least an
 // equal share, so that a small partition is still counted exactly beside a large one.
 func forecastLimits(loops []*partition) []int {
-	limits, total := make([]int, len(loops)), 0
+	limits := make([]int, len(loops))
+	total := 0
 	for i, p := range loops {
 		if st := p.status.latest.Load(); st != nil {
-			limits[i], total = st.Pending, total+st.Pending
+			limits[i] = st.Pending
+			total += st.Pending
 		}
 	}
 	for i, pending := range limits {
@@ -96,7 +101,8 @@ func forecastLimits(loops []*partition) []int {
 // askForecast asks a loop to count its pending records. The channel gets no answer if the loop or ctx ends first.
 func (p *partition) askForecast(ctx context.Context, now time.Time, limit int) <-chan *figures.Forecast {
 	answer := make(chan *figures.Forecast, 1)
-	f, fill := figures.NewForecast(now), func(*figures.Range) {}
+	f := figures.NewForecast(now)
+	fill := func(*figures.Range) {}
 	for _, c := range [...]command{ // Three commands, so that the loop can send due records between them.
 		func(p *partition) {
 			if p.phase == gone {
@@ -126,11 +132,14 @@ func (p *partition) askForecast(ctx context.Context, now time.Time, limit int) <
 // addForecast adds one partition's counts to f and to the map targets. The map is capped at twice MaxTargets entries,
 // so that the caller can still choose the targets with the largest backlogs.
 func addForecast(f *figures.Forecast, targets map[string]figures.Backlog, part *figures.Forecast) {
-	f.Partitions, f.Incomplete = f.Partitions+part.Partitions, f.Incomplete+part.Incomplete
-	f.Pending, f.Due = f.Pending+part.Pending, f.Due+part.Due
+	f.Partitions += part.Partitions
+	f.Incomplete += part.Incomplete
+	f.Pending += part.Pending
+	f.Due += part.Due
 	for i, from := range part.Ranges() {
 		to := f.Ranges()[i]
-		to.Later, to.Estimated = to.Later+from.Later, to.Estimated || from.Estimated
+		to.Later += from.Later
+		to.Estimated = to.Estimated || from.Estimated
 		for step, n := range from.Counts {
 			to.Counts[step] += n
 		}

@@ -192,7 +192,8 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	}
 	effect := in.effectOf(store.Offsets(), rec, false)
 	in.lifecycle = in.lifecycle || effect.Extended
-	if copies := in.canceller.copies; effect.Copy {
+	if effect.Copy {
+		copies := in.canceller.copies
 		in.advanced()
 		cp := copies.read(rec)
 		if cp.Own {

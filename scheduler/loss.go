@@ -32,7 +32,8 @@ func (l *losses) add(records int64, cause string) {
 
 // addRecord counts a lost record. It logs only the first, because retention deletes many records at once.
 func (l *losses) addRecord(e bucket.Entry, target string) {
-	if l.count(1); l.records == 1 {
+	l.count(1)
+	if l.records == 1 {
 		l.log.Error("a pending record is lost: retention or a deletion removed it from the source log",
 			zap.Int64("offset", e.Offset), zap.Int64("due_ms", e.Due), zap.String("target", target))
 	}
@@ -83,7 +84,8 @@ func (r *recentLosses) add(c Claim, l loss) {
 	}
 	at := topicPartition{c.Topic, c.Partition}
 	if before := r.all[at]; l.last-before.last < lossReportedFor {
-		l.records, l.unread = l.records+before.records, l.unread+before.unread
+		l.records += before.records
+		l.unread += before.unread
 	}
 	r.all[at] = l
 }

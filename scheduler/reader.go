@@ -29,11 +29,16 @@ func (c *cursor) batches() <-chan Batch {
 	return c.stream.Batches()
 }
 
-func (c *cursor) beginBatch(b Batch) { c.batch, c.unread, c.busy = b, b.Records, true }
+func (c *cursor) beginBatch(b Batch) {
+	c.batch = b
+	c.unread = b.Records
+	c.busy = true
+}
 
 func (c *cursor) take(n int) (records []delay.Record) {
 	n = min(len(c.unread), n)
-	records, c.unread = c.unread[:n], c.unread[n:]
+	records = c.unread[:n]
+	c.unread = c.unread[n:]
 	return records
 }
 
@@ -104,7 +109,8 @@ func (r *reader) resume(at int64, reached offset.Position) Stream {
 
 func (r *reader) close() {
 	r.cursor.close()
-	r.stalled, r.paused = false, false
+	r.stalled = false
+	r.paused = false
 	r.backpressure = backpressure{}
 }
 
@@ -118,7 +124,8 @@ func (r *reader) stall() {
 
 // setPaused pauses or resumes reading. A pause copies the batch, which would otherwise pin a whole fetch response.
 func (r *reader) setPaused(paused bool) {
-	if r.paused = paused; paused && r.batch.Release != nil {
+	r.paused = paused
+	if paused && r.batch.Release != nil {
 		r.batch.Records = clone.Records(r.batch.Records)
 		r.unread = r.batch.Records[len(r.batch.Records)-len(r.unread):]
 		r.batch.GiveBack()
@@ -138,7 +145,8 @@ func (r *reader) extend(to offset.Position, position int64) {
 	if to.Next <= r.reached.Next {
 		return
 	}
-	if r.reached = to; r.stream != nil {
+	r.reached = to
+	if r.stream != nil {
 		r.open(position)
 	}
 }
@@ -152,8 +160,11 @@ func (r *reader) observe(b *Batch, position int64) {
 	case b.Err == nil && r.err != nil:
 		r.log.Info("partition can be read again")
 	}
-	if r.err = b.Err; b.Err == nil {
-		r.hanging, r.hangingSince, r.logEnd = b.Hanging, b.HangingSince, b.LogEnd
+	r.err = b.Err
+	if b.Err == nil {
+		r.hanging = b.Hanging
+		r.hangingSince = b.HangingSince
+		r.logEnd = b.LogEnd
 	}
 	if b.Truncated {
 		r.metrics.truncated.Inc()
@@ -163,7 +174,10 @@ func (r *reader) observe(b *Batch, position int64) {
 }
 
 func (r *reader) describe(st *PartitionStatus) {
-	st.LogEnd, st.hanging, st.stalled, st.fetchErr = r.logEnd, r.hanging, r.stalled, r.err
+	st.LogEnd = r.logEnd
+	st.hanging = r.hanging
+	st.stalled = r.stalled
+	st.fetchErr = r.err
 	st.UnreadSince = r.hangingSince
 	switch {
 	case r.err != nil:

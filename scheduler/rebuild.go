@@ -57,7 +57,9 @@ func (r *rebuild) estimate(offsets *offset.Tracker, b *Batch) {
 	if r.target >= 0 {
 		return
 	}
-	r.from, r.target, r.skippable = max(offsets.Next(), b.LogStart), b.LogEnd, offsets.Skippable()
+	r.from = max(offsets.Next(), b.LogStart)
+	r.target = b.LogEnd
+	r.skippable = offsets.Skippable()
 	if n := min(len(b.Records), 32); n > 0 {
 		sample := 0
 		for i := range n {
@@ -108,7 +110,8 @@ func (r *rebuild) advance(offsets *offset.Tracker, records int, boot time.Durati
 	}
 	r.records += int64(records)
 	position := offsets.Next()
-	if r.done = position >= r.target && !offsets.Restoring(); r.done {
+	r.done = position >= r.target && !offsets.Restoring()
+	if r.done {
 		r.release()
 		r.metrics.rebuild.Observe((boot - r.began).Seconds())
 		level := zap.DebugLevel

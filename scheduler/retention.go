@@ -113,7 +113,8 @@ func (r *retentionRisk) count(retention time.Duration, now int64) (records, long
 				s.atRisk = dueCount{}
 			}
 			if s.atRisk.n > 0 {
-				records, longest = records+s.atRisk.n, max(longest, s.longest)
+				records += s.atRisk.n
+				longest = max(longest, s.longest)
 			}
 		}
 		if !used {

@@ -92,7 +92,8 @@ func (r *retries) track(due, since, now int64) {
 		r.overdueSince = earlier(r.overdueSince, s.since)
 		*s = span{}
 	}
-	s.end, s.since = max(s.end, (due>>width+1)<<width), earlier(s.since, since)
+	s.end = max(s.end, (due>>width+1)<<width)
+	s.since = earlier(s.since, since)
 }
 
 func (r *retries) flush(records []delay.Record) {
@@ -106,7 +107,8 @@ func (r *retries) flush(records []delay.Record) {
 		}
 	}
 	class := delay.ErrorClass(records[len(records)-1].Headers)
-	if class = class[:min(len(class), maxClassLength)]; string(class) != r.class {
+	class = class[:min(len(class), maxClassLength)]
+	if string(class) != r.class {
 		r.class = string(class)
 	}
 }
@@ -133,7 +135,8 @@ func (r *retries) describe(st *PartitionStatus, now int64) {
 	}
 	st.retries = true
 	if st.Pending > 0 {
-		st.OldestRetry, st.LastError = earlier(oldest, r.overdueSince), r.class
+		st.OldestRetry = earlier(oldest, r.overdueSince)
+		st.LastError = r.class
 	}
 }
 

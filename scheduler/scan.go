@@ -84,7 +84,8 @@ func (s *scan) open(r *reader, position int64, uncovered bool) {
 // block stops this scan from accepting or rejecting copies. A new scan may begin once the reader is past the given offset.
 func (s *scan) block(needed int64) {
 	if !s.blocked {
-		s.blocked, s.needed = true, needed
+		s.blocked = true
+		s.needed = needed
 	}
 }
 
@@ -108,14 +109,16 @@ func (s *scan) appliedTo(position int64) int64 {
 // scan must search for in order to apply that record.
 func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	q := &s.asked
-	if s.block(0); q.full() {
+	s.block(0)
+	if q.full() {
 		return
 	}
 	if q.last == 0 {
 		q.used = map[uint64]int64{}
 		q.moved = map[int64]bool{}
 	}
-	if q.last = at; name.Name != nil {
+	q.last = at
+	if name.Name != nil {
 		for _, hash := range name.Hashes() {
 			q.used[hash] = 0
 		}
@@ -164,12 +167,14 @@ func (s *scan) knowsMoves(offsets []int64) bool {
 // accept stores a fetched batch for apply to process. If the batch says that the log was truncated, the scan is reset.
 // accept then returns true if the reader had also read past the truncation point, and so must be reset too.
 func (s *scan) accept(store *pending.Store, b Batch, r *reader) (truncated bool) {
-	switch s.err = b.Err; {
+	s.err = b.Err
+	switch {
 	case b.Truncated:
 		truncated = b.Next < max(s.below, r.reached.Next)
 		s.reset(0)
 	case b.Err == nil:
-		s.logEnd, s.reached = b.LogEnd, b.Reached
+		s.logEnd = b.LogEnd
+		s.reached = b.Reached
 		store.SetLogStart(max(store.LogStart(), b.LogStart))
 		s.beginBatch(b)
 	}
@@ -181,7 +186,8 @@ func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
 		return
 	}
 	offsets := store.Offsets()
-	records, before := s.take(readChunk), offsets.Judged()
+	records := s.take(readChunk)
+	before := offsets.Judged()
 	for i := range records {
 		c.applyAhead(store, &records[i], s)
 		s.next = records[i].Offset + 1

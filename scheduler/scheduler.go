@@ -268,7 +268,8 @@ func (s *Scheduler) start(p *partition, session Session) {
 	}
 	memory := slices.Clone(s.memory[at])
 	p.sleeper.awake(s.parts.Clock.Boot())
-	s.loops[at], s.sorted = p, nil
+	s.loops[at] = p
+	s.sorted = nil
 	if !s.watching {
 		s.watching = true
 		s.wg.Go((&watcher{s: s}).run)
@@ -329,7 +330,8 @@ func (s *Scheduler) forget() {
 		for i := range list {
 			list[i].age++
 		}
-		if s.memory[at] = list; len(list) == 0 {
+		s.memory[at] = list
+		if len(list) == 0 {
 			delete(s.memory, at)
 		}
 	}

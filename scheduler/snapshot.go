@@ -29,7 +29,9 @@ func (p *publisher) due(boot time.Duration) bool {
 }
 
 func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
-	offsets, stats, in := p.store.Offsets(), p.store.Stats(), p.intake
+	offsets := p.store.Offsets()
+	stats := p.store.Stats()
+	in := p.intake
 	st := &PartitionStatus{
 		Topic: p.claim.Topic, Partition: p.claim.Partition, Phase: p.phase.String(),
 		Pending: offsets.Pending(), InFlight: p.port.InFlight(), LogStart: p.store.LogStart(),
@@ -64,7 +66,8 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	p.barrier.describe(st, boot)
 	p.canceller.collisions.describe(st, boot)
 	perKey, from := offsets.Readings().Scope()
-	st.Names, st.NamesFrom = scopeName(perKey), from
+	st.Names = scopeName(perKey)
+	st.NamesFrom = from
 	in.candidate.describe(st)
 	in.producers.describe(st, boot)
 	in.retries.describe(st, now)

@@ -62,7 +62,8 @@ func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser
 	was, refused := s.Judge(p.Released(), rec)
 	f := offset.Former{Due: was.Due, Lane: offset.LaneOf(was.Target), FromRules: was.FromRules}
 	if refused != nil {
-		f.Due, f.FromRules = rec.Timestamp, was.FromRules || refused.FromRules
+		f.Due = rec.Timestamp
+		f.FromRules = was.FromRules || refused.FromRules
 	}
 	f.Moved = ref == nil && refused == nil && (req.Due > was.Due || req.Target != was.Target)
 	switch {

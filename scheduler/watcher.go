@@ -46,7 +46,8 @@ func (w *watcher) poll() time.Duration {
 	earliest := never
 	for _, p := range s.all() {
 		if p.claim.Topic != topic {
-			topic, retention = p.claim.Topic, s.opts.retention(p.claim.Topic)
+			topic = p.claim.Topic
+			retention = s.opts.retention(p.claim.Topic)
 		}
 		switch alarm := p.sleeper.alarm.Load(); {
 		case alarm == nil:
@@ -56,7 +57,8 @@ func (w *watcher) poll() time.Duration {
 		case wakeAll, wall.UnixMilli() >= alarm.wall, boot >= alarm.boot, p.status.latest.Load().outdated(retention):
 			p.sleeper.signal()
 		case alarm.boot < earliest:
-			renewer, earliest = p, alarm.boot
+			renewer = p
+			earliest = alarm.boot
 		}
 	}
 	if boot < renewAt {
@@ -70,7 +72,8 @@ func (w *watcher) poll() time.Duration {
 
 // observe reports whether a process-wide condition, such as a clock jump or a memory request, is new since the last poll.
 func (w *watcher) observe(jumps int) bool {
-	now, before := conditions{jumps: jumps}, w.seen
+	now := conditions{jumps: jumps}
+	before := w.seen
 	_, now.memoryRequest = w.s.parts.Budget.Asked()
 	if upgraded := w.s.opts.Upgraded; upgraded != nil {
 		now.upgraded, now.known = upgraded()

@@ -40,7 +40,8 @@ func NewLimit(l Limiter, target string, next Admission) *Limit {
 func (a *Limit) Admit(o Offer, boot time.Duration) int {
 	offered := len(o.Records)
 	allowed, paused, rate := a.limiter.Take(a.target, offered, boot)
-	switch a.rate = rate; {
+	a.rate = rate
+	switch {
 	case paused:
 		a.state = Blocked
 	case allowed < offered, rate > 0 && a.state != Unlimited && o.Waiting > offered:
@@ -50,8 +51,10 @@ func (a *Limit) Admit(o Offer, boot time.Duration) int {
 	}
 	n := allowed
 	if a.next != nil && allowed > 0 {
-		o.Records, o.WithheldAt = o.Records[:allowed], a.withheldAt
-		if n = a.next.Admit(o, boot); n < allowed {
+		o.Records = o.Records[:allowed]
+		o.WithheldAt = a.withheldAt
+		n = a.next.Admit(o, boot)
+		if n < allowed {
 			a.limiter.GiveBack(a.target, allowed-n)
 		}
 	}

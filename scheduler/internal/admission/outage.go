@@ -29,7 +29,8 @@ func (a *Outage) Admit(o Offer, boot time.Duration) int {
 	if a.open || o.Refusing {
 		// The circuit breaker is open or the forwarder accepts nothing, so offer one record as a probe. Once a probe succeeds, a new
 		// slow start begins.
-		a.ramp, n = slowStart{}, 1
+		a.ramp = slowStart{}
+		n = 1
 	} else {
 		// Estimate the outage's length from how overdue the backlog is. Ignore the first few records, because a producer can give a
 		// single record any past due time. Time spent under a pause or a rate limit does not count as an outage.
@@ -39,7 +40,8 @@ func (a *Outage) Admit(o Offer, boot time.Duration) int {
 	if n == 0 {
 		return 0
 	}
-	if n, a.open = a.breaker.Take(a.target, n, boot); a.open {
+	n, a.open = a.breaker.Take(a.target, n, boot)
+	if a.open {
 		a.ramp = slowStart{}
 	}
 	return n

@@ -62,7 +62,8 @@ func newBacklog(cfg Config, mem *memory) backlog {
 // LimitRefetching limits how many due records may wait at once for their payloads to be refetched from Kafka. The limit is lower
 // than n if other partitions have many such records. Call it once per loop iteration.
 func (s *Store) LimitRefetching(n int) {
-	b, each := &s.due, bucket.Cost(0)+refetchingBytes
+	b := &s.due
+	each := bucket.Cost(0) + refetchingBytes
 	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
 	left := all - (b.allRefetching.Load() - b.counted)
 	own := b.mem.account.Share() / ownRefetchingDivisor / each
@@ -80,7 +81,8 @@ func (b *backlog) countRefetching(n int) {
 // partitions with oversized queues would exceed the budget.
 func (b *backlog) trim() {
 	b.countRefetching(len(b.refetching.missing))
-	if b.refetching.trim(); b.refetching.evicted == 0 {
+	b.refetching.trim()
+	if b.refetching.evicted == 0 {
 		b.mem.releasePaced()
 	}
 	for _, l := range b.active {
@@ -159,7 +161,8 @@ func (b *backlog) postponesRefetch(l *Lane) bool {
 
 func (b *backlog) addReturned(l *Lane, e bucket.Entry) {
 	if !l.hasReturned || l.returnedUpTo.Less(e.Key()) {
-		l.returnedUpTo, l.hasReturned = e.Key(), true
+		l.returnedUpTo = e.Key()
+		l.hasReturned = true
 	}
 	b.unplaced = append(b.unplaced, e)
 }
@@ -202,7 +205,8 @@ func (b *backlog) insertAll(entries []bucket.Entry) {
 // insert adds records with payloads to a lane, in (due, offset) order. It overwrites entries.
 func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	b.activate(l)
-	q, ties := &l.evicted, b.refetching.ties
+	q := &l.evicted
+	ties := b.refetching.ties
 	if !q.blocks() && len(ties) == 0 {
 		l.ready.insert(entries)
 		return

@@ -55,7 +55,8 @@ func (s *Store) CancelName(name Name, below int64) Ended {
 func (s *Store) cancelHolders(name Name, by int64, holders ...holder) (e Ended) {
 	for _, h := range holders {
 		if h.offset < by && h.reachedBy(name) && s.Cancel(h.offset) {
-			e.Records, e.Collided = e.Records+1, e.Collided || !h.sameKey
+			e.Records++
+			e.Collided = e.Collided || !h.sameKey
 		}
 	}
 	// The cancel removed a record with another key. Save the sources[].names setting that applied, so that the cancel has the

@@ -32,12 +32,14 @@ func (q *dlqQueue) bytes() int64 { return int64(cap(q.keys)) * dlqBytes }
 
 func (q *dlqQueue) add(e bucket.Entry, boot time.Duration) {
 	q.keys = append(q.keys, dlqKey{tie{e.Due, e.Lane}, e.Offset})
-	q.retryAt, q.batch = boot+dlqBackoff, 1
+	q.retryAt = boot + dlqBackoff
+	q.batch = 1
 }
 
 // RetryRejected refetches the next batch of records that await the DLQ, once their backoff has passed.
 func (s *Store) RetryRejected() {
-	q, b := &s.awaitingDLQ, &s.due
+	q := &s.awaitingDLQ
+	b := &s.due
 	if len(q.keys) == 0 || b.boot < q.retryAt || s.Refetching() > b.maxUnordered()/2 {
 		return
 	}
@@ -48,5 +50,7 @@ func (s *Store) RetryRejected() {
 		l.due++
 		b.refetching.add(l, k.entry(k.offset), false)
 	}
-	q.keys, q.retryAt, q.batch = dropFirst(q.keys, n), b.boot+dlqInterval, min(2*q.batch, dlqMaxBatch)
+	q.keys = dropFirst(q.keys, n)
+	q.retryAt = b.boot + dlqInterval
+	q.batch = min(2*q.batch, dlqMaxBatch)
 }

@@ -69,8 +69,10 @@ func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 
 func (b *backlog) evictLane(l *Lane) int64 {
 	l.flushRefetched()
-	before, ready := l.evicted.keys.Len(), l.Ready()
-	freed, earliest := b.evictTail(l, len(l.evicted.tail)), int64(math.MaxInt64)
+	before := l.evicted.keys.Len()
+	ready := l.Ready()
+	freed := b.evictTail(l, len(l.evicted.tail))
+	earliest := int64(math.MaxInt64)
 	evict := func(e *bucket.Entry) {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
@@ -107,7 +109,8 @@ func (b *backlog) refill() {
 			b.evictTail(l, len(l.evicted.tail)) // These records are sent last, so free their memory for larger refetches.
 		}
 		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
-		if b.mem.chargeEntries(len(keys)); paced {
+		b.mem.chargeEntries(len(keys))
+		if paced {
 			b.mem.reservePaced(min(len(keys), b.mem.pacedCapacity()))
 		}
 		for _, k := range keys {
@@ -124,7 +127,8 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 	case l.state() == admission.Paced:
 		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory. Each refetch may read the
 		// whole log, so wait until most records of the previous one are sent.
-		want, have := l.Admission.Prefetch(b.boot), l.Waiting()-l.evicted.keys.Len()-len(l.evicted.tail)
+		want := l.Admission.Prefetch(b.boot)
+		have := l.Waiting() - l.evicted.keys.Len() - len(l.evicted.tail)
 		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
 		if have > min(want, fit)/2 {
 			return 0

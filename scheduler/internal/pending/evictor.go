@@ -29,7 +29,8 @@ func (v *evictor) allocate(bytes, due int64) bool {
 	if v.mem.usePrepaid(bytes) || v.mem.tryCharge(bytes) {
 		return true
 	}
-	if v.evict(bytes, due); v.mem.tryCharge(bytes) {
+	v.evict(bytes, due)
+	if v.mem.tryCharge(bytes) {
 		return true
 	}
 	v.mem.budget.Ask(due)
@@ -71,7 +72,8 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 		return true
 	}
 	if l.slow(v.due.boot) { // A paused, rate-limited or failing lane may not take memory from healthy lanes.
-		if v.due.evictSlowLanes(bytes); v.mem.tryCharge(bytes) {
+		v.due.evictSlowLanes(bytes)
+		if v.mem.tryCharge(bytes) {
 			return true
 		}
 	} else if v.allocate(bytes, w.Due) {

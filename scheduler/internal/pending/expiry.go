@@ -70,8 +70,10 @@ func (s *Store) ExpireWaiting(rules *delay.Rules) {
 				return false
 			}
 			to := s.expiredLane()
-			l.pending, l.due = l.pending-1, l.due-1
-			to.pending, to.due = to.pending+1, to.due+1
+			l.pending--
+			l.due--
+			to.pending++
+			to.due++
 			s.SetMessage(&e, e.Message.Expired(rules, e.Due))
 			e.Lane = to.id
 			moved = append(moved, e)

@@ -35,7 +35,8 @@ func (s forecaster) forecast(now time.Time, limit int) (f *figures.Forecast, fil
 	}
 	f.Due = max(f.Pending-future, 0)
 	for _, r := range [...]*figures.Range{&f.Day, &f.Month} {
-		r.Later, r.Estimated = future-r.Total(), !hours.exact || !c.indexExact
+		r.Later = future - r.Total()
+		r.Estimated = !hours.exact || !c.indexExact
 	}
 	overdueBy, exact := s.findOverdue(hours.now, len(c.dueBy), checkLimit(overdue, limit))
 	f.Targets = s.backlogs(c, overdueBy, hours.counts[overdueCell])
@@ -96,9 +97,11 @@ func (s forecaster) countHours(f *figures.Forecast, limit int) hourCells {
 
 // countSteps fills in how many records are due in each time step of the range. It is for steps shorter than an hour.
 func (s forecaster) countSteps(r *figures.Range, now time.Time, limit int) {
-	start, width := r.Start.UnixMilli(), r.Step.Milliseconds()
+	start := r.Start.UnixMilli()
+	width := r.Step.Milliseconds()
 	step := func(due int64) int64 { return (due - start) / width }
-	from, to := now.UnixMilli(), start+width*int64(len(r.Counts))
+	from := now.UnixMilli()
+	to := start + width*int64(len(r.Counts))
 	exact := s.index.Sample(bucket.Sampler{
 		From: from, To: to, Limit: limit,
 		Group: func(least, greatest int64, n int) bool {
@@ -131,7 +134,8 @@ func (s forecaster) findOverdue(now int64, lanes, limit int) (byLane []int, exac
 // backlogs returns each lane's counts of pending and waiting records. A target with several lanes appears more than once.
 func (s forecaster) backlogs(c cancellations, overdueBy []int, overdue int) []figures.Backlog {
 	lanes := s.due.lanes.byID[:len(c.dueBy)-1]
-	indexed, waiting := make([]int, len(c.dueBy)), make([]int, len(c.dueBy))
+	indexed := make([]int, len(c.dueBy))
+	waiting := make([]int, len(c.dueBy))
 	for _, k := range s.awaitingDLQ.keys {
 		indexed[listed(k.lane)]--
 		waiting[listed(k.lane)]++
@@ -175,14 +179,17 @@ func subtract(counts, found []int, total int) {
 // returns the amount subtracted.
 func subtractInProportion(counts, weights []int, total int) int {
 	all := sum(weights)
-	if total = min(total, all); total <= 0 {
+	total = min(total, all)
+	if total <= 0 {
 		return 0
 	}
-	seen, taken := 0, 0
+	seen := 0
+	taken := 0
 	for i, w := range weights {
 		seen += w
 		share := seen*total/all - taken
-		counts[i], taken = counts[i]-share, taken+share
+		counts[i] -= share
+		taken += share
 	}
 	return total
 }

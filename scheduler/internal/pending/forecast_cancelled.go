@@ -55,10 +55,12 @@ func (s forecaster) findCancelled(hours hourCells, limit int) cancellations {
 	}
 	read := 0
 	for lane, offset := range s.waiting {
-		if c.dueExact = read*checkCost < limit; !c.dueExact {
+		c.dueExact = read*checkCost < limit
+		if !c.dueExact {
 			break
 		}
-		if read++; !s.offsets.IsPending(offset) {
+		read++
+		if !s.offsets.IsPending(offset) {
 			c.dueBy[listed(lane)]++
 			c.due++
 		}

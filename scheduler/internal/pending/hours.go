@@ -40,8 +40,10 @@ func (h *hourCounts) save() {
 	case h.byHour[h.hour]+h.unsaved > 0:
 		h.byHour[h.hour] += h.unsaved
 	default:
-		if delete(h.byHour, h.hour); len(h.byHour) < h.peak/4 { // A map never shrinks by itself.
-			h.byHour, h.peak = maps.Collect(maps.All(h.byHour)), len(h.byHour)
+		delete(h.byHour, h.hour)
+		if len(h.byHour) < h.peak/4 { // A map never shrinks by itself.
+			h.peak = len(h.byHour)
+			h.byHour = maps.Collect(maps.All(h.byHour))
 		}
 	}
 	h.unsaved = 0

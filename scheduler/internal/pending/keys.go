@@ -36,7 +36,8 @@ func (r *keyRun) push(k bucket.Key) {
 
 func (r *keyRun) pop() bucket.Key {
 	k := r.first
-	if r.n--; r.n > 0 {
+	r.n--
+	if r.n > 0 {
 		var next [1]bucket.Key
 		r.first = r.rest.Pop(1, next[:0])[0]
 	}
@@ -92,7 +93,8 @@ func (s *keyQueue) all(yield func(bucket.Key) bool) {
 
 func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 	runs := s.runs
-	s.runs, s.n = nil, 0
+	s.runs = nil
+	s.n = 0
 	for _, r := range runs {
 		kept := new(keyRun)
 		for r.n > 0 {
@@ -100,7 +102,8 @@ func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 				kept.push(k)
 			}
 		}
-		if s.n += kept.n; kept.n > 0 {
+		s.n += kept.n
+		if kept.n > 0 {
 			s.runs = append(s.runs, kept)
 		}
 	}
@@ -110,7 +113,9 @@ func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 func (s *keyQueue) compact() {
 	slices.SortFunc(s.runs, func(a, b *keyRun) int { return cmp.Compare(b.n, a.n) })
 	for i := len(s.runs) - 1; i > 0; i-- {
-		if a, b := s.runs[i-1], s.runs[i]; a.n < 2*b.n {
+		a := s.runs[i-1]
+		b := s.runs[i]
+		if a.n < 2*b.n {
 			s.runs = slices.Replace(s.runs, i-1, i+1, mergeRuns(a, b))
 		}
 	}
@@ -133,7 +138,8 @@ func (s *keyQueue) pop(n int, dst []bucket.Key) []bucket.Key {
 		at := s.minRun()
 		s.popped = s.runs[at].pop()
 		dst = append(dst, s.popped)
-		if s.n--; s.runs[at].n == 0 {
+		s.n--
+		if s.runs[at].n == 0 {
 			s.runs = slices.Delete(s.runs, at, at+1)
 		}
 	}

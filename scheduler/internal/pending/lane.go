@@ -77,7 +77,8 @@ func (l *Lane) Sent(n int, boot time.Duration) {
 	if n > 0 {
 		l.inFlight += n
 		l.ready.drop(n)
-		l.refusedSince, l.probedAt = 0, 0
+		l.refusedSince = 0
+		l.probedAt = 0
 	} else if l.refusedSince == 0 {
 		l.refusedSince = boot
 	}
@@ -154,7 +155,8 @@ func (t *laneTable) get(name laneName) *Lane {
 		l.hash = offset.HeldLane
 	}
 	if n := len(t.free); n > 0 {
-		l.id, t.free = t.free[n-1], t.free[:n-1]
+		l.id = t.free[n-1]
+		t.free = t.free[:n-1]
 		t.byID[l.id] = l
 	} else {
 		l.id = uint32(len(t.byID))

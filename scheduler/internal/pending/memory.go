@@ -208,7 +208,8 @@ func (m *memory) resizeIndex(size int64, evict func(bytes int64)) {
 	case grown <= 0:
 		m.refund(-grown)
 	case !m.tryCharge(grown):
-		if evict(grown); !m.tryCharge(grown) {
+		evict(grown)
+		if !m.tryCharge(grown) {
 			m.account.Force(grown)
 			m.full = true
 		}

@@ -72,9 +72,12 @@ func (x *nameIndex) bytes() int64 {
 }
 
 func (x *nameIndex) locate(name Name, perKey bool) (_ *nameShard, _ nameHash, key uint32) {
-	a, b, k := maphash.Bytes(x.seeds[0], name.Name), maphash.Bytes(x.seeds[1], name.Name), maphash.Bytes(x.seeds[2], name.Key)
+	a := maphash.Bytes(x.seeds[0], name.Name)
+	b := maphash.Bytes(x.seeds[1], name.Name)
+	k := maphash.Bytes(x.seeds[2], name.Key)
 	if perKey {
-		a, b = a^k, b^maphash.Bytes(x.seeds[3], name.Key)
+		a ^= k
+		b ^= maphash.Bytes(x.seeds[3], name.Key)
 	}
 	return &x.shards[(b>>32)%nameShards], nameHash{uint16(a), uint16(a >> 16), uint16(a >> 32), uint16(a >> 48), uint16(b)}, uint32(k)
 }
@@ -96,18 +99,21 @@ func (x *nameIndex) get(name Name, perKey bool) holder {
 // kept apart, and swap looks only at the kind that name.PerKey selects.
 func (x *nameIndex) swap(name Name, offset int64, pending func(int64) bool) (previous holder) {
 	if x.shards == nil {
-		x.base, x.shards = max(offset-maxSlotOffset/2, 0), make([]nameShard, nameShards)
+		x.base = max(offset-maxSlotOffset/2, 0)
+		x.shards = make([]nameShard, nameShards)
 		for i := range x.seeds {
 			x.seeds[i] = maphash.MakeSeed()
 		}
 	}
-	x.hasPerKey, x.hasPerPartition = x.hasPerKey || name.PerKey, x.hasPerPartition || !name.PerKey
+	x.hasPerKey = x.hasPerKey || name.PerKey
+	x.hasPerPartition = x.hasPerPartition || !name.PerKey
 	shard, hash, key := x.locate(name, name.PerKey)
 	if (shard.used+1)*100 > len(shard.slots)*maxLoad && (shard.used == 0 || shard.find(hash).free()) {
 		x.rehash(shard, 1, pending)
 	}
 	slot := shard.find(hash)
-	if previous = x.holderIn(slot, key); previous.offset == noOffset {
+	previous = x.holderIn(slot, key)
+	if previous.offset == noOffset {
 		shard.used++
 		x.entries++
 	}
@@ -131,7 +137,8 @@ func (s *nameShard) find(hash nameHash) *nameSlot {
 // rehash drops a shard's names of records that are no longer pending, and resizes it with space for extra more names. If extra is
 // 0, the shard never grows.
 func (x *nameIndex) rehash(shard *nameShard, extra int, pending func(int64) bool) {
-	x.entries, x.slots = x.entries-shard.used, x.slots-len(shard.slots)
+	x.entries -= shard.used
+	x.slots -= len(shard.slots)
 	before := len(shard.slots)
 	valid := slices.DeleteFunc(shard.slots, func(s nameSlot) bool { return s.free() || !pending(x.holderIn(&s, 0).offset) })
 	*shard = nameShard{used: len(valid)}
@@ -146,7 +153,8 @@ func (x *nameIndex) rehash(shard *nameShard, extra int, pending func(int64) bool
 	for _, s := range valid {
 		*shard.find(s.hash) = s
 	}
-	x.entries, x.slots = x.entries+shard.used, x.slots+len(shard.slots)
+	x.entries += shard.used
+	x.slots += len(shard.slots)
 }
 
 // beginPurge starts removing the names of records that are no longer pending. Later calls of purge do the work.

@@ -54,7 +54,8 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 		// Skip the lane of an isolated target partition. If its records were moved to the paused part of the index, later records
 		// for the same target could overtake them.
 		if l != nil && !l.paused && !l.Isolated() && l.Paused != nil && l.Paused() {
-			found, indexed = append(found, l), indexed+l.pending-l.due
+			found = append(found, l)
+			indexed += l.pending - l.due
 		}
 	}
 	if indexed < max(largeBacklog, unpaused/pauseDivisor) {
@@ -74,11 +75,14 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 func (p *pauses) resumeLanes(now int64) {
 	indexed := 0
 	p.lanes = slices.DeleteFunc(p.lanes, func(l *Lane) bool {
-		if l.paused = l.pending > 0 && l.Paused(); l.paused {
+		l.paused = l.pending > 0 && l.Paused()
+		if l.paused {
 			return false
 		}
-		if indexed += l.pending - l.due; l.Waiting() == 0 {
-			l.refusedSince, l.probedAt = 0, 0
+		indexed += l.pending - l.due
+		if l.Waiting() == 0 {
+			l.refusedSince = 0
+			l.probedAt = 0
 		}
 		return true
 	})
@@ -91,7 +95,8 @@ func (p *pauses) resumeLanes(now int64) {
 func (p *pauses) pop(until int64, limit int, dst []bucket.Entry) []bucket.Entry {
 	if due, ok := p.index.PausedDue(); ok && due <= until && p.due.boot < p.nextPop {
 		if !p.postponing {
-			p.postponing, p.overtakenAt = true, until
+			p.postponing = true
+			p.overtakenAt = until
 			p.offsets.Postpone(true)
 		}
 		p.overtakenAt = max(p.overtakenAt, until)

@@ -18,12 +18,14 @@ func (s *Store) Records(from, to int64, n int) []delay.Record {
 	keepFirst := func() {
 		slices.SortFunc(found, func(a, b bucket.Entry) int { return cmp.Compare(a.Offset, b.Offset) })
 		if len(found) > n {
-			found, to = found[:n], found[n].Offset
+			to = found[n].Offset
+			found = found[:n]
 		}
 	}
 	visit := func(e bucket.Entry) {
 		if from <= e.Offset && e.Offset < to && len(e.Message) > 0 && s.offsets.IsPending(e.Offset) {
-			if found = append(found, e); len(found) == 2*n {
+			found = append(found, e)
+			if len(found) == 2*n {
 				keepFirst()
 			}
 		}

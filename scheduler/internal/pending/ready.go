@@ -36,8 +36,10 @@ func (q *readyQueue) insert(entries []bucket.Entry) {
 	}
 	q.front = slices.Concat(q.front, entries, q.rest[q.head:n])
 	clear(q.rest[q.head:n])
-	if q.head = n; n == len(q.rest) {
-		q.rest, q.head = q.rest[:0], 0
+	q.head = n
+	if n == len(q.rest) {
+		q.rest = q.rest[:0]
+		q.head = 0
 	}
 	slices.SortFunc(q.front, compare)
 }
@@ -59,18 +61,21 @@ func (q *readyQueue) drop(n int) {
 	switch left := len(q.rest) - q.head; {
 	case left > 0 && (q.head <= maxSpareEntries || q.head <= left):
 	case cap(q.rest) > maxBusyEntries:
-		q.rest, q.head = append([]bucket.Entry(nil), q.rest[q.head:]...), 0
+		q.rest = append([]bucket.Entry(nil), q.rest[q.head:]...)
+		q.head = 0
 	default:
 		copy(q.rest, q.rest[q.head:])
 		clear(q.rest[q.head:])
-		q.rest, q.head = q.rest[:left], 0
+		q.rest = q.rest[:left]
+		q.head = 0
 	}
 }
 
 // trim moves the records to a smaller array if the current one is mostly unused and its capacity is above spare.
 func (q *readyQueue) trim(spare int) {
 	if left := q.rest[q.head:]; cap(q.rest) > max(spare, 4*len(left)) {
-		q.rest, q.head = append([]bucket.Entry(nil), left...), 0
+		q.rest = append([]bucket.Entry(nil), left...)
+		q.head = 0
 	}
 }
 
@@ -78,7 +83,8 @@ func (q *readyQueue) deleteFunc(del func(bucket.Entry) bool) {
 	q.front = slices.DeleteFunc(q.front, del)
 	q.rest = q.rest[:q.head+len(slices.DeleteFunc(q.rest[q.head:], del))]
 	if q.head == len(q.rest) {
-		q.rest, q.head = nil, 0
+		q.rest = nil
+		q.head = 0
 	}
 }
 
@@ -87,7 +93,8 @@ func (q *readyQueue) deleteFunc(del func(bucket.Entry) bool) {
 func (q *readyQueue) truncate(records int, bytes int64, stays func(offset int64), removed func(*bucket.Entry)) {
 	cut := func(entries []bucket.Entry) (kept int) {
 		for i := range entries {
-			records, bytes = records-1, bytes-bucket.Cost(len(entries[i].Message))
+			records--
+			bytes -= bucket.Cost(len(entries[i].Message))
 			if records >= 0 && bytes >= 0 {
 				kept++
 				stays(entries[i].Offset)
@@ -104,7 +111,8 @@ func (q *readyQueue) truncate(records int, bytes int64, stays func(offset int64)
 
 // dropFirst removes the first n elements, and zeroes them so that their payloads can be garbage-collected.
 func dropFirst[T any](s []T, n int) []T {
-	if clear(s[:n]); n == len(s) {
+	clear(s[:n])
+	if n == len(s) {
 		return nil
 	}
 	return s[n:]

@@ -46,7 +46,8 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 		return Skipped
 	}
 	if awaited {
-		w.Due, w.Lane = r.due, r.lane
+		w.Due = r.due
+		w.Lane = r.lane
 	}
 	l := s.Lane(w.Lane)
 	switch {

@@ -106,7 +106,8 @@ func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.En
 	r.forget(l, offset)
 	tied := r.ties[at]
 	i := slices.IndexFunc(tied, func(e bucket.Entry) bool { return e.Offset == offset })
-	if tied[i].Message = m; m == nil {
+	tied[i].Message = m
+	if m == nil {
 		tied = slices.Delete(tied, i, i+1)
 	}
 	n := slices.IndexFunc(tied, func(e bucket.Entry) bool { return e.Message == nil })
@@ -123,7 +124,8 @@ func (r *refetchSet) dropPayload(offset int64) (bucket.Entry, bool) {
 	for at, tied := range r.ties {
 		for i, e := range tied {
 			if e.Offset == offset {
-				tied[i].Message, r.missing[offset] = nil, missingPayload{tie: at}
+				tied[i].Message = nil
+				r.missing[offset] = missingPayload{tie: at}
 				return e, true
 			}
 		}

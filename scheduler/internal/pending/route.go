@@ -51,7 +51,8 @@ func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) [
 		// All of the lane's ready records were cancelled, so clear its failing state. A failing lane refetches one record a second, which
 		// is too slow to get through a backlog of cancelled records.
 		if l.Ready() == 0 {
-			l.refusedSince, l.probedAt = 0, 0
+			l.refusedSince = 0
+			l.probedAt = 0
 		}
 		return nil
 	}
@@ -67,10 +68,12 @@ func (s *Store) Next(l *Lane, n int, failing func(target string) []delay.Part) [
 	if len(parts) == 0 {
 		return next
 	}
-	if n = len(next) - s.router.isolate(l, next, parts); n == 0 {
+	n = len(next) - s.router.isolate(l, next, parts)
+	if n == 0 {
 		// All these records were for failing partitions and moved to those partitions' lanes. So clear this lane's failing state, which
 		// would limit it to refetching one record a second.
-		l.refusedSince, l.probedAt = 0, 0
+		l.refusedSince = 0
+		l.probedAt = 0
 	}
 	return l.ready.peek(n)
 }
@@ -87,7 +90,8 @@ type router struct {
 func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 	var moved []bucket.Entry
 	for i, e := range slices.Backward(next) {
-		key, placement := e.Message.Key(), e.Message.Place(l.Partitioner, l.Target)
+		key := e.Message.Key()
+		placement := e.Message.Place(l.Partitioner, l.Target)
 		at := slices.IndexFunc(parts, func(part delay.Part) bool { return placement.In(part, key) })
 		if at < 0 {
 			next[i+len(moved)] = e
@@ -95,8 +99,10 @@ func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 		}
 		to := r.isolatedLane(l, parts[at])
 		r.offsets.Move(e.Offset, l.trackedDue(e.Due), l.hash, to.hash)
-		l.pending, l.due = l.pending-1, l.due-1
-		to.pending, to.due = to.pending+1, to.due+1
+		l.pending--
+		l.due--
+		to.pending++
+		to.due++
 		e.Lane = to.id
 		moved = append(moved, e)
 	}

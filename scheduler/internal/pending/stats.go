@@ -58,7 +58,8 @@ func (s *Store) Stats() Stats {
 		st.addOverdue(len(tied), st.OldestRefetching)
 	}
 	if due, ok := s.index.NextDue(); ok {
-		if st.NextDue = due; due <= s.now {
+		st.NextDue = due
+		if due <= s.now {
 			st.addOverdue(0, due)
 		}
 	}

@@ -109,7 +109,10 @@ func (s *Store) Close() {
 func (s *Store) Offsets() *offset.Tracker { return s.offsets }
 
 // SetTime sets the wall time, in epoch ms, and the boot time for the calls that follow.
-func (s *Store) SetTime(now int64, boot time.Duration) { s.now, s.due.boot = now, boot }
+func (s *Store) SetTime(now int64, boot time.Duration) {
+	s.now = now
+	s.due.boot = boot
+}
 
 // LogStart returns the offset below which no payload can be refetched.
 func (s *Store) LogStart() int64 { return s.logStart }
@@ -121,9 +124,12 @@ func (s *Store) SetLogStart(offset int64) { s.logStart = offset }
 // call. If ref is not nil, the record goes to the DLQ. Set released if the record waited for an operator, who has allowed it to be
 // sent.
 func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, due int64, released bool) (added bool) {
-	name, fromRules := laneName{Target: req.Target, released: released}, req.FromRules
+	name := laneName{Target: req.Target, released: released}
+	fromRules := req.FromRules
 	if ref != nil {
-		name.Target, name.DLQ, fromRules = s.cfg.DLQ, true, fromRules || ref.FromRules
+		name.Target = s.cfg.DLQ
+		name.DLQ = true
+		fromRules = fromRules || ref.FromRules
 	}
 	tooLate := ref == nil && req.Conflict == nil && req.DueTooLate()
 	if tooLate {
@@ -215,17 +221,20 @@ func (s *Store) roundDown(ms int64) int64 { return ms - ms%max(s.cfg.Precision, 
 var popBuffers = sync.Pool{New: func() any { return new([Chunk]bucket.Entry) }}
 
 func (s *Store) popChunk(until int64, limit int) int {
-	buffer, far := popBuffers.Get().(*[Chunk]bucket.Entry), s.index.Far()
+	buffer := popBuffers.Get().(*[Chunk]bucket.Entry)
+	far := s.index.Far()
 	defer popBuffers.Put(buffer)
 	popped := s.pauses.pop(until, limit, buffer[:0])
-	if far -= s.index.Far(); far > 0 {
+	far -= s.index.Far()
+	if far > 0 {
 		s.mem.chargeEntries(far)
 	}
 	for _, e := range popped {
 		s.hours.add(e.Due, -1)
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
-		if l.due++; s.discardDue(e) {
+		l.due++
+		if s.discardDue(e) {
 			continue
 		}
 		if l.Admission != nil {
@@ -296,7 +305,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 func (s *Store) remove(l *Lane, k bucket.Key) {
 	s.cfg.Cache.Remove(k)
 	s.entries--
-	if l.pending--; l.due == 0 {
+	l.pending--
+	if l.due == 0 {
 		l.throughput = throughput{}
 		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))
 	}
