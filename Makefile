@@ -273,6 +273,7 @@ bench-micro: ## Run the Go benchmarks of the packages
 # .golangci.yml has the tags that add files; the second run is for those that replace files.
 .PHONY: lint
 lint: ## Check types, go vet, style, import rules, formatting and go.mod
+	$(GO) run ./test/lint/statements
 	$(GOLANGCI) run --allow-parallel-runners ./...
 	$(GOLANGCI) run --allow-parallel-runners --build-tags $(TAGS) \
 		$$(grep -rlE '^//go:build .*(chaos|fault|long)' --include='*.go' * | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
