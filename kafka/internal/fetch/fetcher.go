@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -85,6 +86,8 @@ type Fetcher struct {
 	// quickLimit bounds the memory of fetch responses for partitions whose readers are catching up. refetchLimit bounds that of
 	// refetched payloads. The limits are separate because refetched records are due soon, and must not wait for those readers.
 	quickLimit, refetchLimit *responseLimit
+	// refetches counts the running streams of Recall.
+	refetches atomic.Int32
 
 	mu     sync.Mutex // guards the fields below
 	closed bool

@@ -178,10 +178,7 @@ func (p *poller) take() []*partitionRequest {
 		return all
 	}
 	clear(p.named)
-	room := int64(p.maxBytes)
-	if p.tail {
-		room = math.MaxInt64
-	}
+	room := p.requestRoom()
 	alone := p.waiting[0].poll == pollAlone
 	var taken, left []*partitionRequest
 	for _, w := range p.waiting {
@@ -197,6 +194,18 @@ func (p *poller) take() []*partitionRequest {
 	}
 	p.waiting = left
 	return taken
+}
+
+// requestRoom returns how many bytes the partitions of one fetch may ask for together.
+func (p *poller) requestRoom() int64 {
+	switch {
+	case p.tail:
+		return math.MaxInt64
+	case p.node.throttling.Reported(p.node.addr, time.Now()):
+		// Larger responses for refetches would only use up the quota sooner, and prolong the pause that follows.
+		return int64(min(p.maxBytes, p.node.opts.MaxBytes))
+	}
+	return int64(p.maxBytes)
 }
 
 func (p *poller) fetch(ctx context.Context, requests []*partitionRequest, maxWait time.Duration) (*response, error) {

@@ -24,10 +24,9 @@ const (
 type refetch struct {
 	logSizes
 
-	ranges    []scheduler.Range
-	at        int
-	prefetch  *prefetch // nil unless the ranges have a deadline
-	expansion float64   // bytes of wanted records for each byte of the log, in the last response
+	ranges   []scheduler.Range
+	at       int
+	prefetch *prefetch // nil unless the ranges have a deadline
 }
 
 // Recall starts a stream that reads the given offset ranges of a partition again. It implements scheduler.Recaller.
@@ -40,14 +39,20 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	defer f.mu.Unlock()
 	if sizes, ok := f.sizes[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
 		s.refetch.recordBytes = sizes.recordBytes
+		s.refetch.expansion = sizes.expansion
 		if s.refetch.prefetch != nil {
 			s.refetch.logSizes = sizes
 		}
 	}
-	s.seek()
-	if !f.closed {
-		f.wg.Go(func() { s.run(ctx) })
+	if f.closed {
+		return s
 	}
+	f.refetches.Add(1)
+	s.seek()
+	f.wg.Go(func() {
+		defer f.refetches.Add(-1)
+		s.run(ctx)
+	})
 	return s
 }
 
@@ -129,18 +134,24 @@ func (s *stream) seek() {
 	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.refetchSizeLimit())
 }
 
-// refetchSizeLimit returns how much of the log holds about Options.PartitionBytes of wanted records, once they are decompressed.
+// refetchPageBytes returns how many decompressed bytes of wanted records a running refetch may take from a response. Few refetches
+// divide the size of a whole response, which saves round trips on a compressed log.
+func (f *Fetcher) refetchPageBytes() int32 {
+	return max(f.opts.refetchResponseBytes()/f.refetches.Load(), f.opts.PartitionBytes)
+}
+
+// refetchSizeLimit returns how much of the log holds about refetchPageBytes of wanted records.
 func (s *stream) refetchSizeLimit() int32 {
 	limit := int64(s.fetcher.opts.PartitionBytes)
-	compressed := int64(float64(limit) / max(s.refetch.expansion, 1))
+	compressed := int64(float64(s.fetcher.refetchPageBytes()) / max(s.refetch.expansion, 1))
 	return int32(min(max(compressed, s.refetch.batchBytes, minFetchBytes), limit))
 }
 
 // decodeRefetched returns the wanted records of a fetch at an offset, and releases the response. Records beyond
-// Options.PartitionBytes need another fetch.
+// refetchPageBytes need another fetch.
 func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
 	defer part.release()
-	limit := pageLimit(s.fetcher.opts.PartitionBytes)
+	limit := pageLimit(s.fetcher.refetchPageBytes())
 	s.fetcher.decoders.run(part, func() {
 		p = decodePage(s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.

@@ -31,7 +31,10 @@ func TestConsecutiveRefetchesReadCompressedLogOnce(t *testing.T) {
 		for range records {
 			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: value}).FirstErr())
 		}
-		f := startFetcher(t, b, func(o *Options) { o.PartitionBytes = 5 * valueBytes })
+		f := startFetcher(t, b, func(o *Options) {
+			o.MaxBytes = 5 * valueBytes
+			o.PartitionBytes = o.MaxBytes
+		})
 		for from := int64(0); from < records; from += perPass {
 			pass := []scheduler.Range{{From: from, Below: from + perPass, Deadline: time.Now().Add(time.Hour)}}
 			_, got := refetchAll(t, f.Recall(topic, 0, anyTopic, pass))

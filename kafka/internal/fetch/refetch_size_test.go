@@ -31,11 +31,22 @@ func TestRefetchesHaveTheirOwnResponseSize(t *testing.T) {
 	require.Len(t, n.refetch[0].take(), 4)
 	require.EqualValues(t, 3<<20, f.quickLimit.bytes)
 	require.EqualValues(t, 8<<20, f.refetchLimit.bytes)
+
+	f.throttling.Observe(addr, time.Minute, time.Now())
+	require.Len(t, n.refetch[0].take(), 1, "under a quota")
+}
+
+func TestRunningRefetchesDivideDecompressedResponse(t *testing.T) {
+	f := &Fetcher{opts: Options{PartitionBytes: 1 << 20, RecallBytes: 4 << 20}}
+	for running, wantMiB := range map[int32]int32{1: 4, 2: 2, 12: 1} {
+		f.refetches.Store(running)
+		require.Equal(t, wantMiB<<20, f.refetchPageBytes())
+	}
 }
 
 func TestRefetchOfCompressedLogComesInSmallBatches(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		const n, valueBytes, partitionBytes = 100, 20_000, 100_000
+		const n, valueBytes, responseBytes = 100, 20_000, 100_000
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		client := testkafka.Client(t, b, kgo.ProducerBatchCompression(kgo.SnappyCompression()))
@@ -43,11 +54,14 @@ func TestRefetchOfCompressedLogComesInSmallBatches(t *testing.T) {
 			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, valueBytes)}).FirstErr())
 		}
 		for _, deadline := range []time.Time{{}, time.Now().Add(time.Hour)} {
-			f := startFetcher(t, b, func(o *Options) { o.PartitionBytes = partitionBytes })
+			f := startFetcher(t, b, func(o *Options) {
+				o.MaxBytes = responseBytes
+				o.PartitionBytes = responseBytes
+			})
 			batches, records := refetchAll(t, f.Recall(topic, 0, anyTopic, []scheduler.Range{{Below: n, Deadline: deadline}}))
 			require.Len(t, records, n)
 			for _, batch := range batches {
-				require.LessOrEqual(t, len(batch.Records), partitionBytes/valueBytes+1)
+				require.LessOrEqual(t, len(batch.Records), responseBytes/valueBytes+1)
 			}
 			var fetched dto.Metric
 			require.NoError(t, f.metrics.refetchedBytes.Write(&fetched))

@@ -12,6 +12,8 @@ const (
 type logSizes struct {
 	recordBytes int64 // a moving average
 	batchBytes  int64 // of the largest recent batch; 0: unknown
+	// expansion is the decompressed bytes of wanted records for each byte of the log, in the last response.
+	expansion float64
 
 	responses int   // in the current window
 	largest   int64 // batch in the current window
@@ -39,6 +41,6 @@ func (z *logSizes) observeBatch(bytes int64) {
 	z.batchBytes = min(max(z.batchBytes, bytes), ceiling)
 	z.responses++
 	if z.responses == sizeWindow {
-		*z = logSizes{recordBytes: z.recordBytes, batchBytes: z.largest}
+		*z = logSizes{recordBytes: z.recordBytes, batchBytes: z.largest, expansion: z.expansion}
 	}
 }
