@@ -49,7 +49,7 @@ func (j *judge) redeliveryPattern(p Pattern) {
 	}
 	if len(p.Topics) == 0 || j.Security.Secured {
 		f.Note = true
-		f.Do = "if a consumer group retries and its topic is not listed, create it (scheduler topics create --topic TOPIC --consumer-group GROUP), or grant WRITE on it"
+		f.Do = "if a consumer group retries and its topic is not listed, create it (scheduler topics create --topic TOPIC --consumer-group GROUP), and compare its ACLs with scheduler topics acls"
 	}
 	j.findings = append(j.findings, f)
 }
