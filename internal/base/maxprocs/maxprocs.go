@@ -83,7 +83,8 @@ func (p process) sufficed(ctx context.Context) bool {
 
 // measure sleeps for d. It returns the share of a core that the process used meanwhile, and how late the sleep ended.
 func (p process) measure(ctx context.Context, d time.Duration) (use float64, late time.Duration) {
-	began, before := time.Now(), p.cpuTime()
+	began := time.Now()
+	before := p.cpuTime()
 	if !wait.Sleep(ctx, d) {
 		return 0, 0
 	}
