@@ -56,7 +56,9 @@ func share(p *partitionData) *sharedData {
 func (l *sharedData) release() {
 	if l.refs.Add(-1) == 0 {
 		l.part.release()
-		l.part.records, l.part.buffer = nil, nil // A blocked stream may still point to l.part.
+		// A blocked stream may still point to l.part.
+		l.part.records = nil
+		l.part.buffer = nil
 	}
 }
 

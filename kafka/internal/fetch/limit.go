@@ -32,7 +32,8 @@ func newResponseLimit(bytes int64) *responseLimit {
 // acquire waits until a response of the given size fits within the limit, or ctx ends. The returned function gives the bytes
 // back; calling it more than once is harmless.
 func (l *responseLimit) acquire(ctx context.Context, bytes int64) (release func()) {
-	if bytes = min(bytes, l.bytes); l.free.Acquire(ctx, bytes) != nil {
+	bytes = min(bytes, l.bytes)
+	if l.free.Acquire(ctx, bytes) != nil {
 		return func() {}
 	}
 	once := sync.OnceFunc(func() { l.free.Release(bytes) })

@@ -83,10 +83,12 @@ func (r *refetch) usableEnd(next int64) int64 {
 // filter returns a function that tells the decoder which offsets are wanted: those in the ranges that are still to be read.
 // If a range lists single offsets (Range.Only), just those are wanted.
 func (r *refetch) filter() offsetFilter {
-	ranges, at := r.ranges[r.at:], 0
+	ranges := r.ranges[r.at:]
+	at := 0
 	return func(first, last int64) bool {
 		for len(ranges) > 0 && ranges[0].Below <= first {
-			ranges, at = ranges[1:], 0
+			ranges = ranges[1:]
+			at = 0
 		}
 		if len(ranges) == 0 || ranges[0].From > last {
 			return false
@@ -131,7 +133,8 @@ func (s *stream) seek() {
 	if r.ranges[r.at].Exact {
 		s.next = r.ranges[r.at].From
 	}
-	s.poll, s.bytes = pollQuick, r.fetchSize(s.next, s.refetchSizeLimit())
+	s.poll = pollQuick
+	s.bytes = r.fetchSize(s.next, s.refetchSizeLimit())
 }
 
 // refetchPageBytes returns how many decompressed bytes of wanted records a running refetch may take from a response. Few refetches
@@ -201,7 +204,9 @@ func (s *stream) deliverRefetched(ctx context.Context, b scheduler.Batch) {
 // skipDeleted skips the requested offsets that Kafka has deleted, and reports them to the stream's reader as lost.
 func (s *stream) skipDeleted(ctx context.Context, bounds connection.Bounds) {
 	from := s.next
-	s.start, s.end, s.next = bounds.Start, bounds.Stable, bounds.Start
+	s.start = bounds.Start
+	s.end = bounds.Stable
+	s.next = bounds.Start
 	s.failure.clear()
 	s.deliver(ctx, scheduler.Batch{From: from, Lost: bounds.Start - from})
 	for !s.refetch.done() && s.refetch.ranges[s.refetch.at].Below <= bounds.Start {

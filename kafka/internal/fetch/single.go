@@ -152,7 +152,8 @@ func (c Conn) batchAt(ctx context.Context, topic string, partition int32, offset
 	}
 	for rest := p.records; ; {
 		var b *batch
-		if b, rest, err = nextBatch(rest); b == nil {
+		b, rest, err = nextBatch(rest)
+		if b == nil {
 			return nil, cmp.Or(err, errNoBatch)
 		}
 		if b.last >= offset {
