@@ -103,22 +103,26 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 		r.notBefore = boot + passInterval
 		return
 	}
-	wanted, result := []bucket.Wanted(nil), pending.Skipped
+	var wanted []bucket.Wanted
+	result := pending.Skipped
 	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
 	// in the log, so that it might never finish.
 	if !r.suspended {
 		wanted, result = store.Prefetch(store.Awaited(nil), r.lead())
 	}
-	if r.suspended = false; result == pending.NoMemory {
+	r.suspended = false
+	if result == pending.NoMemory {
 		r.notBefore = boot + passInterval
 	}
-	if wanted = append(wanted, r.unconfirmed...); len(wanted) == 0 {
+	wanted = append(wanted, r.unconfirmed...)
+	if len(wanted) == 0 {
 		store.EndPass()
 		return
 	}
 	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
-	r.pass, r.unconfirmed = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}, nil
+	r.pass = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}
+	r.unconfirmed = nil
 	r.limits.running.Add(1)
 	r.limits.unfinished.Add(1)
 	r.cachedAt = 0
@@ -145,14 +149,16 @@ func offsetsOf(wanted []bucket.Wanted) []int64 {
 func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Range) {
 	gap := max(gapBytes/max(recordBytes, 1), 1)
 	for len(offsets) > 0 {
-		r, n := Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}, 1
+		r := Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}
+		n := 1
 		for ; n < len(offsets) && !r.Exact && !exact[offsets[n]] && offsets[n]-r.Below <= gap; n++ {
 			r.Below = offsets[n] + 1
 		}
 		if r.Below-r.From > sparseRatio*int64(n) {
 			r.Only = offsets[:n:n]
 		}
-		out, offsets = append(out, r), offsets[n:]
+		out = append(out, r)
+		offsets = offsets[n:]
 	}
 	return out
 }
@@ -168,7 +174,8 @@ func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 	case b.Err == nil && r.err != nil:
 		r.log.Info("payloads can be refetched again")
 	}
-	if r.err = b.Err; b.Err == nil {
+	r.err = b.Err
+	if b.Err == nil {
 		store.SetLogStart(max(store.LogStart(), b.LogStart))
 		r.beginBatch(b)
 		r.read += int64(b.Passed)
@@ -178,7 +185,8 @@ func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 // apply gives pending records their payloads from the next part of the refetched batch. It returns nil, unless it finds that a log
 // truncation has put a different record at a pending offset.
 func (r *refetcher) apply(store *pending.Store) *mismatch {
-	r.blocked, r.mismatch = false, nil
+	r.blocked = false
+	r.mismatch = nil
 	if r.inLookup() {
 		r.applyHits(store)
 	} else {
@@ -187,7 +195,8 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 	mismatch := r.mismatch
 	if r.blocked && r.kept == 0 {
 		// Count twice the batch's size, because the stream has already fetched the next batch too.
-		if r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes(); !r.limits.keep(r.kept) {
+		r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes()
+		if !r.limits.keep(r.kept) {
 			r.endPass(store)
 			r.suspended = true
 		}
@@ -212,9 +221,12 @@ func (r *refetcher) applyFetched(store *pending.Store) {
 			r.releaseKept()
 		case len(r.unread) == 0 || r.unread[0].Offset > next:
 			r.notFound(store, r.wanted[0])
-			r.wanted, n = r.wanted[1:], n+1
+			r.wanted = r.wanted[1:]
+			n++
 		case r.restore(store, r.wanted[0]):
-			r.unread, r.wanted, n = r.unread[1:], r.wanted[1:], n+1
+			r.unread = r.unread[1:]
+			r.wanted = r.wanted[1:]
+			n++
 		}
 	}
 }
@@ -245,7 +257,8 @@ func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
 	if r.offer(store, w) == pending.Mismatch {
 		// The log was truncated and the offset reused. Give the main reader time to report that, because it learns the exact offset.
 		boot := r.clock.Boot()
-		if r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout); boot >= r.reportAt && r.mismatch == nil {
+		r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout)
+		if boot >= r.reportAt && r.mismatch == nil {
 			r.mismatch = &mismatch{w, max(r.matched, store.Offsets().Low())}
 		}
 		return true
@@ -298,8 +311,10 @@ func (r *refetcher) endPass(store *pending.Store) {
 		r.passTime /= 2 // Lower the estimate only by half: prefetching too late is worse than too early.
 	}
 	r.expect(boot - r.began)
-	if r.unconfirmed = append(r.unconfirmed, r.wanted...); len(r.unconfirmed) == 0 {
+	r.unconfirmed = append(r.unconfirmed, r.wanted...)
+	if len(r.unconfirmed) == 0 {
 		r.exact = nil
 	}
-	r.pass, r.notBefore = pass{}, boot+passInterval
+	r.pass = pass{}
+	r.notBefore = boot + passInterval
 }
