@@ -52,6 +52,9 @@ func (w *backpressure) mayWait(boot time.Duration) bool {
 	return w.timed >= minTimedBatches && boot < w.until
 }
 
+// readRate returns the reader's own speed, in records per second.
+func (w *backpressure) readRate() float64 { return float64(w.records) / w.interval.Seconds() }
+
 // awaitSender decides whether the reader takes no batch until the next turn, and returns when that turn must be.
 func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 	w := &p.reader.backpressure
@@ -60,7 +63,7 @@ func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 	if !w.mayWait(boot) || p.mustRead(boot) {
 		return never
 	}
-	if !p.store.SenderIsBusy() {
+	if !p.store.SenderIsBusy(w.readRate()) {
 		return never
 	}
 	w.waiting = p.store.ReserveBatch(w.records)
