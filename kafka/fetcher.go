@@ -37,9 +37,9 @@ type FetchOptions struct {
 	PollInterval time.Duration
 	// BufferBytes limits the memory of fetch responses for lagging partitions, summed over all brokers. A response counts from
 	// its request until its batches are released (Batch.Release), but for at most half a second. Responses for Recall have a
-	// separate limit of the same size, or of twice RecallBytes if that is more. Default: no limit.
+	// separate limit of the same size, but of two to three times RecallBytes if that is set. Default: no limit.
 	BufferBytes int64
-	// RecallBytes limits one response for Recall. Default and minimum: MaxBytes.
+	// RecallBytes limits one response for Recall. Default: MaxBytes.
 	RecallBytes int32
 }
 

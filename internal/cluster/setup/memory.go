@@ -40,8 +40,10 @@ const (
 	// get that size even with a small budget, up to memory.budget / refetchShare. The excess comes out of fixedMemory.
 	efficientFetch = 4 << 20
 	refetchShare   = 8
-	minFetch       = 1 << 20
-	maxFetch       = 16 << 20
+	// With a large budget, refetches get half of the readers' size. With more, the two together exceed their fifth.
+	largeRefetchShare = 2 * fetchShare
+	minFetch          = 1 << 20
+	maxFetch          = 16 << 20
 	// maxPartitionFetch limits the bytes of one partition in a fetch response.
 	maxPartitionFetch = 1 << 20
 )
@@ -54,8 +56,9 @@ func FetchBytes(c *config.Config) (response, partition int32) {
 
 // RefetchBytes returns the size limit of a response that reads payloads again.
 func RefetchBytes(c *config.Config) int32 {
-	response, _ := FetchBytes(c)
-	return max(response, int32(min(int64(c.Memory.Budget)/refetchShare, efficientFetch)))
+	budget := int64(c.Memory.Budget)
+	least := min(max(budget/refetchShare, minFetch), efficientFetch)
+	return int32(min(max(budget/largeRefetchShare, least), maxFetch))
 }
 
 // LimitMemory sets the Go runtime's memory limit, unless GOMEMLIMIT is set. Without a limit the

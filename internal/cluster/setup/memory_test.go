@@ -9,7 +9,7 @@ import (
 )
 
 func TestFetchSizeFollowsBudget(t *testing.T) {
-	for budgetMiB, wantMiB := range map[config.Bytes]struct{ read, refetch int32 }{8: {1, 1}, 32: {1, 4}, 64: {2, 4}, 256: {8, 8}, 4096: {16, 16}} {
+	for budgetMiB, wantMiB := range map[config.Bytes]struct{ read, refetch int32 }{8: {1, 1}, 32: {1, 4}, 64: {2, 4}, 256: {8, 4}, 4096: {16, 16}} {
 		var c config.Config
 		c.Memory.Budget = budgetMiB << 20
 		response, partition := FetchBytes(&c)

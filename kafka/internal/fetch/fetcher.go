@@ -42,18 +42,22 @@ func (o Options) withDefaults() Options {
 }
 
 // refetchResponseBytes returns the size limit of a refetch's response.
-func (o Options) refetchResponseBytes() int32 { return max(o.RecallBytes, o.MaxBytes) }
+func (o Options) refetchResponseBytes() int32 { return cmp.Or(o.RecallBytes, o.MaxBytes) }
 
 // refetchBufferBytes returns the limit on all such responses. It lets one be fetched while the last is decoded.
 func (o Options) refetchBufferBytes() int64 {
-	if o.BufferBytes <= 0 {
-		return 0
+	if o.BufferBytes <= 0 || o.RecallBytes == 0 {
+		return o.BufferBytes
 	}
-	return max(o.BufferBytes, 2*int64(o.RecallBytes))
+	response := int64(o.RecallBytes)
+	return min(max(o.BufferBytes, 2*response), 3*response)
 }
 
 func (o Options) validate() error {
 	errs := []error{o.Validate()}
+	if o.RecallBytes < 0 {
+		errs = append(errs, fmt.Errorf("refetch size %d is negative: use 0 for the default", o.RecallBytes))
+	}
 	if o.MaxWait < 0 || o.MaxWait > connection.RequestTimeout {
 		errs = append(errs, fmt.Errorf("fetch wait %v is outside 0 to %v", o.MaxWait, connection.RequestTimeout))
 	}
