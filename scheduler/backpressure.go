@@ -59,6 +59,7 @@ func (w *backpressure) readRate() float64 { return float64(w.records) / w.interv
 func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 	w := &p.reader.backpressure
 	p.store.ReleaseBatch()
+	p.store.KeepHeadroom(w.records > 0 && !p.reader.halted())
 	w.waiting = false
 	if !w.mayWait(boot) || p.mustRead(boot) {
 		return never

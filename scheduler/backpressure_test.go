@@ -181,3 +181,15 @@ func TestReaderDoesNotWaitUnderCarry(t *testing.T) {
 		require.EqualValues(t, backlogRecords, w.readPosition())
 	})
 }
+
+func TestBacklogLeavesHeadroomOnlyWhileItIsRead(t *testing.T) {
+	withOutage(t, 100*time.Millisecond, func(t *testing.T, w *harness) {
+		w.limit = 7 << 20 // Without headroom, this holds all payloads that the target has not taken yet.
+		w.addBacklog()
+		w.startOverdue()
+		w.after(time.Minute)
+		w.once(backlogRecords)
+		require.Positive(t, w.status().ReadBack)
+		require.Less(t, w.s.parts.Budget.Used(), int64(w.limit/10))
+	})
+}

@@ -78,7 +78,7 @@ func (s *Store) SenderIsBusy(readRate float64) bool {
 	}
 	enough := s.mem.account.Share() / sendableDivisor
 	if sendable >= largeBacklog { // Pop has left the other due records in the index.
-		return s.mem.account.Used() > enough
+		return s.mem.account.Used()-s.mem.headroom > enough
 	}
 	return int64(sendable)*s.mem.average > enough
 }

@@ -38,6 +38,7 @@ type memory struct {
 	paced     int64 // charged for payloads that rate-limited lanes have requested
 	prepaid   int64 // charged for payloads that are about to be added (Store.Prepay)
 	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
+	headroom  int64 // charged but unused while a backlog is read and sent (Store.KeepHeadroom)
 	average   int64 // moving average of a record's cost
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
@@ -118,7 +119,7 @@ func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket
 // does so while the partition's payloads take at most a quarter of its memory share. Beyond that it allows one record at a time,
 // and only one that can be sent now (sendable), so that huge records are still delivered.
 func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
-	if m.account.Used()-m.index+bytes > m.account.Share()/overdraftDivisor {
+	if m.account.Used()-m.index-m.headroom+bytes > m.account.Share()/overdraftDivisor {
 		if m.oversized != noOffset || !sendable {
 			return false
 		}

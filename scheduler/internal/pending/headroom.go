@@ -1,0 +1,37 @@
+package pending
+
+// headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
+const headroomDivisor = 3
+
+// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent.
+//
+// Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
+// allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
+// Headroom comes only from free memory, because evicting for it would free no page.
+func (s *Store) KeepHeadroom(lagging bool) {
+	m := s.mem
+	needed := lagging && s.sendsBacklog()
+	switch {
+	case needed && m.headroom == 0:
+		if bytes := m.account.Share() / headroomDivisor; m.tryCharge(bytes) {
+			m.headroom = bytes
+		}
+	case !needed && m.headroom > 0:
+		m.refund(m.headroom)
+		m.headroom = 0
+	}
+}
+
+// sendsBacklog reports whether many due records wait for targets that are not paused, limited or failing.
+func (s *Store) sendsBacklog() bool {
+	waiting := 0
+	for _, l := range s.due.active {
+		if !l.slow(s.due.boot) {
+			waiting += l.Waiting()
+		}
+	}
+	if s.mem.headroom > 0 { // Payloads would at once take headroom that is given up in a short dip.
+		return waiting > 0
+	}
+	return waiting >= largeBacklog || int64(waiting)*s.mem.average > s.mem.account.Share()
+}
