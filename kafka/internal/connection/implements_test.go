@@ -1,14 +1,15 @@
 package connection
 
-import (
-	"net"
+import "net"
 
-	"delay-scheduler/internal/auth/token"
-)
-
-// The optional interfaces of what the service passes in. They are in a test, because package token links the AWS SDK.
+// The optional interfaces of what the service passes in.
 var (
-	_ tokenCache    = (*token.Cache)(nil)
 	_ contextDialer = (*securedDialer)(nil)
 	_ contextDialer = (*net.Dialer)(nil)
 )
+
+// Package token asserts these methods for its Cache. An import of it, even here, would add the AWS SDK to every user's go.sum.
+var _ tokenCache = interface {
+	Refresh() error
+	Rejected(token string)
+}(nil)

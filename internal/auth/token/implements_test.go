@@ -1,0 +1,7 @@
+package token
+
+// The Kafka client looks for these methods in its token source: see tokenCache in kafka/internal/connection.
+var _ interface {
+	Refresh() error
+	Rejected(token string)
+} = (*Cache)(nil)
