@@ -41,6 +41,9 @@ func (b *bench) reads(ctx context.Context, w readsRow) {
 	if w.roundTrip > 0 {
 		b, brokers = outer.distantCluster(w.roundTrip)
 	}
+	if w.limitsLateness() {
+		b.warmUpRefetches(ctx, w, brokers)
+	}
 	f := b.withExactProgress().fixture(ctx)
 	defer f.close()
 	p := f.startForReads(ctx, w, brokers)
@@ -230,7 +233,7 @@ func (b *bench) reportReadsTiming(w readsRow, delivered deliveries) {
 	late := spreadOf(delivered.lateness())
 	f := valueFigure(w.title()+": p99 lateness", wholeMillis, late.P99).detail("p50: %.0f ms, max: %.0f ms", late.P50, late.Max)
 	switch {
-	case w.needsLink() && w.p99 > 0:
+	case w.limitsLateness():
 		required := goalScattered
 		required.must = w.p99
 		b.report.judge(required, f)

@@ -121,6 +121,9 @@ func (w readsRow) backlog() bool { return w.paused || w.overdue }
 // needsLink reports whether the round trip limits how fast payloads are read again.
 func (w readsRow) needsLink() bool { return w.roundTrip > 0 && !w.cache }
 
+// limitsLateness reports whether the row has its own requirement for lateness.
+func (w readsRow) limitsLateness() bool { return w.needsLink() && w.p99 > 0 }
+
 func (w readsRow) goal() goal {
 	if w.cache {
 		return goal{must: min(w.most, cachedReads)}

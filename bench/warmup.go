@@ -48,3 +48,16 @@ func (b *bench) probeIdle(ctx context.Context) {
 	m.Probed, m.IdleP50, m.IdleP99 = true, int64(late.P50), int64(late.P99)
 	b.say("idle probe: an append takes p50 %.0f, p99 %.0f, max %.0f ms", late.P50, late.P99, late.Max)
 }
+
+// warmUpRefetches delivers the workload once without reporting it. In its first minute of refetches, the broker's JIT compiler
+// takes up to a fifth of two processors.
+func (b *bench) warmUpRefetches(ctx context.Context, w readsRow, brokers []string) {
+	b.say("  warm-up of the broker")
+	f := b.withExactProgress().fixture(ctx)
+	defer f.close()
+	p := f.startForReads(ctx, w, brokers)
+	_, first := f.loadForReads(ctx, w, p)
+	sleep(ctx, time.Until(first))
+	b.awaitAppended(ctx, f.target, w.records)
+	p.stop()
+}
