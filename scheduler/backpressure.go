@@ -55,11 +55,13 @@ func (w *backpressure) mayWait(boot time.Duration) bool {
 // readRate returns the reader's own speed, in records per second.
 func (w *backpressure) readRate() float64 { return float64(w.records) / w.interval.Seconds() }
 
+// lags reports whether the reader is working through records that were already in the log.
+func (r *reader) lags() bool { return r.backpressure.records > 0 && !r.halted() }
+
 // awaitSender decides whether the reader takes no batch until the next turn, and returns when that turn must be.
 func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 	w := &p.reader.backpressure
 	p.store.ReleaseBatch()
-	p.store.KeepHeadroom(w.records > 0 && !p.reader.halted())
 	w.waiting = false
 	if !w.mayWait(boot) || p.mustRead(boot) {
 		return never

@@ -25,6 +25,7 @@ func (p *partition) turn() time.Duration {
 	moreDue, sendAt := p.send(now)
 	carryAt := p.carry(now)
 	idleUntil, commitAt := p.commit(now)
+	p.store.KeepHeadroom(p.reader.lags())
 	readAt := p.awaitSender(now.boot)
 	p.publishStatus(now)
 	if moreDue || p.hasFetchedRecords() {
