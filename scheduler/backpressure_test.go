@@ -88,6 +88,7 @@ func TestReaderKeepsHalfItsSpeed(t *testing.T) {
 }
 
 func TestReaderDoesNotWaitForRestrictedTarget(t *testing.T) {
+	slow(t)
 	for name, c := range map[string]struct {
 		ack     time.Duration
 		limit   Limit

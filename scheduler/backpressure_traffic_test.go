@@ -21,6 +21,7 @@ func (w *harness) addTraffic(perSecond int, d time.Duration) {
 
 // The reader can take 5,000 records a second, and the target 3,125.
 func TestOverloadedTargetDoesNotDelayReading(t *testing.T) {
+	slow(t)
 	withOutage(t, fastAck, func(t *testing.T, w *harness) {
 		const overload = 4 * time.Second
 		w.limit = 4 << 20
@@ -40,6 +41,7 @@ func TestOverloadedTargetDoesNotDelayReading(t *testing.T) {
 }
 
 func TestReaderCatchesUpWithTrafficInTwiceItsTime(t *testing.T) {
+	slow(t)
 	withOutage(t, fastAck, func(t *testing.T, w *harness) {
 		const traffic = 3000
 		const withoutWaiting = backlogRecords * time.Second / (5000 - traffic)
@@ -54,6 +56,7 @@ func TestReaderCatchesUpWithTrafficInTwiceItsTime(t *testing.T) {
 }
 
 func TestReaderStopsWaitingWhenTargetTurnsSlow(t *testing.T) {
+	slow(t)
 	withOutage(t, fastAck, func(t *testing.T, w *harness) {
 		const slowAck = 200 * time.Millisecond // a tenth of the reader's speed
 		w.limit = 20 << 20

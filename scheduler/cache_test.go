@@ -82,6 +82,7 @@ func TestCacheIsFilledAgainAfterRestart(t *testing.T) {
 }
 
 func TestDiskFaultMakesNoRecordLate(t *testing.T) {
+	slow(t)
 	for _, fault := range []testdisk.Fault{testdisk.Failing, testdisk.Damaging, testdisk.Hanging, testdisk.Slow} {
 		t.Run(string(fault), func(t *testing.T) {
 			withCachedBacklog(t, func(_ *testing.T, w *harness, _ *fakeLimiter) {

@@ -60,6 +60,7 @@ func (w *harness) loseProgress() {
 }
 
 func TestLowTrafficWritesNothingToProgressTopic(t *testing.T) {
+	slow(t)
 	withChain(t, func(t *testing.T, w *harness) {
 		before, _ := w.progress.written()
 		for range 100 {
@@ -124,6 +125,7 @@ func TestProgressTopicOutageStopsOnlyExactlyOnceSending(t *testing.T) {
 }
 
 func TestLostProgressTopicRecordsAreRewritten(t *testing.T) {
+	slow(t)
 	withChain(t, func(t *testing.T, w *harness) {
 		w.loseProgress()
 		w.after(repeatEvery + 5*time.Second)
@@ -165,6 +167,7 @@ func TestProgressRecordsPerCommitAreBounded(t *testing.T) {
 }
 
 func TestProgressTopicLossHoldsRecordsOnlyIfRulesChanged(t *testing.T) {
+	slow(t)
 	for _, rulesChange := range []bool{false, true} {
 		t.Run(fmt.Sprint("rules change: ", rulesChange), func(t *testing.T) {
 			withChain(t, func(t *testing.T, w *harness) {
@@ -324,6 +327,7 @@ func TestStopRewritesLostProgressRecords(t *testing.T) {
 }
 
 func TestStopFinishesTheSwitchToTheProgressTopic(t *testing.T) {
+	slow(t)
 	for latency, finishes := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
 		withChain(t, func(t *testing.T, w *harness) {
 			w.progress.allow(false)
@@ -357,6 +361,7 @@ func TestHungProgressTopicBlocksNoRebalanceOrStop(t *testing.T) {
 
 // With the new backoff, a delivered retry appears not yet due. Holding only overdue records would therefore send it again.
 func TestRetryIsSentOnceAfterProgressTopicLossAndNewBackoff(t *testing.T) {
+	slow(t)
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		w.metadataLimit = 512
 		w.retrying(3, time.Second)

@@ -143,6 +143,7 @@ func TestExpiredCommitReportsOnlyPendingRecordsAsLost(t *testing.T) {
 }
 
 func TestExpiredCommitNeedsItsProgressRecords(t *testing.T) {
+	slow(t)
 	t.Run("gone", func(t *testing.T) {
 		withChain(t, func(t *testing.T, w *harness) {
 			traces := w.stopWithCheckpoint()

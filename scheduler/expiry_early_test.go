@@ -66,6 +66,7 @@ func TestCancelledRecordIsNotDeadLetteredAsExpired(t *testing.T) {
 }
 
 func TestDisablingProgressTopicRepeatsNoExpiredRecord(t *testing.T) {
+	slow(t)
 	for name, leave := range map[string]func(w *harness){
 		"turned off": func(w *harness) { w.progress.allow(false) },
 		"older release": func(w *harness) {
@@ -169,6 +170,7 @@ func TestRecordExpiresWhileTargetIsPausedOrFailing(t *testing.T) {
 
 // The truncation removes a cancel, so the log is read again from its start.
 func TestLogTruncationDoesNotRedeliverExpiredRecord(t *testing.T) {
+	slow(t)
 	for _, when := range []string{"running", "down"} {
 		t.Run(when, func(t *testing.T) {
 			withBothModes(t, func(t *testing.T, w *harness) {

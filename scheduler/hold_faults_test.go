@@ -295,6 +295,7 @@ func TestReleasedBacklogDrainsThroughSmallPredictedCommit(t *testing.T) {
 
 // The original is about to be deleted, so a rejection of its copy would lose the record.
 func TestNamedCopyBeyondFullIndexSurvivesLostVerdicts(t *testing.T) {
+	slow(t)
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.limit = small / 4
 		w.source.Carry = true

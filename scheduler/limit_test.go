@@ -66,6 +66,7 @@ func TestCancelRemovesRecordsWaitingForPausedTarget(t *testing.T) {
 }
 
 func TestBurstObeysRateLimit(t *testing.T) {
+	slow(t)
 	for name, budget := range map[string]int64{"in memory": 64 << 20, "evicted": 4 * small} {
 		t.Run(name, func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {

@@ -11,6 +11,7 @@ import (
 // Regression test: with most of the budget free, a prefetch took nearly all of it. Its records' overhead then did not
 // fit, so the latest ones were evicted again and were late.
 func TestPrefetchedPayloadsAreNotEvicted(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = 4 * small
 		w.topic.recall.wait = 20 * time.Millisecond // 0.6 s for a pass over the log

@@ -77,6 +77,7 @@ func TestDelayNameCollisionIsCountedOnceAcrossRestarts(t *testing.T) {
 }
 
 func TestSwitchingPerKeyDelayNamesAffectsOnlyNewRecords(t *testing.T) {
+	slow(t)
 	for name, between := range map[string]func(*harness){
 		"restarts": func(*harness) {},
 		"carried":  func(w *harness) { w.after(25 * time.Minute) },

@@ -297,6 +297,7 @@ func TestCarrySavesPostponedRecordFromRetention(t *testing.T) {
 }
 
 func TestPostponementSurvivesLostProgressTopicOrCommitMetadata(t *testing.T) {
+	slow(t)
 	for lost, lose := range map[string]func(*verifier){
 		"records":  func(w *verifier) { w.loseProgress() },
 		"metadata": func(w *verifier) { w.setMetadata(func(string) string { return "" }) },

@@ -102,6 +102,7 @@ func TestCleanRestartRepeatsNothing(t *testing.T) {
 }
 
 func TestCrashRepeatsOnlyUncommitted(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		for i := range 20000 {
 			w.topic.add("a", time.Duration(i*7919%20000)*time.Millisecond)

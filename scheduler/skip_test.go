@@ -53,6 +53,7 @@ func TestRestartSkipsCompletedRanges(t *testing.T) {
 }
 
 func TestRestartAppliesCancelAmongCompletedOffsets(t *testing.T) {
+	slow(t)
 	for name, others := range map[string]int{"few pending": 1, "more gaps than a commit can list": 300} {
 		t.Run(name, func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
@@ -86,6 +87,7 @@ func TestRestartAppliesCancelAmongCompletedOffsets(t *testing.T) {
 }
 
 func TestRecordsWrittenAfterSentOnesWereTruncatedAreSent(t *testing.T) {
+	slow(t)
 	for _, skipped := range []bool{false, true} {
 		withHarness(t, func(t *testing.T, w *harness) {
 			w.start()
