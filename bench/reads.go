@@ -124,6 +124,9 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
 		s.cacheSize = w.cacheSize()
 	}
+	if w.rate > 0 {
+		s.limits = fmt.Sprintf("[{topics: [%q], rate: %d}]", f.target, w.rate)
+	}
 	p := f.process(s)
 	p.brokers = brokers
 	if w.quota > 0 {

@@ -24,6 +24,7 @@ type readsRow struct {
 	budget   int64
 	most     float64 // bytes refetched for each one delivered, without the cache; 0: no requirement
 	quota    float64 // consumer_byte_rate; 0: none
+	rate     int     // the target's limit in records per second; 0: none
 
 	// These are required with a round trip and without the cache. Zero adds no requirement.
 	copies float64 // the time to deliver, in plain copies of the log
@@ -50,6 +51,7 @@ var readsRows = []readsRow{
 	{id: "import", what: "imported", records: 500_000, span: 48 * time.Hour, budget: usualBudget, most: 10, simulated: true},
 	{id: "5m", what: "scattered", records: 5_000_000, span: 2 * time.Minute, budget: usualBudget, most: cachedReads, cache: true},
 	{id: "overdue", what: "overdue", records: 1_500_000, span: time.Minute, budget: usualBudget, most: 0.2, copies: 2, overdue: true},
+	{id: "limited", what: "overdue under a limit", records: 1_000_000, span: time.Minute, budget: usualBudget, overdue: true, rate: 40_000},
 	{id: "named", what: "overdue with names", records: 1_000_000, span: time.Minute, budget: usualBudget, overdue: true, named: true},
 	{id: "zstd", what: "overdue with names, zstd", records: 250_000, span: time.Minute, budget: leastBudget, overdue: true, named: true, compressed: true},
 }
