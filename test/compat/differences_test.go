@@ -23,36 +23,7 @@ type difference struct {
 }
 
 // differences lists the changes since the last release. A pattern that matches nothing fails, so a release empties the list.
-var differences = []difference{
-	{"restart with refusals queued", "no setting has changed, so a refusal does not wait for its due time", []string{
-		`- restarted: pending list has (too-long|forbidden) #1`,
-		`+ restarted: orders-dlq has too-long #1: .*dlq-reason=DELAY_OUT_OF_RANGE`,
-		`+ restarted: orders-dlq has forbidden #1: .*dlq-reason=TARGET_REFUSED`,
-		`- restarted: history of (too-long|forbidden): 1 waiting`,
-		`+ restarted: history of (too-long|forbidden): dead-lettered \[`,
-	}},
-	{"lower max_delay", "a pending record above max_delay still needs the retention", []string{
-		`- restarted: the lowest safe retention is 12 days`,
-		`+ restarted: the lowest safe retention is 57 days`,
-	}},
-	{"new topic beside another group", "a member takes a topic that appeared while it ran", []string{
-		`- created: pending list has payment #1`,
-		`+ created: orders has payment #1`,
-		`- created: history of payment: .*waiting/not_found`,
-		`+ created: history of payment: .*sent/found`,
-	}},
-	{"target loses records", "a miss in the target does not prove that a record was never sent", []string{
-		`- (expired|recreated): history of cancelled-late: cancelled`,
-		`+ (expired|recreated): history of cancelled-late: unknown`,
-		`- expired: history of payment: not found`,
-		`+ expired: history of payment: unknown, not verified`,
-	}},
-	{"replay without the source", "exhausted retries are not timers, so they are merged and sorted", []string{
-		`- replayed: orders has account (#1: v2|#2: v1|#3: v1)`,
-		`+ replayed: orders has account (#1: v1|#2: v2)`,
-		`+ replayed: dlq replay answers .merged = 1$`,
-	}},
-}
+var differences = []difference{}
 
 func TestOperationsEndAsInLastRelease(t *testing.T) {
 	eachRelease(t, lastRelease, func(t *testing.T, release version) {

@@ -12,21 +12,7 @@ import (
 
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
-var newNames = map[string]string{
-	"delay.Failure.RetryAfter": "users choose the delay of a retry that they build",
-	"retry.After":              "a user's handler chooses the delay of its retry",
-
-	"kafka.FetchOptions.RecallBytes":     "app sizes the responses of refetches",
-	"kafka.GroupOptions.Listed":          "app shares the group's topic listings with the ownership lookup",
-	"offset.Options.MaxDelay":            "scheduler tells the tracker which marks of MarkTooLong still apply",
-	"offset.Tracker.MarkTooLong":         "scheduler commits which records max_delay has refused",
-	"offset.Tracker.WasTooLong":          "scheduler reads those refusals after a restart",
-	"preflight.Facts.RedeliveryPatterns": "the cluster check passes all facts to Judge in this struct",
-	"scheduler.Scheduler.CacheProblems":  "app reports the payload cache's problems",
-
-	"internal/figures.CacheProblems.Failure":  "in the result of Scheduler.CacheProblems",
-	"internal/figures.CacheProblems.Shortage": "in the result of Scheduler.CacheProblems",
-}
+var newNames = map[string]string{}
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
 	release := needReleases(t, lastRelease)[0]

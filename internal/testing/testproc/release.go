@@ -20,6 +20,7 @@ var Releases = []Release{
 	{"0.4.0", "3499484d731743c17d45c4b52694be622a9d2ef5"},
 	{"0.5.0", "6f69a9b274309d5b013f947e33dd57f14ba08c5b"},
 	{"0.6.0", "6debfd87f6c0778d36be829debd81a36ecbbc9cc"},
+	{"0.7.0", "39bb31bdbb6b9c449a1818089396b8146a5d53be"},
 }
 
 // EnvReleases limits the compatibility tests to the last release if its value is "last".
