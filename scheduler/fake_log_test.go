@@ -317,8 +317,8 @@ func lent(records []delay.Record) (lent []delay.Record, release func()) {
 }
 
 func spoil(b []byte) {
-	for i := range b {
-		b[i] = '#'
+	for done := copy(b, "#"); done < len(b); {
+		done += copy(b[done:], b[:done])
 	}
 }
 

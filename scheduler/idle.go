@@ -68,7 +68,7 @@ func (p *partition) readingIsIdle() bool {
 	case p.reader.busy, p.reader.stalled:
 	case p.reader.err != nil: // After a fetch error, a commit finds out whether the topic was deleted.
 	case !p.intake.rebuild.done && !p.intake.candidate.undecided:
-	case p.refetcher.reading(), len(p.refetcher.unconfirmed) > 0:
+	case p.refetchers.reading(), len(p.refetchers.main.unconfirmed) > 0:
 	case p.barrier.asking, p.barrier.waiting, p.barrier.scan.stream != nil:
 	case p.intake.risk.outdated(p.store):
 	case p.store.Offsets().Merging(): // The log is being read only to shorten the commit; a normal rebuild must follow.

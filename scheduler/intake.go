@@ -114,7 +114,7 @@ func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot 
 	}
 	if store.Full() && len(r.unread) > 0 {
 		offsets.Advance(r.unread[0].Offset)
-		r.stall()
+		r.stall(store.Stats())
 		return false
 	}
 	store.KeepPayloadsUntil(in.rebuild.payloadLimit())

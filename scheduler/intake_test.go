@@ -61,7 +61,7 @@ func TestAbandonedBatchIsReleased(t *testing.T) {
 		},
 		"the reader stalls": func(in *intake, store *pending.Store, b Batch) {
 			in.accept(store, &b)
-			in.reader.stall()
+			in.reader.stall(store.Stats())
 		},
 		"the scan ends": func(in *intake, store *pending.Store, b Batch) {
 			var s scan

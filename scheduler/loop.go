@@ -54,8 +54,10 @@ func (p *partition) awaitEvent(timer *time.Timer, sleep time.Duration) (ended bo
 		}
 	case w := <-results.watermarks:
 		p.barrier.accept(p.store, w)
-	case b, open := <-p.refetcher.batches():
-		p.refetcher.accept(p.store, b, open)
+	case b, open := <-p.refetchers.main.batches():
+		p.refetchers.main.accept(p.store, b, open)
+	case b, open := <-p.refetchers.priority.batches():
+		p.refetchers.priority.accept(p.store, b, open)
 	case b, open := <-toCarry:
 		p.carrier.accept(p.store, b, open)
 	case a := <-carried:
@@ -105,7 +107,7 @@ func (p *partition) awaitsResults() bool {
 	case p.phase != running, p.drains.any():
 	case p.transactions != nil:
 	case p.store.Waiting(), p.reader.halted():
-	case p.refetcher.reading(), p.barrier.asking:
+	case p.refetchers.reading(), p.barrier.asking:
 	default:
 		return false
 	}

@@ -27,21 +27,21 @@ type scope struct {
 type partition struct {
 	*scope
 
-	name      string // topic/partition
-	s         *Scheduler
-	port      Port
-	store     *pending.Store // replaced on a reset, so components take the store as an argument and do not keep it
-	reader    *reader
-	intake    *intake
-	canceller *canceller
-	barrier   *barrier
-	refetcher *refetcher
-	sender    *sender
-	committer *committer
-	progress  *progress
-	awaited   awaitedSearches
-	drains    drains
-	losses    losses
+	name       string // topic/partition
+	s          *Scheduler
+	port       Port
+	store      *pending.Store // replaced on a reset, so components take the store as an argument and do not keep it
+	reader     *reader
+	intake     *intake
+	canceller  *canceller
+	barrier    *barrier
+	refetchers refetchers
+	sender     *sender
+	committer  *committer
+	progress   *progress
+	awaited    awaitedSearches
+	drains     drains
+	losses     losses
 
 	transactions *transactions // nil: delivery is at least once
 	carrier      *carrier      // nil: pending records are not copied to outlast retention
@@ -72,15 +72,15 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	port := s.parts.Outlet.Open(c.Topic, c.Partition, src.Rules)
 	p := &partition{
 		scope: sc, name: fmt.Sprintf("%s/%d", c.Topic, c.Partition), s: s, port: port,
-		reader:    &reader{scope: sc, from: s.parts.Log},
-		refetcher: &refetcher{scope: sc, from: s.parts.Recaller, limits: s.passes, cache: s.openCache(sc), lookups: &s.wg},
-		barrier:   newBarrier(sc, s.requestWatermark(c)),
-		committer: newCommitter(sc, s.opts, port.SetLease),
-		drains:    drains{port: port, log: sc.log},
-		losses:    losses{scope: sc, recent: &s.losses},
-		commands:  make(chan command, 4),
-		quit:      make(chan struct{}),
-		sleeper:   sleeper{wake: make(chan struct{}, 1)},
+		reader:     &reader{scope: sc, from: s.parts.Log},
+		refetchers: newRefetchers(sc, s),
+		barrier:    newBarrier(sc, s.requestWatermark(c)),
+		committer:  newCommitter(sc, s.opts, port.SetLease),
+		drains:     drains{port: port, log: sc.log},
+		losses:     losses{scope: sc, recent: &s.losses},
+		commands:   make(chan command, 4),
+		quit:       make(chan struct{}),
+		sleeper:    sleeper{wake: make(chan struct{}, 1)},
 	}
 	p.reader.offsets = func() *offset.Tracker { return p.store.Offsets() }
 	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
@@ -91,7 +91,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
 	p.store = pending.New(pending.Config{
-		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Cache: p.refetcher.cache,
+		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(),
 		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
@@ -135,11 +135,11 @@ func (p *partition) close() {
 	p.port.Close()
 	p.reader.close()
 	p.barrier.reset()
-	p.refetcher.endPass(p.store)
+	p.refetchers.reset(p.store)
 	p.carrier.reset()
 	p.progress.close()
 	p.intake.rebuild.release()
 	p.store.Close()
-	p.refetcher.cache.Close()
+	p.refetchers.main.cache.Close()
 	p.status.latest.Store(nil)
 }

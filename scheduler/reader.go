@@ -6,6 +6,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // readChunk is the most records taken from a batch in one loop iteration, so that a large batch does not delay records that fall
@@ -115,9 +116,10 @@ func (r *reader) close() {
 }
 
 // stall stops reading until memory is free. It drops the rest of the batch, which would pin a whole fetch response.
-func (r *reader) stall() {
+func (r *reader) stall(stats pending.Stats) {
 	r.metrics.stalls.Inc()
-	r.log.Warn("memory.budget is used up by the index alone: reading pauses until pending records are sent", zap.Int64("next", r.unread[0].Offset))
+	r.log.Warn("memory.budget has no room for a larger index: reading pauses until pending records are sent", zap.Int64("next", r.unread[0].Offset),
+		zap.Int64("index_bytes", stats.IndexBytes), zap.Int64("payload_bytes", stats.Bytes-stats.IndexBytes))
 	r.cursor.close()
 	r.stalled = true
 }

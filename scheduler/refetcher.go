@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
 	"delay-scheduler/scheduler/internal/diskcache"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -20,6 +21,9 @@ const (
 	// passInterval is the wait between two payload refetches, so that a log that returns nothing is not polled in a busy loop. It
 	// applies even to overdue records, whose refetches could otherwise crowd out the prefetching of later payloads.
 	passInterval = 100 * time.Millisecond
+	// maxSuspension is the longest that a suspended pass waits for free memory. Without any, it would fetch a whole response for a
+	// few records. But it has to try, because only then are other payloads evicted for it.
+	maxSuspension = time.Second
 	// A range has up to gapBytes of unwanted records between two wanted ones. With a deadline, the Recaller may skip them.
 	gapBytes = 256 << 10
 	// If a refetch needs fewer than one in sparseRatio records of an offset range, it asks only for those (Range.Only). Otherwise it
@@ -33,6 +37,8 @@ type refetcher struct {
 	*scope
 	pass
 
+	isPriority bool // see refetchers
+
 	from    Recaller
 	limits  *passLimits
 	cache   *diskcache.Partition // nil: none
@@ -43,6 +49,7 @@ type refetcher struct {
 	exact       map[int64]bool
 	suspended   bool // the last pass was ended for lack of memory, and the next one continues it
 
+	resumeBy       time.Duration // when a suspended pass continues even without free memory
 	notBefore      time.Duration
 	cachedAt       time.Duration // when the last pass ended, if the cache had all its records; otherwise 0
 	passTime       time.Duration // the expected duration of a pass
@@ -73,7 +80,7 @@ type mismatch struct {
 
 func (r *refetcher) reset(store *pending.Store) {
 	r.endPass(store)
-	*r = refetcher{scope: r.scope, from: r.from, limits: r.limits, cache: r.cache, lookups: r.lookups, passTime: r.passTime}
+	*r = refetcher{scope: r.scope, isPriority: r.isPriority, from: r.from, limits: r.limits, cache: r.cache, lookups: r.lookups, passTime: r.passTime}
 }
 
 func (r *refetcher) expect(d time.Duration) { r.passTime = max(r.passTime, d) }
@@ -83,9 +90,20 @@ func (r *refetcher) reading() bool { return r.stream != nil }
 
 func (r *refetcher) runnable() bool { return r.busy && !r.blocked }
 
+// countsUntil returns when age has to be called.
+func (r *refetcher) countsUntil() time.Duration {
+	if !r.counted {
+		return never
+	}
+	return r.began + passCountsFor
+}
+
 func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
+	if r.blocked { // No event says that another partition has freed memory.
+		return min(boot+passInterval, r.countsUntil())
+	}
 	if r.counted {
-		return r.began + passCountsFor
+		return r.countsUntil()
 	}
 	if at := r.nextPassAt(store); at > boot && (store.Refetching() > 0 || len(r.unconfirmed) > 0) {
 		return at
@@ -93,24 +111,28 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 	return never
 }
 
+// plan begins a main pass, if one is due.
 func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	store.FillCache()
 	if r.stream != nil || boot < r.nextPassAt(store) {
 		return
 	}
-	if !r.limits.mayStart() {
+	awaitsMemory := boot < r.resumeBy && store.Saturated()
+	if awaitsMemory || !r.limits.mayStart() {
 		r.cachedAt = 0
 		r.notBefore = boot + passInterval
 		return
 	}
+	r.unconfirmed = slices.DeleteFunc(r.unconfirmed, store.Outdated)
 	var wanted []bucket.Wanted
 	result := pending.Skipped
 	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
 	// in the log, so that it might never finish.
-	if !r.suspended {
+	if !r.suspended || len(r.unconfirmed) == 0 {
 		wanted, result = store.Prefetch(store.Awaited(nil), r.lead())
 	}
 	r.suspended = false
+	r.resumeBy = 0
 	if result == pending.NoMemory {
 		r.notBefore = boot + passInterval
 	}
@@ -119,9 +141,14 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 		store.EndPass()
 		return
 	}
+	r.begin(store, wanted, boot)
+	r.prefetch = result == pending.OK
+}
+
+func (r *refetcher) begin(store *pending.Store, wanted []bucket.Wanted, boot time.Duration) {
 	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
-	r.pass = pass{wanted: wanted, began: boot, prefetch: result == pending.OK, counted: true}
+	r.pass = pass{wanted: wanted, began: boot, counted: true}
 	r.unconfirmed = nil
 	r.limits.running.Add(1)
 	r.limits.unfinished.Add(1)
@@ -195,13 +222,23 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 	mismatch := r.mismatch
 	if r.blocked && r.kept == 0 {
 		// Count twice the batch's size, because the stream has already fetched the next batch too.
-		r.kept = 2 * int64(len(r.batch.Records)) * store.RecordBytes()
+		r.kept = 2 * batchBytes(r.batch.Records)
 		if !r.limits.keep(r.kept) {
 			r.endPass(store)
 			r.suspended = true
+			r.resumeBy = r.clock.Boot() + maxSuspension
 		}
 	}
 	return mismatch
+}
+
+// batchBytes estimates the memory that fetched records take.
+func batchBytes(records []delay.Record) (bytes int64) {
+	const headerStruct = 48
+	for i := range records {
+		bytes += bucket.Cost(0) + int64(pending.PayloadSize(&records[i])+headerStruct*len(records[i].Headers))
+	}
+	return bytes
 }
 
 func (r *refetcher) applyFetched(store *pending.Store) {
@@ -254,21 +291,26 @@ func (r *refetcher) releaseKept() {
 
 // restore gives the next fetched record's payload to the store. It returns false if the refetch must wait for memory.
 func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
-	if r.offer(store, w) == pending.Mismatch {
+	switch r.offer(store, w) {
+	case pending.Mismatch:
 		// The log was truncated and the offset reused. Give the main reader time to report that, because it learns the exact offset.
 		boot := r.clock.Boot()
 		r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout)
 		if boot >= r.reportAt && r.mismatch == nil {
 			r.mismatch = &mismatch{w, max(r.matched, store.Offsets().Low())}
 		}
-		return true
+	case pending.OK, pending.NoMemory:
+		r.matched = w.Offset + 1
+	case pending.Skipped: // The record may not have been compared.
 	}
-	r.matched = w.Offset + 1
 	return !r.blocked
 }
 
 // offer passes the next record to Store.Restore, and notes the result.
 func (r *refetcher) offer(store *pending.Store, w bucket.Wanted) pending.Result {
+	if r.isPriority && !store.Awaits(w.Offset) {
+		return pending.Skipped
+	}
 	rec := &r.unread[0]
 	req, ref := r.judgeAgain(store.Offsets(), rec)
 	result := store.Restore(w, rec, &req, ref)
@@ -277,7 +319,7 @@ func (r *refetcher) offer(store *pending.Store, w bucket.Wanted) pending.Result 
 		r.restored++
 		r.metrics.refetched.Inc()
 	case pending.NoMemory:
-		r.blocked = true
+		r.blocked = !r.isPriority
 	case pending.Skipped, pending.Mismatch:
 	}
 	return result
@@ -305,7 +347,11 @@ func (r *refetcher) endPass(store *pending.Store) {
 	r.releaseKept()
 	r.uncount()
 	r.limits.unfinished.Add(-1)
-	store.EndPass()
+	if r.isPriority {
+		store.EndPriorityPass()
+	} else {
+		store.EndPass()
+	}
 	boot := r.clock.Boot()
 	if r.prefetch && len(r.wanted) == 0 {
 		r.passTime /= 2 // Lower the estimate only by half: prefetching too late is worse than too early.

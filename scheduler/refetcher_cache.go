@@ -30,7 +30,11 @@ func (s lookupStream) Close() { s.cancel() }
 
 // beginLookup begins the pass in the payload cache, and reports whether that may have any of its records.
 func (r *refetcher) beginLookup() bool {
-	lookup := r.cache.Find(r.wanted)
+	find := r.cache.Find
+	if r.isPriority {
+		find = r.cache.FindStored
+	}
+	lookup := find(r.wanted)
 	if lookup == nil {
 		return false
 	}

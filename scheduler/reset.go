@@ -14,7 +14,7 @@ func (p *partition) reset(done *offset.Set, from int64) {
 	p.sender.abandon(p.store)
 	p.reader.close()
 	p.barrier.reset()
-	p.refetcher.reset(p.store)
+	p.refetchers.reset(p.store)
 	offsets := p.newTracker(from)
 	offsets.Restore(done)
 	offsets.SetHold(done.Hold)

@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/diskcache"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // Parts are a Scheduler's dependencies.
@@ -65,16 +66,18 @@ type Scheduler struct {
 	cancel    context.CancelFunc
 	verifying atomic.Bool // a clock jump is being checked against the brokers
 
-	indexBytes atomic.Int64 // index memory of all partitions
-	refetching atomic.Int64 // due records of all partitions that wait for payloads
-	passes     *passLimits
-	cache      *diskcache.Cache // nil: none
-	lease      sharedLease
-	losses     recentLosses
-	warnings   startWarnings
-	rebuilds   rebuildLoad
-	carrying   carryTurns
-	forecasts  chan forecast // holds the cached forecast, and serves as its lock
+	indexBytes     atomic.Int64 // index memory of all partitions
+	refetching     atomic.Int64 // due records of all partitions that wait for payloads
+	loans          pending.Loans
+	passes         *passLimits
+	priorityPasses *passLimits
+	cache          *diskcache.Cache // nil: none
+	lease          sharedLease
+	losses         recentLosses
+	warnings       startWarnings
+	rebuilds       rebuildLoad
+	carrying       carryTurns
+	forecasts      chan forecast // holds the cached forecast, and serves as its lock
 
 	mu       sync.Mutex // guards the fields below; never held while waiting for a loop
 	loops    map[topicPartition]*partition
@@ -96,7 +99,8 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 	}
 	s := &Scheduler{
 		opts: o, parts: parts, log: log.Named("scheduler"),
-		rebuilds: rebuildLoad{budget: parts.Budget}, passes: newPassLimits(parts.Budget.Limit()),
+		rebuilds: rebuildLoad{budget: parts.Budget},
+		passes:   newPassLimits(parts.Budget.Limit()), priorityPasses: newPassLimits(parts.Budget.Limit()),
 		nonce:  binary.BigEndian.Uint64(seed[:]),
 		loops:  map[topicPartition]*partition{},
 		memory: map[topicPartition][]remembered{},

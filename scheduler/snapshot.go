@@ -40,13 +40,10 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 		NextDue: stats.NextDue, Overdue: stats.Overdue, OldestOverdue: stats.OldestOverdue, KeptBack: stats.KeptBack,
 		Limited: stats.Limited, NameBytes: stats.NameBytes, Lifecycle: in.lifecycle, Refused: offsets.Deferred(),
 		AwaitingPayload: p.store.Refetching(), payloadLate: stats.OldestRefetching <= now-overdueGrace,
-		ReadBack: p.refetcher.restored, payloadErr: p.refetcher.err, Gone: p.losses.records,
-		Rebuilding: !in.rebuild.done && !in.candidate.foreign(), RebuildRecords: in.rebuild.records,
+		Gone: p.losses.records, Rebuilding: !in.rebuild.done && !in.candidate.foreign(), RebuildRecords: in.rebuild.records,
 	}
 	st.RebuildShare, st.RebuildLeft = in.rebuild.progress(st.Position, boot)
-	if st.ReadBack > 0 {
-		st.Amplification = float64(p.refetcher.read) / float64(st.ReadBack)
-	}
+	p.refetchers.describe(st)
 	if st.NextDue != 0 && st.NextDue <= now-overdueGrace {
 		st.Overdue++ // The index cannot count its overdue records, so report at least one.
 	}

@@ -53,7 +53,7 @@ func (p *partition) readClock() instant {
 func (p *partition) collect(now instant) {
 	p.sender.collect(p.store)
 	p.store.YieldMemory()
-	if m := p.refetcher.apply(p.store); m != nil {
+	if m := p.refetchers.apply(p.store); m != nil {
 		p.offsetReused(m)
 	}
 	p.store.Requeue()
@@ -65,7 +65,7 @@ func (p *partition) read(now instant) {
 	p.canceller.copies.forgetInFlight()
 	limit := p.progress.readLimit(p.store.Offsets(), now.boot)
 	if rebuilt := p.intake.advance(p.store, limit, now.wall, now.boot); rebuilt {
-		p.refetcher.expect(now.boot - p.intake.rebuild.began) // Refetching payloads may take as long as this first read did.
+		p.refetchers.main.expect(now.boot - p.intake.rebuild.began) // Refetching payloads may take as long as this first read did.
 		p.status.nextAt = now.boot
 	}
 	p.progress.observe(p.store.Offsets())
@@ -91,11 +91,8 @@ func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
 		moreDue = p.sendDue(now)
 	}
 	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
-	p.store.Sweep(p.refetcher.reading())
-	p.refetcher.age(now.boot)
-	if p.mayRefetch() {
-		p.refetcher.plan(p.store, now.boot)
-	}
+	p.store.Sweep(p.refetchers.main.reading())
+	p.refetchers.plan(p.store, p.mayRefetch(), now.boot)
 	return moreDue, wakeAt
 }
 
@@ -216,7 +213,7 @@ func (p *partition) hasFetchedRecords() bool {
 	if p.reader.busy && !p.reader.paused {
 		return true
 	}
-	return p.barrier.scan.busy || p.refetcher.runnable()
+	return p.barrier.scan.busy || p.refetchers.runnable()
 }
 
 // sleep returns how long the loop may sleep, until wakeAt at the latest. An idle partition leaves its wake-up to the watcher.
@@ -226,7 +223,7 @@ func (p *partition) sleep(now instant, idleUntil int64, wakeAt time.Duration) ti
 		return never
 	}
 	wakeAt = min(wakeAt, now.boot+maxSleep, p.status.wakeAt)
-	wakeAt = min(wakeAt, p.refetcher.wakeAt(p.store, now.boot))
+	wakeAt = min(wakeAt, p.refetchers.wakeAt(p.store, now.boot))
 	wakeAt = min(wakeAt, p.drains.wakeAt(), p.lingerAt())
 	longest := wakeAt - now.boot
 	sleep := p.store.Idle(now.wall, longest)

@@ -17,6 +17,7 @@ const waitBackoff = 10 * time.Second
 type Lookup struct {
 	partition *Partition
 	parts     []lookupPart
+	fills     bool          // the lookup requests fills and waits for them
 	diskTime  time.Duration // how much longer the lookup may wait for the disk
 }
 
@@ -35,7 +36,19 @@ func (p *Partition) Find(wanted []bucket.Wanted) *Lookup {
 	if p.needsGrowing(wanted) {
 		p.endSection()
 	}
-	l := &Lookup{partition: p, diskTime: readTimeout}
+	return p.find(wanted, true)
+}
+
+// FindStored is like Find, for what is on the disk already. The lookup neither causes a fill nor waits for one.
+func (p *Partition) FindStored(wanted []bucket.Wanted) *Lookup {
+	if p == nil {
+		return nil
+	}
+	return p.find(wanted, false)
+}
+
+func (p *Partition) find(wanted []bucket.Wanted, fills bool) *Lookup {
+	l := &Lookup{partition: p, fills: fills, diskTime: readTimeout}
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
 	for _, s := range slices.Backward(p.sections) {
@@ -109,7 +122,7 @@ func (l *Lookup) requestMissing(part lookupPart) (n int) {
 		}
 	}
 	switch {
-	case s.filled != nil:
+	case s.filled != nil, !l.fills:
 	case complete:
 		s.hits++
 	case s.missed():
@@ -126,7 +139,7 @@ func (l *Lookup) awaitFill(ctx context.Context, s *section, deadline time.Time) 
 	now := time.Now()
 	p.cache.mu.Lock()
 	filled := s.filled
-	likely := p.mayFillLocked(now) && !now.Before(p.waitAt)
+	likely := l.fills && p.mayFillLocked(now) && !now.Before(p.waitAt)
 	p.cache.mu.Unlock()
 	if filled == nil || !likely {
 		return

@@ -39,6 +39,9 @@ type backlog struct {
 	fit       int // the upper limit that the memory budget puts on the field capacity
 	boot      time.Duration
 
+	largest, unsendable int64       // in bytes, at the last call of measure
+	mayEvictDue         func() bool // see Store.mayEvictDue
+
 	allRefetching *atomic.Int64 // due records of all partitions that wait for a refetch
 	counted       int64         // this store's part of allRefetching
 
@@ -95,6 +98,20 @@ func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / en
 
 func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
 
+// popLimit returns how many due records may leave the index now. A backlog stays there, where it is cheapest to keep and to prefetch,
+// unless another lane's records may be behind it.
+func (b *backlog) popLimit() int {
+	limit := min(Chunk, b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
+	enoughReady := b.readyUnlimited() >= largeBacklog && !b.hasIdleLane()
+	switch {
+	case limit > 0 && !enoughReady:
+		return limit
+	case b.indexHidesPriority():
+		return Chunk
+	}
+	return 0
+}
+
 func (b *backlog) bytes() int64 {
 	n := b.refetching.bytes()
 	for _, l := range b.active {
@@ -103,7 +120,7 @@ func (b *backlog) bytes() int64 {
 	return n
 }
 
-// readyUnlimited counts the records ready to be sent. When there are many, Store.Pop takes due records from the index more slowly.
+// readyUnlimited counts the records ready to be sent. When there are many, Store.Pop leaves due records in the index.
 // Lanes that are paused, rate-limited or in a slow start are left out, because they need all their due records to compute a rate.
 func (b *backlog) readyUnlimited() (n int) {
 	for _, l := range b.active {
@@ -154,8 +171,12 @@ func (b *backlog) addWithoutPayload(l *Lane, e bucket.Entry) {
 }
 
 // postponesRefetch reports whether to put off refetching a lane's payloads, so that other lanes are not delayed. It is true for a
-// paused, rate-limited or failing lane, and for a backed-up lane while another lane has nothing to send.
+// paused, rate-limited or failing lane, and for a backed-up lane while another lane has nothing to send. It is true for any lane if
+// no more records may be sent out of due order.
 func (b *backlog) postponesRefetch(l *Lane) bool {
+	if b.refetching.unordered() >= b.maxUnordered() {
+		return true
+	}
 	return l.slow(b.boot) || (l.refusedSince != 0 || l.Ready() > Chunk) && b.hasIdleLane()
 }
 

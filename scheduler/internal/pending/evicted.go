@@ -68,8 +68,28 @@ func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 }
 
 func (b *backlog) evictLane(l *Lane) int64 {
-	l.flushRefetched()
 	before := l.evicted.keys.Len()
+	freed := b.evictBeyond(l, keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)))
+	if freed > 0 && before == 0 && l.probedAt == 0 { // Log once for each outage of the target.
+		b.log.Info("evicted the payloads of records for a failing target", zap.String("target", l.Target), zap.Int("records", l.evicted.keys.Len()))
+	}
+	return freed
+}
+
+// evictBacklogs drops the later half of the payloads that wait for their targets, except in lanes with little due.
+func (b *backlog) evictBacklogs() (freed int64) {
+	b.requeue()
+	for _, l := range b.active {
+		if b.mayEvictDue() && !b.hasLittleDue(l) {
+			freed += b.evictBeyond(l, (l.Ready()+len(l.evicted.refetched)+1)/2, math.MaxInt64)
+		}
+	}
+	return freed
+}
+
+// evictBeyond drops a lane's payloads except the first ones, up to the given records and bytes.
+func (b *backlog) evictBeyond(l *Lane, records int, bytes int64) int64 {
+	l.flushRefetched()
 	ready := l.Ready()
 	freed := b.evictTail(l, len(l.evicted.tail))
 	earliest := int64(math.MaxInt64)
@@ -77,14 +97,11 @@ func (b *backlog) evictLane(l *Lane) int64 {
 		earliest = min(earliest, e.Due)
 		freed += b.evict(l, e)
 	}
-	// Keep only the first payloads that fit in this lane's part of the memory. One oversized payload at a time may exceed the memory
-	// budget. If this lane keeps that payload, endOverdraft allows another one, so that other lanes are not blocked.
-	l.ready.truncate(keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)), b.mem.endOverdraft, evict)
+	// One oversized payload at a time may exceed the memory budget. If this lane keeps that payload, endOverdraft allows another one,
+	// so that other lanes are not blocked.
+	l.ready.truncate(records, bytes, b.mem.endOverdraft, evict)
 	if l.Ready() < ready {
 		b.refetching.removeFrom(l, earliest, evict) // Later records must not overtake those that just lost their payloads.
-	}
-	if freed > 0 && before == 0 && l.probedAt == 0 { // Log once for each outage of the target.
-		b.log.Info("evicted the payloads of records for a failing target", zap.String("target", l.Target), zap.Int("records", l.evicted.keys.Len()))
 	}
 	return freed
 }
@@ -98,6 +115,9 @@ func (b *backlog) refill() {
 		}
 	}
 	for _, l := range b.active {
+		if b.hasAllItNeeds(l) {
+			l.flushRefetched()
+		}
 		if !l.evicted.busy() {
 			b.promoteTail(l)
 		}
@@ -119,10 +139,20 @@ func (b *backlog) refill() {
 	}
 }
 
+// hasAllItNeeds reports whether a lane with little due would get nothing from a priority pass. Its refetched records must then not
+// wait for the end of the main pass.
+func (b *backlog) hasAllItNeeds(l *Lane) bool {
+	if len(l.evicted.refetched) == 0 || l.Ready() > 0 {
+		return false
+	}
+	return b.hasLittleDue(l) && min(l.missing, b.priorityCount(l)) == 0
+}
+
 // refillCount returns how many dropped payloads the lane should refetch now, given how many lanes want a refetch.
 func (b *backlog) refillCount(l *Lane, lanes int) int {
 	n := min(b.capacity-len(b.refetching.missing), max(b.capacity/lanes, 1)-l.evicted.requested,
 		max(int(b.mem.capacity())/lanes, minPrefetch))
+	n = max(n, b.priorityRefill(l))
 	switch {
 	case l.state() == admission.Paced:
 		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory. Each refetch may read the

@@ -80,17 +80,20 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 		return true
 	}
 	first := v.due.refetching.isFirst(w)
-	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first); charged || !first {
+	if first && v.due.lend(l, w.Offset, bytes) {
+		return true
+	}
+	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first, v.due.boot); charged || !first {
 		return charged
 	}
 	// Only one payload at a time may exceed the memory budget. If that oversized payload's record is queued behind the record
 	// being refetched, each waits for the other. So drop the oversized payload, and let the refetched one exceed the budget.
-	e, ok := v.due.refetching.dropPayload(v.mem.oversized)
+	e, ok := v.due.refetching.dropPayload(&v.due.lanes, v.mem.oversized)
 	if ok {
 		v.mem.release(&e)
 		v.mem.chargeEntries(1)
 	}
-	return ok && v.mem.overdraw(bytes, w.Offset, first)
+	return ok && v.mem.overdraw(bytes, w.Offset, first, v.due.boot)
 }
 
 func (v *evictor) yield() {
@@ -135,8 +138,16 @@ func (s *Store) ChargeIndex() {
 	if s.offsets.Pending() > 0 || s.entries > 0 {
 		size = s.index.Bytes() + s.hours.bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
 	}
-	s.mem.resizeIndex(size, func(bytes int64) { s.evictor.evict(bytes, s.evictor.indexAfter(s.now)) })
+	s.mem.resizeIndex(size, s.due.refetching.bytes(), func(bytes int64) { s.evictor.evict(bytes, s.evictor.indexAfter(s.now)) })
+	// Due payloads make way last, because they would be sent next. But stopping the reader would make all targets wait for theirs.
+	if s.mem.indexOverdrawn(0) && s.mem.indexFits() {
+		s.mem.repayIndex(s.due.evictBacklogs())
+	}
+	s.mem.checkFull()
 }
+
+// mayEvictDue reports whether a working target's due payloads may be dropped. One that Kafka has deleted would be lost.
+func (s *Store) mayEvictDue() bool { return !s.mem.pinned && s.offsets.Low() >= s.logStart }
 
 // SetSending tells the store whether due records may be sent. While they may not, even due records can lose their payloads to make
 // space for the index.
@@ -149,10 +160,15 @@ func (s *Store) Full() bool { return s.mem.full }
 func (s *Store) Resume() bool {
 	if s.mem.account.Used() > 0 {
 		bytes := min(resumeBytes, s.cfg.Budget.Limit()/8)
-		if !s.mem.indexFits() || !s.evictor.allocate(bytes, s.now) {
+		if !s.mem.indexFits() {
 			return false
 		}
-		s.mem.refund(bytes)
+		if s.evictor.allocate(bytes, s.now) {
+			s.mem.refund(bytes)
+		}
+		if s.mem.indexOverdrawn(0) {
+			return false
+		}
 	}
 	s.mem.full = false
 	return true

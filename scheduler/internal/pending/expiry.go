@@ -72,7 +72,7 @@ func (s *Store) ExpireWaiting(rules *delay.Rules) {
 			to := s.expiredLane()
 			l.pending--
 			l.due--
-			to.pending++
+			to.addPending(len(e.Message))
 			to.due++
 			s.SetMessage(&e, e.Message.Expired(rules, e.Due))
 			e.Lane = to.id

@@ -29,6 +29,7 @@ type Lane struct {
 	pending  int    // records in any state
 	due      int    // records that are ready, refetching, evicted or in flight
 	inFlight int
+	missing  int   // due records that wait for their payloads in the refetchSet
 	soonest  int64 // earliest due time among the records added since Store.Announce last handled this lane; used to prefetch metadata
 	active   bool  // the lane is in backlog.active, the list of lanes with queued records
 	paused   bool  // the target is paused, so the index keeps the lane's records apart, without payloads
@@ -40,6 +41,7 @@ type Lane struct {
 	evicted evictedQueue
 
 	throughput throughput
+	recordSize float64 // the approximate average of the pending records, in bytes
 
 	// returnedUpTo is the greatest (due time, offset) among the records that the forwarder returned unsent. It is valid if
 	// hasReturned is true.
@@ -62,6 +64,17 @@ type laneName struct {
 
 // Isolated reports whether the lane is for a single failing partition of its target.
 func (l *Lane) Isolated() bool { return l.Part.Of != 0 }
+
+// addPending counts a new record of the given size.
+func (l *Lane) addPending(size int) {
+	l.pending++
+	l.recordSize += (float64(size) - l.recordSize) / float64(l.pending)
+}
+
+// recordCost estimates the memory that one of the lane's records takes with its payload.
+func (l *Lane) recordCost() int64 { return bucket.Cost(int(l.recordSize)) }
+
+func (l *Lane) dueBytes() int64 { return int64(l.due) * l.recordCost() }
 
 // Ready counts the records that could be sent now.
 func (l *Lane) Ready() int { return l.ready.len() }
@@ -104,6 +117,12 @@ func (l *Lane) limited() bool { return l.paused || l.Limit.Withholding() }
 // slow reports whether the lane is paused, rate-limited or failing. Other lanes then have priority for memory.
 func (l *Lane) slow(boot time.Duration) bool {
 	return l.state() != admission.Unlimited || l.Refusing(boot)
+}
+
+// waitsForTarget reports whether the lane has payloads that it may not send yet, and so needs no more.
+func (l *Lane) waitsForTarget() bool {
+	restricted := l.refusedSince != 0 || l.state() != admission.Unlimited
+	return restricted && l.Ready() > 0
 }
 
 func (l *Lane) queued() int { return l.ready.len() + l.evicted.len() }

@@ -2,6 +2,7 @@ package pending
 
 import (
 	"sync/atomic"
+	"time"
 
 	"delay-scheduler/bucket"
 )
@@ -13,6 +14,8 @@ const (
 	// An index may always use a quarter of its partition's memory share. Otherwise one partition, full of records that
 	// are due in days, could stop other partitions from being read.
 	guaranteedIndexDivisor = 4
+	// An index may grow by an eighth of its partition's memory share beyond a full budget. Payloads repay that as they are sent.
+	indexDebtDivisor = 8
 	// Overdue payloads may always use a quarter of the partition's memory share, even if the budget is full. Otherwise a failing
 	// target's backlog could fill the budget and leave the other targets memory for only one record at a time.
 	overdraftDivisor = 4
@@ -44,17 +47,30 @@ type memory struct {
 	full      bool  // the index may not grow
 	pinned    bool  // no payload may be evicted (Store.PinPayloads)
 
+	allLoans       *Loans
+	loans          loans // of lanes with priority
+	oversizedLoans loans
+
+	// indexDebt is how much the index has grown since the budget last had room. It leaves out the maps of the refetchSet, whose
+	// size is in refetching and has a limit of its own.
+	indexDebt, refetching int64
+
 	period    prefetchPeriod // for which the next prefetch may fill the memory
 	reclaimed int64          // the last Budget.Reclaim that was handled
 }
 
-func newMemory(b *bucket.Budget, allIndexes *atomic.Int64) *memory {
-	return &memory{budget: b, account: b.Open(), allIndexes: allIndexes, average: 512, oversized: noOffset}
+func newMemory(b *bucket.Budget, allIndexes *atomic.Int64, all *Loans) *memory {
+	return &memory{
+		budget: b, account: b.Open(), allIndexes: allIndexes, average: 512, oversized: noOffset,
+		allLoans: all, loans: newLoans(b, &all.priority), oversizedLoans: newLoans(b, &all.oversized),
+	}
 }
 
 func (m *memory) close() {
 	m.allIndexes.Add(-m.index)
 	m.index = 0
+	m.loans.close()
+	m.oversizedLoans.close()
 	m.account.Close()
 }
 
@@ -67,7 +83,13 @@ func (m *memory) cost(size int) int64 {
 
 func (m *memory) capacity() int64 { return m.account.Free() / m.average }
 
-func (m *memory) tryCharge(bytes int64) bool { return m.account.Take(bytes) }
+func (m *memory) tryCharge(bytes int64) bool {
+	fits := m.account.Take(bytes)
+	if fits {
+		m.indexDebt = 0
+	}
+	return fits
+}
 
 func (m *memory) refund(bytes int64) { m.account.Release(bytes) }
 
@@ -106,6 +128,8 @@ func (m *memory) chargeEntries(n int) { m.account.Force(int64(n) * bucket.Cost(0
 // release returns to the budget the memory of a record that is complete or loses its payload. The result is in bytes.
 func (m *memory) release(e *bucket.Entry) int64 {
 	m.endOverdraft(e.Offset)
+	m.loans.repay(e.Offset)
+	m.oversizedLoans.repay(e.Offset)
 	cost := bucket.Cost(len(e.Message))
 	m.refund(cost)
 	return cost
@@ -115,15 +139,34 @@ func (m *memory) release(e *bucket.Entry) int64 {
 // new payload is already in memory.
 func (m *memory) resize(from, to int) { m.account.Force(bucket.Cost(to) - bucket.Cost(from)) }
 
+// borrow charges a payload to a full budget, as a loan.
+func (m *memory) borrow(bytes, offset int64) {
+	m.loans.add(offset, bytes)
+	m.account.Force(bytes)
+}
+
+// overdraftLeft returns how much overdraw grants to any record.
+func (m *memory) overdraftLeft() int64 {
+	return m.account.Share()/overdraftDivisor - (m.account.Used() - m.index - m.headroom)
+}
+
+// oversizedLeft returns how much overdraw grants to one sendable record. Priority loans beyond their limit count too, because they
+// may have displaced oversized payloads.
+func (m *memory) oversizedLeft() int64 { return m.oversizedLoans.free() + min(m.loans.free(), 0) }
+
 // overdraw charges an overdue record's payload to the memory budget although the budget is full, and reports whether it did. It
 // does so while the partition's payloads take at most a quarter of its memory share. Beyond that it allows one record at a time,
 // and only one that can be sent now (sendable), so that huge records are still delivered.
-func (m *memory) overdraw(bytes, offset int64, sendable bool) bool {
-	if m.account.Used()-m.index-m.headroom+bytes > m.account.Share()/overdraftDivisor {
+func (m *memory) overdraw(bytes, offset int64, sendable bool, boot time.Duration) bool {
+	if bytes > m.overdraftLeft() {
 		if m.oversized != noOffset || !sendable {
 			return false
 		}
+		if bytes > m.oversizedLeft() && !m.allLoans.takeTurn(boot) {
+			return false
+		}
 		m.oversized = offset
+		m.oversizedLoans.add(offset, bytes)
 	}
 	m.account.Force(bytes)
 	return true
@@ -200,10 +243,12 @@ func (m *memory) releaseReserved() {
 }
 
 // resizeIndex charges the memory budget for the index's current size, and calls evict to drop payloads if the index does not fit.
-// If that frees too little, the budget is exceeded and the store is marked as full.
-func (m *memory) resizeIndex(size int64, evict func(bytes int64)) {
+// If that frees too little, the budget is exceeded. size includes refetching.
+func (m *memory) resizeIndex(size, refetching int64, evict func(bytes int64)) {
 	grown := size - m.index
+	m.indexDebt = max(m.indexDebt+grown-(refetching-m.refetching), 0)
 	m.index = size
+	m.refetching = refetching
 	m.allIndexes.Add(grown)
 	switch {
 	case grown <= 0:
@@ -212,10 +257,23 @@ func (m *memory) resizeIndex(size int64, evict func(bytes int64)) {
 		evict(grown)
 		if !m.tryCharge(grown) {
 			m.account.Force(grown)
-			m.full = true
 		}
 	}
-	m.full = m.full || !m.indexFits()
+}
+
+// indexOverdrawn reports whether the index has too much debt, while the budget is exceeded by more than the given bytes.
+func (m *memory) indexOverdrawn(by int64) bool {
+	return m.indexDebt > m.account.Share()/indexDebtDivisor && m.budget.Used() > m.budget.Limit()+by
+}
+
+// repayIndex counts memory that was freed for the index.
+func (m *memory) repayIndex(freed int64) { m.indexDebt = max(m.indexDebt-freed, 0) }
+
+// checkFull marks the store as full if its index may not grow.
+func (m *memory) checkFull() {
+	if m.indexOverdrawn(m.loans.limit) || !m.indexFits() {
+		m.full = true
+	}
 }
 
 func (m *memory) indexFits() bool {

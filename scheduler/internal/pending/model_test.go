@@ -36,12 +36,14 @@ type model struct {
 	completed map[int64]Reason
 	order     []int64
 	evictions counter
+
+	priorityPasses bool // one runs in the middle of each main pass
 }
 
 func newModel(t testing.TB, budget int64) *model {
 	m := &model{t: t, completed: map[int64]Reason{}}
 	m.Store = New(Config{
-		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), DLQ: "dlq",
+		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(Loans), DLQ: "dlq",
 		NewLane: func(*Lane) {}, Evictions: &m.evictions, Log: zap.NewNop(),
 		Completed: func(e bucket.Entry, target string, why Reason) {
 			if _, twice := m.completed[e.Offset]; twice || m.now < m.requests[e.Offset].Due || target != m.requests[e.Offset].Target {
@@ -64,14 +66,24 @@ func (m *model) add(target string, due int64, size int) {
 func (m *model) pass(limit int) {
 	wanted, _ := m.Prefetch(m.Awaited(nil), time.Second)
 	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
-	for _, w := range wanted[:min(limit, len(wanted))] {
+	wanted = wanted[:min(limit, len(wanted))]
+	m.restore(wanted[:len(wanted)/2])
+	if m.priorityPasses {
+		m.restore(m.AwaitedPriority())
+		m.EndPriorityPass()
+	}
+	m.restore(wanted[len(wanted)/2:])
+	m.EndPass()
+}
+
+func (m *model) restore(wanted []bucket.Wanted) {
+	for _, w := range wanted {
 		if w.Offset < m.LogStart() {
 			m.Deleted(w.Offset)
 		} else if m.Restore(w, &m.records[w.Offset], &m.requests[w.Offset], nil) == Mismatch {
 			m.t.Fatalf("offset %d does not match", w.Offset)
 		}
 	}
-	m.EndPass()
 }
 
 // faults are the failures that a step injects for the target "a".
@@ -129,6 +141,11 @@ func (m *model) check() {
 	for _, tied := range m.due.refetching.ties {
 		entries = append(entries, tied...)
 	}
+	missing := 0
+	for _, l := range m.due.refetching.lanes {
+		missing += l.missing
+	}
+	require.Equal(m.t, m.Refetching(), missing)
 	require.Equal(m.t, due, len(entries)+keys)
 	require.Equal(m.t, len(m.records)-len(m.completed), m.index.Len()+due+len(m.awaitingDLQ.keys))
 	require.Equal(m.t, len(m.records)-len(m.completed), m.Offsets().Pending())
@@ -149,6 +166,7 @@ func (m *model) finish() {
 	}
 	require.EqualValues(m.t, len(m.records), m.Offsets().Low())
 	require.Zero(m.t, m.cfg.Budget.Used())
+	require.Zero(m.t, m.cfg.Loans.Bytes())
 	require.Zero(m.t, len(m.due.lanes.byName)+len(m.due.lanes.isolated)+len(m.due.active)+m.Refetching()+m.due.refetching.evicted)
 }
 
@@ -157,6 +175,7 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			m := newModel(t, 128<<10<<r.IntN(3))
+			m.priorityPasses = seed%3 != 2
 			outcomes := []delay.Outcome{delay.Sent, delay.Sent, delay.Returned}
 			ordered := seed%4 != 0
 			if !ordered { // Other records overtake one that awaits the DLQ.
@@ -167,6 +186,7 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 				for range 200 {
 					m.add([]string{"a", "a", "b"}[r.IntN(3)], 1000*(1+r.Int64N(15)), r.IntN(2000))
 				}
+				m.add("little", 1000*(1+r.Int64N(15)), r.IntN(2000))
 				m.RefundPrepaid()
 				f := faults{outcome: outcomes[r.IntN(len(outcomes))], refuse: r.IntN(3) == 0}
 				if r.IntN(2) == 0 {

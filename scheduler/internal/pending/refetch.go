@@ -35,8 +35,43 @@ func (s *Store) Awaited(dst []bucket.Wanted) []bucket.Wanted {
 	return dst
 }
 
+// Outdated reports whether a payload that was requested earlier is certainly not needed now.
+func (s *Store) Outdated(w bucket.Wanted) bool {
+	if s.Awaits(w.Offset) {
+		return false
+	}
+	due, indexed := s.index.NextDue()
+	return !indexed || w.Due < due
+}
+
+// Saturated reports whether no refetched payload would fit, or only a few while the targets have enough to go on with.
+func (s *Store) Saturated() bool {
+	m := s.mem
+	if max(m.account.Free(), m.overdraftLeft(), m.oversizedLeft()) < m.average {
+		return true
+	}
+	var ready int64
+	for _, l := range s.due.active {
+		if !l.slow(s.due.boot) {
+			ready += int64(l.Ready()) * l.recordCost()
+		}
+	}
+	share := m.account.Share()
+	return m.account.Free() < share/2 && ready > share/overdraftDivisor
+}
+
 // RecordBytes estimates the size of a record.
 func (s *Store) RecordBytes() int64 { return s.mem.average }
+
+// PayloadSize estimates the size of a record's payload in the store, without packing it.
+func PayloadSize(rec *delay.Record) int {
+	const lengthBytes = 2 // of a header's key and value
+	size := len(rec.Key) + len(rec.Value)
+	for i := range rec.Headers {
+		size += lengthBytes + len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
+	}
+	return size
+}
 
 // Restore gives a record its refetched payload. w identifies the record; if that is already due, w needs only its Offset.
 func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, ref *delay.Refusal) Result {
@@ -56,6 +91,9 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	case l == nil, l.expired, l.DLQ != (ref != nil),
 		l.DLQ && w.Due != 0 && w.Due != rec.Timestamp,
 		!l.DLQ && (l.Target != req.Target || w.Due != req.Due):
+		if !awaited && w.Due <= s.popped { // The other pass may have restored the record, which may have changed its lane since.
+			return Skipped
+		}
 		return Mismatch
 	}
 	m := delay.Pack(rec, req, ref)

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -29,6 +30,7 @@ func (t tie) entry(offset int64) bucket.Entry {
 type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // records of one lane and due time, in offset order; the first of each slice lacks its payload
+	lanes   []*Lane                  // the lanes that have records in missing
 	evicted int                      // how many records in missing came from a lane's evictedQueue, in due order
 	removed int                      // how many records have left the maps since those were made
 }
@@ -64,12 +66,39 @@ func (r *refetchSet) unordered() int { return len(r.missing) - r.evicted }
 
 func (r *refetchSet) add(l *Lane, e bucket.Entry, evicted bool) {
 	at := tie{e.Due, e.Lane}
-	r.missing[e.Offset] = missingPayload{at, evicted}
+	r.addMissing(l, e.Offset, missingPayload{at, evicted})
 	r.ties[at] = append(r.ties[at], e)
-	if evicted {
+}
+
+func (r *refetchSet) addMissing(l *Lane, offset int64, m missingPayload) {
+	r.missing[offset] = m
+	l.missing++
+	if l.missing == 1 {
+		r.lanes = append(r.lanes, l)
+	}
+	if m.evicted {
 		r.evicted++
 		l.evicted.requested++
 	}
+}
+
+// missingOf returns the records of the given lanes that wait for their payloads, by lane id and in sending order.
+func (r *refetchSet) missingOf(lanes []*Lane) map[uint32][]bucket.Wanted {
+	byLane := make(map[uint32][]bucket.Wanted, len(lanes))
+	for _, l := range lanes {
+		byLane[l.id] = nil
+	}
+	for offset, m := range r.missing {
+		if wanted, ok := byLane[m.lane]; ok {
+			byLane[m.lane] = append(wanted, bucket.Wanted{Due: m.due, Offset: offset, Lane: m.lane})
+		}
+	}
+	for _, wanted := range byLane {
+		slices.SortFunc(wanted, func(a, b bucket.Wanted) int {
+			return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
+		})
+	}
+	return byLane
 }
 
 // addIfTied queues a record if an earlier one of the same lane and due time waits for its payload, and reports
@@ -91,7 +120,15 @@ func (r *refetchSet) isFirst(w bucket.Wanted) bool {
 }
 
 func (r *refetchSet) forget(l *Lane, offset int64) {
-	if r.missing[offset].evicted {
+	m, ok := r.missing[offset]
+	if !ok {
+		return
+	}
+	l.missing--
+	if l.missing == 0 {
+		r.lanes = slices.DeleteFunc(r.lanes, func(other *Lane) bool { return other == l })
+	}
+	if m.evicted {
 		r.evicted--
 		l.evicted.requested--
 	}
@@ -120,12 +157,12 @@ func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.En
 }
 
 // dropPayload makes a queued record wait for its payload again, and returns the entry with the dropped payload.
-func (r *refetchSet) dropPayload(offset int64) (bucket.Entry, bool) {
+func (r *refetchSet) dropPayload(lanes *laneTable, offset int64) (bucket.Entry, bool) {
 	for at, tied := range r.ties {
 		for i, e := range tied {
 			if e.Offset == offset {
 				tied[i].Message = nil
-				r.missing[offset] = missingPayload{tie: at}
+				r.addMissing(lanes.byID[at.lane], offset, missingPayload{tie: at})
 				return e, true
 			}
 		}

@@ -101,7 +101,7 @@ func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 		r.offsets.Move(e.Offset, l.trackedDue(e.Due), l.hash, to.hash)
 		l.pending--
 		l.due--
-		to.pending++
+		to.addPending(len(e.Message))
 		to.due++
 		e.Lane = to.id
 		moved = append(moved, e)

@@ -90,12 +90,10 @@ func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
 	}
 	if due, ok := s.index.NextDue(); ok && due > popped {
 		limit = min(limit, untilPop(due))
-	} else if ok && s.nextPop > s.due.boot {
-		limit = min(limit, s.nextPop-s.due.boot)
 	}
 	if due, ok := s.index.PausedDue(); ok && due > popped {
 		limit = min(limit, untilPop(due))
-	} else if at := max(s.nextPop, s.pauses.nextPop); ok && at > s.due.boot {
+	} else if at := s.pauses.nextPop; ok && at > s.due.boot {
 		limit = min(limit, at-s.due.boot)
 	}
 	for _, l := range s.due.active {

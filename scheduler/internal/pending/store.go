@@ -17,9 +17,8 @@ import (
 const (
 	// Chunk is the most due records that Pop takes from the index in one call. It bounds how long a loop iteration takes.
 	Chunk = 2048
-	// While at least largeBacklog records are ready to be sent, Store.Pop takes due records from the index only every popInterval.
+	// While at least largeBacklog records are ready to be sent, Store.Pop takes due records from the index only for other lanes' sake.
 	largeBacklog = 4 * Chunk
-	popInterval  = 5 * time.Millisecond
 )
 
 // Reason says why a record is no longer pending.
@@ -38,6 +37,7 @@ type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
 	Refetching *atomic.Int64 // the due records that wait for a refetch, in all stores that share the Budget
+	Loans      *Loans        // of all those stores
 	DLQ        string
 	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
 	// NewLane is called for each new lane, to configure it. It may set the lane's Admission, Excuser and Partitioner fields.
@@ -69,19 +69,20 @@ type Store struct {
 	unswept  int // cancellations since the entries of cancelled records were last removed
 	unpurged int // records completed or cancelled since unused names were last removed
 
-	now      int64         // epoch ms
-	nextPop  time.Duration // boot time; the earliest next pop while the backlog is large
+	now      int64 // epoch ms
+	popped   int64 // the latest due time that has left the index
 	logStart int64
 	deleted  map[int64]struct{} // indexed offsets above logStart that the log no longer has
 }
 
 // New returns an empty store that records its progress in offsets.
 func New(cfg Config, offsets *offset.Tracker) *Store {
-	mem := newMemory(cfg.Budget, cfg.IndexBytes)
+	mem := newMemory(cfg.Budget, cfg.IndexBytes, cfg.Loans)
 	s := &Store{
 		cfg: cfg, offsets: offsets, mem: mem, index: bucket.New(), due: newBacklog(cfg, mem),
 		deleted: map[int64]struct{}{},
 	}
+	s.due.mayEvictDue = s.mayEvictDue
 	s.pauses = pauses{index: s.index, due: &s.due, offsets: offsets}
 	s.evictor = evictor{mem: mem, index: s.index, due: &s.due, payloadsUntil: math.MaxInt64}
 	s.router = router{due: &s.due, offsets: offsets}
@@ -151,7 +152,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	if ref == nil { // A refused record does not wait for a due time.
 		s.cfg.Cache.Add(rec, due)
 	}
-	l.pending++
+	l.addPending(PayloadSize(rec))
 	if due <= s.now {
 		l.throughput.countRead()
 	}
@@ -200,16 +201,11 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 // due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
-	// While many records wait to be sent, take due records from the index slowly, to leave the CPU for sending. Keep taking some,
-	// because a lane with nothing to send may have due records further back in the index.
-	large := s.due.readyUnlimited() >= largeBacklog
-	paused := large && (s.due.boot < s.nextPop || !s.due.hasIdleLane())
-	limit := min(Chunk, s.due.maxUnordered()-s.due.refetching.unordered()) // Each popped record may need a refetch.
-	if !paused && limit > 0 {
-		s.nextPop = s.due.boot + popInterval
-		more = s.popChunk(s.roundDown(until), limit) == limit && !large
+	if limit := s.due.popLimit(); limit > 0 {
+		more = s.popChunk(s.roundDown(until), limit) == limit
 	}
 	s.due.requeue()
+	s.due.measure()
 	s.due.refill()
 	return more
 }
@@ -230,6 +226,7 @@ func (s *Store) popChunk(until int64, limit int) int {
 		s.mem.chargeEntries(far)
 	}
 	for _, e := range popped {
+		s.popped = max(s.popped, e.Due)
 		s.hours.add(e.Due, -1)
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)

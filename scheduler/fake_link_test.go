@@ -1,0 +1,57 @@
+package scheduler
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+)
+
+// fakeLink is the way to a broker. All targets behind it share its bandwidth.
+type fakeLink struct {
+	bandwidth float64 // bytes a second
+	roundTrip time.Duration
+	busyUntil time.Time
+}
+
+// transfer returns when the answer to a request arrives.
+func (l *fakeLink) transfer(bytes int) time.Duration {
+	takes := max(time.Until(l.busyUntil), 0) + time.Duration(float64(bytes)/l.bandwidth*float64(time.Second))
+	l.busyUntil = time.Now().Add(takes)
+	return takes + l.roundTrip
+}
+
+// linkProducer is a forward.Producer that writes over fakeLinks.
+type linkProducer struct {
+	acks forward.Sink
+
+	mu      sync.Mutex // guards the links and the calls of written
+	linkTo  func(target string) *fakeLink
+	written func(target string, r *delay.Outgoing)
+}
+
+func (*linkProducer) Resolve(context.Context, string) *forward.Error { return nil }
+
+func (*linkProducer) ResolvePart(context.Context, string, int32) *forward.Error { return nil }
+
+func (p *linkProducer) Produce(target string, records []delay.Outgoing) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	acks := make([]forward.Ack, len(records))
+	bytes := 0
+	for i := range records {
+		acks[i].Tag = records[i].Tag
+		bytes += len(records[i].Value)
+		p.written(target, &records[i])
+	}
+	afterFunc(p.linkTo(target).transfer(bytes), func() { p.acks(acks) })
+}
+
+// forwarderOutlet is the real forwarder as an Outlet.
+type forwarderOutlet struct{ *forward.Forwarder }
+
+func (o forwarderOutlet) Open(topic string, partition int32, rules *delay.Rules) Port {
+	return o.Forwarder.Open(topic, partition, rules)
+}
