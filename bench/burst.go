@@ -143,7 +143,7 @@ func (b *bench) forwardBurst(ctx context.Context, f *fixture, name string, kind 
 	var readings []stableAt
 	during(ctx, func(watching context.Context) {
 		if kind.visible {
-			readings = b.cluster.watchStable(ctx, watching, f.target)
+			readings = b.cluster.watchStable(ctx, watching, f.target, fastPoll)
 		}
 	}, func(ctx context.Context) {
 		before := p.usage()

@@ -68,16 +68,23 @@ func (c *cluster) close() error {
 	return nil
 }
 
-// createTopic creates a topic with broker timestamps. Its name is unique and ends in suffix.
-func (c *cluster) createTopic(ctx context.Context, suffix string) string {
+var topicConfig = map[string]string{
+	"message.timestamp.type": "LogAppendTime",
+	"retention.ms":           "-1", // Deleting segments would disturb a measurement.
+}
+
+// topicName returns a unique name that ends in suffix.
+func (c *cluster) topicName(suffix string) string {
 	c.created++
-	name := "bench-" + strconv.FormatInt(time.Now().UnixMilli(), 36) + "-" + strconv.Itoa(c.created) + "-" + suffix
+	return "bench-" + strconv.FormatInt(time.Now().UnixMilli(), 36) + "-" + strconv.Itoa(c.created) + "-" + suffix
+}
+
+// createTopic creates a topic with broker timestamps, and returns its name.
+func (c *cluster) createTopic(ctx context.Context, suffix string) string {
+	name := c.topicName(suffix)
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
-	check(c.admin.CreateTopic(ctx, name, partitions, -1, map[string]string{
-		"message.timestamp.type": "LogAppendTime",
-		"retention.ms":           "-1", // Deleting segments would disturb a measurement.
-	}))
+	check(c.admin.CreateTopic(ctx, name, partitions, -1, topicConfig))
 	return name
 }
 

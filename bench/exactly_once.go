@@ -81,9 +81,9 @@ type stableAt struct {
 
 // watchStable polls a topic's last stable offsets until the context named watching ends, and once more after that. It polls
 // because a read_committed consumer would take CPU time from the scheduler under measurement.
-func (c *cluster) watchStable(ctx, watching context.Context, topic string) (readings []stableAt) {
+func (c *cluster) watchStable(ctx, watching context.Context, topic string, poll time.Duration) (readings []stableAt) {
 	for more := true; more; {
-		more = wait.Sleep(watching, fastPoll)
+		more = wait.Sleep(watching, poll)
 		bounds := must(c.admin.Bounds(ctx, topic))
 		readings = append(readings, stableAt{at: time.Now(), bounds: bounds})
 	}

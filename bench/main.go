@@ -84,7 +84,7 @@ var measurements = append([]measurement{
 	{"baseline-replay", (*bench).baselineReplay},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
-}, readsMeasurements()...)
+}, slices.Concat(readsMeasurements(), isolationMeasurements())...)
 
 func measurementNames() []string {
 	var names []string
@@ -159,7 +159,8 @@ func output(r *report, o options, root string, stdout io.Writer, complete bool) 
 type bench struct {
 	o       options
 	cluster *cluster
-	dir     string // for configuration files and logs
+	pair    *cluster // the two brokers of the isolation measurements; nil until one of them runs
+	dir     string   // for configuration files and logs
 	report  *report
 	stderr  io.Writer
 	exact   bool // fail unless the scheduler stores its progress as exact offsets (see withExactProgress)
@@ -184,10 +185,15 @@ func runAll(ctx context.Context, o options, stderr io.Writer) (r *report, err er
 			return nil, err
 		}
 	}
-	if b.cluster, err = openCluster(o.brokers); err != nil {
+	defer func() { err = errors.Join(err, b.closeClusters()) }()
+	if o.onlyIsolation() {
+		err = try(func() { b.cluster = b.brokerPair(ctx) })
+	} else {
+		b.cluster, err = openCluster(o.brokers)
+	}
+	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, b.cluster.close()) }()
 	machine.Kafka = b.cluster.version
 	b.say("Kafka %s on %s", b.cluster.version, strings.Join(b.cluster.brokers, ","))
 	b.report = &report{Machine: machine, Command: strings.Join(append([]string{"go run ./bench"}, o.args...), " "), Records: o.records, Quick: o.quick}
@@ -212,6 +218,15 @@ func runAll(ctx context.Context, o options, stderr io.Writer) (r *report, err er
 	}
 	b.report.markUnenforced()
 	return b.report, errors.Join(append(errs, context.Cause(ctx))...)
+}
+
+func (b *bench) closeClusters() (err error) {
+	for _, c := range slices.Compact([]*cluster{b.cluster, b.pair}) {
+		if c != nil {
+			err = errors.Join(err, c.close())
+		}
+	}
+	return err
 }
 
 // removeFiles removes the run's directory, unless keepLogs is set and the directory has logs.

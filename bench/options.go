@@ -36,7 +36,7 @@ type options struct {
 	probe, settle, idle   time.Duration
 	window                time.Duration
 	readsScale, readsTime float64
-	readsLead             time.Duration
+	readsLead, slowFor    time.Duration
 	only                  []string
 	profile               string
 	jsonOut, quick, write bool
@@ -78,9 +78,15 @@ func (o *options) longRuns() int { return max(o.runs, 1) }
 
 func isReads(name string) bool { return strings.HasPrefix(name, "reads-") }
 
-// needsWarmUp is false if the run only counts bytes. Writing those workloads warms the broker enough.
+func isIsolation(name string) bool { return strings.HasPrefix(name, "isolation-") }
+
+func (o *options) onlyIsolation() bool {
+	return len(o.only) > 0 && !slices.ContainsFunc(o.only, func(name string) bool { return !isIsolation(name) })
+}
+
+// needsWarmUp is false if the run has only reads and isolation measurements. Writing those workloads warms the broker enough.
 func (o *options) needsWarmUp() bool {
-	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool { return !isReads(name) })
+	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool { return !isReads(name) && !isIsolation(name) })
 }
 
 func parse(args []string, stderr io.Writer) (options, error) {
@@ -106,9 +112,10 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.DurationVar(&o.lead, "lead", 0, "time to produce a burst before it is due (default: derived from -n)")
 	f.DurationVar(&o.span, "scattered-span", aimSpan, "range of due times for scattered; the requirement assumes 1500s, the goal 500s")
 	f.DurationVar(&o.farLead, "scattered-lead", 0, "time to produce the records of scattered before the first is due (default: derived from -far)")
-	f.Float64Var(&o.readsScale, "reads-scale", 1, "factor for the records and the memory budget of the reads measurements")
+	f.Float64Var(&o.readsScale, "reads-scale", 1, "factor for the records and the memory budget of the reads and isolation measurements")
 	f.Float64Var(&o.readsTime, "reads-time", 1, "factor for the period in which their records are due")
 	f.DurationVar(&o.readsLead, "reads-lead", 0, "time to produce their records before the first is due (default: derived from their number)")
+	f.DurationVar(&o.slowFor, "slow-for", 0, "time after which the slow link of an isolation measurement recovers (default: never)")
 	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
 	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
 	f.BoolVar(&o.write, "write", false, "update "+resultsFile+" and the pages that show it; with -only, just those rows; ignored with -quick")
@@ -121,8 +128,10 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if i := slices.Index(o.only, "baseline"); i >= 0 {
 		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-restart", "baseline-idle", "baseline-replay")
 	}
-	if i := slices.Index(o.only, "reads"); i >= 0 {
-		o.only = slices.Replace(o.only, i, i+1, per(readsMeasurements(), func(m measurement) string { return m.name })...)
+	for name, group := range map[string][]measurement{"reads": readsMeasurements(), "isolation": isolationMeasurements()} {
+		if i := slices.Index(o.only, name); i >= 0 {
+			o.only = slices.Replace(o.only, i, i+1, per(group, func(m measurement) string { return m.name })...)
+		}
 	}
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -202,6 +211,9 @@ func (o *options) validate(rest []string) error {
 	}
 	if !(o.readsScale > 0 && o.readsTime > 0) {
 		errs = append(errs, errors.New("-reads-scale and -reads-time have to be above 0"))
+	}
+	if o.slowFor < 0 {
+		errs = append(errs, fmt.Errorf("-slow-for is %v, must not be negative", o.slowFor))
 	}
 	if o.runs < 0 {
 		errs = append(errs, fmt.Errorf("-runs is %d, must not be negative", o.runs))

@@ -118,17 +118,20 @@ func isPassedCheck(f figure) bool { return strings.TrimPrefix(f.Must, "<= ") == 
 // render fills in one of the templates. Its functions take the name of a figure.
 func (all results) render(name string) string {
 	functions := template.FuncMap{
-		"value":      func(name string) float64 { return all.figure(name).Value },
-		"ours":       func(name string) float64 { return median(all.figure(name).Runs) }, // the scheduler's side of a comparison
-		"text":       func(name string) string { return all.figure(name).Text },
-		"comparison": func(name string) string { return all.figure(name).comparison() },
-		"note":       func(name string) string { return all.figure(name).Note },
-		"reads":      all.readsSummary,
-		"readsTable": all.readsTable,
-		"thousands":  thousands,
+		"value":          func(name string) float64 { return all.figure(name).Value },
+		"ours":           func(name string) float64 { return median(all.figure(name).Runs) }, // the scheduler's side of a comparison
+		"text":           func(name string) string { return all.figure(name).Text },
+		"comparison":     func(name string) string { return all.figure(name).comparison() },
+		"note":           func(name string) string { return all.figure(name).Note },
+		"reads":          all.readsSummary,
+		"readsTable":     all.readsTable,
+		"isolationTable": all.isolationTable,
+		"thousands":      thousands,
 	}
 	rows := slices.DeleteFunc(all.figures(), isPassedCheck)
-	data := map[string]any{"Setup": all.setup(), "Table": table(rows), "Checks": len(all.figures()) - len(rows)}
+	checks := len(all.figures()) - len(rows)
+	rows = slices.DeleteFunc(rows, onlyInIsolationTable)
+	data := map[string]any{"Setup": all.setup(), "Table": table(rows), "Checks": checks}
 	var page strings.Builder
 	check(must(template.New(name).Funcs(functions).ParseFS(templates, "testdata/"+name)).Execute(&page, data))
 	return page.String()

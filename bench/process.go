@@ -306,6 +306,8 @@ type status struct {
 }
 
 type partitionStatus struct {
+	Partition  int32  `json:"partition"`
+	Position   int64  `json:"position"` // the next offset to be read
 	Pending    int    `json:"pending"`
 	Far        int    `json:"far"`
 	Bytes      int    `json:"bytes"`

@@ -130,7 +130,7 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 	p := f.process(s)
 	p.brokers = brokers
 	if w.quota > 0 {
-		f.limitFetches(ctx, s.clientID+"-fetch", w.quota)
+		f.setQuota(ctx, s.clientID+"-fetch", "consumer_byte_rate", w.quota)
 	}
 	if w.paused {
 		p.setTarget(ctx, "pause", f.target)
@@ -140,8 +140,8 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 	return p
 }
 
-// limitFetches gives a client id a consumer_byte_rate until the fixture is closed.
-func (f *fixture) limitFetches(ctx context.Context, clientID string, rate float64) {
+// setQuota gives a client id a quota until the fixture is closed.
+func (f *fixture) setQuota(ctx context.Context, clientID, quota string, rate float64) {
 	client := must(kgo.NewClient(kgo.SeedBrokers(f.b.cluster.brokers...)))
 	f.onClose(client.Close)
 	alter := func(remove bool) {
@@ -149,7 +149,7 @@ func (f *fixture) limitFetches(ctx context.Context, clientID string, rate float6
 		defer cancel()
 		check(must(kadm.NewClient(client).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &clientID}},
-			Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: rate, Remove: remove}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: quota, Value: rate, Remove: remove}},
 		}}))[0].Err)
 	}
 	alter(false)

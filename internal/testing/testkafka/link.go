@@ -100,7 +100,7 @@ func (l *link) requests() {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := l.client.Read(buf)
-		if n > 0 && l.pass() {
+		if n > 0 && l.wait(l.proxy.request(n)) && l.pass() {
 			if _, err := l.broker.Write(buf[:n]); err != nil {
 				return
 			}

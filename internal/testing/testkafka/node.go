@@ -44,7 +44,7 @@ func newNode(id int32, dir string, s settings) (*node, error) {
 	if err := os.MkdirAll(n.dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make a directory for node %d: %w", id, err)
 	}
-	if s.proxied {
+	if s.proxied && id >= s.direct {
 		addr, err := port.Free()
 		if err != nil {
 			return nil, err

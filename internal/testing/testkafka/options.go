@@ -45,6 +45,7 @@ type settings struct {
 	brokers    int
 	heap       int // MB
 	proxied    bool
+	direct     int32 // nodes below this id have no proxy
 	optimized  bool
 	properties map[string]string
 	secured    bool // set by the options in security.go
@@ -71,6 +72,14 @@ func WithProperty(key, value string) Option {
 // WithProxy puts a Proxy in front of every node and advertises it to clients. Traffic between the nodes bypasses
 // it.
 func WithProxy() Option { return func(s *settings) { s.proxied = true } }
+
+// WithProxyFrom is like WithProxy, but clients reach the nodes with a lower id directly.
+func WithProxyFrom(node int32) Option {
+	return func(s *settings) {
+		s.proxied = true
+		s.direct = node
+	}
+}
 
 // WithVersion selects the version of Apache Kafka to start, overriding KAFKA_VERSION.
 func WithVersion(version string) Option { return func(s *settings) { s.version = version } }

@@ -30,6 +30,7 @@ type Proxy struct {
 	links    map[*link]struct{}
 	paused   chan struct{} // nil, or closed by Resume
 	delay    time.Duration
+	upload   bandwidth
 	lossy    bool // the proxy discards the broker's responses
 	refusing bool
 	closed   bool
@@ -96,6 +97,13 @@ func (p *Proxy) Delay(d time.Duration) {
 	p.delay = d
 }
 
+// LimitRequests passes at most bytesPerSecond to the broker, over all connections together. Zero means no limit.
+func (p *Proxy) LimitRequests(bytesPerSecond int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.upload = bandwidth{rate: bytesPerSecond}
+}
+
 // DropResponses passes requests to the broker and discards its responses. Resume closes the connections that lost
 // data, because they may be in the middle of a response.
 func (p *Proxy) DropResponses() {
@@ -138,6 +146,7 @@ func (p *Proxy) Resume() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = 0
+	p.upload = bandwidth{}
 	if p.lossy {
 		p.lossy = false
 		p.closeLinks(func(l *link) bool { return l.lost })
@@ -217,6 +226,13 @@ func (p *Proxy) gate() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.paused
+}
+
+// request returns how long to delay n bytes that arrive from a client now.
+func (p *Proxy) request(n int) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.upload.reserve(time.Now(), n)
 }
 
 // response returns how long to delay a broker response that arrives now, and whether to discard that response.
