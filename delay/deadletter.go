@@ -23,7 +23,7 @@ const (
 // and offset. If r.Dialect selects a framework such as Spring Kafka, it adds that framework's failure headers too.
 func (m Message) DeadLetter(r *Rules, o Origin, topic string, ref Refusal, now int64, space *Space) Outgoing {
 	p := m.parts()
-	headers := space.freeHeaders()
+	headers := space.freeHeaders(p.headers)
 	out := Outgoing{Topic: topic, Key: p.key, Value: p.value}
 	var past history
 	for p.headers > 0 {
@@ -76,7 +76,8 @@ func (m Message) Pointer(o Origin, topic string, ref Refusal, now int64) Outgoin
 		h := p.header()
 		past.add(&h)
 		size := len(h.Key) + len(h.Value)
-		if isDLQHeader(h.Key) || isChange(h.Key) || size > maxPointerHeader || size > room {
+		fits := size > 0 && size <= min(maxPointerHeader, room) // Empty headers would take no room, however many there are.
+		if !fits || isDLQHeader(h.Key) || isChange(h.Key) {
 			continue
 		}
 		room -= size

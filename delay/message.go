@@ -3,6 +3,7 @@ package delay
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 )
 
 // Message is a pending record packed into one allocation, because millions may be in memory. The layout is:
@@ -254,11 +255,26 @@ func (m Message) Key() []byte { return m.parts().key }
 func (m Message) Value() []byte { return m.parts().value }
 
 // HeaderCount returns the number of headers. An outgoing record has at most AddedHeaders more.
-func (m Message) HeaderCount() int { return m.parts().headers }
+func (m Message) HeaderCount() int {
+	if len(m) == 0 {
+		return 0
+	}
+	// This runs whenever a record is offered for sending, so it skips the five numbers before the count without decoding them.
+	at := 1
+	for skipped := 0; skipped < 5; at++ {
+		if m[at] < 0x80 {
+			skipped++
+		}
+	}
+	count, _ := binary.Uvarint(m[at:])
+	return int(count >> 2)
+}
 
 // Headers appends the record's headers to dst.
 func (m Message) Headers(dst []Header) []Header {
-	for p := m.parts(); p.headers > 0; {
+	p := m.parts()
+	dst = slices.Grow(dst, p.headers)
+	for p.headers > 0 {
 		dst = append(dst, p.header())
 	}
 	return dst

@@ -31,11 +31,19 @@ type Space struct {
 	Values  []byte
 }
 
-func (s *Space) freeHeaders() []Header {
-	if s == nil {
-		return nil
+// manyHeaders is the count above which a record's headers are allocated at once. Growing the slice would allocate five times as
+// much. Fewer headers may fit in less room than their count suggests, because some are removed.
+const manyHeaders = 32
+
+// freeHeaders returns an empty slice for the outgoing headers of a message that has n.
+func (s *Space) freeHeaders(n int) (free []Header) {
+	if s != nil {
+		free = s.Headers[len(s.Headers):]
 	}
-	return s.Headers[len(s.Headers):]
+	if n > manyHeaders && n+AddedHeaders > cap(free) {
+		return make([]Header, 0, n+AddedHeaders)
+	}
+	return free
 }
 
 // keep reserves the part of the Space that headers occupies. The slice must have been appended to the result of
@@ -80,7 +88,7 @@ var (
 // delay-id. A retry keeps only its newest failure headers.
 func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoing {
 	p := m.parts()
-	headers := space.freeHeaders()
+	headers := space.freeHeaders(p.headers)
 	out := Outgoing{Topic: target, Key: p.key, Value: p.value}
 	if r.SourceTimestamp {
 		out.Timestamp = p.timestamp

@@ -54,7 +54,7 @@ func (q *dlqQueues) fits(p *Port, e *bucket.Entry, failing bool) bool {
 	if failing {
 		most /= failingDLQDivisor
 	}
-	return w.bytes+sizeOf(e) <= most
+	return w.bytes+queuedSize(e) <= most
 }
 
 // add queues a record for its dead-letter topic, to be sent no earlier than notBefore. If the queue is full or
@@ -88,7 +88,7 @@ func (q *dlqQueues) add(s *delivery, refusal *delay.Refusal, notBefore time.Dura
 		q.byTopic[p.dlqTopic] = w
 	}
 	w.records = append(w.records, queuedLetter{delivery: next, notBefore: notBefore})
-	w.bytes += sizeOf(&next.entry)
+	w.bytes += queuedSize(&next.entry)
 	p.queuedLetters.Add(1)
 	q.maintenance.signal()
 }
@@ -102,7 +102,7 @@ func (q *dlqQueues) removePort(p *Port) []*delivery {
 	w.records = slices.DeleteFunc(w.records, func(k queuedLetter) bool {
 		if k.port == p {
 			taken = append(taken, k.delivery)
-			w.bytes -= sizeOf(&k.entry)
+			w.bytes -= queuedSize(&k.entry)
 		}
 		return k.port == p
 	})
@@ -136,7 +136,7 @@ func (q *dlqQueues) remove(topic string, records []*delivery) {
 	w := q.byTopic[topic]
 	for _, s := range records {
 		s.port.queuedLetters.Add(-1)
-		w.bytes -= sizeOf(&s.entry)
+		w.bytes -= queuedSize(&s.entry)
 	}
 	w.records = slices.DeleteFunc(w.records, func(k queuedLetter) bool { return k.lane != nil })
 	if len(w.records) == 0 {

@@ -64,10 +64,6 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// recordOverhead estimates the bytes that a record in flight needs beyond its payload: its delivery struct,
-// its headers and its share of the producer's batch.
-const recordOverhead = 256
-
 // Send sends entries to one target, in order, and returns how many it accepted. If it accepts only some, wait for a signal on
 // Ready before sending the rest.
 func (p *Port) Send(target string, entries []bucket.Entry) int {
@@ -203,8 +199,6 @@ func (p *Port) sendChunk(entries []bucket.Entry, reserve reserver) int {
 	p.inFlight += r.n
 	return r.n
 }
-
-func sizeOf(e *bucket.Entry) int64 { return int64(len(e.Message)) + recordOverhead }
 
 func (p *Port) leased(at time.Duration) bool { return int64(at) < p.lease.Load() }
 

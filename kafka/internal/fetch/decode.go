@@ -27,6 +27,10 @@ type page struct {
 // pageLimit is how many decompressed bytes one decoding step may keep before it stops. 0 means no limit.
 type pageLimit int
 
+// minHeaderBytes is the least that a header counts towards a pageLimit. An empty one has 2 bytes in the log and 48 when decoded.
+// This value keeps decoded headers within four times the counted size, and does not affect headers of a usual length.
+const minHeaderBytes = 12
+
 // offsetFilter reports whether any offset in [first, last] should be decoded. It is called with ascending offsets.
 type offsetFilter func(first, last int64) bool
 
@@ -45,6 +49,7 @@ func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *p
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
 	d.next = from
+	d.maxBytes = int(maxBytes)
 	d.limit = cmp.Or(p.limit, connection.DefaultMaxDecompressedBatch)
 	for _, set := range p.RecordsSet {
 		if set.MsgSet == nil {
@@ -75,6 +80,7 @@ type decoder struct {
 	wanted       offsetFilter
 	headers      *headerSlab
 	decompressed int   // decompressed bytes that the records keep in memory
+	maxBytes     int   // the pageLimit
 	limit        int64 // most decompressed bytes that one batch may have
 
 	aborted  []*sarama.AbortedTransaction // aborted transactions not yet reached, sorted by first offset
@@ -92,6 +98,7 @@ func (d *decoder) batch(b *batch) {
 		d.aborted = d.aborted[1:]
 	}
 	_, aborting := d.aborting[b.producer]
+	next := b.last + 1
 	var err error
 	switch {
 	case b.is(control):
@@ -102,36 +109,45 @@ func (d *decoder) batch(b *batch) {
 		}
 	case b.last < d.from, aborting && b.is(transactional):
 	default:
-		err = d.appendRecords(b)
+		next, err = d.appendRecords(b)
 	}
 	d.err = err
 	if err == nil {
-		d.next = max(d.next, b.last+1)
+		d.next = max(d.next, next)
 		d.epoch = b.epoch
 	}
 }
 
-// appendRecords decodes a batch's wanted records. If one is malformed, none of the batch is kept.
-func (d *decoder) appendRecords(b *batch) error {
+// appendRecords decodes a batch's wanted records, and returns the offset at which to continue. That is inside the batch if its
+// headers alone fill the page. If a record is malformed, none is kept.
+func (d *decoder) appendRecords(b *batch) (next int64, err error) {
+	next = b.last + 1
 	d.scanned += max(b.count, 0)
 	if d.wanted != nil && !d.wanted(max(b.first, d.from), b.last) {
-		return nil
+		return next, nil
 	}
 	plain, err := b.records(d.limit)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if d.wanted == nil {
 		d.records = slices.Grow(d.records, b.count)
 	}
 	before := len(d.records)
 	at := d.from
+	headerBytes := 0
+	// Each step decompresses the batch again. Allowing for its size limits it to six steps.
+	headerRoom := max(d.maxBytes, len(plain))
 	in := cursor{raw: plain}
 	for n := range b.count {
 		r, ok := b.nextRecord(&in)
 		// A batch may start before the fetch offset.
 		if ok && (r.offset < at || d.wanted != nil && !d.wanted(r.offset, r.offset)) {
 			continue
+		}
+		if headerBytes >= headerRoom && d.maxBytes > 0 {
+			next = at
+			break
 		}
 		d.records = append(d.records, delay.Record{})
 		rec := &d.records[len(d.records)-1] // Filling the record in place saves a copy.
@@ -147,28 +163,34 @@ func (d *decoder) appendRecords(b *batch) error {
 		}
 		if !ok || r.offset > b.last || !r.fill(rec, d.headers) {
 			d.records = slices.Delete(d.records, before, len(d.records))
-			return b.malformed(n)
+			return 0, b.malformed(n)
 		}
 		at = r.offset + 1
+		headerBytes += len(rec.Headers) * minHeaderBytes
 	}
 	kept := d.records[before:]
 	size := len(plain)
-	if b.is(codecMask) && len(kept) < b.count/2 { // A few records must not keep the whole decompressed batch in memory.
+	// A few records must not keep the whole decompressed batch in memory, unless copying their headers would take more.
+	few := len(kept) < b.count/2 && headerBytes < size
+	if b.is(codecMask) && few {
 		copy(kept, clone.Records(kept))
 		size = payloadBytes(kept)
 	}
-	d.decompressed += size
-	return nil
+	d.decompressed += max(size, headerBytes)
+	return next, nil
 }
 
+// payloadBytes returns what copies of the records count towards a pageLimit.
 func payloadBytes(records []delay.Record) (n int) {
+	headers := 0
 	for i := range records {
 		n += len(records[i].Key) + len(records[i].Value)
+		headers += len(records[i].Headers)
 		for _, h := range records[i].Headers {
 			n += len(h.Key) + len(h.Value)
 		}
 	}
-	return n
+	return max(n, headers*minHeaderBytes)
 }
 
 // messageSet decodes the format before Kafka 0.11, which has no headers or transactions.
