@@ -29,6 +29,9 @@ func explain(reason string) explanation {
 	return explanation{Warn, "Part of the process is failing", "Look up the reason in docs/alerts.md.", toChecks}
 }
 
+// slowTargetRemedy applies to late commits, because a transaction commits only when all its targets have answered.
+const slowTargetRemedy = " Under exactly-once, a slow target also delays commits: give it a rate limit in `targets.limits`, or lower `memory.max_in_flight`."
+
 var explanations = map[string]explanation{
 	"backoff_skipped": {
 		Warn, "Retries waited too little, because their timestamps were old",
@@ -56,7 +59,7 @@ var explanations = map[string]explanation{
 	},
 	"commit": {
 		Warn, "Kafka rejects commits",
-		"Check the group coordinator and the group's ACL. Sending stops after 0.7 of the session timeout without a commit.", toPartitions,
+		"Check the group coordinator and the group's ACL. Sending stops after 0.7 of the session timeout without a commit." + slowTargetRemedy, toPartitions,
 	},
 	"commit_dropped": {
 		Warn, "A restart would send records again, because the commit has no room to list them as sent",
@@ -108,7 +111,7 @@ var explanations = map[string]explanation{
 	},
 	"lease": {
 		Bad, "Sending is suspended, because no recent commit succeeded",
-		"Check the group coordinator and the network. Sending resumes when a commit succeeds or the partition moves.", toPartitions,
+		"Check the group coordinator and the network. Sending resumes when a commit succeeds or the partition moves." + slowTargetRemedy, toPartitions,
 	},
 	"offset_reset": {
 		Warn, "A partition started without a commit that says what was sent, so records may be repeated",
