@@ -58,6 +58,9 @@ func (b *bench) isolation(ctx context.Context, w isolationRow) {
 func (b *bench) isolationOnce(ctx context.Context, w isolationRow, lead time.Duration) {
 	own := *b
 	own.cluster = b.brokerPair(ctx)
+	if w.rate > 0 {
+		own.o.slowFor = 0 // The rate limit sets the drain time, so a faster link would save nothing.
+	}
 	b.say("%s: %s", w.name(), w.what)
 	f := &fixture{b: &own}
 	defer f.close()
