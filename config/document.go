@@ -69,7 +69,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 
 // parseYAML returns the text's one non-empty YAML document, or nil. Templates often leave an empty document after a final ---.
 func parseYAML(text []byte) (root *yaml.Node, err error) {
-	dec := yaml.NewDecoder(bytes.NewReader(text))
+	dec := yaml.NewDecoder(bytes.NewReader(yamltext.FromJSON(text)))
 	for {
 		var doc yaml.Node
 		switch err := dec.Decode(&doc); {

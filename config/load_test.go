@@ -309,3 +309,8 @@ group.rebalance_drain is "2m" (scheduler.yaml:4): want less than group.rebalance
 		require.NotEmpty(t, f.Where)
 	}
 }
+
+func TestJSONFileMayHaveEscapesThatYAMLLacks(t *testing.T) {
+	c := load(t, `{"dead_letters":{"data_dir":"\/data\/\ud83d\ude00"}}`)
+	require.Equal(t, "/data/😀", c.DeadLetters.DataDir)
+}

@@ -1,5 +1,5 @@
-// Package yamltext finds the typing errors in a YAML file that the YAML parser reports without a useful cause, and
-// quotes strings for such a file. It has no state.
+// Package yamltext finds the typing errors in a YAML file that the YAML parser reports without a useful cause,
+// quotes strings for such a file, and converts JSON to YAML. It has no state.
 package yamltext
 
 import (

@@ -151,7 +151,7 @@ func ReadFile(r io.Reader) (*File, error) {
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("it has more than %d MiB: split it", maxFile>>20)
 	}
-	dec := yaml.NewDecoder(bytes.NewReader(text))
+	dec := yaml.NewDecoder(bytes.NewReader(yamltext.FromJSON(text)))
 	dec.KnownFields(true)
 	var found *File
 	for {

@@ -1,0 +1,40 @@
+package yamltext
+
+import (
+	"encoding/json"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// jsonOnly matches the parts of a JSON document that the YAML parser may refuse or change. It need not know where strings
+// begin: valid JSON has tabs and line breaks only outside them, and the other parts only inside.
+var jsonOnly = regexp.MustCompile(strings.Join([]string{
+	`\\u[dD][89abAB]..\\u[dD][c-fC-F]..`, // a surrogate pair; half of one is no character, and stays an error
+	`\\[\\/]`,                            // \\ is matched so that its second backslash begins no escape
+	`[\x{7f}-\x{9f}\x{2028}\x{2029}\x{feff}\x{fffe}\x{ffff}]`, // control characters and line breaks to YAML
+	`[\r\n]\s*:`, // a colon that is not on its key's line
+	`\t`,
+}, "|"))
+
+// FromJSON returns a JSON document as YAML with the same values on the same lines. Other text is returned unchanged.
+func FromJSON(text []byte) []byte {
+	document := []byte(strings.TrimPrefix(FromUTF16(text), "\ufeff"))
+	if !json.Valid(document) {
+		return text
+	}
+	return jsonOnly.ReplaceAllFunc(document, func(part []byte) []byte { return []byte(asYAML(string(part))) })
+}
+
+// asYAML rewrites a match of jsonOnly.
+func asYAML(part string) string {
+	if part == "\t" {
+		return " "
+	}
+	if space, found := strings.CutSuffix(part, ":"); found {
+		return ":" + space
+	}
+	var character string
+	_ = json.Unmarshal([]byte(`"`+part+`"`), &character) // It is a part of a valid string.
+	return strings.Trim(strconv.QuoteToASCII(character), `"`)
+}

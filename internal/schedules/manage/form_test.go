@@ -1,0 +1,14 @@
+package manage
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestJSONFileMayHaveEscapesThatYAMLLacks(t *testing.T) {
+	file, err := ReadFile(strings.NewReader(`{"schedules":[{"zone":"Europe\/Berlin","value":"\ud83d\ude00"}]}`))
+	require.NoError(t, err)
+	require.Equal(t, []*Form{{Zone: "Europe/Berlin", Value: "😀"}}, file.Schedules)
+}
