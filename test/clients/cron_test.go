@@ -86,6 +86,12 @@ func seededCases(t *testing.T) []cronCase {
 	return cases
 }
 
+// warnsOfDialects reports whether a warning excuses a difference. That of a month without a run does not: all dialects skip it.
+func warnsOfDialects(expr string) bool {
+	doubt := calendar.Review(expr)
+	return doubt != nil && !strings.Contains(doubt.Text, "has no run in")
+}
+
 func TestCronExpressionsAgreeWithSpringAndQuartzOrAreWarnedAboutOrRefused(t *testing.T) {
 	cases := seededCases(t)
 	askLibraries(t, cases)
@@ -99,7 +105,7 @@ func TestCronExpressionsAgreeWithSpringAndQuartzOrAreWarnedAboutOrRefused(t *tes
 		}
 		cron, err := calendar.Parse(expr, c.zone)
 		require.NoError(t, err)
-		if calendar.Review(expr) != nil || cron.ClockChange(c.after) != "" {
+		if warnsOfDialects(expr) || cron.ClockChange(c.after) != "" {
 			counts["warned"]++
 			continue
 		}
@@ -144,7 +150,7 @@ func TestCorrectedCronExpressionsHaveQuartzsTimes(t *testing.T) {
 			text = doubt.Text
 		}
 		m := advice.FindStringSubmatch(text)
-		if m == nil || calendar.Review(quartzForm(m[1]+m[2])) != nil {
+		if m == nil || warnsOfDialects(quartzForm(m[1]+m[2])) {
 			continue
 		}
 		if m[2] != "" {

@@ -77,6 +77,11 @@ func TestDoubtfulExpressionIsReportedWithItsCorrection(t *testing.T) {
 		{"0 0 9 1 JAN/3 ?", calendar.Suspect, `"0 0 9 1 1,4,7,10 ?"`},
 		{"0 9, * * *", calendar.Suspect, `"0 9 * * *"`},
 		{"0 9 31W * *", calendar.Minor, "short months"},
+		{"0 9 30 * *", calendar.Minor, `has no run in February: for the last day of the month, write "0 9 L * *"`},
+		{"0 9 30,31 * *", calendar.Minor, "has no run in February:"},
+		{"0 9 31 * *", calendar.Minor, "has no run in February, April, June, September and November:"},
+		{"0 0 9 31 3,6,9,12 ?", calendar.Minor, `in June and September: for the last day of the month, write "0 0 9 L 3,6,9,12 ?"`},
+		{"0 9 29-31 * *", calendar.Minor, "has no run in February, except in leap years:"},
 	} {
 		doubt := calendar.Review(test.expr)
 		require.NotNil(t, doubt, test.expr)
@@ -85,6 +90,12 @@ func TestDoubtfulExpressionIsReportedWithItsCorrection(t *testing.T) {
 	}
 	for _, expr := range []string{"@daily", "30 2 * * 1-5", "0 0 9 * * 1-5", "0 0 9 ? * MON-FRI", "0 0 9 ? * 0", "0 9 * * */2", "0 0 12 L * ?", "0 9 * * 0-7"} {
 		require.Nil(t, calendar.Review(expr), expr)
+	}
+}
+
+func TestDaysThatGiveEverySelectedMonthARunAreNotDoubted(t *testing.T) {
+	for _, date := range []string{"L *", "28 *", "31 DEC", "1-31 *", "15,31 *", "30,L *", "31,15W *", "30 3-12", "*/30 *"} {
+		require.Nil(t, calendar.Review("0 9 "+date+" *"), date)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Doubt says that an expression may not run as its author meant.
@@ -18,7 +19,7 @@ type Doubt struct {
 type Level uint8
 
 const (
-	// Minor means that dialects differ on single runs, and no other spelling avoids that. Previews warn.
+	// Minor means that single runs may be unexpected, but the author may have no better spelling. Previews warn.
 	Minor Level = iota + 1
 	// Suspect means that the author may have meant other times. The health checks warn too, until it is rewritten.
 	Suspect
@@ -55,6 +56,7 @@ func Review(expr string) *Doubt {
 		{f.ignoredText(), Suspect},
 		{f.dayNearMonthEnd(), Minor},
 		{f.nearestWeekday(), Minor},
+		{f.monthsWithoutRun(), Minor},
 	} {
 		if found.Text != "" {
 			return &Doubt{fmt.Sprintf("cron expression %q %s", expr, found.Text), found.Level}
@@ -185,6 +187,38 @@ func (f fields) nearestWeekday() string {
 		return ""
 	}
 	return "has a day with W: every run on it is sent, although Quartz can leave some out"
+}
+
+// monthsWithoutRun finds the selected months that end before the first selected day.
+func (f fields) monthsWithoutRun() string {
+	const (
+		commonYear = 2001
+		leapDay    = 29
+	)
+	byDay, err := parseField(day, f[day])
+	if err != nil || len(byDay.DomConstraints) > 0 { // dayNearMonthEnd finds the days with L or W that a month can lack.
+		return ""
+	}
+	days := values(day, byDay.Dom)
+	byMonth, err := parseField(month, f[month])
+	if err != nil || len(days) == 0 {
+		return ""
+	}
+	var names []string
+	for _, m := range values(month, byMonth.Month) {
+		last := time.Date(commonYear, time.Month(m+1), 0, 0, 0, 0, 0, time.UTC)
+		if last.Day() < days[0] {
+			names = append(names, last.Month().String())
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	months := enumerate(names)
+	if days[0] == leapDay {
+		months += ", except in leap years"
+	}
+	return fmt.Sprintf("has no run in %s: for the last day of the month, write %q", months, f.with(day, "L"))
 }
 
 // mayBeQuartz reports whether f has the second and the ? that Quartz requires.
