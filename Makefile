@@ -120,6 +120,10 @@ INSTALL_DIR = "$(DESTDIR)$(if $(filter ~ ~/%,$(PREFIX)),$(HOME)$(PREFIX:~%=%),$(
 dist: ## Write archives, Debian packages and checksums for PLATFORMS to dist/
 	@nfpm=$(if $(filter linux/%,$(PLATFORMS)),$$(test/tool.sh nfpm)); NFPM=$$nfpm deploy/package/dist.sh "$(VERSION)" $(PLATFORMS)
 
+.PHONY: set-version
+set-version: ## Write VERSION=1.2.3 into the program, the libraries, the chart, the guides and the changelog
+	$(GO) run ./internal/base/version/set "$(VERSION)"
+
 # A tag cannot contain the plus sign of +dirty.
 .PHONY: image
 image: ## Build the image IMAGE:VERSION, also tagged latest

@@ -1,7 +1,7 @@
 // Package version finds the version of the program and of a source tree. It has no state.
 //
 // A version has the form that the go command gives to a module: the tag of a release, or a
-// pseudo-version with the commit's time and hash. Uncommitted changes add "+dirty".
+// pseudo-version with the commit's time and hash, which is never for a version below Release. Uncommitted changes add "+dirty".
 package version
 
 import (
@@ -11,12 +11,16 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// Unknown is the version of a build that has no record of its commit.
+// Release is the version that this source will be released as. "make set-version" changes it.
+const Release = "0.8.0"
+
+// Unknown is the version of a source tree that has no record of its commit.
 const Unknown = "dev"
 
 // archive is a git log format string. In a source archive, git has replaced it with the commit's details.
@@ -29,6 +33,8 @@ var (
 	commitLine = regexp.MustCompile(`^(\d+) ([0-9a-f]{12})[0-9a-f]* ?(.*)$`)
 	// described splits git describe output into major.minor, patch, pre-release and distance from the tag.
 	described = regexp.MustCompile(`^(v\d+\.\d+)\.(\d+)(-[0-9A-Za-z.-]+?)??(-\d+-g[0-9a-f]+)?$`)
+	// pseudo splits a pseudo-version into major.minor.patch and its end: time, hash and any "+dirty".
+	pseudo = regexp.MustCompile(`^v(\d+\.\d+\.\d+)-(?:.*\.)?(\d{14}-[0-9a-f]{12}(?:\+dirty)?)$`)
 )
 
 // OfProgram returns the version of the running program. Its argument is the version set with -ldflags, which takes precedence.
@@ -40,10 +46,32 @@ func OfProgram(linked string) string {
 	if v, ok := ofCommit(archive); ok {
 		return v
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && strings.HasPrefix(info.Main.Version, "v") {
-		return info.Main.Version
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return ofModule(info.Main.Version)
 	}
-	return Unknown
+	return ofModule("")
+}
+
+// ofModule converts the version that the go command gives to the module. That knows only tags, which a clone may lack, so a
+// pseudo-version is raised to Release.
+func ofModule(v string) string {
+	if !strings.HasPrefix(v, "v") || v == "v0.0.0" { // The latter is the placeholder for a replaced module.
+		return "v" + Release + "-" + Unknown
+	}
+	parts := pseudo.FindStringSubmatch(v)
+	if parts == nil || slices.Compare(numbers(parts[1]), numbers(Release)) >= 0 {
+		return v
+	}
+	return "v" + Release + "-0." + parts[2]
+}
+
+// numbers splits major.minor.patch.
+func numbers(v string) (list []int) {
+	for digits := range strings.SplitSeq(v, ".") {
+		n, _ := strconv.Atoi(digits) // An overflow gives the largest number, which keeps the order.
+		list = append(list, n)
+	}
+	return list
 }
 
 // OfSource returns the version of the source tree in dir. Unlike the go command, it also
@@ -73,7 +101,7 @@ func OfSource(ctx context.Context, dir string) string {
 	return v
 }
 
-// ofCommit converts a commitLine to a version, following https://go.dev/ref/mod#pseudo-versions.
+// ofCommit converts a commitLine to a version.
 func ofCommit(line string) (string, bool) {
 	commit := commitLine.FindStringSubmatch(strings.TrimSpace(line))
 	if commit == nil {
@@ -84,9 +112,14 @@ func ofCommit(line string) (string, bool) {
 		return "", false
 	}
 	revision := time.Unix(seconds, 0).UTC().Format("20060102150405") + "-" + commit[2]
-	tag := described.FindStringSubmatch(commit[3])
+	return ofModule(moduleVersion(commit[3], revision)), true
+}
+
+// moduleVersion converts the output of git describe as the go command would: https://go.dev/ref/mod#pseudo-versions.
+func moduleVersion(description, revision string) string {
+	tag := described.FindStringSubmatch(description)
 	if tag == nil {
-		return "v0.0.0-" + revision, true
+		return "v0.0.0-" + revision
 	}
 	minor := tag[1]
 	patch := tag[2]
@@ -94,13 +127,13 @@ func ofCommit(line string) (string, bool) {
 	distance := tag[4]
 	switch {
 	case distance == "":
-		return commit[3], true
+		return description
 	case prerelease != "":
-		return minor + "." + patch + prerelease + ".0." + revision, true
+		return minor + "." + patch + prerelease + ".0." + revision
 	}
 	n, err := strconv.ParseUint(patch, 10, 32)
 	if err != nil {
-		return "v0.0.0-" + revision, true
+		return "v0.0.0-" + revision
 	}
-	return fmt.Sprintf("%s.%d-0.%s", minor, n+1, revision), true
+	return fmt.Sprintf("%s.%d-0.%s", minor, n+1, revision)
 }

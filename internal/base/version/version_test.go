@@ -12,6 +12,7 @@ import (
 const (
 	commit   = "1798248920 66dd602f00112233445566778899aabbccddeeff "
 	revision = "20261226013520-66dd602f0011"
+	untagged = "v" + Release + "-0." + revision
 )
 
 func TestGitCommitIsConvertedToTagOrGoPseudoVersion(t *testing.T) {
@@ -20,13 +21,35 @@ func TestGitCommitIsConvertedToTagOrGoPseudoVersion(t *testing.T) {
 		"v1.2.3-rc.1":               "v1.2.3-rc.1",
 		"v1.2.9-4-g66dd602":         "v1.2.10-0." + revision,
 		"v1.2.3-rc-1-4-g66dd602":    "v1.2.3-rc-1.0." + revision,
-		"":                          "v0.0.0-" + revision,
-		"v1.2.3_final":              "v0.0.0-" + revision,
-		"%(describe:tags=true,...)": "v0.0.0-" + revision, // An old git does not expand this placeholder.
+		"v0.7.0":                    "v0.7.0",
+		"v0.7.0-4-g66dd602":         untagged,
+		"":                          untagged,
+		"v1.2.3_final":              untagged,
+		"%(describe:tags=true,...)": untagged, // An old git does not expand this placeholder.
 	} {
 		got, ok := ofCommit(commit + describe + "\n")
 		require.True(t, ok, describe)
 		require.Equal(t, want, got, describe)
+	}
+}
+
+func TestGoBuildHasAtLeastTheComingReleaseUnlessItIsTagged(t *testing.T) {
+	for module, want := range map[string]string{
+		"v0.0.0-" + revision:                  untagged,
+		"v0.0.0-" + revision + "+dirty":       untagged + "+dirty",
+		"v0.7.10-0." + revision:               untagged,
+		"v0.7.0-rc.1.0." + revision:           untagged,
+		"v" + Release + "-rc.1.0." + revision: "v" + Release + "-rc.1.0." + revision,
+		"v0.100.1-0." + revision:              "v0.100.1-0." + revision,
+		"v0.7.0+dirty":                        "v0.7.0+dirty",
+	} {
+		require.Equal(t, want, ofModule(module), module)
+	}
+}
+
+func TestProgramWithoutACommitNamesTheComingRelease(t *testing.T) {
+	for _, module := range []string{"", "(devel)", "v0.0.0"} {
+		require.Equal(t, "v"+Release+"-dev", ofModule(module), module)
 	}
 }
 
@@ -64,7 +87,7 @@ func TestVersionOfGitCheckoutComesFromTagAndCommit(t *testing.T) {
 	require.Equal(t, Unknown, OfSource(t.Context(), dir))
 	git("init")
 	git("commit", "--allow-empty", "-m", "first")
-	require.Regexp(t, `^v0\.0\.0-20261226013520-[0-9a-f]{12}$`, OfSource(t.Context(), dir))
+	require.Regexp(t, `^v`+Release+`-0\.20261226013520-[0-9a-f]{12}$`, OfSource(t.Context(), dir))
 	git("tag", "v1.2.3")
 	require.Equal(t, "v1.2.3", OfSource(t.Context(), dir))
 	git("commit", "--allow-empty", "-m", "second")
