@@ -250,6 +250,10 @@ func TestFailingCommitTimesOut(t *testing.T) {
 func TestTimedOutCommitReportsEarlierBrokerError(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1)
+	b.ControlKey(int16(keyOffsetCommit), func(kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		return nil, nil, true // An answer could arrive before the expired context aborts the request.
+	})
 	said := sarama.ErrConsumerCoordinatorNotAvailable
 	try := &commitAttempt{session: s.(*Session), last: said}
 	expired, cancel := context.WithDeadline(t.Context(), time.Now())
