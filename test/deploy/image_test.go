@@ -23,10 +23,11 @@ func imageEnv(t *testing.T) []string {
 }
 
 // Only this test checks the Dockerfile's default builder image, because test/containers overrides it.
-func TestDockerfileGoVersionMatchesGoMod(t *testing.T) {
+func TestGoVersionOfDockerfileAndWorkflowMatchesGoMod(t *testing.T) {
 	release := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(file(t, "go.mod"))[1]
 	require.Contains(t, file(t, "Dockerfile"), "\nARG BUILDER_IMAGE=golang:"+release+"\n")
 	require.Contains(t, file(t, "docs/start/install.md"), "`golang:"+release+"`")
+	require.Contains(t, file(t, ".github/workflows/script.yml"), `go-version: "`+release+`"`)
 }
 
 func TestImageHasOneBinaryAndNumericUser(t *testing.T) {
