@@ -195,7 +195,6 @@ func (c charges) charge(_ context.Context, rec *protocol.Record) error {
 // inPython runs the guide's handler as printed.
 func (c charges) inPython(t *testing.T) {
 	testproc.Run(t, runnable["python"](t, t.TempDir(), fmt.Sprintf(`
-from datetime import timedelta
 import httpx
 from delay_scheduler import Record, RetryConsumer, TemporaryError
 PROVIDER = %q

@@ -2,7 +2,7 @@ from datetime import UTC, datetime, timedelta
 
 from delay_scheduler import DelayProducer
 
-producer = DelayProducer({"bootstrap.servers": "localhost:9092"})
+producer = DelayProducer({"bootstrap.servers": "localhost:9092", "message.timeout.ms": 20_000})
 soon, own = timedelta(seconds=30), {"source": "python"}
 
 producer.send_after("orders", soon, "close", key="order-1", headers=own)

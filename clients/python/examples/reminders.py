@@ -9,7 +9,7 @@ from fastapi import FastAPI, HTTPException
 from delay_scheduler import AsyncDelayProducer, Record, RetryConsumer
 
 kafka = {"bootstrap.servers": os.environ.get("BROKERS", "localhost:9092")}
-producer = AsyncDelayProducer(kafka)
+producer = AsyncDelayProducer({**kafka, "message.timeout.ms": 20_000})
 
 
 async def remind(reminder: Record) -> None:  # An exception schedules a retry.
