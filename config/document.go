@@ -95,7 +95,7 @@ func (d *document) syntaxError(err error, text []byte) error {
 	if strings.Contains(err.Error(), "unknown anchor") { // the parser's message quotes the value, which may be a secret
 		err = errors.New("YAML reads an unquoted * as an alias: put the value in quotes")
 	}
-	return fmt.Errorf("read %s: %w", d.file, err)
+	return fmt.Errorf("read %s: %w", d.file, yamltext.ExplainJSON(err, text))
 }
 
 func (d *document) located(mistakes []yamltext.Mistake) (p problems) {

@@ -314,3 +314,8 @@ func TestJSONFileMayHaveEscapesThatYAMLLacks(t *testing.T) {
 	c := load(t, `{"dead_letters":{"data_dir":"\/data\/\ud83d\ude00"}}`)
 	require.Equal(t, "/data/😀", c.DeadLetters.DataDir)
 }
+
+func TestInvalidJSONIsReportedAtItsMistake(t *testing.T) {
+	_, err := Load(writeFile(t, `{"dead_letters":{"data_dir":"\/data"},`+"\n}"), nil)
+	require.ErrorContains(t, err, "invalid JSON at line 2")
+}

@@ -1,7 +1,10 @@
 package yamltext
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,7 +22,7 @@ var jsonOnly = regexp.MustCompile(strings.Join([]string{
 
 // FromJSON returns a JSON document as YAML with the same values on the same lines. Other text is returned unchanged.
 func FromJSON(text []byte) []byte {
-	document := []byte(strings.TrimPrefix(FromUTF16(text), "\ufeff"))
+	document := toUTF8(text)
 	if !json.Valid(document) {
 		return text
 	}
@@ -38,3 +41,24 @@ func asYAML(part string) string {
 	_ = json.Unmarshal([]byte(`"`+part+`"`), &character) // It is a part of a valid string.
 	return strings.Trim(strconv.QuoteToASCII(character), `"`)
 }
+
+// jsonObject matches the beginning of a file that was probably meant as JSON.
+var jsonObject = regexp.MustCompile(`^\s*\{\s*("|/[/*])`)
+
+// ExplainJSON adds to the YAML parser's error where text stops being JSON, if it begins like JSON. FromJSON leaves such a
+// file unchanged, so the parser may blame a correct escape. The JSON parser's message is left out: it quotes the file.
+func ExplainJSON(err error, text []byte) error {
+	document := toUTF8(text)
+	if !jsonObject.Match(document) {
+		return err
+	}
+	syntax, found := errors.AsType[*json.SyntaxError](json.Unmarshal(document, new(json.RawMessage)))
+	if !found {
+		return err
+	}
+	line := 1 + bytes.Count(document[:syntax.Offset-1], []byte("\n"))
+	return fmt.Errorf("invalid JSON at line %d: check the commas, quotes and brackets, and remove comments (%w)", line, err)
+}
+
+// toUTF8 returns text as UTF-8 without a byte order mark.
+func toUTF8(text []byte) []byte { return []byte(strings.TrimPrefix(FromUTF16(text), "\ufeff")) }

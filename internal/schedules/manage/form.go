@@ -198,7 +198,8 @@ func explainYAML(err error, file []byte) error {
 		lines = append(lines, fmt.Sprintf("line %d: %s", m.Line, m.Text))
 	}
 	if !strings.Contains(err.Error(), "unknown anchor") { // Leave that error out: it quotes a value from the file, which may be secret.
-		lines = append(lines, err.Error()) // Add the parser's own error, because the mistakes listed above are only guesses.
+		// Add the parser's own error, because the mistakes listed above are only guesses.
+		lines = append(lines, yamltext.ExplainJSON(err, file).Error())
 	}
 	return errors.New(cmp.Or(strings.Join(lines, "\n"), "YAML reads an unquoted * as an alias: put the value in quotes"))
 }

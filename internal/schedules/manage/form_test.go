@@ -12,3 +12,10 @@ func TestJSONFileMayHaveEscapesThatYAMLLacks(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []*Form{{Zone: "Europe/Berlin", Value: "😀"}}, file.Schedules)
 }
+
+func TestInvalidJSONIsReportedAtItsMistake(t *testing.T) {
+	for _, end := range []string{",\n}", "\n// note\n}", ",\n\"schedules\": ["} {
+		_, err := ReadFile(strings.NewReader(`{"topic":"\/"` + end))
+		require.ErrorContains(t, err, "invalid JSON at line 2", end)
+	}
+}
