@@ -43,7 +43,7 @@ func asYAML(part string) string {
 }
 
 // jsonObject matches the beginning of a file that was probably meant as JSON.
-var jsonObject = regexp.MustCompile(`^\s*\{\s*("|/[/*])`)
+var jsonObject = regexp.MustCompile(`^\s*(/[/*]|\{\s*["/])`)
 
 // ExplainJSON adds to the YAML parser's error where text stops being JSON, if it begins like JSON. FromJSON leaves such a
 // file unchanged, so the parser may blame a correct escape. The JSON parser's message is left out: it quotes the file.

@@ -18,4 +18,6 @@ func TestInvalidJSONIsReportedAtItsMistake(t *testing.T) {
 		_, err := ReadFile(strings.NewReader(`{"topic":"\/"` + end))
 		require.ErrorContains(t, err, "invalid JSON at line 2", end)
 	}
+	_, err := ReadFile(strings.NewReader("// note\n{\n\"topic\": \"a\"}"))
+	require.ErrorContains(t, err, "invalid JSON at line 1")
 }
