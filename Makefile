@@ -8,7 +8,7 @@ export GO ?= go
 BIN := bin
 TOOLS := .cache/bin
 # Computed once, at its first use. Without Go it is empty, and the image's builder finds it.
-VERSION ?= $(eval VERSION := $$(shell GOOS= GOARCH= $(GO) run ./internal/base/version/print 2>/dev/null))$(VERSION)
+VERSION ?= $(eval VERSION := $$(shell GOOS= GOARCH= $(GO) run ./internal/base/version/cmd/print 2>/dev/null))$(VERSION)
 
 GOLANGCI := "$$("$(CURDIR)/test/tool.sh" golangci-lint)"
 # Not part of CI: its database is on the network.
@@ -122,7 +122,7 @@ dist: ## Write archives, Debian packages and checksums for PLATFORMS to dist/
 
 .PHONY: set-version
 set-version: ## Write VERSION=1.2.3 into the program, the libraries, the chart, the guides and the changelog
-	$(GO) run ./internal/base/version/set "$(VERSION)"
+	$(GO) run ./internal/base/version/cmd/set "$(VERSION)"
 
 # A tag cannot contain the plus sign of +dirty.
 .PHONY: image

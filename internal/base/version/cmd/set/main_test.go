@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-var repository = os.DirFS("../../../..")
+var repository = os.DirFS("../../../../..")
 
 func TestEveryFileStatesTheSameVersion(t *testing.T) {
 	changed, err := changes(repository, version.Release)
