@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/database"
 )
@@ -35,7 +36,7 @@ func (s *Store) migrate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, err := goose.NewProvider(database.DialectCustom, s.db, steps, goose.WithStore(versions{notes}))
+	p, err := goose.NewProvider(database.DialectCustom, s.db, steps, goose.WithStore(&versions{Store: notes}))
 	if err != nil {
 		return err
 	}
@@ -59,10 +60,17 @@ func (s *Store) migrate(ctx context.Context) error {
 
 // versions wraps the table in which goose, the migration library, records schema versions. The wrapper makes it an
 // error to record a version twice, and runs every read in a transaction.
-type versions struct{ database.Store }
+type versions struct {
+	database.Store
+	readErr error // of the last GetMigration
+}
 
 // CreateVersionTable implements database.Store.
-func (v versions) CreateVersionTable(ctx context.Context, db database.DBTxConn) error {
+func (v *versions) CreateVersionTable(ctx context.Context, db database.DBTxConn) error {
+	// goose takes any failed read for a missing table, which would hide the cause, such as a missing grant.
+	if e, ok := errors.AsType[*pgconn.PgError](v.readErr); ok && e.Code != undefinedTable {
+		return v.readErr
+	}
 	if err := v.Store.CreateVersionTable(ctx, db); err != nil {
 		return err
 	}
@@ -71,19 +79,21 @@ func (v versions) CreateVersionTable(ctx context.Context, db database.DBTxConn) 
 }
 
 // GetMigration implements database.Store.
-func (v versions) GetMigration(ctx context.Context, db database.DBTxConn, version int64) (*database.GetMigrationResult, error) {
-	return inTransaction(ctx, db, func(tx database.DBTxConn) (*database.GetMigrationResult, error) {
+func (v *versions) GetMigration(ctx context.Context, db database.DBTxConn, version int64) (*database.GetMigrationResult, error) {
+	found, err := inTransaction(ctx, db, func(tx database.DBTxConn) (*database.GetMigrationResult, error) {
 		return v.Store.GetMigration(ctx, tx, version)
 	})
+	v.readErr = err
+	return found, err
 }
 
 // GetLatestVersion implements database.Store.
-func (v versions) GetLatestVersion(ctx context.Context, db database.DBTxConn) (int64, error) {
+func (v *versions) GetLatestVersion(ctx context.Context, db database.DBTxConn) (int64, error) {
 	return inTransaction(ctx, db, func(tx database.DBTxConn) (int64, error) { return v.Store.GetLatestVersion(ctx, tx) })
 }
 
 // ListMigrations implements database.Store.
-func (v versions) ListMigrations(ctx context.Context, db database.DBTxConn) ([]*database.ListMigrationsResult, error) {
+func (v *versions) ListMigrations(ctx context.Context, db database.DBTxConn) ([]*database.ListMigrationsResult, error) {
 	return inTransaction(ctx, db, func(tx database.DBTxConn) ([]*database.ListMigrationsResult, error) {
 		return v.Store.ListMigrations(ctx, tx)
 	})

@@ -3,20 +3,14 @@ package store
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3/database"
 	"go.uber.org/zap"
-
-	"delay-scheduler/deadletter"
 )
 
 // postgres is the engine for a PostgreSQL server. It keeps no state in a session (locks, settings, named
@@ -61,7 +55,7 @@ func (p *postgres) makeSchema(ctx context.Context, db *sql.DB) error {
 		return nil
 	}
 	if found, again := there(); !found || again != nil {
-		return err
+		return p.explainCreateSchema(err)
 	}
 	return nil // Another process created it first.
 }
@@ -72,12 +66,16 @@ func (p *postgres) migrations() migrations {
 
 // begin starts a write transaction under an advisory lock, so that there is one writer at a time, as in
 // SQLite. Counts therefore cannot race, and there are no deadlocks.
+//
+// The server ends the transaction if it is idle for 30 s. Otherwise a writer whose machine has died would keep the lock until
+// TCP gives up, which can take hours.
 func (p *postgres) begin(ctx context.Context, db *sql.DB, _ time.Duration) (*sql.Tx, error) {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	_, err = tx.ExecContext(ctx, "select set_config('lock_timeout', $1, true), pg_advisory_xact_lock(hashtext('delay-scheduler'), hashtext(current_schema()))",
+	_, err = tx.ExecContext(ctx, "select set_config('lock_timeout', $1, true), set_config('idle_in_transaction_session_timeout', '30s', true),"+
+		" pg_advisory_xact_lock(hashtext('delay-scheduler'), hashtext(current_schema()))",
 		fmt.Sprintf("%dms", p.patience.Milliseconds()))
 	if err != nil {
 		_ = tx.Rollback() // Ignore this error: err says what went wrong.
@@ -141,35 +139,4 @@ func (p *postgres) search(part string) (in func(text string) string, argument st
 func (p *postgres) within(blocks string) string {
 	return fmt.Sprintf("%s b cross join lateral (select * from incident where log = b.column1 and off >= b.column2 and off < b.column2 + %d offset 0) i where ",
 		blocks, blockSize)
-}
-
-// transientCodes are the SQLSTATE classes and codes of errors that may go away on a retry.
-var transientCodes = []string{
-	"08",    // connection errors
-	"53",    // out of disk, memory or connections
-	"57P",   // the server is stopping or starting
-	"58",    // system errors, such as I/O
-	"55P03", // locked for longer than lock_timeout
-	"40",    // a conflict with another transaction
-	"25006", // read-only: the server is a standby until it is promoted
-}
-
-func (p *postgres) explain(err error) error {
-	place := p.pool.address()
-	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		for _, code := range transientCodes {
-			if strings.HasPrefix(e.Code, code) {
-				return fmt.Errorf("%w: %s: %s (%s)", deadletter.ErrUnavailable, place, e.Message, e.Code)
-			}
-		}
-		return fmt.Errorf("%s: %s (%s)", place, strings.TrimSpace(e.Message+" "+e.Hint), e.Code)
-	}
-	var connect *pgconn.ConnectError
-	var network net.Error
-	if errors.As(err, &connect) || errors.As(err, &network) || pgconn.Timeout(err) ||
-		errors.Is(err, driver.ErrBadConn) || errors.Is(err, pgconn.ErrConnClosed) || errors.Is(err, net.ErrClosed) ||
-		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, sql.ErrConnDone) {
-		return fmt.Errorf("%w: %s: %w", deadletter.ErrUnavailable, place, err)
-	}
-	return fmt.Errorf("%s: %w", place, err)
 }

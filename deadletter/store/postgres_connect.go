@@ -54,6 +54,11 @@ func parseAddress(text string) (*address, error) {
 	}
 	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "delay-scheduler")
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second)
+	// Close a connection that refuses a write as read-only. After a failover, only a new one can reach the new primary.
+	keepOpen := config.OnPgError
+	config.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) bool {
+		return e.Code != readOnlyTransaction && keepOpen(conn, e)
+	}
 	return a, nil
 }
 
