@@ -45,6 +45,9 @@ type Cluster struct {
 	// Chart lists topics and their offsets. A query uses it to return an error if its filter names a topic that is misspelt or
 	// not yet read into the store. If Chart is nil, such a query returns an empty result.
 	Chart OffsetLister
+	// Checkpoints reads a topic's committed checkpoints. Unlike Producer.Own, it fences no running replay. An error is retriable
+	// unless it is ErrStuck. If Checkpoints is nil, a new replay can repeat what a restored store has forgotten.
+	Checkpoints func(ctx context.Context, topic string) ([]Checkpoint, error)
 	// Partitioner returns the partitioner for a replay's target topic. The default is delay.Murmur2.
 	Partitioner func(target string) delay.Partitioner
 	// Controls makes replays obey the pauses and rate limits of their target topics. If it is nil, replays ignore both.

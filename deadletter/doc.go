@@ -41,6 +41,9 @@
 // transaction. It then completes step 3 from the checkpoints, before it sends anything or ends the replay.
 // If Kafka may have deleted a checkpoint, it stops the replay with a [RepeatError] instead.
 //
+// A restore or a failover of the store can undo step 3 of a replay that has ended. Other replays of that
+// partition are then refused while those incidents are open ([Request.Checkpoints]).
+//
 // A transaction covers a range of dead-letter offsets, so only within it can the sender merge identical
 // dead letters and restore a key's original order (replay_order.go). A [Plan] applies the same rules to the
 // transactions that it predicts, and warns of the rest.

@@ -95,13 +95,21 @@ func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
 func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	p, err := d.plan(ctx, &r)
 	if err == nil {
-		err = d.review(ctx, r, &p)
+		err = d.replayer.retry(ctx, isStatementTimeout, func(ctx context.Context) error { return d.review(ctx, r, &p) })
 	}
 	return p, err
 }
 
 // plan computes the dry run of a replay. If the request has an edit, plan also replaces r.Edit with its stored form, r.Sealed.
 func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
+	original := *r
+	return retryTimeouts(ctx, d.replayer, func() (Plan, error) {
+		*r = original // A failed attempt may have removed the edit.
+		return d.planOnce(ctx, r)
+	})
+}
+
+func (d *storeOperations) planOnce(ctx context.Context, r *Request) (Plan, error) {
 	differences, err := d.sealEdit(ctx, r)
 	if err != nil {
 		return Plan{}, err
@@ -130,6 +138,9 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 	}
 	if r.Max == 0 {
 		r.Deleted = nil // They take no other record's place, so let the replay note on each that it is lost.
+	}
+	if r.Checkpoints, err = d.replayer.readCheckpoints(ctx, p.Topics); err != nil {
+		return Replay{}, err
 	}
 	return d.replayer.Replay(ctx, r, watch)
 }
@@ -164,7 +175,7 @@ func (d *storeOperations) Replays(ctx context.Context, limit int) ([]Replay, err
 
 // ReplayOf implements Operations.
 func (d *storeOperations) ReplayOf(ctx context.Context, id string) (Replay, error) {
-	a, err := d.store.Replay(ctx, id)
+	a, err := d.replayer.lookUp(ctx, id)
 	return d.maskReplay(a), err
 }
 

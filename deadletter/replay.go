@@ -13,7 +13,6 @@ import (
 
 	"delay-scheduler/deadletter/internal/edit"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
 )
 
@@ -61,6 +60,9 @@ type Request struct {
 	Sealed *SealedEdit `json:"-"`
 	// Deleted lists the leading offsets of partitions that Kafka has deleted. Operations set it for a Selector.
 	Deleted []Extent `json:"-"`
+	// Checkpoints has Kafka's checkpoints by topic. Operations set it. A store refuses the replay if they show that it has lost
+	// an earlier replay's progress in one of the same partitions.
+	Checkpoints map[string][]Checkpoint `json:"-"`
 }
 
 // PrecheckHelp documents the protocol of Request.Precheck. Its value is part of the released API.
@@ -225,7 +227,7 @@ func (r *Replayer) Resume(ctx context.Context, id string, watch func(Replay)) (R
 }
 
 func (r *Replayer) resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error) {
-	a, err := r.journal.Replay(ctx, id)
+	a, err := r.lookUp(ctx, id)
 	switch {
 	case err != nil:
 		return Replay{}, err
@@ -235,13 +237,25 @@ func (r *Replayer) resume(ctx context.Context, id string, again bool, watch func
 	if err := r.permit(&a.Request); err != nil {
 		return a, err
 	}
-	if a, err = r.journal.Resume(ctx, id); err != nil {
+	if a, err = r.takeOver(ctx, id); err != nil {
 		return a, err
 	}
 	job := newReplayJob(r, a)
 	job.resumed = true
 	job.again = again
 	return job.run(ctx, watch)
+}
+
+func (r *Replayer) lookUp(ctx context.Context, id string) (Replay, error) {
+	return retryTimeouts(ctx, r, func() (Replay, error) { return r.journal.Replay(ctx, id) })
+}
+
+func (r *Replayer) takeOver(ctx context.Context, id string) (Replay, error) {
+	return retryTimeouts(ctx, r, func() (Replay, error) { return r.journal.Resume(ctx, id) })
+}
+
+func (r *Replayer) recent(ctx context.Context) ([]Replay, error) {
+	return retryTimeouts(ctx, r, func() ([]Replay, error) { return r.journal.Replays(ctx, recentReplays) })
 }
 
 const replayIDTime = "20060102-1504-"
@@ -267,12 +281,12 @@ func (r *Replayer) begin(ctx context.Context, id string, req Request) (Replay, e
 }
 
 func (r *Replayer) recoverCrashed(ctx context.Context) error {
-	all, err := r.journal.Replays(ctx, recentReplays)
+	all, err := r.recent(ctx)
 	for _, a := range all {
 		if a.State != ReplayRunning {
 			continue
 		}
-		owned, failed := r.journal.Resume(ctx, a.ID)
+		owned, failed := r.takeOver(ctx, a.ID)
 		if errors.Is(failed, ErrRunning) {
 			continue // The replay's process is still alive.
 		}
@@ -308,20 +322,6 @@ func (r *Replayer) recoverOne(ctx context.Context, a Replay) error {
 		why = ""
 	}
 	r.log.Info("recovered a replay whose process had died", zap.String("replay", a.ID), zap.String("state", string(state)))
-	_, err = job.recordEnd(ctx, state, why)
+	_, err = retryTimeouts(ctx, r, func() (Replay, error) { return job.recordEnd(ctx, state, why) })
 	return err
-}
-
-// retryStore repeats call while the store is unavailable, for at most ReplayerOptions.Patience.
-func (r *Replayer) retryStore(ctx context.Context, call func(context.Context) error) error {
-	began := time.Now()
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
-		err := call(ctx)
-		if !errors.Is(err, ErrUnavailable) || time.Since(began) > r.opts.Patience {
-			return err
-		}
-		if !wait.Sleep(ctx, backoff) {
-			return err
-		}
-	}
 }

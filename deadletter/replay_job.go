@@ -137,7 +137,7 @@ func (j *replayJob) sendAll(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := j.reload(ctx); err != nil {
+		if err := j.retryStore(ctx, j.reload); err != nil {
 			return err
 		}
 	}
@@ -203,6 +203,9 @@ func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 		return err
 	}
 	if err := j.checkSameStore(ctx, t, checkpoints); err != nil {
+		return err
+	}
+	if err := j.checkProgress(ctx, t.topic, checkpoints); err != nil {
 		return err
 	}
 	batches := make(chan *replayBatch) // Each loader keeps a full batch ready, so a buffer would only cost memory.

@@ -216,7 +216,11 @@ func (j *replayJob) checkSameStore(ctx context.Context, t topicShares, checkpoin
 		if log == nil || m.Replay == j.id {
 			continue
 		}
-		foreign, err := j.isForeign(ctx, *log, m)
+		var foreign bool
+		err := j.retryStore(ctx, func(ctx context.Context) (err error) {
+			foreign, err = j.isForeign(ctx, *log, m)
+			return err
+		})
 		if err != nil {
 			return err
 		}

@@ -154,10 +154,18 @@ func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit
 		if err := refuseInDoubt(ctx, t, id, stopped); err != nil {
 			return err
 		}
+		if err := refuseBehind(ctx, t, id, r.Checkpoints); err != nil {
+			return err
+		}
 	}
-	return skipItems(ctx, t, func(q *query) {
+	err = skipItems(ctx, t, func(q *query) {
 		q.add("t.replay in "+ids(stopped)+" and (t.log, t.off) in (select log, off from item where replay = ?)", id)
 	})
+	if err != nil || !r.Again {
+		return err
+	}
+	// Request.Again accepts duplicates only of its own selection, which the other replays have now skipped.
+	return refuseBehind(ctx, t, id, r.Checkpoints)
 }
 
 // takeItems stores which incidents a new replay will send. Dead letters that arrive later are never added.

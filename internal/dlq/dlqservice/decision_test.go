@@ -34,7 +34,12 @@ func newSharedStore(t *testing.T) *sharedStore {
 }
 
 func newSharedStoreOn(t *testing.T, b testkafka.Broker, origin string) *sharedStore {
-	x := &sharedStore{t: t, broker: b, config: settings(t, b.Addrs()...), file: filepath.Join(t.TempDir(), storeFile), origin: origin}
+	return newSharedStoreAt(t, b, origin, filepath.Join(t.TempDir(), storeFile))
+}
+
+// newSharedStoreAt takes the path of an SQLite file, or a PostgreSQL URL.
+func newSharedStoreAt(t *testing.T, b testkafka.Broker, origin, file string) *sharedStore {
+	x := &sharedStore{t: t, broker: b, config: settings(t, b.Addrs()...), file: file, origin: origin}
 	b.CreateTopic(origin, 1, nil)
 	b.CreateTopic(origin+"-dlq", 1, nil)
 	s := x.open(0)
@@ -106,7 +111,7 @@ func (x *sharedStore) resume(d deadletter.Operations, id string) deadletter.Repl
 func (x *sharedStore) discard(d deadletter.Operations, offsets ...int64) (int64, error) {
 	c := deadletter.Change{Action: deadletter.Discard}
 	for _, at := range offsets {
-		c.Filter.Positions = append(c.Filter.Positions, delay.Position{Topic: "orders-dlq", Offset: at})
+		c.Filter.Positions = append(c.Filter.Positions, delay.Position{Topic: x.origin + "-dlq", Offset: at})
 	}
 	changed, err := d.Change(x.t.Context(), c)
 	return changed.Incidents, err

@@ -48,6 +48,10 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 			options: kafka.ProducerOptions{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
 		},
+		Checkpoints: func(ctx context.Context, topic string) ([]deadletter.Checkpoint, error) {
+			// Do not wait for the open transaction of a running or killed replay.
+			return checkpointReader{clients.admin, group, topic}.read(ctx, clients.admin.LastCommitted)
+		},
 		Partitioner: rules.PartitionerFor,
 		Controls:    controls{service},
 		Close: func() {
@@ -89,7 +93,7 @@ func (o replayProducers) Open(topic string) (deadletter.Producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &replayProducer{transactor: x, admin: o.admin, group: o.group, topic: topic}, nil
+	return &replayProducer{transactor: x, checkpointReader: checkpointReader{o.admin, o.group, topic}}, nil
 }
 
 // KeptFor implements deadletter.CheckpointRetention.
@@ -108,9 +112,8 @@ func (o replayProducers) KeptFor(ctx context.Context) (time.Duration, error) {
 }
 
 type replayProducer struct {
-	transactor   *kafka.Transactor
-	admin        *kafka.Admin
-	group, topic string
+	checkpointReader
+	transactor *kafka.Transactor
 }
 
 // Own implements deadletter.Producer.
@@ -118,7 +121,19 @@ func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, erro
 	if err := o.transactor.Own(ctx); err != nil {
 		return nil, replayError(err)
 	}
-	stored, err := o.admin.Committed(ctx, o.group, o.topic)
+	return o.read(ctx, o.admin.Committed)
+}
+
+// checkpointReader reads the replay checkpoints of one topic.
+type checkpointReader struct {
+	admin        *kafka.Admin
+	group, topic string
+}
+
+type offsetFetch func(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
+
+func (o checkpointReader) read(ctx context.Context, fetch offsetFetch) ([]deadletter.Checkpoint, error) {
+	stored, err := fetch(ctx, o.group, o.topic)
 	if errors.Is(err, kafka.ErrUnknownTopic) {
 		return nil, nil // The checkpoints were deleted with the topic.
 	}
@@ -139,7 +154,7 @@ func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, erro
 }
 
 // missingACL says why the checkpoints may not be read. Describe would allow that, but a replay also commits them.
-func (o *replayProducer) missingACL(ctx context.Context) error {
+func (o checkpointReader) missingACL(ctx context.Context) error {
 	if err := inspect.RequireVisible(ctx, o.admin, []string{o.topic}, nil); err != nil {
 		return err
 	}

@@ -1,0 +1,44 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"delay-scheduler/internal/base/wait"
+)
+
+// retry repeats call while its error is retriable, for at most ReplayerOptions.Patience.
+func (r *Replayer) retry(ctx context.Context, retriable func(error) bool, call func(context.Context) error) error {
+	began := time.Now()
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
+		err := call(ctx)
+		if err == nil || !retriable(err) {
+			return err
+		}
+		if time.Since(began) > r.opts.Patience || !wait.Sleep(ctx, backoff) {
+			return err
+		}
+	}
+}
+
+// retryStore repeats call while the store is unavailable or its statements time out.
+func (r *Replayer) retryStore(ctx context.Context, call func(context.Context) error) error {
+	return r.retry(ctx, func(err error) bool { return errors.Is(err, ErrUnavailable) || isStatementTimeout(err) }, call)
+}
+
+// retryTimeouts repeats call while the store's statements time out. It is for the calls before a replay runs, which wait for a
+// lock but report an outage at once.
+func retryTimeouts[T any](ctx context.Context, r *Replayer, call func() (T, error)) (result T, err error) {
+	err = r.retry(ctx, isStatementTimeout, func(context.Context) (err error) {
+		result, err = call()
+		return err
+	})
+	return result, err
+}
+
+// isStatementTimeout reports whether the database cancelled a statement, and so wrote nothing. That is not ErrUnavailable,
+// because ingest must split a write that takes too long, and would instead repeat it forever.
+func isStatementTimeout(err error) bool {
+	return errors.As(err, new(interface{ StatementTimeout() }))
+}
