@@ -90,7 +90,7 @@ func TestStoreLeavesNoSessionStateInPgBouncer(t *testing.T) {
 	for range 4 {
 		var left int
 		require.NoError(t, other.QueryRow(t.Context(), `select (select count(*) from pg_prepared_statements)
-			+ (select count(*) from pg_settings where name in ('search_path', 'lock_timeout', 'idle_in_transaction_session_timeout') and source = 'session')
+			+ (select count(*) from pg_settings where name ~ '^search_path$|_timeout$|^tcp_' and source = 'session')
 			+ (select count(*) from pg_locks where locktype = 'advisory' and pid = pg_backend_pid())`).Scan(&left))
 		require.Zero(t, left)
 	}

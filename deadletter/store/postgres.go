@@ -64,19 +64,24 @@ func (p *postgres) migrations() migrations {
 	return migrations{database.DialectPostgres, "migrations/postgres"}
 }
 
+// lockForWriting takes the write lock, and makes the server end the transaction after 30 s of silence. Otherwise a writer whose
+// machine has died would keep the lock for hours. The TCP settings cover a death inside a statement, which does not count as
+// idle. Servers before version 12 have no tcp_user_timeout.
+const lockForWriting = `select set_config('lock_timeout', $1, true),
+	set_config('idle_in_transaction_session_timeout', '30s', true),
+	set_config('tcp_keepalives_idle', '10s', true),
+	set_config('tcp_keepalives_interval', '5s', true),
+	case when current_setting('tcp_user_timeout', true) is not null then set_config('tcp_user_timeout', '30s', true) end,
+	pg_advisory_xact_lock(hashtext('delay-scheduler'), hashtext(current_schema()))`
+
 // begin starts a write transaction under an advisory lock, so that there is one writer at a time, as in
 // SQLite. Counts therefore cannot race, and there are no deadlocks.
-//
-// The server ends the transaction if it is idle for 30 s. Otherwise a writer whose machine has died would keep the lock until
-// TCP gives up, which can take hours.
 func (p *postgres) begin(ctx context.Context, db *sql.DB, _ time.Duration) (*sql.Tx, error) {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	_, err = tx.ExecContext(ctx, "select set_config('lock_timeout', $1, true), set_config('idle_in_transaction_session_timeout', '30s', true),"+
-		" pg_advisory_xact_lock(hashtext('delay-scheduler'), hashtext(current_schema()))",
-		fmt.Sprintf("%dms", p.patience.Milliseconds()))
+	_, err = tx.ExecContext(ctx, lockForWriting, fmt.Sprintf("%dms", p.patience.Milliseconds()))
 	if err != nil {
 		_ = tx.Rollback() // Ignore this error: err says what went wrong.
 		return nil, err
