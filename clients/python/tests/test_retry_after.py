@@ -1,5 +1,6 @@
 import asyncio
 import pickle
+from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
@@ -31,6 +32,11 @@ class OwnUnitError(TemporaryError):
     retry_after = 120
 
 
+class OwnInitError(TemporaryError):
+    def __init__(self) -> None:
+        self.status = 503
+
+
 @pytest.mark.parametrize("values", [[b"a"], [b"a", b"b"]])
 @pytest.mark.parametrize(
     ("error", "calls", "topic", "delay"),
@@ -42,6 +48,7 @@ class OwnUnitError(TemporaryError):
         (TemporaryError(retry_after=timedelta.min), 2, RETRY, None),
         (limited(0), 2, RETRY, None),
         (OwnUnitError(), 2, RETRY, None),
+        (OwnInitError(), 2, RETRY, None),
         (caused(RuntimeError()), 2, RETRY, None),
         (caused(PermanentError(), limited()), None, DLQ, None),
     ],
@@ -100,3 +107,44 @@ def test_one_record_does_not_use_up_retries_of_its_batch(kafka: Kafka) -> None:
 def test_delay_needs_unit() -> None:
     with pytest.raises(TypeError, match="retry_after 120 has no unit"):
         TemporaryError(retry_after=120)
+
+
+def test_delay_defaults_to_none() -> None:
+    assert TemporaryError("x").retry_after is None
+    assert OwnInitError().retry_after is None
+    assert not hasattr(TemporaryError("x"), "retry_later")
+
+
+@pytest.mark.parametrize("slots", [False, True])
+def test_dataclass_may_require_its_own_retry_after(kafka: Kafka, slots: bool) -> None:
+    @dataclass(slots=slots)
+    class LimitedError(TemporaryError):
+        retry_after: int
+        provider: str
+
+    def handle(_: Record) -> None:
+        raise LimitedError(120, "bank")
+
+    assert LimitedError(120, "bank").retry_after == 120
+    kafka.add(b"a")
+    kafka.run(consumer(), handle)
+    assert delays(kafka) == [(RETRY, None)]
+
+
+def test_default_hides_no_attribute_of_another_base() -> None:
+    class ProviderError(Exception):
+        @property
+        def retry_after(self) -> int:
+            return 120
+
+        def __getattr__(self, name: str) -> int:
+            if name == "status":
+                return 429
+            raise AttributeError(name)
+
+    class LimitedError(TemporaryError, ProviderError):
+        pass
+
+    assert LimitedError().retry_after == 120
+    assert LimitedError().status == 429
+    assert OwnUnitError().retry_after == 120

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from concurrent.futures import CancelledError
 from datetime import timedelta
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from confluent_kafka import KafkaError
 
@@ -27,7 +27,8 @@ class TemporaryError(Exception):
     Zero or less leaves the time to the retry policy.
     """
 
-    retry_after: timedelta | None = None
+    # A value here would become the default of a dataclass's field, and hide the attribute of another base class.
+    retry_after: timedelta | None
 
     def __init__(self, *args: object, retry_after: timedelta | None = None, **kwargs: object) -> None:
         super().__init__(*args, **kwargs)  # A subclass may have another base that takes keywords.
@@ -36,6 +37,18 @@ class TemporaryError(Exception):
         if not isinstance(retry_after, timedelta):
             raise TypeError(f"retry_after {retry_after!r} has no unit: pass a datetime.timedelta")
         self.retry_after = retry_after
+
+    if not TYPE_CHECKING:  # A type checker would accept every attribute.
+
+        def __getattr__(self, name: str) -> object:
+            """Default retry_after to None, also in a subclass that skips __init__."""
+            inherited = getattr(super(), "__getattr__", super().__getattribute__)
+            try:
+                return inherited(name)
+            except AttributeError:
+                if name == "retry_after":
+                    return None
+                raise
 
 
 class PermanentError(Exception):
