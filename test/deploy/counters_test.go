@@ -142,6 +142,8 @@ func selected(t *testing.T, f *dto.MetricFamily, v *parser.VectorSelector) map[s
 type ruleTest struct {
 	Series []map[string]string `json:"input_series"`
 	Checks []map[string]any    `json:"promql_expr_test"`
+
+	interval string // between samples; default: 1m
 }
 
 func (r *ruleTest) series(metric, values string, selectors ...string) {
@@ -196,7 +198,7 @@ func (r *ruleTest) run(t *testing.T) {
 	rules, err := filepath.Abs(filepath.Join(root, "deploy/prometheus/alerts.yaml"))
 	require.NoError(t, err)
 	text, err := yaml.Marshal(map[string]any{"rule_files": []string{rules}, "evaluation_interval": "1m", "tests": []map[string]any{
-		{"interval": "1m", "input_series": r.Series, "promql_expr_test": r.Checks},
+		{"interval": cmp.Or(r.interval, "1m"), "input_series": r.Series, "promql_expr_test": r.Checks},
 	}})
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "test.yaml")

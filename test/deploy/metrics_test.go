@@ -74,7 +74,21 @@ type panel struct {
 	ID          int
 	Title, Type string
 	Description string
-	Targets     []struct{ Expr, LegendFormat string }
+	Targets     []struct {
+		Expr, LegendFormat string
+		Instant            bool
+	}
+	FieldConfig struct {
+		Defaults struct {
+			Mappings   json.RawMessage
+			Thresholds struct{ Steps []threshold }
+		}
+	}
+}
+
+type threshold struct {
+	Color string
+	Value float64
 }
 
 func panels(t *testing.T) []panel {
