@@ -122,11 +122,14 @@ func (d *delivery) withMiss(e Event) Event {
 	return e
 }
 
-// cancelExplainsMiss reports whether a named record was cancelled or replaced before its due time, and the target agrees.
-// A record without a name is still sent if it is read before its cancel, and a miss does not prove otherwise.
+// cancelExplainsMiss reports whether a record was cancelled or replaced before its due time, and the target agrees.
+// A record without a name is still sent if it is read before its cancel. So it must also be complete, and the target must be
+// unable to have expired it.
 func (r *keyRecord) cancelExplainsMiss() bool {
 	if r.status.endedBy.IsZero() || !r.delivery.missed() {
 		return false
 	}
-	return r.entry.is(named) && r.ender.written < r.entry.due
+	timely := r.ender.written < r.entry.due
+	neverArrived := r.entry.is(done) && !r.delivery.mayHaveExpired()
+	return timely && (r.entry.is(named) || neverArrived)
 }

@@ -152,7 +152,9 @@ func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Targ
 	case r.cancelledInTime():
 		return []Event{r.cancellation()}
 	case r.cancelExplainsMiss():
-		return []Event{r.delivery.withMiss(r.cancellation())}
+		e := r.delivery.withMiss(r.cancellation())
+		e.Detail += "; this rests on the search"
+		return []Event{e}
 	}
 	return []Event{r.delivery.qualify(k.unprovenOutcome(r))}
 }

@@ -166,26 +166,48 @@ func TestTargetSettlesCancelsWithProducerTimestamps(t *testing.T) {
 	require.Contains(t, h.Summary, "1 earlier not verified (orders is compacted)")
 }
 
-func TestMissSettlesOnlyTimelyCancelOfNamedRecord(t *testing.T) {
+func TestMissSettlesOnlyTimelyCancel(t *testing.T) {
 	for name, c := range map[string]struct {
 		name              string
 		after             time.Duration
 		kind, afterExpiry string
 	}{
-		"timely":  {"close", 5 * time.Minute, "cancelled", "^cancelled$"},
-		"late":    {"close", 0, "unknown", "^unknown, not verified"},
-		"no name": {"", 5 * time.Minute, "unknown", "^unknown, not verified"},
+		"timely":          {"close", 5 * time.Minute, "cancelled", "^cancelled$"},
+		"late":            {"close", 0, "unknown", "^unknown, not verified"},
+		"timely, no name": {"", 5 * time.Minute, "cancelled", "^unknown, not verified"},
+		"late, no name":   {"", 0, "unknown", "^unknown, not verified"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newTargetFixture(t)
 			f.produce(spaced(f.timer(c.name, c.after), f.controlOf(0))...)
 			f.completeBelow(2)
-			require.Equal(t, c.kind, f.expect(HistoryQuery{}, "scheduled "+c.kind, "").Summary)
+			h := f.expect(HistoryQuery{}, "scheduled "+c.kind, "")
+			require.Equal(t, c.kind, h.Summary)
+			require.Equal(t, c.kind == "cancelled", strings.Contains(h.Events[1].Detail, "this rests on the search"), h.Events[1].Detail)
 			f.expireBeforeOlder()
-			require.Regexp(t, c.afterExpiry, f.expect(HistoryQuery{}, "scheduled "+c.kind, "").Summary)
+			h, err := f.History(t.Context(), HistoryQuery{Filter: Filter{Key: []byte("k")}}, f.lookups, nil)
+			require.NoError(t, err)
+			require.Regexp(t, c.afterExpiry, h.Summary)
 		})
 	}
+}
+
+func TestTimelyCancelOfUnnamedRecordNeedsCommitAndMiss(t *testing.T) {
+	f := newTargetFixture(t)
+	records := spaced(f.timer("", 5*time.Minute), f.controlOf(0))
+	f.produce(records...)
+	f.completeBelow(0)
+	f.expect(HistoryQuery{}, "scheduled unknown", "") // A scheduler may still send it.
+
+	f.completeBelow(2)
+	f.expect(HistoryQuery{}, "scheduled cancelled", "")
+
+	testkafka.SetTopicConfig(t, f.b, "orders", "cleanup.policy", "compact")
+	f.expect(HistoryQuery{}, "scheduled unknown", "")
+
+	f.produce(f.forwarded(records[0], 0))
+	f.expect(HistoryQuery{}, "scheduled sent", "")
 }
 
 func TestHistoryTellsWhichHeldAndDroppedRecordsWereSent(t *testing.T) {
