@@ -101,10 +101,11 @@ type Plan struct {
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 	Miss        *Miss `json:"miss,omitempty"` // why a filter with a key, a name or a delay-id matched nothing
 
-	last     *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
-	expiring int64 // how many of the matched records expire before their new due time
-	change   Change
-	scans    []scan // lets Apply find the same records again
+	last      *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
+	expiring  int64 // how many of the matched records expire before their new due time
+	unchecked int64 // how many are postponed although their scheduler may have another max_delay
+	change    Change
+	scans     []scan // lets Apply find the same records again
 
 	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
 }
@@ -202,11 +203,19 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		plan.Miss = s.explainMiss(ctx, &c.Filter)
 	}
 	plan.Basis = snap.describe()
-	if plan.expiring > 0 {
-		plan.Basis.Notes = append(plan.Basis.Notes, fmt.Sprintf(
-			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", plan.expiring, plan.Matched))
-	}
+	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings()...)
 	return plan, nil
+}
+
+func (p *Plan) warnings() (notes []string) {
+	if p.expiring > 0 {
+		notes = append(notes, fmt.Sprintf(
+			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", p.expiring, p.Matched))
+	}
+	if p.unchecked > 0 {
+		notes = append(notes, maxDelayNote(p.unchecked, p.Matched))
+	}
+	return notes
 }
 
 func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan, error) {
@@ -224,10 +233,18 @@ func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan,
 func (p *Plan) count(w *matchSet) {
 	for _, e := range w.entries {
 		if !e.is(notPending) {
-			p.Matched++
-			p.Unnamed += one(!e.is(named))
-			p.expiring += one(e.is(expiresFirst))
+			p.add(w.p, e)
 		}
+	}
+}
+
+func (p *Plan) add(in *Partition, e entry) {
+	p.Matched++
+	p.Unnamed += one(!e.is(named))
+	p.expiring += one(e.is(expiresFirst))
+	staysUnchanged := e.is(held | refused | otherRules | expiresFirst)
+	if !staysUnchanged && p.change.postpones(e.due) {
+		p.unchecked += one(in.hasOtherRefusals(in.set))
 	}
 }
 
@@ -238,13 +255,13 @@ func (p *Plan) limitTo(first []match) {
 	partitions := map[*Partition]bool{}
 	p.last = &last
 	p.BeyondLimit = p.Matched - int64(len(first))
-	p.Matched = int64(len(first))
+	p.Matched = 0
 	p.Unnamed = 0
 	p.expiring = 0
+	p.unchecked = 0
 	for _, m := range first {
 		partitions[m.p] = true
-		p.Unnamed += one(!m.is(named))
-		p.expiring += one(m.is(expiresFirst))
+		p.add(m.p, m.entry)
 	}
 	p.scans = slices.DeleteFunc(p.scans, func(sc scan) bool { return !partitions[sc.p] })
 	for i := range p.scans {

@@ -62,7 +62,7 @@ func (c *changer) replaceBatch(ctx context.Context, batch []entry, records map[i
 	}
 	for _, m := range moves {
 		m.result.Replaced = !m.result.NewDue.IsZero()
-		c.record(m.result, true)
+		c.recordNewDue(m.result)
 	}
 	return err
 }

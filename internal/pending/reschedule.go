@@ -174,7 +174,7 @@ func (c *changer) copyBatch(ctx context.Context, batch []entry, records map[int6
 			r.Detail = written[i].omitted
 		}
 		c.w.end(e.offset, ending{offset: written[i].Offset, carried: true})
-		c.record(r, true)
+		c.recordNewDue(r)
 	}
 	return rejected, err
 }
@@ -198,7 +198,7 @@ func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) 
 		case c.DryRun:
 			r := c.result(e, WouldChange, "")
 			r.NewDue = safejson.Time(due)
-			c.record(r, true)
+			c.recordNewDue(r)
 		default:
 			todo = append(todo, e)
 			copies = append(copies, out)

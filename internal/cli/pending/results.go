@@ -65,7 +65,7 @@ func describe(r *pending.Result) string {
 	switch {
 	case r.Detail == "" && r.NewDue.IsZero() && !r.Requested.IsZero():
 		return "copied from " + r.Requested.String()
-	case r.Detail != "", r.NewDue.IsZero():
+	case !r.Outcome.Succeeded(), r.NewDue.IsZero():
 		return r.Detail
 	}
 	text := "due " + terminal.When(r.NewDue, wall.Now())
@@ -74,6 +74,9 @@ func describe(r *pending.Result) string {
 	}
 	if r.Replaced {
 		text += ", with a new delay-id"
+	}
+	if r.Detail != "" {
+		text += "; " + r.Detail
 	}
 	return text
 }
