@@ -112,6 +112,26 @@ func (v version) compileJava(t *testing.T, classpath string) string {
 	return jar.Name()
 }
 
+// A new component breaks users' record patterns, but japicmp accepts it if the old constructor stays.
+func TestAPIKeepsComponentsOfJavaRecords(t *testing.T) {
+	eachRelease(t, since("0.7.0"), func(t *testing.T, release version) {
+		records := func(v version) (all []string) {
+			for _, path := range v.javaSources(t) {
+				source := strings.Join(strings.Fields(v.file(t, path)), " ")
+				source = strings.ReplaceAll(source, "( ", "(")
+				all = append(all, submatches(`(?:public|protected) (?:\w+ )*record (\w+[<(][^{]*\))`, source, filepath.Base(path)+": ")...)
+			}
+			return all
+		}
+		was := records(release)
+		require.Subset(t, was, []string{
+			"Failure.java: Failure(String type, String message, String stack, Instant time, Duration retryAfter)",
+			"Step.java: Blocked(String subject, String reason)",
+		}, "the sources were not parsed")
+		requireKept(t, was, records(current))
+	})
+}
+
 // The starter reads its properties by name and has no configuration metadata, so the names are compared in the source.
 func TestAPIKeepsStarterPropertiesAndMavenArtifacts(t *testing.T) {
 	eachRelease(t, since("0.3.0"), func(t *testing.T, release version) {
