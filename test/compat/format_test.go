@@ -17,6 +17,11 @@ import (
 // cancelAt appends a control record for a record that has been produced.
 func (d *deployment) cancelAt(victim *kgo.Record) {
 	d.t.Helper()
+	d.produce(d.controlFor(victim))
+}
+
+func (d *deployment) controlFor(victim *kgo.Record) *kgo.Record {
+	d.t.Helper()
 	topics, err := testkafka.Admin(d.t, d.broker).ListTopics(d.t.Context(), victim.Topic)
 	require.NoError(d.t, err)
 	control := delay.Control{
@@ -24,7 +29,7 @@ func (d *deployment) cancelAt(victim *kgo.Record) {
 		Partition: victim.Partition, Offsets: []int64{victim.Offset},
 	}
 	out := control.Record()
-	d.produce(d.record("-delay", int(victim.Partition), string(out.Value), string(out.Headers[0].Key), string(out.Headers[0].Value)))
+	return d.record("-delay", int(victim.Partition), string(out.Value), string(out.Headers[0].Key), string(out.Headers[0].Value))
 }
 
 // pendingIn writes a record to each partition that is not due during the test.

@@ -5,6 +5,7 @@ package compat
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -28,6 +29,8 @@ var operations = []operation{
 	{"target loses records", targetLosesRecords, `sent: history of payment: sent`},
 	{"restart with refusals queued", restartWithRefusalsQueued, `restarted: orders-dlq has malformed #1`},
 	{"lower max_delay", lowerMaxDelay, `restarted: pending list has long #1: \w+ for 50 days`},
+	{"postpone before max_delay is raised", postponeBeforeRollout, `rolled out: pending list has within #1: \w+ for 3 days`},
+	{"cancel before the due time", cancelBeforeDueTime, `overdue: history of cancelled: cancelled`},
 	{"wrong file rolled back", rollBackWrongFile, `rolled back: orders has timer #1`},
 	{"new topic beside another group", newTopicBesideAnotherGroup, `created: orders has payment #1`},
 	{"another group starts later", anotherGroupStartsLater, `both ran: orders has after #1`},
@@ -126,6 +129,50 @@ func lowerMaxDelay(d *deployment, tr *transcript) {
 	tr.addf(d, "restarted: the lowest safe retention is %d days", retention.LowestSafe/day.Milliseconds())
 	s.stop()
 	tr.observe(d, "restarted", "short", "long", "new", "due")
+}
+
+func postponeBeforeRollout(d *deployment, tr *transcript) {
+	running := d.withSetting("max_delay: 5d")
+	raised := d.withSetting("max_delay: 60d")
+	postpone := func(key, by string) {
+		out := raised.cli(tr.version, "pending", "reschedule", "--key", key, "--delay", by, "--yes", "--timeout", timeout.String())
+		preview, result, _ := strings.Cut(out, "OUTCOME")
+		tr.addf(d, "postponed %s: the preview warns: %t, the result: %t", key, strings.Contains(preview, "max_delay"), strings.Contains(result, "max_delay"))
+	}
+	d.produce(d.delayed(0, "due", 0), d.delayed(0, "within", day), d.delayed(0, "beyond", day), d.delayed(0, "afterwards", day))
+	s := running.start(tr.version, "run")
+	d.awaitIdle(s)
+	d.awaitCommitted(d.name, 1)
+	postpone("within", "3d")
+	postpone("beyond", "50d")
+	d.finish(s)
+
+	tr.run(raised)
+	s = raised.start(tr.version, "run")
+	d.awaitIdle(s)
+	postpone("afterwards", "50d")
+	d.finish(s)
+	tr.addPending(raised, "rolled out")
+}
+
+// The records are backdated, and a pause keeps the timer pending until its cancel is read.
+func cancelBeforeDueTime(d *deployment, tr *transcript) {
+	d.cli(tr.version, "targets", "pause", d.name)
+	timer := d.delayed(0, "cancelled", 5*time.Minute)
+	timer.Timestamp = time.Now().Add(-10 * time.Minute)
+	d.produce(timer)
+	cancel := d.controlFor(timer)
+	cancel.Timestamp = timer.Timestamp.Add(time.Minute)
+	d.produce(cancel)
+	for range 8 { // A commit keeps a cancel's outcome for a minute, or until this many more have come.
+		d.cancelAt(timer)
+	}
+	tr.run(d)
+
+	d.cli(tr.version, "targets", "resume", d.name)
+	d.produce(d.delayed(0, "after", 0))
+	tr.run(d)
+	tr.observe(d, "overdue", "cancelled", "after")
 }
 
 func rollBackWrongFile(d *deployment, tr *transcript) {
