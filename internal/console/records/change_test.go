@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -134,5 +135,23 @@ func TestSlowCancelShowsProgressAndCanBeStopped(t *testing.T) {
 		require.Equal(t, progress.URL, c.Partial(progress.URL).Header.Get("HX-Redirect"))
 		require.Contains(t, c.Get(progress.URL).Text(), "1 of 2 records was cancelled. 1 record was not attempted. The change stopped early. An operator stopped it")
 		require.Equal(t, http.StatusNotFound, c.Get("pending-progress?id=other").Status)
+	})
+}
+
+// warning reschedules a record with a warning.
+type warning struct{ slow }
+
+func (warning) Apply(_ context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
+	report(pending.Result{Outcome: pending.Rescheduled, NewDue: time.Date(2040, 1, 2, 3, 4, 5, 0, time.UTC), Detail: "mind max_delay"})
+	return pending.Summary{Matched: 1, Outcomes: map[pending.Outcome]int64{pending.Rescheduled: 1}}, nil
+}
+
+func TestResultShowsNewDueTimeAndWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		service := pendingservice.New(config.Default(), zap.NewNop())
+		service.OpenPending = func(*zap.Logger) (pendingservice.Pending, error) { return warning{}, nil }
+		c := webtest.Operator(t, Routes(service, noMember))
+		result := c.Submit(c.Partial("pending-change?action=reschedule&matching=1&due=2h"), "pending-change", nil)
+		require.Regexp(t, `due 2040-01-02.*; mind max_delay`, result.Text())
 	})
 }
