@@ -75,7 +75,7 @@ func TestRefusedRecordsStayQueuedAfterUpgradeAndRollback(t *testing.T) {
 		d := deploy(t, 1, "").withSetting("max_delay: 5d")
 		d.broker.DeleteTopic(d.name + "-dlq")
 		d.produce(d.delayed(0, "timer", day))
-		refused := d.produce(d.delayed(0, "too-long", tooLong))
+		refused := d.produce(d.delayed(0, "too-long", tooLong), d.delayed(0, "never-deferred", 500*day))
 		s := d.start(from, "run")
 		s.awaitProgress("exact")
 		want := d.deliver(nil, "before", 1)
@@ -86,6 +86,13 @@ func TestRefusedRecordsStayQueuedAfterUpgradeAndRollback(t *testing.T) {
 
 		d.broker.CreateTopic(d.name+"-dlq", 1, nil)
 		s = d.start(to, "run")
+		if !to.since("0.7.0") { // 0.6.0 defers a queued refusal at any restart. The next upgrade dead-letters it.
+			d.requireDelivered(d.name+"-dlq", []string{"never-deferred"})
+			want = d.deliver(want, "rolled-back", 1)
+			s.awaitUnheld(2)
+			s.stop()
+			s = d.start(from, "run")
+		}
 		d.requireDelivered(d.name+"-dlq", refused)
 		d.deliver(want, "after", 1)
 		s.awaitUnheld(1)
