@@ -94,6 +94,9 @@ func (o DevOptions) Config() (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.TestClock {
+		c.Forward.Precision = time.Millisecond // Otherwise a step of exactly a record's delay could end before the record is sent.
+	}
 	stepsTransact := o.TestClock && c.ExactlyOnce()
 	if _, set := o.Set["transaction.interval"]; stepsTransact && !set {
 		c.Transaction.Interval = time.Millisecond // A step waits for a transaction at each due time.

@@ -30,7 +30,7 @@ func printDevJSON(out io.Writer, d *app.Dev) {
 func printDevFileNotes(c *cobra.Command, o app.DevOptions, cfg *config.Config) {
 	note := fmt.Sprintf("left out of %s: %s", o.File.Path(), cmp.Or(strings.Join(o.File.LeftOut(), ", "), "nothing"))
 	if o.TestClock {
-		note += "; the test clock turns retry jitter off"
+		note += "; the test clock turns retry jitter off and sets forward.precision to 1ms"
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "note:", terminal.Escape(note))
 	command.Warn(c, cfg.Warnings()...)

@@ -41,7 +41,7 @@ targets: {limits: [{topics: [mail, "sms-*"], rate: 1/h}]}
 `, production.Listener.Addr(), store)))
 
 	require.Contains(t, d.Output(), "scheduler.yaml: dead_letters.alerts, dead_letters.data_dir, dead_letters.server, dead_letters.store, "+
-		"http, kafka.brokers, kafka.properties_file, kafka.sasl, schema_registry; the test clock turns retry jitter off\n")
+		"http, kafka.brokers, kafka.properties_file, kafka.sasl, schema_registry; the test clock turns retry jitter off and sets forward.precision to 1ms\n")
 	require.Contains(t, d.Output(), "the schedules in orders-schedule will not run")
 	topics, err := kadm.NewClient(d.client()).ListTopics(t.Context())
 	require.NoError(t, err)
@@ -74,5 +74,14 @@ func TestFileWithOnlyPatternsRunsSchedules(t *testing.T) {
 			d.produce(daily)
 			require.Equal(t, 7, d.advance("7d")["orders"])
 		})
+	}
+}
+
+func TestStepOfExactlyTheDelaySendsTheRecordAtAnyPrecision(t *testing.T) {
+	t.Parallel()
+	d := start(t, "-c", configFile(t, "forward: {precision: 250ms}"))
+	for range 5 { // One step could pass a multiple of the precision by chance.
+		d.produce(delayed(0, "close", 30*time.Minute))
+		require.Equal(t, map[string]int{"orders": 1}, d.advance("30m"))
 	}
 }
