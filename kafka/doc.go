@@ -1,7 +1,7 @@
 // Package kafka connects the scheduler and Go services to Kafka. Services need only
-// [NewRetryConsumer]. Outside tests and benchmarks, only this directory imports sarama.
+// [NewDelayProducer] and [NewRetryConsumer]. Outside tests and benchmarks, only this directory imports sarama.
 //
-// [Admin], [BrokerClock], [Writer] and [RetryConsumer] are implemented here. The other types
+// [Admin], [BrokerClock], [Writer], [DelayProducer] and [RetryConsumer] are implemented here. The other types
 // forward to a package under internal, whose package comment explains the design:
 //
 //	connection  Options, Security, Client

@@ -24,7 +24,8 @@
 // # Failures
 //
 // A batch that is certainly unwritten fails after the retry timeout (Options.Patience). Later records for its partition then
-// fail at once until Resolve is called, so that they cannot overtake the failed ones.
+// fail at once until Resolve is called, so that they cannot overtake the failed ones. A SyncProducer instead produces a
+// failed record again until its caller's deadline, and then withdraws it (withdraw.go).
 //
 // A batch is "in doubt", or "ambiguous", if the broker may have written it without confirming that. Such a batch is resent
 // with the same sequence number until the outcome is known.

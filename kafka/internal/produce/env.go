@@ -25,6 +25,8 @@ type loopEnv struct {
 	metadata    *metadataFetcher
 	throttling  *connection.Throttling
 	transaction *loopTxn // nil unless the producer is transactional
+	// synchronous means that each caller waits for its record, so none can overtake a failed one of the same caller.
+	synchronous bool
 
 	ctx  context.Context //nolint:containedctx // for background requests; stop cancels it
 	stop context.CancelFunc
@@ -47,6 +49,14 @@ func (e *loopEnv) refreshMetadata(t *topicState, now time.Time) {
 		t.requestedAt = now
 		e.metadata.refresh(t.name)
 	}
+}
+
+// failFastAfter returns how a topic or partition treats new records after a failure.
+func (e *loopEnv) failFastAfter(err *forward.Error, now time.Time) failFast {
+	if e.synchronous {
+		return failFast{}
+	}
+	return failFast{err: err, until: now.Add(failFastFor)}
 }
 
 func (e *loopEnv) anyThrottled(now time.Time) bool { return len(e.throttling.Troubles(now)) > 0 }

@@ -284,7 +284,7 @@ func (ps *partitionScheduler) failUnsent(p *partitionState, err *forward.Error, 
 
 // startFailFast makes the partition reject new records, and logs that n records have failed.
 func (ps *partitionScheduler) startFailFast(p *partitionState, n int, err *forward.Error, now time.Time) {
-	p.failFast = failFast{err: err, until: now.Add(failFastFor)}
+	p.failFast = ps.failFastAfter(err, now)
 	if n > 0 {
 		ps.metrics.returned.Add(float64(n))
 		ps.log.Info("produce failed: records were not written", zap.String("topic", p.topic.name), zap.Int32("partition", p.index),

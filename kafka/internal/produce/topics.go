@@ -162,7 +162,7 @@ func (tt *topicTable) handleAbsent(t *topicState, err *forward.Error, now time.T
 
 // failTopic fails a topic's records that are certainly unwritten, and rejects new ones for a while.
 func (tt *topicTable) failTopic(t *topicState, err *forward.Error, now time.Time) {
-	t.failFast = failFast{err: err, until: now.Add(failFastFor)}
+	t.failFast = tt.failFastAfter(err, now)
 	tt.acks.failUnassigned(t, err)
 	for _, p := range t.parts {
 		if p.allUnwritten() {
@@ -194,7 +194,7 @@ func (tt *topicTable) scanTopic(t *topicState, now time.Time) {
 		if err == nil {
 			err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: no answer yet", t.name)}
 		}
-		t.failFast = failFast{err: err, until: now.Add(failFastFor)}
+		t.failFast = tt.failFastAfter(err, now)
 		tt.acks.failUnassigned(t, err)
 	}
 }

@@ -1,0 +1,96 @@
+package kafka
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/schedules/spec"
+)
+
+// Schedule sends Value to a target repeatedly, with Name as the key. Set Name, and either Cron or Every.
+// Its methods are for a service with its own client, like those of [Delayed].
+type Schedule struct {
+	Name  string
+	Value []byte
+	// Cron has five fields, six with leading seconds, or a descriptor such as @daily.
+	Cron string
+	// Every is an interval of at least a second.
+	Every time.Duration
+	// Zone is an IANA name. Default: UTC.
+	Zone string
+	// Start and End limit the runs, and are both inclusive.
+	Start, End time.Time
+	// Missed says which runs are sent after a downtime: latest (the default), all or none.
+	Missed string
+	// Jitter delays each run by up to this long.
+	Jitter time.Duration
+	Paused bool
+	// Headers are the application's own, which every run has.
+	Headers []delay.Header
+	// Source is the schedule topic. Default: <target>-schedule.
+	Source string
+}
+
+// Record returns the record of DelayProducer.PutSchedule, to be partitioned with murmur2.
+func (s Schedule) Record(target string) (delay.Outgoing, error) {
+	rec, _, err := s.compile(target)
+	return rec, err
+}
+
+// DeleteRecord returns the record of DelayProducer.DeleteSchedule, to be partitioned with murmur2. Its value must stay null.
+func (s Schedule) DeleteRecord(target string) (delay.Outgoing, error) {
+	if err := s.checkNames(target); err != nil {
+		return delay.Outgoing{}, fmt.Errorf("delete the schedule %q: %w", s.Name, err)
+	}
+	return spec.Tombstone(s.source(target), s.Name), nil
+}
+
+// compile builds the record and reads it as the scheduler will, because an invalid version would stop a running schedule.
+func (s Schedule) compile(target string) (delay.Outgoing, *spec.Timing, error) {
+	h := s.headers(target)
+	value := append([]byte{}, s.Value...) // A null value would delete the schedule.
+	rec := delay.Outgoing{Topic: s.source(target), Key: []byte(s.Name), Value: value, Headers: h.headers}
+	_, timing, err := new(spec.Parser).Parse(&delay.Record{Key: rec.Key, Value: rec.Value, Headers: rec.Headers})
+	err = cmp.Or(s.checkNames(target), h.err, err)
+	if err != nil {
+		return delay.Outgoing{}, nil, fmt.Errorf("put the schedule %q: %w", s.Name, err)
+	}
+	return rec, timing, nil
+}
+
+// headers has the order and spelling of the other libraries, which differ from those of spec.Definition.Record.
+func (s Schedule) headers(target string) headerBuilder {
+	h := ownHeaders(s.Headers, nil)
+	h.addText(delay.HeaderTargetTopic, target)
+	h.addText(spec.HeaderCron, s.Cron)
+	if s.Every != 0 {
+		h.addDuration(spec.HeaderEvery, s.Every, "ms")
+	}
+	h.addText(spec.HeaderZone, s.Zone)
+	if !s.Start.IsZero() {
+		h.addTime(spec.HeaderStart, roundUp(s.Start))
+	}
+	if !s.End.IsZero() {
+		h.addTime(spec.HeaderEnd, s.End)
+	}
+	h.addText(spec.HeaderMissed, s.Missed)
+	if s.Jitter != 0 {
+		h.addDuration(spec.HeaderJitter, s.Jitter, "ms")
+	}
+	if s.Paused {
+		h.addText(spec.HeaderPaused, "true")
+	}
+	return h
+}
+
+func (s Schedule) source(target string) string { return cmp.Or(s.Source, target+"-schedule") }
+
+func (s Schedule) checkNames(target string) error {
+	if s.Name == "" {
+		return errors.New("the name is empty: set Name, which identifies the schedule in its topic")
+	}
+	return checkTopics(target, s.source(target))
+}
