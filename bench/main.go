@@ -35,6 +35,7 @@ type measurement struct {
 var measurements = append([]measurement{
 	{"burst", (*bench).burst},
 	{"producer", (*bench).producers},
+	{"delay-producer", (*bench).delayProducer},
 	{"steady", (*bench).steady},
 	{"fast", (*bench).fast},
 	{"retry", (*bench).retry},
