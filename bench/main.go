@@ -35,7 +35,6 @@ type measurement struct {
 var measurements = append([]measurement{
 	{"burst", (*bench).burst},
 	{"producer", (*bench).producers},
-	{"delay-producer", (*bench).delayProducer},
 	{"steady", (*bench).steady},
 	{"fast", (*bench).fast},
 	{"retry", (*bench).retry},
@@ -54,6 +53,7 @@ var measurements = append([]measurement{
 	{"tls", (*bench).encrypted},
 	{"scattered", (*bench).scattered},
 	{"template", (*bench).consumers},
+	{"delay-producer", (*bench).delayProducer},
 	{"replay", (*bench).replay},
 	{"scan", (*bench).scanned},
 	{"named-burst", (*bench).namedBurst},
