@@ -15,6 +15,10 @@ import (
 // defaultCallTimeout limits a DelayProducer's call whose context has no deadline. It outlasts the failover of a crashed broker.
 const defaultCallTimeout = 30 * time.Second
 
+// callLinger is how long records are collected while their broker has not answered an earlier request. Concurrent calls then
+// share fewer requests. A call on an idle connection does not wait.
+const callLinger = 5 * time.Millisecond
+
 // ErrUncertain means that a DelayProducer has sent a record without getting an acknowledgement. The record may be in its topic,
 // or arrive there later, but not behind the producer's later records with that key. Test for it with errors.Is.
 var ErrUncertain = produce.ErrUncertain
@@ -35,7 +39,7 @@ type DelayProducer struct {
 // NewDelayProducer returns a producer, even if the cluster is down. A nil logger disables logging.
 func NewDelayProducer(o Options, log *zap.Logger) (*DelayProducer, error) {
 	log = cmp.Or(log, zap.NewNop())
-	producer, err := produce.NewSync(produce.Options{Options: o.forConnection()}, log)
+	producer, err := produce.NewSync(produce.Options{Options: o.forConnection(), Linger: callLinger}, log)
 	if err != nil {
 		return nil, err
 	}
