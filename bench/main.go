@@ -53,6 +53,7 @@ var measurements = append([]measurement{
 	{"tls", (*bench).encrypted},
 	{"scattered", (*bench).scattered},
 	{"template", (*bench).consumers},
+	{"delay-producer", (*bench).delayProducer},
 	{"replay", (*bench).replay},
 	{"scan", (*bench).scanned},
 	{"named-burst", (*bench).namedBurst},
