@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-func TestRetryOutlivesItsTimersCancelButNotPendingCancel(t *testing.T) {
+func TestF138RetryOutlivesItsTimersCancelButNotPendingCancel(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("a", "a-delay", "a-retry", "a-dlq")

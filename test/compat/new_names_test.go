@@ -13,6 +13,10 @@ import (
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
 var newNames = map[string]string{
+	"deadletter.Cluster.Checkpoints":       "the service passes Kafka's clients to package deadletter in this struct",
+	"deadletter.Request.Checkpoints":       "the store needs them in Journal.Begin, whose signature is released",
+	"deadletter/store.Store.CheckProgress": "package deadletter calls it through an interface",
+
 	"kafka.NewDelayProducer":             goProducer,
 	"kafka.DelayProducer":                goProducer,
 	"kafka.ErrUncertain":                 goProducer,
