@@ -42,7 +42,7 @@ type isolationRun struct {
 // It starts again with a later due time if the scheduler had not read the backlog by then.
 func (b *bench) isolation(ctx context.Context, w isolationRow) {
 	w = w.scaled(b.o.readsScale)
-	lead := cmp.Or(b.o.readsLead, 2*timerDelay+w.timeAt(isolationLoadRate))
+	lead := cmp.Or(b.o.readsLead, 2*timerDelay+w.timeAt(isolationLoadRate)+time.Duration(w.records*w.headers)*headerLoadTime)
 	for range leadAttempts {
 		err := try(func() { b.isolationOnce(ctx, w, lead) })
 		if !errors.Is(err, errNotPending) {

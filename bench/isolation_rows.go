@@ -18,6 +18,8 @@ const (
 	isolationPartitions = 4
 	// isolationLoadRate is a low estimate of how many bytes are written and indexed in a second.
 	isolationLoadRate = 50e6
+	// headerLoadTime is a high estimate of what each added header takes.
+	headerLoadTime = time.Microsecond
 )
 
 var (
