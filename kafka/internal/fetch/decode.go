@@ -8,7 +8,6 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/kafka/internal/connection"
 )
 
@@ -170,10 +169,8 @@ func (d *decoder) appendRecords(b *batch) (next int64, err error) {
 	}
 	kept := d.records[before:]
 	size := len(plain)
-	// A few records must not keep the whole decompressed batch in memory, unless copying their headers would take more.
-	few := len(kept) < b.count/2 && headerBytes < size
-	if b.is(codecMask) && few {
-		copy(kept, clone.Records(kept))
+	if b.is(codecMask) && len(kept) < b.count/2 { // A few records must not keep the whole decompressed batch in memory.
+		copy(kept, copyOut(kept))
 		size = payloadBytes(kept)
 	}
 	d.decompressed += max(size, headerBytes)

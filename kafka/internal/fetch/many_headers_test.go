@@ -75,3 +75,17 @@ func TestRefetchContinuesInsideBatchWithManyHeaders(t *testing.T) {
 		}
 	})
 }
+
+func TestManyHeadersLeaveTheResponseWithoutASecondSlice(t *testing.T) {
+	headers := append(make([]kmsg.Header, slabHeaders), kmsg.Header{Key: "a", Value: []byte("b")}, kmsg.Header{Key: "empty", Value: []byte{}})
+	part := partOf(batchWithHeaders(0, 1, codecNone, headers), batchWithHeaders(1, 1, codecNone, headers[slabHeaders:]))
+	want := decodePage("a", 0, 0, partOf(part.records), nil, 0).records
+	decoded := decodePage("a", 0, 0, part, nil, 0).records
+	first := &decoded[0].Headers[0]
+
+	got := copyOut(decoded)
+	clear(part.records)
+
+	require.Equal(t, want, got)
+	require.Same(t, first, &got[0].Headers[0])
+}

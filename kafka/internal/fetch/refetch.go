@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/kafka/internal/connection"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
@@ -158,7 +157,7 @@ func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
 	s.fetcher.decoders.run(part, func() {
 		p = decodePage(s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
-		p.records = clone.Records(p.records)
+		p.records = copyOut(p.records)
 	})
 	s.start = part.LogStartOffset
 	s.end = stableEnd(part)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler"
 )
@@ -326,7 +325,7 @@ func (s *stream) offer(ctx context.Context, b scheduler.Batch, waited <-chan tim
 		case s.out <- b:
 			return true
 		case <-waited:
-			b.Records = clone.Records(b.Records)
+			b.Records = copyOut(b.Records)
 			b.GiveBack()
 			s.releaseData()
 		case <-ctx.Done():
