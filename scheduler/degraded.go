@@ -88,7 +88,7 @@ func (st *PartitionStatus) degradations(subject string) []Trouble {
 		out = append(out, Trouble{DegradedCommit, subject, st.CommitError})
 	}
 	if st.leaseOver {
-		out = append(out, Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator"})
+		out = append(out, Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator and, under exactly-once, for a slow target"})
 	}
 	if st.Held != nil {
 		out = append(out, Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})

@@ -201,6 +201,13 @@ func (m *isolationRun) allSent() bool {
 	return m.unsent == 0
 }
 
+func (m *isolationRun) awaitSent() {
+	for began := time.Now(); !m.allSent(); m.after(time.Second) {
+		require.Less(m.t, time.Since(began), 20*time.Minute, "the backlog has stalled")
+	}
+	m.after(2 * time.Second)
+}
+
 // deliver writes the backlog and the timers, and waits until all are sent.
 func (m *isolationRun) deliver(r *rand.Rand) {
 	const timers = int(timersFor / timerInterval)
@@ -223,11 +230,7 @@ func (m *isolationRun) deliver(r *rand.Rand) {
 		}
 		m.after(timerInterval)
 	}
-	for !m.allSent() {
-		require.Less(m.t, time.Since(began), 20*time.Minute, "the backlog has stalled")
-		m.after(time.Second)
-	}
-	m.after(2 * time.Second)
+	m.awaitSent()
 	read := 0.0
 	for _, st := range m.s.Partitions() {
 		read += st.Amplification * float64(st.ReadBack)
@@ -245,14 +248,14 @@ func (m *isolationRun) worstLateness() (worst time.Duration) {
 	return worst
 }
 
-func requireIsolated(t *testing.T, r *rand.Rand, n neighbour) {
+func withNeighbour(t *testing.T, n neighbour, f func(t *testing.T, m *isolationRun)) {
 	t.Helper()
 	t.Logf("%+v", n)
 	withProgress(t, n.Exact, func(t *testing.T, w *harness) {
 		m := &isolationRun{harness: w, neighbour: n, lastOfTie: map[isolationTie]int{}}
 		defer m.begin()()
-		m.deliver(r)
-		require.LessOrEqual(t, m.worstLateness(), isolatedWithin)
+		f(t, m)
+		require.Less(t, m.peak, n.Budget*3/2, "overdrafts, two kinds of loans and the index may add an eighth each")
 		require.Zero(t, m.tooLarge.Load())
 	})
 }
@@ -262,7 +265,10 @@ func TestTargetWithLittleDueIsOnTime(t *testing.T) {
 	for seed := range testseed.Range(t, *isolationSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			requireIsolated(t, r, drawNeighbour(r))
+			withNeighbour(t, drawNeighbour(r), func(t *testing.T, m *isolationRun) {
+				m.deliver(r)
+				require.LessOrEqual(t, m.worstLateness(), isolatedWithin)
+			})
 		})
 	}
 }

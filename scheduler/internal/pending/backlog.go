@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ type backlog struct {
 	evictions interface{ Add(float64) }
 	log       *zap.Logger
 	capacity  int // the most records that may wait for a refetch at once
+	limit     int // the argument of LimitRefetching
 	fit       int // the upper limit that the memory budget puts on the field capacity
 	boot      time.Duration
 
@@ -56,7 +58,7 @@ func newBacklog(cfg Config, mem *memory) backlog {
 	capacity := int(min(max(fit, minRefetching), maxRefetching))
 	return backlog{
 		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
-		capacity: capacity, fit: capacity, allRefetching: cfg.Refetching,
+		capacity: capacity, limit: math.MaxInt, fit: capacity, allRefetching: cfg.Refetching,
 		lanes:      laneTable{byName: map[laneName]*Lane{}, created: cfg.NewLane},
 		refetching: newRefetchSet(),
 	}
@@ -70,6 +72,7 @@ func (s *Store) LimitRefetching(n int) {
 	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
 	left := all - (b.allRefetching.Load() - b.counted)
 	own := b.mem.account.Share() / ownRefetchingDivisor / each
+	b.limit = n
 	b.capacity = min(b.fit, n, int(max(left, own, leastRefetching)))
 }
 
@@ -99,14 +102,14 @@ func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / en
 func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
 
 // popLimit returns how many due records may leave the index now. A backlog stays there, where it is cheapest to keep and to prefetch,
-// unless another lane's records may be behind it.
-func (b *backlog) popLimit() int {
+// unless another lane's records may be behind it, or the index needs memory that only leaving it can free.
+func (b *backlog) popLimit(until int64) int {
 	limit := min(Chunk, b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
 	enoughReady := b.readyUnlimited() >= largeBacklog && !b.hasIdleLane()
 	switch {
 	case limit > 0 && !enoughReady:
 		return limit
-	case b.indexHidesPriority():
+	case b.indexHidesPriority(until), b.mem.indexOverdrawn(0):
 		return Chunk
 	}
 	return 0
@@ -203,6 +206,23 @@ func (b *backlog) resolve(l *Lane, offset int64, m delay.Message) {
 func (b *backlog) flushRefetched() {
 	for _, l := range b.active {
 		l.flushRefetched()
+	}
+}
+
+// flushInOrder makes the selected lanes' refetched records ready, up to the first one whose payload is still missing.
+func (b *backlog) flushInOrder(selected func(*Lane) bool) {
+	var first map[uint32]bucket.Key
+	for _, l := range b.active {
+		switch {
+		case len(l.evicted.refetched) == 0, !selected(l):
+		case l.missing == 0:
+			l.flushRefetched()
+		default:
+			if first == nil {
+				first = b.refetching.firstByLane()
+			}
+			l.flushRefetchedBefore(first[l.id])
+		}
 	}
 }
 

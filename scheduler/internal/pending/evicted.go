@@ -6,7 +6,6 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/admission"
 )
 
 // When memory is short, a rate-limited or failing lane still keeps up to keptRecords payloads, so that it can resume at once.
@@ -80,7 +79,7 @@ func (b *backlog) evictLane(l *Lane) int64 {
 func (b *backlog) evictBacklogs() (freed int64) {
 	b.requeue()
 	for _, l := range b.active {
-		if b.mayEvictDue() && !b.hasLittleDue(l) {
+		if !b.hasLittleDue(l) {
 			freed += b.evictBeyond(l, (l.Ready()+len(l.evicted.refetched)+1)/2, math.MaxInt64)
 		}
 	}
@@ -104,74 +103,6 @@ func (b *backlog) evictBeyond(l *Lane, records int, bytes int64) int64 {
 		b.refetching.removeFrom(l, earliest, evict) // Later records must not overtake those that just lost their payloads.
 	}
 	return freed
-}
-
-// refill requests a refetch of the payloads that were dropped from due records. Lanes that are sending get equal shares.
-func (b *backlog) refill() {
-	sending := 0
-	for _, l := range b.active {
-		if l.evicted.busy() && l.refusedSince == 0 {
-			sending++
-		}
-	}
-	for _, l := range b.active {
-		if b.hasAllItNeeds(l) {
-			l.flushRefetched()
-		}
-		if !l.evicted.busy() {
-			b.promoteTail(l)
-		}
-		if l.evicted.keys.Len() == 0 || l.Ready() > Chunk/2 {
-			continue
-		}
-		paced := l.state() == admission.Paced
-		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
-			b.evictTail(l, len(l.evicted.tail)) // These records are sent last, so free their memory for larger refetches.
-		}
-		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
-		b.mem.chargeEntries(len(keys))
-		if paced {
-			b.mem.reservePaced(min(len(keys), b.mem.pacedCapacity()))
-		}
-		for _, k := range keys {
-			b.refetching.add(l, tie{k.Due, l.id}.entry(k.Offset), true)
-		}
-	}
-}
-
-// hasAllItNeeds reports whether a lane with little due would get nothing from a priority pass. Its refetched records must then not
-// wait for the end of the main pass.
-func (b *backlog) hasAllItNeeds(l *Lane) bool {
-	if len(l.evicted.refetched) == 0 || l.Ready() > 0 {
-		return false
-	}
-	return b.hasLittleDue(l) && min(l.missing, b.priorityCount(l)) == 0
-}
-
-// refillCount returns how many dropped payloads the lane should refetch now, given how many lanes want a refetch.
-func (b *backlog) refillCount(l *Lane, lanes int) int {
-	n := min(b.capacity-len(b.refetching.missing), max(b.capacity/lanes, 1)-l.evicted.requested,
-		max(int(b.mem.capacity())/lanes, minPrefetch))
-	n = max(n, b.priorityRefill(l))
-	switch {
-	case l.state() == admission.Paced:
-		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory. Each refetch may read the
-		// whole log, so wait until most records of the previous one are sent.
-		want := l.Admission.Prefetch(b.boot)
-		have := l.Waiting() - l.evicted.keys.Len() - len(l.evicted.tail)
-		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
-		if have > min(want, fit)/2 {
-			return 0
-		}
-		return min(n, want-have, fit)
-	case l.refusedSince != 0: // The forwarder refuses this lane, so refetch only one record, to probe the target.
-		if l.Ready() > 0 || b.boot-l.probedAt < refusingAfter || b.refetching.hasBefore(l, bucket.Endless) {
-			return 0
-		}
-		l.probedAt = b.boot
-		return min(n, 1)
-	}
-	return n
 }
 
 // promoteTail moves on the records that queued behind records with dropped payloads. Each becomes ready to send, or is refetched if

@@ -141,9 +141,20 @@ func (s *Store) ChargeIndex() {
 	s.mem.resizeIndex(size, s.due.refetching.bytes(), func(bytes int64) { s.evictor.evict(bytes, s.evictor.indexAfter(s.now)) })
 	// Due payloads make way last, because they would be sent next. But stopping the reader would make all targets wait for theirs.
 	if s.mem.indexOverdrawn(0) && s.mem.indexFits() {
-		s.mem.repayIndex(s.due.evictBacklogs())
+		s.mem.repayIndex(s.evictDue())
 	}
 	s.mem.checkFull()
+}
+
+// evictDue drops due payloads for the index, beginning with those that would be sent last.
+func (s *Store) evictDue() (freed int64) {
+	if !s.mayEvictDue() {
+		return 0
+	}
+	if due, ok := s.index.NextDue(); ok && due <= s.now {
+		return s.evictor.evictIndexed(s.mem.indexDebt, -1)
+	}
+	return s.due.evictBacklogs()
 }
 
 // mayEvictDue reports whether a working target's due payloads may be dropped. One that Kafka has deleted would be lost.

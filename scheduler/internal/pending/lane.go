@@ -40,6 +40,8 @@ type Lane struct {
 	ready   readyQueue
 	evicted evictedQueue
 
+	indexedFrom int64 // none of the lane's records in the index is due earlier
+
 	throughput throughput
 	recordSize float64 // the approximate average of the pending records, in bytes
 
@@ -64,6 +66,16 @@ type laneName struct {
 
 // Isolated reports whether the lane is for a single failing partition of its target.
 func (l *Lane) Isolated() bool { return l.Part.Of != 0 }
+
+// expectDue notes the due time of a record that is about to be indexed.
+func (l *Lane) expectDue(due int64) {
+	if l.pending == l.due || due < l.indexedFrom {
+		l.indexedFrom = due
+	}
+}
+
+// mayHaveIndexed reports whether the index may have a record of the lane that is due by a time.
+func (l *Lane) mayHaveIndexed(until int64) bool { return l.pending > l.due && l.indexedFrom <= until }
 
 // addPending counts a new record of the given size.
 func (l *Lane) addPending(size int) {
@@ -131,6 +143,20 @@ func (l *Lane) flushRefetched() {
 	if len(l.evicted.refetched) > 0 {
 		l.ready.insert(l.evicted.refetched)
 		l.evicted.refetched = nil
+	}
+}
+
+func (l *Lane) flushRefetchedBefore(end bucket.Key) {
+	var before []bucket.Entry
+	l.evicted.refetched = slices.DeleteFunc(l.evicted.refetched, func(e bucket.Entry) bool {
+		if !e.Key().Less(end) {
+			return false
+		}
+		before = append(before, e)
+		return true
+	})
+	if len(before) > 0 {
+		l.ready.insert(before)
 	}
 }
 

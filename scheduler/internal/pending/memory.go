@@ -125,6 +125,12 @@ func (m *memory) refundPrepaid() {
 // already in memory.
 func (m *memory) chargeEntries(n int) { m.account.Force(int64(n) * bucket.Cost(0)) }
 
+// chargeIndexed charges a new record that has neither memory for its payload nor a place in the compact part of the index.
+func (m *memory) chargeIndexed() {
+	m.chargeEntries(1)
+	m.indexDebt += bucket.Cost(0)
+}
+
 // release returns to the budget the memory of a record that is complete or loses its payload. The result is in bytes.
 func (m *memory) release(e *bucket.Entry) int64 {
 	m.endOverdraft(e.Offset)

@@ -157,7 +157,7 @@ func (s *Store) promote(dst []bucket.Wanted, n, until, soon int64) ([]bucket.Wan
 // backedUp reports whether so many of a lane's due records wait that it needs no further payloads.
 func (s *Store) backedUp(l *Lane) bool {
 	n := l.evicted.keys.Len()
-	return n > 0 && l.slow(s.due.boot) || n > s.due.capacity
+	return n > 0 && l.slow(s.due.boot) || max(n, l.evicted.requested) > s.due.capacity
 }
 
 // skipsPrefetch reports whether a record is not worth prefetching: it is cancelled or deleted, or its lane is backed up.

@@ -16,6 +16,8 @@ const (
 	fewRecords    = 16
 	// A lane gets priority for payloads of up to an eighth of the loan limit at a time, so that a slow one blocks little of it.
 	priorityDivisor = 8
+	// Only a payload of up to a sixteenth of the loan limit displaces others. In flight to slow targets, larger ones would use it up.
+	displacingDivisor = 16
 	// maxPriority is the most records in one priority pass, and how many may wait for it beyond the limit of the refetchSet.
 	maxPriority = 256
 	// A priority pass has to be short, so it reads at up to maxSeeks places. Offsets within seekDistance count as one place.
@@ -55,8 +57,7 @@ func (b *backlog) priorityCount(l *Lane) int {
 		return 0
 	}
 	most := max(b.mem.loans.limit/priorityDivisor/l.recordCost(), 1)
-	inMemory := l.Ready() + l.inFlight + len(l.evicted.refetched)
-	return max(int(most)-inMemory, 0)
+	return max(int(most)-l.Ready()-l.inFlight, 0)
 }
 
 func (b *backlog) hasPriority(l *Lane) bool { return b.priorityCount(l) > 0 }
@@ -77,7 +78,8 @@ func (b *backlog) lend(l *Lane, offset, bytes int64) bool {
 // due can use up all loans, because they look like healthy ones until the forwarder refuses their records.
 func (b *backlog) displaceable(by *Lane) (bytes int64) {
 	mayBeSlow := by.refusedSince != 0 || by.inFlight > 0
-	if mayBeSlow || !b.mayEvictDue() {
+	large := by.recordCost() > b.mem.loans.limit/displacingDivisor
+	if mayBeSlow || large || !b.mayEvictDue() {
 		return 0
 	}
 	return b.unsendable
@@ -104,19 +106,17 @@ func (b *backlog) displace(by *Lane, bytes int64) bool {
 
 // priorityRefill returns how many evicted payloads a lane may request even if the refetchSet is full.
 func (b *backlog) priorityRefill(l *Lane) int {
-	extra := min(b.capacity, maxPriority)
-	shared := b.capacity + extra - len(b.refetching.missing)
-	own := max(extra/len(b.active), 1) - l.missing
-	return min(max(shared, own), b.priorityCount(l)-l.missing)
+	own := max(min(b.capacity, maxPriority)/len(b.active), 1)
+	return min(own, b.priorityCount(l)) - l.missing
 }
 
-// indexHidesPriority reports whether a lane with little due has records in the index, where they may be behind another's backlog.
-func (b *backlog) indexHidesPriority() bool {
+// indexHidesPriority reports whether a lane with little due may have due records in the index, behind another's backlog.
+func (b *backlog) indexHidesPriority(until int64) bool {
 	if len(b.lanes.byName) < 2 {
 		return false
 	}
 	return slices.ContainsFunc(b.lanes.byID, func(l *Lane) bool {
-		return l != nil && l.pending > l.due && b.hasLittleDue(l)
+		return l != nil && l.mayHaveIndexed(until) && b.hasLittleDue(l)
 	})
 }
 
@@ -166,10 +166,4 @@ func withinSeeks(wanted []bucket.Wanted) []bucket.Wanted {
 }
 
 // EndPriorityPass queues the refetched records of the lanes with little due for sending.
-func (s *Store) EndPriorityPass() {
-	for _, l := range s.due.active {
-		if s.due.hasLittleDue(l) {
-			l.flushRefetched()
-		}
-	}
-}
+func (s *Store) EndPriorityPass() { s.due.flushInOrder(s.due.hasLittleDue) }

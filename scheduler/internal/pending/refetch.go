@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"slices"
 	"time"
 
 	"delay-scheduler/bucket"
@@ -47,7 +48,9 @@ func (s *Store) Outdated(w bucket.Wanted) bool {
 // Saturated reports whether no refetched payload would fit, or only a few while the targets have enough to go on with.
 func (s *Store) Saturated() bool {
 	m := s.mem
-	if max(m.account.Free(), m.overdraftLeft(), m.oversizedLeft()) < m.average {
+	room := max(m.account.Free(), m.overdraftLeft(), m.oversizedLeft())
+	fits := func(l *Lane) bool { return l.recordCost() <= room }
+	if s.Refetching() > 0 && !slices.ContainsFunc(s.due.refetching.lanes, fits) {
 		return true
 	}
 	var ready int64
@@ -133,5 +136,5 @@ func (s *Store) Deleted(offset int64) {
 // EndPass ends a refetch pass. It frees the unused memory that Prefetch reserved, and queues refetched due records for sending.
 func (s *Store) EndPass() {
 	s.mem.releaseReserved()
-	s.due.flushRefetched()
+	s.due.flushInOrder(func(*Lane) bool { return true })
 }

@@ -184,6 +184,17 @@ func (r *refetchSet) removeFrom(l *Lane, due int64, removed func(*bucket.Entry))
 	}
 }
 
+// firstByLane returns each lane's earliest waiting record, by lane id.
+func (r *refetchSet) firstByLane() map[uint32]bucket.Key {
+	first := make(map[uint32]bucket.Key, len(r.lanes))
+	for at, tied := range r.ties {
+		if k, ok := first[at.lane]; !ok || tied[0].Key().Less(k) {
+			first[at.lane] = tied[0].Key()
+		}
+	}
+	return first
+}
+
 func (r *refetchSet) hasBefore(l *Lane, k bucket.Key) bool {
 	for at, tied := range r.ties {
 		if at.lane == l.id && tied[0].Key().Less(k) {

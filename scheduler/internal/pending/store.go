@@ -152,6 +152,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	if ref == nil { // A refused record does not wait for a due time.
 		s.cfg.Cache.Add(rec, due)
 	}
+	l.expectDue(due)
 	l.addPending(PayloadSize(rec))
 	if due <= s.now {
 		l.throughput.countRead()
@@ -177,7 +178,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		case s.index.Defer(e): // No record with a payload is due later, so index this one without its payload.
 			return true
 		default:
-			s.mem.chargeEntries(1)
+			s.mem.chargeIndexed()
 		}
 	}
 	s.index.Add(e)
@@ -201,7 +202,7 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 // due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
-	if limit := s.due.popLimit(); limit > 0 {
+	if limit := s.due.popLimit(until); limit > 0 {
 		more = s.popChunk(s.roundDown(until), limit) == limit
 	}
 	s.due.requeue()

@@ -1,0 +1,61 @@
+package scheduler
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// These tests check what a backlog pays for the other targets' priority.
+
+func TestOverdueBurstStaysWithinBudgetWhileItIsRead(t *testing.T) {
+	slow(t)
+	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 100_000, Size: 100, Bandwidth: 2.5e6, Exact: true}
+	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+		due := time.Now()
+		m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
+		m.awaitSent()
+		require.Less(t, m.peak, n.Budget*5/4)
+		require.Less(t, m.backlogEnd.Sub(due), 8*time.Second, "the link needs 4 s")
+	})
+}
+
+func TestScatteredBurstBesideTimersFillsMemoryWithEachPass(t *testing.T) {
+	slow(t)
+	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 20_000, Size: 1000, Spread: time.Second / 2, Bandwidth: 2e8, Exact: true}
+	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+		due := time.Now().Add(5 * time.Second)
+		m.put(0, timersTarget, 100, due)
+		m.put(0, timersTarget, 100, due.Add(time.Minute))
+		m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
+		m.awaitSent()
+		require.LessOrEqual(t, m.count(m.s.metrics.passes), 12.0, "the backlog has six budgets")
+	})
+}
+
+func TestUnequalBacklogsKeepDueOrderAfterPause(t *testing.T) {
+	slow(t)
+	n := neighbour{Budget: 8 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 6000, Size: 1000, Spread: time.Second, Bandwidth: 2e8, Exact: true}
+	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+		r := rand.New(rand.NewPCG(1, 2))
+		due := time.Now().Add(5 * time.Second)
+		m.pauseBacklog(true)
+		m.putBacklog(r, due)
+		for range 15_000 {
+			m.put(0, "0", n.Size, due.Add(time.Duration(r.Int64N(int64(n.Spread)))))
+		}
+		m.after(20 * time.Second)
+		m.pauseBacklog(false)
+		m.awaitSent()
+		slices.SortStableFunc(m.records, func(a, b isolationRecord) int { return cmp.Compare(a.due, b.due) })
+		last := map[string]int64{}
+		for _, rec := range m.records {
+			require.GreaterOrEqual(t, rec.sentAt, last[rec.target], "%+v has overtaken an earlier record", rec)
+			last[rec.target] = rec.sentAt
+		}
+	})
+}
