@@ -90,6 +90,20 @@ func (x *exactSet) impliedChange(watermark int64) int64 {
 	return min(x.unpredictedEnd, x.end)
 }
 
+// keepingChange returns a set whose commit has changedAt, if unread copies may need it. Only a commit that lists an offset has that
+// field, so the set lists the next unread one as pending.
+func (s *Set) keepingChange() *Set {
+	needed := s.exact.changedAt > 0 && s.copies.judged > s.Offset
+	if !needed || s.exact.end > s.Offset {
+		return s
+	}
+	x := *s.exact
+	x.end = s.Offset + 1
+	kept := *s
+	kept.exact = &x
+	return &kept
+}
+
 // reopensDeferred reports whether a truncation may have removed the copy of a deferred record. Only its due time makes the
 // original pending again. That can repeat another record's dead letter, which is better than a loss.
 func (x *exact) reopensDeferred() bool {

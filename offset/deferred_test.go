@@ -36,6 +36,18 @@ func TestCommitSaysWhereTheRulesChanged(t *testing.T) {
 	require.True(t, tr.MayDefer(3, 0), "a copy of a record from before the change")
 	require.False(t, tr.MayDefer(3, 2), "a copy of a later record")
 	require.False(t, tr.MayDefer(2, 2))
+
+	tr.SetFormat(DS2)
+	tr.ObserveLog(0, 4)
+	for _, at := range []int64{2, 3} {
+		tr.Read(at, 2000, 7, false)
+		tr.Cancel(at)
+	}
+	tr.AcceptCopy(10, 3) // The scan is ahead of a stalled reader, below which nothing is pending now.
+	tr = restart(tr, otherRules)
+	require.True(t, tr.MayDefer(10, 0), "an unread copy of a record from before the change")
+	require.False(t, tr.MayDefer(4, 4))
+	require.False(t, tr.Read(4, 2000, 7, false), "an unread record counts as done")
 }
 
 // Memory has a due-time cutoff, which covers every refused record that is not among its exceptions.

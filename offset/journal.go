@@ -386,6 +386,7 @@ func (s *Set) encodeProgress(limit int, now int64) (Encoded, bool) {
 	if s.exact.listsCompleted() {
 		return s.encodeExact(limit, now)
 	}
+	s = s.keepingChange()
 	plain := *s
 	plain.segments = nil
 	plain.skips = nil
