@@ -60,9 +60,6 @@ func drawNeighbour(r *rand.Rand) neighbour {
 	n.Loaded = oneOf(r, n.Partitions, n.Partitions, (n.Partitions+1)/2)
 	n.Budget = min(max(int64(n.Size)*500, int64(n.Partitions)<<17, 2<<20), 32<<20) // Small budgets keep the record counts low.
 	n.Records = int(logUniform(r, 0.8, 10) * float64(n.Budget) / float64(bucket.Cost(n.Size+100)))
-	if !n.Exact { // A due record then takes about 30 B of the index. A full index stops the reader before it reaches the timers.
-		n.Records = min(n.Records, int(n.Budget/48))
-	}
 	n.Bandwidth = float64(n.Records*n.Size) / logUniform(r, 0.5, 100)
 	n.TimerSize = int(logUniform(r, 100, float64(n.Budget/256)))
 	return n
@@ -78,6 +75,7 @@ type isolationRun struct {
 	budget   *bucket.Budget
 	paused   *fakeLimiter
 	tooLarge atomic.Int64 // commits over the metadata limit
+	timers   []isolationTimer
 
 	// The producer's lock guards the fields below.
 	records         []isolationRecord
@@ -97,6 +95,12 @@ type isolationRecord struct {
 	isolationTie
 
 	sentAt int64
+}
+
+type isolationTimer struct {
+	number, source int
+	offset         int64
+	unreadAt       int64 // when a full index last kept the reader from the timer
 }
 
 func (*isolationRun) ID() string { return "1" }
@@ -154,6 +158,9 @@ func (m *isolationRun) begin() (stop func()) {
 func (m *isolationRun) put(source int, target string, size int, due time.Time) {
 	m.producer.mu.Lock()
 	number := strconv.Itoa(len(m.records))
+	if target == timersTarget {
+		m.timers = append(m.timers, isolationTimer{number: len(m.records), source: source, offset: m.sources[source].logEnd()})
+	}
 	m.records = append(m.records, isolationRecord{isolationTie: isolationTie{source, target, due.UnixMilli()}})
 	m.unsent++
 	m.producer.mu.Unlock()
@@ -201,8 +208,27 @@ func (m *isolationRun) allSent() bool {
 	return m.unsent == 0
 }
 
+// pass lets time pass. Without the progress topic, a due record takes about 30 B of the index, so many small ones can fill it. The
+// promise then holds from when the reader reaches a timer.
+func (m *isolationRun) pass() {
+	m.after(timerInterval)
+	if m.Exact || m.s.indexBytes.Load() < m.Budget/2 {
+		return
+	}
+	for source := range m.Partitions {
+		m.s.ask(m.s.loop(topicPartition{sourceName(source), 0}), func(p *partition) bool {
+			for i, timer := range m.timers {
+				if timer.source == source && timer.offset >= p.store.Offsets().Next() {
+					m.timers[i].unreadAt = nowMilli()
+				}
+			}
+			return true
+		})
+	}
+}
+
 func (m *isolationRun) awaitSent() {
-	for began := time.Now(); !m.allSent(); m.after(time.Second) {
+	for began := time.Now(); !m.allSent(); m.pass() {
 		require.Less(m.t, time.Since(began), 20*time.Minute, "the backlog has stalled")
 	}
 	m.after(2 * time.Second)
@@ -228,7 +254,7 @@ func (m *isolationRun) deliver(r *rand.Rand) {
 		if !m.TimersFirst {
 			m.put(r.IntN(m.Partitions), timersTarget, m.TimerSize, time.Now().Add(time.Second))
 		}
-		m.after(timerInterval)
+		m.pass()
 	}
 	m.awaitSent()
 	read := 0.0
@@ -240,10 +266,9 @@ func (m *isolationRun) deliver(r *rand.Rand) {
 }
 
 func (m *isolationRun) worstLateness() (worst time.Duration) {
-	for _, r := range m.records {
-		if r.target == timersTarget {
-			worst = max(worst, time.Duration(r.sentAt-r.due)*time.Millisecond)
-		}
+	for _, timer := range m.timers {
+		r := m.records[timer.number]
+		worst = max(worst, time.Duration(r.sentAt-max(r.due, timer.unreadAt))*time.Millisecond)
 	}
 	return worst
 }
