@@ -18,13 +18,16 @@ type prediction struct {
 
 	assumed  []assumption // records of an open transaction that are out of their lanes while EncodeWhole builds a commit
 	assuming bool         // the commit being built counts a record of an open transaction as completed (see Tracker.Assume)
+	// assumedPending counts those records, except the ones that were cancelled in the meantime.
+	assumedPending int
 }
 
 // ownCompletions summarises the records that this tracker completed itself, as opposed to an earlier owner. done is the latest
 // of them in due order, and end is the offset after the highest.
 type ownCompletions struct {
-	done Key
-	end  int64
+	done  Key
+	end   int64
+	count int64
 }
 
 func newPrediction(order *dueOrder) prediction {
@@ -97,7 +100,7 @@ func (p *prediction) addEarly(k Key, lane uint64) {
 }
 
 func (p *prediction) noteCompletion(k Key) {
-	p.own = ownCompletions{later(p.own.done, k), max(p.own.end, k.Offset+1)}
+	p.own = ownCompletions{later(p.own.done, k), max(p.own.end, k.Offset+1), p.own.count + 1}
 	p.completedEnd = max(p.completedEnd, p.own.end)
 }
 

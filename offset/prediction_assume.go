@@ -8,10 +8,14 @@ import "slices"
 // It first calls the callback assume, in which the caller may mark the records of an open Kafka transaction as done (see Assume).
 // Those marks apply to this commit only, so nothing has to be undone if the transaction aborts.
 func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
+	t.predictionEncoder.forgetOutdatedCommit()
 	before := t.prediction.savepoint()
 	assume()
 	shows := t.prediction.hideLeading()
 	e, whole := t.predictionEncoder.encodeWhole(limit)
+	if !whole {
+		e, whole = t.predictionEncoder.encodeAllReadDone(limit)
+	}
 	t.prediction.rollBack(before, shows)
 	t.holds.assumedRefusals = nil
 	t.readings.assumed = nil
@@ -22,6 +26,9 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 // for a record that was already passed to Due.
 func (t *Tracker) Assume(offset, due int64, lane uint64) {
 	if t.prediction.assume(keyAndLane(offset, due, lane)) {
+		if t.pending.has(offset) {
+			t.prediction.assumedPending++
+		}
 		t.holds.assumeRefusal(offset)
 		if offset < t.readings.nullsEnd {
 			t.readings.assumed = append(t.readings.assumed, offset)
@@ -95,6 +102,7 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 	p.completedEnd = to.completedEnd
 	p.assumed = nil
 	p.assuming = false
+	p.assumedPending = 0
 }
 
 // leading counts the records at the front of a lane that Tracker.Assume has temporarily marked as completed. They are hidden all

@@ -57,6 +57,7 @@ func (w *world) transact() (fits bool, err error) {
 	for _, f := range batch {
 		w.complete(f)
 	}
+	w.t.Committed(e.Metadata, w.t.OwnCompletions())
 	w.sent = rest
 	return true, nil
 }

@@ -181,11 +181,14 @@ func (enc *predictionEncoder) largestGains(gains []laneGain) []laneGain {
 //
 // This form repeats the restored commit unchanged, and describes separately what this tracker has completed. The usual form
 // (enc.set) merges the two. It then has each lagging lane twice, and lists every pending record that is due between the
-// restored cutoff and the new one.
+// restored cutoff and the new one. If nothing was completed since the last commit, that one is repeated instead.
 func (enc *predictionEncoder) besideRestored() *Set {
 	original := enc.restored.reusable(enc.low)
 	if len(original) == 0 {
 		return nil
+	}
+	if s := enc.asCommitted(); s != nil {
+		return s
 	}
 	s := enc.set(enc.prediction.own.done)
 	s.segments = segmentsBelow(s.segments[:len(s.segments)-len(enc.restored.unread)], enc.prediction.own.end)

@@ -11,6 +11,7 @@ type predictionEncoder struct {
 	*encoder
 
 	prediction *prediction
+	committed  storedCommit
 	listAll    bool // EncodeWhole also lists every run of completed offsets
 	laneLimit  int  // how many lanes may have their own due-time cutoff in a commit
 	crowded    bool // the last encoding needed a separate due-time cutoff for more than laneLimit lanes
@@ -126,6 +127,29 @@ func (enc *predictionEncoder) encodeBesideRestored(limit int) (metadata string, 
 		return "", false
 	}
 	return enc.encodeUncut(enc.format.restrict(s), limit)
+}
+
+// encodeAllReadDone is for a commit without room for another segment. If a transaction completes all that was read, the first unread
+// segment can list that range in a few bytes.
+func (enc *predictionEncoder) encodeAllReadDone(limit int) (Encoded, bool) {
+	completesAll := enc.prediction.assuming && enc.prediction.assumedPending == enc.pending.len()
+	if !completesAll || !enc.restored.active() {
+		return Encoded{}, false
+	}
+	s := enc.header()
+	s.segments = slices.Clone(enc.restored.unread)
+	first := &s.segments[0]
+	if first.whole || !enc.format.canExpress(s.segments) {
+		return Encoded{}, false
+	}
+	first.pending = clip(first.pending, first.from, first.to)
+	if enc.next < first.from {
+		first.pending = union([]span{{enc.next, first.from}}, first.pending)
+	}
+	first.done = union([]span{{enc.low, enc.next}}, clip(first.done, first.from, first.to))
+	first.from = enc.low
+	metadata, fits := enc.encodeUncut(enc.format.restrict(s), limit)
+	return Encoded{Offset: enc.low, Metadata: metadata}, fits
 }
 
 func (enc *predictionEncoder) encodeUncut(s *Set, limit int) (metadata string, fits bool) {

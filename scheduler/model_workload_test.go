@@ -171,27 +171,40 @@ func (m *workloadModel) run() {
 	m.verify()
 }
 
+func runWorkload(t *testing.T, w *harness, seed uint64) {
+	t.Helper()
+	w.in2003()
+	w.maybeFaultyCache(seed)
+	r := rand.New(rand.NewPCG(seed, 33))
+	m := &workloadModel{
+		harness: w, r: r, limits: w.limits(), targets: 4 << r.IntN(5), exact: w.progress.use,
+		records: map[int64]bool{}, names: map[int]int64{},
+	}
+	w.exactlyOnce, w.out.ordered, w.rules.Retry = seed%2 == 1, true, r.IntN(2) == 0
+	w.metadataLimit, w.limit = offset.MinProgressLimit<<r.IntN(4), []int64{small / 2, small, 64 << 20}[r.IntN(3)]
+	w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(100), m.millis(50), time.Millisecond+m.millis(100)
+	w.progress.latency = time.Millisecond + m.millis(50)
+	w.precision = time.Duration(seed%3) * 20 * time.Millisecond
+	m.changeRules()
+	t.Logf("%d targets, metadata limit %d, budget %d, retries %t", m.targets, w.metadataLimit, w.limit, w.rules.Retry)
+	m.run()
+}
+
 func TestRandomWorkloadsLoseNoRecordAndBoundDuplicates(t *testing.T) {
 	slow(t)
 	for seed := range testseed.Range(t, *workloadSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			withHarness(t, func(t *testing.T, w *harness) {
-				w.in2003()
-				w.maybeFaultyCache(seed)
-				r := rand.New(rand.NewPCG(seed, 33))
-				m := &workloadModel{
-					harness: w, r: r, limits: w.limits(), targets: 4 << r.IntN(5), exact: w.progress.use,
-					records: map[int64]bool{}, names: map[int]int64{},
-				}
-				w.exactlyOnce, w.out.ordered, w.rules.Retry = seed%2 == 1, true, r.IntN(2) == 0
-				w.metadataLimit, w.limit = offset.MinProgressLimit<<r.IntN(4), []int64{small / 2, small, 64 << 20}[r.IntN(3)]
-				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(100), m.millis(50), time.Millisecond+m.millis(100)
-				w.progress.latency = time.Millisecond + m.millis(50)
-				w.precision = time.Duration(seed%3) * 20 * time.Millisecond
-				m.changeRules()
-				t.Logf("%d targets, metadata limit %d, budget %d, retries %t", m.targets, w.metadataLimit, w.limit, w.rules.Retry)
-				m.run()
-			})
+			withHarness(t, func(t *testing.T, w *harness) { runWorkload(t, w, seed) })
+		})
+	}
+}
+
+// These workloads fill a predicted commit under exactly-once while the oldest record cannot be sent.
+func TestFullCommitLeavesRoomForOldestRecord(t *testing.T) {
+	slow(t)
+	for name, seed := range map[string]uint64{"characters": 30281, "segments": 30315} {
+		t.Run(name, func(t *testing.T) {
+			withProgress(t, false, func(t *testing.T, w *harness) { runWorkload(t, w, seed) })
 		})
 	}
 }

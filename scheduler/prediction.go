@@ -35,6 +35,13 @@ type predicted struct {
 	fullSince, rebuildDelay time.Duration
 	exceptions              exceptionLimit
 	merge                   mergeWatch
+	sealed                  sealedCommit
+}
+
+// sealedCommit is the last commit that was encoded, with the arguments for offset.Tracker.Committed.
+type sealedCommit struct {
+	metadata    string
+	completions int64
 }
 
 // readStage is how far the partition has been read. Reading leads to caughtUp, and a reset from there back to catchingUp.
@@ -60,11 +67,15 @@ func (r *predicted) reset() {
 	r.stage = min(r.stage, catchingUp)
 	r.fullSince = never
 	r.wasReset = true
+	r.sealed = sealedCommit{}
 }
 
 func (r *predicted) observe(offsets *offset.Tracker) {
 	if r.transactions == nil {
 		return
+	}
+	if !r.committer.inFlight && r.committer.previous().metadata == r.sealed.metadata {
+		offsets.Committed(r.sealed.metadata, r.sealed.completions)
 	}
 	if offsets.Unsure() && !r.rulesChanged {
 		r.rulesChanged = true
@@ -145,6 +156,7 @@ func (r *predicted) encode(store *pending.Store, final bool, boot time.Duration)
 		d = r.amend(offsets)
 	case r.transactions != nil:
 		d = r.seal(store, boot)
+		r.sealed = sealedCommit{d.Metadata, offsets.OwnCompletions() + int64(len(d.records))}
 	default:
 		enc := offsets.Encode(r.committer.limit)
 		d = draftIf(enc, enc.Metadata != "" || !offsets.HasCopies())
@@ -168,7 +180,7 @@ func (r *predicted) seal(store *pending.Store, boot time.Duration) draft {
 	limit := r.committer.limit
 	d, fits := r.transactions.seal(func(batch []bucket.Entry) (offset.Encoded, bool) {
 		enc, ok := store.EncodeWith(batch, limit)
-		return enc, ok && r.leavesReserve(enc.Metadata)
+		return enc, ok && r.leavesReserve(store, batch, enc.Metadata)
 	})
 	switch {
 	case d.state == draftReady:
@@ -182,32 +194,6 @@ func (r *predicted) seal(store *pending.Store, boot time.Duration) draft {
 		r.fullSince = never
 	}
 	return draftIf(store.EncodeWith(nil, limit))
-}
-
-// leavesReserve reports whether a transaction's commit is small enough, or at least no worse than the previous one.
-func (r *predicted) leavesReserve(metadata string) bool {
-	previous := r.committer.previous().metadata
-	if len(metadata) <= max(r.maxCommitSize(), len(previous)) {
-		return true
-	}
-	return r.exceptions.active && listed(metadata) <= listed(previous)
-}
-
-// maxCommitSize returns how much commit metadata a transaction may use. The rest is a reserve for when the partition is read again:
-// commits are then larger, because they describe the part already reread and the remainder separately.
-func (r *predicted) maxCommitSize() int {
-	if r.exceptions.active {
-		return r.committer.limit * 7 / 8
-	}
-	return r.committer.limit * 3 / 4
-}
-
-func listed(metadata string) (n int64) {
-	info, _ := offset.Inspect(metadata) // If the metadata is unreadable, the count of listed offsets is 0.
-	for _, s := range info.Segments {
-		n += s.Pending + s.Done
-	}
-	return n
 }
 
 const rulesChanged = "the source's settings have changed, so it is unknown which records above the committed offset were delivered: " +

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/offset"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // Under exactly-once, records that are sent out of due order can fill a predicted commit. The code here restores that order.
@@ -46,11 +47,15 @@ func (l *exceptionLimit) activate(boot time.Duration) {
 }
 
 // readLimit returns how many more records may be read without filling the commit.
-func (l *exceptionLimit) readLimit(offsets *offset.Tracker, boot time.Duration) int {
+func (l *exceptionLimit) readLimit(store *pending.Store, boot time.Duration) int {
 	if !l.active {
 		return readChunk
 	}
+	offsets := store.Offsets()
 	count := offsets.Open()
+	if store.HasDue() { // Until sending begins, a due record is not open.
+		count = max(count, 1)
+	}
 	free := min(l.size-count, readChunk)
 	if !l.logOrder {
 		count = offsets.Exceptions()
@@ -101,10 +106,11 @@ func (r *predicted) isBackInOrder(offsets *offset.Tracker) bool {
 }
 
 // readLimit lets old records be read even if the commit is full. An unread record is not carried, so Kafka would delete it.
-func (r *predicted) readLimit(offsets *offset.Tracker, boot time.Duration) int {
+func (r *predicted) readLimit(store *pending.Store, boot time.Duration) int {
+	offsets := store.Offsets()
 	limit := 0
 	if mergeIsRead := offsets.Merging() && !offsets.Restoring(); !mergeIsRead {
-		limit = r.exceptions.readLimit(offsets, boot)
+		limit = r.exceptions.readLimit(store, boot)
 	}
 	if limit == readChunk {
 		return limit

@@ -29,7 +29,7 @@ type recorder interface {
 // restrictions limit reading and sending to what a recorder can encode. Only the prediction has any.
 type restrictions interface {
 	// readLimit returns how many records may be read in this loop iteration. Call the method observe after reading them.
-	readLimit(offsets *offset.Tracker, boot time.Duration) int
+	readLimit(store *pending.Store, boot time.Duration) int
 	observe(offsets *offset.Tracker)
 	maySend() bool
 	// mayCarry reports whether old pending records may be copied now. That needs commits that can record which copies were
@@ -55,7 +55,7 @@ type snapshotFunc func(*offset.Tracker) *offset.Set
 // unrestricted is embedded by a recorder that can encode any progress.
 type unrestricted struct{}
 
-func (unrestricted) readLimit(*offset.Tracker, time.Duration) int            { return readChunk }
+func (unrestricted) readLimit(*pending.Store, time.Duration) int             { return readChunk }
 func (unrestricted) observe(*offset.Tracker)                                 {}
 func (unrestricted) maySend() bool                                           { return true }
 func (unrestricted) mayCarry(*offset.Tracker) bool                           { return true }

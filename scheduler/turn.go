@@ -63,7 +63,7 @@ func (p *partition) collect(now instant) {
 // read adds fetched records to the store, and applies the cancels and copies that the scan has found ahead of them.
 func (p *partition) read(now instant) {
 	p.canceller.copies.forgetInFlight()
-	limit := p.progress.readLimit(p.store.Offsets(), now.boot)
+	limit := p.progress.readLimit(p.store, now.boot)
 	if rebuilt := p.intake.advance(p.store, limit, now.wall, now.boot); rebuilt {
 		p.refetchers.main.expect(now.boot - p.intake.rebuild.began) // Refetching payloads may take as long as this first read did.
 		p.status.nextAt = now.boot

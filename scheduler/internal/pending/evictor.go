@@ -151,7 +151,7 @@ func (s *Store) evictDue() (freed int64) {
 	if !s.mayEvictDue() {
 		return 0
 	}
-	if due, ok := s.index.NextDue(); ok && due <= s.now {
+	if s.HasDue() {
 		return s.evictor.evictIndexed(s.mem.indexDebt, -1)
 	}
 	return s.due.evictBacklogs()

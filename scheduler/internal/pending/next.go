@@ -10,6 +10,12 @@ func (s *Store) Waiting() bool {
 	return len(s.due.active) > 0 || len(s.due.unplaced) > 0 || s.Refetching() > 0 || len(s.awaitingDLQ.keys) > 0
 }
 
+// HasDue reports whether the index has a due record that is not paused.
+func (s *Store) HasDue() bool {
+	due, ok := s.index.NextDue()
+	return ok && due <= s.now
+}
+
 // NextWork returns when the store next has work to do, in epoch ms. A change to the store, or another partition's request for
 // memory, can create work sooner. lead is how long before their due time payloads are prefetched.
 func (s *Store) NextWork(lead time.Duration) int64 {
