@@ -11,18 +11,18 @@ import (
 )
 
 func TestDeadlineIsEarlierOfExpiryAndMaxLateness(t *testing.T) {
-	const never = int64(math.MaxInt64)
+	const noExpiry = int64(math.MaxInt64)
 	for name, c := range map[string]struct {
 		lateness           time.Duration
 		due, expires, want int64
 	}{
-		"neither":             {0, base, 0, never},
+		"neither":             {0, base, 0, noExpiry},
 		"header":              {0, base, base + 5, base + 5},
 		"header before due":   {time.Second, base, base - 5, base - 5},
 		"max_lateness":        {time.Second, base, 0, base + 1000},
 		"max_lateness sooner": {time.Second, base, base + 1001, base + 1000},
 		"rounded up":          {time.Nanosecond, base, 0, base + 1},
-		"overflow":            {time.Second, never - 1, 0, never},
+		"overflow":            {time.Second, noExpiry - 1, 0, noExpiry},
 	} {
 		require.Equal(t, c.want, (&delay.Rules{MaxLateness: c.lateness}).Deadline(c.due, c.expires), name)
 	}

@@ -29,13 +29,13 @@ func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
 		return
 	}
 	r := &l.refused
-	over := r.probeOKAt != never && at-r.probeOKAt > pr.opts.GiveUpAfter
+	over := r.probeOKAt != notYet && at-r.probeOKAt > pr.opts.GiveUpAfter
 	if !r.ongoing() || over {
 		*r = noRefusals()
 		r.firstAt = at
 	}
 	r.lastAt = at
-	r.probeOKAt = never
+	r.probeOKAt = notYet
 	lasted := at - r.firstAt
 	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
 	if lasted < pr.opts.GiveUpAfter && err.Class != Rejected {

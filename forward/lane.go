@@ -26,8 +26,8 @@ var stateNames = [laneStates]string{"resolving", "open", "half-open", "parked"}
 
 func (s laneState) String() string { return stateNames[s] }
 
-// never is the boot time of an event that has not happened.
-const never = time.Duration(-1)
+// notYet is the boot time of an event that has not happened.
+const notYet = time.Duration(-1)
 
 // lane is the send state of one target topic, or of one failing partition of it. Forwarder.mu protects all
 // fields except the atomic ones.
@@ -96,8 +96,8 @@ type health struct {
 
 func newLane(target string, at time.Duration) *lane {
 	return &lane{
-		name: target, target: target, state: resolving, since: at, usedAt: at, stuckAt: never,
-		health: health{nextProbe: at, probedAt: never, hurry: make(wakeup, 1), refused: noRefusals()}, submitting: new(atomic.Int32),
+		name: target, target: target, state: resolving, since: at, usedAt: at, stuckAt: notYet,
+		health: health{nextProbe: at, probedAt: notYet, hurry: make(wakeup, 1), refused: noRefusals()}, submitting: new(atomic.Int32),
 	}
 }
 
@@ -119,10 +119,10 @@ type refusals struct {
 	diverted  bool           // records were dead-lettered for that reason
 }
 
-func noRefusals() refusals { return refusals{firstAt: never, probeOKAt: never} }
+func noRefusals() refusals { return refusals{firstAt: notYet, probeOKAt: notYet} }
 
 // ongoing reports whether the target has been found missing or forbidden since the last successful write or pause.
-func (r *refusals) ongoing() bool { return r.firstAt != never }
+func (r *refusals) ongoing() bool { return r.firstAt != notYet }
 
 func (l *lane) sendable() bool {
 	if l.state == halfOpen {

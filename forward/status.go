@@ -98,7 +98,7 @@ func (f *Forwarder) Degraded() []Trouble {
 		switch failure := f.failure(l, at); {
 		case failure != "":
 			all = append(all, Trouble{reason, l.name, failure})
-		case l.stuckAt != never && at-l.stuckAt < 2*f.opts.ProbeMax:
+		case l.stuckAt != notYet && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Report a rejected dead letter only if the rejection is recent. A lasting problem stays visible, because the
 			// dead letter is sent and rejected again every Options.ProbeMax.
 			all = append(all, Trouble{DegradedDeadLetterTopic, l.name, fmt.Sprintf(

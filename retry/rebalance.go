@@ -126,8 +126,8 @@ func (p *partition) quiesce() {
 func (p *partition) adopt(s Session, claim Claim) bool {
 	c := &p.commits
 	ours := c.accepted.is(&claim) || c.sent.is(&claim) || p.wrote(&claim)
-	never := c.accepted.session == nil && claim.Committed == p.claim.Committed && claim.Metadata == p.claim.Metadata
-	if p.phase == leaving || claim.TopicID != p.claim.TopicID || !ours && !never {
+	unchanged := c.accepted.session == nil && claim.Committed == p.claim.Committed && claim.Metadata == p.claim.Metadata
+	if p.phase == leaving || claim.TopicID != p.claim.TopicID || !ours && !unchanged {
 		return false
 	}
 	p.beginSession(s)

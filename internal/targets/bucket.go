@@ -42,7 +42,7 @@ type bucket struct {
 }
 
 func newBucket(lim *limit, now time.Duration) *bucket {
-	return &bucket{limit: lim, filled: never, created: now, asked: never, inherited: never}
+	return &bucket{limit: lim, filled: longAgo, created: now, asked: longAgo, inherited: longAgo}
 }
 
 // used returns how many records count against the rate limit now: those in flight, and those sent within the last

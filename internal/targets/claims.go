@@ -152,7 +152,7 @@ func (l *Limiter) written(failed bool, now time.Duration) {
 	defer l.mu.Unlock()
 	l.lentUntil = now + lendTime
 	if failed {
-		l.unread = never
+		l.unread = longAgo
 		l.owesReports = true
 	}
 }
@@ -258,7 +258,7 @@ func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 // held returns how much of a target's rate limit other processes occupy. claimed is the sum of their requested shares, and over
 // is how many records they have sent beyond those shares. until is when those excess records stop counting against the limit.
 func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, over int64, until time.Duration) {
-	until = never
+	until = longAgo
 	for _, p := range l.peers {
 		c := p.Claims[target]
 		if now < lim.end(p.sending) {
@@ -276,11 +276,11 @@ func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, o
 // limits toward what the report requested, as far as earlier reports leave room. All members do this, so the shares add up to at
 // most the limit.
 func (l *Limiter) grant(sequence int64, now time.Duration) {
-	if sequence != l.sequence || l.unread == never {
+	if sequence != l.sequence || l.unread == longAgo {
 		return
 	}
 	l.readBack = l.unread
-	l.unread = never
+	l.unread = longAgo
 	if now-l.readBack >= reportInterval {
 		l.signal() // Wake the reporter: it could not write the next report until this one was read.
 	}

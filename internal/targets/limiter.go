@@ -23,8 +23,8 @@ const (
 	// maxBuckets is the most targets that get their own token bucket. It bounds memory, because producers can name any number of
 	// targets. Further targets share one bucket for each rate limit, for which a report has no room to request a share.
 	maxBuckets = maxPages * state.MaxDemands
-	// never is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
-	never = time.Duration(math.MinInt64 / 4)
+	// longAgo is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
+	longAgo = time.Duration(math.MinInt64 / 4)
 )
 
 // Limiter enforces pauses and rate limits, and implements scheduler.Limiter. It lets no record through
@@ -64,7 +64,7 @@ type Limiter struct {
 	quiet          bool              // this member writes no reports, because it is a standby
 
 	sequence   int64         // the sequence number of this process's last report with share requests
-	unread     time.Duration // when this process began to write a report that it has not read back yet; if none, the constant never
+	unread     time.Duration // when this process began to write a report that it has not read back yet; longAgo if there is none
 	readBack   time.Duration // when this process began to write the last report that it has read back
 	lentUntil  time.Duration // until when other members may use this member's equal part of each rate limit
 	paged      bool          // this process's last report had several pages
@@ -77,12 +77,12 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 		targets: targets, group: group, wall: time.Now, boot: kafka.BootTime, process: rand.Text(), wake: make(chan struct{}, 1),
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
 		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
-		unread: never, readBack: never, lentUntil: never,
-		senders: map[string]sender{}, unheardAt: never, olderAt: never, reportUntil: never, resumed: make(chan struct{}, 1),
+		unread: longAgo, readBack: longAgo, lentUntil: longAgo,
+		senders: map[string]sender{}, unheardAt: longAgo, olderAt: longAgo, reportUntil: longAgo, resumed: make(chan struct{}, 1),
 	}
 	for i := range l.limits {
-		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: never, sharedAt: never}
-		l.overflow = append(l.overflow, newBucket(&l.limits[i], never))
+		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: longAgo, sharedAt: longAgo}
+		l.overflow = append(l.overflow, newBucket(&l.limits[i], longAgo))
 	}
 	return l
 }
@@ -238,7 +238,7 @@ func (l *Limiter) setFallback(fallback, exists bool) {
 	l.fallback = fallback
 	l.unreported = fallback && exists
 	if fallback {
-		l.unread = never
+		l.unread = longAgo
 	}
 }
 

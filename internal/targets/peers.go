@@ -41,8 +41,8 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	read := now
 	heard := l.readBack
 	if !live {
-		read = now - min(max(l.wall().Sub(time.UnixMilli(e.Timestamp))-clockSkew, 0), -never)
-		heard = never
+		read = now - min(max(l.wall().Sub(time.UnixMilli(e.Timestamp))-clockSkew, 0), -longAgo)
+		heard = longAgo
 	}
 	r := e.Report.Limits
 	switch {
@@ -76,7 +76,7 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 		if len(l.peers) >= maxPeers {
 			delete(l.peers, slices.MinFunc(slices.Collect(maps.Values(l.peers)), func(a, b *peer) int { return int((a.read - b.read) / time.Second) }).Process)
 		}
-		live := p.heard != never || l.quiet
+		live := p.heard != longAgo || l.quiet
 		mayHaveRestarted := p.Seat != "" && !p.Promoted && p.Role != state.RoleStandby
 		if live && mayHaveRestarted && !l.hears(p.Seat, now) {
 			l.awaitPredecessor(now)
@@ -124,9 +124,9 @@ func (l *Limiter) hears(name string, now time.Duration) bool {
 
 // silentSince returns when the longest-silent member in l.silent last wrote a rate-limit report.
 func (l *Limiter) silentSince() time.Duration {
-	since := -never
+	since := -longAgo
 	for _, i := range l.silent {
-		last := never
+		last := longAgo
 		for _, p := range l.peers {
 			if p.Seat == l.seats.names[i] {
 				last = max(last, p.read)
@@ -172,7 +172,7 @@ func (l *Limiter) findSilent(now time.Duration) {
 func (l *Limiter) survey(now time.Duration) {
 	l.findSilent(now)
 	for _, b := range l.buckets {
-		b.inherited = never // Count stopped processes' sends anew below, because one of them may have reported again.
+		b.inherited = longAgo // Count stopped processes' sends anew below, because one of them may have reported again.
 	}
 	maps.DeleteFunc(l.demanded, func(_ string, at time.Duration) bool { return now-at > silentAfter })
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
@@ -242,7 +242,7 @@ func (l *Limiter) addRelayed(page *state.Limits, now time.Duration) {
 // against the limit.
 func (p *peer) overUntil(c state.Claim, lim *limit) time.Duration {
 	if c.Over == 0 {
-		return never
+		return longAgo
 	}
 	return min(p.read+time.Duration(c.OverMillis)*time.Millisecond, lim.end(p.read))
 }

@@ -76,9 +76,9 @@ func (s *sends) leaving(by time.Duration) (n int) {
 }
 
 // downTo returns the time from which no more than the given number of records count against the rate limit. If that is already so,
-// it returns the constant never, which here is earlier than every real time.
+// it returns longAgo.
 func (s *sends) downTo(keep int) time.Duration {
-	at := never
+	at := longAgo
 	left := s.total
 	for _, e := range s.entries[s.head:] {
 		if left <= keep {

@@ -162,8 +162,8 @@ func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
 // period is a range of epoch seconds, [start, end), in which a zone's UTC offset is constant.
 type period struct{ start, end, offset int64 }
 
-// never is later than any run. An offset can be added to it without overflow.
-const never = 1 << 62
+// farFuture is later than any run. An offset can be added to it without overflow.
+const farFuture = 1 << 62
 
 func (c *Cron) periodAt(second int64) period {
 	t := time.Unix(second, 0).In(c.zone)
@@ -172,7 +172,7 @@ func (c *Cron) periodAt(second int64) period {
 	p := period{start: start.Unix(), end: end.Unix(), offset: int64(offset)}
 	switch {
 	case end.IsZero():
-		p.end = never
+		p.end = farFuture
 	case p.end <= second:
 		// Work around time.Time.ZoneBounds: after the last transition listed in a zone's file, it ends a leap year one day early.
 		p.end += 24 * 60 * 60

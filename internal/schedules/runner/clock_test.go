@@ -89,7 +89,7 @@ func TestTakeoverAfterALongSessionTimeoutSkipsNoRun(t *testing.T) {
 	require.Nil(t, table.apply(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}, epoch))
 	takeover := maxRound + c.Group.SessionTimeout + c.Group.RebalanceTimeout
 	runs := 0
-	for table.begin(epoch+takeover.Milliseconds(), never) {
+	for table.begin(epoch+takeover.Milliseconds(), farFuture) {
 		b := table.take(batchRuns)
 		require.Zero(t, b.skipped)
 		runs += len(b.runs)

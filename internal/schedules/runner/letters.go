@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -18,6 +19,8 @@ const (
 	maxLetterBytes = 8 << 20
 	// letterBytes is the memory of a waiting dead letter, besides its record.
 	letterBytes = 256
+	// noOverflow is letters.overflow while every dead letter has fit in the queue. It is above every offset.
+	noOverflow = math.MaxInt64
 	// letterBackoff is the time between attempts to write to a failing dead-letter topic. resolveTimeout limits the topic lookup
 	// in each attempt, during which no runs are written.
 	letterBackoff  = 5 * time.Second
@@ -38,7 +41,7 @@ type letters struct {
 	from    int64 // invalid schedule records below this offset are already dead-lettered
 	waiting []letter
 	bytes   int
-	// overflow is the offset of the first invalid schedule record that did not fit in the queue, or never if all did. Once the
+	// overflow is the offset of the first invalid schedule record that did not fit in the queue, or noOverflow. Once the
 	// queue is empty, the log is read again to find the records that were left out.
 	overflow int64
 	retryAt  time.Time
@@ -55,7 +58,7 @@ func (l *letters) written(offset int64, why *delay.Refusal) bool {
 }
 
 func (l *letters) add(rec *delay.Record, one letter) {
-	if l.bytes >= maxLetterBytes || l.overflow != never {
+	if l.bytes >= maxLetterBytes || l.overflow != noOverflow {
 		if !one.run {
 			l.overflow = min(l.overflow, one.offset)
 		}

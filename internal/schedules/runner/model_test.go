@@ -111,7 +111,7 @@ func (m *model) round(mayCrash bool) {
 		}
 	}
 	m.read = m.offset
-	for now := m.now - m.back; m.table.step != nil || m.table.begin(now, never); {
+	for now := m.now - m.back; m.table.step != nil || m.table.begin(now, farFuture); {
 		before := m.progress()
 		b := m.table.take(1 + m.rng.IntN(6))
 		if mayCrash && m.rng.IntN(12) == 0 {

@@ -83,7 +83,7 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 
 func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
 	p.table = newTable(p.limits, p.source, progress)
-	p.letters = letters{from: lettersFrom, overflow: never}
+	p.letters = letters{from: lettersFrom, overflow: noOverflow}
 	p.position = 0
 	p.reached = offset.Position{}
 	p.status.update(func(s *state) {
@@ -156,13 +156,13 @@ func (p *partition) round(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := p.advance(ctx, now, never); err != nil {
+	if err := p.advance(ctx, now, farFuture); err != nil {
 		return err
 	}
 	if err := p.sendLetters(ctx); err != nil {
 		return err
 	}
-	if p.letters.overflow != never && len(p.letters.waiting) == 0 {
+	if p.letters.overflow != noOverflow && len(p.letters.waiting) == 0 {
 		return errReload
 	}
 	if written := p.table.progress.Time; written-lead-now > p.config.Clock.MaxSkew.Milliseconds() {

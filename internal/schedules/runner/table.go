@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	never = math.MaxInt64
+	// farFuture is a time later than any run.
+	farFuture = math.MaxInt64
 	// segmentBytes is the memory overhead, in bytes, of keeping an outdated version of a schedule, without its record.
 	segmentBytes = 160
 )
@@ -32,14 +33,14 @@ type segment struct {
 	until int64
 }
 
-// first returns the scheduled time of the segment's first run later than after, or never if it has none.
+// first returns the scheduled time of the segment's first run later than after, or farFuture if it has none.
 func (s *segment) first(after int64) int64 {
 	if s.timing != nil {
 		if at, ok := s.timing.Next(max(after, s.from)); ok && at <= s.until {
 			return at
 		}
 	}
-	return never
+	return farFuture
 }
 
 // entry is one schedule: its name and its latest version.
@@ -114,7 +115,7 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 			return why
 		}
 	}
-	if old := (segment{e.version, v.from}); old.first(t.progress.Time) != never {
+	if old := (segment{e.version, v.from}); old.first(t.progress.Time) != farFuture {
 		t.replaced[e] = append(t.replaced[e], old)
 		t.replacedBytes += int64(len(old.body)) + segmentBytes
 	}
@@ -178,7 +179,7 @@ func (t *table) countRefused(overLimit bool, n int) {
 // outdated versions that have no run left. If none remains and the schedule is deleted or refused, it removes the schedule.
 func (t *table) requeue(e *entry, done int64) {
 	old := t.replaced[e]
-	for len(old) > 0 && old[0].first(done) == never {
+	for len(old) > 0 && old[0].first(done) == farFuture {
 		t.replacedBytes -= int64(len(old[0].body)) + segmentBytes
 		old[0] = segment{}
 		old = old[1:]
@@ -188,34 +189,34 @@ func (t *table) requeue(e *entry, done int64) {
 		e.next = old[0].first(done)
 	} else {
 		delete(t.replaced, e)
-		e.next = (&segment{e.version, never}).first(done)
+		e.next = (&segment{e.version, farFuture}).first(done)
 		if e.timing == nil {
 			delete(t.entries, e.name)
 		}
 	}
 	switch {
-	case e.index >= 0 && e.next == never:
+	case e.index >= 0 && e.next == farFuture:
 		heap.Remove(&t.queue, int(e.index))
 	case e.index >= 0:
 		heap.Fix(&t.queue, int(e.index))
-	case e.next != never:
+	case e.next != farFuture:
 		heap.Push(&t.queue, e)
 	}
 }
 
 // segments appends e's versions to dst, oldest first.
 func (t *table) segments(dst []segment, e *entry) []segment {
-	return append(append(dst, t.replaced[e]...), segment{e.version, never})
+	return append(append(dst, t.replaced[e]...), segment{e.version, farFuture})
 }
 
-// next returns the scheduled time of the earliest unwritten run, or never. While t.step is set, the result is only
+// next returns the scheduled time of the earliest unwritten run, or farFuture. While t.step is set, the result is only
 // a lower bound.
 func (t *table) next() int64 {
 	switch {
 	case t.step != nil:
 		return t.step.earliest
 	case len(t.queue) == 0:
-		return never
+		return farFuture
 	}
 	return t.queue[0].next
 }

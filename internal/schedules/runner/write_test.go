@@ -71,7 +71,7 @@ func (c *fakeCluster) deadLetters() int {
 
 func TestRejectedRunIsDeadLetteredBeforeTheCommit(t *testing.T) {
 	p, c := oversizePartition(t)
-	require.NoError(t, p.advance(t.Context(), epoch, never))
+	require.NoError(t, p.advance(t.Context(), epoch, farFuture))
 	require.Equal(t, oversizeRuns, c.deadLetters())
 	require.Equal(t, "a-dlq", c.events[0])
 	require.Equal(t, "commit", c.events[len(c.events)-1])
@@ -81,7 +81,7 @@ func TestRejectedRunsWaitForFailingDLQWithoutBlockingCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := oversizePartition(t)
 		c.failing["a-dlq"] = &forward.Error{Class: forward.Transient, Err: errors.New("no leader")}
-		require.NoError(t, p.advance(t.Context(), epoch, never))
+		require.NoError(t, p.advance(t.Context(), epoch, farFuture))
 		require.Contains(t, c.events, "commit")
 
 		delete(c.failing, "a-dlq")
