@@ -115,7 +115,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 	f.admission.release(l, s.second, 1, s.bytes)
 	s.endMetering(true)
 	current := s.epoch == l.epoch.Load()
-	if current && l.state == halfOpen {
+	if current && l.state == recovering {
 		l.trials--
 	}
 	if s.txnTrial && a.Uncertain { // A transaction that only tests the target is never committed, so its record was not delivered.

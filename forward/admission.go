@@ -28,7 +28,7 @@ func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time
 		return 0
 	}
 	most := len(sizes)
-	if l.state == halfOpen {
+	if l.state == recovering {
 		most = min(most, trialRecords)
 	}
 	n := 0
@@ -40,7 +40,7 @@ func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time
 	if n > 0 && second != unsealed {
 		l.unanswered.add(second, n)
 	}
-	if l.state == halfOpen {
+	if l.state == recovering {
 		l.trials += n
 	}
 	switch {
@@ -78,7 +78,7 @@ func (a *admission) serve(l *lane, at time.Duration) {
 	q.expire(at)
 	for len(q.waiters) > 0 && l.sendable() {
 		need := a.capacity.quantum(q.waiters[0].first, q.waiters[0].asked)
-		trialGranted := l.state == halfOpen && len(q.grants) > 0 // Only one port at a time tests a recovering target.
+		trialGranted := l.state == recovering && len(q.grants) > 0 // Only one port at a time tests a recovering target.
 		if !a.capacity.fits(l.used+q.granted, need) || trialGranted {
 			// Committing the transaction frees capacity. Ask for an early commit only if the lane's own records fill the capacity.
 			// Bytes that are merely reserved for waiting ports do not count, because they may never be used.
@@ -114,7 +114,7 @@ func (a *admission) wake(p *Port) {
 }
 
 // batches reports whether a lane's records are collected for a transaction instead of being produced at once.
-func (a *admission) batches(l *lane) bool { return a.transactional && l.state == open }
+func (a *admission) batches(l *lane) bool { return a.transactional && l.state == healthy }
 
 // expireGrants takes back capacity that was reserved for a port and not used in time, and offers it to the next
 // waiting ports. It reports whether any capacity is still reserved.

@@ -12,7 +12,7 @@
 //
 //   - laneTable creates, finds, isolates and evicts lanes.
 //   - admission shares the in-flight capacity among lanes and ports.
-//   - prober parks failing lanes, probes them and opens them again.
+//   - prober parks failing lanes, probes them and lets them send again.
 //   - dlqQueues holds the records that wait for a dead-letter topic.
 //
 // A record goes from Port.Send through reserve.go to the Producer, and its result comes back through

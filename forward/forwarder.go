@@ -118,7 +118,7 @@ func (f *Forwarder) Use(p Producer) {
 	f.producer.err = nil
 	at := f.boot()
 	for _, l := range f.lanes.byName {
-		if l.state == open || l.state == halfOpen {
+		if l.state == healthy || l.state == recovering {
 			// Treat the target as failing. The probe that follows makes the new producer fetch the topic's metadata.
 			f.prober.park(l, &Error{Class: Transient, Err: errReplaced}, at)
 			l.nextProbe = at

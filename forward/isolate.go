@@ -59,12 +59,12 @@ func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) 
 // addSuspect creates the lane of a partition that the caller of SendPart says is failing, perhaps as a previous process found.
 // The lane first sends only a few test records. addSuspect returns nil if the partition cannot be isolated now.
 func (t *laneTable) addSuspect(l *lane, part delay.Part, at time.Duration) *lane {
-	if l.state != open || l.isDLQ {
+	if l.state != healthy || l.isDLQ {
 		return nil
 	}
 	own := t.addPartition(l, part, at)
 	if own != nil {
-		own.state = halfOpen
+		own.state = recovering
 		t.publishIsolated(l)
 	}
 	return own
@@ -116,7 +116,7 @@ func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 	own := l.part(part.Index)
 	others := int32(0)
 	for _, other := range l.parts {
-		if other != own && other.state != open {
+		if other != own && other.state != healthy {
 			others++
 		}
 	}
@@ -137,7 +137,7 @@ func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
 func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *lane {
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
-	own.state = open
+	own.state = healthy
 	own.parent = l
 	own.partition = part
 	own.meter = l.meter
@@ -156,7 +156,7 @@ func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *la
 func (t *laneTable) publishIsolated(parent *lane) {
 	var parts []delay.Part
 	for _, own := range parent.parts {
-		if own.state != open {
+		if own.state != healthy {
 			parts = append(parts, own.partition)
 		}
 	}

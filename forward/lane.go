@@ -13,15 +13,16 @@ type laneState uint8
 const (
 	// resolving: the target's metadata has not been fetched yet.
 	resolving laneState = iota
-	// open: the target is healthy and accepts records.
-	open
-	// halfOpen: a probe succeeded. A few records are sent to test the target, and their acks open the lane.
-	halfOpen
+	// healthy: the target accepts records.
+	healthy
+	// recovering: a probe succeeded. A few records are sent to test the target, and their acks make the lane healthy.
+	recovering
 	// parked: the target is failing, and accepts nothing until a probe succeeds.
 	parked
 	laneStates
 )
 
+// stateNames are released in metrics and in the status. Unlike an open circuit breaker, an "open" lane is healthy.
 var stateNames = [laneStates]string{"resolving", "open", "half-open", "parked"}
 
 func (s laneState) String() string { return stateNames[s] }
@@ -125,10 +126,10 @@ func noRefusals() refusals { return refusals{firstAt: notYet, probeOKAt: notYet}
 func (r *refusals) ongoing() bool { return r.firstAt != notYet }
 
 func (l *lane) sendable() bool {
-	if l.state == halfOpen {
+	if l.state == recovering {
 		return l.trials == 0 && l.txnTrials == 0
 	}
-	return l.state == open
+	return l.state == healthy
 }
 
 // parkedAsRefused reports whether the lane is parked, and its target has been found missing, forbidden or invalid.
@@ -144,5 +145,5 @@ func (l *lane) givenUp() bool {
 	return refuses
 }
 
-// trialRecords is the most records that a recovering (half-open) lane sends to test its target.
+// trialRecords is the most records that a recovering lane sends to test its target.
 const trialRecords = 16

@@ -91,7 +91,7 @@ func (p *Port) StopWaiting(target string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	leave := func(l *lane) {
-		if l != nil && l.state != open {
+		if l != nil && l.state != healthy {
 			l.waiting.leave(p)
 			f.admission.serve(l, f.boot())
 		}

@@ -12,7 +12,7 @@ import (
 
 const probeTimeout = 10 * time.Second
 
-// prober stops (parks) a failing lane and probes its target with metadata requests and backoff. It then either reopens the lane,
+// prober stops (parks) a failing lane and probes its target with metadata requests and backoff. It then either lets it send again,
 // or gives up so that the records are dead-lettered. Hold Forwarder.mu to call its methods, except for run and its helpers,
 // which lock it themselves.
 type prober struct {
@@ -182,22 +182,22 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 	return false
 }
 
-// probeSucceeded lets a new lane send freely. A lane that had failed becomes half open and may send only a few test records,
+// probeSucceeded lets a new lane send freely. A lane that had failed is now recovering, and may send only a few test records,
 // because a topic that is visible in metadata may still reject writes.
 func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
 	l.quit = nil
 	l.refused.probeOKAt = at
 	l.since = at
 	if l.state == resolving {
-		l.state = open
+		l.state = healthy
 	} else {
-		l.state = halfOpen
+		l.state = recovering
 		l.trials = 0
 	}
 	pr.admission.serve(l, at)
 }
 
-// writeSucceeded resets a lane's backoff, and lets a recovering (half-open) lane send freely again. It ignores the ack of a
+// writeSucceeded resets a lane's backoff, and lets a recovering lane send freely again. It ignores the ack of a
 // record that was sent before the lane's latest failure, which has an older epoch.
 func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	if epoch != l.epoch.Load() {
@@ -208,8 +208,8 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 	}
 	l.failed = 0
 	l.written = true
-	if l.state == halfOpen {
-		l.state = open
+	if l.state == recovering {
+		l.state = healthy
 		l.since = at
 		l.err = nil
 		l.trials = 0
@@ -224,7 +224,7 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 // trialAnswered handles the ack of a record that tested a recovering target under exactly-once. Test records are never committed,
 // so the error class Aborted means success here.
 //
-// The lane reopens only when all test records have an ack, so that no later record overtakes one of them. If any has another
+// The lane is healthy only when all test records have an ack, so that no later record overtakes one of them. If any has another
 // error, the test is repeated, because the rest may have been aborted without reaching the target.
 func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
 	l := s.lane

@@ -204,7 +204,7 @@ func (f *Forwarder) cancelReservation(r reservation, p *Port) {
 	defer f.mu.Unlock()
 	l := r.lane
 	f.admission.release(l, r.second, r.n, r.bytes)
-	if l.state == halfOpen && l.epoch.Load() == r.epoch {
+	if l.state == recovering && l.epoch.Load() == r.epoch {
 		l.trials -= r.n
 	}
 	switch {

@@ -11,7 +11,7 @@ import (
 // LaneStatus is the state of one target, for the status API.
 type LaneStatus struct {
 	Target        string     `json:"target"`
-	State         string     `json:"state"` // resolving, open, half-open, parked
+	State         string     `json:"state"` // resolving, open (healthy), half-open (recovering), parked
 	Since         time.Time  `json:"since"`
 	InFlight      int        `json:"in_flight"`
 	InFlightBytes int64      `json:"in_flight_bytes"`
@@ -115,7 +115,7 @@ func (f *Forwarder) Degraded() []Trouble {
 func (f *Forwarder) failure(l *lane, at time.Duration) string {
 	// A topic that denies only writes passes every probe, so only a write shows that it has recovered.
 	deniedWrite := l.refused.ongoing() && !l.probeFailed
-	unconfirmed := l.state == halfOpen && deniedWrite
+	unconfirmed := l.state == recovering && deniedWrite
 	failing := l.state == parked || unconfirmed
 	if failing && f.affectsRecords(l, at) {
 		return l.err.Error()
