@@ -53,7 +53,7 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 // OpenDesk gives a dlq command access to dead letters: through the incident store, by scanning the dead-letter
 // topics, or through a remote DLQ service. It returns ErrAddress if o.Server is not a URL.
 func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Logger) (deadletter.Operations, error) {
-	return admin.OpenDesk(ctx, c, admin.DeskOptions(o), log)
+	return admin.OpenDLQ(ctx, c, admin.DLQOptions(o), log)
 }
 
 // Explain reports what a scheduler with this configuration would do with a record. A negative rec.Offset means that the record is

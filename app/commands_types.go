@@ -17,7 +17,7 @@ type (
 	// Counted says how many offsets of a partition were read, and how many of those are pending or complete.
 	Counted admin.Counted
 	// DeskOptions select where OpenDesk reads dead letters from.
-	DeskOptions admin.DeskOptions
+	DeskOptions admin.DLQOptions
 	// GroupLag is how far a consumer group is behind the end of a topic.
 	GroupLag admin.GroupLag
 	// HealthQuery has the address and credentials for querying a running process.

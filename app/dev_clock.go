@@ -78,11 +78,11 @@ func (t *devClock) ready(a *App) {
 	}
 	if a.config.DeadLetters.Enabled {
 		system.CheckIngest = func(ctx context.Context) deadletter.IngestStatus {
-			desk, err := a.dlq.Desk()
+			backend, err := a.dlq.Backend()
 			if err != nil {
 				return deadletter.IngestStatus{State: deadletter.IngestFailing, Detail: err.Error()}
 			}
-			return desk.Browser.(deadletter.IngestChecker).CheckIngest(ctx)
+			return backend.Browser.(deadletter.IngestChecker).CheckIngest(ctx)
 		}
 	}
 	t.driver = testclock.NewDriver(t.clock, system)

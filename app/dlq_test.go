@@ -84,10 +84,10 @@ func TestDeadLetteredRecordReachesDLQService(t *testing.T) {
 	require.EqualValues(t, 1, testkafka.Committed(t, b, c.Group.ID+".dead-letters", "a-dlq")[0].Offset, "so its lag can be seen")
 
 	// A command that opens the store sees the same incident.
-	desk, err := OpenDesk(t.Context(), c, DeskOptions{}, zap.NewNop())
+	ops, err := OpenDesk(t.Context(), c, DeskOptions{}, zap.NewNop())
 	require.NoError(t, err)
-	defer desk.Close()
-	n, err := desk.Count(t.Context(), deadletter.Filter{})
+	defer ops.Close()
+	n, err := ops.Count(t.Context(), deadletter.Filter{})
 	require.NoError(t, err)
 	require.EqualValues(t, 1, n)
 }

@@ -22,11 +22,11 @@ func (a *App) historyLookups() pending.HistoryLookups {
 
 func (a *App) withIncidents(ctx context.Context, use func(pending.Incidents) error) error {
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
-		desk, err := a.dlq.Desk()
+		backend, err := a.dlq.Backend()
 		if err != nil {
 			return err
 		}
-		return use(desk)
+		return use(backend)
 	}
 	if server := a.config.DeadLetters.Server; server != "" {
 		return admin.WithIncidents(ctx, a.config, server, use)

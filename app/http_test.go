@@ -73,7 +73,7 @@ func TestHTTPRoutesNeedTokenExceptLivenessProbe(t *testing.T) {
 		require.NotContains(t, body, "secret-topic")
 	}
 	_, body := ask(t, http.DefaultClient, base+"/v1/dead-letters/groups", "")
-	require.Contains(t, body, `"code": "token"`, "for clients of the desk")
+	require.Contains(t, body, `"code": "token"`, "for clients of the DLQ service")
 	code, _ := ask(t, http.DefaultClient, base+"/livez", "")
 	require.Equal(t, http.StatusOK, code)
 

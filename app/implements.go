@@ -11,5 +11,5 @@ import (
 var (
 	_ scheduler.Batcher        = (*forward.Port)(nil)
 	_ scheduler.InFlightLister = (*forward.Port)(nil)
-	_ deadletter.Browser       = (*dlqservice.Desk)(nil)
+	_ deadletter.Browser       = (*dlqservice.Backend)(nil)
 )

@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 157, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 75 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the desk's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 157, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 75 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the DLQ service's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

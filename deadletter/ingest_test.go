@@ -260,7 +260,7 @@ func (s *gaugeStore) Replays(context.Context, int) ([]Replay, error) { return s.
 func TestIngestIsDegradedWhenStoreQueryForMetricsFails(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		began := time.Now()
-		desk := &gaugeStore{
+		gauges := &gaugeStore{
 			groups: []Group{{First: began.Add(-time.Minute)}, {First: began.Add(-time.Hour)}},
 			replays: []Replay{
 				{Began: began.Add(-time.Hour), Sent: 10, Skipped: 2, DiedAgain: 3},
@@ -268,13 +268,13 @@ func TestIngestIsDegradedWhenStoreQueryForMetricsFails(t *testing.T) {
 				{Began: began.Add(-25 * time.Hour), Sent: 1000},
 			},
 		}
-		r := m.open(ReaderOptions{Desk: desk})
+		r := m.open(ReaderOptions{Desk: gauges})
 		defer r.Stop()
 		after(time.Second)
 		require.Equal(t, &openGroups{count: 2, oldest: began.Add(-time.Hour)}, r.metrics.open.Load())
 		require.Equal(t, &replayTotals{sent: 15, skipped: 2, left: 7, diedAgain: 3}, r.metrics.replayed.Load())
 		require.Empty(t, r.Degradations())
-		desk.away.Store(true)
+		gauges.away.Store(true)
 		after(gaugeInterval)
 		require.Len(t, r.Degradations(), 1)
 	})

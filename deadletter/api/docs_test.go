@@ -47,7 +47,7 @@ func TestDocumentedCurlExamplesRun(t *testing.T) {
 }
 
 // finish lets all replays run to their end.
-func finish(t *testing.T, s *fakeDesk) {
+func finish(t *testing.T, s *fakeOperations) {
 	t.Helper()
 	for {
 		select {

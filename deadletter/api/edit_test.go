@@ -52,9 +52,9 @@ func (x *editable) process(later int, edits bool, mask ...string) deadletter.Ope
 	s, err := store.Open(x.t.Context(), store.Options{URL: x.file, Now: now}, zap.NewNop())
 	require.NoError(x.t, err)
 	o := deadletter.Options{ReplayerOptions: deadletter.ReplayerOptions{Now: now, Edits: edits, Prechecks: true}, Mask: mask}
-	desk := deadletter.NewOperations(o, s, deadletter.Cluster{Records: x, Topics: x, Outlets: x}, zap.NewNop())
-	x.t.Cleanup(func() { require.NoError(x.t, desk.Close()) })
-	return desk
+	ops := deadletter.NewOperations(o, s, deadletter.Cluster{Records: x, Topics: x, Outlets: x}, zap.NewNop())
+	x.t.Cleanup(func() { require.NoError(x.t, ops.Close()) })
+	return ops
 }
 
 func (x *editable) Open(string) (deadletter.Producer, error)             { return x, nil }
@@ -94,20 +94,20 @@ func (x *editable) requireEditSent(id string) {
 
 func TestReplaySendsPreviewedEditAndKeepsItInReplayHistory(t *testing.T) {
 	x := newEditable(t)
-	desk := remote(t, x.process(0, true, "amount"))
+	ops := remote(t, x.process(0, true, "amount"))
 	want := []deadletter.Difference{{Field: "value.currency", Change: "added", After: `"EUR"`}, {Field: "header type", Change: "added", After: "v2"}}
-	plan, err := desk.Plan(t.Context(), editRequest())
+	plan, err := ops.Plan(t.Context(), editRequest())
 	require.NoError(t, err)
 	require.Equal(t, want, plan.Differences)
 	require.Empty(t, x.sent)
 
-	done, err := desk.Replay(t.Context(), editRequest(), nil)
+	done, err := ops.Replay(t.Context(), editRequest(), nil)
 	require.NoError(t, err)
-	_, err = desk.Replay(t.Context(), editRequest(), nil) // The dead letter is no longer open.
+	_, err = ops.Replay(t.Context(), editRequest(), nil) // The dead letter is no longer open.
 	require.NoError(t, err)
 	x.requireEditSent(done.ID)
 
-	kept, err := desk.ReplayOf(t.Context(), done.ID)
+	kept, err := ops.ReplayOf(t.Context(), done.ID)
 	require.NoError(t, err)
 	require.Equal(t, deadletter.Request{Filter: editRequest().Filter, By: "anna"}, kept.Request)
 	require.Equal(t, []deadletter.EditedRecord{{Position: kept.Request.Filter.Positions[0], Differences: want}}, kept.Edits)
@@ -123,7 +123,7 @@ func TestInvalidOrUnauthorizedEditIsRefused(t *testing.T) {
 	_, err := x.process(0, false).Replay(t.Context(), editRequest(), nil)
 	require.ErrorContains(t, err, "dead_letters.allow_edits")
 
-	desk := x.process(0, true, "amount")
+	ops := x.process(0, true, "amount")
 	for why, change := range map[string]func(*deadletter.Request){
 		"exactly one position": func(r *deadletter.Request) { r.Filter = deadletter.Filter{} },
 		"changes nothing":      func(r *deadletter.Request) { r.Edit = &deadletter.Edit{Value: new(`{"amount":"***"}`)} },
@@ -131,16 +131,16 @@ func TestInvalidOrUnauthorizedEditIsRefused(t *testing.T) {
 	} {
 		r := editRequest()
 		change(&r)
-		_, err := desk.Replay(t.Context(), r, nil)
+		_, err := ops.Replay(t.Context(), r, nil)
 		require.ErrorIs(t, err, deadletter.ErrRequest)
 		require.ErrorContains(t, err, why)
 	}
 
-	server := New(desk, Options{Admits: admits}, zap.NewNop())
+	server := New(ops, Options{Admits: admits}, zap.NewNop())
 	viewer := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		server.ServeHTTP(w, httpapi.WithIdentity(r, httpapi.Identity{Role: httpapi.Viewer}))
 	})
-	for code, h := range map[string]http.Handler{"read_only": viewer, "no_token": New(desk, Options{}, zap.NewNop())} {
+	for code, h := range map[string]http.Handler{"read_only": viewer, "no_token": New(ops, Options{}, zap.NewNop())} {
 		web := httptest.NewServer(h)
 		for _, path := range []string{"/plan", "/replays"} {
 			_, _, body := send(t, "POST", web.URL+Base+path, token, `{"filter":{"positions":["payments-dlq/0/1"]},"by":"anna","edit":{"headers":{"a":"b"}}}`)
@@ -183,8 +183,8 @@ func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	require.Equal(t, deadletter.ReplayStopped, off.State)
 	require.Empty(t, x.sent)
 
-	desk := x.process(1, true, "amount")
-	done, err := desk.Resume(t.Context(), off.ID, nil)
+	ops := x.process(1, true, "amount")
+	done, err := ops.Resume(t.Context(), off.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, []int64{2, 1, 1}, []int64{done.Sent, done.Skipped, done.Edited})
 	require.Len(t, done.Edits[0].Differences, 2)
@@ -193,7 +193,7 @@ func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	require.Nil(t, delay.Find(x.sent[0].Headers, delay.HeaderReplayEdited))
 	x.sent = x.sent[1:]
 	x.requireEditSent(done.ID)
-	skipped, err := desk.Get(t.Context(), delay.Position{Topic: first.Topic, Offset: 1})
+	skipped, err := ops.Get(t.Context(), delay.Position{Topic: first.Topic, Offset: 1})
 	require.NoError(t, err)
 	require.Equal(t, deadletter.Open, skipped.State)
 	require.Contains(t, skipped.Note, "header replay-count: it belongs to the scheduler")
@@ -203,11 +203,11 @@ func TestSensitiveFieldsAreRedactedInValidationScriptOutput(t *testing.T) {
 	for _, command := range []string{
 		"cat", answers("amount=1290"), `echo 'bad amount: 1290' >&2; exit 1`, answers(`{"ok":false,"reason":"amount=1290"}`, `{"ok":true}`, `{"ok":true}`),
 	} {
-		desk := newEditable(t).process(0, true, "amount")
-		done, err := desk.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: command}, nil)
-		stored, storeErr := desk.ReplayOf(t.Context(), done.ID)
+		ops := newEditable(t).process(0, true, "amount")
+		done, err := ops.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: command}, nil)
+		stored, storeErr := ops.ReplayOf(t.Context(), done.ID)
 		require.NoError(t, storeErr)
-		skipped, storeErr := desk.Get(t.Context(), delay.Position{Topic: first.Topic})
+		skipped, storeErr := ops.Get(t.Context(), delay.Position{Topic: first.Topic})
 		require.NoError(t, storeErr)
 		require.Contains(t, stored.Why+skipped.Note, "precheck", command)
 		require.NotContains(t, fmt.Sprint(err, stored.Why, skipped.Note), "1290", command)
@@ -220,12 +220,12 @@ func TestReplaySplitsBatchIfValidationScriptEnlargesRecords(t *testing.T) {
 	}
 	x := newEditable(t)
 	x.fail = deadletter.ErrStuck
-	desk := x.process(0, true)
+	ops := x.process(0, true)
 	large := `while read -r line; do printf '{"edit":{"value_base64":"'; head -c 12000000 /dev/zero | tr '\0' A; echo '"}}'; done`
-	half, err := desk.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: large}, nil)
+	half, err := ops.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: large}, nil)
 	require.ErrorIs(t, err, deadletter.ErrStuck)
 	x.fail = deadletter.ErrReplaced
-	_, err = desk.Resume(t.Context(), half.ID, nil)
+	_, err = ops.Resume(t.Context(), half.ID, nil)
 	require.ErrorIs(t, err, deadletter.ErrReplaced)
 	require.Len(t, x.sent, 2)
 

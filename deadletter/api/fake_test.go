@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/delay"
 )
 
-// fakeDesk is a deadletter.Operations in memory.
-type fakeDesk struct {
+// fakeOperations is a deadletter.Operations in memory.
+type fakeOperations struct {
 	now time.Time
 	// The error trouble, if set, fails every call. The error worn, if set, fails a replay after its first record.
 	trouble, worn error
@@ -36,9 +36,9 @@ type fakeDesk struct {
 
 var noon = time.Date(2026, 3, 8, 12, 0, 0, 0, time.UTC)
 
-// stocked returns a fakeDesk with four dead letters: three payments that timed out and one that cannot be deserialized.
-func stocked() *fakeDesk {
-	s := &fakeDesk{now: noon, ids: "r", unreachable: map[deadletter.GroupID]time.Time{}, acked: map[deadletter.GroupID]bool{}}
+// stocked returns a fakeOperations with four dead letters: three payments that timed out and one that cannot be deserialized.
+func stocked() *fakeOperations {
+	s := &fakeOperations{now: noon, ids: "r", unreachable: map[deadletter.GroupID]time.Time{}, acked: map[deadletter.GroupID]bool{}}
 	for n := range 3 {
 		s.incidents = append(s.incidents, deadletter.Incident{
 			Position: delay.Position{Topic: "payments-dlq", Partition: 0, Offset: int64(n)},
@@ -57,7 +57,7 @@ func stocked() *fakeDesk {
 }
 
 // chosen returns the incidents that a filter selects, newest first.
-func (s *fakeDesk) chosen(f *deadletter.Filter) (all []*deadletter.Incident, err error) {
+func (s *fakeOperations) chosen(f *deadletter.Filter) (all []*deadletter.Incident, err error) {
 	if s.trouble != nil {
 		return nil, s.trouble
 	}
@@ -81,7 +81,7 @@ func (s *fakeDesk) chosen(f *deadletter.Filter) (all []*deadletter.Incident, err
 	return all, nil
 }
 
-func (s *fakeDesk) Groups(_ context.Context, f deadletter.Filter, states []deadletter.GroupState) (groups []deadletter.Group, err error) {
+func (s *fakeOperations) Groups(_ context.Context, f deadletter.Filter, states []deadletter.GroupState) (groups []deadletter.Group, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.States = nil
@@ -109,7 +109,7 @@ func (s *fakeDesk) Groups(_ context.Context, f deadletter.Filter, states []deadl
 	return groups, err
 }
 
-func (s *fakeDesk) List(_ context.Context, f deadletter.Filter, o deadletter.Order) (l deadletter.Listing, err error) {
+func (s *fakeOperations) List(_ context.Context, f deadletter.Filter, o deadletter.Order) (l deadletter.Listing, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&f)
@@ -124,7 +124,7 @@ func (s *fakeDesk) List(_ context.Context, f deadletter.Filter, o deadletter.Ord
 	return l, err
 }
 
-func (s *fakeDesk) Get(_ context.Context, p delay.Position) (deadletter.Incident, error) {
+func (s *fakeOperations) Get(_ context.Context, p delay.Position) (deadletter.Incident, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&deadletter.Filter{Positions: []delay.Position{p}})
@@ -137,14 +137,14 @@ func (s *fakeDesk) Get(_ context.Context, p delay.Position) (deadletter.Incident
 	return *all[0], nil
 }
 
-func (s *fakeDesk) Count(_ context.Context, f deadletter.Filter) (int64, error) {
+func (s *fakeOperations) Count(_ context.Context, f deadletter.Filter) (int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&f)
 	return int64(len(all)), err
 }
 
-func (s *fakeDesk) Stats(_ context.Context, f deadletter.Filter) (st deadletter.Stats, err error) {
+func (s *fakeOperations) Stats(_ context.Context, f deadletter.Filter) (st deadletter.Stats, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&f)
@@ -166,7 +166,7 @@ func tally(all []deadletter.Tally, name string) []deadletter.Tally {
 	return append(all, deadletter.Tally{Name: name, Count: 1})
 }
 
-func (s *fakeDesk) Change(_ context.Context, c deadletter.Change) (done deadletter.Changed, err error) {
+func (s *fakeOperations) Change(_ context.Context, c deadletter.Change) (done deadletter.Changed, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&c.Filter)
@@ -185,7 +185,7 @@ func (s *fakeDesk) Change(_ context.Context, c deadletter.Change) (done deadlett
 	return done, err
 }
 
-func (s *fakeDesk) Silence(_ context.Context, groups []deadletter.GroupID, until time.Time, _, _ string) error {
+func (s *fakeOperations) Silence(_ context.Context, groups []deadletter.GroupID, until time.Time, _, _ string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, id := range groups {
@@ -195,7 +195,7 @@ func (s *fakeDesk) Silence(_ context.Context, groups []deadletter.GroupID, until
 	return err
 }
 
-func (s *fakeDesk) Show(ctx context.Context, p delay.Position) (deadletter.DetailView, error) {
+func (s *fakeOperations) Show(ctx context.Context, p delay.Position) (deadletter.DetailView, error) {
 	i, err := s.Get(ctx, p)
 	if err != nil {
 		return deadletter.DetailView{}, err
@@ -211,7 +211,7 @@ func (s *fakeDesk) Show(ctx context.Context, p delay.Position) (deadletter.Detai
 	return e, nil
 }
 
-func (s *fakeDesk) Plan(_ context.Context, r deadletter.Request) (p deadletter.Plan, err error) {
+func (s *fakeOperations) Plan(_ context.Context, r deadletter.Request) (p deadletter.Plan, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.chosen(&r.Filter)
@@ -228,7 +228,7 @@ func (s *fakeDesk) Plan(_ context.Context, r deadletter.Request) (p deadletter.P
 	return p, err
 }
 
-func (s *fakeDesk) Replay(ctx context.Context, r deadletter.Request, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (s *fakeOperations) Replay(ctx context.Context, r deadletter.Request, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	s.mu.Lock()
 	all, err := s.chosen(&r.Filter)
 	if i := slices.IndexFunc(s.replays, func(r deadletter.Replay) bool { return r.State == deadletter.ReplayRunning }); err == nil && i >= 0 {
@@ -252,7 +252,7 @@ func (s *fakeDesk) Replay(ctx context.Context, r deadletter.Request, watch func(
 	return s.send(ctx, id, watch)
 }
 
-func (s *fakeDesk) Resume(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (s *fakeOperations) Resume(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	if _, err := s.ReplayOf(ctx, id); err != nil {
 		return deadletter.Replay{}, err
 	}
@@ -261,7 +261,7 @@ func (s *fakeDesk) Resume(ctx context.Context, id string, watch func(deadletter.
 }
 
 // send runs a fake replay. If the channel s.turn is set, each record waits for a value on it.
-func (s *fakeDesk) send(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (s *fakeOperations) send(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	if !s.shy {
 		watch(s.change(id, func(*deadletter.Replay) {}))
 	}
@@ -285,11 +285,11 @@ func (s *fakeDesk) send(ctx context.Context, id string, watch func(deadletter.Re
 	return s.end(id, deadletter.ReplayDone, ""), nil
 }
 
-func (s *fakeDesk) end(id string, state deadletter.ReplayState, why string) deadletter.Replay {
+func (s *fakeOperations) end(id string, state deadletter.ReplayState, why string) deadletter.Replay {
 	return s.change(id, func(r *deadletter.Replay) { r.State, r.Why, r.Ended = state, why, s.now.Add(time.Second) })
 }
 
-func (s *fakeDesk) change(id string, do func(*deadletter.Replay)) deadletter.Replay {
+func (s *fakeOperations) change(id string, do func(*deadletter.Replay)) deadletter.Replay {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.replays, func(r deadletter.Replay) bool { return r.ID == id })
@@ -297,7 +297,7 @@ func (s *fakeDesk) change(id string, do func(*deadletter.Replay)) deadletter.Rep
 	return s.replays[i]
 }
 
-func (s *fakeDesk) Replays(_ context.Context, most int) ([]deadletter.Replay, error) {
+func (s *fakeOperations) Replays(_ context.Context, most int) ([]deadletter.Replay, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.Clone(s.replays)
@@ -305,7 +305,7 @@ func (s *fakeDesk) Replays(_ context.Context, most int) ([]deadletter.Replay, er
 	return all[:min(len(all), most)], s.trouble
 }
 
-func (s *fakeDesk) ReplayOf(_ context.Context, id string) (deadletter.Replay, error) {
+func (s *fakeOperations) ReplayOf(_ context.Context, id string) (deadletter.Replay, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replays {
@@ -316,4 +316,4 @@ func (s *fakeDesk) ReplayOf(_ context.Context, id string) (deadletter.Replay, er
 	return deadletter.Replay{}, cmp.Or(s.trouble, fmt.Errorf("replay %s: %w", id, deadletter.ErrUnknown))
 }
 
-func (s *fakeDesk) Close() error { return nil }
+func (s *fakeOperations) Close() error { return nil }

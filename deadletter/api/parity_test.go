@@ -24,11 +24,11 @@ const token = "geheim"
 
 func admits(r *http.Request) bool { return r.Header.Get("Authorization") == "Bearer "+token }
 
-// serve starts an API server backed by desk, and checks every response against openapi.yaml.
-func serve(t *testing.T, desk deadletter.Operations, o Options) (*Server, string) {
+// serve starts an API server backed by ops, and checks every response against openapi.yaml.
+func serve(t *testing.T, ops deadletter.Operations, o Options) (*Server, string) {
 	t.Helper()
 	o.Now = func() time.Time { return noon }
-	s := New(desk, o, zap.NewNop())
+	s := New(ops, o, zap.NewNop())
 	web := httptest.NewServer(described(t, s))
 	t.Cleanup(func() {
 		require.NoError(t, s.Close(context.WithoutCancel(t.Context())))
@@ -37,10 +37,10 @@ func serve(t *testing.T, desk deadletter.Operations, o Options) (*Server, string
 	return s, web.URL
 }
 
-// remote starts an API server backed by desk, and returns an HTTP client for it.
-func remote(t *testing.T, desk deadletter.Operations) deadletter.Operations {
+// remote starts an API server backed by ops, and returns an HTTP client for it.
+func remote(t *testing.T, ops deadletter.Operations) deadletter.Operations {
 	t.Helper()
-	_, base := serve(t, desk, Options{Admits: admits})
+	_, base := serve(t, ops, Options{Admits: admits})
 	c, err := NewClient(base, ClientOptions{Token: token, Poll: time.Millisecond})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
@@ -209,7 +209,7 @@ func TestSentinelErrorsSurviveHTTP(t *testing.T) {
 }
 
 func TestFailedReplayReturnsItsErrorToClient(t *testing.T) {
-	ask := func(s *fakeDesk, d deadletter.Operations) (deadletter.Replay, error) {
+	ask := func(s *fakeOperations, d deadletter.Operations) (deadletter.Replay, error) {
 		s.worn = fmt.Errorf("record replay progress: %w", deadletter.ErrUnavailable)
 		return d.Replay(t.Context(), deadletter.Request{Filter: timeout, By: "anna"}, func(deadletter.Replay) {})
 	}

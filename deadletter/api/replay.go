@@ -43,7 +43,7 @@ func (s *Server) plan(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.desk.Plan(r.Context(), q)
+	p, err := s.ops.Plan(r.Context(), q)
 	for _, t := range []*[]deadletter.Tally{&p.Topics, &p.Classes, &p.Targets} {
 		*t = nonNil(*t)
 	}
@@ -55,7 +55,7 @@ func (s *Server) startReplay(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return statusOf(s.desk.StartReplay(r.Context(), q))
+	return statusOf(s.ops.StartReplay(r.Context(), q))
 }
 
 func (s *Server) request(r *http.Request) (deadletter.Request, error) {
@@ -101,7 +101,7 @@ func (s *Server) listReplays(r *http.Request) (any, error) {
 	if err := q.End(); err != nil {
 		return nil, err
 	}
-	list, err := s.desk.Replays(r.Context(), n)
+	list, err := s.ops.Replays(r.Context(), n)
 	return nonNil(list), err
 }
 
@@ -109,7 +109,7 @@ func (s *Server) showReplay(r *http.Request) (any, error) {
 	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
-	return statusOf(s.desk.ReplayStatus(r.Context(), r.PathValue("id")))
+	return statusOf(s.ops.ReplayStatus(r.Context(), r.PathValue("id")))
 }
 
 func (s *Server) steerReplay(r *http.Request) (any, error) {
@@ -121,9 +121,9 @@ func (s *Server) steerReplay(r *http.Request) (any, error) {
 	by := httpapi.IdentityOf(r).By("")
 	switch do.Action {
 	case stop:
-		return statusOf(s.desk.StopReplay(r.Context(), id, by))
+		return statusOf(s.ops.StopReplay(r.Context(), id, by))
 	case resume:
-		return statusOf(s.desk.ResumeReplay(r.Context(), id, by, do.Again))
+		return statusOf(s.ops.ResumeReplay(r.Context(), id, by, do.Again))
 	}
 	return nil, badRequest(fmt.Errorf("action: is %q, must be stop or resume", do.Action))
 }

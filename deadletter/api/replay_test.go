@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/internal/dlq/dlqops"
 )
 
-// slow returns a fakeDesk whose replays send a record only when the test sends a value on the channel fakeDesk.turn.
-func slow() *fakeDesk {
+// slow returns a fakeOperations whose replays send a record only when the test sends a value on the channel fakeOperations.turn.
+func slow() *fakeOperations {
 	s := stocked()
 	s.turn = make(chan struct{})
 	return s
@@ -119,7 +119,7 @@ func TestServerCloseStopsRunningReplayAndRefusesNewOnes(t *testing.T) {
 	s := slow()
 	server := New(s, Options{Admits: admits}, zap.NewNop())
 	begin := func() (dlqops.Status, error) {
-		return server.desk.StartReplay(t.Context(), deadletter.Request{Filter: timeout, By: "anna"})
+		return server.ops.StartReplay(t.Context(), deadletter.Request{Filter: timeout, By: "anna"})
 	}
 	a, err := begin()
 	require.NoError(t, err)
@@ -134,13 +134,13 @@ func TestServerCloseStopsRunningReplayAndRefusesNewOnes(t *testing.T) {
 	require.Len(t, s.replays, 1)
 }
 
-// deafDesk is a fake whose replay ignores cancellation and runs until the release channel is closed.
-type deafDesk struct {
+// deafOperations is a fake whose replay ignores cancellation and runs until the release channel is closed.
+type deafOperations struct {
 	deadletter.Operations
 	release chan struct{}
 }
 
-func (d deafDesk) Replay(_ context.Context, _ deadletter.Request, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (d deafOperations) Replay(_ context.Context, _ deadletter.Request, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	watch(deadletter.Replay{ID: "r1", State: deadletter.ReplayRunning})
 	<-d.release
 	return deadletter.Replay{}, nil
@@ -148,8 +148,8 @@ func (d deafDesk) Replay(_ context.Context, _ deadletter.Request, watch func(dea
 
 func TestServerCloseStopsWaitingForReplayWhenContextEnds(t *testing.T) {
 	release := make(chan struct{})
-	server := New(deafDesk{release: release}, Options{Admits: admits}, zap.NewNop())
-	a, err := server.desk.StartReplay(t.Context(), deadletter.Request{By: "anna"})
+	server := New(deafOperations{release: release}, Options{Admits: admits}, zap.NewNop())
+	a, err := server.ops.StartReplay(t.Context(), deadletter.Request{By: "anna"})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()

@@ -57,7 +57,7 @@ func (s *Server) groups(r *http.Request) (any, error) {
 	if err := q.End(); err != nil {
 		return nil, err
 	}
-	groups, err := s.desk.Groups(r.Context(), f, states)
+	groups, err := s.ops.Groups(r.Context(), f, states)
 	return nonNil(groups), err
 }
 
@@ -68,9 +68,9 @@ func (s *Server) list(r *http.Request) (any, error) {
 	if err := q.End(); err != nil {
 		return nil, err
 	}
-	listing, err := s.desk.List(r.Context(), f, o)
+	listing, err := s.ops.List(r.Context(), f, o)
 	if err == nil && len(listing.Incidents) == 0 && o.After == "" {
-		listing.Miss = dlqfilter.ExplainMiss(r.Context(), s.desk, &f)
+		listing.Miss = dlqfilter.ExplainMiss(r.Context(), s.ops, &f)
 	}
 	listing.Incidents = nonNil(listing.Incidents)
 	return listing, err
@@ -81,7 +81,7 @@ func (s *Server) get(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.desk.Get(r.Context(), p)
+	return s.ops.Get(r.Context(), p)
 }
 
 func (s *Server) show(r *http.Request) (any, error) {
@@ -89,7 +89,7 @@ func (s *Server) show(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := s.desk.Show(r.Context(), p)
+	e, err := s.ops.Show(r.Context(), p)
 	e.Headers = nonNil(e.Headers)
 	return e, err
 }
@@ -99,7 +99,7 @@ func (s *Server) count(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.desk.Count(r.Context(), f)
+	n, err := s.ops.Count(r.Context(), f)
 	return Count{n}, err
 }
 
@@ -108,7 +108,7 @@ func (s *Server) stats(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.desk.Stats(r.Context(), f)
+	st, err := s.ops.Stats(r.Context(), f)
 	for _, t := range []*[]deadletter.Tally{&st.Topics, &st.Reasons, &st.Classes, &st.Attempts, &st.Hours} {
 		*t = nonNil(*t)
 	}
@@ -128,7 +128,7 @@ func (s *Server) change(r *http.Request) (any, error) {
 		return nil, httpapi.Invalid(err)
 	}
 	body.By = httpapi.IdentityOf(r).By(body.By)
-	return s.desk.Change(r.Context(), body.Change)
+	return s.ops.Change(r.Context(), body.Change)
 }
 
 func (s *Server) silence(r *http.Request) (any, error) {
@@ -152,7 +152,7 @@ func (s *Server) silence(r *http.Request) (any, error) {
 	if len(errs) > 0 {
 		return nil, httpapi.Invalid(errs.Join(nil))
 	}
-	return nil, s.desk.Silence(r.Context(), groups, until, httpapi.IdentityOf(r).By(body.By), body.Note)
+	return nil, s.ops.Silence(r.Context(), groups, until, httpapi.IdentityOf(r).By(body.By), body.Note)
 }
 
 // onlyFilter parses a URL query as a filter, and rejects any other parameter.

@@ -59,15 +59,15 @@ func OpenAPI() []byte { return bytes.Clone(description) }
 
 // Server serves a deadletter.Operations over HTTP, below Base.
 type Server struct {
-	desk    *dlqops.Operations
+	ops     *dlqops.Operations
 	options Options
 	handler *httpapi.Handler
 }
 
 // New returns an HTTP server for the given operations. The caller must close the operations after closing the server.
-func New(desk deadletter.Operations, o Options, log *zap.Logger) *Server {
+func New(ops deadletter.Operations, o Options, log *zap.Logger) *Server {
 	o.setDefaults()
-	s := &Server{desk: dlqops.New(desk, log), options: o}
+	s := &Server{ops: dlqops.New(ops, log), options: o}
 	s.handler = httpapi.New(s.checkStore(s.routes()), httpapi.Options{
 		Base: Base, Admits: o.Admits, Encode: o.Encode, Headers: s.headers,
 		ClientTimeout: o.Timeout, Codes: codes, ErrSlow: errSlow, Log: log.Named("dead-letters"),
@@ -76,7 +76,7 @@ func New(desk deadletter.Operations, o Options, log *zap.Logger) *Server {
 }
 
 // Close stops the running replays gracefully, and waits for them until ctx ends. Later replays are refused.
-func (s *Server) Close(ctx context.Context) error { return s.desk.StopAll(ctx) }
+func (s *Server) Close(ctx context.Context) error { return s.ops.StopAll(ctx) }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }

@@ -87,7 +87,7 @@ func TestEveryInvalidURLParameterIsReportedInOneResponse(t *testing.T) {
 }
 
 func TestWriteRequestsRequireBearerToken(t *testing.T) {
-	desk := stocked()
+	ops := stocked()
 	changes := map[string]string{
 		"/changes":    `{"action": "discard", "filter": {}, "by": "anna"}`,
 		"/silences":   `{"groups": ["5a1e0c77b2d94f10"], "by": "anna"}`,
@@ -95,7 +95,7 @@ func TestWriteRequestsRequireBearerToken(t *testing.T) {
 		"/replays/r1": `{"action": "resume"}`,
 	}
 	t.Run("of a server that has one", func(t *testing.T) {
-		_, base := serve(t, desk, Options{Admits: admits})
+		_, base := serve(t, ops, Options{Admits: admits})
 		for path, body := range changes {
 			for _, wrong := range []string{"", "geraten"} {
 				status, header, text := send(t, "POST", base+Base+path, wrong, body)
@@ -108,7 +108,7 @@ func TestWriteRequestsRequireBearerToken(t *testing.T) {
 		require.Equal(t, http.StatusUnauthorized, status)
 	})
 	t.Run("of a server that has none", func(t *testing.T) {
-		_, base := serve(t, desk, Options{})
+		_, base := serve(t, ops, Options{})
 		for path, body := range changes {
 			status, _, text := send(t, "POST", base+Base+path, "geheim", body)
 			require.Equal(t, http.StatusForbidden, status, path)
@@ -119,10 +119,10 @@ func TestWriteRequestsRequireBearerToken(t *testing.T) {
 		status, _, _ = send(t, "POST", base+Base+"/plan", "", changes["/replays"])
 		require.Equal(t, http.StatusOK, status, "a plan changes nothing")
 	})
-	n, err := desk.Count(t.Context(), deadletter.Filter{States: []deadletter.State{deadletter.Open}})
+	n, err := ops.Count(t.Context(), deadletter.Filter{States: []deadletter.State{deadletter.Open}})
 	require.NoError(t, err)
 	require.Equal(t, int64(4), n)
-	require.Empty(t, desk.replays)
+	require.Empty(t, ops.replays)
 }
 
 // Another site's web page must not be able to use the API through a visitor's browser.
@@ -155,9 +155,9 @@ func TestCSRFAndDNSRebindingAreRefused(t *testing.T) {
 }
 
 func TestUnavailableStoreSetsRetryAfter(t *testing.T) {
-	desk := stocked()
-	desk.trouble = fmt.Errorf("%w: the disk is full", deadletter.ErrUnavailable)
-	_, base := serve(t, desk, Options{})
+	ops := stocked()
+	ops.trouble = fmt.Errorf("%w: the disk is full", deadletter.ErrUnavailable)
+	_, base := serve(t, ops, Options{})
 	status, header, body := send(t, "GET", base+Base+"/stats", "", "")
 	require.Equal(t, http.StatusServiceUnavailable, status)
 	require.Equal(t, "5", header.Get("Retry-After"))
@@ -165,7 +165,7 @@ func TestUnavailableStoreSetsRetryAfter(t *testing.T) {
 }
 
 // sleeper is a fake backend that blocks until the request's context ends.
-type sleeper struct{ fakeDesk }
+type sleeper struct{ fakeOperations }
 
 func (*sleeper) Count(ctx context.Context, _ deadletter.Filter) (int64, error) {
 	<-ctx.Done()
@@ -180,10 +180,10 @@ func TestSlowQueryTimesOut(t *testing.T) {
 }
 
 // raw starts an API server whose responses are not checked against openapi.yaml. It reports each closed connection.
-func raw(t *testing.T, desk deadletter.Operations, o Options) (address string, closed <-chan struct{}) {
+func raw(t *testing.T, ops deadletter.Operations, o Options) (address string, closed <-chan struct{}) {
 	t.Helper()
 	over := make(chan struct{}, 10)
-	web := httptest.NewUnstartedServer(New(desk, o, zap.NewNop()))
+	web := httptest.NewUnstartedServer(New(ops, o, zap.NewNop()))
 	web.Config.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateClosed {
 			over <- struct{}{}
@@ -195,9 +195,9 @@ func raw(t *testing.T, desk deadletter.Operations, o Options) (address string, c
 }
 
 func TestClientThatReadsSlowlyIsDisconnected(t *testing.T) {
-	desk := stocked()
-	desk.incidents[0].Message = strings.Repeat("x", 16<<20) // more than the socket buffers hold
-	address, closed := raw(t, desk, Options{Timeout: 200 * time.Millisecond})
+	ops := stocked()
+	ops.incidents[0].Message = strings.Repeat("x", 16<<20) // more than the socket buffers hold
+	address, closed := raw(t, ops, Options{Timeout: 200 * time.Millisecond})
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)
 	defer conn.Close()

@@ -32,9 +32,9 @@ func stored(t *testing.T) deadletter.Operations {
 	}
 	_, err = s.Add(t.Context(), []deadletter.Page{page})
 	require.NoError(t, err)
-	desk := deadletter.NewOperations(deadletter.Options{ReplayerOptions: deadletter.ReplayerOptions{Now: now, Edits: true}}, s, deadletter.Cluster{Records: calm{}, Topics: calm{}, Outlets: calm{}}, zap.NewNop())
-	t.Cleanup(func() { require.NoError(t, desk.Close()) })
-	return desk
+	ops := deadletter.NewOperations(deadletter.Options{ReplayerOptions: deadletter.ReplayerOptions{Now: now, Edits: true}}, s, deadletter.Cluster{Records: calm{}, Topics: calm{}, Outlets: calm{}}, zap.NewNop())
+	t.Cleanup(func() { require.NoError(t, ops.Close()) })
+	return ops
 }
 
 // letter returns the dead letter at an offset of payments-dlq.

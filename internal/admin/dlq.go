@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/internal/dlq/dlqservice"
 )
 
-// DeskOptions select where OpenDesk reads dead letters from. The default is the configured incident store.
-type DeskOptions struct {
+// DLQOptions select where OpenDLQ reads dead letters from. The default is the configured incident store.
+type DLQOptions struct {
 	Scan   bool   // read the topics directly
 	Server string // query a DLQ service, such as http://10.0.0.7:8080
 	Token  string // the bearer token of Server
@@ -21,27 +21,27 @@ type DeskOptions struct {
 	Progress func(deadletter.Progress)
 }
 
-// OpenDesk gives a dlq command access to dead letters: through the incident store, by scanning the dead-letter
+// OpenDLQ gives a dlq command access to dead letters: through the incident store, by scanning the dead-letter
 // topics, or through a remote DLQ service. It returns ErrAddress if o.Server is not a URL.
-func OpenDesk(ctx context.Context, c *config.Config, o DeskOptions, log *zap.Logger) (deadletter.Operations, error) {
+func OpenDLQ(ctx context.Context, c *config.Config, o DLQOptions, log *zap.Logger) (deadletter.Operations, error) {
 	switch {
 	case o.Server != "":
-		return serverDesk(c, o)
+		return serverOperations(c, o)
 	case o.Scan:
 		return dlqservice.OpenScan(c, o.Progress, log)
 	}
 	return dlqservice.OpenStore(ctx, c, log)
 }
 
-func serverDesk(c *config.Config, o DeskOptions) (deadletter.Operations, error) {
+func serverOperations(c *config.Config, o DLQOptions) (deadletter.Operations, error) {
 	// If the local configuration has http.tls.cert_file, trust a DLQ service with that certificate, whoever issued it.
 	tlsConfig, err := HealthQuery{CertFile: c.HTTP.TLS.CertFile}.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
-	desk, err := api.NewClient(o.Server, api.ClientOptions{Token: o.Token, TLS: tlsConfig})
+	ops, err := api.NewClient(o.Server, api.ClientOptions{Token: o.Token, TLS: tlsConfig})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAddress, err)
 	}
-	return desk, nil
+	return ops, nil
 }

@@ -13,7 +13,7 @@ import (
 
 // WithIncidents calls use with the incident store of the DLQ service at server, or with the configured store if server is empty.
 func WithIncidents(ctx context.Context, c *config.Config, server string, use func(pending.Incidents) error) error {
-	o := DeskOptions{Server: server}
+	o := DLQOptions{Server: server}
 	if server != "" {
 		own, err := OwnHealth(c)
 		if err != nil {
@@ -23,7 +23,7 @@ func WithIncidents(ctx context.Context, c *config.Config, server string, use fun
 	} else if !dlqservice.HasStore(c) {
 		return errors.New("there is no incident store here: name a running DLQ service with --server or dead_letters.server")
 	}
-	store, err := OpenDesk(ctx, c, o, zap.NewNop())
+	store, err := OpenDLQ(ctx, c, o, zap.NewNop())
 	if err != nil {
 		return err
 	}

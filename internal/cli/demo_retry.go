@@ -62,7 +62,7 @@ func openDemoDLQ(ctx context.Context, file string) (deadletter.Operations, error
 	if err != nil {
 		return nil, err
 	}
-	return admin.OpenDesk(ctx, c, admin.DeskOptions{}, zap.NewNop())
+	return admin.OpenDLQ(ctx, c, admin.DLQOptions{}, zap.NewNop())
 }
 
 func showDemoGroups(w io.Writer, groups []deadletter.Group) error {

@@ -60,10 +60,10 @@ func outliveBroker(l *verifier, bootstrap string, end func()) {
 	schedules := []string{fmt.Sprintf("schedules: {topics: [%s]}", l.topic("schedule"))}
 	l.cliWith(schedules, "schedules", "set", "tick", "--target", l.topic("tick"), "--every", "1s", "--missed", "all", "--yes")
 	leaving, staying := l.member(schedules...), l.member(schedules...)
-	desk := &dlqEnv{testEnv: l.testEnv}
-	desk.config = fmt.Sprintf("dead_letters: {topics: [%s], data_dir: %s}", l.topic("orders-dlq"), t.TempDir())
+	env := &dlqEnv{testEnv: l.testEnv}
+	env.config = fmt.Sprintf("dead_letters: {topics: [%s], data_dir: %s}", l.topic("orders-dlq"), t.TempDir())
 	token := "--set=http.token=" + l.name
-	service := desk.read(token)
+	service := env.read(token)
 	consumers := *l.testEnv
 	consumers.broker = singleNode{l.broker, bootstrap}
 	billing := consumers.join(l.name+"-billing", func(string, int) error { return nil })
@@ -103,10 +103,10 @@ func outliveBroker(l *verifier, bootstrap string, end func()) {
 	server := "--server=http://" + service.listen
 	require.Eventually(t, func() bool {
 		var list deadletter.Listing
-		desk.dlq(&list, "list", server, token)
+		env.dlq(&list, "list", server, token)
 		return len(list.Incidents) == letters
 	}, waitTimeout, 200*time.Millisecond, "stored dead letters")
-	desk.dlq(&deadletter.Replay{}, "replay", l.topic("orders-dlq"), "--yes", server, token)
+	env.dlq(&deadletter.Replay{}, "replay", l.topic("orders-dlq"), "--yes", server, token)
 	l.requireOnce("orders", letters)
 
 	service.stop()

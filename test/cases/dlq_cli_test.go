@@ -29,7 +29,7 @@ type dlqCLI struct {
 func newDLQCLI(t *testing.T, extra ...string) *dlqCLI {
 	t.Helper()
 	a := newDLQEnv(t, extra...)
-	d := &dlqCLI{dlqEnv: a, settings: filepath.Join(t.TempDir(), "desk.yaml")}
+	d := &dlqCLI{dlqEnv: a, settings: filepath.Join(t.TempDir(), "dlq.yaml")}
 	require.NoError(t, os.WriteFile(d.settings, []byte(a.testEnv.config(freeAddress(t), []string{a.config})), 0o600))
 	return d
 }

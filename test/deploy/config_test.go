@@ -134,8 +134,8 @@ func (e effective) drain(t *testing.T) time.Duration {
 	return d
 }
 
-// forDesk is the extra memory that package app allows for the DLQ service.
-const forDesk = 96 << 20
+// forDLQService is the extra memory that package app allows for the DLQ service.
+const forDLQService = 96 << 20
 
 // heap returns the memory that the scheduler needs, by the formula in docs/operate/memory.md. The scheduler derives Go's
 // memory limit from it.
@@ -143,7 +143,7 @@ func (e effective) heap(t *testing.T) int64 {
 	t.Helper()
 	need := size(t, e.Memory.Budget)*6/5 + size(t, e.Memory.MaxInFlight) + 80<<20
 	if e.DeadLetters.Enabled {
-		need += forDesk
+		need += forDLQService
 	}
 	return need
 }

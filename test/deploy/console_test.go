@@ -106,7 +106,7 @@ func TestConsoleServicePolicyAndIngressAllPointToDLQPods(t *testing.T) {
 	service := decode[corev1.Service](t, "console-service.yaml", "v1 Service")
 	policy := decode[networkingv1.NetworkPolicy](t, "console-networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy")
 	ingress := decode[networkingv1.Ingress](t, "console-ingress.yaml", "networking.k8s.io/v1 Ingress")
-	require.Equal(t, all(t).desk.Spec.Template.Labels, service.Spec.Selector)
+	require.Equal(t, all(t).dlq.Spec.Template.Labels, service.Spec.Selector)
 	require.Equal(t, service.Spec.Selector, policy.Spec.PodSelector.MatchLabels)
 	require.Equal(t, service.Name, ingress.Spec.Rules[0].HTTP.Paths[0].Backend.Service.Name)
 }

@@ -61,9 +61,9 @@ type set struct {
 	budget        *policyv1.PodDisruptionBudget
 	network       *networkingv1.NetworkPolicy
 	autoscaling   *autoscalingv2.HorizontalPodAutoscaler
-	desk          *appsv1.Deployment
-	deskSQLite    *appsv1.StatefulSet
-	deskService   *corev1.Service
+	dlq           *appsv1.Deployment
+	dlqSQLite     *appsv1.StatefulSet
+	dlqService    *corev1.Service
 	replay        *batchv1.CronJob
 	topics        *batchv1.Job
 }
@@ -80,9 +80,9 @@ func all(t *testing.T) set {
 		budget:        decode[policyv1.PodDisruptionBudget](t, "poddisruptionbudget.yaml", "policy/v1 PodDisruptionBudget"),
 		network:       decode[networkingv1.NetworkPolicy](t, "networkpolicy.yaml", "networking.k8s.io/v1 NetworkPolicy"),
 		autoscaling:   decode[autoscalingv2.HorizontalPodAutoscaler](t, "hpa.yaml", "autoscaling/v2 HorizontalPodAutoscaler"),
-		desk:          decode[appsv1.Deployment](t, "desk.yaml", "apps/v1 Deployment"),
-		deskSQLite:    decode[appsv1.StatefulSet](t, "desk-sqlite.yaml", "apps/v1 StatefulSet"),
-		deskService:   decode[corev1.Service](t, "desk-service.yaml", "v1 Service"),
+		dlq:           decode[appsv1.Deployment](t, "desk.yaml", "apps/v1 Deployment"),
+		dlqSQLite:     decode[appsv1.StatefulSet](t, "desk-sqlite.yaml", "apps/v1 StatefulSet"),
+		dlqService:    decode[corev1.Service](t, "desk-service.yaml", "v1 Service"),
 		replay:        decode[batchv1.CronJob](t, "replay.yaml", "batch/v1 CronJob"),
 		topics:        decode[batchv1.Job](t, "topics.yaml", "batch/v1 Job"),
 	}
@@ -187,7 +187,7 @@ func TestPodsRunAsNonRootWithReadOnlyFSAndNoCapabilities(t *testing.T) {
 	s := all(t)
 	for name, template := range map[string]corev1.PodTemplateSpec{
 		"deployment": s.deployment.Spec.Template, "sidecar": s.sidecar.Spec.Template, "statefulset": s.stateful.Spec.Template,
-		"desk": s.desk.Spec.Template, "desk with SQLite": s.deskSQLite.Spec.Template, "replay": s.replay.Spec.JobTemplate.Spec.Template,
+		"DLQ service": s.dlq.Spec.Template, "DLQ service with SQLite": s.dlqSQLite.Spec.Template, "replay": s.replay.Spec.JobTemplate.Spec.Template,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, sidecar := schedulerOf(t, template.Spec)
@@ -214,7 +214,7 @@ func TestPodProbesUseLivezAndNonStrictReadyz(t *testing.T) {
 	s := all(t)
 	for name, template := range map[string]corev1.PodTemplateSpec{
 		"deployment": s.deployment.Spec.Template, "sidecar": s.sidecar.Spec.Template, "statefulset": s.stateful.Spec.Template,
-		"desk": s.desk.Spec.Template, "desk with SQLite": s.deskSQLite.Spec.Template,
+		"DLQ service": s.dlq.Spec.Template, "DLQ service with SQLite": s.dlqSQLite.Spec.Template,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, sidecar := schedulerOf(t, template.Spec)
@@ -266,8 +266,8 @@ func TestKubernetesLabelSelectorsMatchSchedulerPods(t *testing.T) {
 		require.Equal(t, c.Ports[0].Name, s.service.Spec.Ports[0].TargetPort.StrVal)
 		require.Equal(t, c.Ports[0].Name, s.network.Spec.Ingress[0].Ports[0].Port.StrVal)
 	}
-	require.Equal(t, s.desk.Spec.Template.Labels, s.deskService.Spec.Selector)
-	require.Equal(t, s.deskService.Name, s.deskSQLite.Spec.ServiceName)
+	require.Equal(t, s.dlq.Spec.Template.Labels, s.dlqService.Spec.Selector)
+	require.Equal(t, s.dlqService.Name, s.dlqSQLite.Spec.ServiceName)
 	require.Equal(t, "None", s.service.Spec.ClusterIP)
 	require.Equal(t, s.deployment.Name, s.autoscaling.Spec.ScaleTargetRef.Name)
 	require.Equal(t, "Deployment", s.autoscaling.Spec.ScaleTargetRef.Kind, "a static member that is scaled away leaves its partitions unread")

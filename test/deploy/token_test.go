@@ -13,7 +13,7 @@ import (
 func TestEveryWorkloadReadsHTTPTokenFromKubernetesSecret(t *testing.T) {
 	s := all(t)
 	for _, template := range []corev1.PodTemplateSpec{
-		s.deployment.Spec.Template, s.sidecar.Spec.Template, s.stateful.Spec.Template, s.desk.Spec.Template, s.deskSQLite.Spec.Template,
+		s.deployment.Spec.Template, s.sidecar.Spec.Template, s.stateful.Spec.Template, s.dlq.Spec.Template, s.dlqSQLite.Spec.Template,
 	} {
 		c, _ := schedulerOf(t, template.Spec)
 		require.Contains(t, environment(t, c), "SCHEDULER_HTTP_TOKEN_FILE=/run/secrets/http/token")
@@ -51,7 +51,7 @@ func refused(t *testing.T, url, token string) bool {
 
 func TestOnlyHealthAndMetricsRoutesNeedNoToken(t *testing.T) {
 	s := all(t)
-	c, _ := schedulerOf(t, s.deskSQLite.Spec.Template.Spec)
+	c, _ := schedulerOf(t, s.dlqSQLite.Spec.Template.Spec)
 	config, env := install(t, s.config.Data["scheduler.yaml"], environment(t, c))
 	url, log := serve(t, env, "dlq", "run", "-c", config)
 	require.NotContains(t, log, "anyone can read")

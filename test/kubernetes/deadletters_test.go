@@ -25,7 +25,7 @@ spec:
 `
 
 func TestDLQPodStoresBurstOfDeadLetters(t *testing.T) {
-	const burst, desk = 2000, release + "-desk-0"
+	const burst, dlqPod = 2000, release + "-desk-0"
 	n := newNamespace(t, "payments")
 	volume := filepath.Join(nodeDir, "incidents")
 	require.NoError(t, os.Mkdir(volume, 0o755))
@@ -47,8 +47,8 @@ func TestDLQPodStoresBurstOfDeadLetters(t *testing.T) {
 	requireOpen := func(want int) {
 		t.Helper()
 		n.await(func() error {
-			require.NotContains(t, n.kubectl("logs", desk), "disk I/O error")
-			out := n.scheduler(desk, "dlq", "groups", "--all", "-o", "json")
+			require.NotContains(t, n.kubectl("logs", dlqPod), "disk I/O error")
+			out := n.scheduler(dlqPod, "dlq", "groups", "--all", "-o", "json")
 			groups := decode[[]struct{ Count, Open int }](t, out)
 			if len(groups) != 1 || groups[0].Count != burst || groups[0].Open != want {
 				return fmt.Errorf("want one error group of %d with %d open: %s", burst, want, out)

@@ -2,8 +2,8 @@
 {{- $name := include "delay-scheduler.name" . -}}
 {{- $egress := .Values.networkPolicy.egress | default list -}}
 {{- if .Values.dlq.enabled -}}
-{{- $desk := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" (printf "%s-desk" $name))) -}}
-{{- $egress = append $egress (dict "to" (list $desk) "ports" (list (dict "protocol" "TCP" "port" 8080))) -}}
+{{- $dlq := dict "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" (printf "%s-desk" $name))) -}}
+{{- $egress = append $egress (dict "to" (list $dlq) "ports" (list (dict "protocol" "TCP" "port" 8080))) -}}
 {{- end -}}
 # Ingress: Prometheus. Egress: brokers, DNS, PostgreSQL and the DLQ service. Adjust the
 # namespaces and ports, and add your webhook. Kubelet probes come from the node and need no rule.

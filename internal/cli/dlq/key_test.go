@@ -41,7 +41,7 @@ func (s *surfaces) cli(args ...string) testcli.Result {
 		if o.Scan {
 			return app.OpenDesk(ctx, s.config, o, log)
 		}
-		return keptOpen{s.desk.Operations}, nil
+		return keptOpen{s.backend.Operations}, nil
 	}))
 	root.SetArgs(append([]string{"dlq"}, args...))
 	code := command.Execute(s.t.Context(), root, &stderr)

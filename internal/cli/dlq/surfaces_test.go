@@ -33,7 +33,7 @@ type surfaces struct {
 	t       *testing.T
 	broker  testkafka.Broker
 	config  *config.Config
-	desk    *dlqservice.Desk
+	backend *dlqservice.Backend
 	api     http.Handler
 	console *webtest.Client
 }
@@ -59,17 +59,17 @@ func newSurfaces(t *testing.T) *surfaces {
 	t.Cleanup(running.Wait)
 	running.Go(func() { service.Supervise(t.Context(), context.WithoutCancel(t.Context())) })
 	require.Eventually(t, func() bool {
-		s.desk, _ = service.Desk()
-		return s.desk != nil && s.count(deadletter.Filter{}) == 3
+		s.backend, _ = service.Backend()
+		return s.backend != nil && s.count(deadletter.Filter{}) == 3
 	}, time.Minute, 5*time.Millisecond)
-	server := api.New(s.desk.Operations, api.Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop())
+	server := api.New(s.backend.Operations, api.Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop())
 	s.api, s.console = apitest.Described(t, apitest.Load(t, api.OpenAPI(), api.Base), server), webtest.Operator(t, letters.Routes(service))
 	return s
 }
 
 // count returns the number of matching dead letters, or -1 after an error.
 func (s *surfaces) count(f deadletter.Filter) int64 {
-	n, err := s.desk.Count(s.t.Context(), f)
+	n, err := s.backend.Count(s.t.Context(), f)
 	if err != nil {
 		return -1
 	}
@@ -117,7 +117,7 @@ func (s *surfaces) search(field, value string) map[string]string {
 
 func TestFiltersAgreeInCLIAPIAndConsole(t *testing.T) {
 	s, twoDaysAgo := newSurfaces(t), time.Now().Add(-48*time.Hour).UTC()
-	groups, err := s.desk.Groups(t.Context(), deadletter.Filter{}, nil)
+	groups, err := s.backend.Groups(t.Context(), deadletter.Filter{}, nil)
 	require.NoError(t, err)
 	for _, c := range [][3]string{
 		{"since", "1w", "2"},
@@ -175,14 +175,14 @@ func TestCLIAPIAndConsoleAcceptSameErrorGroupStateFilters(t *testing.T) {
 
 func TestCLIAndAPIBothAcceptDurationsInDaysAndWeeks(t *testing.T) {
 	s := newSurfaces(t)
-	groups, err := s.desk.Groups(t.Context(), deadletter.Filter{}, nil)
+	groups, err := s.backend.Groups(t.Context(), deadletter.Filter{}, nil)
 	require.NoError(t, err)
 	id := strings.ToUpper(string(groups[0].ID))
 
 	backend := &fakeBackend{}
 	require.Zero(t, dlq(t, backend, "silence", id, "--until", "1w").Code)
 	require.Equal(t, "0 records", s.request(http.MethodPost, "/silences", map[string]any{"by": "test", "groups": []string{id}, "until": "1w"}))
-	groups, err = s.desk.Groups(t.Context(), deadletter.Filter{Groups: []deadletter.GroupID{groups[0].ID}}, nil)
+	groups, err = s.backend.Groups(t.Context(), deadletter.Filter{Groups: []deadletter.GroupID{groups[0].ID}}, nil)
 	require.NoError(t, err)
 	require.Greater(t, time.Until(backend.silence), 6*24*time.Hour)
 	require.Greater(t, time.Until(groups[0].Silence), 6*24*time.Hour)

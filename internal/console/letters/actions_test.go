@@ -78,7 +78,7 @@ func TestResumedReplaySkipsDiscardedRecords(t *testing.T) {
 	x := newFixture(t, testkafka.Fake(t))
 	group := x.fail(3, "Declined")
 	// At this rate the second record is due in an hour.
-	started, err := x.desk.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})
+	started, err := x.backend.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})
 	require.NoError(t, err)
 	x.eventually(func() bool { return x.count(deadletter.Replayed) == 1 })
 	page := x.Get(progressLink(started.ID))

@@ -31,7 +31,7 @@ func TestUserCanStopReplayThroughLoadBalancer(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { other.Supervise(t.Context(), context.WithoutCancel(t.Context())) })
-	x.eventually(func() bool { desk, _ := other.Desk(); return desk != nil })
+	x.eventually(func() bool { backend, _ := other.Backend(); return backend != nil })
 
 	page := x.Submit(x.Get(web.Link(replayRoute, "group", group)), replayRoute, url.Values{"rate": {"0.01"}})
 	x.Balance(webtest.Operator(t, Routes(replica{other})))

@@ -95,7 +95,7 @@ func (c *changePreview) count(ctx context.Context, r *request) error {
 	c.Count = 0
 	c.States = nil
 	if c.groups != "" {
-		found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: c.filter, States: []deadletter.GroupState{c.groups}, Limit: pageSize})
+		found, err := r.backend.GroupPage(ctx, deadletter.GroupQuery{Filter: c.filter, States: []deadletter.GroupState{c.groups}, Limit: pageSize})
 		c.Count = found.Total
 		c.Groups = found.Groups
 		return err
@@ -106,7 +106,7 @@ func (c *changePreview) count(ctx context.Context, r *request) error {
 		}
 		f := c.filter
 		f.States = []deadletter.State{state}
-		n, err := r.desk.Count(ctx, f)
+		n, err := r.backend.Count(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -148,12 +148,12 @@ func (v *preview) namedGroups(ctx context.Context, r *request) ([]deadletter.Gro
 	if len(v.filter.Groups) == 0 {
 		return nil, nil
 	}
-	found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: deadletter.Filter{Groups: v.filter.Groups}, Limit: pageSize})
+	found, err := r.backend.GroupPage(ctx, deadletter.GroupQuery{Filter: deadletter.Filter{Groups: v.filter.Groups}, Limit: pageSize})
 	return found.Groups, err
 }
 
 func runningReplay(ctx context.Context, r *request) (string, error) {
-	replays, err := r.desk.Replays(ctx, recentReplays)
+	replays, err := r.backend.Replays(ctx, recentReplays)
 	for _, replay := range replays {
 		if replay.State == deadletter.ReplayRunning {
 			return replay.ID, nil
@@ -178,7 +178,7 @@ func applyChange(ctx context.Context, r *request) (web.Response, error) {
 	if c.groups != "" {
 		change.Filter.States = []deadletter.State{deadletter.Open} // Without this filter, unacknowledging an error group would reopen its closed dead letters.
 	}
-	changed, err := r.desk.Change(ctx, change)
+	changed, err := r.backend.Change(ctx, change)
 	if errors.Is(err, deadletter.ErrRunning) {
 		c.Warning = "Refused: " + err.Error() + "."
 		return c.show(ctx, r, http.StatusConflict)

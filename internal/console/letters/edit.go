@@ -63,7 +63,7 @@ func openEdit(ctx context.Context, r *request, p parameters) (*editForm, error) 
 		return nil, err
 	}
 	var err error
-	f.Draft, err = r.desk.Draft(ctx, f.At)
+	f.Draft, err = r.backend.Draft(ctx, f.At)
 	f.Text = f.Draft.Text
 	for _, h := range f.Draft.Headers {
 		f.Headers = append(f.Headers, headerField{Name: h.Name, Text: h.Text, Masked: h.Masked, Opaque: h.Opaque, Value: h.Text})
@@ -174,12 +174,12 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 
 // replay sends the edited record if send is true. Otherwise it shows the differences for review.
 func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Request, send, again bool) (web.Response, error) {
-	plan, err := r.desk.Plan(ctx, request)
+	plan, err := r.backend.Plan(ctx, request)
 	if err == nil && plan.Limited > 0 { // The record was replayed too often. Warn first; the next submit sends it anyway.
 		request.Force = true
 		f.Force = true
 		send = false
-		plan, err = r.desk.Plan(ctx, request)
+		plan, err = r.backend.Plan(ctx, request)
 	}
 	switch {
 	case err != nil:
@@ -196,7 +196,7 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 			request.Again = true
 			request.Filter.States = []deadletter.State{deadletter.Open}
 		}
-		status, err := r.desk.StartReplay(ctx, request)
+		status, err := r.backend.StartReplay(ctx, request)
 		return web.Redirect{To: progressLink(status.ID)}, err
 	default:
 		f.Plan = &plan

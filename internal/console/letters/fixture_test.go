@@ -32,7 +32,7 @@ type fixture struct {
 	t          *testing.T
 	broker     testkafka.Broker
 	service    *dlqservice.Service
-	desk       *dlqservice.Desk
+	backend    *dlqservice.Backend
 	topic, dlq string
 	dir        string // of the store
 	produced   int64
@@ -63,7 +63,7 @@ func (x *fixture) start(mask ...string) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { service.Supervise(t.Context(), context.WithoutCancel(t.Context())) })
-	x.eventually(func() bool { x.desk, _ = x.service.Desk(); return x.desk != nil })
+	x.eventually(func() bool { x.backend, _ = x.service.Backend(); return x.backend != nil })
 	x.Client = webtest.Operator(t, x.routes())
 }
 
@@ -90,7 +90,7 @@ func (x *fixture) produce(records ...*kgo.Record) string {
 	testkafka.Produce(x.t, x.broker, records...)
 	x.produced += int64(len(records))
 	x.eventually(func() bool { return x.count() == x.produced })
-	first, err := x.desk.Get(x.t.Context(), parametersOf(nil).position(x.at(records[0].Offset)))
+	first, err := x.backend.Get(x.t.Context(), parametersOf(nil).position(x.at(records[0].Offset)))
 	require.NoError(x.t, err)
 	return string(first.Group)
 }
@@ -110,7 +110,7 @@ func (x *fixture) at(offset int64) string { return fmt.Sprintf("%s/0/%d", x.dlq,
 
 // count returns the number of dead letters in the states, or -1 after an error.
 func (x *fixture) count(states ...deadletter.State) int64 {
-	n, err := x.desk.Count(x.t.Context(), deadletter.Filter{States: states})
+	n, err := x.backend.Count(x.t.Context(), deadletter.Filter{States: states})
 	if err != nil {
 		return -1
 	}
@@ -127,7 +127,7 @@ func (x *fixture) change(action, note string, selection ...string) webtest.Respo
 func (x *fixture) await(page webtest.Response, state deadletter.ReplayState) webtest.Response {
 	x.t.Helper()
 	x.eventually(func() bool {
-		s, err := x.desk.ReplayStatus(x.t.Context(), x.idOf(page))
+		s, err := x.backend.ReplayStatus(x.t.Context(), x.idOf(page))
 		return err == nil && s.State == state
 	})
 	return x.Get(page.URL)

@@ -46,7 +46,7 @@ func showGroup(ctx context.Context, r *request) (web.Response, error) {
 		return nil, web.Invalid(errors.New("id: is missing, must name an error group"))
 	}
 	whole := deadletter.Filter{Groups: []deadletter.GroupID{id}}
-	found, err := r.desk.GroupPage(ctx, deadletter.GroupQuery{Filter: whole, Limit: 1})
+	found, err := r.backend.GroupPage(ctx, deadletter.GroupQuery{Filter: whole, Limit: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func showGroup(ctx context.Context, r *request) (web.Response, error) {
 		return nil, fmt.Errorf("error group %s: %w", id, deadletter.ErrUnknown)
 	}
 	g := &groupDetail{groupRow: rowOf(&found.Groups[0], ""), Days: p.Text("range") == "days"}
-	stats, err := r.desk.Stats(ctx, whole)
+	stats, err := r.backend.Stats(ctx, whole)
 	if err != nil {
 		return nil, err
 	}
@@ -74,12 +74,12 @@ func showGroup(ctx context.Context, r *request) (web.Response, error) {
 }
 
 func historyOf(ctx context.Context, r *request, id deadletter.GroupID) ([]replayRow, []deadletter.Decision, error) {
-	replays, err := r.desk.Replays(ctx, recentReplays)
+	replays, err := r.backend.Replays(ctx, recentReplays)
 	if err != nil {
 		return nil, nil, err
 	}
 	replays = slices.DeleteFunc(replays, func(replay deadletter.Replay) bool { return !names(&replay, id) })
-	decisions, err := r.desk.Decisions(ctx, id, 0, groupHistory)
+	decisions, err := r.backend.Decisions(ctx, id, 0, groupHistory)
 	return replayRows(replays[:min(len(replays), groupHistory)]), decisions, err
 }
 

@@ -56,7 +56,7 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 		page.Status = http.StatusBadRequest
 		return page, nil
 	}
-	found, err := r.desk.GroupPage(ctx, q)
+	found, err := r.backend.GroupPage(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 		return web.Redirect{To: p.With(groupsRoute, "page", "")}, nil // The page number is past the end of the list.
 	}
 	if len(found.Groups) == 0 {
-		list.Miss = dlqfilter.ExplainNoGroups(ctx, r.desk, &q.Filter, q.States)
+		list.Miss = dlqfilter.ExplainNoGroups(ctx, r.backend, &q.Filter, q.States)
 	}
 	list.Total = found.Total
 	list.Open = found.Open

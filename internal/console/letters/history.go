@@ -36,7 +36,7 @@ func showHistory(ctx context.Context, r *request) (web.Response, error) {
 	if h.Group != "" {
 		limit = maxReplays
 	}
-	all, err := r.desk.Replays(ctx, limit)
+	all, err := r.backend.Replays(ctx, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func showHistory(ctx context.Context, r *request) (web.Response, error) {
 	h.Replays = replayRows(replays[:min(len(replays), historySize)])
 	h.ReplayPager = p.pager(historyRoute, "replays", replaysFrom, historySize, len(h.Replays), len(replays) > historySize)
 
-	decisions, err := r.desk.Decisions(ctx, h.Group, decisionsFrom, historySize+1)
+	decisions, err := r.backend.Decisions(ctx, h.Group, decisionsFrom, historySize+1)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func (s serviceWith) CheckIngest(context.Context) deadletter.IngestStatus { retu
 func TestPagesWarnIfStoreLagsBehindKafka(t *testing.T) {
 	x := editing(t, func(*config.Config) {}, []byte("{}"))
 	group := x.fail(2, "Declined")
-	replay, err := x.desk.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})
+	replay, err := x.backend.StartReplay(t.Context(), deadletter.Request{Rate: 1.0 / 3600, By: "anna"})
 	require.NoError(t, err)
 	queries := map[string][]string{
 		groupRoute: {"id", group}, recordRoute: {"at", x.at(1)}, changeRoute: {"action", "discard", "group", group},

@@ -50,7 +50,7 @@ const (
 
 // Service is the part of the DLQ service that the pages use.
 type Service interface {
-	Desk() (*dlqservice.Desk, error)
+	Backend() (*dlqservice.Backend, error)
 	Backlog() (dlqservice.Backlog, error)
 	deadletter.IngestChecker
 	SharesStore() bool
@@ -88,7 +88,7 @@ var outageTemplate = newTemplate("outage")
 type request struct {
 	*web.Request
 	service Service
-	desk    *dlqservice.Desk
+	backend *dlqservice.Backend
 	ingest  deadletter.IngestStatus // whether the store had caught up with the dead-letter topics before the page's queries ran
 }
 
@@ -132,13 +132,13 @@ func checkIngest(ctx context.Context, s Service) deadletter.IngestStatus {
 }
 
 func (r *request) open(timeout time.Duration) (err error) {
-	if r.desk, err = r.service.Desk(); err != nil || timeout == quickTimeout {
+	if r.backend, err = r.service.Backend(); err != nil || timeout == quickTimeout {
 		return err
 	}
 	// This page has a long timeout. Send a quick query first, so that the user soon gets an error if the store hangs.
 	ctx, cancel := context.WithTimeout(r.Context(), quickTimeout)
 	defer cancel()
-	_, err = r.desk.Replays(ctx, 1)
+	_, err = r.backend.Replays(ctx, 1)
 	return err
 }
 

@@ -61,7 +61,7 @@ func TestDeadLetterListsAreFilteredAndPaged(t *testing.T) {
 	page := x.Get(web.Link(groupRoute, "id", large))
 	require.Contains(t, page.Text(), "A consumer rejected these records")
 	require.Equal(t, pageSize, strings.Count(page.HTML, `name="at"`))
-	listing, err := x.desk.List(t.Context(), deadletter.Filter{Classes: []string{"Declined"}}, deadletter.Order{Most: pageSize})
+	listing, err := x.backend.List(t.Context(), deadletter.Filter{Classes: []string{"Declined"}}, deadletter.Order{Most: pageSize})
 	require.NoError(t, err)
 	require.Contains(t, page.HTML, "after="+listing.Next)
 	require.Equal(t, 5, strings.Count(x.Get(web.Link(groupRoute, "id", large, "after", listing.Next)).HTML, `name="at"`))
@@ -170,18 +170,18 @@ type faultyService struct {
 	ingest        deadletter.IngestStatus
 }
 
-type faultyDesk struct {
+type faultyOperations struct {
 	deadletter.Operations
 	deadletter.Browser
 	service *faultyService
 }
 
-func (s *faultyService) Desk() (*dlqservice.Desk, error) {
+func (s *faultyService) Backend() (*dlqservice.Backend, error) {
 	if s.closed {
 		return nil, fmt.Errorf("%w: connection refused", deadletter.ErrUnavailable)
 	}
-	d := faultyDesk{service: s}
-	return &dlqservice.Desk{Operations: dlqops.New(d, zap.NewNop()), Browser: d}, nil
+	d := faultyOperations{service: s}
+	return &dlqservice.Backend{Operations: dlqops.New(d, zap.NewNop()), Browser: d}, nil
 }
 
 func (s *faultyService) wait(ctx context.Context) error {
@@ -196,32 +196,32 @@ func (*faultyService) SharesStore() bool                    { return true }
 
 func (s *faultyService) CheckIngest(context.Context) deadletter.IngestStatus { return s.ingest }
 
-func (d faultyDesk) GroupPage(ctx context.Context, _ deadletter.GroupQuery) (deadletter.GroupPage, error) {
+func (d faultyOperations) GroupPage(ctx context.Context, _ deadletter.GroupQuery) (deadletter.GroupPage, error) {
 	return deadletter.GroupPage{}, d.service.wait(ctx)
 }
 
-func (faultyDesk) Outcomes(context.Context, delay.Position, int) ([]deadletter.Outcome, error) {
+func (faultyOperations) Outcomes(context.Context, delay.Position, int) ([]deadletter.Outcome, error) {
 	return nil, nil
 }
 
-func (d faultyDesk) Replays(ctx context.Context, _ int) ([]deadletter.Replay, error) {
+func (d faultyOperations) Replays(ctx context.Context, _ int) ([]deadletter.Replay, error) {
 	return nil, d.service.wait(ctx)
 }
 
-func (faultyDesk) Get(_ context.Context, p delay.Position) (deadletter.Incident, error) {
+func (faultyOperations) Get(_ context.Context, p delay.Position) (deadletter.Incident, error) {
 	return deadletter.Incident{Position: p, Message: "declined"}, nil
 }
 
-func (faultyDesk) Snapshot(context.Context) (string, error) { return ",", nil }
+func (faultyOperations) Snapshot(context.Context) (string, error) { return ",", nil }
 
-func (faultyDesk) Count(context.Context, deadletter.Filter) (int64, error) { return 1, nil }
+func (faultyOperations) Count(context.Context, deadletter.Filter) (int64, error) { return 1, nil }
 
-func (faultyDesk) Plan(ctx context.Context, _ deadletter.Request) (deadletter.Plan, error) {
+func (faultyOperations) Plan(ctx context.Context, _ deadletter.Request) (deadletter.Plan, error) {
 	<-ctx.Done()
 	return deadletter.Plan{}, fmt.Errorf("%w: %w", deadletter.ErrBrokers, ctx.Err())
 }
 
-func (faultyDesk) Show(ctx context.Context, _ delay.Position) (deadletter.DetailView, error) {
+func (faultyOperations) Show(ctx context.Context, _ delay.Position) (deadletter.DetailView, error) {
 	<-ctx.Done()
 	return deadletter.DetailView{}, context.Cause(ctx)
 }

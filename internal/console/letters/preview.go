@@ -99,7 +99,7 @@ func backTo(f deadletter.Filter) string {
 
 // snapshot limits the selection to the dead letters that are in the store now.
 func (v *preview) snapshot(ctx context.Context, r *request) (err error) {
-	v.filter.Snapshot, err = r.desk.Snapshot(ctx)
+	v.filter.Snapshot, err = r.backend.Snapshot(ctx)
 	return err
 }
 

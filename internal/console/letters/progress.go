@@ -89,7 +89,7 @@ func readStatus(ctx context.Context, r *request) (dlqops.Status, error) {
 	if err := p.End(); err != nil {
 		return dlqops.Status{}, err
 	}
-	s, err := r.desk.ReplayStatus(ctx, id)
+	s, err := r.backend.ReplayStatus(ctx, id)
 	if errors.Is(err, deadletter.ErrUnknown) {
 		err = web.NotFound(fmt.Errorf("this incident store has no replay %.40q", id))
 	}
@@ -114,7 +114,7 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		return nil, err
 	}
 	if s.Local { // A running replay knows only what it sent, so ask the store how many records failed again.
-		stored, err := r.desk.ReplayOf(ctx, s.ID)
+		stored, err := r.backend.ReplayOf(ctx, s.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		p.Remaining = time.Duration(seconds) * time.Second
 	}
 	if s.DiedAgain > 0 {
-		failed, err := r.desk.List(ctx, deadletter.Filter{DiedAgain: s.ID}, deadletter.Order{Most: failedShown})
+		failed, err := r.backend.List(ctx, deadletter.Filter{DiedAgain: s.ID}, deadletter.Order{Most: failedShown})
 		if err != nil {
 			return nil, err
 		}
@@ -150,7 +150,7 @@ func stopReplay(ctx context.Context, r *request) (web.Response, error) {
 		return nil, err
 	}
 	to := web.Redirect{To: progressLink(s.ID)}
-	if _, err = r.desk.StopReplay(ctx, s.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
+	if _, err = r.backend.StopReplay(ctx, s.ID, r.Viewer.Name); errors.Is(err, deadletter.ErrRunning) {
 		to.Notice = "Not stopped: " + err.Error() + "."
 		to.Warn = true
 		err = nil
@@ -176,7 +176,7 @@ func resumeReplay(ctx context.Context, r *request) (web.Response, error) {
 	}
 	to := web.Redirect{To: progressLink(v.ID)}
 	again := r.PostForm.Get(acceptParameter) == "true"
-	if _, err = r.desk.ResumeReplay(ctx, v.ID, r.Viewer.Name, again); errors.Is(err, deadletter.ErrRunning) {
+	if _, err = r.backend.ResumeReplay(ctx, v.ID, r.Viewer.Name, again); errors.Is(err, deadletter.ErrRunning) {
 		to.Notice = "Not resumed: " + err.Error() + "."
 		to.Warn = true
 		err = nil

@@ -71,14 +71,14 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if list.Invalid != nil || list.InGroup && r.Partial { // The automatic refresh of an error group's page does not reload its dead letters.
 		return list, nil
 	}
-	found, err := r.desk.List(ctx, f, order)
+	found, err := r.backend.List(ctx, f, order)
 	if err != nil {
 		return nil, err
 	}
 	list.Rows = found.Incidents
 	list.Selection = encode(&f)
 	if len(list.Rows) == 0 && order.After == "" {
-		list.Miss = dlqfilter.ExplainMiss(ctx, r.desk, &f)
+		list.Miss = dlqfilter.ExplainMiss(ctx, r.backend, &f)
 	}
 	list.Selection.Del("at") // Remove the filter by position: the row checkboxes are also named "at", so it would look like ticked rows.
 	if found.Next != "" {
@@ -88,7 +88,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	case found.Next == "" && order.After == "":
 		list.Total = int64(len(list.Rows))
 	case f.Text == "": // Do not count the matches of a text search, because that may read every stored dead letter.
-		list.Total, err = r.desk.Count(ctx, f)
+		list.Total, err = r.backend.Count(ctx, f)
 	}
 	return list, err
 }
@@ -123,12 +123,12 @@ func showRecord(ctx context.Context, r *request) (web.Response, error) {
 	if err := p.End(); err != nil {
 		return nil, err
 	}
-	incident, err := r.desk.Get(ctx, at)
+	incident, err := r.backend.Get(ctx, at)
 	if err != nil {
 		return nil, err
 	}
-	d := &recordDetail{Incident: incident, CanEdit: r.desk.CanEdit()}
-	if d.Outcomes, err = r.desk.Outcomes(ctx, at, maxOutcomes); err != nil {
+	d := &recordDetail{Incident: incident, CanEdit: r.backend.CanEdit()}
+	if d.Outcomes, err = r.backend.Outcomes(ctx, at, maxOutcomes); err != nil {
 		return nil, err
 	}
 	if r.Partial && r.Viewer.Trusted {
@@ -141,7 +141,7 @@ func fetch(ctx context.Context, r *request, at delay.Position) *fetched {
 	ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, deadletter.ErrBrokers)
 	defer cancel()
 	f := &fetched{}
-	f.DetailView, f.Err = r.desk.Show(ctx, at)
+	f.DetailView, f.Err = r.backend.Show(ctx, at)
 	f.MoreHeaders = max(len(f.Headers)-maxHeaders, 0)
 	f.Headers = slices.DeleteFunc(f.Headers[:len(f.Headers)-f.MoreHeaders], func(h deadletter.Shown) bool {
 		// Show stack traces separately. The headers in which other frameworks store them all end in "stacktrace".

@@ -75,7 +75,7 @@ func (v *replayPreview) request() deadletter.Request {
 }
 
 func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
-	if v.Plan, err = r.desk.Plan(ctx, v.request()); err != nil {
+	if v.Plan, err = r.backend.Plan(ctx, v.request()); err != nil {
 		return err
 	}
 	v.Send = 0
@@ -99,7 +99,7 @@ func (v *replayPreview) planLimits(ctx context.Context, r *request) error {
 	if len(v.Errors) > 0 || v.Max+v.Rate == "" {
 		return nil
 	}
-	limited, err := r.desk.Plan(ctx, request)
+	limited, err := r.backend.Plan(ctx, request)
 	if slices.ContainsFunc(limited.Warnings, func(w string) bool { return !slices.Contains(v.Plan.Warnings, w) }) {
 		v.WarnedLimits = v.Max + "," + v.Rate
 	}
@@ -111,7 +111,7 @@ func (v *replayPreview) planLimits(ctx context.Context, r *request) error {
 // letters, which can be slow, so the timeout is extended by three times the duration of a test count.
 func (v *replayPreview) planSoon(ctx context.Context, r *request) error {
 	began := time.Now()
-	if _, err := r.desk.Count(ctx, v.filter); err != nil {
+	if _, err := r.backend.Count(ctx, v.filter); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, quickTimeout+3*time.Since(began))
@@ -173,7 +173,7 @@ func startReplay(ctx context.Context, r *request) (web.Response, error) {
 	if most > 0 {
 		request.Max = min(most, v.seen)
 	}
-	status, err := r.desk.StartReplay(ctx, request)
+	status, err := r.backend.StartReplay(ctx, request)
 	if refusal, ok := errors.AsType[*deadletter.RepeatError](err); ok {
 		return web.Redirect{To: resumeLink(refusal), Notice: "Nothing was sent, because this earlier replay may have sent some of the selection.", Warn: true}, nil
 	}

@@ -29,18 +29,18 @@ func (s storeID) Bind(link string) string {
 	return web.LinkQuery(route, values)
 }
 
-func (r *request) store() storeID { return storeID(r.desk.StoreID) }
+func (r *request) store() storeID { return storeID(r.backend.StoreID) }
 
 // checkStore refuses a form or link that carries the id of a different dead-letter store. A GET without a store id, such as a
 // URL typed by hand, is accepted.
 func (r *request) checkStore() error {
 	named := r.Form.Get(storeParameter)
 	post := r.Method == http.MethodPost
-	switch err := dlqops.CheckStore(named, r.desk.StoreID); {
+	switch err := dlqops.CheckStore(named, r.backend.StoreID); {
 	case post && named == "":
 		return web.Invalid(errors.New("the form names no incident store: open the preview again"))
 	case err == nil:
-		r.Form.Set(storeParameter, r.desk.StoreID) // Links built from the page's parameters then carry the store's id too.
+		r.Form.Set(storeParameter, r.backend.StoreID) // Links built from the page's parameters then carry the store's id too.
 		return nil
 	case post:
 		return &web.Problem{Status: http.StatusConflict, Title: "Nothing was sent or changed", Err: fmt.Errorf("%w. Then open the preview again", err)}

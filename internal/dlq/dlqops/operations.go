@@ -25,11 +25,11 @@ type Operations struct {
 
 // New wraps the given operations. If they are already wrapped, New returns them as they are, so that the API and
 // the console can stop each other's replays.
-func New(desk deadletter.Operations, log *zap.Logger) *Operations {
-	if o, ok := desk.(*Operations); ok {
+func New(ops deadletter.Operations, log *zap.Logger) *Operations {
+	if o, ok := ops.(*Operations); ok {
 		return o
 	}
-	return &Operations{Operations: desk, log: log.Named("dead-letters"), replays: replays{desk: desk}}
+	return &Operations{Operations: ops, log: log.Named("dead-letters"), replays: replays{ops: ops}}
 }
 
 // Change validates an operator's state change, applies it to the selected dead letters and logs it.

@@ -19,7 +19,7 @@ type Status struct {
 
 // replays tracks the replays that run in this process, each in its own goroutine.
 type replays struct {
-	desk deadletter.Operations
+	ops deadletter.Operations
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -161,7 +161,7 @@ func (s *replays) status(ctx context.Context, id string) (Status, error) {
 		}
 		return r.end(ctx) // the replay is ending: wait for its error
 	}
-	last, err := s.desk.ReplayOf(ctx, id)
+	last, err := s.ops.ReplayOf(ctx, id)
 	if last.State == deadletter.ReplayDone {
 		failure = nil // another process has resumed and finished the replay, so the error is stale
 	}

@@ -37,7 +37,7 @@ type components struct {
 	assigner *assigner
 	closers  lifecycle.Closers
 	api      *api.Server
-	desk     *Desk
+	backend  *Backend
 	backlog  *backlogCounter
 	ingest   *ingestCheck
 }
@@ -51,11 +51,11 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 			p = nil
 		}
 	}()
-	incidents, desk, err := openDesk(ctx, c, false, log)
+	incidents, ops, err := openOperations(ctx, c, false, log)
 	if err != nil {
 		return p, err
 	}
-	p.closers.Add("incident store", func(context.Context) error { return desk.Close() })
+	p.closers.Add("incident store", func(context.Context) error { return ops.Close() })
 	storeID, err := incidents.ID(ctx)
 	if err != nil {
 		return p, err
@@ -82,10 +82,10 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	p.closers.AddFunc("DLQ reader", p.reader.Stop)
 	p.backlog = startBacklogCounter(incidents)
 	p.closers.AddFunc("count of open dead letters", p.backlog.stop)
-	p.ingest = startIngestCheck(desk.(deadletter.IngestChecker), p.troubles)
+	p.ingest = startIngestCheck(ops.(deadletter.IngestChecker), p.troubles)
 	p.closers.AddFunc("ingest check", p.ingest.stop)
-	p.desk = &Desk{Operations: dlqops.New(desk, log), Browser: desk.(deadletter.Browser), StoreID: storeID}
-	p.api = api.New(p.desk.Operations, api.Options{Admits: verify, Encode: safejson.Encode, Ingest: p.ingest.status, StoreID: storeID}, log)
+	p.backend = &Backend{Operations: dlqops.New(ops, log), Browser: ops.(deadletter.Browser), StoreID: storeID}
+	p.api = api.New(p.backend.Operations, api.Options{Admits: verify, Encode: safejson.Encode, Ingest: p.ingest.status, StoreID: storeID}, log)
 	p.closers.Add("replays", p.api.Close)
 	p.assigner = &assigner{config: c, admin: clients.admin, reader: p.reader, store: incidents, history: history, log: log.Named("deadletter")}
 	if sqlitePath(c) != "" {

@@ -24,10 +24,10 @@ func TestTransactionMarkersAreNotLag(t *testing.T) {
 		b.CreateTopic(topic, 1, nil)
 		c := settings(t, b.Addrs()...)
 		c.DeadLetters.DataDir, c.DeadLetters.Topics = t.TempDir(), []string{topic}
-		s, desk, err := openDesk(t.Context(), c, true, zap.NewNop())
+		s, ops, err := openOperations(t.Context(), c, true, zap.NewNop())
 		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, desk.Close()) })
-		check := desk.(deadletter.IngestChecker).CheckIngest
+		t.Cleanup(func() { require.NoError(t, ops.Close()) })
+		check := ops.(deadletter.IngestChecker).CheckIngest
 		await := func(want deadletter.IngestState, unread int64) {
 			require.Eventually(t, func() bool {
 				got := check(t.Context())

@@ -29,13 +29,13 @@ func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadlett
 		return nil, fmt.Errorf("%w at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
 			"name a running service with --server or dead_letters.server, or read the topics directly with --scan (a replay then needs --again)", ErrStoreMissing, path)
 	}
-	_, desk, err := openDesk(ctx, c, true, log)
-	return desk, err
+	_, ops, err := openOperations(ctx, c, true, log)
+	return ops, err
 }
 
 // OpenScan reads the dead-letter topics directly, without a store. progress may be nil.
 func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Logger) (deadletter.Operations, error) {
-	options, err := deskOptions(c, true, log)
+	options, err := operationsOptions(c, true, log)
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +60,9 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 	return deadletter.NewScanOperations(options, scanner, cluster, log), nil
 }
 
-// openDesk opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
-func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger) (*store.Store, deadletter.Operations, error) {
-	options, err := deskOptions(c, local, log)
+// openOperations opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
+func openOperations(ctx context.Context, c *config.Config, local bool, log *zap.Logger) (*store.Store, deadletter.Operations, error) {
+	options, err := operationsOptions(c, local, log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -77,9 +77,9 @@ func openDesk(ctx context.Context, c *config.Config, local bool, log *zap.Logger
 	return s, deadletter.NewOperations(options, s, cluster, log), nil
 }
 
-// deskOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP API. Only on
+// operationsOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP API. Only on
 // the command line may a replay run a program that the user names (a precheck).
-func deskOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
+func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
 	schemas, err := setup.SchemaRegistry(c, log)
 	return deadletter.Options{
 		ReplayerOptions: deadletter.ReplayerOptions{

@@ -62,8 +62,8 @@ func topicID(t *testing.T, b testkafka.Broker, topic string) offset.TopicID {
 	return offset.TopicID(found[topic].ID)
 }
 
-// replayDesk returns a Desk on an SQLite store.
-func replayDesk(t *testing.T, b testkafka.Broker) (deadletter.Operations, *store.Store) {
+// replayOperations returns Operations on an SQLite store.
+func replayOperations(t *testing.T, b testkafka.Broker) (deadletter.Operations, *store.Store) {
 	t.Helper()
 	log := zaptest.NewLogger(t)
 	c := settings(t, b.Addrs()...)
@@ -82,7 +82,7 @@ func TestReplaySendsDeadLetters(t *testing.T) {
 		origin := testkafka.UniqueName(t)
 		b.CreateTopic(origin, 2, nil)
 		b.CreateTopic(origin+"-dlq", 3, nil)
-		d, s := replayDesk(t, b)
+		d, s := replayOperations(t, b)
 		var values []string
 		for i := range 400 {
 			values = append(values, fmt.Sprint(i))
@@ -121,7 +121,7 @@ func TestDeadLetterStaysOpenIfTargetRejectsItsReplay(t *testing.T) {
 		origin := testkafka.UniqueName(t)
 		b.CreateTopic(origin, 1, map[string]string{"max.message.bytes": "2000"})
 		b.CreateTopic(origin+"-dlq", 1, nil)
-		d, s := replayDesk(t, b)
+		d, s := replayOperations(t, b)
 		large := measure.Noise(nil, 1, 5000)
 		letters(t, b, s, origin+"-dlq", origin, "1", string(large), "2", string(large), "3")
 		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)
@@ -139,7 +139,7 @@ func TestReplayToMissingTopicIsRefused(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		origin := testkafka.UniqueName(t)
 		b.CreateTopic(origin+"-dlq", 1, nil)
-		d, s := replayDesk(t, b)
+		d, s := replayOperations(t, b)
 		letters(t, b, s, origin+"-dlq", origin, "1")
 		_, err := d.Replay(t.Context(), deadletter.Request{}, nil)
 		require.ErrorIs(t, err, deadletter.ErrRequest)
@@ -156,7 +156,7 @@ func TestIncidentIsShownAsGoneFromKafkaIfDLQWasRecreated(t *testing.T) {
 		topic := origin + "-dlq"
 		b.CreateTopic(origin, 1, nil)
 		b.CreateTopic(topic, 1, nil)
-		d, s := replayDesk(t, b)
+		d, s := replayOperations(t, b)
 		letters(t, b, s, topic, origin, "hello")
 		at := delay.Position{Topic: topic}
 		shown, err := d.Show(t.Context(), at)
@@ -183,7 +183,7 @@ func TestReplayRetriesProduceErrorsAndCompresses(t *testing.T) {
 		if fake, ok := b.(*testkafka.FakeCluster); ok {
 			fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: kerr.PolicyViolation, Count: 3})
 		}
-		d, s := replayDesk(t, b)
+		d, s := replayOperations(t, b)
 		values := []string{"1", strings.Repeat("line ", 2000), "2"}
 		letters(t, b, s, topic+"-dlq", topic, values...)
 		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)

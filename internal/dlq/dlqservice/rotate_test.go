@@ -26,11 +26,11 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 		_, err := admin.Exec(t.Context(), statement)
 		require.NoError(t, err)
 	}
-	exec("create role desk login password 'hush-1'; create schema dead_letters authorization desk")
+	exec("create role dlq login password 'hush-1'; create schema dead_letters authorization dlq")
 	c := &config.Config{DeadLetters: config.DeadLetters{StoreFile: filepath.Join(t.TempDir(), "store")}}
 	write := func(text string) { require.NoError(t, os.WriteFile(c.DeadLetters.StoreFile, []byte(text), 0o600)) }
 	address := func(password string) string {
-		return "postgres://desk:" + password + "@" + server.Addr() + "/postgres\n"
+		return "postgres://dlq:" + password + "@" + server.Addr() + "/postgres\n"
 	}
 	write(address("hush-1"))
 	core, logs := observer.New(zap.DebugLevel)
@@ -38,7 +38,7 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	reconnect := func() (err error) {
-		exec("select pg_terminate_backend(pid, 60000) from pg_stat_activity where usename = 'desk'")
+		exec("select pg_terminate_backend(pid, 60000) from pg_stat_activity where usename = 'dlq'")
 		for range 5 { // Each pooled connection may fail once.
 			if _, err = s.ReadTopics(t.Context()); err == nil {
 				break
@@ -47,7 +47,7 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 		return err
 	}
 
-	exec("alter role desk password 'hush-2'")
+	exec("alter role dlq password 'hush-2'")
 	err = reconnect()
 	require.ErrorContains(t, err, "password authentication failed")
 	require.NotContains(t, err.Error(), "hush")
@@ -55,10 +55,10 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 	require.NoError(t, reconnect())
 
 	for text, warning := range map[string]string{
-		"":                       "empty",
-		"hush-3":                 "must be postgres://",
-		"postgres://desk:hush-3": "must be postgres://",
-		address("hush-3"):        "password authentication failed", // The file has a password that the server does not have yet.
+		"":                      "empty",
+		"hush-3":                "must be postgres://",
+		"postgres://dlq:hush-3": "must be postgres://",
+		address("hush-3"):       "password authentication failed", // The file has a password that the server does not have yet.
 		strings.Replace(address("hush-2"), "/postgres\n", "/template1", 1): "restart",
 	} {
 		write(text)
@@ -70,7 +70,7 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 		require.LessOrEqual(t, logs.Len()-before, 2, "one warning, and that the file is readable again")
 	}
 	write(address("hush-3"))
-	exec("alter role desk password 'hush-3'")
+	exec("alter role dlq password 'hush-3'")
 	require.NoError(t, reconnect())
 
 	proxy := testkafka.NewProxy(t, server.Addr())

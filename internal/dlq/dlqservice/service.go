@@ -126,18 +126,18 @@ func (s *Service) Ready() (bool, string) {
 	return c.ready()
 }
 
-// Desk gives the console direct access to the DLQ service. It shares its running replays with the API.
-type Desk struct {
+// Backend gives the console direct access to the DLQ service. It shares its running replays with the API.
+type Backend struct {
 	*dlqops.Operations
 	deadletter.Browser
 	StoreID string // the id of the incident store, to detect processes that use different stores
 }
 
-// Desk returns the console's access to the store and replays, or deadletter.ErrUnavailable while the store is not
+// Backend returns the console's access to the store and replays, or deadletter.ErrUnavailable while the store is not
 // open. Call it for each request, because the service may restart.
-func (s *Service) Desk() (*Desk, error) {
+func (s *Service) Backend() (*Backend, error) {
 	if c := s.current.Load(); c != nil {
-		return c.desk, nil
+		return c.backend, nil
 	}
 	return nil, s.notOpen()
 }
@@ -154,7 +154,7 @@ func (s *Service) Backlog() (Backlog, error) {
 // StoreID returns the id of the incident store, or "" while the store is not open.
 func (s *Service) StoreID() string {
 	if c := s.current.Load(); c != nil {
-		return c.desk.StoreID
+		return c.backend.StoreID
 	}
 	return ""
 }

@@ -54,10 +54,10 @@ func TestDeadLettersCanBeCountedFromKafkaWithoutDatabase(t *testing.T) {
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-dlq", 1, nil)
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-dlq"})
-	desk, err := OpenScan(settings(t, b.Addrs()...), nil, zap.NewNop())
+	ops, err := OpenScan(settings(t, b.Addrs()...), nil, zap.NewNop())
 	require.NoError(t, err)
-	n, err := desk.Count(t.Context(), deadletter.Filter{})
+	n, err := ops.Count(t.Context(), deadletter.Filter{})
 	require.NoError(t, err)
 	require.EqualValues(t, 1, n)
-	require.NoError(t, desk.Close())
+	require.NoError(t, ops.Close())
 }

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// deskAccess checks that the ACLs printed for the DLQ service are enough to read and replay dead letters.
-func deskAccess(t *testing.T, b *testkafka.Cluster) {
+// dlqAccess checks that the ACLs printed for the DLQ service are enough to read and replay dead letters.
+func dlqAccess(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
 	c.DeadLetters.Enabled, c.DeadLetters.Topics, c.DeadLetters.DataDir = true, []string{l.name + "-dlq"}, t.TempDir()
 	rules, notes, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
@@ -26,17 +26,17 @@ func deskAccess(t *testing.T, b *testkafka.Cluster) {
 	l.run(c)
 	l.arrivedEverywhere()
 
-	var desk deadletter.Operations
+	var ops deadletter.Operations
 	require.Eventually(t, func() bool {
-		desk, err = app.OpenDesk(t.Context(), c, app.DeskOptions{}, zap.NewNop())
+		ops, err = app.OpenDesk(t.Context(), c, app.DeskOptions{}, zap.NewNop())
 		return err == nil
 	}, patience, 50*time.Millisecond)
-	defer func() { require.NoError(t, desk.Close()) }()
+	defer func() { require.NoError(t, ops.Close()) }()
 	require.Eventually(t, func() bool {
-		n, err := desk.Count(t.Context(), deadletter.Filter{})
+		n, err := ops.Count(t.Context(), deadletter.Filter{})
 		return err == nil && n == 1
 	}, patience, 50*time.Millisecond)
-	r, err := desk.Replay(t.Context(), deadletter.Request{
+	r, err := ops.Replay(t.Context(), deadletter.Request{
 		Filter: deadletter.Filter{Topics: []string{l.name + "-dlq"}}, To: deadletter.Target{Topic: l.target()}, By: "test",
 	}, nil)
 	require.NoError(t, err)
