@@ -132,7 +132,7 @@ func (c *PoolClient) explain(err error) error {
 	case errors.Is(err, sarama.ErrInvalidTransactionTimeout):
 		return fmt.Errorf("the transaction timeout of %v is above the brokers' transaction.max.timeout.ms: lower transaction.timeout: %w", c.opts.Timeout, err)
 	case errors.Is(err, sarama.ErrUnsupportedVersion), errors.Is(err, sarama.ErrInvalidRequest):
-		return fmt.Errorf("the brokers do not support the transactions of Kafka 2.5: upgrade them, or set delivery to at-least-once: %w", err)
+		return fmt.Errorf("the brokers do not support the transactions that exactly-once needs: use Apache Kafka 2.8 or later, or set delivery to at-least-once: %w", err)
 	case errors.Is(err, sarama.ErrConcurrentTransactions):
 		return fmt.Errorf("the previous transaction cannot end: restore the partitions that have no leader or too few in-sync replicas: %w", err)
 	case errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable):

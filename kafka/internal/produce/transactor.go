@@ -52,8 +52,9 @@ func (o TransactorOptions) validate() error {
 		errs = append(errs, fmt.Errorf("transaction timeout %v is below 1s", o.Timeout))
 	}
 	if v, err := o.ProtocolVersion(); err == nil && !v.IsAtLeast(sarama.V2_5_0_0) {
-		// Brokers before Kafka 2.5 accept transactional offsets from fenced group members.
-		errs = append(errs, fmt.Errorf("transactions need Kafka 2.5, and version %s is set: check kafka.version", v))
+		// Brokers before Kafka 2.5 accept transactional offsets from fenced group members. The error names the oldest
+		// version that the configuration accepts.
+		errs = append(errs, fmt.Errorf("version %s is too old for exactly-once: set kafka.version to 2.8 or later", v))
 	}
 	return errors.Join(errs...)
 }
