@@ -123,7 +123,6 @@ func (all results) render(name string) string {
 		"text":           func(name string) string { return all.figure(name).Text },
 		"comparison":     func(name string) string { return all.figure(name).comparison() },
 		"note":           func(name string) string { return all.figure(name).Note },
-		"reads":          all.readsSummary,
 		"readsTable":     all.readsTable,
 		"isolationTable": all.isolationTable,
 		"thousands":      thousands,

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestReadsAreMergedIntoPageAndHeadline(t *testing.T) {
+func TestReadsAreMergedIntoPage(t *testing.T) {
 	all := published(t)
 	w := readsRows[2]
 	for _, fetched := range []float64{140, 11} {
@@ -22,7 +22,15 @@ func TestReadsAreMergedIntoPageAndHeadline(t *testing.T) {
 		w.cache = true
 	}
 	require.Contains(t, all.render("benchmarks.md"), "| 500 k scattered | 1 min | 32 MiB | 14.0 times (p99 lateness 30 ms) | 1.1 times (p99 lateness 30 ms) |")
-	require.Regexp(t, `\n- .*14\.0 times.*1\.1 times.*\n<!-- End`, all.render("headline.md"))
+}
+
+func TestHeadlineShowsLatestBacklogAndTimerFigures(t *testing.T) {
+	latest := reportOf("Monday")
+	latest.Figures = []figure{
+		{Name: "1500 k overdue, 5ms: time to deliver / plain copy", Value: 3.14},
+		{Name: "isolation-link" + addedLateness, Value: 321},
+	}
+	require.Regexp(t, `\n- After an outage.* 3\.1 times .*\n- .* 321 ms .*\n<!-- End`, published(t).with(latest).render("headline.md"))
 }
 
 func TestBacklogIsJudgedAgainstPlainCopy(t *testing.T) {
