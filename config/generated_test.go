@@ -170,7 +170,11 @@ func (c comments) docKey(b *strings.Builder, section reflect.Type, f field, v re
 	if section == configType { // a top-level key
 		heading = "##"
 	}
-	fmt.Fprintf(b, "%s %s\n\n%s\n", heading, path, markdown(text))
+	text = markdown(text)
+	if key, repeated := strings.CutPrefix(path, "schema_registry.tls."); repeated {
+		text = fmt.Sprintf("See [kafka.tls.%s](#kafkatls%[1]s).", key)
+	}
+	fmt.Fprintf(b, "%s %s\n\n%s\n", heading, path, text)
 	var facts []string
 	switch value := written(v, f); {
 	case f.limits != "" && !f.optional && v.Kind() == reflect.Int && !withinLimits(v, f):
