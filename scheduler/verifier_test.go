@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -45,7 +46,8 @@ type verifier struct {
 	forgot  int64               // records sent until then may be repeated
 	fenced  map[*fakePort]int64 // when each port's process became a zombie
 
-	ruleChanges ruleChanges
+	ruleChanges   ruleChanges
+	firstCommitAt atomic.Int64
 
 	togglingTruncations []int64 // when the log was truncated, in a run that switches the progress topic off and on
 
@@ -56,12 +58,14 @@ type verifier struct {
 }
 
 func newVerifier(w *harness) *verifier {
+	l := &verifier{harness: w, records: map[int64]*producedRecord{}, fenced: map[*fakePort]int64{}}
 	w.group.stored = func(c Commit) {
+		l.firstCommitAt.CompareAndSwap(0, nowMilli())
 		if w.metadataLimit > 0 && len(c.Metadata) > w.metadataLimit {
 			w.t.Errorf("a commit has %d characters", len(c.Metadata))
 		}
 	}
-	return &verifier{harness: w, records: map[int64]*producedRecord{}, fenced: map[*fakePort]int64{}}
+	return l
 }
 
 func nowMilli() int64 { return time.Now().UnixMilli() }
@@ -168,7 +172,7 @@ func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 		return "it was cancelled in time"
 	}
 	switch {
-	case at < rec.heldUntil:
+	case at < rec.heldUntil && !l.rescheduledByZombie(s, rec):
 		return "it was held"
 	case at < due && !refused:
 		return "that is early"
