@@ -51,6 +51,17 @@ func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy boo
 	return h.Fate
 }
 
+// keepOrDrop passes over a record that waits for an operator, or that one has dropped.
+func (in *intake) keepOrDrop(offsets *offset.Tracker, at int64, fate offset.Fate) (kept bool) {
+	if fate == offset.Kept {
+		offsets.Keep(at)
+		return true
+	}
+	offsets.Advance(at + 1)
+	in.advanced()
+	return false
+}
+
 // holdForeign makes a copy wait for an operator's decision, because it was mirrored or moved here from another log.
 // Of several copies of one record, only the last stays pending.
 func (in *intake) holdForeign(store *pending.Store, at int64, cp decide.Copy) {

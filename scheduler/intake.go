@@ -215,61 +215,87 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	in.index(store, rec, effect, now, boot)
 }
 
+// index parses a record and adds it to the store, unless it is held or complete. It reports whether the record is pending.
 func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Effect, now int64, boot time.Duration) bool {
+	offsets := store.Offsets()
 	req, ref := in.source.Judge(in.parser, rec)
-	if ref != nil && effect.Extended {
-		store.Offsets().MarkExtended()
+	ref, deferred := in.applyEarlierRules(offsets, rec, &req, ref, effect.Extended)
+	injectHeaderFault(rec)
+	fate := in.applyHold(offsets, decide.Record{Record: rec, Request: &req, Refusal: ref}, effect.Copy, now)
+	if fate == offset.Kept || fate == offset.Dropped {
+		return in.keepOrDrop(offsets, rec.Offset, fate)
 	}
-	in.source.MarkReread(store.Offsets(), store.Offsets().Hold(), in.parser, rec, &req, ref)
-	deferred := ref != nil && in.deferRefusal(store.Offsets(), rec, &req, ref)
-	if deferred {
-		ref = nil
-	}
-	if n := len(rec.Headers); faultDropHeader && n > 0 {
-		rec.Headers = rec.Headers[:n-1]
-	}
-	due := req.Due
-	if ref != nil {
-		due = rec.Timestamp
-	}
-	fate := in.applyHold(store.Offsets(), decide.Record{Record: rec, Request: &req, Refusal: ref}, effect.Copy, now)
-	switch {
-	case fate == offset.Kept:
-		store.Offsets().Keep(rec.Offset)
-		return true
-	case fate == offset.Dropped:
-		store.Offsets().Advance(rec.Offset + 1)
-		in.advanced()
-		return false
-	case fate == offset.Free && ref != nil: // Due time 0 sends the record to the DLQ at once, in log order.
-		due = 0
-	}
-	if !store.Add(rec, &req, ref, due, fate == offset.Released) {
+	due := indexedDue(rec, &req, ref, fate)
+	added := store.Add(rec, &req, ref, due, fate == offset.Released)
+	if !added {
 		in.metrics.skipped.Inc()
 		return false
 	}
-	if deferred {
-		in.markDeferred(store.Offsets(), rec.Offset, req.Conflict)
-	} else if ref != nil && ref.Reason.Deferrable() {
-		in.markTooLong(store.Offsets(), rec)
+	in.markRefusal(offsets, rec, &req, ref, deferred)
+	in.observePending(rec, &req, ref, effect.Copy, due, now, boot)
+	return true
+}
+
+// applyEarlierRules tells the tracker if release 0.1.0 reads a record differently, and defers the refusal of a record that was
+// pending before the rules changed. It returns the refusal that applies now.
+func (in *intake) applyEarlierRules(
+	offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal, extended bool,
+) (_ *delay.Refusal, deferred bool) {
+	if ref != nil && extended {
+		offsets.MarkExtended()
 	}
+	in.source.MarkReread(offsets, offsets.Hold(), in.parser, rec, req, ref)
+	if ref != nil && in.deferRefusal(offsets, rec, req, ref) {
+		return nil, true
+	}
+	return ref, false
+}
+
+// injectHeaderFault does nothing, except in a build with deliberate faults.
+func injectHeaderFault(rec *delay.Record) {
+	if n := len(rec.Headers); faultDropHeader && n > 0 {
+		rec.Headers = rec.Headers[:n-1]
+	}
+}
+
+// indexedDue returns the time under which the store keeps a record.
+func indexedDue(rec *delay.Record, req *delay.Request, ref *delay.Refusal, fate offset.Fate) int64 {
+	switch {
+	case ref == nil:
+		return req.Due
+	case fate == offset.Released:
+		return rec.Timestamp
+	}
+	return 0 // The record goes to the DLQ at once, in log order.
+}
+
+// markRefusal tells the tracker of a pending record that other rules may accept.
+func (in *intake) markRefusal(offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal, deferred bool) {
+	if deferred {
+		in.markDeferred(offsets, rec.Offset, req.Conflict)
+	} else if ref != nil && ref.Reason.Deferrable() {
+		in.markTooLong(offsets, rec)
+	}
+}
+
+// observePending gives a new pending record to the warnings, the retry figures and the circuit breaker.
+func (in *intake) observePending(rec *delay.Record, req *delay.Request, ref *delay.Refusal, isCopy bool, due, now int64, boot time.Duration) {
 	if !in.source.Carry {
 		in.risk.add(rec.Offset, rec.Timestamp, due, now)
 	}
 	if in.retries != nil {
-		in.addRetry(rec, &req, ref, effect.Copy, now)
+		in.addRetry(rec, req, ref, isCopy, now)
 	}
-	if effect.Copy { // A copy was not written by a producer and is not a new failure, so skip the checks below.
-		return true
+	if isCopy { // A copy was not written by a producer and is not a new failure, so skip the checks below.
+		return
 	}
-	in.producers.check(rec, &req, ref, now, boot)
+	in.producers.check(rec, req, ref, now, boot)
 	// Tell the circuit breaker that a retry failed again. While catching up after an assignment, report only the breaker's own trial
 	// retries. The previous owner sent the others, so their failures would inflate this process's failure rate.
 	ownFailure := req.Again && (in.rebuild.done || req.Trial)
 	if in.source.Guard != nil && ownFailure {
 		in.source.Guard.Failed(req.Target, req.Trial, time.Duration(max(now-rec.Timestamp, 0))*time.Millisecond, boot)
 	}
-	return true
 }
 
 func (in *intake) addRetry(rec *delay.Record, req *delay.Request, ref *delay.Refusal, isCopy bool, now int64) {
