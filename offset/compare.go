@@ -108,13 +108,20 @@ func (s *Set) compareSummaries(other *Set) Order {
 	for _, l := range slices.Concat(ours.horizons(), theirs.horizons()) {
 		order |= orderOf(ours.bound(l.id).Compare(theirs.bound(l.id)))
 	}
-	if len(subtract(theirs.pending, ours.pending))+len(subtract(ours.done, theirs.done)) > 0 {
+	if ours.listsMoreDone(theirs) {
 		order |= Ahead
 	}
-	if len(subtract(ours.pending, theirs.pending))+len(subtract(theirs.done, ours.done)) > 0 {
+	if theirs.listsMoreDone(ours) {
 		order |= Behind
 	}
-	return order
+	// The ends can differ in spite of equal positions, because a position includes the copies that were judged ahead of the reader.
+	return cmp.Or(order, orderOf(cmp.Compare(ours.to, theirs.to)))
+}
+
+// listsMoreDone reports whether the exceptions show a record that may be done in s and not in other. It ignores those beyond s.to.
+func (s *segment) listsMoreDone(other *segment) bool {
+	noLongerPending := subtract(clip(other.pending, 0, s.to), s.pending)
+	return len(noLongerPending) > 0 || len(subtract(s.done, other.done)) > 0
 }
 
 // listedPending returns the pending offsets between the watermark and the reading position. ok is false if the set describes

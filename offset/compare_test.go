@@ -96,3 +96,53 @@ func TestCompareOfListedSetsMatchesModel(t *testing.T) {
 		}
 	}
 }
+
+// judgedAhead is like predictedSet, for an owner whose scan has found a copy beyond all the records. That hides how far it has read.
+func judgedAhead(t *testing.T, tr *Tracker) *Set {
+	tr.SetFormat(DS2)
+	tr.RejectCopyAhead(100)
+	tr.ObserveLog(0, 101)
+	tr.JudgedAhead(101)
+	set := load(t, tr.Encode(4096), nil)
+	require.EqualValues(t, 101, set.Reached())
+	return set
+}
+
+// readOverdue is like trackerOf, for further records that are all due at 0.
+func readOverdue(tr *Tracker, records string) *Tracker {
+	for _, state := range records {
+		at := tr.Next()
+		if state == 'w' {
+			tr.Read(at, 0, 8, false)
+			continue
+		}
+		tr.Read(at, 0, 7, false)
+		tr.Complete(at, 0, 7)
+	}
+	return tr
+}
+
+func TestCompareCountsUnreadRecordsAsPending(t *testing.T) {
+	for _, c := range []struct{ name, first, further string }{
+		{"a further record is done", "pwd", "d"},
+		{"a further record waits", "pwd", "wd"},
+		{"an earlier record is done too", "pdd", "wd"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			before := judgedAhead(t, trackerOf("pwd"))
+			after := judgedAhead(t, readOverdue(trackerOf(c.first), c.further))
+			require.Equal(t, Ahead, after.Compare(before))
+			require.Equal(t, Behind, before.Compare(after))
+		})
+	}
+}
+
+// Only the record at offset 2 can tell whether the other group has sent something that ours has not.
+func TestCompareCannotOrderLaneThatOnlyOneCommitNames(t *testing.T) {
+	const backlog = "wwwwwwwwd"
+	theirs := judgedAhead(t, trackerOf("pwdd"))
+	sent := judgedAhead(t, readOverdue(trackerOf("pwdd"), backlog))
+	unsent := judgedAhead(t, readOverdue(trackerOf("pwwd"), backlog))
+	require.Equal(t, sent, unsent)
+	require.NotZero(t, theirs.Compare(unsent)&Ahead)
+}
