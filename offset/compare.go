@@ -115,7 +115,7 @@ func (s *Set) compareSummaries(other *Set) Order {
 		order |= Behind
 	}
 	// The ends can differ in spite of equal positions, because a position includes the copies that were judged ahead of the reader.
-	return cmp.Or(order, orderOf(cmp.Compare(ours.to, theirs.to)))
+	return order | orderOf(cmp.Compare(ours.to, theirs.to))
 }
 
 // listsMoreDone reports whether the exceptions show a record that may be done in s and not in other. It ignores those beyond s.to.

@@ -137,6 +137,12 @@ func TestCompareCountsUnreadRecordsAsPending(t *testing.T) {
 	}
 }
 
+func TestCompareFindsRecordsDoneBeyondTheOthersEnd(t *testing.T) {
+	further := judgedAhead(t, readOverdue(trackerOf("pwd"), "d"))
+	earlier := judgedAhead(t, trackerOf("pdd"))
+	require.Equal(t, Diverged, further.Compare(earlier))
+}
+
 // Only the record at offset 2 can tell whether the other group has sent something that ours has not.
 func TestCompareCannotOrderLaneThatOnlyOneCommitNames(t *testing.T) {
 	const backlog = "wwwwwwwwd"
