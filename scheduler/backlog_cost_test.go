@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -35,6 +36,24 @@ func TestScatteredBurstBesideTimersFillsMemoryWithEachPass(t *testing.T) {
 		m.awaitSent()
 		require.LessOrEqual(t, m.count(m.s.metrics.passes), 12.0, "the backlog has six budgets")
 	})
+}
+
+func TestBurstOfTinyRecordsBesideTimersNeedsFewPassesAndNoExtraMemory(t *testing.T) {
+	slow(t)
+	for _, exact := range []bool{true, false} {
+		n := neighbour{Budget: 1 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 80_000, Size: 10, Spread: time.Second, Bandwidth: 2e8, Exact: exact}
+		t.Run(fmt.Sprint("exact ", exact), func(t *testing.T) {
+			withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+				due := time.Now().Add(5 * time.Second)
+				m.put(0, timersTarget, 100, due)
+				m.put(0, timersTarget, 100, due.Add(time.Minute))
+				m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
+				m.awaitSent()
+				require.Less(t, m.peak, n.Budget*5/4)
+				require.LessOrEqual(t, m.count(m.s.metrics.passes), 30.0, "the index leaves half of the budget for each pass")
+			})
+		})
+	}
 }
 
 func TestUnequalBacklogsKeepDueOrderAfterPause(t *testing.T) {

@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -28,6 +27,9 @@ const (
 	// maxUnordered bounds the records that are sent out of due order. A commit must list each of them by offset, and its metadata has
 	// space for only two or three thousand offsets.
 	maxUnordered = 2048
+	// Predicted progress needs about predictedBytes for each popped record. It may always use an eighth of the partition's memory share.
+	predictedBytes   = 16
+	predictedDivisor = 8
 )
 
 // backlog holds the due records that are not in flight. It keeps them in sending order, even while their payloads are dropped from
@@ -37,7 +39,6 @@ type backlog struct {
 	evictions interface{ Add(float64) }
 	log       *zap.Logger
 	capacity  int // the most records that may wait for a refetch at once
-	limit     int // the argument of LimitRefetching
 	fit       int // the upper limit that the memory budget puts on the field capacity
 	boot      time.Duration
 
@@ -58,7 +59,7 @@ func newBacklog(cfg Config, mem *memory) backlog {
 	capacity := int(min(max(fit, minRefetching), maxRefetching))
 	return backlog{
 		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
-		capacity: capacity, limit: math.MaxInt, fit: capacity, allRefetching: cfg.Refetching,
+		capacity: capacity, fit: capacity, allRefetching: cfg.Refetching,
 		lanes:      laneTable{byName: map[laneName]*Lane{}, created: cfg.NewLane},
 		refetching: newRefetchSet(),
 	}
@@ -72,7 +73,6 @@ func (s *Store) LimitRefetching(n int) {
 	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
 	left := all - (b.allRefetching.Load() - b.counted)
 	own := b.mem.account.Share() / ownRefetchingDivisor / each
-	b.limit = n
 	b.capacity = min(b.fit, n, int(max(left, own, leastRefetching)))
 }
 
@@ -103,16 +103,34 @@ func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
 
 // popLimit returns how many due records may leave the index now. A backlog stays there, where it is cheapest to keep and to prefetch,
 // unless another lane's records may be behind it, or the index needs memory that only leaving it can free.
-func (b *backlog) popLimit(until int64) int {
+func (b *backlog) popLimit(until int64, exact bool) int {
 	limit := min(Chunk, b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
 	enoughReady := b.readyUnlimited() >= largeBacklog && !b.hasIdleLane()
 	switch {
+	case !exact && b.predictionIsFull():
+		return 0
 	case limit > 0 && !enoughReady:
 		return limit
-	case b.indexHidesPriority(until), b.mem.indexOverdrawn(0):
+	case b.indexHidesPriority(until), b.mem.indexOverdrawn(0) && b.mem.indexFits():
 		return Chunk
 	}
 	return 0
+}
+
+// predictionIsFull reports whether more popped records would leave too little memory for payloads. Sending the evicted ones ends that.
+func (b *backlog) predictionIsFull() bool {
+	var bytes int64
+	for _, l := range b.active {
+		if b.drainsEvicted(l) {
+			bytes += int64(l.evicted.keys.Len()) * predictedBytes
+		}
+	}
+	return bytes > b.mem.account.Share()/predictedDivisor && b.mem.allIndexes.Load() > b.mem.budget.Limit()/2
+}
+
+// drainsEvicted reports whether a lane is sending a long evicted queue.
+func (b *backlog) drainsEvicted(l *Lane) bool {
+	return !l.slow(b.boot) && l.evicted.keys.Len() > fewRecords
 }
 
 func (b *backlog) bytes() int64 {

@@ -198,6 +198,7 @@ func (s *Store) sweepLanes() {
 			}
 			return cancelled
 		})
+		s.due.dropPrefetchedIfUsed(l)
 	}
 	s.awaitingDLQ.keys = slices.DeleteFunc(s.awaitingDLQ.keys, func(k dlqKey) bool {
 		cancelled := s.cancelled(k.offset)

@@ -26,7 +26,7 @@
 //
 // When a payload does not fit, the evictor drops payloads that are needed later, and the budget
 // asks the other partitions to do the same. Store.Prefetch selects the payloads to read again
-// before they are due. Reading new records stops only when the indexes themselves no longer fit.
+// before they are needed. Reading new records stops only when the indexes themselves no longer fit.
 //
 // A lane with little due has priority over a backlog (priority.go). Its payloads may exceed a full
 // budget as loans (loans.go).

@@ -23,6 +23,8 @@ type evictedQueue struct {
 	keys      keyQueue
 	tail      []bucket.Entry // records that fell due after those in keys; they may have payloads
 
+	prefetched prefetchedPayloads
+
 	// skippedBelow is the due time before which this lane's records were left out of prefetching. When they fall due they wait in
 	// this queue, because refetching them all at once could delay other lanes' refetches.
 	skippedBelow int64
@@ -90,7 +92,7 @@ func (b *backlog) evictBacklogs() (freed int64) {
 func (b *backlog) evictBeyond(l *Lane, records int, bytes int64) int64 {
 	l.flushRefetched()
 	ready := l.Ready()
-	freed := b.evictTail(l, len(l.evicted.tail))
+	freed := b.evictTail(l, len(l.evicted.tail)) + b.dropPrefetched(l)
 	earliest := int64(math.MaxInt64)
 	evict := func(e *bucket.Entry) {
 		earliest = min(earliest, e.Due)

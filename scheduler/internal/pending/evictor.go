@@ -53,6 +53,11 @@ func (v *evictor) evict(bytes, after int64) {
 			freed += v.due.evictTail(l, len(l.evicted.tail))
 		}
 	}
+	for _, l := range v.due.active {
+		if freed < bytes && l.evicted.prefetched.last.Due >= after {
+			freed += v.due.dropPrefetched(l)
+		}
+	}
 }
 
 // evictIndexed drops the payloads of indexed records due after the given time, latest first, until goal bytes are freed.
@@ -69,6 +74,9 @@ func (v *evictor) evictIndexed(goal, after int64) int64 {
 // chargeRefetched charges the budget for a refetched payload, and reports whether it fit. Set awaited if the record is due.
 func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited bool) bool {
 	if awaited && v.mem.usePaced(bytes) || v.mem.useReserved(bytes) || v.mem.tryCharge(bytes) {
+		return true
+	}
+	if awaited && v.mem.useEvicted(bytes) {
 		return true
 	}
 	if l.slow(v.due.boot) { // A paused, rate-limited or failing lane may not take memory from healthy lanes.

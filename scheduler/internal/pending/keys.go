@@ -131,7 +131,21 @@ func (s *keyQueue) minRun() (at int) {
 	return at
 }
 
-func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.runs[s.minRun()].first.Less(k) }
+// first returns the smallest key. The queue must not be empty.
+func (s *keyQueue) first() bucket.Key { return s.runs[s.minRun()].first }
+
+func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.first().Less(k) }
+
+// peek returns the n smallest keys, and leaves them in the queue.
+func (s *keyQueue) peek(n int) []bucket.Key {
+	popped := s.popped
+	keys := s.pop(n, make([]bucket.Key, 0, min(n, s.n)))
+	for _, k := range keys {
+		s.push(k)
+	}
+	s.popped = popped
+	return keys
+}
 
 func (s *keyQueue) pop(n int, dst []bucket.Key) []bucket.Key {
 	for range min(n, s.n) {

@@ -38,6 +38,7 @@ type memory struct {
 
 	index     int64 // charged for the index, the completed set and the queues
 	reserved  int64 // charged for payloads that are being prefetched
+	evicted   int64 // charged for evicted records' payloads that are being prefetched
 	paced     int64 // charged for payloads that rate-limited lanes have requested
 	prepaid   int64 // charged for payloads that are about to be added (Store.Prepay)
 	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
@@ -243,8 +244,24 @@ func (m *memory) useReserved(bytes int64) bool {
 	return true
 }
 
+// reserveEvicted charges the budget in advance for the payloads of evicted records, if they fit.
+func (m *memory) reserveEvicted(bytes int64) {
+	if m.tryCharge(bytes) {
+		m.evicted += bytes
+	}
+}
+
+func (m *memory) useEvicted(bytes int64) bool {
+	if m.evicted < bytes {
+		return false
+	}
+	m.evicted -= bytes
+	return true
+}
+
 func (m *memory) releaseReserved() {
-	m.refund(m.reserved)
+	m.refund(m.reserved + m.evicted)
+	m.evicted = 0
 	m.reserved = 0
 }
 

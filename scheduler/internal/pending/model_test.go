@@ -151,6 +151,11 @@ func (m *model) check() {
 	require.Equal(m.t, len(m.records)-len(m.completed), m.Offsets().Pending())
 	if m.index.Len() == m.index.Far() { // Payloads in the index cannot be summed here, so check only if it has none.
 		charged := m.cfg.IndexBytes.Load()
+		for _, l := range m.due.lanes.byName {
+			for _, slot := range l.evicted.prefetched.slots {
+				charged += prefetchSlotBytes + payloadCost(slot.message)
+			}
+		}
 		for _, e := range entries {
 			charged += bucket.Cost(len(e.Message))
 		}

@@ -47,11 +47,14 @@ func (s *Store) Records(from, to int64, n int) []delay.Record {
 // refetched. While they are pinned and the budget is used up, new records are indexed without payloads.
 func (s *Store) PinPayloads(pinned bool) { s.mem.pinned = pinned }
 
-// each visits the due records that are not in flight, except those of which only the due time and offset are in memory.
+// each visits the offsets and payloads of the due records that are not in flight. It may leave out those without a payload.
 func (b *backlog) each(visit func(bucket.Entry)) {
 	queues := [][]bucket.Entry{b.unplaced}
 	for _, l := range b.active {
 		queues = append(queues, l.ready.front, l.ready.rest[l.ready.head:], l.evicted.refetched, l.evicted.tail)
+		for _, slot := range l.evicted.prefetched.slots {
+			visit(bucket.Entry{Offset: slot.offset, Message: slot.message})
+		}
 	}
 	for _, tied := range b.refetching.ties {
 		queues = append(queues, tied)

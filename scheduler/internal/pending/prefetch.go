@@ -53,6 +53,7 @@ func (s *Store) prefetchLead(least time.Duration) int64 {
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	s.yieldPool()
 	s.mem.account.SetDemand(s.demand())
+	dst = s.due.prefetchEvicted(dst)
 	due, ok := s.index.FarDue()
 	if !ok || due-s.now > s.prefetchLead(lead) {
 		return dst, Skipped

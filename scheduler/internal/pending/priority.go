@@ -115,6 +115,7 @@ func (b *backlog) indexHidesPriority(until int64) bool {
 	if len(b.lanes.byName) < 2 {
 		return false
 	}
+	b.measure() // Beside an outdated backlog, all lanes may seem to have little due.
 	return slices.ContainsFunc(b.lanes.byID, func(l *Lane) bool {
 		return l != nil && l.mayHaveIndexed(until) && b.hasLittleDue(l)
 	})

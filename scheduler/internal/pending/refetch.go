@@ -101,6 +101,9 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	}
 	m := delay.Pack(rec, req, ref)
 	bytes := s.mem.cost(len(m)) - bucket.Cost(0)
+	if slot := l.evicted.prefetched.find(w.Offset); slot != nil && !awaited {
+		return s.due.fillPrefetched(l, slot, bucket.Key{Due: w.Due, Offset: w.Offset}, m)
+	}
 	if !s.evictor.chargeRefetched(l, w, bytes, awaited) {
 		s.due.flushRefetched() // Sending the refetched records frees memory.
 		if !awaited && s.postponePrefetch(w) {
@@ -128,6 +131,7 @@ func (s *Store) Deleted(offset int64) {
 	if r, ok := s.due.refetching.missing[offset]; ok {
 		s.due.resolve(s.Lane(r.lane), offset, nil)
 		s.complete(r.entry(offset), Lost)
+		delete(s.deleted, offset)
 	} else if offset >= s.logStart && s.offsets.IsPending(offset) {
 		s.deleted[offset] = struct{}{}
 	}

@@ -202,7 +202,7 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 // due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
-	if limit := s.due.popLimit(until); limit > 0 {
+	if limit := s.due.popLimit(until, s.offsets.IsExact()); limit > 0 {
 		more = s.popChunk(s.roundDown(until), limit) == limit
 	}
 	s.due.requeue()
