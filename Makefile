@@ -41,6 +41,8 @@ export TEST_SEED = $(SEED)
 export RAPID_SEED = $(SEED)
 # FUZZTIME is how long each fuzz target runs.
 FUZZTIME ?= 20s
+# MINUTES is how long test-stress runs.
+MINUTES ?= 30
 
 # IMAGE and VERSION name what `make image` builds.
 IMAGE ?= delay-scheduler
@@ -87,6 +89,14 @@ RACE_FLAGS = $(if $(RACE),$(RACE_BUILD) -exec 'env CGO_ENABLED=$(CGO_ENABLED)')
 RACE_ENV = $(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0)
 
 SEEDED = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(internal\/testing\/testseed|pgregory.net\/rapid)/ {print $$1}')
+
+# The directories of the PACKAGES that have tests.
+TEST_DIRS = $(patsubst delay-scheduler/%,%,$(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES)))
+# Those whose tests use sockets or processes, or read the clock without synctest.
+TIMING_NAMES := (testkafka|testproc|testcli|devbroker|fakecluster|kfake|exec|net)\.[A-Z]|MockBroker|httptest\.New.*Server|http\.(Get|DefaultClient)|Eventually
+CLOCK_NAMES := (time|wall)\.(Now|Since|Sleep|After)|WithTimeout
+TIMING_DIRS = $(shell uses() { grep -qE "$$1" $$dir/*_test.go; }; for dir in $(TEST_DIRS); do \
+	if uses '$(TIMING_NAMES)' || { uses '$(CLOCK_NAMES)' && ! uses synctest; }; then echo $$dir; fi; done)
 
 .PHONY: help
 help: ## List the targets
@@ -154,6 +164,11 @@ test-race: ## Run the quick tests under the race detector, in the packages that 
 .PHONY: test-race-rest
 test-race-rest: ## Run the quick tests under the race detector, in the packages that test-race leaves out
 	@$(MAKE) --no-print-directory test RACE=1 EXCEPT='$(CONCURRENT) ./offset ./delay'
+
+.PHONY: test-stress
+test-stress: PARALLEL = 6
+test-stress: ## Repeat the quick tests that use sockets, processes or the real clock under load, for MINUTES (30)
+	@RUN='$(value RUN)' PARALLEL=$(PARALLEL) test/stress.sh '$(MINUTES)' $(if $(filter ./...,$(PKG)),$(TIMING_DIRS),$(TEST_DIRS))
 
 .PHONY: test-models
 test-models: ## Run all tests of the core packages; TEST_ONE_SEED=1 runs each model once
