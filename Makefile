@@ -90,6 +90,16 @@ RACE_ENV = $(if $(RACE),CGO_ENABLED=1 GORACE=atexit_sleep_ms=0)
 
 SEEDED = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(internal\/testing\/testseed|pgregory.net\/rapid)/ {print $$1}')
 
+# The packages that run programs, whose changes Go's result cache cannot see. The only outside
+# server that a quick test can get is the Kerberos KDC.
+RUN_PROGRAMS = $(shell $(GO) list -e -f '{{.ImportPath}} {{.Imports}} {{.TestImports}} {{.XTestImports}}' $(PKG) | \
+	awk '/ .*(os\/exec|testing\/test(proc|export)|\/schedulertest)/ {print $$1}'; \
+	grep -rlF --include='*_test.go' testkafka.NewKDC * | sed 's|^|delay-scheduler/|; s|/[^/]*$$||')
+# Any of these turns the cache off. rapid reads its variables before Go tracks the environment.
+NOT_DEFAULT = $(strip $(RACE) $(FLAGS) $(filter-out 1,$(TEST_SEED) $(RAPID_SEED)) $(filter-out RAPID_SEED,$(filter RAPID_%,$(.VARIABLES))))
+# $(call with-cache,PACKAGES,UNCACHED) are the last arguments of GOTEST.
+with-cache = --uncached $(filter $2,$1) --cached $(filter-out $2,$1)
+
 # The directories of the PACKAGES that have tests.
 TEST_DIRS = $(patsubst delay-scheduler/%,%,$(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(PACKAGES)))
 # Those whose tests use sockets or processes, or read the clock without synctest.
@@ -153,7 +163,8 @@ demo-retry: build ## Fail, retry, dead-letter and replay payments (20 seconds)
 .PHONY: test
 test: ## Run the quick tests, which need only Go
 	@echo "Compiling and testing. Each package is listed when it ends."
-	@$(RACE_ENV) $(GOTEST) -short -timeout 10m $(RACE_FLAGS) $(FLAGS) $(PACKAGES)
+	@$(RACE_ENV) $(GOTEST) -short -timeout 10m $(RACE_FLAGS) $(FLAGS) \
+		$(if $(NOT_DEFAULT),$(PACKAGES),$(call with-cache,$(PACKAGES),$(RUN_PROGRAMS)))
 
 # The two slowest packages start first.
 .PHONY: test-race

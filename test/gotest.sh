@@ -2,6 +2,9 @@
 # Runs go test with the given arguments. It prints a line for each package as it ends, and repeats
 # the failures at the end. Unlike go test, it fails if no test ran.
 #
+# Go's result cache is off, because Go cannot see that a test depends on a binary or a broker. To use
+# it for some packages, end the arguments with: --uncached PACKAGE... --cached PACKAGE...
+#
 #   TEST_REPORTS=DIR   keep the output of go test -json there, in a new file for each run
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -20,10 +23,29 @@ if [[ " $* " == *" -v "* ]]; then
 	format=standard-verbose
 fi
 
-# Results are never cached, because Go cannot see that a test depends on a binary or a broker.
-# The linter runs vet.
+# run_tests calls go test once for each list of packages. The linter runs vet.
+run_tests() {
+	local command=("${GO:-go}" test -json -vet=off) args=() uncached=() cached=() list='' arg code=0
+	trap 'exit 130' INT
+	for arg; do
+		case $list,$arg in
+		,--uncached | --uncached,--cached) list=$arg ;;
+		--uncached,*) uncached+=("$arg") ;;
+		--cached,*) cached+=("$arg") ;;
+		*) args+=("$arg") ;;
+		esac
+	done
+	if [ -z "$list" ] || [ ${#uncached[@]} -gt 0 ]; then
+		"${command[@]}" -count=1 "${args[@]}" "${uncached[@]}" || code=$?
+	fi
+	if [ ${#cached[@]} -gt 0 ]; then
+		"${command[@]}" "${args[@]}" "${cached[@]}" || code=$?
+	fi
+	return "$code"
+}
+
 "$gotestsum" --format "$format" --format-icons text --format-hide-empty-pkg --hide-summary skipped --jsonfile "$report" \
-	--raw-command -- "${GO:-go}" test -json -count=1 -vet=off "$@"
+	--raw-command -- bash -c "$(declare -f run_tests)"'; run_tests "$@"' run_tests "$@"
 
 # A parent passes even if all its subtests were skipped or none was selected, so only the innermost
 # tests count. Split at the quotes, an event has its action, package and test in fields 8, 12 and 16.
