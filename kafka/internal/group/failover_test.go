@@ -535,12 +535,16 @@ func TestStandbyEvictsNobodyWhileAllOwnersAreSilent(t *testing.T) {
 
 func TestStandbyEvictsASilentOwnerWhileAnotherCommits(t *testing.T) {
 	simulate(t, "the other owner cannot evict", func(g *simGroup) {
-		a, b, c := g.start(fast, oneStandby, func(_, b, _ *simMember) { b.excused = true })
+		a, _, c := g.start(fast, oneStandby, func(_, b, _ *simMember) {
+			b.excused = true
+			go func() { // An excused member gives no signs. Without commits from the start, b could be evicted first.
+				for n := int64(1); wait.Sleep(g.t.Context(), signEvery); n++ {
+					b.Commit([]scheduler.Commit{{Topic: simTopic, Partition: b.partition.Partition, Offset: n, Metadata: "b", Done: func(error) {}}})
+				}
+			}()
+		})
 		c.die()
-		for n := range int64(5) {
-			b.Commit([]scheduler.Commit{{Topic: simTopic, Partition: b.partition.Partition, Offset: n + 1, Metadata: "b", Done: func(error) {}}})
-			pass(signEvery)
-		}
+		pass(5 * signEvery)
 		require.Contains(g.t, g.removed(), c.id)
 		require.Equal(g.t, 1, a.logs.FilterMessage("evicted a silent member").Len())
 	})
