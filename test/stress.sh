@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # stress.sh MINUTES DIR... repeats the quick tests of the packages in these directories, shuffled and
-# beside a busy loop. It finishes the packages that are running when the time is up. It keeps the
+# beside a busy loop. It finishes the runs in progress when the time is up. It keeps the
 # output of each failed run under .cache/stress, and fails at the end if there was one.
 #
 #   RUN=PATTERN   only these tests
@@ -50,6 +50,7 @@ stress() {
 	[ "$(date +%s)" -lt "$deadline" ] || return 0
 	[ -x "$binary" ] || "${GO:-go}" test -C "$1" -c -vet=off -ldflags=-w -o "$binary"
 	repeat "$1" "$binary" "${RUN:-}" 2
+	[ "$(date +%s)" -lt "$deadline" ] || return 0
 	pattern=$(fast "$binary.log")
 	[ -z "$pattern" ] || repeat "$1" "$binary" "$pattern" 100
 }
