@@ -176,7 +176,9 @@ test-race: ## Run the quick tests under the race detector, in the packages that 
 test-race-rest: ## Run the quick tests under the race detector, in the packages that test-race leaves out
 	@$(MAKE) --no-print-directory test RACE=1 EXCEPT='$(CONCURRENT) ./offset ./delay'
 
+# The tests of delay and bucket only compute, although TIMING_DIRS finds them.
 .PHONY: test-stress
+test-stress: EXCEPT += $(if $(filter ./...,$(PKG)),./delay ./bucket)
 test-stress: PARALLEL = 6
 test-stress: ## Repeat the quick tests that use sockets, processes or the real clock under load, for MINUTES (30)
 	@RUN='$(value RUN)' PARALLEL=$(PARALLEL) test/stress.sh '$(MINUTES)' $(if $(filter ./...,$(PKG)),$(TIMING_DIRS),$(TEST_DIRS))
