@@ -108,8 +108,9 @@ func (p *prediction) rollBack(to savepoint, shows []func()) {
 // leading counts the records at the front of a lane that Tracker.Assume has temporarily marked as completed. They are hidden all
 // at once while the commit is encoded, which costs far less than removing each record and putting it back.
 type leading struct {
-	n, block, at int
-	ended        bool // stop counting: a key was removed from the lane, so the position in the fields block and at may be wrong
+	n, block int
+	rest     []Key // the keys before that block that are not counted yet
+	ended    bool  // stop counting: a key was removed from the lane, so the position in the fields block and rest may be wrong
 }
 
 func (l *lane) lead() *leading {
@@ -125,15 +126,14 @@ func (p *leading) add(s *keySet, k Key) bool {
 	if p.ended || p.n == s.len() {
 		return false
 	}
-	keys := s.blocks[p.block].keys()
-	if keys[p.at] != k {
+	if len(p.rest) == 0 {
+		p.rest = s.blocks[p.block].keys()
+		p.block++
+	}
+	if p.rest[0] != k {
 		return false
 	}
 	p.n++
-	p.at++
-	if p.at == len(keys) {
-		p.block++
-		p.at = 0
-	}
+	p.rest = p.rest[1:]
 	return true
 }

@@ -15,12 +15,31 @@ const (
 type block struct {
 	buf    []Key
 	lo, hi int
+	packed *packedKeys // if not nil, it replaces buf
 }
 
-func (b *block) keys() []Key { return b.buf[b.lo:b.hi] }
-func (b *block) len() int    { return b.hi - b.lo }
-func (b *block) min() Key    { return b.buf[b.lo] }
-func (b *block) max() Key    { return b.buf[b.hi-1] }
+func (b *block) len() int { return b.hi - b.lo }
+
+func (b *block) keys() []Key {
+	if b.packed != nil {
+		return b.packed.decode(make([]Key, b.hi))[b.lo:]
+	}
+	return b.buf[b.lo:b.hi]
+}
+
+func (b *block) min() Key {
+	if b.packed != nil && b.lo == 0 {
+		return b.packed.first
+	}
+	return b.keys()[0]
+}
+
+func (b *block) max() Key {
+	if b.packed != nil {
+		return b.packed.last
+	}
+	return b.buf[b.hi-1]
+}
 
 // mostlyFull reports whether the block cannot grow at the back, and has less than half of its buffer free at the front.
 func (b *block) mostlyFull() bool { return b.hi == maxBlockKeys && b.lo < maxBlockKeys/2 }
@@ -92,12 +111,13 @@ type keySet struct {
 	n      int
 	spare  []Key // the buffer of the last block that was emptied
 	keys   int   // how many keys all buffers together can hold, including the spare buffer
+	packed int64 // the bytes of the packed blocks
 }
 
 func (s *keySet) len() int { return s.n }
 
 func (s *keySet) bytes() int64 {
-	return int64(s.keys)*keyBytes + int64(cap(s.blocks))*blockBytes
+	return int64(s.keys)*keyBytes + int64(cap(s.blocks))*blockBytes + s.packed
 }
 
 // min returns the smallest key. The set must not be empty.
@@ -123,7 +143,7 @@ func (s *keySet) insert(k Key) bool {
 		s.n++
 		return true
 	}
-	b := &s.blocks[i]
+	b := s.unpack(i)
 	at, found := b.search(k)
 	if found {
 		return false
@@ -157,6 +177,11 @@ func (s *keySet) newBlock(k Key, size int) block {
 	return block{buf: buf, hi: 1}
 }
 
+func (s *keySet) recycle(buf []Key) {
+	s.keys -= len(s.spare)
+	s.spare = buf
+}
+
 // split divides block i in two. It returns the new location (block and index) of the key that was at index at.
 func (s *keySet) split(i, at int) (int, int) {
 	const half = maxBlockKeys / 2
@@ -176,7 +201,7 @@ func (s *keySet) remove(k Key) bool {
 	if i < 0 {
 		return false
 	}
-	b := &s.blocks[i]
+	b := s.unpack(i)
 	at, found := b.search(k)
 	if !found {
 		return false
@@ -184,8 +209,7 @@ func (s *keySet) remove(k Key) bool {
 	b.remove(at)
 	s.n--
 	if b.len() == 0 {
-		s.keys -= len(s.spare)
-		s.spare = b.buf
+		s.recycle(b.buf)
 		s.blocks = slices.Delete(s.blocks, i, i+1)
 		return true
 	}
@@ -223,8 +247,8 @@ func (s *keySet) merge(i int) {
 		return
 	}
 	buf := make([]Key, maxBlockKeys)
-	n := copy(buf, s.blocks[i].keys())
-	n += copy(buf[n:], s.blocks[i+1].keys())
+	n := copy(buf, s.unpack(i).keys())
+	n += copy(buf[n:], s.unpack(i+1).keys())
 	s.keys += maxBlockKeys - len(s.blocks[i].buf) - len(s.blocks[i+1].buf)
 	s.blocks[i] = block{buf: buf, hi: n}
 	s.blocks = slices.Delete(s.blocks, i+1, i+2)

@@ -115,12 +115,18 @@ func (s *keySet) verify() error {
 	if len(keys) != s.n {
 		return fmt.Errorf("%d keys, counted %d", len(keys), s.n)
 	}
-	room := len(s.spare)
+	room, packed := len(s.spare), int64(0)
 	for _, b := range s.blocks {
+		if b.packed != nil {
+			packed += b.packed.bytes()
+		}
 		room += len(b.buf)
 		if b.len() == 0 || len(b.buf) > maxBlockKeys {
 			return fmt.Errorf("block of %d keys in a buffer of %d", b.len(), len(b.buf))
 		}
+	}
+	if packed != s.packed {
+		return fmt.Errorf("%d packed bytes, counted %d", packed, s.packed)
 	}
 	if room != s.keys {
 		return fmt.Errorf("room for %d keys, counted %d", room, s.keys)

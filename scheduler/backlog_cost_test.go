@@ -27,15 +27,19 @@ func TestOverdueBurstStaysWithinBudgetWhileItIsRead(t *testing.T) {
 
 func TestScatteredBurstBesideTimersFillsMemoryWithEachPass(t *testing.T) {
 	slow(t)
-	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 20_000, Size: 1000, Spread: time.Second / 2, Bandwidth: 2e8, Exact: true}
-	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
-		due := time.Now().Add(5 * time.Second)
-		m.put(0, timersTarget, 100, due)
-		m.put(0, timersTarget, 100, due.Add(time.Minute))
-		m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
-		m.awaitSent()
-		require.LessOrEqual(t, m.count(m.s.metrics.passes), 12.0, "the backlog has six budgets")
-	})
+	for partitions, most := range map[int]float64{1: 12, 12: 20} { // Idle partitions keep their shares, which are half of the budget.
+		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
+			n := neighbour{Budget: 4 << 20, Partitions: partitions, Loaded: 1, Targets: 1, Records: 20_000, Size: 1000, Spread: time.Second / 2, Bandwidth: 2e8, Exact: true}
+			withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+				due := time.Now().Add(5 * time.Second)
+				m.put(0, timersTarget, 100, due)
+				m.put(0, timersTarget, 100, due.Add(time.Minute))
+				m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
+				m.awaitSent()
+				require.LessOrEqual(t, m.count(m.s.metrics.passes), most, "the backlog has six budgets")
+			})
+		})
+	}
 }
 
 func TestBurstOfTinyRecordsBesideTimersNeedsFewPassesAndNoExtraMemory(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -76,7 +75,7 @@ type isolationRun struct {
 	budget   *bucket.Budget
 	paused   *fakeLimiter
 	tooLarge atomic.Int64 // commits over the metadata limit
-	fullAt   []int64      // see pass
+	timers   []isolationTimer
 
 	// The producer's lock guards the fields below.
 	records         []isolationRecord
@@ -96,6 +95,12 @@ type isolationRecord struct {
 	isolationTie
 
 	sentAt int64
+}
+
+type isolationTimer struct {
+	number, source int
+	offset         int64
+	unreadAt       int64 // when a full index last kept the reader from the timer
 }
 
 func (*isolationRun) ID() string { return "1" }
@@ -153,6 +158,9 @@ func (m *isolationRun) begin() (stop func()) {
 func (m *isolationRun) put(source int, target string, size int, due time.Time) {
 	m.producer.mu.Lock()
 	number := strconv.Itoa(len(m.records))
+	if target == timersTarget {
+		m.timers = append(m.timers, isolationTimer{number: len(m.records), source: source, offset: m.sources[source].logEnd()})
+	}
 	m.records = append(m.records, isolationRecord{isolationTie: isolationTie{source, target, due.UnixMilli()}})
 	m.unsent++
 	m.producer.mu.Unlock()
@@ -200,11 +208,22 @@ func (m *isolationRun) allSent() bool {
 	return m.unsent == 0
 }
 
-// pass lets time pass. Without the progress topic, a backlog stays in front of the timers while the index has half of the budget.
+// pass lets time pass. Without the progress topic, a due record takes about 30 B of the index, so many small ones can fill it. The
+// promise then holds from when the reader reaches a timer.
 func (m *isolationRun) pass() {
 	m.after(timerInterval)
-	if !m.Exact && m.s.indexBytes.Load() > m.Budget/2 {
-		m.fullAt = append(m.fullAt, nowMilli())
+	if m.Exact || m.s.indexBytes.Load() < m.Budget/2 {
+		return
+	}
+	for source := range m.Partitions {
+		m.s.ask(m.s.loop(topicPartition{sourceName(source), 0}), func(p *partition) bool {
+			for i, timer := range m.timers {
+				if timer.source == source && timer.offset >= p.store.Offsets().Next() {
+					m.timers[i].unreadAt = nowMilli()
+				}
+			}
+			return true
+		})
 	}
 }
 
@@ -247,15 +266,9 @@ func (m *isolationRun) deliver(r *rand.Rand) {
 }
 
 func (m *isolationRun) worstLateness() (worst time.Duration) {
-	for _, r := range m.records {
-		if r.target != timersTarget {
-			continue
-		}
-		from := r.due
-		if i, _ := slices.BinarySearch(m.fullAt, r.sentAt); i > 0 {
-			from = max(from, m.fullAt[i-1])
-		}
-		worst = max(worst, time.Duration(r.sentAt-from)*time.Millisecond)
+	for _, timer := range m.timers {
+		r := m.records[timer.number]
+		worst = max(worst, time.Duration(r.sentAt-max(r.due, timer.unreadAt))*time.Millisecond)
 	}
 	return worst
 }

@@ -27,9 +27,6 @@ const (
 	// maxUnordered bounds the records that are sent out of due order. A commit must list each of them by offset, and its metadata has
 	// space for only two or three thousand offsets.
 	maxUnordered = 2048
-	// Predicted progress needs about predictedBytes for each popped record. It may always use an eighth of the partition's memory share.
-	predictedBytes   = 16
-	predictedDivisor = 8
 )
 
 // backlog holds the due records that are not in flight. It keeps them in sending order, even while their payloads are dropped from
@@ -117,15 +114,10 @@ func (b *backlog) popLimit(until int64, exact bool) int {
 	return 0
 }
 
-// predictionIsFull reports whether more popped records would leave too little memory for payloads. Sending the evicted ones ends that.
+// predictionIsFull reports whether the indexes have the whole budget, while evicted records are being sent to make room. Predicted
+// progress needs index memory for each popped record.
 func (b *backlog) predictionIsFull() bool {
-	var bytes int64
-	for _, l := range b.active {
-		if b.drainsEvicted(l) {
-			bytes += int64(l.evicted.keys.Len()) * predictedBytes
-		}
-	}
-	return bytes > b.mem.account.Share()/predictedDivisor && b.mem.allIndexes.Load() > b.mem.budget.Limit()/2
+	return b.mem.allIndexes.Load() > b.mem.budget.Limit() && b.drainingRecords() > 0
 }
 
 // drainsEvicted reports whether a lane is sending a long evicted queue.

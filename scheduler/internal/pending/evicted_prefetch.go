@@ -71,7 +71,7 @@ func (b *backlog) dropPrefetchedIfUsed(l *Lane) {
 // prefetchEvicted appends the evicted records that fit in memory to dst, if a backlog needs a pass anyway. It reserves their memory.
 func (b *backlog) prefetchEvicted(dst []bucket.Wanted) []bucket.Wanted {
 	needsPass := func(l *Lane) bool { return l.evicted.requested > 0 && b.drainsEvicted(l) }
-	if !slices.ContainsFunc(b.active, needsPass) || !b.mayEvictDue() {
+	if !slices.ContainsFunc(b.active, needsPass) || b.mem.pinned {
 		return dst
 	}
 	lanes := slices.DeleteFunc(slices.Clone(b.active), func(l *Lane) bool { return !b.drainsEvicted(l) })
@@ -100,7 +100,7 @@ func (b *backlog) evictDistantTails(lanes []*Lane) {
 	for _, l := range lanes {
 		evicted += int64(l.evicted.keys.Len()) * l.recordCost()
 	}
-	if evicted <= b.mem.account.Free() {
+	if evicted <= b.mem.account.Free() || !b.mayEvictDue() {
 		return
 	}
 	for _, l := range lanes {
@@ -108,6 +108,16 @@ func (b *backlog) evictDistantTails(lanes []*Lane) {
 			b.evictTail(l, len(l.evicted.tail))
 		}
 	}
+}
+
+// drainingRecords counts the evicted records of the lanes that are sending them.
+func (b *backlog) drainingRecords() (n int64) {
+	for _, l := range b.active {
+		if b.drainsEvicted(l) {
+			n += int64(l.evicted.keys.Len())
+		}
+	}
+	return n
 }
 
 // prefetchRoom returns the bytes of the partition's memory that no lane holds or has requested.
@@ -118,7 +128,7 @@ func (b *backlog) prefetchRoom() int64 {
 		expected += int64(l.missing) * l.recordCost()
 	}
 	m := b.mem
-	part := min(2*m.account.Share(), m.account.Used()+m.account.Free())
+	part := min(m.fairPart(), m.account.Used()+m.account.Free())
 	unused := min(part-m.index-m.headroom-taken, m.account.Free()-expected)
 	return unused - part/slackDivisor
 }

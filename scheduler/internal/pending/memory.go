@@ -82,6 +82,11 @@ func (m *memory) cost(size int) int64 {
 	return cost
 }
 
+// fairPart returns the partition's part of the budget, among the partitions that compete for it.
+func (m *memory) fairPart() int64 {
+	return int64(m.account.DemandFraction() * float64(m.budget.Limit()))
+}
+
 func (m *memory) capacity() int64 { return m.account.Free() / m.average }
 
 func (m *memory) tryCharge(bytes int64) bool {

@@ -52,7 +52,7 @@ func (s *Store) prefetchLead(least time.Duration) int64 {
 // because even a small refetch may read the whole log.
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	s.yieldPool()
-	s.mem.account.SetDemand(s.demand())
+	s.mem.account.SetDemand(s.demand() + s.due.drainingRecords())
 	dst = s.due.prefetchEvicted(dst)
 	due, ok := s.index.FarDue()
 	if !ok || due-s.now > s.prefetchLead(lead) {
