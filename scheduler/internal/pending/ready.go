@@ -51,7 +51,11 @@ func (q *readyQueue) peek(n int) []bucket.Entry {
 	return q.rest[q.head:min(q.head+n, len(q.rest))]
 }
 
+// drop removes the first n records. It may move the others, so the result of peek stays valid only if n is 0.
 func (q *readyQueue) drop(n int) {
+	if n == 0 {
+		return
+	}
 	if len(q.front) > 0 {
 		q.front = dropFirst(q.front, n)
 		return
