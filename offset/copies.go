@@ -258,7 +258,12 @@ func (c *copies) judgedAll(w *window) bool {
 // restore reads from the committed set, primary, which copies were accepted and rejected. start is the
 // offset at which reading begins.
 func (c *copies) restore(primary *Set, start int64) {
-	if primary == nil || !primary.judgedAll {
+	if primary == nil {
+		return
+	}
+	if !primary.judgedAll { // A snapshot's copies are judged again. But those below start are not read, and would count as accepted.
+		c.judged = min(primary.copies.judged, start)
+		c.rejected = slices.Clip(clip(primary.copies.rejected, 0, start))
 		return
 	}
 	c.verdicts = primary.copies

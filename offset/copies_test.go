@@ -175,3 +175,13 @@ func FuzzVerdicts(f *testing.F) {
 		require.Equal(t, v, short.copies)
 	})
 }
+
+func TestResetKeepsVerdictsBelowItsStartWhileLaterOnesAreInDoubt(t *testing.T) {
+	checkpoint := &Set{TopicID: TopicID{1}, Offset: 10, Fingerprint: 5, judgedAll: true, copies: verdicts{judged: 8, rejected: []span{{5, 6}}}}
+	tr := newTracker(10)
+	tr.Restore(checkpoint.Outdated(false))
+	reset := newTracker(10)
+	reset.Restore(tr.Snapshot())
+	require.Equal(t, CopyRejected, reset.Verdict(5, 1))
+	require.Equal(t, CopyAccepted, reset.Verdict(7, 2))
+}
