@@ -69,7 +69,7 @@ func (b *backlog) dropPrefetchedIfUsed(l *Lane) {
 }
 
 // prefetchEvicted appends the evicted records that fit in memory to dst, if a backlog needs a pass anyway. It reserves their memory.
-func (b *backlog) prefetchEvicted(dst []bucket.Wanted) []bucket.Wanted {
+func (b *backlog) prefetchEvicted(dst []bucket.Wanted, indexPrefetches bool) []bucket.Wanted {
 	needsPass := func(l *Lane) bool { return l.evicted.requested > 0 && b.drainsEvicted(l) }
 	if !slices.ContainsFunc(b.active, needsPass) || b.mem.pinned {
 		return dst
@@ -77,7 +77,10 @@ func (b *backlog) prefetchEvicted(dst []bucket.Wanted) []bucket.Wanted {
 	lanes := slices.DeleteFunc(slices.Clone(b.active), func(l *Lane) bool { return !b.drainsEvicted(l) })
 	b.evictDistantTails(lanes)
 	slices.SortFunc(lanes, func(x, y *Lane) int { return cmp.Compare(x.dueBytes(), y.dueBytes()) })
-	free := b.prefetchRoom()
+	free := b.prefetchRoom() * 3 / 4 // The rest is for the records that arrive during the pass.
+	if indexPrefetches {
+		free /= 2
+	}
 	part := free
 	for _, l := range lanes {
 		part += l.payloadBytes()

@@ -53,9 +53,10 @@ func (s *Store) prefetchLead(least time.Duration) int64 {
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	s.yieldPool()
 	s.mem.account.SetDemand(s.demand() + s.due.drainingRecords())
-	dst = s.due.prefetchEvicted(dst)
 	due, ok := s.index.FarDue()
-	if !ok || due-s.now > s.prefetchLead(lead) {
+	needed := ok && due-s.now <= s.prefetchLead(lead)
+	dst = s.due.prefetchEvicted(dst, needed && due > s.now)
+	if !needed {
 		return dst, Skipped
 	}
 	period := s.mem.period
