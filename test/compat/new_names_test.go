@@ -17,6 +17,10 @@ var newNames = map[string]string{
 	"deadletter.Request.Checkpoints":       "the store needs them in Journal.Begin, whose signature is released",
 	"deadletter/store.Store.CheckProgress": "package deadletter calls it through an interface",
 
+	"offset.Tracker.Committed":      trackerMethod,
+	"offset.Tracker.Compact":        trackerMethod,
+	"offset.Tracker.OwnCompletions": trackerMethod,
+
 	"kafka.NewDelayProducer":             goProducer,
 	"kafka.DelayProducer":                goProducer,
 	"kafka.ErrUncertain":                 goProducer,
@@ -60,6 +64,7 @@ var newNames = map[string]string{
 }
 
 const (
+	trackerMethod   = "package scheduler calls it, and it needs the private state of a released type"
 	goProducer      = "Go services send, cancel and schedule with it"
 	goProducerInput = "an argument of DelayProducer, as in the Java and Python libraries"
 	ownClient       = "a service with its own client, transaction or outbox needs the record"
