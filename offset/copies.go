@@ -354,6 +354,9 @@ func (s *Set) Reopened(now int64, exact bool) *Set {
 	if s.exact != nil {
 		r.segments = nil
 		r.exact = s.exact.reopen(now)
+		if !exact {
+			r.exact.heldEnd = 0
+		}
 	}
 	if !exact {
 		r.dropVerdicts()

@@ -57,6 +57,9 @@ type exactSet struct {
 	rollbackHold *Hold // records that only an older release would keep back for an operator; nil if the field predictable is true
 	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
+
+	// heldEnd is the offset after the last record that may be a copy of a held one. It is 0 if that is unknown, as in a commit.
+	heldEnd int64
 }
 
 // exact is the extra state of a tracker that commits exact lists of completed offsets. A tracker that describes them by due time
@@ -72,6 +75,7 @@ type exact struct {
 	restored    offsetSet
 	segments    []segment
 	predictable bool
+	heldIntact  bool // a truncation has removed no copy of a held record
 
 	open      offsetSet // the pending records that are due or deferred
 	deferred  offsetSet // the pending records that the rules refuse; see MarkDeferred
@@ -162,6 +166,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
 	x.end = from.end
+	x.heldIntact = s.heldIntact()
 	x.rebuild = readingPending
 	needsDueTimes := from.predict || from.unverified
 	if x.reopened || needsDueTimes {
@@ -236,6 +241,7 @@ func (x *exact) endRestore() {
 	x.end = 0
 	x.restored = offsetSet{}
 	x.segments = nil
+	x.heldIntact = false
 	x.reopened = false
 }
 
@@ -275,6 +281,7 @@ func (enc *encoder) exactSnapshot() *Set {
 	}
 	s.exact = enc.exactSet()
 	s.exact.pending = &pending
+	s.exact.heldEnd = enc.heldEnd()
 	s.segments, s.exact.predictable = enc.rollbackSegments(nil, maxSnapshotExceptions)
 	return s
 }

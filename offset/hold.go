@@ -166,15 +166,37 @@ func (t *Tracker) WasSentUnheld(offset, due int64, lane uint64, fromRules bool) 
 func (t *Tracker) MarkHeldCopy(offset int64) { t.holds.copyEnd = max(t.holds.copyEnd, offset+1) }
 
 // Keep is called instead of Read for a record that must wait for an operator's decision (see Hold). The record stays pending in
-// commits, whatever its due time.
+// commits, whatever its due time. A completed record that is read again after a truncation stays complete, unless the truncation
+// may have removed its copy.
 func (t *Tracker) Keep(offset int64) {
 	if !t.isNew(offset) {
 		return
 	}
 	t.started = true
-	t.add(offset)
-	t.holds.held.add(offset)
+	x := t.exact
+	complete := x.readsAll() && x.heldIntact && x.listsAsDone(offset)
+	if !complete {
+		t.add(offset)
+		t.holds.held.add(offset)
+	}
 	t.Advance(offset + 1)
+}
+
+// heldEnd returns the offset after the last record that may be a copy of a held one, or 0 if that is unknown.
+func (s *state) heldEnd() int64 {
+	h := s.hold()
+	if h == nil || s.restoring() || !s.holds.allRead(s.next, s.copies.judged) {
+		return 0
+	}
+	return max(h.Below, s.holds.copyEnd)
+}
+
+// heldIntact reports whether the truncation for which an exact set was reopened makes no record under its hold pending again.
+func (s *Set) heldIntact() bool {
+	x := s.exact
+	copiesRemain := 0 < x.heldEnd && x.heldEnd <= x.end
+	onlyOverdue := s.Hold != nil && s.Hold.Due <= x.doneUntil
+	return x.reopened && copiesRemain && onlyOverdue
 }
 
 // MarkHeldRefusal marks a record under a Hold that is to be dead-lettered. Call it before passing the record to Keep or Read.

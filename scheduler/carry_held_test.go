@@ -191,3 +191,46 @@ func TestCarriedCopyOfPossiblySentRecordDegradesHealth(t *testing.T) {
 		w.finish(4 * time.Minute)
 	})
 }
+
+func TestTruncationDuringHold(t *testing.T) {
+	// holdOne delivers one record, and holds the next after an expired commit.
+	holdOne := func(w *verifier) {
+		w.add("", 0)
+		w.add("", 5*time.Second)
+		w.start()
+		w.after(3 * time.Second)
+		traces := w.latestCheckpoint()
+		w.crash()
+		w.expireCommit(traces)
+		w.after(3 * time.Second)
+		w.start()
+		w.after(2 * time.Second)
+	}
+	t.Run("holds no delivered record", func(t *testing.T) {
+		withCheckpoints(t, func(t *testing.T, w *verifier) {
+			w.add("", time.Minute)
+			holdOne(w)
+			end := w.topic.logEnd()
+			w.topic.cancel("unused")
+			w.after(2 * time.Second)
+			w.topic.truncate(end)
+			w.after(5 * time.Second)
+			w.crashAndRestart(2 * time.Second)
+			w.sendHeld(1)
+			w.finish(time.Minute)
+		})
+	})
+	t.Run("holds the originals of truncated copies", func(t *testing.T) {
+		withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
+			w.startHeld(3)
+			end := w.topic.logEnd()
+			w.after(30 * time.Second)
+			require.Greater(t, w.topic.logEnd(), end)
+			w.topic.truncate(end)
+			w.after(5 * time.Second)
+			w.sendHeld(4)
+			w.after(10 * time.Second)
+			w.verify()
+		})
+	})
+}

@@ -55,7 +55,7 @@ func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy boo
 func (in *intake) keepOrDrop(offsets *offset.Tracker, at int64, fate offset.Fate) (kept bool) {
 	if fate == offset.Kept {
 		offsets.Keep(at)
-		return true
+		return offsets.IsKept(at)
 	}
 	offsets.Advance(at + 1)
 	in.advanced()
