@@ -264,6 +264,9 @@ func (c *copies) restore(primary *Set, start int64) {
 	if !primary.judgedAll { // A snapshot's copies are judged again. But those below start are not read, and would count as accepted.
 		c.judged = min(primary.copies.judged, start)
 		c.rejected = slices.Clip(clip(primary.copies.rejected, 0, start))
+		if primary.copies.requestEnd <= start {
+			c.requestEnd = primary.copies.requestEnd
+		}
 		return
 	}
 	c.verdicts = primary.copies

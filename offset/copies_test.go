@@ -185,3 +185,27 @@ func TestResetKeepsVerdictsBelowItsStartWhileLaterOnesAreInDoubt(t *testing.T) {
 	require.Equal(t, CopyRejected, reset.Verdict(5, 1))
 	require.Equal(t, CopyAccepted, reset.Verdict(7, 2))
 }
+
+func TestResetInDoubtKeepsVerdictRequestBelowItsStart(t *testing.T) {
+	checkpoint := &Set{TopicID: TopicID{1}, Offset: 10, Fingerprint: 5, judgedAll: true, copies: verdicts{judged: 8, requestEnd: 9}}
+	tr := newTracker(10)
+	tr.Restore(checkpoint.Outdated(false))
+	reset := newTracker(10)
+	reset.Restore(tr.Snapshot())
+	require.True(t, reset.HasCopies())
+}
+
+// Offsets 10 to 19 were deleted while pending. The range from 20 to 50 was merged, and may have accepted copies.
+func TestMergedRejectionsAfterDeletedRecordsAreNoVerdicts(t *testing.T) {
+	merged := verdicts{judged: 80, knownFrom: 20, rejected: []span{{0, 10}, {20, 50}, {60, 61}}}
+	tr := newTracker(100)
+	tr.Restore(&Set{TopicID: TopicID{1}, Offset: 100, Fingerprint: 5, judgedAll: true, copies: merged})
+	tr.ExpectCopies()
+	tr.ObserveLog(30, 100)
+
+	_, known := tr.Snapshot().EarlierVerdictOn(40)
+	require.False(t, known)
+	verdict, known := tr.Snapshot().EarlierVerdictOn(60)
+	require.True(t, known)
+	require.Equal(t, CopyRejected, verdict)
+}

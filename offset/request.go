@@ -74,7 +74,8 @@ func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
 	if !rejected || offset >= s.Offset {
 		return verdict, known
 	}
-	return verdict, offset >= s.copies.rejected[0].to
+	stored := skip(s.copies.rejected, s.copies.knownFrom) // A lower range only marks deleted offsets; see verdictsAt.
+	return verdict, offset >= stored[0].to
 }
 
 // SkipVerdicts notes that reading starts at an offset without a commit that has the verdicts below it. Commits then list the lower
