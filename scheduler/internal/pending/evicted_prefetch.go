@@ -13,8 +13,8 @@ import (
 
 const (
 	prefetchSlotBytes = 32
-	// arrivalBytes are left for the records that arrive during a pass. In a small partition, the pass's own queues take the slack.
-	arrivalBytes = 256 << 10
+	// A prefetch leaves room for this many records that arrive or are requested during its pass.
+	arrivingRecords = 2048
 )
 
 type prefetchSlot struct {
@@ -82,7 +82,7 @@ func (b *backlog) prefetchEvicted(dst []bucket.Wanted, indexPrefetches bool) []b
 	b.evictDistantTails(lanes)
 	slices.SortFunc(lanes, func(x, y *Lane) int { return cmp.Compare(x.dueBytes(), y.dueBytes()) })
 	free := b.prefetchRoom()
-	free -= min(arrivalBytes, free/4)
+	free -= min(arrivingRecords*b.mem.average, free/4)
 	if indexPrefetches { // That needs room for minPrefetch records, or timers get their payloads only once they are due.
 		free -= min(2*minPrefetch*b.mem.average, free/2)
 	}
