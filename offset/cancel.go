@@ -92,7 +92,9 @@ func (t *Tracker) Cancel(offset int64) bool {
 		return false
 	}
 	t.cancels.any = true
-	t.holds.held.remove(offset)
+	if t.holds.held.remove(offset) {
+		t.holds.ended.offsets.insert(offset)
+	}
 	t.exact.unmarkExpired(offset)
 	t.recordEnd(offset)
 	t.raiseLow(offset)

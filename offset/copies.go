@@ -79,6 +79,7 @@ func (t *Tracker) ObserveLog(start, end int64) {
 		t.copies.deleted.addUnread(&t.state, start)
 	}
 	t.copies.observeLog(start, end)
+	t.holds.ended.observeLog(start, end)
 }
 
 // Verdict tells whether to accept the record at offset, which is a copy of the record at original. Call AcceptCopy or
@@ -358,7 +359,7 @@ func (s *Set) Reopened(now int64, exact bool) *Set {
 		r.segments = nil
 		r.exact = s.exact.reopen(now)
 		if !exact {
-			r.exact.heldEnd = 0
+			r.exact.endedHeld = nil
 		}
 	}
 	if !exact {

@@ -58,8 +58,7 @@ type exactSet struct {
 	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
 
-	// heldEnd is the offset after the last record that may be a copy of a held one. It is 0 if that is unknown, as in a commit.
-	heldEnd int64
+	endedHeld *endedHeld // nil if it is unknown, as in a commit
 }
 
 // exact is the extra state of a tracker that commits exact lists of completed offsets. A tracker that describes them by due time
@@ -75,7 +74,7 @@ type exact struct {
 	restored    offsetSet
 	segments    []segment
 	predictable bool
-	heldIntact  bool // a truncation has removed no copy of a held record
+	heldAgain   *offsetSet // the only completed records that a hold covers after a truncation; nil: all in its range
 
 	open      offsetSet // the pending records that are due or deferred
 	deferred  offsetSet // the pending records that the rules refuse; see MarkDeferred
@@ -166,7 +165,7 @@ func restoredExact(s *Set, start int64, fingerprint uint64) *exact {
 		x.unpredictedEnd = max(x.unpredictedEnd, s.Offset)
 	}
 	x.end = from.end
-	x.heldIntact = s.heldIntact()
+	x.heldAgain = s.heldAgain()
 	x.rebuild = readingPending
 	needsDueTimes := from.predict || from.unverified
 	if x.reopened || needsDueTimes {
@@ -241,7 +240,7 @@ func (x *exact) endRestore() {
 	x.end = 0
 	x.restored = offsetSet{}
 	x.segments = nil
-	x.heldIntact = false
+	x.heldAgain = nil
 	x.reopened = false
 }
 
@@ -281,7 +280,7 @@ func (enc *encoder) exactSnapshot() *Set {
 	}
 	s.exact = enc.exactSet()
 	s.exact.pending = &pending
-	s.exact.heldEnd = enc.heldEnd()
+	s.exact.endedHeld = enc.endedHeldSoFar()
 	s.segments, s.exact.predictable = enc.rollbackSegments(nil, maxSnapshotExceptions)
 	return s
 }

@@ -106,7 +106,8 @@ func (h *Hold) over(low int64) bool {
 type holds struct {
 	current *Hold
 	held    offsetSet // the offsets of the records that wait for an operator; see Tracker.Keep
-	copyEnd int64     // the offset after the last record that is a copy of a held record
+	ended   endedHeld
+	copyEnd int64 // the offset after the last record that is a copy of a held record
 	// refusals has the ascending offsets of the held records that are to be dead-lettered. Some may no longer be pending.
 	refusals        []int64
 	assumedRefusals map[int64]struct{} // the offsets in refusals that an open transaction completes; nil except in EncodeWhole
@@ -167,36 +168,17 @@ func (t *Tracker) MarkHeldCopy(offset int64) { t.holds.copyEnd = max(t.holds.cop
 
 // Keep is called instead of Read for a record that must wait for an operator's decision (see Hold). The record stays pending in
 // commits, whatever its due time. A completed record that is read again after a truncation stays complete, unless the truncation
-// may have removed its copy.
+// may have removed its copy, replacement or cancel.
 func (t *Tracker) Keep(offset int64) {
 	if !t.isNew(offset) {
 		return
 	}
 	t.started = true
-	x := t.exact
-	complete := x.readsAll() && x.heldIntact && x.listsAsDone(offset)
-	if !complete {
+	if !t.exact.staysComplete(offset) {
 		t.add(offset)
 		t.holds.held.add(offset)
 	}
 	t.Advance(offset + 1)
-}
-
-// heldEnd returns the offset after the last record that may be a copy of a held one, or 0 if that is unknown.
-func (s *state) heldEnd() int64 {
-	h := s.hold()
-	if h == nil || s.restoring() || !s.holds.allRead(s.next, s.copies.judged) {
-		return 0
-	}
-	return max(h.Below, s.holds.copyEnd)
-}
-
-// heldIntact reports whether the truncation for which an exact set was reopened makes no record under its hold pending again.
-func (s *Set) heldIntact() bool {
-	x := s.exact
-	copiesRemain := 0 < x.heldEnd && x.heldEnd <= x.end
-	onlyOverdue := s.Hold != nil && s.Hold.Due <= x.doneUntil
-	return x.reopened && copiesRemain && onlyOverdue
 }
 
 // MarkHeldRefusal marks a record under a Hold that is to be dead-lettered. Call it before passing the record to Keep or Read.
@@ -226,6 +208,7 @@ func (h *holds) inForce(w *window, judged int64) *Hold {
 	passed := h.current.over(w.low) && w.low >= h.copyEnd
 	if passed && h.allRead(w.next, judged) {
 		h.current = nil
+		h.ended.offsets = offsetSet{}
 	}
 	return h.current
 }
@@ -267,4 +250,6 @@ func (h *holds) assumeRefusal(offset int64) {
 	h.assumedRefusals[offset] = struct{}{}
 }
 
-func (h *holds) bytes() int64 { return h.held.bytes() + int64(cap(h.refusals))*8 }
+func (h *holds) bytes() int64 {
+	return h.held.bytes() + h.ended.offsets.bytes() + int64(cap(h.refusals))*8
+}

@@ -220,6 +220,24 @@ func TestTruncationDuringHold(t *testing.T) {
 			w.finish(time.Minute)
 		})
 	})
+	for name, between := range map[string]func(*verifier){
+		"holds a record whose replacement is truncated": func(*verifier) {},
+		"does so after a restart":                       func(w *verifier) { w.crashAndRestart(2 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCheckpoints(t, func(t *testing.T, w *verifier) {
+				w.startHeld(3)
+				end := w.add("1", time.Minute)
+				w.after(2 * time.Second)
+				between(w)
+				w.topic.truncate(end)
+				w.after(5 * time.Second)
+				w.sendHeld(4)
+				w.after(time.Second)
+				require.Equal(t, []int64{0, 1, 2}, w.firstOffsets("a"))
+			})
+		})
+	}
 	t.Run("holds the originals of truncated copies", func(t *testing.T) {
 		withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 			w.startHeld(3)

@@ -1,0 +1,48 @@
+package offset
+
+// After a truncation the whole log is read again. A held record that a truncated copy, replacement or cancel had ended must be held
+// again, and a delivered one must not. A commit lists both as complete, so only the tracker that ended them can tell them apart.
+
+// endedHeld has the held records that a tracker has ended.
+type endedHeld struct {
+	offsets offsetSet
+	from    int64 // the log's end when the tracker began; records below it may have ended further ones
+}
+
+func (e *endedHeld) observeLog(start, end int64) {
+	if e.from == 0 {
+		e.from = end
+	}
+	if e.offsets.len() > 0 {
+		e.offsets.removeSpan(span{0, start})
+	}
+}
+
+// endedHeldSoFar returns a copy for a snapshot. It is nil without a hold, and until the partition is rebuilt.
+func (s *state) endedHeldSoFar() *endedHeld {
+	h := s.hold()
+	ended := &s.holds.ended
+	if h == nil || s.restoring() || ended.from == 0 {
+		return nil
+	}
+	return &endedHeld{offsets: ended.offsets.clone(), from: max(ended.from, h.Below)}
+}
+
+// heldAgain returns the completed records that the hold of a reopened exact set must cover, or nil if they are unknown.
+func (s *Set) heldAgain() *offsetSet {
+	x := s.exact
+	known := x.endedHeld != nil && x.endedHeld.from <= x.end
+	onlyOverdue := s.Hold != nil && s.Hold.Due <= x.doneUntil
+	if !x.reopened || !known || !onlyOverdue {
+		return nil
+	}
+	return &x.endedHeld.offsets
+}
+
+// staysComplete reports whether a record in the hold's range had completed for a reason that no truncation has removed.
+func (x *exact) staysComplete(offset int64) bool {
+	if !x.readsAll() || x.heldAgain == nil {
+		return false
+	}
+	return x.listsAsDone(offset) && !x.heldAgain.has(offset)
+}
