@@ -205,6 +205,8 @@ func TestMergedRejectionsAfterDeletedRecordsAreNoVerdicts(t *testing.T) {
 
 	_, known := tr.Snapshot().EarlierVerdictOn(40)
 	require.False(t, known)
+	_, known = tr.Snapshot().WithLogStart(30).EarlierVerdictOn(40)
+	require.False(t, known)
 	verdict, known := tr.Snapshot().EarlierVerdictOn(60)
 	require.True(t, known)
 	require.Equal(t, CopyRejected, verdict)

@@ -67,15 +67,24 @@ func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 }
 
 // EarlierVerdictOn is like VerdictOn, for an owner that reads the log from below this commit's watermark. The first range of
-// rejected copies there is never trusted: it may have been merged before Kafka deleted its beginning. s may be nil.
+// rejected copies there is not trusted without WithLogStart: it may have been merged before Kafka deleted its beginning. s may be nil.
 func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
 	verdict, known := s.VerdictOn(offset)
 	rejected := known && verdict != CopyAccepted
 	if !rejected || offset >= s.Offset {
 		return verdict, known
 	}
-	stored := skip(s.copies.rejected, s.copies.knownFrom) // A lower range only marks deleted offsets; see verdictsAt.
-	return verdict, offset >= stored[0].to
+	first := skip(s.copies.rejected, s.copies.knownFrom)[0] // A lower range only marks deleted offsets; see verdictsAt.
+	unmerged := s.logStart != nil && first.from > *s.logStart
+	return verdict, unmerged || offset >= first.to
+}
+
+// WithLogStart returns the set with the log's current start. A merged range of rejected copies begins at or below that offset, so
+// EarlierVerdictOn can trust all that begin above it.
+func (s *Set) WithLogStart(start int64) *Set {
+	r := *s
+	r.logStart = &start
+	return &r
 }
 
 // SkipVerdicts notes that reading starts at an offset without a commit that has the verdicts below it. Commits then list the lower

@@ -48,9 +48,10 @@ type Set struct {
 	listing   listing
 	receipts  []Receipt
 	copies    verdicts
-	judgedAll bool // the commit says of every copied record below copies.judged whether it replaced its original
-	outdated  bool // later commits may have been lost; see Outdated
-	drained   bool // see Outdated
+	judgedAll bool   // the commit says of every copied record below copies.judged whether it replaced its original
+	outdated  bool   // later commits may have been lost; see Outdated
+	drained   bool   // see Outdated
+	logStart  *int64 // see WithLogStart
 	segments  []segment
 	skips     []span
 	skipsDone Key // the due time and offset of the latest-due completed record in the skip ranges

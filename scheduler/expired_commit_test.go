@@ -196,3 +196,32 @@ func TestRescheduleAfterLastCheckpointSurvivesExpiry(t *testing.T) {
 		w.finish(time.Hour)
 	})
 }
+
+func TestFirstRejectedRescheduleStaysRejectedAfterLostCommit(t *testing.T) {
+	for name, logStart := range map[string]int64{"whole log": 0, "a pending record was deleted": 2} {
+		t.Run(name, func(t *testing.T) {
+			withCheckpoints(t, func(t *testing.T, w *verifier) {
+				w.add("", 0)
+				w.add("", 10*time.Second)
+				delivered := w.add("", 20*time.Second)
+				w.start()
+				w.ask()
+				w.after(3 * time.Second)
+				w.crash()
+				w.topic.cut(logStart)
+				w.start()
+				w.after(30 * time.Second)
+				require.False(t, w.reschedule(delivered, time.Minute))
+				w.after(3 * time.Second)
+				sent := w.firstOffsets("a")
+
+				traces := w.latestCheckpoint()
+				w.crash()
+				w.group.replace(noCommit, traces)
+				w.start()
+				w.after(2 * time.Minute)
+				require.Equal(t, sent, w.firstOffsets("a"))
+			})
+		})
+	}
+}

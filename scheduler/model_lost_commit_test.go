@@ -82,6 +82,7 @@ func (m *writeModel) allowRepeats(since int64) {
 func (m *writeModel) markUnjudgedCopies() {
 	facts := m.group.tracedClaim().facts(m.exactlyOnce)
 	facts.FirstWritten = time.Now()
+	facts.LogStart = m.topic.logEnd() // It can still advance before an owner reads the verdicts.
 	verdicts := evidence.Decide(facts).Verdicts
 	m.topic.change(func() {
 		for i := range m.topic.records {

@@ -187,7 +187,7 @@ func (s *situation) latestVerdicts() (latest *offset.Set) {
 	consider := func(committed int64, metadata string) {
 		set, err := offset.Decode(metadata, s.TopicID, committed)
 		if err == nil && (latest == nil || set.Judged() > latest.Judged()) {
-			latest = set
+			latest = set.WithLogStart(s.LogStart)
 		}
 	}
 	if s.last != nil {

@@ -17,9 +17,10 @@ var newNames = map[string]string{
 	"deadletter.Request.Checkpoints":       "the store needs them in Journal.Begin, whose signature is released",
 	"deadletter/store.Store.CheckProgress": "package deadletter calls it through an interface",
 
-	"offset.Tracker.Committed":      trackerMethod,
-	"offset.Tracker.Compact":        trackerMethod,
-	"offset.Tracker.OwnCompletions": trackerMethod,
+	"offset.Set.WithLogStart":       offsetMethod,
+	"offset.Tracker.Committed":      offsetMethod,
+	"offset.Tracker.Compact":        offsetMethod,
+	"offset.Tracker.OwnCompletions": offsetMethod,
 
 	"kafka.NewDelayProducer":             goProducer,
 	"kafka.DelayProducer":                goProducer,
@@ -64,7 +65,7 @@ var newNames = map[string]string{
 }
 
 const (
-	trackerMethod   = "package scheduler calls it, and it needs the private state of a released type"
+	offsetMethod    = "another package of ours calls it, and it needs the private state of a released type"
 	goProducer      = "Go services send, cancel and schedule with it"
 	goProducerInput = "an argument of DelayProducer, as in the Java and Python libraries"
 	ownClient       = "a service with its own client, transaction or outbox needs the record"
