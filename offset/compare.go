@@ -40,20 +40,35 @@ func (s *Set) Compare(other *Set) Order {
 	theirs, theirsListed := other.listedPending()
 	switch {
 	case oursListed && theirsListed:
-		var order Order
-		if hasMore(s.completedSpans(ours), other.completedSpans(theirs)) {
-			order |= Ahead
-		}
-		if hasMore(other.completedSpans(theirs), s.completedSpans(ours)) {
-			order |= Behind
-		}
-		return cmp.Or(order, s.comparePositions(other))
+		return cmp.Or(compareSpans(s.completedSpans(ours), other.completedSpans(theirs)), s.comparePositions(other))
+	case s.listedAtStop() != nil && other.listedAtStop() != nil:
+		return cmp.Or(compareSpans(s.listedAtStop(), other.listedAtStop()), s.comparePositions(other))
 	case s.completedBelow() >= other.Reached() && s.completedBelow() > other.completedBelow():
 		return Ahead
 	case other.completedBelow() >= s.Reached() && other.completedBelow() > s.completedBelow():
 		return Behind
 	}
 	return cmp.Or(s.comparePositions(other), s.compareSummaries(other))
+}
+
+// compareSpans orders two ascending lists of completed offsets.
+func compareSpans(ours, theirs iter.Seq[span]) (order Order) {
+	if hasMore(ours, theirs) {
+		order |= Ahead
+	}
+	if hasMore(theirs, ours) {
+		order |= Behind
+	}
+	return order
+}
+
+// listedAtStop yields the completed offsets of a predicted commit that lists them all (see ListAll). It is nil for any other.
+func (s *Set) listedAtStop() iter.Seq[span] {
+	i := slices.IndexFunc(s.segments, segment.listsAll)
+	if i < 0 || s.exact != nil {
+		return nil
+	}
+	return slices.Values(append([]span{{0, s.completedBelow()}}, s.segments[i].done...))
 }
 
 // completedBelow returns the watermark, or the start of a hold on records below it.
@@ -96,15 +111,31 @@ func (s *Set) compareSummaries(other *Set) Order {
 	if reflect.DeepEqual(s.segments, other.segments) {
 		return Same
 	}
-	if len(s.segments) != 1 || len(other.segments) != 1 {
-		return Diverged
+	if len(s.segments) == 1 && len(other.segments) == 1 {
+		return compareProgress(&s.segments[0], &other.segments[0])
 	}
-	ours := &s.segments[0]
-	theirs := &other.segments[0]
-	if !slices.Equal(ours.parts, theirs.parts) {
+	if s.exact != nil || other.exact != nil || !slices.EqualFunc(s.segments, other.segments, sameKind) {
 		return Diverged
 	}
 	var order Order
+	for i := range s.segments {
+		order |= compareProgress(&s.segments[i], &other.segments[i])
+	}
+	return order
+}
+
+// sameKind reports whether two segments begin at one offset, and their cutoffs mean the same.
+func sameKind(a, b segment) bool {
+	sameRules := a.stale == b.stale && a.lenient == b.lenient
+	return a.from == b.from && a.whole == b.whole && sameRules
+}
+
+// compareProgress orders two segments that begin at one offset.
+func compareProgress(ours, theirs *segment) Order {
+	if !slices.Equal(ours.parts, theirs.parts) {
+		return Diverged
+	}
+	order := orderOf(ours.horizon.Compare(theirs.horizon))
 	for _, l := range slices.Concat(ours.horizons(), theirs.horizons()) {
 		order |= orderOf(ours.bound(l.id).Compare(theirs.bound(l.id)))
 	}

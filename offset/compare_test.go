@@ -152,3 +152,17 @@ func TestCompareCannotOrderLaneThatOnlyOneCommitNames(t *testing.T) {
 	require.Equal(t, sent, unsent)
 	require.NotZero(t, theirs.Compare(unsent)&Ahead)
 }
+
+func TestCompareOrdersCommitsWithSeveralSegments(t *testing.T) {
+	set := func(first, second span) *Set {
+		return &Set{segments: []segment{
+			{from: 0, to: 10, horizon: Key{Due: 5}, pending: []span{first}},
+			{from: 10, to: 20, horizon: Key{Due: 9}, pending: []span{second}},
+		}}
+	}
+	before := set(span{0, 4}, span{10, 14})
+	after := set(span{0, 2}, span{10, 14})
+	require.Equal(t, Ahead, after.Compare(before))
+	require.Equal(t, Behind, before.Compare(after))
+	require.Equal(t, Diverged, after.Compare(set(span{0, 4}, span{10, 12})))
+}

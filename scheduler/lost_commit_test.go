@@ -572,3 +572,29 @@ func TestEarlierRetriesOfSpringAreHeld(t *testing.T) {
 		})
 	}
 }
+
+func TestCopiedGroupHoldsNothingAfterPartOfBacklog(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.exactlyOnce = true
+		limits := w.limits()
+		limits.set("a", Limit{Paused: true})
+		w.topic.add("b", time.Minute)
+		for range 10 {
+			w.topic.add("a", 0)
+		}
+		w.topic.add("b", time.Second)
+		w.start()
+		w.after(5 * time.Second)
+		w.stopWithCheckpoint()
+		w.group.replace(w.group.save(), w.group.save().ofOtherGroup())
+
+		limits.set("a", Limit{Rate: 1})
+		w.start()
+		w.after(4 * time.Second)
+		w.stopWithCheckpoint()
+		w.start()
+		w.after(time.Minute)
+		require.Nil(t, w.held())
+		w.once(12)
+	})
+}
