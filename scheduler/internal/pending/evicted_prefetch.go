@@ -11,11 +11,7 @@ import (
 // Each pass may read the whole log, so it should fill the memory. The refetchSet cannot take that many small records. So a pass
 // also prefetches the payloads of a lane's next evicted records. Those records stay in their queue, and keep their order.
 
-const (
-	prefetchSlotBytes = 32
-	// A prefetch leaves room for this many records that arrive or are requested during its pass.
-	arrivingRecords = 2048
-)
+const prefetchSlotBytes = 32
 
 type prefetchSlot struct {
 	offset  int64
@@ -81,10 +77,9 @@ func (b *backlog) prefetchEvicted(dst []bucket.Wanted, indexPrefetches bool) []b
 	lanes := slices.DeleteFunc(slices.Clone(b.active), func(l *Lane) bool { return !b.drainsEvicted(l) })
 	b.evictDistantTails(lanes)
 	slices.SortFunc(lanes, func(x, y *Lane) int { return cmp.Compare(x.dueBytes(), y.dueBytes()) })
-	free := b.prefetchRoom()
-	free -= min(arrivingRecords*b.mem.average, free/4)
-	if indexPrefetches { // That needs room for minPrefetch records, or timers get their payloads only once they are due.
-		free -= min(2*minPrefetch*b.mem.average, free/2)
+	free := b.prefetchRoom() * 3 / 4 // The rest is for the records that arrive during the pass.
+	if indexPrefetches {
+		free /= 2
 	}
 	part := free
 	for _, l := range lanes {
