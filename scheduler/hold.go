@@ -21,6 +21,39 @@ func (in *intake) hold(offsets *offset.Tracker, h offset.Hold, why string) {
 		zap.String("cause", why), zap.Int64("from", h.From), zap.Int64("below", h.Below))
 }
 
+// holdOnProof begins the hold of a start's decision, unless only a record can show that it is needed.
+func (in *intake) holdOnProof(offsets *offset.Tracker, d *evidence.Decision) {
+	if d.Unordered != nil {
+		in.start.unproved = d
+		return
+	}
+	in.hold(offsets, *d.Hold, d.Why)
+}
+
+// checkUnordered begins the unproved hold if another group has completed a record that is pending in our commit. It must see each
+// record that the reader or the scan passes during the start.
+func (in *intake) checkUnordered(offsets *offset.Tracker, rec *delay.Record) {
+	d := in.start.unproved
+	if d == nil || in.start.done() {
+		return
+	}
+	effect := in.parser.EffectOf(rec)
+	if effect.Kind == delay.Cancels {
+		return
+	}
+	req, ref := in.source.Judge(in.parser, rec)
+	parsed := decide.Parsed{Fingerprint: in.source.Fingerprint, Reread: in.parser.Last().Reread}
+	r := decide.Record{Record: rec, Request: &req, Refusal: ref}
+	if effect.Copy {
+		r.Copy = new(in.canceller.copies.read(rec))
+	}
+	if group := decide.ContinuedBy(d.Unordered, r, parsed); group != "" {
+		in.hold(offsets, *d.Hold, evidence.WhyContinued(group))
+		in.start.unproved = nil
+		in.start.stage = rereading
+	}
+}
+
 // applyHold returns whether a record waits for an operator, was released or dropped by one, or is not held. The record may begin or
 // widen the hold.
 func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy bool, now int64) offset.Fate {

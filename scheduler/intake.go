@@ -190,6 +190,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 		in.canceller.copies.judgeComplete(store.Offsets(), rec)
 		return
 	}
+	in.checkUnordered(store.Offsets(), rec)
 	effect := in.effectOf(store.Offsets(), rec, false)
 	in.lifecycle = in.lifecycle || effect.Extended
 	if effect.Copy {

@@ -181,7 +181,7 @@ func (s *scan) accept(store *pending.Store, b Batch, r *reader) (truncated bool)
 	return truncated
 }
 
-func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
+func (s *scan) apply(store *pending.Store, in *intake) {
 	if !s.busy {
 		return
 	}
@@ -189,7 +189,8 @@ func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
 	records := s.take(readChunk)
 	before := offsets.Judged()
 	for i := range records {
-		c.applyAhead(store, &records[i], s)
+		in.checkUnordered(offsets, &records[i])
+		in.canceller.applyAhead(store, &records[i], s)
 		s.next = records[i].Offset + 1
 	}
 	if len(s.unread) == 0 {
@@ -204,6 +205,6 @@ func (s *scan) apply(store *pending.Store, c *canceller, r *reader) {
 		}
 	}
 	if offsets.Judged() > before { // The scan accepted or rejected copies, so the main reader must detect a log truncation that removes them.
-		r.extend(s.reached, offsets.Next())
+		in.reader.extend(s.reached, offsets.Next())
 	}
 }

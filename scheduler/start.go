@@ -21,7 +21,8 @@ type start struct {
 	waited    time.Duration // for lookups
 	readTo    int64         // in stage reading: the log's end at the decision
 	elsewhere evidence.Elsewhere
-	gap       *evidence.Gap // nil until the log's bounds are known
+	unproved  *evidence.Decision // a hold that waits for a record to prove it; see checkUnordered
+	gap       *evidence.Gap      // nil until the log's bounds are known
 }
 
 // startStage is how far a partition's start has got. Before the last stage nothing is sent, and nothing is committed either,
@@ -64,6 +65,7 @@ func (s *start) factsWith(b *Batch) evidence.Facts {
 func (s *start) observe(position int64) {
 	if s.stage == reading && position >= s.readTo {
 		s.stage = started
+		s.unproved = nil
 	}
 }
 
@@ -146,7 +148,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	}
 	switch d.Action {
 	case evidence.Hold:
-		in.hold(offsets, *d.Hold, d.Why)
+		in.holdOnProof(offsets, &d)
 	case evidence.SendAndWarn:
 		in.warn(DegradedResent, d.Why+": "+evidence.SentAnyway)
 	case evidence.Send:

@@ -76,7 +76,7 @@ func (p *partition) read(now instant) {
 
 func (p *partition) readAhead(now instant) {
 	judged := p.store.Offsets().Judged()
-	p.barrier.scan.apply(p.store, p.canceller, p.reader)
+	p.barrier.scan.apply(p.store, p.intake)
 	if p.store.Offsets().Judged() > judged {
 		p.committer.markRead()
 	}

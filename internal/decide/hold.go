@@ -112,7 +112,8 @@ func HoldOverForeign(h *offset.Hold, at, logEnd int64) *offset.Hold {
 // DoneElsewhere returns what to add to the hold if it lacks an overdue record that another scheduler group has completed, and
 // otherwise nil. A commit has no due times for the records below its offset or for dead letters, so only the record can show that.
 func DoneElsewhere(s Situation, r Record, others evidence.Elsewhere, now int64) *offset.Hold {
-	if s.Hold == nil || r.Offset >= others.RefusedBelow {
+	undecided := s.Hold != nil && !s.Hold.Decided
+	if !undecided || r.Offset >= others.RefusedBelow {
 		return nil
 	}
 	heldBy, deadLetter := r.heldBy(s)

@@ -22,6 +22,8 @@ type Decision struct {
 	Action Action
 	Why    string       // empty if Action is Send
 	Hold   *offset.Hold // the records to hold; set if Action is Hold
+	// Unordered, if set, makes the hold conditional: it begins only if a record shows that one of those groups has continued.
+	Unordered *Unordered
 	// ReadFirst is true if nothing may be sent before the log is read to its end, because no commit says where its last
 	// cancel or copy is.
 	ReadFirst bool
@@ -104,6 +106,7 @@ func (r row) decide(s *situation) Decision {
 	}
 	if r.action == Hold {
 		d.OtherGroup = s.leadingGroup()
+		d.Unordered = s.unordered()
 	}
 	switch {
 	case r.hold != nil:
@@ -182,7 +185,11 @@ func lostAnd(evidence func(*situation) string) func(*situation) string {
 }
 
 func whyBehind(s *situation) string {
-	return fmt.Sprintf("scheduler group %q has continued since this group's commit", s.ahead()[0].group)
+	group := s.ahead()[0].group
+	if s.unordered() != nil {
+		return fmt.Sprintf("scheduler group %q may have continued since this group's commit", group)
+	}
+	return WhyContinued(group)
 }
 
 func whySetBack(s *situation) string {

@@ -61,21 +61,36 @@ func (o other) horizonFrom(from int64) int64 {
 	return horizon(info)
 }
 
-// aheadOf reports whether o may have completed records that the commit own counts as pending and does not hold.
-func (o other) aheadOf(own offset.Info, ownSet *offset.Set) bool {
-	if o.Reached <= own.Offset {
-		return false
-	}
-	if o.coveredBy(own.Hold) {
-		return false
+// lead says whether another group has completed records that our commit counts as pending and does not hold.
+type lead uint8
+
+const (
+	noLead        lead = iota
+	leadInRecords      // the commits leave it open, and the records' due times decide
+	mayLead            // the commits show it, or nothing can rule it out
+)
+
+func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
+	if o.Reached <= own.Offset || o.coveredBy(own.Hold) {
+		return noLead
 	}
 	if o.Offset > own.Offset || o.Reached > own.Reached || o.horizonFrom(own.Offset) > horizon(own) {
-		return true
+		return mayLead
 	}
-	// It may have sent only a part of a backlog. Two predictions that cannot be ordered leave that open.
+	// It may have sent only a part of a backlog.
 	order := o.set.Compare(ownSet)
-	return order == offset.Ahead || order == offset.Diverged && own.Progress == nil
+	switch {
+	case order == offset.Ahead:
+		return mayLead
+	case order != offset.Diverged, own.Progress != nil:
+		return noLead
+	case o.Progress != nil, holdsWholeLog(o.Hold), holdsWholeLog(own.Hold):
+		return mayLead
+	}
+	return leadInRecords
 }
+
+func holdsWholeLog(h *offset.Hold) bool { return h != nil && h.Due == offset.Everything }
 
 // coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o
 // has then taken over from us.
@@ -96,14 +111,19 @@ func (o other) sentUntil(own offset.Info, now int64) int64 {
 	return now
 }
 
-// ahead returns the other groups that have continued since our own commit.
+func (s *situation) ownSet() *offset.Set {
+	set, _ := offset.Decode(s.Metadata, s.TopicID, s.Committed) // Classify has decoded it.
+	return set
+}
+
+// ahead returns the other groups that may have continued since our own commit.
 func (s *situation) ahead() (ahead []other) {
 	if s.commit != Own {
 		return nil
 	}
-	ownSet, _ := offset.Decode(s.Metadata, s.TopicID, s.Committed) // Classify has decoded it.
+	ownSet := s.ownSet()
 	for _, o := range s.others {
-		if o.aheadOf(s.own, ownSet) {
+		if o.leadOver(s.own, ownSet) != noLead {
 			ahead = append(ahead, o)
 		}
 	}

@@ -32,8 +32,9 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 	p.decision = evidence.Decide(facts)
 	switch p.decision.Action {
 	case evidence.Hold:
-		p.widenHold(*p.decision.Hold)
-		p.addNote(p.decision.Why + ": overdue records will be held")
+		if err := p.holdOnProof(ctx, log); err != nil {
+			return err
+		}
 	case evidence.SendAndWarn:
 		p.addNote(p.decision.Why + ": " + evidence.SentAnyway)
 	case evidence.Send:
@@ -70,6 +71,33 @@ func (p *Partition) readHead(ctx context.Context, log Log, facts *evidence.Facts
 		p.note = "not scheduled: only a pattern matches the topic, and its first records have no scheduling headers"
 	}
 	return nil
+}
+
+// holdOnProof applies the decision's hold, unless it needs a record as proof and none is found.
+func (p *Partition) holdOnProof(ctx context.Context, log Log) error {
+	why := p.decision.Why
+	if u := p.decision.Unordered; u != nil {
+		group, err := p.findContinued(ctx, log, u)
+		if group == "" {
+			return err
+		}
+		why = evidence.WhyContinued(group)
+	}
+	p.widenHold(*p.decision.Hold)
+	p.addNote(why + ": overdue records will be held")
+	return nil
+}
+
+// findContinued returns a group that has completed a record which is pending in our commit, or "".
+func (p *Partition) findContinued(ctx context.Context, log Log, u *evidence.Unordered) (group string, err error) {
+	c := newClassifier(p)
+	_, err = p.read(ctx, log, p.from, min(u.Reached(), p.end), func(records []delay.Record, _ int64) bool {
+		for i := 0; i < len(records) && group == ""; i++ {
+			group = c.continuedBy(u, &records[i])
+		}
+		return group == ""
+	})
+	return group, err
 }
 
 // holdDoneElsewhere widens the hold if it lacks a record that another scheduler group has completed.

@@ -17,6 +17,7 @@ var newNames = map[string]string{
 	"deadletter.Request.Checkpoints":       "the store needs them in Journal.Begin, whose signature is released",
 	"deadletter/store.Store.CheckProgress": "package deadletter calls it through an interface",
 
+	"offset.Set.IsDone":             offsetMethod,
 	"offset.Set.WithLogStart":       offsetMethod,
 	"offset.Tracker.Committed":      offsetMethod,
 	"offset.Tracker.Compact":        offsetMethod,

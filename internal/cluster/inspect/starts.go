@@ -143,6 +143,9 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 	d := evidence.Decide(*f)
 	start.Holds = d.Action == evidence.Hold
 	start.Why = d.Why
+	if d.Unordered != nil {
+		start.Why += ". The start checks each record, and holds none if that group has sent no more than this one"
+	}
 	start.OtherGroup = d.OtherGroup
 	return start
 }

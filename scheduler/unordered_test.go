@@ -1,0 +1,78 @@
+package scheduler
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// unorderedCommits returns two predicted commits with the same position. The second has sent a part of a backlog, and lists the
+// rest by offset. Only those records' due times show which commit is further. before is the number of records that precede the backlog.
+func unorderedCommits(w *harness, before int) (earlier, later storedCommit) {
+	limits := w.limits()
+	limits.set("a", Limit{Paused: true})
+	for range before {
+		w.topic.add("b", time.Minute)
+	}
+	for range 10 {
+		w.topic.add("a", 0)
+	}
+	w.topic.add("b", time.Second)
+	w.start()
+	w.after(5 * time.Second)
+	w.crash()
+	earlier = w.group.save()
+
+	limits.set("a", Limit{Rate: 1})
+	w.start()
+	w.after(4 * time.Second)
+	limits.set("a", Limit{Paused: true})
+	w.after(3 * time.Second)
+	w.crash()
+	limits.set("a", Limit{})
+	return earlier, w.group.save()
+}
+
+func withUnorderedCommits(t *testing.T, f func(t *testing.T, w *harness, earlier, later storedCommit)) {
+	t.Helper()
+	for name, before := range map[string]int{"read": 1, "beyond a full index": 20_000} {
+		t.Run(name, func(t *testing.T) {
+			if before > 1 {
+				slow(t)
+			}
+			withProgress(t, false, func(t *testing.T, w *harness) {
+				earlier, later := unorderedCommits(w, before)
+				w.limit = small / 8
+				w.topic.change(func() { w.topic.fetchTime = 10 * time.Millisecond })
+				f(t, w, earlier, later)
+				require.Equal(t, before > 1, w.count(w.s.metrics.stalls) > 0)
+			})
+		})
+	}
+}
+
+func TestUnorderedGroupThatSentNothingMoreCausesNoHold(t *testing.T) {
+	withUnorderedCommits(t, func(t *testing.T, w *harness, earlier, later storedCommit) {
+		w.group.replace(later, earlier.ofOtherGroup())
+		w.start()
+		w.after(2 * time.Minute)
+		require.Nil(t, w.held())
+		w.once(int(w.topic.logEnd()))
+	})
+}
+
+func TestUnorderedGroupThatSentPartOfBacklogCausesHold(t *testing.T) {
+	withUnorderedCommits(t, func(t *testing.T, w *harness, earlier, later storedCommit) {
+		backlog := w.topic.logEnd() - 11
+		sent := len(w.offsets())
+		w.group.replace(earlier, later.ofOtherGroup())
+		w.start()
+		w.after(2 * time.Minute)
+		require.NotNil(t, w.held())
+		require.EqualValues(t, 11, w.held().Records)
+		require.Len(t, w.offsets()[sent:], int(backlog))
+		require.Less(t, slices.Max(w.offsets()[sent:]), backlog)
+	})
+}
