@@ -45,6 +45,7 @@ func (w *harness) noneLate() {
 }
 
 func TestCacheReadsTheLogOnce(t *testing.T) {
+	slow(t)
 	for name, limit := range map[string]Limit{"on time": {}, "after a pause": {Paused: true}, "under a rate limit": {Rate: 50}} {
 		t.Run(name, func(t *testing.T) {
 			withCachedBacklog(t, func(t *testing.T, w *harness, limits *fakeLimiter) {

@@ -79,6 +79,7 @@ func TestLowTrafficWritesNothingToProgressTopic(t *testing.T) {
 }
 
 func TestUnreadableProgressTopicBlocksSending(t *testing.T) {
+	slow(t)
 	withChain(t, func(t *testing.T, w *harness) {
 		w.stopCleanly()
 		_, metadata, commits := w.group.committed()

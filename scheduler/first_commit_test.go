@@ -12,6 +12,7 @@ import (
 
 // A large fetch is processed over many loop turns, and its first records are sent meanwhile.
 func TestStopWhileProcessingFirstFetchCausesNoDuplicates(t *testing.T) {
+	slow(t)
 	const n = 40 * readChunk
 	for name, reason := range map[string]drainReason{"stop": forStop, "rebalance": forRebalance} {
 		t.Run(name, func(t *testing.T) {

@@ -201,6 +201,7 @@ func TestSharedLeaseNeedsCommitInSameSessionSinceClockJump(t *testing.T) {
 }
 
 func TestIdlePartitionsSendRecordsMadeDueByClockJump(t *testing.T) {
+	slow(t)
 	for name, change := range map[string]func(*fakeClock){
 		"jump":       func(c *fakeClock) { c.stepBy(time.Hour) },
 		"small step": func(c *fakeClock) { c.stepBy(30 * time.Second) },

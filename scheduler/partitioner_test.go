@@ -19,6 +19,7 @@ func (w *harness) partitionBy(p delay.Partitioner) {
 }
 
 func TestPartitionerChangeCausesNoDuplicates(t *testing.T) {
+	slow(t)
 	const n = 1200
 	all := []delay.Partitioner{delay.Murmur2, delay.CRC32, delay.FNV1a, delay.OriginalPartition}
 	for _, before := range all {

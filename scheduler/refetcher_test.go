@@ -64,6 +64,7 @@ func TestRefetchMergesNearbyOffsetsIntoOneRange(t *testing.T) {
 }
 
 func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
+	slow(t)
 	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(4)
 	for i := range records {
 		records[i].Value = make([]byte, 40<<20) // One fits in the budget, and one more may exceed it.

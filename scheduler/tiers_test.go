@@ -59,6 +59,7 @@ func (w *harness) scatter(n int, from, to time.Duration) {
 }
 
 func TestEvictedRecordsAreSentOnTime(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = small
 		w.scatter(20_000, 5*time.Second, 65*time.Second)
@@ -215,6 +216,7 @@ func TestRefetchDetectsDifferentRecordAtSameOffset(t *testing.T) {
 }
 
 func TestPayloadsForFailingTargetAreEvictedFirst(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = 1 << 20
 		w.out.refuse["parked"] = true

@@ -249,6 +249,7 @@ func TestLogTruncationDuringOpenTransactionRepeatsNoRecord(t *testing.T) {
 }
 
 func TestExactlyOnceHoldsOverdueRecordsIfCommitMetadataIsCorrupt(t *testing.T) {
+	slow(t)
 	for name, damage := range map[string]func(string) string{
 		"damaged":         func(m string) string { return m[:len(m)-8] + "AAAAAAAA" },
 		"unknown version": func(m string) string { return "ds9" + m[3:] },
