@@ -45,6 +45,8 @@ type verdicts struct {
 	// requestEnd is the offset after the last delay.VerdictRequest, with which a client asks that commits say which copies were
 	// accepted. It is 0 if there is no such record.
 	requestEnd int64
+	// forgottenEnd is the offset after the last copy whose verdict a reset has dropped. Commits do not store it.
+	forgottenEnd int64
 }
 
 // copies holds a tracker's decisions about copies (pending records that were appended to the log again), and the facts that it
@@ -108,7 +110,8 @@ func (t *Tracker) RejectCopyAhead(offset int64) { t.copies.reject(offset) }
 
 // LacksVerdictAt reports whether an offset may hold a copy that an earlier owner has judged, although no commit says how.
 func (t *Tracker) LacksVerdictAt(offset int64) bool {
-	return t.copies.expects() && t.copies.inDoubt(offset)
+	mayHaveCopies := t.copies.expects() || offset < t.copies.forgottenEnd
+	return mayHaveCopies && t.copies.inDoubt(offset)
 }
 
 // IsRejected reports whether an offset holds a rejected copy.
@@ -264,6 +267,7 @@ func (c *copies) restore(primary *Set, start int64) {
 	}
 	if !primary.judgedAll { // A snapshot's copies are judged again. But those below start are not read, and would count as accepted.
 		c.judged = min(primary.copies.judged, start)
+		c.forgottenEnd = max(primary.copies.judged, primary.copies.forgottenEnd)
 		c.rejected = slices.Clip(clip(primary.copies.rejected, 0, start))
 		if primary.copies.requestEnd <= start {
 			c.requestEnd = primary.copies.requestEnd
@@ -316,6 +320,7 @@ func (s *Set) dropVerdicts() {
 func (v verdicts) below(end int64) verdicts {
 	return verdicts{
 		judged: min(v.judged, end), knownFrom: min(v.knownFrom, end), rejected: clip(v.rejected, 0, end), requestEnd: min(v.requestEnd, end),
+		forgottenEnd: min(v.forgottenEnd, end),
 	}
 }
 

@@ -211,3 +211,19 @@ func TestMergedRejectionsAfterDeletedRecordsAreNoVerdicts(t *testing.T) {
 	require.True(t, known)
 	require.Equal(t, CopyRejected, verdict)
 }
+
+func TestResetsInDoubtSkipNoCopyWhoseVerdictTheyForgot(t *testing.T) {
+	checkpoint := &Set{
+		TopicID: TopicID{1}, Offset: 10, Fingerprint: 5, judgedAll: true, skips: []span{{20, 5000}},
+		copies: verdicts{judged: 31, rejected: []span{{30, 31}}, requestEnd: 32},
+	}
+	tr := newTracker(10)
+	tr.Restore(checkpoint.Outdated(false))
+	for range 2 {
+		snapshot := tr.Snapshot()
+		tr = newTracker(10)
+		tr.Restore(snapshot)
+		require.True(t, tr.LacksVerdictAt(30))
+		require.False(t, tr.LacksVerdictAt(31))
+	}
+}

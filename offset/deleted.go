@@ -107,7 +107,7 @@ func (t *Tracker) MayHaveSent(offset, original, due int64) bool {
 // The range's end is stored in the field knownFrom. Its start is stored by listing all lower offsets as rejected copies, which is
 // harmless because Kafka has deleted those offsets too.
 func (c *copies) verdictsAt(low int64) verdicts {
-	v := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd}
+	v := verdicts{judged: c.judged, rejected: c.rejected, requestEnd: c.requestEnd, forgottenEnd: c.forgottenEnd}
 	d := &c.deleted
 	runs := subtract(clip(d.pending, d.adoptedEnd, low), d.predicted)
 	if len(runs) == 0 {

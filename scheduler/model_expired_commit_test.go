@@ -47,8 +47,8 @@ type processEnd struct {
 
 func TestExpiredCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
-	const copiesCancelledRecordBeyondFullIndex, truncatesDuringHold = 10020, 34536
-	for _, seed := range append(writeSeeds(t), copiesCancelledRecordBeyondFullIndex, truncatesDuringHold) {
+	const copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt = 10020, 34536, 46447
+	for _, seed := range append(writeSeeds(t), copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withProgress(t, true, func(_ *testing.T, w *harness) {
 				m := newWriteModel(w, seed, seed%4 >= 2, seed%8 < 4)
