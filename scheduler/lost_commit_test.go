@@ -441,6 +441,34 @@ func TestHoldDoesNotTakeBackDeadLetterWhenProgressTopicIsTurnedOn(t *testing.T) 
 	})
 }
 
+// The record waited in its paused target's lane, so the commit says nothing about it among the released records.
+func TestDecidedHoldLosesNoDeadLetterWhenProgressTopicIsTurnedOn(t *testing.T) {
+	withBothModes(t, func(t *testing.T, w *harness) {
+		w.progress.allow(false)
+		limits := w.limits()
+		limits.set("a", Limit{Paused: true})
+		w.topic.add("b", 0)
+		for range 10 {
+			w.topic.add("a", 20*time.Second)
+		}
+		expired := w.topic.addExpiring(30*time.Second, time.Second)
+		w.topic.add("b", 40*time.Second)
+		w.after(2 * time.Second)
+		w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+		w.start()
+		w.after(5 * time.Second)
+		require.True(t, w.decide(0))
+		w.after(time.Minute)
+		w.crash()
+		w.progress.allow(true)
+		limits.set("a", Limit{})
+		w.start()
+		w.after(10 * time.Second)
+		require.Equal(t, []int64{expired}, w.sentTo("dlq"))
+		w.once(13)
+	})
+}
+
 func TestCopiedCommitCausesNoHold(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
 		w.add("", time.Minute)

@@ -40,7 +40,7 @@ func Held(s Situation, r Record) Holding {
 		return h
 	}
 	dueTooLate := r.Refusal == nil && deadLetter
-	if dueTooLate && r.sentOutsideHold(s) {
+	if dueTooLate && r.wasOutsideHold(s, h.Fate) {
 		return Holding{Fate: offset.Free}
 	}
 	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
@@ -86,14 +86,20 @@ func (r Record) heldAtAnyTime() bool {
 	return r.Copy.Held || !r.Copy.Own
 }
 
-// sentOutsideHold reports whether a record that is due after its deadline was dead-lettered already. Without the progress topic
-// such a record is held by its due time, so the hold may not have covered it.
-func (r Record) sentOutsideHold(s Situation) bool {
+// wasOutsideHold reports whether a record that is due after its deadline must stay in its target's lane. Without the progress topic
+// such a record is held by its due time, so the hold may not have covered it. The commit then says only in that lane whether it
+// was dead-lettered.
+func (r Record) wasOutsideHold(s Situation, fate offset.Fate) bool {
 	req := r.Request
 	if r.heldAtAnyTime() || s.Hold.Fate(r.Offset, req.Due) != offset.Free {
 		return false
 	}
-	return s.Offsets.WasSentUnheld(r.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules)
+	if s.Offsets.WasSentUnheld(r.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules) {
+		return true
+	}
+	// Its lane lags, and the cutoff of the released records would count it as done.
+	predicted := !s.Offsets.IsExact()
+	return fate != offset.Kept && predicted && s.Offsets.WasReleased(r.Offset, req.Due, req.FromRules)
 }
 
 // HoldOverForeign returns the partition's hold once a copy from another log was read at an offset. Its original may have been
