@@ -12,11 +12,13 @@ func (s *Set) IsDone(k Key, lane uint64, at Placement, fingerprint uint64, fromR
 	}
 	k, lane = keyAndLane(k.Offset, k.Due, lane)
 	sameRefusals := s.sameRules(fingerprint) || s.sameRules(fingerprint^extendedMark)
+	mayBeRefused := k.Due == Refused || lane == HeldLane
 	for _, seg := range s.segments {
 		seg.pending = spansFrom(seg.pending, k.Offset)
 		seg.done = spansFrom(seg.done, k.Offset)
-		otherRules := fromRules && (seg.stale || seg.lenient || !sameRefusals)
-		changed := otherRules || reread && !seg.marked()
+		seg.stale = seg.stale || !s.SameDues(fingerprint)
+		seg.lenient = seg.lenient || !sameRefusals
+		changed := fromRules && seg.rulesDiffer(mayBeRefused) || reread && !seg.marked()
 		if seg.isDone(k, lane, at, changed) {
 			return true, false
 		}

@@ -42,7 +42,7 @@ func TestSetSaysOfEachRecordWhatRestoredTrackerSays(t *testing.T) {
 			}
 			set = load(t, tr.Encode(4096), nil)
 		}
-		for _, rules := range []uint64{fingerprint, fingerprint + 1} {
+		for _, rules := range []uint64{fingerprint, fingerprint + 1, fingerprint + 1<<32} {
 			restored := New(Options{Fingerprint: rules})
 			restored.Restore(set)
 			restored.Advance(set.Offset)
