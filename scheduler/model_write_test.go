@@ -77,6 +77,7 @@ type writeModel struct {
 	unsaved  bool  // commits of this process have failed
 	decideAt int64 // when an operator begins to release held records
 
+	truncatedAt  int64
 	losesCommits bool
 	counted      map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
 }
@@ -236,6 +237,17 @@ func (m *writeModel) usurp() {
 	m.begin()
 }
 
+// rebalanceAndKeep leaves the partition with its owner. If the drain runs out while a truncation waits for the records in flight,
+// the owner gives them up for its last commit, and at-least-once repeats them.
+func (m *writeModel) rebalanceAndKeep() {
+	drain := m.millis(3000)
+	deadline := nowMilli() + drain.Milliseconds()
+	m.rebalanceGroup(drain, true)
+	if deadline <= m.truncatedAt+m.out.ack.Milliseconds() {
+		m.drainsRunOut = append(m.drainsRunOut, deadline)
+	}
+}
+
 func (m *writeModel) stopZombies() {
 	for _, z := range m.zombies {
 		z.Stop()
@@ -307,6 +319,7 @@ func (m *writeModel) cutOffCopies() {
 		return
 	}
 	m.topic.truncate(end)
+	m.truncatedAt = nowMilli()
 	if m.toggles {
 		m.togglingTruncations = append(m.togglingTruncations, nowMilli())
 	}
@@ -358,7 +371,7 @@ func (m *writeModel) disturb() {
 	case event < 25:
 		m.usurp()
 	case event < 28:
-		m.rebalanceGroup(m.millis(3000), true)
+		m.rebalanceAndKeep()
 	case event < 30:
 		m.rebalanceGroup(m.millis(3000), false)
 		m.ending(true)

@@ -46,6 +46,8 @@ type verifier struct {
 	forgot  int64               // records sent until then may be repeated
 	fenced  map[*fakePort]int64 // when each port's process became a zombie
 
+	drainsRunOut []int64 // when a drain ended before the sends that a truncation waited for were acknowledged
+
 	ruleChanges   ruleChanges
 	firstCommitAt atomic.Int64
 
@@ -148,7 +150,8 @@ func (l *verifier) byZombie(s sent) bool {
 func (l *verifier) mayRepeat(first, second sent) bool {
 	at, window := first.at.UnixMilli(), (2*time.Second + l.out.ack).Milliseconds()
 	crashed := slices.ContainsFunc(l.crashes, func(crash int64) bool { return at <= crash && crash <= at+window })
-	uncommitted := at <= l.forgot || first.port.room == 0 && crashed
+	unacknowledged := slices.ContainsFunc(l.drainsRunOut, func(end int64) bool { return at <= end && end <= at+l.out.ack.Milliseconds() })
+	uncommitted := at <= l.forgot || first.port.room == 0 && (crashed || unacknowledged)
 	zombie := l.byZombie(first) || l.byZombie(second)
 	return uncommitted || zombie || l.repeatsAfterLostCommit(first, second) || l.repeatsAfterTruncation(first, second)
 }
