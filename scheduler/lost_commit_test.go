@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
@@ -467,6 +468,50 @@ func TestDecidedHoldLosesNoDeadLetterWhenProgressTopicIsTurnedOn(t *testing.T) {
 		require.Equal(t, []int64{expired}, w.sentTo("dlq"))
 		w.once(13)
 	})
+}
+
+// The progress topic is on but cannot be written, so commits stay predicted. The backlog is too scattered for them to list it.
+func TestDecisionOnEarlyExpiryOutlastsRestartBesideLaggingLane(t *testing.T) {
+	slow(t)
+	for name, drops := range map[string]bool{"send": false, "drop": true} {
+		t.Run(name, func(t *testing.T) {
+			withProgress(t, false, func(t *testing.T, w *harness) {
+				w.progress.fail(nil, ErrUnavailable)
+				limits := w.limits()
+				limits.set("a", Limit{Paused: true})
+				w.topic.add("b", 0)
+				r := rand.New(rand.NewPCG(1, 2))
+				for range 30_000 {
+					w.topic.add(oneOf(r, "a", "b"), 20*time.Second)
+				}
+				want := []int64{w.topic.addExpiring(30*time.Second, time.Second)}
+				w.topic.add("b", 40*time.Second)
+				w.after(2 * time.Second)
+				w.group.replace(noCommit, &evidence.Traces{ProgressErr: "no leader"})
+				w.start()
+				w.after(22 * time.Second)
+				w.stopCleanly()
+				w.progress.allow(true)
+				w.start()
+				w.after(6 * time.Second)
+				var since int64
+				if drops {
+					since, want = nowMilli(), nil
+				}
+				for i := 0; !w.decide(since); i++ {
+					require.Less(t, i, 60)
+					w.after(time.Second)
+				}
+				w.after(20 * time.Second)
+				w.stopCleanly()
+				w.progress.fail(nil, nil)
+				limits.set("a", Limit{})
+				w.start()
+				w.after(20 * time.Second)
+				require.Equal(t, want, w.sentTo("dlq"))
+			})
+		})
+	}
 }
 
 func TestCopiedCommitCausesNoHold(t *testing.T) {

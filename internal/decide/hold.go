@@ -87,19 +87,17 @@ func (r Record) heldAtAnyTime() bool {
 }
 
 // wasOutsideHold reports whether a record that is due after its deadline must stay in its target's lane. Without the progress topic
-// such a record is held by its due time, so the hold may not have covered it. The commit then says only in that lane whether it
-// was dead-lettered.
+// such a record is held by its due time, so the hold may not have covered it. It may then be dead-lettered already, or pending in a
+// lagging lane. So predicted commits never describe it by the cutoff of the released records.
 func (r Record) wasOutsideHold(s Situation, fate offset.Fate) bool {
 	req := r.Request
 	if r.heldAtAnyTime() || s.Hold.Fate(r.Offset, req.Due) != offset.Free {
 		return false
 	}
-	if s.Offsets.WasSentUnheld(r.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules) {
+	if fate == offset.Released && !s.Offsets.IsExact() {
 		return true
 	}
-	// Its lane lags, and the cutoff of the released records would count it as done.
-	predicted := !s.Offsets.IsExact()
-	return fate != offset.Kept && predicted && s.Offsets.WasReleased(r.Offset, req.Due, req.FromRules)
+	return s.Offsets.WasSentUnheld(r.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules)
 }
 
 // HoldOverForeign returns the partition's hold once a copy from another log was read at an offset. Its original may have been
