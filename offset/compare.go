@@ -87,7 +87,16 @@ func (s *Set) holdsBelowWatermark() bool {
 func (s *Set) comparePositions(other *Set) Order {
 	watermarks := orderOf(cmp.Compare(s.completedBelow(), other.completedBelow()))
 	positions := orderOf(cmp.Compare(s.Reached(), other.Reached()))
-	cutoffs := orderOf(s.latestCutoff(other.completedBelow()).Compare(other.latestCutoff(s.completedBelow())))
+	ours := s.latestCutoff(other.completedBelow())
+	theirs := other.latestCutoff(s.completedBelow())
+	cutoffs := orderOf(ours.Compare(theirs))
+	// The next owner does not read a record below the watermark, so its cutoff can be earlier although it has sent more.
+	predicted := s.exact == nil && other.exact == nil
+	mayHaveFallenBack := predicted && ours != noKey && theirs != noKey && later(ours, theirs).Offset < s.Offset
+	onlyCutoffsDiffer := watermarks|positions == Same && cutoffs != Same
+	if onlyCutoffsDiffer && mayHaveFallenBack {
+		return Diverged
+	}
 	return watermarks | positions | cutoffs
 }
 

@@ -76,3 +76,38 @@ func TestUnorderedGroupThatSentPartOfBacklogCausesHold(t *testing.T) {
 		require.Less(t, slices.Max(w.offsets()[sent:]), backlog)
 	})
 }
+
+// The first commit's cutoff is that of a record below its watermark, which the renamed group never reads.
+func TestGroupsAreOrderedIfLatestDeliveryIsBelowWatermark(t *testing.T) {
+	for name, goesBack := range map[string]bool{"restart": false, "back to the old group": true} {
+		t.Run(name, func(t *testing.T) {
+			withProgress(t, false, func(t *testing.T, w *harness) {
+				limits := w.limits()
+				limits.set("a", Limit{Paused: true})
+				w.topic.add("b", time.Second)
+				w.topic.add("b", time.Minute)
+				w.topic.add("b", 0)
+				for range 10 {
+					w.topic.add("a", 0)
+				}
+				w.start()
+				w.after(5 * time.Second)
+				w.crash()
+				theirs := w.group.save()
+				limits.set("a", Limit{})
+				w.start()
+				w.after(5 * time.Second)
+				w.crash()
+				ours := w.group.save()
+				if goesBack {
+					ours, theirs = theirs, ours
+				}
+				w.group.replace(ours, theirs.ofOtherGroup())
+				w.start()
+				w.after(5 * time.Second)
+				require.Len(t, w.offsets(), 12)
+				require.Equal(t, goesBack, w.held() != nil)
+			})
+		})
+	}
+}

@@ -74,23 +74,26 @@ func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
 	if o.Reached <= own.Offset || o.coveredBy(own.Hold) {
 		return noLead
 	}
-	if o.Offset > own.Offset || o.Reached > own.Reached || o.horizonFrom(own.Offset) > horizon(own) {
+	if o.Offset > own.Offset || o.Reached > own.Reached {
 		return mayLead
 	}
 	// It may have sent only a part of a backlog.
 	order := o.set.Compare(ownSet)
+	unordered := order == offset.Diverged && own.Progress == nil
 	switch {
-	case order == offset.Ahead:
-		return mayLead
-	case order != offset.Diverged, own.Progress != nil:
-		return noLead
-	case o.Progress != nil, holdsWholeLog(o.Hold), holdsWholeLog(own.Hold):
+	case unordered && describesByDueTime(own) && describesByDueTime(o.Info):
+		return leadInRecords
+	case unordered, order == offset.Ahead, o.horizonFrom(own.Offset) > horizon(own):
 		return mayLead
 	}
-	return leadInRecords
+	return noLead
 }
 
-func holdsWholeLog(h *offset.Hold) bool { return h != nil && h.Due == offset.Everything }
+// describesByDueTime reports whether a commit alone can say of any record whether it is complete.
+func describesByDueTime(info offset.Info) bool {
+	holdsLog := info.Hold != nil && info.Hold.Due == offset.Everything
+	return info.Progress == nil && !holdsLog
+}
 
 // coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o
 // has then taken over from us.
