@@ -11,6 +11,8 @@ type Start struct {
 	// Why says why overdue records may have been delivered before. They are held if Holds is true, and otherwise sent.
 	Why   string
 	Holds bool
+	// NeedsProof is true if the hold begins only once the start reads a record that only OtherGroup has completed.
+	NeedsProof bool
 	// Restored is true if the commit has expired, and its copy in the progress topic takes its place.
 	Restored bool
 	// OtherGroup is a scheduler group that has delivered some of those records, if one is known.
@@ -73,12 +75,17 @@ func (j *judge) uncertainStarts(s *Source) {
 			Found: fmt.Sprintf("partitions %s will continue from their checkpoints, because their commits have expired", partitions),
 		})
 	}
-	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds }); ok {
+	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds && !st.NeedsProof }); ok {
 		do := "start the scheduler, then inspect the held records with scheduler offsets show, and send or drop them with scheduler offsets accept"
 		if first.OtherGroup != "" {
 			do = continueGroup(first.OtherGroup) + "; or " + do
 		}
 		j.add(IDStart, Warn, s.Name, fmt.Sprintf("partitions %s will hold their overdue records. In partition %d, %s", partitions, first.Partition, first.Why), do)
+	}
+	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds && st.NeedsProof }); ok {
+		j.add(IDStart, Warn, s.Name,
+			fmt.Sprintf("partitions %s may hold their overdue records, because the commits do not show whether scheduler group %q is further. The start reads the records to find out", partitions, first.OtherGroup),
+			fmt.Sprintf("to rule out a hold, stop both groups and run scheduler offsets copy --from-group %q, which copies only if that group is further", first.OtherGroup))
 	}
 	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Why != "" && !st.Holds }); ok {
 		j.add(IDStart, Warn, s.Name,
@@ -106,6 +113,6 @@ func (j *judge) gaps(s *Source) {
 // continues reports whether our group would hold records because of what another group has delivered.
 func (j *judge) continues(group string) bool {
 	return slices.ContainsFunc(j.Sources, func(s Source) bool {
-		return slices.ContainsFunc(s.Starts, func(st Start) bool { return st.OtherGroup == group })
+		return slices.ContainsFunc(s.Starts, func(st Start) bool { return st.OtherGroup == group && !st.NeedsProof })
 	})
 }

@@ -26,6 +26,15 @@ func TestStartsAreReportedOnceForEachTopic(t *testing.T) {
 	require.Equal(t, Fail, findingOf(t, f, IDUnaccounted).Severity)
 }
 
+func TestHoldThatNeedsProofIsNotReportedAsCertain(t *testing.T) {
+	f := Facts{OtherGroups: &GroupSearch{Found: []OtherGroup{{ID: "old", Topics: []string{"a-delay"}}}}}
+	f.Sources = []Source{{Starts: []Start{{Holds: true, NeedsProof: true, Why: "unordered", OtherGroup: "old"}}}}
+	start := findingOf(t, f, IDStart)
+	require.Contains(t, start.Found, "partitions 0 may hold")
+	require.Contains(t, start.Do, `offsets copy --from-group "old"`)
+	require.NotContains(t, findingOf(t, f, IDOtherGroup).Found, "holds the overdue records")
+}
+
 func TestOnlyAGroupWithMoreProgressIsOfferedForCopying(t *testing.T) {
 	f := Facts{OtherGroups: &GroupSearch{Found: []OtherGroup{{ID: "old", Topics: []string{"a-delay"}}}}}
 	require.Contains(t, findingOf(t, f, IDOtherGroup).Do, "keep this group.id")

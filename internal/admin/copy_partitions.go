@@ -151,7 +151,7 @@ func (k *copier) planSource(ctx context.Context, p *CopiedPartition) error {
 	if err != nil {
 		return fmt.Errorf("read the progress of %s in group %s: %w", p.Name(), k.plan.To, err)
 	}
-	p.Action, p.Detail = sourceAction(from, to)
+	p.Action, p.Detail = sourceAction(from, to, func() offset.Order { return k.order(ctx, p, from.set, to.set) })
 	if from.set != nil && from.set.Hold != nil {
 		p.hold = from.set.Hold
 		p.Held = !p.hold.Decided
@@ -176,8 +176,9 @@ func (k *copier) dependsOnOtherSettings(topic string, s *offset.Set) bool {
 	return !s.IsExact() && s.Reached() > s.Offset && s.Fingerprint != k.sources.Of(topic).Fingerprint
 }
 
-// sourceAction decides between the old group's commit for a source partition and the configured group's.
-func sourceAction(from, to *sourceCommit) (CopyAction, string) {
+// sourceAction decides between the old group's commit for a source partition and the configured group's. It calls compare only if
+// both are usable.
+func sourceAction(from, to *sourceCommit, compare func() offset.Order) (CopyAction, string) {
 	switch {
 	case from.Offset < 0:
 		return ActionNone, ""
@@ -199,12 +200,11 @@ func sourceAction(from, to *sourceCommit) (CopyAction, string) {
 	case from.set == nil:
 		return ActionKeep, "the old group's commit was written for another topic id"
 	}
-	return progressAction(from, to)
+	return progressAction(from, to, compare())
 }
 
 // progressAction decides between two usable commits.
-func progressAction(from, to *sourceCommit) (CopyAction, string) {
-	order := from.set.Compare(to.set)
+func progressAction(from, to *sourceCommit, order offset.Order) (CopyAction, string) {
 	// A commit that seems older but has the later leader epoch may follow a truncation, after which offsets are reused.
 	if from.Epoch.Known() && to.Epoch.Known() {
 		fromLater := from.Epoch.Number() > to.Epoch.Number()

@@ -81,7 +81,7 @@ func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
 	order := o.set.Compare(ownSet)
 	unordered := order == offset.Diverged && own.Progress == nil
 	switch {
-	case unordered && describesByDueTime(own) && describesByDueTime(o.Info):
+	case unordered && DescribesByDueTime(own) && DescribesByDueTime(o.Info):
 		return leadInRecords
 	case unordered, order == offset.Ahead, o.horizonFrom(own.Offset) > horizon(own):
 		return mayLead
@@ -89,8 +89,8 @@ func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
 	return noLead
 }
 
-// describesByDueTime reports whether a commit alone can say of any record whether it is complete.
-func describesByDueTime(info offset.Info) bool {
+// DescribesByDueTime reports whether a commit alone can say of any record whether it is complete.
+func DescribesByDueTime(info offset.Info) bool {
 	holdsLog := info.Hold != nil && info.Hold.Due == offset.Everything
 	return info.Progress == nil && !holdsLog
 }

@@ -138,6 +138,45 @@ func TestGroupWithoutProgressTopicIsCopiedThereAndBack(t *testing.T) {
 	})
 }
 
+// The latest delivery is below the watermark, so the two groups' commits do not show which is further.
+func TestGroupIsCopiedBackDuringBacklogWithoutProgressTopic(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, l *verifier) {
+		const predicted, backlog = "progress: {enabled: false}", 20
+		l.createWith("delay", 1, nil)
+		l.targets("b")
+		a, b := []string{l.groupNamed(""), predicted}, []string{l.groupNamed("-b"), predicted}
+		l.cliWith(a, "targets", "pause", l.topic("b"))
+		records := []*kgo.Record{l.delayed("a", 0, time.Second), l.delayed("a", 0, time.Hour), l.delayed("a", 0, 0)}
+		for range backlog {
+			records = append(records, l.delayed("b", 0, 0))
+		}
+		l.produce(records...)
+		p := l.member(a...)
+		l.await(2, "a")
+		l.settle(1, backlog+1, p)
+		p.stop()
+		l.copyGroup("", b...)
+
+		p = l.member(b...)
+		l.settle(1, backlog+1, p)
+		p.stop()
+		require.Contains(t, l.copyGroup("-b", a...), "Nothing to copy.")
+
+		l.cliWith(b, "targets", "resume", l.topic("b"))
+		p = l.member(append(b, fmt.Sprintf("targets: {limits: [{topics: [%s], rate: 1/h}]}", l.topic("b")))...)
+		l.await(1, "b")
+		p.stop()
+		require.Contains(t, l.copyGroup("", b...), "Nothing to copy.")
+		require.Contains(t, l.copyGroup("-b", a...), "replaces an older commit")
+
+		p = l.member(a...)
+		l.awaitAll("b")
+		l.finish(1, p)
+		require.Empty(t, l.duplicates())
+	})
+}
+
 func TestCopyEndsTheHoldOfAGroupThatWasStartedWithoutIt(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {

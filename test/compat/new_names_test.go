@@ -17,6 +17,8 @@ var newNames = map[string]string{
 	"deadletter.Request.Checkpoints":       "the store needs them in Journal.Begin, whose signature is released",
 	"deadletter/store.Store.CheckProgress": "package deadletter calls it through an interface",
 
+	"preflight.Start.NeedsProof": "the commands pass their facts to package preflight in this struct",
+
 	"offset.Set.IsDone":             offsetMethod,
 	"offset.Set.WithLogStart":       offsetMethod,
 	"offset.Tracker.Committed":      offsetMethod,

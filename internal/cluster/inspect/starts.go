@@ -143,11 +143,8 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 	d := evidence.Decide(*f)
 	start.Holds = d.Action == evidence.Hold
 	start.Why = d.Why
-	if d.Unordered != nil { // The group is not named for a copy, which would be a conflict.
-		start.Why += ". Nothing is held, however, unless the start finds a record that only that group has completed"
-	} else {
-		start.OtherGroup = d.OtherGroup
-	}
+	start.OtherGroup = d.OtherGroup
+	start.NeedsProof = d.Unordered != nil
 	return start
 }
 
