@@ -84,11 +84,17 @@ func TestProgressOfManyTargetsSurvivesVersionChange(t *testing.T) {
 		}
 		s := d.start(from, "run", "--set", "delivery=exactly-once")
 		d.requireDelivered(d.name, want)
-		formats := d.formats()
+		hasLanes := !from.keepsExactProgress()
+		if hasLanes {
+			// A new group commits as ds1 until DescribeGroups has shown that all members read ds2.
+			await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
+		} else {
+			s.awaitProgress("exact")
+			await(t, "exact commits", 1, func() int { return d.commits(exact) })
+		}
 		s.Kill() // After a clean stop, the commit would list pending records instead of lanes.
 		shown := d.requireSameCommit(older(from, to))
-		if !from.keepsExactProgress() { // Exact progress has no lanes.
-			require.Equal(t, map[string]int{"ds2": 1}, formats)
+		if hasLanes {
 			require.Contains(t, shown, fmt.Sprint("len([0].lanes) = ", lanes))
 		}
 
