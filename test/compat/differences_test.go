@@ -23,16 +23,7 @@ type difference struct {
 }
 
 // differences lists the changes since the last release. A pattern that matches nothing fails, so a release empties the list.
-var differences = []difference{
-	{"postpone before max_delay is raised", "the commit shows that the scheduler has other rules than the file", []string{
-		`- postponed (within|beyond): the preview warns: false, the result: false`,
-		`+ postponed (within|beyond): the preview warns: true, the result: true`,
-	}},
-	{"cancel before the due time", "a complete record with a timely cancel is not in a target that has expired nothing", []string{
-		`- overdue: history of cancelled: unknown`,
-		`+ overdue: history of cancelled: cancelled \[cancelled/not_found`,
-	}},
-}
+var differences = []difference{}
 
 func TestOperationsEndAsInLastRelease(t *testing.T) {
 	eachRelease(t, lastRelease, func(t *testing.T, release version) {
