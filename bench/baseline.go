@@ -35,7 +35,11 @@ func (b *bench) withRelease(ctx context.Context, r testproc.Release) *bench {
 
 // compare adds a report row that requires the current build to be no worse than the earlier one, within measurement noise.
 func (s builds) compare(g goal, name string, u unit, current, earlier []float64) {
-	s[1].report.add(withinNoise(g, name+" / earlier build", u, current, earlier).noting("The earlier build is `%s`.", filepath.Base(s[0].o.bin)))
+	s[1].report.add(s.namingEarlier(withinNoise(g, name+" / earlier build", u, current, earlier)))
+}
+
+func (s builds) namingEarlier(f figure) figure {
+	return f.noting("The earlier build is `%s`.", filepath.Base(s[0].o.bin))
 }
 
 // inPairs measures two scheduler builds several times. The builds take turns at going first, so that a drift in the machine's

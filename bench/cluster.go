@@ -80,11 +80,11 @@ func (c *cluster) topicName(suffix string) string {
 }
 
 // createTopic creates a topic with broker timestamps, and returns its name.
-func (c *cluster) createTopic(ctx context.Context, suffix string) string {
+func (c *cluster) createTopic(ctx context.Context, suffix string, partitions int) string {
 	name := c.topicName(suffix)
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
-	check(c.admin.CreateTopic(ctx, name, partitions, -1, topicConfig))
+	check(c.admin.CreateTopic(ctx, name, int32(partitions), -1, topicConfig))
 	return name
 }
 
@@ -127,7 +127,12 @@ func (b *bench) fixture(ctx context.Context) *fixture {
 
 // topic creates an additional topic, which is deleted when the fixture is closed.
 func (f *fixture) topic(ctx context.Context, suffix string) string {
-	name := f.b.cluster.createTopic(ctx, suffix)
+	return f.topicWith(ctx, suffix, partitions)
+}
+
+// topicWith is like topic, with the given number of partitions.
+func (f *fixture) topicWith(ctx context.Context, suffix string, partitions int) string {
+	name := f.b.cluster.createTopic(ctx, suffix, partitions)
 	f.onClose(func() { f.b.cluster.deleteTopic(ctx, name) })
 	return name
 }

@@ -83,6 +83,9 @@ var measurements = append([]measurement{
 	{"baseline-restart", (*bench).baselineRestart},
 	{"baseline-idle", (*bench).baselineIdle},
 	{"baseline-replay", (*bench).baselineReplay},
+	{"outage", (*bench).outage},
+	{"first-start", (*bench).firstStart},
+	{"large-burst", (*bench).largeBurst},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
 }, slices.Concat(readsMeasurements(), isolationMeasurements())...)

@@ -84,9 +84,11 @@ func (o *options) onlyIsolation() bool {
 	return len(o.only) > 0 && !slices.ContainsFunc(o.only, func(name string) bool { return !isIsolation(name) })
 }
 
-// needsWarmUp is false if the run has only reads and isolation measurements. Writing those workloads warms the broker enough.
+// needsWarmUp is false if the run has only measurements of backlogs. Writing those warms the broker enough.
 func (o *options) needsWarmUp() bool {
-	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool { return !isReads(name) && !isIsolation(name) })
+	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool {
+		return !isReads(name) && !isIsolation(name) && !slices.Contains(backlogNames, name)
+	})
 }
 
 func parse(args []string, stderr io.Writer) (options, error) {

@@ -43,6 +43,8 @@ type settings struct {
 	dlq     string // the topic that the DLQ service reads; "": no service
 	backlog int    // how many records stay pending after the traffic is delivered
 
+	partitions int // of the source; 0: the usual number
+
 	schedules string        // the schedule topic; "": none
 	interval  time.Duration // transaction.interval; 0: the default
 	precision time.Duration // forward.precision; 0: the default
@@ -230,7 +232,8 @@ func (p *process) await(ctx context.Context, timeout, poll time.Duration, what s
 }
 
 func (p *process) awaitJoined(ctx context.Context) {
-	p.await(ctx, readyWait, fastPoll, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == partitions })
+	all := cmp.Or(p.partitions, partitions)
+	p.await(ctx, readyWait, fastPoll, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == all })
 }
 
 // awaitReady waits until the scheduler owns all partitions and, if p.exact is set, stores their progress as exact offsets.

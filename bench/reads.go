@@ -118,7 +118,7 @@ func (f *fixture) distantCluster(roundTrip time.Duration) (_ *bench, delayed []s
 }
 
 func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []string) *process {
-	s := settings{budget: fmt.Sprintf("%dKiB", w.budget>>10), clientID: f.source}
+	s := settings{budget: fmt.Sprintf("%dKiB", w.budget>>10), clientID: f.source, partitions: w.partitions}
 	s.inFlight = min(w.budget/4, load.InFlight) // as in the sidecar example, or the default
 	if w.cache {
 		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
@@ -163,7 +163,7 @@ func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (siz
 	if w.backlog() {
 		first = began.Add(-w.span)
 	}
-	records := recipe{target: f.target, due: dueWithin(first, w.span), size: func(int) int { return smallValue }}
+	records := recipe{target: f.target, due: dueWithin(first, w.span), size: func(int) int { return cmp.Or(w.size, smallValue) }}
 	records.named = w.named
 	records.compressible = w.compressed
 	if w.ordered {

@@ -8,6 +8,9 @@ import (
 
 const (
 	usualBudget = 256 << 20 // defaultBudget in bytes
+	tinyValue   = 100
+	// overdueReads is the most bytes that may be refetched for each one delivered, if the records are overdue at the start.
+	overdueReads = 1.5
 	// cachedReads is the most bytes that may be refetched for each one delivered, with the payload cache.
 	cachedReads = 2
 	// networkRoundTrip is about the latency between distant availability zones.
@@ -16,15 +19,17 @@ const (
 
 var goalReadsExplained = goal{must: 1, atLeast: true}
 
-// readsRow is a workload of 1 kB records whose payloads exceed the memory budget.
+// readsRow is a workload whose payloads exceed the memory budget.
 type readsRow struct {
-	id, what string
-	records  int
-	span     time.Duration // the period in which the records are due
-	budget   int64
-	most     float64 // bytes refetched for each one delivered, without the cache; 0: no requirement
-	quota    float64 // consumer_byte_rate; 0: none
-	rate     int     // the target's limit in records per second; 0: none
+	id, what   string
+	records    int
+	size       int           // of a value; 0: smallValue
+	partitions int           // of the source; 0: the usual number
+	span       time.Duration // the period in which the records are due
+	budget     int64
+	most       float64 // bytes refetched for each one delivered, without the cache; 0: no requirement
+	quota      float64 // consumer_byte_rate; 0: none
+	rate       int     // the target's limit in records per second; 0: none
 
 	// These are required with a round trip and without the cache. Zero adds no requirement.
 	copies float64 // the time to deliver, in plain copies of the log
@@ -51,8 +56,11 @@ var readsRows = []readsRow{
 	{id: "import", what: "imported", records: 500_000, span: 48 * time.Hour, budget: usualBudget, most: 10, simulated: true},
 	{id: "5m", what: "scattered", records: 5_000_000, span: 2 * time.Minute, budget: usualBudget, most: cachedReads, cache: true},
 	{id: "overdue", what: "overdue", records: 1_500_000, span: time.Minute, budget: usualBudget, most: 0.2, copies: 2, overdue: true},
-	{id: "limited", what: "overdue under a limit", records: 1_000_000, span: time.Minute, budget: usualBudget, overdue: true, rate: 40_000},
-	{id: "named", what: "overdue with names", records: 1_000_000, span: time.Minute, budget: usualBudget, overdue: true, named: true},
+	{id: "limited", what: "overdue under a limit", records: 1_000_000, span: time.Minute, budget: usualBudget, most: overdueReads, overdue: true, rate: 40_000},
+	{id: "named", what: "overdue with names", records: 1_000_000, span: time.Minute, budget: usualBudget, most: overdueReads, overdue: true, named: true},
+	{id: "tiny", what: "overdue with names, 100 B", records: 500_000, size: tinyValue, span: time.Minute, budget: leastBudget, most: overdueReads, overdue: true, named: true},
+	{id: "sidecar", what: "overdue with names", records: 300_000, span: time.Minute, budget: leastBudget, most: overdueReads, overdue: true, named: true},
+	{id: "10kb", what: "overdue with names, 10 kB", records: 100_000, size: 10_000, span: time.Minute, budget: leastBudget, most: overdueReads, overdue: true, named: true},
 	{id: "zstd", what: "overdue with names, zstd", records: 250_000, span: time.Minute, budget: leastBudget, overdue: true, named: true, compressed: true},
 }
 

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"delay-scheduler/internal/testing/testproc"
+)
+
+const (
+	// backlogRelease is the release that sent the backlogs of this file at the lowest cost.
+	backlogRelease = "0.7.0"
+
+	largeRecords   = 80 // in as many partitions
+	largeValue     = 900_000
+	largeRoundTrip = 30 * time.Millisecond
+)
+
+var (
+	backlogNames = []string{"outage", "first-start", "large-burst"}
+
+	goalBacklogCost = goal{must: 1.2, aim: 1}
+
+	smallBacklog = readsRow{
+		records: 1_500_000, size: tinyValue, span: time.Minute, budget: leastBudget, overdue: true, roundTrip: networkRoundTrip,
+	}
+)
+
+type backlogRun struct {
+	faults
+
+	seconds, cpu float64
+	again        float64 // bytes refetched / delivered
+	memory       float64 // peak RSS / documented total
+}
+
+// backlogBuilds is like builds, but the default of -baseline is backlogRelease.
+func (b *bench) backlogBuilds(ctx context.Context) builds {
+	if b.o.baseline != "" {
+		return b.builds(ctx)
+	}
+	i := slices.IndexFunc(testproc.Releases, func(r testproc.Release) bool { return r.Version == backlogRelease })
+	return builds{b.withRelease(ctx, testproc.Releases[i]), b.withExactProgress()}
+}
+
+func (b *bench) outage(ctx context.Context) {
+	b.compareSmallBacklog(ctx, "outage", false)
+}
+
+func (b *bench) firstStart(ctx context.Context) {
+	b.compareSmallBacklog(ctx, "first start", true)
+}
+
+// compareSmallBacklog compares how two builds send an overdue backlog that they can read faster than send.
+func (b *bench) compareSmallBacklog(ctx context.Context, name string, firstStart bool) {
+	outer := &fixture{b: b}
+	defer outer.close()
+	w := smallBacklog.scaled(b.o.readsScale, b.o.readsTime)
+	b, brokers := outer.distantCluster(w.roundTrip)
+	s := b.backlogBuilds(ctx)
+	earlier, current := inPairs(s, func(b *bench, run string) backlogRun {
+		f := b.fixture(ctx)
+		defer f.close()
+		if !firstStart {
+			f.startForReads(ctx, w, brokers).stop()
+		}
+		size, _ := f.loadForReads(ctx, w, nil)
+		syncDisks()
+		began := time.Now()
+		return f.finishBacklog(ctx, f.startForReads(ctx, w, brokers), run, began, w.records, size)
+	})
+	s.limit(name+": time", seconds, current, earlier, func(r backlogRun) float64 { return r.seconds })
+	s.limit(name+": CPU time", seconds, current, earlier, func(r backlogRun) float64 { return r.cpu })
+	again := func(r backlogRun) float64 { return r.again }
+	b.report.add(quotientFigure(name+": bytes refetched / delivered", median(per(current, again))).
+		detail("earlier build: %.2f", median(per(earlier, again))))
+	b.reportBacklogRuns(name, current, earlier)
+}
+
+// largeBurst compares how many records two builds refetch for a burst of large records in many partitions.
+func (b *bench) largeBurst(ctx context.Context) {
+	outer := &fixture{b: b}
+	defer outer.close()
+	w := readsRow{records: largeRecords, partitions: largeRecords, size: largeValue, budget: leastBudget}.scaled(b.o.readsScale, 1)
+	b, brokers := outer.distantCluster(largeRoundTrip)
+	s := b.backlogBuilds(ctx)
+	earlier, current := inPairs(s, func(b *bench, run string) backlogRun {
+		f := &fixture{b: b}
+		defer f.close()
+		f.source = f.topicWith(ctx, "delay", w.partitions)
+		f.target = f.topic(ctx, "target")
+		p := f.startForReads(ctx, w, brokers)
+		due := time.Now().Add(b.o.lead)
+		size := b.fill(ctx, f.source, w.records, recipe{target: f.target, due: at(due), size: func(int) int { return w.size }}.make)
+		p.awaitPendingBefore(ctx, w.records, due)
+		return f.finishBacklog(ctx, p, run, due, w.records, size)
+	})
+	const name = "large burst"
+	s.limit(name+": time", seconds, current, earlier, func(r backlogRun) float64 { return r.seconds })
+	s.limit(name+": refetched", unit{"records", 0}, current, earlier, func(r backlogRun) float64 { return max(r.again*float64(w.records), 1) })
+	b.reportBacklogRuns(name, current, earlier)
+}
+
+// finishBacklog waits until a scheduler has delivered n records of the given size in all, and stops it.
+func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, began time.Time, n int, size int64) backlogRun {
+	b := f.b
+	profiled := b.profileCPU(ctx, p, name, 5*time.Second)
+	b.awaitAppended(ctx, f.target, n)
+	profiled()
+	metrics := must(p.Metrics(ctx))
+	used := p.usage()
+	documented := must(p.status(ctx)).Budget.Process
+	p.stop()
+	delivered := b.cluster.read(ctx, f.target)
+	_, last := delivered.appendSpan()
+	r := backlogRun{
+		faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), cpu: used.cpu.Seconds(),
+		again:  metrics[refetchedBytes] / float64(size),
+		memory: float64(used.peak) / float64(documented),
+	}
+	b.say("%s: %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
+		name, r.seconds, r.cpu, r.again, used.peak>>20, documented>>20)
+	return r
+}
+
+// limit adds a report row that limits a cost of the current build, relative to the earlier one.
+func (s builds) limit(name string, u unit, current, earlier []backlogRun, cost func(backlogRun) float64) {
+	f := meanRatioFigure(name+" / earlier build", u, per(current, cost), per(earlier, cost))
+	s[1].report.judge(goalBacklogCost, s.namingEarlier(f))
+}
+
+func (b *bench) reportBacklogRuns(name string, current, earlier []backlogRun) {
+	peak := slices.Max(per(current, func(r backlogRun) float64 { return r.memory }))
+	b.report.judge(goalOverBudget, quotientFigure(name+": peak RSS / documented total", peak))
+	reportFaults(b.report, name, slices.Concat(earlier, current)...)
+}
