@@ -13,16 +13,6 @@ import (
 
 // These tests check what a backlog pays for the other targets' priority.
 
-// logReads returns how often the refetches have covered the first partition's log. The number of passes would depend on the order
-// in which the lanes finish, because the last ones get short priority passes.
-func (m *isolationRun) logReads() float64 {
-	var covered int64
-	for _, r := range slices.Concat(m.sources[0].recalls()...) {
-		covered += r.Below - r.From
-	}
-	return float64(covered) / float64(m.sources[0].logEnd())
-}
-
 func TestOverdueBurstStaysWithinBudgetWhileItIsRead(t *testing.T) {
 	slow(t)
 	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 100_000, Size: 100, Bandwidth: 2.5e6, Exact: true}
@@ -64,7 +54,7 @@ func TestBurstOfTinyRecordsBesideTimersNeedsFewPassesAndNoExtraMemory(t *testing
 				m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
 				m.awaitSent()
 				require.Less(t, m.peak, n.Budget*5/4)
-				require.LessOrEqual(t, m.logReads(), 30.0, "the index leaves half of the budget for each pass")
+				require.LessOrEqual(t, m.sources[0].logReads(), 30.0, "the index leaves half of the budget for each pass")
 			})
 		})
 	}

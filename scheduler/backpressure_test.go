@@ -21,7 +21,7 @@ const (
 func withOutage(t *testing.T, ack time.Duration, f func(t *testing.T, w *harness)) {
 	t.Helper()
 	withBothModes(t, func(t *testing.T, w *harness) {
-		w.limit = 10 << 20 // A full budget would also stop the reader.
+		w.limit = 10 << 20
 		w.topic.fetchSize = 50
 		w.topic.fetchTime = 10 * time.Millisecond
 		w.out.slow["a"] = ack
@@ -75,12 +75,59 @@ func TestOverdueBacklogIsReadOnce(t *testing.T) {
 	})
 }
 
-func TestReaderKeepsHalfItsSpeed(t *testing.T) {
+// withLargeBatches runs a test on a backlog of which the budget holds only two batches, and then little else.
+func withLargeBatches(t *testing.T, f func(t *testing.T, w *harness)) {
+	t.Helper()
+	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+		w.limit = 1 << 20
+		w.topic.fetchSize = 250
+		w.topic.fetchTime = 50 * time.Millisecond
+		w.addBacklog()
+		f(t, w)
+	})
+}
+
+func TestReaderWaitsForSenderIfNextBatchDoesNotFit(t *testing.T) {
+	withLargeBatches(t, func(t *testing.T, w *harness) {
+		w.startOverdue()
+		w.after(time.Minute)
+		w.once(backlogRecords)
+		require.Less(t, w.status().ReadBack, int64(backlogRecords/10))
+	})
+}
+
+func TestClosedStreamIsOpenedWhenWaitEnds(t *testing.T) {
+	for name, end := range map[string]func(*harness, *fakeLimiter){
+		"pause":     func(_ *harness, limits *fakeLimiter) { limits.set("a", Limit{Paused: true}) },
+		"rebalance": func(w *harness, _ *fakeLimiter) { w.rebalanceGroup(time.Second, true) },
+		"restart":   func(w *harness, _ *fakeLimiter) { w.restart(false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLargeBatches(t, func(t *testing.T, w *harness) {
+				limits := w.limits()
+				timer := w.topic.add("b", 0)
+				began := w.startOverdue()
+				for !w.s.ask(w.s.all()[0], func(p *partition) bool { return p.reader.backpressure.waiting && p.reader.stream == nil }) {
+					require.Less(t, time.Since(began), backlogReadTime, "the stream was never closed")
+					w.after(time.Millisecond)
+				}
+				end(w, limits)
+				w.after(4 * backlogReadTime)
+				require.Equal(t, []int64{timer}, w.sentTo("b"))
+				limits.set("a", Limit{})
+				w.after(time.Minute)
+				w.once(backlogRecords + 1)
+			})
+		})
+	}
+}
+
+func TestReaderKeepsAQuarterOfItsSpeed(t *testing.T) {
 	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
 		w.addBacklog()
 		timer := w.topic.add("b", 0)
 		w.startOverdue()
-		w.after(2 * backlogReadTime)
+		w.after(4 * backlogReadTime)
 		require.Greater(t, w.readPosition(), timer)
 		w.after(time.Minute)
 		w.once(backlogRecords + 1)

@@ -152,8 +152,11 @@ func (st *PartitionStatus) whyPayloadsAreLate() string {
 	case st.payloadErr != nil:
 		return st.payloadErr.Error()
 	case st.Amplification >= scatteredFrom:
-		return fmt.Sprintf("they are scattered in the log, so %.0f records are read for each one needed; "+
-			"set memory.cache_dir and a memory.cache_size that holds the pending records, or raise memory.budget", st.Amplification)
+		cure := "set memory.cache_dir and a memory.cache_size that holds the pending records"
+		if st.hasCache {
+			cure = "make sure that the payload cache works and that memory.cache_size holds the pending records"
+		}
+		return fmt.Sprintf("they are scattered in the log, so %.0f records are read for each one needed; %s, or raise memory.budget", st.Amplification, cure)
 	}
 	return "the broker is too slow or memory.budget is too small for this rate"
 }

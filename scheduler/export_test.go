@@ -2,7 +2,8 @@ package scheduler
 
 // For implements_test.go, which is outside this package because package kafka imports it.
 type (
-	PacedLane     = pacedLane
-	SparseResumer = sparseResumer
-	WaitingPort   = waitingPort
+	LoadingLimiter = loadingLimiter
+	PacedLane      = pacedLane
+	SparseResumer  = sparseResumer
+	WaitingPort    = waitingPort
 )

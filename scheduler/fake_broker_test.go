@@ -17,13 +17,20 @@ const (
 	countedRecord = 1050 // bytes of a record in the log
 	// fetchedRecords is about how many records fit in a fetch of 1 MiB.
 	fetchedRecords = 1000
+	fetchedBytes   = fetchedRecords * countedRecord
 )
 
-// countingBroker is a Log and Recaller that counts refetched bytes. Like Kafka, it sends only whole batches, and all partitions
+// countedLog is the log of one partition, without gaps.
+type countedLog interface {
+	logEnd() int64
+	record(offset int64) delay.Record
+}
+
+// countingBroker is a Recaller that counts refetched bytes. Like Kafka, it sends only whole batches, and all partitions
 // share its bandwidth. It reads every range in full, which is the most that the real fetcher does.
 type countingBroker struct {
-	dues         [][]int64 // by partition and offset, in epoch ms
-	written      time.Time // the logs are empty until then
+	logOf        func(topic string, partition int32) countedLog
+	recordBytes  int64
 	batchRecords int64
 	roundTrip    time.Duration
 	bandwidth    float64 // of refetches, in bytes a second
@@ -31,7 +38,19 @@ type countingBroker struct {
 	mu        sync.Mutex // guards the fields below
 	busyUntil time.Time
 	fetched   int64
-	passes    []int // by partition
+	passes    map[int32]int // by partition
+}
+
+// generatedLogs is a Log and Session for records that are made when they are read.
+type generatedLogs struct {
+	dues    [][]int64 // by partition and offset, in epoch ms
+	written time.Time // the logs are empty until then
+}
+
+type generatedLog struct {
+	*generatedLogs
+
+	partition int32
 }
 
 type countedStream struct {
@@ -64,24 +83,31 @@ func (s *countedStream) give(after time.Duration, b Batch) bool {
 
 var countedPayload = make([]byte, countedValue)
 
-func (c *countingBroker) record(partition int32, at int64) delay.Record {
+func (c *generatedLogs) logOf(_ string, partition int32) countedLog {
+	return generatedLog{c, partition}
+}
+
+func (c generatedLog) logEnd() int64 { return int64(len(c.dues[c.partition])) }
+
+func (c generatedLog) record(at int64) delay.Record {
 	return delay.Record{
-		Topic: "a-delay", Partition: partition, Offset: at, Timestamp: c.written.UnixMilli(), AppendTime: true, Value: countedPayload,
-		Headers: []delay.Header{header("target-topic", "a"), header("delay-ms", strconv.FormatInt(c.dues[partition][at]-c.written.UnixMilli(), 10))},
+		Topic: "a-delay", Partition: c.partition, Offset: at, Timestamp: c.written.UnixMilli(), AppendTime: true, Value: countedPayload,
+		Headers: []delay.Header{header("target-topic", "a"), header("delay-ms", strconv.FormatInt(c.dues[c.partition][at]-c.written.UnixMilli(), 10))},
 	}
 }
 
 // Open implements Log.
-func (c *countingBroker) Open(_ string, partition int32, from int64) Stream {
+func (c *generatedLogs) Open(topic string, partition int32, from int64) Stream {
 	return startCountedStream(func(s *countedStream) {
 		if time.Now().Before(c.written) && !s.give(0, Batch{}) {
 			return
 		}
-		end := int64(len(c.dues[partition]))
+		log := c.logOf(topic, partition)
+		end := log.logEnd()
 		for at := max(from, 0); at < end; {
 			b := Batch{Next: min(at+fetchedRecords, end), LogEnd: end}
 			for ; at < b.Next; at++ {
-				b.Records = append(b.Records, c.record(partition, at))
+				b.Records = append(b.Records, log.record(at))
 			}
 			if !s.give(max(time.Until(c.written), 50*time.Millisecond), b) {
 				return
@@ -91,14 +117,14 @@ func (c *countingBroker) Open(_ string, partition int32, from int64) Stream {
 }
 
 // Recall implements Recaller.
-func (c *countingBroker) Recall(_ string, partition int32, _ offset.TopicID, ranges []Range) Stream {
+func (c *countingBroker) Recall(topic string, partition int32, _ offset.TopicID, ranges []Range) Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.passes[partition]++
 	return startCountedStream(func(s *countedStream) {
 		for next := int64(0); len(ranges) > 0; {
-			b := c.fetch(partition, max(next, ranges[0].From), ranges)
-			if !s.give(c.transfer(int64(b.Passed)*countedRecord), b) {
+			b := c.fetch(c.logOf(topic, partition), max(next, ranges[0].From), ranges)
+			if !s.give(c.transfer(int64(b.Passed)*c.recordBytes), b) {
 				return
 			}
 			next = b.Next
@@ -111,10 +137,10 @@ func (c *countingBroker) Recall(_ string, partition int32, _ offset.TopicID, ran
 }
 
 // fetch reads whole batches towards the end of the first range, and keeps the wanted records of all ranges.
-func (c *countingBroker) fetch(partition int32, from int64, ranges []Range) Batch {
+func (c *countingBroker) fetch(log countedLog, from int64, ranges []Range) Batch {
 	start := from - from%c.batchRecords
-	batches := min((ranges[0].Below-start-1)/c.batchRecords+1, max(fetchedRecords/c.batchRecords, 1))
-	b := Batch{From: from, LogEnd: int64(len(c.dues[partition]))}
+	batches := min((ranges[0].Below-start-1)/c.batchRecords+1, max(fetchedBytes/c.recordBytes/c.batchRecords, 1))
+	b := Batch{From: from, LogEnd: log.logEnd()}
 	b.Next = min(start+batches*c.batchRecords, b.LogEnd)
 	b.Passed = int(b.Next - start)
 	for _, r := range ranges {
@@ -123,7 +149,7 @@ func (c *countingBroker) fetch(partition int32, from int64, ranges []Range) Batc
 		}
 		for at := max(r.From, from); at < min(r.Below, b.Next); at++ {
 			if _, wanted := slices.BinarySearch(r.Only, at); wanted || r.Only == nil {
-				b.Records = append(b.Records, c.record(partition, at))
+				b.Records = append(b.Records, log.record(at))
 			}
 		}
 	}
@@ -141,10 +167,10 @@ func (c *countingBroker) transfer(bytes int64) time.Duration {
 }
 
 // ID implements Session.
-func (c *countingBroker) ID() string { return "1" }
+func (*generatedLogs) ID() string { return "1" }
 
 // Commit implements Session.
-func (c *countingBroker) Commit(commits []Commit) {
+func (*generatedLogs) Commit(commits []Commit) {
 	for _, commit := range commits {
 		commit.Done(nil)
 	}

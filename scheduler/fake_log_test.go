@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"delay-scheduler/delay"
@@ -28,6 +29,7 @@ type fakeTopic struct {
 	// openAt, if not 0, is where an open transaction begins.
 	openAt        int64
 	fetchTime     time.Duration // duration of each fetch that returns records
+	streamed      atomic.Int64  // records that streams have fetched
 	fetchSize     int           // records per batch; 0: 500
 	watermarkTime time.Duration // set before the start
 	watermarkErr  error
@@ -168,6 +170,13 @@ func (f *fakeTopic) expire() {
 	}
 }
 
+// record returns a record of a log without gaps.
+func (f *fakeTopic) record(offset int64) delay.Record {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.records[offset]
+}
+
 func (f *fakeTopic) logStart() int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -256,6 +265,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 					return
 				}
 			}
+			f.streamed.Add(int64(len(recs)))
 			recs, release := lent(recs)
 			b := Batch{Records: recs, Release: release, Next: end, LogStart: start, LogEnd: end, Lost: max(start-next, 0)}
 			if len(recs) == f.batchSize() {

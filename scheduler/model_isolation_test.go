@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -44,6 +45,7 @@ type neighbour struct {
 	TimerSize           int
 	TimersFirst         bool // the timers are written before the backlog, and lose their payloads to it
 	Exact, Cache, Named bool
+	NamedBacklog        bool
 }
 
 func logUniform(r *rand.Rand, from, to float64) float64 { return from * math.Pow(to/from, r.Float64()) }
@@ -70,12 +72,16 @@ type isolationRun struct {
 	*harness
 	neighbour
 
-	sources  []*fakeTopic
-	producer *linkProducer
-	budget   *bucket.Budget
-	paused   *fakeLimiter
-	tooLarge atomic.Int64 // commits over the metadata limit
-	timers   []isolationTimer
+	sources        []*fakeTopic
+	logs           fakeLogs
+	recaller       Recaller
+	commits        sync.Map // the last Commit of each source
+	closeForwarder func()
+	producer       *linkProducer
+	budget         *bucket.Budget
+	paused         *fakeLimiter
+	tooLarge       atomic.Int64 // commits over the metadata limit
+	timers         []isolationTimer
 
 	// The producer's lock guards the fields below.
 	records         []isolationRecord
@@ -110,49 +116,74 @@ func (m *isolationRun) Commit(commits []Commit) {
 		if len(c.Metadata) > 4096 {
 			m.tooLarge.Add(1)
 		}
+		m.commits.Store(c.Topic, c)
 		c.Done(nil)
 	}
 }
 
 func sourceName(i int) string { return fmt.Sprintf("s%d-delay", i) }
 
-func (m *isolationRun) begin() (stop func()) {
-	logs := fakeLogs{}
-	var claims []Claim
+func (m *isolationRun) createSources() {
+	m.logs = fakeLogs{}
 	for i := range m.Partitions {
 		topic := newFakeTopic()
 		topic.fetchSize = min(max(largestValue/m.Size, 1), 500)
 		topic.fetchTime = time.Millisecond
 		topic.recall.wait = 2 * time.Millisecond
 		m.sources = append(m.sources, topic)
-		logs[sourceName(i)] = topic
-		claims = append(claims, Claim{Topic: sourceName(i), Committed: -1})
+		m.logs[sourceName(i)] = topic
 	}
+	m.recaller = m.logs
+	m.paused = m.limits()
 	near := &fakeLink{bandwidth: 1e9, roundTrip: time.Millisecond}
 	far := &fakeLink{bandwidth: m.Bandwidth, roundTrip: m.RoundTrip}
-	clock := NewClock(m.clock.wall, m.clock.boot, time.Minute, JumpSend)
-	f := forward.New(forward.Options{MaxInFlight: m.Budget / 4}, nil, m.clock.wall, clock.Boot, zap.NewNop(), nil)
-	m.producer = &linkProducer{acks: f.Acks, written: m.written, linkTo: func(target string) *fakeLink {
+	m.producer = &linkProducer{written: m.written, linkTo: func(target string) *fakeLink {
 		if target == timersTarget {
 			return near
 		}
 		return far
 	}}
+}
+
+func (m *isolationRun) claims() (claims []Claim) {
+	for i := range m.Partitions {
+		claim := Claim{Topic: sourceName(i), Committed: -1}
+		if stored, ok := m.commits.Load(claim.Topic); ok {
+			c := stored.(Commit)
+			claim.Committed, claim.Metadata, claim.Epoch = c.Offset, c.Metadata, c.Epoch
+		}
+		claims = append(claims, claim)
+	}
+	return claims
+}
+
+// begin starts a scheduler from the last commits, if there are any.
+func (m *isolationRun) begin() {
+	clock := NewClock(m.clock.wall, m.clock.boot, time.Minute, JumpSend)
+	f := forward.New(forward.Options{MaxInFlight: m.Budget / 4}, nil, m.clock.wall, clock.Boot, zap.NewNop(), nil)
+	m.producer.acks = f.Acks
 	f.Use(m.producer)
 	if m.Cache {
 		m.useCache(12*m.Budget, m.Budget/8)
 	}
 	m.budget = bucket.NewBudget(m.Budget)
-	m.paused = m.limits()
 	var err error
 	m.s, err = New(m.cache.addTo(Options{
 		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
 		Source: func(string) Source { return Source{Rules: m.rules} }, ExactProgress: m.progress.allowed,
-	}), Parts{Log: logs, Recaller: logs, Outlet: forwarderOutlet{f}, Progress: m.progress, Budget: m.budget, Clock: clock, Limiter: m.paused}, zap.NewNop(), nil)
+	}), Parts{Log: m.logs, Recaller: m.recaller, Outlet: forwarderOutlet{f}, Progress: m.progress, Budget: m.budget, Clock: clock, Limiter: m.paused}, zap.NewNop(), nil)
 	require.NoError(m.t, err)
-	m.s.Assign(m, claims)
-	m.after(3 * time.Second)
-	return f.Close
+	m.s.Assign(m, m.claims())
+	m.closeForwarder = f.Close
+}
+
+// end stops the scheduler, if it runs.
+func (m *isolationRun) end() {
+	if m.s != nil {
+		m.s.Stop()
+		m.s = nil
+		m.closeForwarder()
+	}
 }
 
 func (m *isolationRun) put(source int, target string, size int, due time.Time) {
@@ -166,7 +197,8 @@ func (m *isolationRun) put(source int, target string, size int, due time.Time) {
 	m.producer.mu.Unlock()
 	written := min(nowMilli(), due.UnixMilli())
 	headers := delayHeaders(target, time.Duration(due.UnixMilli()-written)*time.Millisecond)
-	if m.Named && target == timersTarget {
+	isTimer := target == timersTarget
+	if isTimer && m.Named || !isTimer && m.NamedBacklog {
 		headers = append(headers, header("delay-name", number))
 	}
 	m.sources[source].putEdited(written, func(r *delay.Record) {
@@ -273,15 +305,26 @@ func (m *isolationRun) worstLateness() (worst time.Duration) {
 	return worst
 }
 
-func withNeighbour(t *testing.T, n neighbour, f func(t *testing.T, m *isolationRun)) {
+// withSources runs a test on empty sources, before any scheduler has started.
+func withSources(t *testing.T, n neighbour, f func(t *testing.T, m *isolationRun)) {
 	t.Helper()
 	t.Logf("%+v", n)
 	withProgress(t, n.Exact, func(t *testing.T, w *harness) {
 		m := &isolationRun{harness: w, neighbour: n, lastOfTie: map[isolationTie]int{}}
-		defer m.begin()()
+		m.createSources()
+		defer m.end()
+		f(t, m)
+		require.Zero(t, m.tooLarge.Load())
+	})
+}
+
+func withNeighbour(t *testing.T, n neighbour, f func(t *testing.T, m *isolationRun)) {
+	t.Helper()
+	withSources(t, n, func(t *testing.T, m *isolationRun) {
+		m.begin()
+		m.after(3 * time.Second)
 		f(t, m)
 		require.Less(t, m.peak, n.Budget*3/2, "overdrafts, two kinds of loans and the index may add an eighth each")
-		require.Zero(t, m.tooLarge.Load())
 	})
 }
 

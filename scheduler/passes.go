@@ -3,6 +3,8 @@ package scheduler
 import (
 	"sync/atomic"
 	"time"
+
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // passCountsFor is how long a payload refetch counts against the limit on concurrent refetches. After that it no longer counts, so
@@ -15,6 +17,8 @@ type passLimits struct {
 	// records, but would still fetch whole batches.
 	running    atomic.Int64
 	maxRunning int64
+	// large is the size of the large payloads that those refetches are reading. Main and priority passes share it.
+	large *atomic.Int64
 	// unfinished also counts the refetches that are older than passCountsFor.
 	unfinished atomic.Int64
 	// kept is the size in bytes of the fetched batches whose payloads do not fit in the memory budget yet.
@@ -22,11 +26,19 @@ type passLimits struct {
 	maxKept int64
 }
 
-func newPassLimits(budget int64) *passLimits {
-	return &passLimits{maxRunning: max(budget/(2<<20), 16), maxKept: max(budget/16, 4<<20)}
+func newPassLimits(budget int64, large *atomic.Int64) *passLimits {
+	return &passLimits{maxRunning: max(budget/(2<<20), 16), maxKept: max(budget/16, 4<<20), large: large}
 }
 
-func (l *passLimits) mayStart() bool { return l.running.Load() < l.maxRunning }
+// mayStart reports whether a store may begin a pass. Large payloads must fit together: one that does not is fetched in vain.
+func (l *passLimits) mayStart(store *pending.Store) bool {
+	if l.running.Load() >= l.maxRunning {
+		return false
+	}
+	bytes, room := store.AwaitedLarge()
+	others := l.large.Load()
+	return bytes == 0 || others == 0 || others+bytes <= room
+}
 
 // keep adds the size of a refetched batch whose payloads do not fit in the memory budget yet, and reports whether the batch may
 // stay buffered. A batch of any size may stay if it is the only one.

@@ -58,8 +58,21 @@ func TestPartitionsTakeTurnsToPrefetchFromSlowBroker(t *testing.T) {
 func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6}
-		l.start(w, l.broker(), bucket.NewBudget(512<<10))
+		logs := l.logs()
+		l.start(w, logs, l.broker(logs), bucket.NewBudget(512<<10))
 		w.after(readsLead + l.Span)
 		require.Regexp(t, `payload_late.*scattered in the log, so \d+ records are read for each.*memory.cache_dir`, fmt.Sprint(w.s.Troubles()))
+	})
+}
+
+func TestLatePayloadsDoNotAskForCacheThatIsSet(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6, Budget: 512 << 10, CacheSize: 64 << 10}
+		logs := l.logs()
+		l.start(w, logs, l.broker(logs), bucket.NewBudget(l.Budget))
+		w.after(readsLead + l.Span)
+		detail := w.degradedDetail(DegradedPayload)
+		require.Contains(t, detail, "memory.cache_size")
+		require.NotContains(t, detail, "memory.cache_dir")
 	})
 }

@@ -94,6 +94,10 @@ func (r *reader) batches() <-chan Batch {
 // open starts reading at an offset, or at the log's start for -1. The stream first checks for a truncation below r.reached.
 func (r *reader) open(at int64) {
 	r.close()
+	r.openStream(at)
+}
+
+func (r *reader) openStream(at int64) {
 	if log, ok := r.from.(sparseResumer); ok {
 		r.stream = log.ResumeSparse(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached, r.offsets().Skipper())
 		return
@@ -137,7 +141,7 @@ func (r *reader) setPaused(paused bool) {
 // halted reports whether reading has stopped until sent records free memory or commit metadata.
 func (r *reader) halted() bool { return r.stalled || r.paused }
 
-func (r *reader) active() bool { return r.stream != nil || r.stalled }
+func (r *reader) active() bool { return r.stream != nil || r.stalled || r.backpressure.waiting }
 
 func (r *reader) setReached(p offset.Position) { r.reached = p }
 

@@ -39,19 +39,23 @@ type readsWorkload struct {
 }
 
 type readsResult struct {
-	Fetched, Delivered int64 // bytes
-	P99, Max           int64 // lateness in ms
-	Peak               int64 // the most bytes charged to the budget at any delivery
-	Passes             []int // by partition
+	Fetched, Delivered int64         // bytes
+	P99, Max           int64         // lateness in ms
+	Peak               int64         // the most bytes charged to the budget at any delivery
+	Passes             map[int32]int // by partition
 }
 
 func (r readsResult) amplification() float64 { return float64(r.Fetched) / float64(r.Delivered) }
 
-func (l readsWorkload) broker() *countingBroker {
-	c := &countingBroker{
-		dues: make([][]int64, l.Partitions), passes: make([]int, l.Partitions), written: time.Now().Add(time.Second),
+func (l readsWorkload) broker(logs *generatedLogs) *countingBroker {
+	return &countingBroker{
+		logOf: logs.logOf, recordBytes: countedRecord, passes: map[int32]int{},
 		batchRecords: l.BatchRecords, roundTrip: l.RoundTrip, bandwidth: cmp.Or(l.Bandwidth, 1e9),
 	}
+}
+
+func (l readsWorkload) logs() *generatedLogs {
+	c := &generatedLogs{dues: make([][]int64, l.Partitions), written: time.Now().Add(time.Second)}
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range l.Records {
 		p := i % l.Partitions
@@ -72,7 +76,7 @@ func (l readsWorkload) cacheMemory() int64 {
 	return l.Budget / 8
 }
 
-func (l readsWorkload) start(w *harness, c *countingBroker, budget *bucket.Budget) {
+func (l readsWorkload) start(w *harness, logs *generatedLogs, c *countingBroker, budget *bucket.Budget) {
 	o := Options{
 		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
 		Source: func(string) Source { return Source{Rules: w.rules} }, ExactProgress: w.progress.allowed, Precision: l.Precision,
@@ -84,7 +88,7 @@ func (l readsWorkload) start(w *harness, c *countingBroker, budget *bucket.Budge
 	}
 	var err error
 	w.s, err = New(o, Parts{
-		Log: c, Recaller: c, Outlet: w.out, Progress: w.progress, Budget: budget,
+		Log: logs, Recaller: c, Outlet: w.out, Progress: w.progress, Budget: budget,
 		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, JumpSend),
 	}, zap.NewNop(), nil)
 	require.NoError(w.t, err)
@@ -92,14 +96,15 @@ func (l readsWorkload) start(w *harness, c *countingBroker, budget *bucket.Budge
 	for p := range l.Partitions {
 		claims = append(claims, Claim{Topic: "a-delay", Partition: int32(p), Committed: -1})
 	}
-	w.s.Assign(c, claims)
+	w.s.Assign(logs, claims)
 }
 
 // countReads delivers a workload under fake time. Every record must be sent once, and none early.
 func countReads(t *testing.T, l readsWorkload) (r readsResult) {
 	t.Helper()
 	withProgress(t, true, func(t *testing.T, w *harness) {
-		c := l.broker()
+		logs := l.logs()
+		c := l.broker(logs)
 		budget := bucket.NewBudget(l.Budget - l.cacheMemory())
 		var late []int64
 		w.out.arrive = func(_ string, e bucket.Entry) {
@@ -107,10 +112,10 @@ func countReads(t *testing.T, l readsWorkload) (r readsResult) {
 			r.Peak = max(r.Peak, budget.Used())
 			w.out.sent = w.out.sent[:0] // The payloads would take gigabytes.
 		}
-		l.start(w, c, budget)
+		l.start(w, logs, c, budget)
 		w.after(readsLead + l.Span + 10*time.Minute)
 		for _, st := range w.s.Partitions() {
-			require.EqualValues(t, len(c.dues[st.Partition]), st.Watermark)
+			require.EqualValues(t, len(logs.dues[st.Partition]), st.Watermark)
 		}
 		require.Equal(t, l.Records, len(late))
 		slices.Sort(late)

@@ -66,6 +66,7 @@ type pass struct {
 	prefetch bool  // the pass includes records that are not due yet
 	blocked  bool  // the next payload waits for memory
 	counted  bool  // the pass counts against the limit on concurrent refetches
+	large    int64 // what it adds to passLimits.large meanwhile
 	kept     int64 // bytes of the fetched batch that waits for memory; they count against a limit shared by all partitions
 	matched  int64 // the offset after the last record that matched the index
 	mismatch *mismatch
@@ -111,14 +112,14 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 	return never
 }
 
-// plan begins a main pass, if one is due.
-func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
+// plan begins a main pass, if one is due. It leaves out the records that the priority pass is reading.
+func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot time.Duration) {
 	store.FillCache()
 	if r.stream != nil || boot < r.nextPassAt(store) {
 		return
 	}
 	awaitsMemory := boot < r.resumeBy && store.Saturated()
-	if awaitsMemory || !r.limits.mayStart() {
+	if awaitsMemory || !r.limits.mayStart(store) {
 		r.cachedAt = 0
 		r.notBefore = boot + passInterval
 		return
@@ -129,7 +130,7 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
 	// in the log, so that it might never finish.
 	if !r.suspended || len(r.unconfirmed) == 0 {
-		wanted, result = store.Prefetch(store.Awaited(nil), r.lead())
+		wanted, result = store.Prefetch(without(store.Awaited(nil), inPriority), r.lead())
 	}
 	r.suspended = false
 	r.resumeBy = 0
@@ -146,16 +147,33 @@ func (r *refetcher) plan(store *pending.Store, boot time.Duration) {
 }
 
 func (r *refetcher) begin(store *pending.Store, wanted []bucket.Wanted, boot time.Duration) {
-	slices.SortFunc(wanted, func(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortFunc(wanted, byOffset)
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass = pass{wanted: wanted, began: boot, counted: true}
 	r.unconfirmed = nil
+	r.large, _ = store.AwaitedLarge()
+	r.limits.large.Add(r.large)
 	r.limits.running.Add(1)
 	r.limits.unfinished.Add(1)
 	r.cachedAt = 0
 	if !r.beginLookup() {
 		r.fetch(store)
 	}
+}
+
+func byOffset(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) }
+
+// fetchesNext returns the due records of one lane that the pass is reading from Kafka before any others, in offset order.
+func (r *refetcher) fetchesNext(store *pending.Store) []bucket.Wanted {
+	if r.blocked || r.inLookup() {
+		return nil
+	}
+	for i, w := range r.wanted {
+		if w.Lane != r.wanted[0].Lane || !store.Awaits(w.Offset) {
+			return r.wanted[:i]
+		}
+	}
+	return r.wanted
 }
 
 // fetch begins to read the pass's records from Kafka.
@@ -278,6 +296,7 @@ func (r *refetcher) age(boot time.Duration) {
 func (r *refetcher) uncount() {
 	if r.counted {
 		r.limits.running.Add(-1)
+		r.limits.large.Add(-r.large)
 		r.counted = false
 	}
 }

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,10 +33,10 @@ func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
-	r := refetcher{scope: sc, from: log, limits: newPassLimits(0)}
+	r := refetcher{scope: sc, from: log, limits: newPassLimits(0, new(atomic.Int64))}
 	r.expect(20 * time.Second)
 
-	r.plan(store, 0)
+	r.plan(store, nil, 0)
 	require.Equal(t, []Range{{From: 0, Below: 3}}, log.ranges)
 	require.NotZero(t, log.deadline)
 	r.accept(store, Batch{Records: records[:2], Next: 3}, true)
@@ -44,7 +45,7 @@ func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	require.Equal(t, 3, store.Offsets().Pending())
 	require.Equal(t, 20*time.Second, r.passTime, "a short pass for overdue records must not shorten the lead")
 
-	r.plan(store, r.wakeAt(store, 0))
+	r.plan(store, nil, r.wakeAt(store, 0))
 	require.Equal(t, []Range{{From: 2, Below: 3, Exact: true}}, log.ranges)
 	r.accept(store, Batch{From: 2, Next: 3}, true)
 	require.Nil(t, r.apply(store))
@@ -73,10 +74,10 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
-	limits := newPassLimits(0)
+	limits := newPassLimits(0, new(atomic.Int64))
 	r := refetcher{scope: sc, from: log, limits: limits}
 	block := func(records []delay.Record) {
-		r.plan(store, time.Second)
+		r.plan(store, nil, time.Second)
 		r.accept(store, Batch{Records: records, Next: 4}, true)
 		require.Nil(t, r.apply(store))
 	}
@@ -90,13 +91,13 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	block(records[2:])
 	require.Nil(t, r.stream)
 	require.EqualValues(t, 1, limits.kept.Load())
-	r.plan(store, time.Second)
+	r.plan(store, nil, time.Second)
 	require.Equal(t, []Range{{From: 2, Below: 4}}, log.ranges)
 	require.Equal(t, 4, store.Offsets().Pending())
 }
 
 func TestConcurrentRefetchesAreLimited(t *testing.T) {
-	sc, limits := newScope(), &passLimits{maxRunning: 1}
+	sc, limits := newScope(), &passLimits{maxRunning: 1, large: new(atomic.Int64)}
 	partition := func() (*refetcher, *pending.Store) {
 		store := newStore(sc, func(*pending.Lane) {})
 		store.KeepPayloadsUntil(0)
@@ -107,13 +108,13 @@ func TestConcurrentRefetchesAreLimited(t *testing.T) {
 	hung, hungStore := partition()
 	next, nextStore := partition()
 
-	hung.plan(hungStore, 0)
-	next.plan(nextStore, 0)
+	hung.plan(hungStore, nil, 0)
+	next.plan(nextStore, nil, 0)
 	require.Nil(t, next.stream)
 	require.Equal(t, passInterval, next.wakeAt(nextStore, 0))
 
 	hung.age(hung.wakeAt(hungStore, 0))
-	next.plan(nextStore, passCountsFor)
+	next.plan(nextStore, nil, passCountsFor)
 	require.NotNil(t, next.stream, "a pass that hangs must not stop other partitions")
 	hung.endPass(hungStore)
 	next.endPass(nextStore)

@@ -2,8 +2,10 @@ package scheduler
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"delay-scheduler/bucket"
 	"delay-scheduler/scheduler/internal/pending"
 )
 
@@ -14,7 +16,8 @@ const priorityAfter = 20 * time.Millisecond
 //
 // The main pass asks for all of them. It waits for memory, so that one read of the log serves a whole backlog, and can therefore
 // be as slow as the slowest target. The priority pass asks again for those of lanes with little due, and never waits.
-// The store takes whichever payload comes first, and keeps the order.
+// Neither asks for a record that the other is about to get. Otherwise the store takes whichever payload comes first,
+// and keeps the order.
 type refetchers struct {
 	main, priority *refetcher
 
@@ -43,7 +46,7 @@ func (r *refetchers) plan(store *pending.Store, mayBegin bool, boot time.Duratio
 		r.priorityAt = never
 		return
 	}
-	r.main.plan(store, boot)
+	r.main.plan(store, r.priority.wanted, boot)
 	r.planPriority(store, boot)
 }
 
@@ -57,12 +60,21 @@ func (r *refetchers) planPriority(store *pending.Store, boot time.Duration) {
 		return
 	}
 	r.priorityAt = boot + priorityAfter
-	if !r.priority.limits.mayStart() {
+	if !r.priority.limits.mayStart(store) {
 		return
 	}
-	if wanted := store.AwaitedPriority(); len(wanted) > 0 {
+	wanted := without(store.AwaitedPriority(), r.main.fetchesNext(store))
+	if len(wanted) > 0 {
 		r.priority.begin(store, wanted, boot)
 	}
+}
+
+// without removes from wanted the records of another pass, which are in offset order.
+func without(wanted, other []bucket.Wanted) []bucket.Wanted {
+	return slices.DeleteFunc(wanted, func(w bucket.Wanted) bool {
+		_, found := slices.BinarySearchFunc(other, w, byOffset)
+		return found
+	})
 }
 
 func (r *refetchers) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
@@ -82,6 +94,7 @@ func (r *refetchers) reset(store *pending.Store) {
 
 func (r *refetchers) describe(st *PartitionStatus) {
 	st.payloadErr = cmp.Or(r.main.err, r.priority.err)
+	st.hasCache = r.main.cache != nil
 	st.ReadBack = r.main.restored + r.priority.restored
 	if st.ReadBack > 0 {
 		st.Amplification = float64(r.main.read+r.priority.read) / float64(st.ReadBack)

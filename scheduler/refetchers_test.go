@@ -171,3 +171,39 @@ func TestDuePayloadsMakeWayForTheIndex(t *testing.T) {
 		require.Less(t, w.s.parts.Budget.Used(), w.limit*5/4)
 	})
 }
+
+func TestLargeRecordsInManyPartitionsAreRefetchedOnce(t *testing.T) {
+	slow(t)
+	c := costCase{size: 900_000, budgets: 3, cause: "burst", order: "log", partitions: 80, roundTripMs: 30, target: "fast"}
+	require.Less(t, c.measure(t).again, 1.0, "a fifth of them is in memory")
+}
+
+// A lone lane has little due if it has few records. It gets a priority pass only while it cannot have a main pass.
+func TestLoneLaneHasOnePassAtATime(t *testing.T) {
+	for _, mainMayStart := range []bool{true, false} {
+		withProgress(t, true, func(t *testing.T, w *harness) {
+			w.limit = small
+			w.start()
+			w.after(3 * time.Second)
+			w.topic.set(func(f *recallFaults) { f.wait = 500 * time.Millisecond })
+			if !mainMayStart {
+				w.s.passes.running.Add(w.s.passes.maxRunning)
+			}
+			w.s.ask(w.s.all()[0], func(p *partition) bool {
+				p.intake.rebuild.done = false
+				p.intake.rebuild.load.bytes.Add(2 * w.limit) // The next payload is not kept.
+				p.intake.rebuild.keepUntil = 0
+				return true
+			})
+			w.topic.add("a", 0)
+			w.after(100 * time.Millisecond)
+			require.Len(t, w.topic.recalls(), 1)
+			if !mainMayStart {
+				w.s.passes.running.Add(-w.s.passes.maxRunning)
+			}
+			w.after(time.Minute)
+			w.once(1)
+			require.Len(t, w.topic.recalls(), 1)
+		})
+	}
+}

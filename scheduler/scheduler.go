@@ -97,10 +97,11 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 	if _, err := rand.Read(seed[:]); err != nil {
 		return nil, fmt.Errorf("make a nonce for commits: %w", err)
 	}
+	large := new(atomic.Int64)
 	s := &Scheduler{
 		opts: o, parts: parts, log: log.Named("scheduler"),
 		rebuilds: rebuildLoad{budget: parts.Budget},
-		passes:   newPassLimits(parts.Budget.Limit()), priorityPasses: newPassLimits(parts.Budget.Limit()),
+		passes:   newPassLimits(parts.Budget.Limit(), large), priorityPasses: newPassLimits(parts.Budget.Limit(), large),
 		nonce:  binary.BigEndian.Uint64(seed[:]),
 		loops:  map[topicPartition]*partition{},
 		memory: map[topicPartition][]remembered{},

@@ -47,6 +47,19 @@ func (l *limits) Take(target string, n int, boot time.Duration) (admitted int, p
 // used reports whether any target of this partition has ever been paused or rate-limited.
 func (l *limits) used() bool { return l != nil && l.seen }
 
+// loadingLimiter is a Limiter that learns only after its start which targets are paused.
+type loadingLimiter interface {
+	KnowsPauses() bool
+}
+
+func (l *limits) knowsPauses() bool {
+	if l == nil {
+		return true
+	}
+	loading, ok := l.Limiter.(loadingLimiter)
+	return !ok || loading.KnowsPauses()
+}
+
 type sendLimits struct {
 	inFlight int
 	oneChunk bool // a slow rebalance is under way, so send at most lingerChunk records

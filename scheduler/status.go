@@ -86,6 +86,7 @@ type PartitionStatus struct {
 	skipped           string // detail text of DegradedBackoff
 	payloadLate       bool
 	payloadErr        error
+	hasCache          bool
 	fetchErr          error
 	foreign           string
 	hanging           *Transaction

@@ -69,6 +69,7 @@ func (p *partition) read(now instant) {
 		p.status.nextAt = now.boot
 	}
 	p.progress.observe(p.store.Offsets())
+	p.store.ChooseOrder(p.sender.limits.knowsPauses())
 	p.store.SetSending(p.progress.maySend())
 	p.store.LimitRefetching(p.progress.maxRefetching())
 	p.readAhead(now)

@@ -110,6 +110,9 @@ func (l *Limiter) Paused(target string) (paused bool) {
 	return paused
 }
 
+// KnowsPauses reports whether the member has read the latest pauses since it joined its group.
+func (l *Limiter) KnowsPauses() bool { return !l.behind.Load() && l.pauses.Load() != nil }
+
 // stopped reports whether nothing may be sent to a target, whatever its rate limit.
 func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 	behind := l.behind.Load() // Read l.behind before l.pauses, because l.behind is cleared only after the latest pauses are stored.

@@ -153,7 +153,7 @@ var explanations = map[string]explanation{
 	"payload_late": {
 		Bad, "Due records wait for their payloads to be read again",
 		"Fix the broker's error, if there is one. Otherwise the brokers are too slow or throttled for these reads. " +
-			"To read less, set `memory.cache_dir` and `memory.cache_size`, or raise `memory.budget`.", toPartitions,
+			"Reading less takes a payload cache whose `memory.cache_size` holds the pending records, or a larger `memory.budget`.", toPartitions,
 	},
 	"preflight": {
 		Warn, "The cluster check failed or did not finish",

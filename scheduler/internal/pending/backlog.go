@@ -51,13 +51,13 @@ type backlog struct {
 	unplaced   []bucket.Entry // returned or refetched records; requeue inserts them with one sort per lane
 }
 
-func newBacklog(cfg Config, mem *memory) backlog {
+func newBacklog(cfg Config, mem *memory, created func(*Lane)) backlog {
 	fit := cfg.Budget.Limit() / refetchingDivisor / (bucket.Cost(0) + refetchingBytes)
 	capacity := int(min(max(fit, minRefetching), maxRefetching))
 	return backlog{
 		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
 		capacity: capacity, fit: capacity, allRefetching: cfg.Refetching,
-		lanes:      laneTable{byName: map[laneName]*Lane{}, created: cfg.NewLane},
+		lanes:      laneTable{byName: map[laneName]*Lane{}, created: created},
 		refetching: newRefetchSet(),
 	}
 }
@@ -194,7 +194,7 @@ func (b *backlog) postponesRefetch(l *Lane) bool {
 }
 
 func (b *backlog) addReturned(l *Lane, e bucket.Entry) {
-	if !l.hasReturned || l.returnedUpTo.Less(e.Key()) {
+	if !l.hasReturned || l.order.less(l.returnedUpTo, e.Key()) {
 		l.returnedUpTo = e.Key()
 		l.hasReturned = true
 	}
@@ -229,7 +229,7 @@ func (b *backlog) flushInOrder(selected func(*Lane) bool) {
 			l.flushRefetched()
 		default:
 			if first == nil {
-				first = b.refetching.firstByLane()
+				first = b.refetching.firstByLane(&b.lanes)
 			}
 			l.flushRefetchedBefore(first[l.id])
 		}
@@ -253,15 +253,16 @@ func (b *backlog) insertAll(entries []bucket.Entry) {
 	}
 }
 
-// insert adds records with payloads to a lane, in (due, offset) order. It overwrites entries.
+// insert adds records with payloads to a lane, in its sending order. It overwrites entries.
 func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	b.activate(l)
 	q := &l.evicted
 	ties := b.refetching.ties
 	if !q.blocks() && len(ties) == 0 {
-		l.ready.insert(entries)
+		l.ready.insert(entries, l.order)
 		return
 	}
+	compare := l.order.compare
 	slices.SortFunc(entries, compare)
 	last := entries[len(entries)-1]
 	precedes := func(e bucket.Entry) bool { return compare(e, last) < 0 }
@@ -271,14 +272,14 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	if slices.ContainsFunc(q.tail, precedes) {
 		b.evictTail(l, len(q.tail)) // Evicted records are kept sorted, so evicting the unsorted tail restores the order.
 	}
-	ready := l.readyUpTo(entries[0].Due, last.Due)
+	ready := l.readyUpTo(entries)
 	front := entries[:0]
 	for _, e := range entries {
 		at := tie{e.Due, l.id}
 		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
 		// If an earlier record's payload was evicted, evict this entry's too, so that the entry queues behind that record. But do
 		// not evict it if a record with the same due time and a higher offset would then be sent first.
-		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && q.keys.popped.Less(e.Key())
+		follows := q.keys.hasBefore(e.Key()) || q.requested > 0 && l.order.less(q.keys.popped, e.Key())
 		switch {
 		case follows && i == len(ties[at]) && e.Offset >= ready[e.Due]:
 			b.evict(l, &e)
@@ -289,16 +290,19 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 		}
 	}
 	if len(front) > 0 {
-		l.ready.insert(front)
+		l.ready.insert(front, l.order)
 	}
 }
 
-// readyUpTo returns, for each due time in [from, to], the highest offset that is ready to be sent. It returns nil unless some of
+// readyUpTo returns, for each due time in the range of those of inserted, the highest offset that is ready to be sent. It returns nil unless some of
 // the lane's due records have had their payloads dropped from memory.
-func (l *Lane) readyUpTo(from, to int64) map[int64]int64 {
+func (l *Lane) readyUpTo(inserted []bucket.Entry) map[int64]int64 {
 	if !l.evicted.busy() {
 		return nil
 	}
+	byDue := sendOrder{}.compare
+	from := slices.MinFunc(inserted, byDue).Due
+	to := slices.MaxFunc(inserted, byDue).Due
 	ready := map[int64]int64{}
 	for _, entries := range [...][]bucket.Entry{l.ready.front, l.ready.rest[l.ready.head:], l.evicted.refetched} {
 		for i := range entries {

@@ -1,86 +1,87 @@
 package pending
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 const (
-	// A target keeps up if it has acknowledged one record for every keepUpDivisor overdue ones that were read for it, and the last
-	// one within keepUpSilence.
+	// The targets keep up if they acknowledge one record for every keepUpDivisor that the reader can read, and the last one within
+	// keepUpSilence. So waiting for them makes reading take at most keepUpDivisor times as long.
 	keepUpDivisor = 4
 	keepUpSilence = 500 * time.Millisecond
-	// throughputWindow is about how many records that ratio covers. It is several times what one response can acknowledge.
-	throughputWindow = 1 << 16
-	// ratePeriod is how long a lane's current rate is measured. It shows a target that turns slow long before that ratio does.
+	// ratePeriod is how long a lane's current rate is measured.
 	ratePeriod = 400 * time.Millisecond
 	// The sender has enough to do with half of the partition's memory share. For all partitions, that is a quarter of the budget.
 	sendableDivisor = 2
 )
 
-// throughput compares how fast a lane's overdue records are read and delivered, since it last had no due record.
-type throughput struct {
-	read, delivered int
-	deliveredAt     time.Duration // boot time
-	rate            deliveryRate
+// deliveryRate measures a lane's acknowledged records per second, one ratePeriod at a time. Times are on the boot clock.
+type deliveryRate struct {
+	last        float64 // in the last period; 0 during the first
+	records     int     // in the current period
+	began       time.Duration
+	deliveredAt time.Duration
 }
 
-// deliveryRate measures acknowledged records per second, one ratePeriod at a time.
-type deliveryRate struct {
-	perSecond float64       // in the last period; infinite during the first
-	records   int           // in the current period
-	began     time.Duration // boot time
+// resume begins a new measurement if the lane has been idle, because that time says nothing about its target.
+func (r *deliveryRate) resume(boot time.Duration) {
+	if r.deliveredAt == 0 || boot-r.deliveredAt >= keepUpSilence {
+		*r = deliveryRate{began: boot}
+	}
 }
 
 func (r *deliveryRate) count(boot time.Duration) {
-	elapsed := boot - r.began
-	switch {
-	case r.records == 0:
-		*r = deliveryRate{perSecond: math.Inf(1), began: boot}
-	case elapsed >= ratePeriod:
-		*r = deliveryRate{perSecond: float64(r.records) / elapsed.Seconds(), began: boot}
+	if elapsed := boot - r.began; elapsed >= ratePeriod {
+		*r = deliveryRate{last: float64(r.records) / elapsed.Seconds(), began: boot}
 	}
 	r.records++
+	r.deliveredAt = boot
 }
 
-func (t *throughput) countRead() {
-	t.read++
-	if t.read == throughputWindow {
-		t.read /= 2
-		t.delivered /= 2
+func (r *deliveryRate) perSecond(boot time.Duration) float64 {
+	switch {
+	case r.records == 0, boot-r.deliveredAt >= keepUpSilence:
+		return 0
+	case r.last > 0:
+		return r.last
 	}
+	return float64(r.records) / (boot - r.began).Seconds()
 }
 
-func (t *throughput) countDelivered(boot time.Duration) {
-	t.delivered = min(t.delivered+1, t.read)
-	t.deliveredAt = boot
-	t.rate.count(boot)
+// sendRate returns how fast a lane's target accepts records, or 0 if the reader must not wait for it.
+func (b *backlog) sendRate(l *Lane) float64 {
+	if l.slow(b.boot) {
+		return 0
+	}
+	return l.delivery.perSecond(b.boot)
 }
 
-func (t *throughput) keepsUp(boot time.Duration) bool {
-	recent := t.delivered > 0 && boot-t.deliveredAt < keepUpSilence
-	return recent && t.delivered*keepUpDivisor >= t.read
-}
-
-// SenderIsBusy reports whether so many due records wait for targets that keep up, that reading more would only fill the memory.
-// readRate is how many records the reader takes in a second if it does not wait.
-func (s *Store) SenderIsBusy(readRate float64) bool {
-	sendable := 0
-	sendRate := 0.0
+// SenderKeepsUp reports whether due records wait for targets that keep up with the reader, and the boot time at which to ask
+// again. readRate is how many records the reader takes in a second if it does not wait.
+func (s *Store) SenderKeepsUp(readRate float64) (until time.Duration, ok bool) {
+	until = s.due.boot + keepUpSilence
+	all := 0.0
 	for _, l := range s.due.active {
-		if !l.slow(s.due.boot) && l.throughput.keepsUp(s.due.boot) {
-			sendable += l.Waiting()
-			sendRate += l.throughput.rate.perSecond
+		if rate := s.due.sendRate(l); rate > 0 {
+			all += rate
+			until = min(until, l.delivery.deliveredAt+keepUpSilence)
 		}
 	}
-	if sendRate*keepUpDivisor < readRate {
-		return false
+	return until, all > 0 && all*keepUpDivisor >= readRate
+}
+
+// SenderIsBusy reports whether so many due records wait for such targets that reading more would only fill the memory.
+func (s *Store) SenderIsBusy() bool {
+	sendable := 0
+	for _, l := range s.due.active {
+		if s.due.sendRate(l) > 0 {
+			sendable += l.Waiting()
+		}
 	}
 	enough := s.mem.account.Share() / sendableDivisor
-	if sendable >= largeBacklog { // Pop has left the other due records in the index.
-		return s.mem.account.Used()-s.mem.headroom > enough
+	if int64(sendable)*s.mem.average > enough {
+		return true
 	}
-	return int64(sendable)*s.mem.average > enough
+	inIndex := sendable >= largeBacklog // Pop has left the other due records there.
+	return inIndex && s.mem.account.Used()-s.mem.headroom-s.mem.batch > enough
 }
 
 // ReserveBatch charges the budget for a fetched batch of n records that waits outside the store, and reports whether it fit.

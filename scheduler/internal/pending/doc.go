@@ -20,14 +20,44 @@
 // records with the same due time, offsets ascend along these states.
 //
 // The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
-// see the type pauses.
+// see the type pauses. A lane sorts what has left the index by due time, or an overdue backlog beyond memory by offset (overdue.go).
 //
 // # Memory
 //
-// When a payload does not fit, the evictor drops payloads that are needed later, and the budget
-// asks the other partitions to do the same. Store.Prefetch selects the payloads to read again
-// before they are needed. Reading new records stops only when the indexes themselves no longer fit.
+// When a payload does not fit, the evictor drops payloads that are needed later, and the budget asks the other partitions to do
+// the same. Store.Prefetch selects the payloads to read again before they are needed. A lane with little due has priority over a
+// backlog (priority.go). The store is full, and reading stops, if the indexes have three quarters of the budget, or if they need
+// more memory and no payload can make way.
 //
-// A lane with little due has priority over a backlog (priority.go). Its payloads may exceed a full
-// budget as loans (loans.go).
+// Half of the budget is divided into the partitions' shares. The loan limit is an eighth of the budget, and at most 8 MiB.
+//
+//	who                  charges                                   may exceed the budget by
+//	Add, Restore         a payload                                 one record, if the partition has no other memory
+//	Prepay               the payloads of the next Add calls        nothing
+//	ReserveBatch         a batch that waits with the reader        nothing
+//	KeepHeadroom         a third of the share, left unused         nothing
+//	Prefetch             the next payloads of the index            nothing
+//	prefetchEvicted      the next payloads of an evicted queue     their slots
+//	refill               a paced or log-order lane's request       nothing
+//	overdraw             a due payload                             up to a quarter of the share in payloads
+//	overdraw, oversized  one sendable payload in each partition    the loan limit, and then one payload every 250 ms
+//	lend                 a payload of a lane with little due       the loan limit
+//	ChargeIndex          the index, the completed set, the queues  an eighth of the share; then due payloads make way
+//	chargeEntries        a due record without its payload          what LimitRefetching allows
+//	SetMessage           a payload that has become a dead letter   its growth
+//
+// # Invariants
+//
+// Faults have broken each of these:
+//
+//   - A batch from Next stays valid until Lane.Sent, even if the queue is compacted.
+//   - A record that loses its payload takes the later ones of its lane and due time with it.
+//   - A refetched record waits for the earlier ones that either pass still lacks.
+//   - A working target's due payloads stay in memory if Kafka may have deleted their records (mayEvictDue).
+//   - The first waiting record of a due time can always get memory, even from a record behind it.
+//   - Whatever grows with the records is charged, including maps and unused capacity, and has a limit for the whole process.
+//   - No lane that waits for its target stops the reader, the index or the refetches of another lane.
+//
+// A change to the tuning must pass TestBacklogsCostNoMoreThanInAnyRelease in package scheduler. That test has no garbage collector,
+// so also run the benchmark's rows for backlogs.
 package pending

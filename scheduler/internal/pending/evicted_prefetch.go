@@ -63,7 +63,7 @@ func (b *backlog) dropPrefetched(l *Lane) (freed int64) {
 
 // dropPrefetchedIfUsed frees the slots once none of their keys is left in the queue.
 func (b *backlog) dropPrefetchedIfUsed(l *Lane) {
-	if q := &l.evicted; q.keys.Len() == 0 || q.prefetched.last.Less(q.keys.first()) {
+	if q := &l.evicted; q.keys.Len() == 0 || l.order.less(q.prefetched.last, q.keys.first()) {
 		b.dropPrefetched(l)
 	}
 }
@@ -174,7 +174,7 @@ func (b *backlog) prefetchLane(dst []bucket.Wanted, l *Lane, n int) []bucket.Wan
 
 // fillPrefetched keeps a payload that prefetchEvicted has asked for, if it fits.
 func (b *backlog) fillPrefetched(l *Lane, slot *prefetchSlot, k bucket.Key, m delay.Message) Result {
-	if left := k.Less(l.evicted.keys.first()); left || slot.message != nil {
+	if left := l.order.less(k, l.evicted.keys.first()); left || slot.message != nil {
 		return Skipped
 	}
 	if bytes := payloadCost(m); !b.mem.useEvicted(bytes) && !b.mem.tryCharge(bytes) {

@@ -56,7 +56,7 @@ func (v *evictor) evict(bytes, after int64) {
 		}
 	}
 	for _, l := range v.due.active {
-		neededLater := l.evicted.prefetched.last.Due >= after
+		neededLater := l.order.rank(l.evicted.prefetched.last).Due >= after
 		if freed < bytes && neededLater && v.due.mayEvictDue() {
 			freed += v.due.dropPrefetched(l)
 		}

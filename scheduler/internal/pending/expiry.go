@@ -70,7 +70,7 @@ func (s *Store) ExpireWaiting(rules *delay.Rules) {
 				return false
 			}
 			to := s.expiredLane()
-			l.pending--
+			l.removePending(e.Due)
 			l.due--
 			to.addPending(len(e.Message))
 			to.due++

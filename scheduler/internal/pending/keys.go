@@ -8,11 +8,13 @@ import (
 )
 
 // keyQueue holds the keys (due time and offset) of a lane's due records whose payloads were evicted. It returns the keys in
-// ascending order, whatever order they were added in.
+// the lane's sendOrder, whatever order they were added in.
 //
 // Keys are stored as delta-coded ascending runs. Usually there is one run; runs of similar
 // length are merged, which keeps their number logarithmic.
 type keyQueue struct {
+	order  sendOrder
+	oldest oldestDue // of the keys in log order
 	runs   []*keyRun
 	n      int
 	popped bucket.Key // the key that pop returned last
@@ -45,10 +47,10 @@ func (r *keyRun) pop() bucket.Key {
 }
 
 // mergeRuns merges two sorted runs of keys into a new one, and leaves both empty.
-func mergeRuns(a, b *keyRun) *keyRun {
+func (s *keyQueue) mergeRuns(a, b *keyRun) *keyRun {
 	merged := new(keyRun)
 	for a.n+b.n > 0 {
-		if a.n == 0 || b.n > 0 && b.first.Less(a.first) {
+		if a.n == 0 || b.n > 0 && s.order.less(b.first, a.first) {
 			a, b = b, a
 		}
 		merged.push(a.pop())
@@ -62,13 +64,35 @@ func (s *keyQueue) Bytes() (n int64) {
 	for _, r := range s.runs {
 		n += r.rest.Bytes()
 	}
-	return n
+	return n + s.oldest.bytes()
+}
+
+// reorder sorts the keys by another order.
+func (s *keyQueue) reorder(order sendOrder) {
+	old := *s
+	*s = keyQueue{order: order, popped: old.popped}
+	for k := range old.all {
+		s.push(k)
+	}
+}
+
+// oldestDue returns the earliest due time of any key. The queue must not be empty.
+func (s *keyQueue) oldestDue() int64 { return min(s.oldest.due(), s.first().Due) }
+
+func (s *keyQueue) removed(k bucket.Key) {
+	s.n--
+	if s.order.inLogOrder(k.Due) {
+		s.oldest.remove(s.order.logOrderBefore - k.Due)
+	}
 }
 
 func (s *keyQueue) push(k bucket.Key) {
 	s.n++
+	if s.order.inLogOrder(k.Due) {
+		s.oldest.add(k.Due, s.order.logOrderBefore-k.Due)
+	}
 	for _, r := range s.runs {
-		if r.last.Less(k) {
+		if s.order.less(r.last, k) {
 			r.push(k)
 			return
 		}
@@ -94,15 +118,16 @@ func (s *keyQueue) all(yield func(bucket.Key) bool) {
 func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 	runs := s.runs
 	s.runs = nil
-	s.n = 0
 	for _, r := range runs {
 		kept := new(keyRun)
 		for r.n > 0 {
-			if k := r.pop(); !del(k) {
+			k := r.pop()
+			if del(k) {
+				s.removed(k)
+			} else {
 				kept.push(k)
 			}
 		}
-		s.n += kept.n
 		if kept.n > 0 {
 			s.runs = append(s.runs, kept)
 		}
@@ -116,7 +141,7 @@ func (s *keyQueue) compact() {
 		a := s.runs[i-1]
 		b := s.runs[i]
 		if a.n < 2*b.n {
-			s.runs = slices.Replace(s.runs, i-1, i+1, mergeRuns(a, b))
+			s.runs = slices.Replace(s.runs, i-1, i+1, s.mergeRuns(a, b))
 		}
 	}
 }
@@ -124,7 +149,7 @@ func (s *keyQueue) compact() {
 // minRun returns the index of the run with the smallest key. The queue must not be empty.
 func (s *keyQueue) minRun() (at int) {
 	for i, r := range s.runs {
-		if r.first.Less(s.runs[at].first) {
+		if s.order.less(r.first, s.runs[at].first) {
 			at = i
 		}
 	}
@@ -134,7 +159,7 @@ func (s *keyQueue) minRun() (at int) {
 // first returns the smallest key. The queue must not be empty.
 func (s *keyQueue) first() bucket.Key { return s.runs[s.minRun()].first }
 
-func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.first().Less(k) }
+func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.order.less(s.first(), k) }
 
 // peek returns the n smallest keys, and leaves them in the queue.
 func (s *keyQueue) peek(n int) []bucket.Key {
@@ -152,7 +177,7 @@ func (s *keyQueue) pop(n int, dst []bucket.Key) []bucket.Key {
 		at := s.minRun()
 		s.popped = s.runs[at].pop()
 		dst = append(dst, s.popped)
-		s.n--
+		s.removed(s.popped)
 		if s.runs[at].n == 0 {
 			s.runs = slices.Delete(s.runs, at, at+1)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/testing/testseed"
 )
 
 func TestQueuePopsInOrderOfDueTimeThenOffset(t *testing.T) {
@@ -40,4 +41,35 @@ func TestQueuePopsInOrderOfDueTimeThenOffset(t *testing.T) {
 		pop(len(want))
 		require.Zero(t, s.Bytes(), name)
 	}
+}
+
+func TestQueueInLogOrderKnowsItsOldestKey(t *testing.T) {
+	const assignedAt, records = 1_000_000, 2000
+	r := rand.New(rand.NewPCG(testseed.Get(t), 1))
+	var s keyQueue
+	var overdue, later []bucket.Key
+	for i, at := range r.Perm(records) {
+		k := bucket.Key{Due: r.Int64N(assignedAt * 5 / 4), Offset: int64(at)}
+		s.push(k)
+		if i == records/2 {
+			s.reorder(sendOrder{logOrderBefore: assignedAt})
+		}
+		if k.Due < assignedAt {
+			overdue = append(overdue, k)
+		} else {
+			later = append(later, k)
+		}
+	}
+	slices.SortFunc(overdue, func(a, b bucket.Key) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortFunc(later, compareKeys)
+	cancelled := func(k bucket.Key) bool { return k.Offset%5 == 0 }
+	s.deleteFunc(cancelled)
+	for want := slices.DeleteFunc(slices.Concat(overdue, later), cancelled); len(want) > 0; want = want[1:] {
+		oldest := slices.MinFunc(want, compareKeys).Due
+		require.LessOrEqual(t, s.oldestDue(), oldest)
+		require.GreaterOrEqual(t, s.oldestDue(), oldest-max(assignedAt-oldest, 0)/32)
+		require.Equal(t, want[:1], s.pop(1, nil))
+	}
+	require.Zero(t, s.Len())
+	require.Zero(t, s.Bytes())
 }

@@ -37,15 +37,17 @@ type Lane struct {
 	// Partitioner must be the one that the forwarder uses for the target.
 	Partitioner delay.Partitioner
 
+	order   sendOrder
+	overdue laneOverdue
 	ready   readyQueue
 	evicted evictedQueue
 
 	indexedFrom int64 // none of the lane's records in the index is due earlier
 
-	throughput throughput
+	delivery   deliveryRate
 	recordSize float64 // the approximate average of the pending records, in bytes
 
-	// returnedUpTo is the greatest (due time, offset) among the records that the forwarder returned unsent. It is valid if
+	// returnedUpTo is the last, in sending order, of the records that the forwarder returned unsent. It is valid if
 	// hasReturned is true.
 	returnedUpTo bucket.Key
 	hasReturned  bool
@@ -81,6 +83,14 @@ func (l *Lane) mayHaveIndexed(until int64) bool { return l.pending > l.due && l.
 func (l *Lane) addPending(size int) {
 	l.pending++
 	l.recordSize += (float64(size) - l.recordSize) / float64(l.pending)
+}
+
+// removePending undoes addPending, for a record that is complete or moves to another lane.
+func (l *Lane) removePending(due int64) {
+	l.pending--
+	if l.overdue.includes(due) {
+		l.overdue.records--
+	}
 }
 
 // recordCost estimates the memory that one of the lane's records takes with its payload.
@@ -139,9 +149,14 @@ func (l *Lane) waitsForTarget() bool {
 
 func (l *Lane) queued() int { return l.ready.len() + l.evicted.len() }
 
+// entries returns the queues of the lane's due records, except that of the evicted ones.
+func (l *Lane) entries() [][]bucket.Entry {
+	return [][]bucket.Entry{l.ready.front, l.ready.rest[l.ready.head:], l.evicted.refetched, l.evicted.tail}
+}
+
 func (l *Lane) flushRefetched() {
 	if len(l.evicted.refetched) > 0 {
-		l.ready.insert(l.evicted.refetched)
+		l.ready.insert(l.evicted.refetched, l.order)
 		l.evicted.refetched = nil
 	}
 }
@@ -149,14 +164,14 @@ func (l *Lane) flushRefetched() {
 func (l *Lane) flushRefetchedBefore(end bucket.Key) {
 	var before []bucket.Entry
 	l.evicted.refetched = slices.DeleteFunc(l.evicted.refetched, func(e bucket.Entry) bool {
-		if !e.Key().Less(end) {
+		if !l.order.less(e.Key(), end) {
 			return false
 		}
 		before = append(before, e)
 		return true
 	})
 	if len(before) > 0 {
-		l.ready.insert(before)
+		l.ready.insert(before, l.order)
 	}
 }
 

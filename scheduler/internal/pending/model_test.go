@@ -55,6 +55,13 @@ func newModel(t testing.TB, budget int64) *model {
 	return m
 }
 
+// allowLogOrder makes the records that are due before a time an overdue backlog. Call it before the first add.
+func (m *model) allowLogOrder(assignedAt int64) {
+	m.cfg.AssignedAt = assignedAt
+	require.NotNil(m.t, m.Offsets().Journal())
+	m.Offsets().UseExact()
+}
+
 func (m *model) add(target string, due int64, size int) {
 	at := len(m.records)
 	m.records = append(m.records, delay.Record{Offset: int64(at), Key: []byte{byte(at % 7)}, Value: make([]byte, size)})
@@ -112,6 +119,7 @@ func (m *model) step(f faults, refetch int) {
 	m.YieldMemory()
 	m.pass(refetch)
 	m.Requeue()
+	m.ChooseOrder(true)
 	m.RetryRejected()
 	m.Pop(m.now)
 	m.EachLane(func(l *Lane) {
@@ -146,6 +154,9 @@ func (m *model) check() {
 		missing += l.missing
 	}
 	require.Equal(m.t, m.Refetching(), missing)
+	for _, l := range m.due.lanes.byName {
+		require.True(m.t, 0 <= l.overdue.records && l.overdue.records <= l.pending)
+	}
 	require.Equal(m.t, due, len(entries)+keys)
 	require.Equal(m.t, len(m.records)-len(m.completed), m.index.Len()+due+len(m.awaitingDLQ.keys))
 	require.Equal(m.t, len(m.records)-len(m.completed), m.Offsets().Pending())
@@ -181,6 +192,9 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			m := newModel(t, 128<<10<<r.IntN(3))
 			m.priorityPasses = seed%3 != 2
+			if seed%2 == 1 {
+				m.allowLogOrder(1000 * (8 + r.Int64N(8)))
+			}
 			outcomes := []delay.Outcome{delay.Sent, delay.Sent, delay.Returned}
 			ordered := seed%4 != 0
 			if !ordered { // Other records overtake one that awaits the DLQ.

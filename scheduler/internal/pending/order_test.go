@@ -125,6 +125,9 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 			o := &overload{model: m, r: r, other: m.cfg.Budget.Open(), returns: seed%2 == 0, failed: map[byte]bool{}}
 			targets, grain := []string{"a", "b", "c"}[:1+r.IntN(3)], int64(10)<<r.IntN(8)
 			m.SetTime(r.Int64N(span), time.Second)
+			if seed%3 != 1 {
+				m.allowLogOrder(m.now)
+			}
 			m.KeepPayloadsUntil(r.Int64N(2 * span))
 			for turn := 0; len(m.completed) < records; turn++ {
 				require.Less(t, turn, 50_000, "no progress")
@@ -138,6 +141,7 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 				for range min(r.IntN(2)*r.IntN(300), records-len(m.records)) {
 					m.add(targets[r.IntN(len(targets))], r.Int64N(span)/grain*grain, r.IntN(2000))
 				}
+				m.ChooseOrder(r.IntN(20) == 0)
 				if r.IntN(5) > 0 { // The lease may have ended.
 					m.Pop(m.now)
 					m.EachLane(o.send)

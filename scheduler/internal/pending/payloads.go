@@ -51,7 +51,7 @@ func (s *Store) PinPayloads(pinned bool) { s.mem.pinned = pinned }
 func (b *backlog) each(visit func(bucket.Entry)) {
 	queues := [][]bucket.Entry{b.unplaced}
 	for _, l := range b.active {
-		queues = append(queues, l.ready.front, l.ready.rest[l.ready.head:], l.evicted.refetched, l.evicted.tail)
+		queues = append(queues, l.entries()...)
 		for _, slot := range l.evicted.prefetched.slots {
 			visit(bucket.Entry{Offset: slot.offset, Message: slot.message})
 		}

@@ -54,7 +54,7 @@ func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Want
 	s.yieldPool()
 	s.mem.account.SetDemand(s.demand() + s.due.drainingRecords())
 	due, ok := s.index.FarDue()
-	needed := ok && due-s.now <= s.prefetchLead(lead)
+	needed := ok && due-s.now <= s.prefetchLead(lead) && !s.indexHasLogOrder()
 	dst = s.due.prefetchEvicted(dst, needed && due > s.now)
 	if !needed {
 		return dst, Skipped

@@ -16,8 +16,8 @@ const (
 	fewRecords    = 16
 	// A lane gets priority for payloads of up to an eighth of the loan limit at a time, so that a slow one blocks little of it.
 	priorityDivisor = 8
-	// Only a payload of up to a sixteenth of the loan limit displaces others. In flight to slow targets, larger ones would use it up.
-	displacingDivisor = 16
+	// A payload above a sixteenth of the loan limit is large. It displaces no others: in flight to slow targets, a few would use it up.
+	largeDivisor = 16
 	// maxPriority is the most records in one priority pass, and how many may wait for it beyond the limit of the refetchSet.
 	maxPriority = 256
 	// A priority pass has to be short, so it reads at up to maxSeeks places. Offsets within seekDistance count as one place.
@@ -74,12 +74,15 @@ func (b *backlog) lend(l *Lane, offset, bytes int64) bool {
 	return true
 }
 
+func (b *backlog) hasLargeRecords(l *Lane) bool {
+	return l.recordCost() > b.mem.loans.limit/largeDivisor
+}
+
 // displaceable returns how much memory a lane may take from those that cannot send their payloads. Many slow lanes with little
 // due can use up all loans, because they look like healthy ones until the forwarder refuses their records.
 func (b *backlog) displaceable(by *Lane) (bytes int64) {
 	mayBeSlow := by.refusedSince != 0 || by.inFlight > 0
-	large := by.recordCost() > b.mem.loans.limit/displacingDivisor
-	if mayBeSlow || large || !b.mayEvictDue() {
+	if mayBeSlow || b.hasLargeRecords(by) || !b.mayEvictDue() {
 		return 0
 	}
 	return b.unsendable

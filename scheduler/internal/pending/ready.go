@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"cmp"
 	"slices"
 
 	"delay-scheduler/bucket"
@@ -20,18 +19,14 @@ const maxSpareEntries, maxBusyEntries = 4096, 4 * largeBacklog
 
 const entryBytes = 48 // the size of a bucket.Entry
 
-func compare(a, b bucket.Entry) int {
-	return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
-}
-
 func (q *readyQueue) len() int { return len(q.front) + len(q.rest) - q.head }
 
 func (q *readyQueue) push(e bucket.Entry) { q.rest = append(q.rest, e) }
 
-func (q *readyQueue) insert(entries []bucket.Entry) {
-	last := slices.MaxFunc(entries, compare)
+func (q *readyQueue) insert(entries []bucket.Entry, order sendOrder) {
+	last := slices.MaxFunc(entries, order.compare)
 	n := len(q.rest)
-	for n > q.head && compare(q.rest[n-1], last) > 0 {
+	for n > q.head && order.compare(q.rest[n-1], last) > 0 {
 		n--
 	}
 	q.front = slices.Concat(q.front, entries, q.rest[q.head:n])
@@ -41,7 +36,7 @@ func (q *readyQueue) insert(entries []bucket.Entry) {
 		q.rest = q.rest[:0]
 		q.head = 0
 	}
-	slices.SortFunc(q.front, compare)
+	slices.SortFunc(q.front, order.compare)
 }
 
 func (q *readyQueue) peek(n int) []bucket.Entry {

@@ -63,6 +63,25 @@ func (s *Store) Saturated() bool {
 	return m.account.Free() < share/2 && ready > share/overdraftDivisor
 }
 
+// AwaitedLarge returns the size of one awaited payload if all are large and need more than the partition's share, and otherwise 0.
+// room is the memory that such payloads can get in all partitions together.
+func (s *Store) AwaitedLarge() (bytes, room int64) {
+	var lendable int64
+	for _, l := range s.due.refetching.lanes {
+		if !s.due.hasLargeRecords(l) {
+			return 0, 0
+		}
+		bytes = max(bytes, l.recordCost())
+		if s.due.hasPriority(l) {
+			lendable = max(lendable, s.mem.loans.available(l.dueBytes()))
+		}
+	}
+	if bytes <= s.mem.account.Share()-s.mem.account.Used() {
+		return 0, 0
+	}
+	return bytes, s.mem.account.Free() + max(s.mem.oversizedLeft(), 0) + lendable
+}
+
 // RecordBytes estimates the size of a record.
 func (s *Store) RecordBytes() int64 { return s.mem.average }
 

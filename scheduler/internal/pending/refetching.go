@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -31,7 +30,7 @@ type refetchSet struct {
 	missing map[int64]missingPayload // by offset
 	ties    map[tie][]bucket.Entry   // records of one lane and due time, in offset order; the first of each slice lacks its payload
 	lanes   []*Lane                  // the lanes that have records in missing
-	evicted int                      // how many records in missing came from a lane's evictedQueue, in due order
+	evicted int                      // how many records in missing came from a lane's evictedQueue, in sending order
 	removed int                      // how many records have left the maps since those were made
 }
 
@@ -93,10 +92,9 @@ func (r *refetchSet) missingOf(lanes []*Lane) map[uint32][]bucket.Wanted {
 			byLane[m.lane] = append(wanted, bucket.Wanted{Due: m.due, Offset: offset, Lane: m.lane})
 		}
 	}
-	for _, wanted := range byLane {
-		slices.SortFunc(wanted, func(a, b bucket.Wanted) int {
-			return cmp.Or(cmp.Compare(a.Due, b.Due), cmp.Compare(a.Offset, b.Offset))
-		})
+	for _, l := range lanes {
+		rank := func(w bucket.Wanted) bucket.Key { return l.order.rank(bucket.Key{Due: w.Due, Offset: w.Offset}) }
+		slices.SortFunc(byLane[l.id], func(a, b bucket.Wanted) int { return compareKeys(rank(a), rank(b)) })
 	}
 	return byLane
 }
@@ -184,11 +182,11 @@ func (r *refetchSet) removeFrom(l *Lane, due int64, removed func(*bucket.Entry))
 	}
 }
 
-// firstByLane returns each lane's earliest waiting record, by lane id.
-func (r *refetchSet) firstByLane() map[uint32]bucket.Key {
+// firstByLane returns each lane's first waiting record, by lane id.
+func (r *refetchSet) firstByLane(lanes *laneTable) map[uint32]bucket.Key {
 	first := make(map[uint32]bucket.Key, len(r.lanes))
 	for at, tied := range r.ties {
-		if k, ok := first[at.lane]; !ok || tied[0].Key().Less(k) {
+		if k, ok := first[at.lane]; !ok || lanes.byID[at.lane].order.less(tied[0].Key(), k) {
 			first[at.lane] = tied[0].Key()
 		}
 	}
@@ -197,7 +195,7 @@ func (r *refetchSet) firstByLane() map[uint32]bucket.Key {
 
 func (r *refetchSet) hasBefore(l *Lane, k bucket.Key) bool {
 	for at, tied := range r.ties {
-		if at.lane == l.id && tied[0].Key().Less(k) {
+		if at.lane == l.id && l.order.less(tied[0].Key(), k) {
 			return true
 		}
 	}

@@ -1,6 +1,8 @@
 package pending
 
 import (
+	"math"
+
 	"delay-scheduler/bucket"
 	"delay-scheduler/scheduler/internal/admission"
 )
@@ -30,9 +32,10 @@ func (b *backlog) refill() {
 		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
 			b.evictTail(l, len(l.evicted.tail)) // These records are sent last, so free their memory for larger refetches.
 		}
+		reserves := paced || l.sendsInLogOrder()
 		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
 		b.request(l, keys)
-		if paced {
+		if reserves {
 			b.mem.reservePaced(min(len(keys), b.mem.pacedCapacity()))
 		}
 	}
@@ -60,21 +63,28 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 	}
 	switch {
 	case l.state() == admission.Paced:
-		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory. Each refetch may read the
-		// whole log, so wait until most records of the previous one are sent.
-		want := l.Admission.Prefetch(b.boot)
-		have := l.Waiting() - l.evicted.keys.Len() - len(l.evicted.tail)
-		fit := max(b.mem.pacedCapacity()/lanes, min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average)), 1)
-		if have > min(want, fit)/2 {
-			return 0
-		}
-		return min(n, want-have, fit)
+		// A rate-limited lane keeps its payloads for a long time, so refetch only as many as fit in memory.
+		return min(n, b.fittingRefill(l, lanes, l.Admission.Prefetch(b.boot)))
 	case l.refusedSince != 0: // The forwarder refuses this lane, so refetch only one record, to probe the target.
 		if l.Ready() > 0 || b.boot-l.probedAt < refusingAfter || b.refetching.hasBefore(l, bucket.Endless) {
 			return 0
 		}
 		l.probedAt = b.boot
 		return min(n, 1)
+	case l.sendsInLogOrder(): // A short pass reads no more for each record than a long one, and need not wait for memory.
+		return min(n, b.fittingRefill(l, lanes, math.MaxInt))
 	}
 	return n
+}
+
+// fittingRefill returns how many more payloads fit, up to a total of want. Each refetch may read the whole log, so it is 0 until most
+// records of the previous one are sent.
+func (b *backlog) fittingRefill(l *Lane, lanes, want int) int {
+	have := l.Waiting() - l.evicted.keys.Len() - len(l.evicted.tail)
+	least := min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average))
+	fit := max(b.mem.pacedCapacity()/lanes, least, 1)
+	if have > min(want, fit)/2 {
+		return 0
+	}
+	return min(want-have, fit)
 }

@@ -40,7 +40,7 @@ func (s *Store) SortLanes() {
 		}
 		return l.ready.peek(1)[0]
 	}
-	slices.SortFunc(s.due.active, func(a, b *Lane) int { return compare(first(a), first(b)) })
+	slices.SortFunc(s.due.active, func(a, b *Lane) int { return sendOrder{}.compare(first(a), first(b)) })
 }
 
 // Next returns up to n of a lane's first ready records. It discards cancelled ones and moves those
@@ -99,7 +99,7 @@ func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 		}
 		to := r.isolatedLane(l, parts[at])
 		r.offsets.Move(e.Offset, l.trackedDue(e.Due), l.hash, to.hash)
-		l.pending--
+		l.removePending(e.Due)
 		l.due--
 		to.addPending(len(e.Message))
 		to.due++
@@ -170,7 +170,7 @@ func (b *backlog) awaitsReturned(isolated *Lane) bool {
 		return false
 	}
 	end := bucket.Key{Due: l.returnedUpTo.Due, Offset: l.returnedUpTo.Offset + 1}
-	before := func(e bucket.Entry) bool { return e.Key().Less(end) }
+	before := func(e bucket.Entry) bool { return l.order.less(e.Key(), end) }
 	l.hasReturned = len(l.ready.front) > 0 && before(l.ready.front[0]) || l.evicted.keys.hasBefore(end) ||
 		slices.ContainsFunc(l.evicted.refetched, before) || b.refetching.hasBefore(l, end)
 	return l.hasReturned

@@ -72,14 +72,35 @@ func (s *Store) Stats() Stats {
 		if l.state() != admission.Unlimited {
 			st.KeptBack = addWaiting(st.KeptBack, l, l.Waiting())
 		}
-		if first := l.ready.peek(1); len(first) > 0 {
-			st.addOverdue(l.queued(), first[0].Due)
+		if due, ok := l.oldestQueued(); ok {
+			st.addOverdue(l.queued(), due)
 		}
 	}
 	for _, k := range s.awaitingDLQ.keys {
 		st.addOverdue(1, k.due)
 	}
 	return st
+}
+
+// oldestQueued returns the due time of the lane's oldest record that is ready, or in log order of any that is queued.
+func (l *Lane) oldestQueued() (due int64, ok bool) {
+	if !l.usesLogOrder() {
+		first := l.ready.peek(1)
+		if len(first) == 0 {
+			return 0, false
+		}
+		return first[0].Due, true
+	}
+	due = math.MaxInt64
+	if l.evicted.keys.Len() > 0 {
+		due = l.evicted.keys.oldestDue()
+	}
+	for _, entries := range l.entries() {
+		for i := range entries {
+			due = min(due, entries[i].Due)
+		}
+	}
+	return due, l.queued() > 0
 }
 
 // Idle returns the time until the store has something new to send, or limit if that is shorter.

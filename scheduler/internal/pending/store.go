@@ -39,6 +39,7 @@ type Config struct {
 	Refetching *atomic.Int64 // the due records that wait for a refetch, in all stores that share the Budget
 	Loans      *Loans        // of all those stores
 	DLQ        string
+	AssignedAt int64 // when the partition was assigned, in epoch ms
 	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
 	// NewLane is called for each new lane, to configure it. It may set the lane's Admission, Excuser and Partitioner fields.
 	NewLane func(*Lane)
@@ -61,6 +62,7 @@ type Store struct {
 	awaitingDLQ dlqQueue
 	names       nameIndex
 	pauses      pauses
+	overdue     overdueLanes
 	evictor     evictor
 	router      router
 	expiry      expiry
@@ -78,15 +80,20 @@ type Store struct {
 // New returns an empty store that records its progress in offsets.
 func New(cfg Config, offsets *offset.Tracker) *Store {
 	mem := newMemory(cfg.Budget, cfg.IndexBytes, cfg.Loans)
-	s := &Store{
-		cfg: cfg, offsets: offsets, mem: mem, index: bucket.New(), due: newBacklog(cfg, mem),
-		deleted: map[int64]struct{}{},
-	}
+	s := &Store{cfg: cfg, offsets: offsets, mem: mem, index: bucket.New(), deleted: map[int64]struct{}{}}
+	s.due = newBacklog(cfg, mem, s.configure)
 	s.due.mayEvictDue = s.mayEvictDue
 	s.pauses = pauses{index: s.index, due: &s.due, offsets: offsets}
 	s.evictor = evictor{mem: mem, index: s.index, due: &s.due, payloadsUntil: math.MaxInt64}
 	s.router = router{due: &s.due, offsets: offsets}
 	return s
+}
+
+func (s *Store) configure(l *Lane) {
+	s.cfg.NewLane(l)
+	if s.mayUseLogOrder(l) {
+		l.overdue.before = s.cfg.AssignedAt
+	}
 }
 
 // Reset closes the store and returns an empty one for the same log. Nothing may be in flight.
@@ -154,9 +161,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	}
 	l.expectDue(due)
 	l.addPending(PayloadSize(rec))
-	if due <= s.now {
-		l.throughput.countRead()
-	}
+	s.overdue.add(l, due)
 	s.expiry.seen = s.expiry.seen || req.Expires > 0
 	s.hours.add(due, 1)
 	if req.Conflict == nil { // Otherwise the record will not need its target's metadata.
@@ -173,7 +178,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 		}
 		m := delay.Pack(rec, req, ref)
 		switch {
-		case s.evictor.allocate(s.mem.cost(len(m)), due):
+		case s.evictor.allocate(s.mem.cost(len(m)), l.order.neededAt(due)):
 			e.Message = m
 		case s.index.Defer(e): // No record with a payload is due later, so index this one without its payload.
 			return true
@@ -202,7 +207,11 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 // due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
-	if limit := s.due.popLimit(until, s.offsets.IsExact()); limit > 0 {
+	limit := Chunk
+	if !s.indexHasLogOrder() {
+		limit = s.due.popLimit(until, s.offsets.IsExact())
+	}
+	if limit > 0 {
 		more = s.popChunk(s.roundDown(until), limit) == limit
 	}
 	s.due.requeue()
@@ -226,11 +235,15 @@ func (s *Store) popChunk(until int64, limit int) int {
 	if far > 0 {
 		s.mem.chargeEntries(far)
 	}
+	s.sortPopped(popped)
 	for _, e := range popped {
 		s.popped = max(s.popped, e.Due)
 		s.hours.add(e.Due, -1)
 		l := s.Lane(e.Lane)
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
+		if l.due == 0 {
+			l.delivery.resume(s.due.boot)
+		}
 		l.due++
 		if s.discardDue(e) {
 			continue
@@ -261,7 +274,7 @@ func (s *Store) Finish(e bucket.Entry, o delay.Outcome) {
 	l.inFlight--
 	switch o {
 	case delay.Sent:
-		l.throughput.countDelivered(s.due.boot)
+		l.delivery.count(s.due.boot)
 		s.complete(e, Delivered)
 	case delay.DeadLettered:
 		s.awaitingDLQ.retryAt = 0
@@ -303,9 +316,8 @@ func (s *Store) complete(e bucket.Entry, why Reason) {
 func (s *Store) remove(l *Lane, k bucket.Key) {
 	s.cfg.Cache.Remove(k)
 	s.entries--
-	l.pending--
+	l.removePending(k.Due)
 	if l.due == 0 {
-		l.throughput = throughput{}
 		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))
 	}
 	s.due.lanes.removeIfEmpty(l)

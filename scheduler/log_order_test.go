@@ -1,0 +1,245 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/internal/testing/testseed"
+	"delay-scheduler/retry"
+)
+
+const (
+	scatteredRecords = 3000 // about eight times the budget of withStoppedScheduler
+	scatteredOver    = time.Minute
+)
+
+// withStoppedScheduler runs a test after a scheduler with a small budget has committed and stopped.
+func withStoppedScheduler(t *testing.T, exactlyOnce bool, f func(t *testing.T, w *harness)) {
+	t.Helper()
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		w.in2003()
+		w.exactlyOnce = exactlyOnce
+		w.limit = 512 << 10
+		w.topic.fetchSize = 50
+		w.topic.fetchTime = time.Millisecond
+		w.start()
+		w.after(5 * time.Second)
+		w.stopCleanly()
+		f(t, w)
+	})
+}
+
+// addNamedBacklog appends records with scattered due times, many of them equal, and waits until all are overdue. Their names
+// keep them from being sent before all are read. It returns their due times.
+func (w *harness) addNamedBacklog() (dues []int64) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range scatteredRecords {
+		wait := time.Duration(r.Int64N(int64(scatteredOver))).Truncate(100 * time.Millisecond)
+		w.topic.putLarge(1200, append(delayHeaders("a", wait), header("delay-name", strconv.Itoa(i)))...)
+		dues = append(dues, time.Now().Add(wait).UnixMilli())
+	}
+	w.after(scatteredOver + time.Second)
+	return dues
+}
+
+// logReads returns how often the refetches have covered the log. The number of passes would depend on the order in which the
+// lanes finish, because the last ones get short priority passes.
+func (f *fakeTopic) logReads() float64 {
+	var covered int64
+	for _, r := range slices.Concat(f.recalls()...) {
+		covered += r.Below - r.From
+	}
+	return float64(covered) / float64(f.logEnd())
+}
+
+// overtaken returns the part of the sent records that followed one that was due over half of scatteredOver later.
+func (w *harness) overtaken() float64 {
+	all := w.out.all()
+	n := 0
+	latest := int64(0)
+	for _, s := range all[len(all)/4:] { // The first ones leave as they are read.
+		latest = max(latest, s.due)
+		if latest-s.due > scatteredOver.Milliseconds()/2 {
+			n++
+		}
+	}
+	return float64(n) / float64(len(all))
+}
+
+func TestScatteredOverdueBacklogIsRefetchedOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		exactlyOnce bool
+		limit       Limit
+	}{"at-least-once": {}, "exactly-once": {exactlyOnce: true}, "limited": {limit: Limit{Rate: 500}}} {
+		t.Run(name, func(t *testing.T) {
+			withStoppedScheduler(t, c.exactlyOnce, func(t *testing.T, w *harness) {
+				w.limits().set("a", c.limit)
+				dues := w.addNamedBacklog()
+				later := w.topic.add("a", 500*time.Millisecond)
+				w.start()
+				w.after(time.Minute)
+				w.once(scatteredRecords + 1)
+				w.requireTiesInOrder()
+				require.Less(t, w.topic.logReads(), 1.2)
+				all := w.out.all()
+				require.Equal(t, later, all[scatteredRecords].offset, "a record that fell due after the start has overtaken the backlog")
+				for _, s := range all[:scatteredRecords] {
+					require.Equal(t, dues[s.offset], s.due)
+				}
+			})
+		})
+	}
+}
+
+// loadingFakeLimiter knows its pauses only once it is loaded.
+type loadingFakeLimiter struct {
+	*fakeLimiter
+
+	loaded atomic.Bool
+}
+
+func (l *loadingFakeLimiter) KnowsPauses() bool { return l.loaded.Load() }
+
+func (l *loadingFakeLimiter) Paused(target string) bool {
+	return l.loaded.Load() && l.fakeLimiter.Paused(target)
+}
+
+func TestSomeOverdueBacklogsKeepDueOrder(t *testing.T) {
+	for name, start := range map[string]func(*harness){
+		"payload cache": func(w *harness) {
+			w.useCache(16<<20, 256<<10)
+			w.start()
+		},
+		"no progress topic": func(w *harness) {
+			w.progress.allow(false)
+			w.start()
+		},
+		"circuit breaker": func(w *harness) {
+			guard, err := retry.NewBreaker(retry.Rules{Share: 0.5, Samples: 10, Window: time.Minute})
+			require.NoError(w.t, err)
+			w.source.Guard = guard
+			w.start()
+		},
+		"paused": func(w *harness) {
+			limits := &loadingFakeLimiter{fakeLimiter: w.limits()}
+			w.limiter = limits
+			limits.set("a", Limit{Paused: true})
+			w.start()
+			w.after(5 * time.Second)
+			limits.loaded.Store(true)
+			w.after(5 * time.Second)
+			limits.set("a", Limit{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+				w.addNamedBacklog()
+				start(w)
+				w.after(5 * time.Minute)
+				w.once(scatteredRecords)
+				require.Less(t, w.overtaken(), 0.05, "in log order, it is over a third")
+			})
+		})
+	}
+}
+
+func TestOverdueBacklogThatFitsKeepsDueOrder(t *testing.T) {
+	slow(t)
+	withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+		const records, readyAtOnce = 15_000, 10_000
+		w.limit = 16 << 20
+		w.topic.addNamed("first", "a", 0)
+		w.scatter(records, time.Second, scatteredOver)
+		w.after(scatteredOver + time.Second)
+		w.start()
+		w.after(time.Minute)
+		w.once(records + 1)
+		require.True(t, slices.IsSortedFunc(w.out.all()[readyAtOnce:], func(a, b sent) int { return cmp.Compare(a.due, b.due) }))
+	})
+}
+
+func TestBacklogInLogOrderReportsItsOldestRecord(t *testing.T) {
+	withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+		w.out.capacity = 10
+		w.out.slow["a"] = 100 * time.Millisecond
+		w.addNamedBacklog()
+		oldest := time.Now().Add(-time.Hour).UnixMilli()
+		w.topic.addOld("a", time.Hour, 0)
+		w.start()
+		w.after(10 * time.Second)
+		st := w.status()
+		require.Equal(t, oldest, st.OldestOverdue)
+		require.InDelta(t, st.Pending, st.Overdue, 10)
+		f := w.forecast()
+		require.Equal(t, f.Pending, f.Due)
+		w.after(time.Minute)
+		w.once(scatteredRecords + 1)
+	})
+}
+
+func TestRecordsInLogOrderExpireByTheirOwnDueTimes(t *testing.T) {
+	withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+		w.rules.MaxLateness = scatteredOver / 2
+		dues := w.addNamedBacklog()
+		expired := 0
+		w.out.arrive = func(target string, e bucket.Entry) {
+			late := time.Since(time.UnixMilli(dues[e.Offset]))
+			if target == "dlq" {
+				expired++
+			}
+			if (late-w.rules.MaxLateness).Abs() > time.Second && (target == "dlq") != (late > w.rules.MaxLateness) {
+				t.Errorf("offset %d went to %s %v late", e.Offset, target, late)
+			}
+		}
+		w.start()
+		w.after(time.Minute)
+		w.once(scatteredRecords)
+		require.InDelta(t, scatteredRecords/2, expired, scatteredRecords/8)
+	})
+}
+
+func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
+	slow(t)
+	for seed := range testseed.Range(t, *seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 3))
+			withStoppedScheduler(t, seed%2 == 1, func(t *testing.T, w *harness) {
+				limits := w.limits()
+				w.out.capacity = 10 << r.IntN(4)
+				w.out.slow["a"] = 50 * time.Millisecond
+				w.addNamedBacklog()
+				cancelled := r.Perm(scatteredRecords)[:r.IntN(scatteredRecords/2)]
+				for _, i := range cancelled {
+					w.topic.cancel(strconv.Itoa(i))
+				}
+				w.start()
+				later := 0
+				for range 20 {
+					w.after(time.Duration(r.Int64N(int64(time.Second))))
+					limits.set("a", oneOf(r, Limit{}, Limit{}, Limit{Rate: 200}, Limit{Paused: true}))
+					w.out.set(func() { w.out.refuse["a"] = r.IntN(5) == 0 })
+					w.topic.add(oneOf(r, "a", "b"), time.Duration(r.Int64N(int64(time.Second))))
+					later++
+					if r.IntN(5) == 0 {
+						w.restart(r.IntN(2) == 0)
+					}
+				}
+				limits.set("a", Limit{})
+				w.out.set(func() { w.out.refuse["a"] = false })
+				w.after(5 * time.Minute)
+				w.once(scatteredRecords - len(cancelled) + later)
+				w.requireTiesInOrder()
+				require.False(t, slices.ContainsFunc(w.out.offsets(), func(o int64) bool { return slices.Contains(cancelled, int(o)) }))
+			})
+		})
+	}
+}
