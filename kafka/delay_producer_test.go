@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -31,21 +32,35 @@ type delayFixture struct {
 	network kfake.VirtualNetwork
 	down    atomic.Bool // dials and writes fail
 	deaf    atomic.Bool // responses are lost
+	// requestLimit, unless it is 0, is the size above which a request closes its connection, after closeDelay.
+	// cutOff is the last such request.
+	requestLimit atomic.Int64
+	closeDelay   atomic.Int64
+	cutOff       atomic.Pointer[[]byte]
 }
 
 type faultyConn struct {
 	net.Conn
-	f *delayFixture
+	f       *delayFixture
+	closing atomic.Bool // the broker reads no more requests
 }
 
-func (c faultyConn) Write(b []byte) (int, error) {
+func (c *faultyConn) Write(b []byte) (int, error) {
 	if c.f.down.Load() {
 		return 0, syscall.EPIPE
+	}
+	if limit := c.f.requestLimit.Load(); limit > 0 && int64(len(b)) > limit {
+		c.f.cutOff.Store(new(bytes.Clone(b)))
+		c.closing.Store(true)
+		time.AfterFunc(time.Duration(c.f.closeDelay.Load())+time.Nanosecond, func() { c.Close() })
+	}
+	if c.closing.Load() {
+		return len(b), nil
 	}
 	return c.Conn.Write(b)
 }
 
-func (c faultyConn) Read(b []byte) (int, error) {
+func (c *faultyConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.f.deaf.Load() {
 		return 0, syscall.ECONNRESET
@@ -58,7 +73,7 @@ func (f *delayFixture) Dial(network, address string) (net.Conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	conn, err := f.network.DialContext(context.Background(), network, address)
-	return faultyConn{conn, f}, err
+	return &faultyConn{Conn: conn, f: f}, err
 }
 
 // withDelayProducer runs a test with a producer that was started while its broker was down.
@@ -84,9 +99,29 @@ func (f *delayFixture) connect() {
 }
 
 func (f *delayFixture) send(value string, timeout time.Duration) error {
+	return f.sendTo("orders", Delayed{Value: []byte(value)}, timeout)
+}
+
+func (f *delayFixture) sendTo(target string, d Delayed, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(f.t.Context(), timeout)
 	defer cancel()
-	return f.SendAfter(ctx, "orders", time.Hour, Delayed{Value: []byte(value)})
+	return f.SendAfter(ctx, target, time.Hour, d)
+}
+
+// read returns the records of orders-delay.
+func (f *delayFixture) read() []*kgo.Record {
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.broker.ListenAddrs()...), kgo.Dialer(f.network.DialContext), kgo.ConsumeTopics("orders-delay"))
+	require.NoError(f.t, err)
+	defer client.Close()
+	var end int64
+	for _, p := range f.broker.PartitionInfos("orders-delay") {
+		end += p.HighWatermark
+	}
+	var records []*kgo.Record
+	for int64(len(records)) < end {
+		records = append(records, client.PollFetches(f.t.Context()).Records()...)
+	}
+	return records
 }
 
 // written ends all faults, and returns the values that precede one more record.
@@ -94,10 +129,7 @@ func (f *delayFixture) written() (values []string) {
 	f.down.Store(false)
 	f.deaf.Store(false)
 	require.NoError(f.t, f.send("last", time.Minute))
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.broker.ListenAddrs()...), kgo.Dialer(f.network.DialContext), kgo.ConsumeTopics("orders-delay"))
-	require.NoError(f.t, err)
-	defer client.Close()
-	for _, r := range client.PollFetches(f.t.Context()).Records() {
+	for _, r := range f.read() {
 		values = append(values, string(r.Value))
 	}
 	require.Equal(f.t, "last", values[len(values)-1])

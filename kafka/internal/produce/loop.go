@@ -175,18 +175,7 @@ func (l *eventLoop) abandon(now time.Time) {
 	for _, t := range l.topics.byName {
 		l.acks.failUnassigned(t, refused)
 		for _, p := range t.parts {
-			for b := p.pop(); b != nil; b = p.pop() {
-				switch {
-				case b.written:
-					l.acks.complete(b, nil, false)
-				case b.rejected != nil:
-					l.acks.complete(b, b.rejected, false)
-				case b.unwritten():
-					l.acks.complete(b, refused, false)
-				default:
-					l.acks.complete(b, unanswered, true)
-				}
-			}
+			l.partitions.dropBatches(p, refused, unanswered)
 		}
 	}
 }

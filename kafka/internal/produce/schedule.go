@@ -254,10 +254,33 @@ func (ps *partitionScheduler) failAll(p *partitionState, err *forward.Error, now
 			ps.acks.complete(b, err, false)
 		}
 	}
+	ps.clearFailure(p)
+	ps.startFailFast(p, n, err, now)
+}
+
+// dropBatches reports all of a partition's batches at once, even those in flight. It leaves a gap in the sequence numbers.
+func (ps *partitionScheduler) dropBatches(p *partitionState, unwritten, uncertain *forward.Error) {
+	for b := p.pop(); b != nil; b = p.pop() {
+		switch {
+		case b.written:
+			ps.acks.complete(b, nil, false)
+		case b.rejected != nil:
+			ps.acks.complete(b, b.rejected, false)
+		case b.unwritten():
+			ps.acks.complete(b, unwritten, false)
+		default:
+			ps.acks.complete(b, uncertain, true)
+		}
+	}
+	ps.clearFailure(p)
+}
+
+// clearFailure forgets why a partition could not send, once the batches concerned are gone.
+func (ps *partitionScheduler) clearFailure(p *partitionState) {
 	delete(ps.blocked, p)
 	p.ready = false
+	p.deferred = nil
 	p.failure = failure{}
-	ps.startFailFast(p, n, err, now)
 }
 
 // failUnsent fails a partition's batches that were never sent, and that wait behind a batch whose outcome is unknown. If they

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
@@ -57,10 +58,10 @@ func NewSync(o Options, log *zap.Logger) (*SyncProducer, error) {
 	return &SyncProducer{producer: p, ended: map[call]bool{}}, nil
 }
 
-// Send writes a record, and retries transient failures until ctx ends. The record's bytes must never change.
+// Send writes a record, and retries temporary failures until ctx ends. The record's bytes must never change.
 // Unless the error wraps ErrUncertain, the record is not written and never will be.
 func (s *SyncProducer) Send(ctx context.Context, rec delay.Outgoing) error {
-	failure := errNotSent
+	failure := &forward.Error{Class: forward.Transient, Err: errNotSent}
 	for ctx.Err() == nil {
 		ack := s.attempt(ctx, rec)
 		switch {
@@ -68,13 +69,23 @@ func (s *SyncProducer) Send(ctx context.Context, rec delay.Outgoing) error {
 			return fmt.Errorf("%w: %w", ErrUncertain, withContextError(ctx, ack.Err))
 		case ack.Err == nil:
 			return nil
-		case ack.Err.Class != forward.Transient, errors.Is(ack.Err, ErrClosed):
-			return notWritten(explainRefusal(rec.Topic, ack.Err))
+		case !s.isTemporary(rec.Topic, ack.Err):
+			return notWritten(withContextError(ctx, explainFailure(rec.Topic, ack.Err)))
 		}
 		failure = ack.Err
 		wait.Sleep(ctx, resendPause)
 	}
-	return notWritten(withContextError(ctx, failure))
+	return notWritten(withContextError(ctx, explainFailure(rec.Topic, failure)))
+}
+
+// isTemporary reports whether a call should wait for a failure to end. A topic that has existed may only seem to be missing:
+// a broker with ZooKeeper answers before it has learned of its topics.
+func (s *SyncProducer) isTemporary(topic string, err *forward.Error) bool {
+	if errors.Is(err, sarama.ErrUnknownTopicOrPartition) {
+		_, seen := s.producer.loop.topics.seen.Load(topic)
+		return seen
+	}
+	return err.Class == forward.Transient && !errors.Is(err, ErrClosed)
 }
 
 // attempt produces a record once. When ctx ends, it waits only for the event loop, which never waits for a broker.
@@ -117,11 +128,12 @@ func withContextError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-func explainRefusal(topic string, err *forward.Error) error {
-	switch err.Class {
-	case forward.UnknownTopic:
+// explainFailure returns the error of an unwritten record as package kafka documents it.
+func explainFailure(topic string, err *forward.Error) error {
+	switch {
+	case err.Class == forward.UnknownTopic, errors.Is(err, sarama.ErrUnknownTopicOrPartition):
 		return fmt.Errorf("%w: create it with scheduler topics create", connection.ErrUnknownTopic)
-	case forward.NotAuthorized:
+	case err.Class == forward.NotAuthorized:
 		return acl.Name(connection.WrapForbidden(err), acl.Write, acl.Topic, topic)
 	default:
 		return err

@@ -1,7 +1,9 @@
 package produce
 
 import (
+	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +39,8 @@ type topicTable struct {
 	byName    map[string]*topicState
 	waiting   map[*topicState]struct{}        // topics that wait for metadata
 	throttled atomic.Pointer[map[string]bool] // read by Producer.Throttled on other goroutines
+	// seen has the names of the topics that have existed, even if their state was dropped. Only a SyncProducer keeps and reads it.
+	seen sync.Map
 }
 
 func (tt *topicTable) get(name string, now time.Time) *topicState {
@@ -55,7 +59,7 @@ func (tt *topicTable) add(name string, records []delay.Outgoing, ms int64, now t
 	switch {
 	case t.failFast.active(now):
 		tt.acks.ack(records, t.failFast.err, false)
-	case t.count == 0:
+	case t.count == 0, tt.synchronous && t.absent.responses > 0: // A missing topic may return with other partitions.
 		if len(t.unassigned) == 0 {
 			t.unassignedSince = now
 		}
@@ -127,8 +131,11 @@ func (tt *topicTable) handleTopic(t *topicState, v *topicMetadata, now time.Time
 	switch class := classify(v.err).class; {
 	case v.err == nil:
 		t.refreshedAt = now
-		t.absent = absence{}
 		tt.updatePartitions(t, v, now)
+		t.absent = absence{}
+		if tt.synchronous {
+			tt.seen.Store(t.name, true)
+		}
 		tt.assignWaiting(t, now)
 	case class == forward.UnknownTopic:
 		tt.handleAbsent(t, v.writeError(), now)
@@ -141,20 +148,24 @@ func (tt *topicTable) handleTopic(t *topicState, v *topicMetadata, now time.Time
 
 // handleAbsent handles a metadata response that lacks a topic. Once a second response lacks it too, the topic's unwritten
 // records fail. Batches that may have been written fail only after the retry timeout (Options.Patience). By then the topic
-// counts as deleted, so it no longer matters whether they were written.
+// counts as deleted, so it no longer matters whether they were written. A SyncProducer keeps those batches: its caller would
+// repeat a record that is in the log if the topic was only hidden, as by a broker that has just started.
 func (tt *topicTable) handleAbsent(t *topicState, err *forward.Error, now time.Time) {
 	if t.absent.responses == 0 {
 		t.absent.since = now
 	}
 	t.absent.responses++
 	t.absent.err = err
+	if tt.synchronous {
+		t.lookupErr = err
+	}
 	tt.waiting[t] = struct{}{}
 	since := now.Sub(t.absent.since)
 	if t.absent.responses < 2 || since < absentConfirm {
 		return
 	}
 	for _, p := range t.parts {
-		p.gone = since >= tt.opts.Patience
+		p.gone = since >= tt.opts.Patience && !tt.synchronous
 		tt.partitions.setLeader(p, nil, now)
 	}
 	tt.failTopic(t, err, now)
@@ -208,6 +219,11 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	if v.id == t.id && v.id != (sarama.Uuid{}) {
 		count = max(count, t.count) // A topic never loses partitions, so a lower count is stale.
 	}
+	// Without topic ids, a topic that was missing or has shrunk is the only sign of a recreation.
+	replaced := recreated || t.absent.responses > 0 || count < t.count
+	if tt.synchronous && replaced && count != t.count {
+		tt.failMisplaced(t)
+	}
 	t.id = v.id
 	t.count = count
 	t.sticky = nil
@@ -233,6 +249,22 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 			p.unwritable = pv.unwritable
 			tt.partitions.setLeader(p, tt.brokers.nodes[pv.leader], now)
 		}
+	}
+}
+
+// failMisplaced ends the batches of a topic that has returned with another number of partitions. Their keys were hashed with
+// the old number, so cancels would miss them. Calls produce the unwritten records again. The others are reported as uncertain.
+func (tt *topicTable) failMisplaced(t *topicState) {
+	err := &forward.Error{Class: forward.Transient, Err: errors.New("the topic has returned with another number of partitions")}
+	var unanswered []*partitionState
+	for _, p := range t.parts {
+		if len(p.window) > 0 {
+			unanswered = append(unanswered, p)
+		}
+		tt.partitions.dropBatches(p, err, err)
+	}
+	for _, p := range unanswered {
+		tt.sequencer.resetIdentity(p, true)
 	}
 }
 
