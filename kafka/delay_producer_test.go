@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -223,6 +224,33 @@ func TestDelayProducerNamesMissingACLAndRecoversAtOnce(t *testing.T) {
 		require.ErrorContains(t, err, "Write")
 		require.Equal(t, []string{"first"}, f.written())
 	})
+}
+
+// Kafka refuses a producer id to a login that may write no topic.
+func TestDelayProducerReportsRefusedProducerIDAtOnce(t *testing.T) {
+	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+		grant := f.refuse("", kerr.ClusterAuthorizationFailed, kmsg.InitProducerID)
+		f.down.Store(false)
+		for range 2 {
+			requireNotWritten(t, f.send("refused", 2*time.Second), ErrForbidden)
+		}
+		grant()
+		time.Sleep(time.Second)
+		require.Empty(t, f.written())
+	})
+}
+
+func TestDelayProducerReportsLoginThatMayWriteNowhere(t *testing.T) {
+	c := testkafka.Start(t, testkafka.WithACLs())
+	c.CreateTopic("orders-delay", 1, nil)
+	c.Grant(testkafka.Access{User: testkafka.Anonymous, Topic: "orders-delay", Operation: kadm.OpDescribe})
+	p, err := NewDelayProducer(Options{Brokers: c.Addrs()}, nil)
+	require.NoError(t, err)
+	defer p.Close(t.Context())
+	requireNotWritten(t, p.SendAfter(t.Context(), "orders", time.Hour, Delayed{}), ErrForbidden)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	requireNotWritten(t, p.SendAfter(ctx, "orders", time.Hour, Delayed{}), ErrForbidden)
 }
 
 func TestDelayProducerReportsMissingTopicAndOversizedRecord(t *testing.T) {
