@@ -212,6 +212,7 @@ func (bt *brokerTable) handleResponse(r *request, a response, now time.Time) {
 	c.lastResponse = now
 	c.lastUse = now
 	if a.isTransport() {
+		noteClose(r, a, now)
 		bt.handleConnError(c, a.err, now)
 	}
 	if a.resp != nil && a.resp.ThrottleTime > 0 && now.Add(a.resp.ThrottleTime).After(c.node.throttledUntil) {

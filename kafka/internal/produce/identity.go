@@ -84,6 +84,23 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	p.established = false
 }
 
+// fence restarts a partition at sequence 0 under a higher epoch of its producer id, unless a batch is in doubt. The broker then
+// rejects a delayed request with an abandoned batch, which a new id would let land behind later records.
+func (sq *sequencer) fence(p *partitionState) {
+	if sq.inDoubt() {
+		return
+	}
+	p.needsFence = false
+	bumped, ok := p.id.next()
+	if !ok || sq.identity.generation != 0 && sq.identity.id == p.id.id {
+		sq.resetIdentity(p, true)
+		return
+	}
+	p.id = bumped // Other partitions have moved on to a new id.
+	p.next = 0
+	p.established = false
+}
+
 // inDoubt reports whether any batch's outcome is unknown, in which case the producer epoch must not be bumped.
 // Some brokers keep one epoch for all partitions, so after a bump they would reject that batch's retry. Resending the batch under
 // the new epoch instead would bypass deduplication, and could write it twice.

@@ -62,7 +62,8 @@ func (o Options) validate() error {
 		errs = append(errs, fmt.Errorf("batch limits of %d bytes and %d records are negative", o.MaxBatchBytes, o.MaxBatchRecords))
 	}
 	if o.MaxRequestBytes != 0 && o.MaxRequestBytes < minRequestLimit {
-		errs = append(errs, fmt.Errorf("request limit of %d bytes is below %d: check forward.max_request_size", o.MaxRequestBytes, minRequestLimit))
+		errs = append(errs, fmt.Errorf("request limit of %d bytes is below %d: check forward.max_request_size (Options.MaxRequestBytes in Go)",
+			o.MaxRequestBytes, minRequestLimit))
 	}
 	if durations := []time.Duration{o.Linger, o.RequestTimeout, o.Patience, o.SlowAfter}; slices.Min(durations) < 0 {
 		errs = append(errs, fmt.Errorf("a duration of the producer is negative: %v", slices.Min(durations)))

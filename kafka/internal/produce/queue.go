@@ -74,6 +74,7 @@ type partitionState struct {
 	hint   int      // record count of the previous batch, used to preallocate the next
 
 	id            identity        // the producer id and epoch that the partition writes under
+	needsFence    bool            // a batch was abandoned, so the next one needs a higher epoch; see sequencer.fence
 	next          int32           // sequence number of the next record
 	established   bool            // the broker recently accepted a batch with this producer id, so pipelining is safe
 	establishedAt time.Time       // time of the last successful write
@@ -120,6 +121,7 @@ type batch struct {
 	// fallback is 0 if the batch uses the configured codec. While a too-large record is retried with stronger compression, the
 	// codec is fallbackCodecs[fallback-1].
 	fallback int
+	large    largeRecord
 
 	id        identity
 	seq       int32

@@ -208,6 +208,7 @@ func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *forward.Erro
 func (ps *partitionScheduler) subBatch(b *batch, records []delay.Outgoing, refused *forward.Error) *batch {
 	n := newBatch(b.part, b.first)
 	n.stampMS = b.stampMS
+	n.large = b.large
 	n.rejected = refused
 	for i := range records {
 		n.add(&records[i], recordSize(&records[i]), b.floorMS)

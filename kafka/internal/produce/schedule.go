@@ -43,6 +43,7 @@ func (ps *partitionScheduler) scheduleDirty(now time.Time) {
 func (ps *partitionScheduler) retryBlocked(now time.Time) {
 	ps.nextScan = now.Add(scanEvery)
 	for p := range ps.blocked {
+		ps.abandonOversized(p)
 		if !ps.expireBlocked(p, now) {
 			ps.schedule(p, now)
 		}
@@ -85,6 +86,9 @@ func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
 		delete(ps.blocked, p)
 		ps.coalesce(p)
 		return
+	}
+	if p.needsFence {
+		ps.sequencer.fence(p)
 	}
 	if class, err := ps.blockedBy(p, b, now); err != nil {
 		if !inFlight { // If a batch is in flight, its response will schedule the partition again.
@@ -153,6 +157,8 @@ func (ps *partitionScheduler) blockedBy(p *partitionState, b *batch, now time.Ti
 		return forward.UnknownTopic, p.topic.absent.err.Err
 	case p.node == nil:
 		return forward.Transient, cmp.Or(p.unwritable, connection.ErrNoLeader)
+	case p.needsFence:
+		return forward.Transient, errAwaitsEpoch
 	case now.Before(p.failure.retryAt):
 		return p.failure.class, p.failure.err
 	case ps.transaction != nil && p.addedIn != ps.transaction.number:
@@ -230,7 +236,7 @@ func (ps *partitionScheduler) warnInDoubt(p *partitionState) {
 		p.failure.logged = true
 		ps.log.Warn("produce outcome unknown: retrying the batch until the broker accepts or rejects it",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-			zap.Int("records", len(b.records)), zap.Error(p.failure.err))
+			zap.Int("records", len(b.records)), zap.Error(p.failure.err), sizeHint(b))
 	}
 }
 
@@ -374,6 +380,9 @@ func (ps *partitionScheduler) appendRecord(p *partitionState, r *delay.Outgoing,
 	}
 	p.open.add(r, size, ms)
 	ps.acks.bytes += size
+	if ps.synchronous && size > largeBytes {
+		p.open.large.size = size // It is above the limit of a batch, and therefore alone.
+	}
 	if impossible {
 		p.open.rejected = partitionError(p, forward.TooLarge,
 			fmt.Errorf("a record of %d bytes does not fit into a request: %w", size, sarama.ErrMessageSizeTooLarge))

@@ -135,6 +135,8 @@ func explainFailure(topic string, err *forward.Error) error {
 		return fmt.Errorf("%w: create it with scheduler topics create", connection.ErrUnknownTopic)
 	case err.Class == forward.NotAuthorized:
 		return acl.Name(connection.WrapForbidden(err), acl.Write, acl.Topic, topic)
+	case errors.As(err, new(requestSizeError)):
+		return fmt.Errorf("%w, which is Options.MaxRequestBytes in Go", err)
 	default:
 		return err
 	}

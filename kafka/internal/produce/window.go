@@ -80,7 +80,7 @@ func (p *partitionState) nextBatch() *batch {
 // mayPipeline reports whether the partition may send a batch while earlier ones are in flight. To keep them in order, the broker
 // must already know the producer id, and all batches must use the broker's main connection.
 func (p *partitionState) mayPipeline() bool {
-	return p.established && p.node != nil && p.conn == p.node.fast && !p.node.isolated(p)
+	return p.established && p.node != nil && p.conn == p.node.fast && !p.node.isolated(p) && !p.endsInLargeRecord()
 }
 
 // resendFrom marks b and the batches after it for resending. Their earlier sends, if still in flight, may yet succeed.

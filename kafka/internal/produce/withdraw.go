@@ -52,6 +52,7 @@ func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *forwar
 		switch {
 		case !calls[c]:
 		case b.tries > 0:
+			b.large.callEnded = true
 			c.answer(forward.Ack{Err: err, Uncertain: true})
 		default:
 			b.headers -= len(r.Headers)
@@ -82,10 +83,10 @@ func (l *eventLoop) failWithdrawn(records []delay.Outgoing, calls map[call]bool,
 	return kept
 }
 
-// waitReason returns why the partition's records are not acknowledged yet.
+// waitReason returns why a busy partition's records are not acknowledged yet.
 func (p *partitionState) waitReason() error {
 	if p.node != nil && p.node.dialErr != nil {
 		return p.node.dialErr
 	}
-	return cmp.Or(p.failure.err, errNoAnswer)
+	return p.oldest().large.explain(cmp.Or(p.failure.err, errNoAnswer))
 }
