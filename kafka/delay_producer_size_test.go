@@ -140,6 +140,10 @@ func TestDelayProducerKeepsResendingWithoutProofOfOversize(t *testing.T) {
 		"the call still runs": {large(), time.Minute, func(*delayFixture) {}},
 		"the record is small": {Delayed{Value: make([]byte, 2000)}, time.Second, func(*delayFixture) {}},
 		"the broker is down":  {large(), time.Second, func(f *delayFixture) { f.down.Store(true) }},
+		"the broker closes only once": {large(), time.Second, func(f *delayFixture) {
+			f.requestLimit.Store(0)
+			time.AfterFunc(2*time.Second, f.refuse("orders-delay", kerr.KafkaStorageError, kmsg.Produce))
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDelayProducer(t, func(t *testing.T, f *delayFixture) {
