@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -27,8 +26,12 @@ var ErrUncertain = produce.ErrUncertain
 // their records. It hashes keys with murmur2, as the Java and Python libraries do.
 //
 // Each call names the target topic, copies its input, and returns nil once all in-sync replicas have the record. During an outage
-// it waits until its context ends, or for 30 s if that has no deadline. It does not wait after ErrUnknownTopic or ErrForbidden.
-// After any error but ErrUncertain, the record is not written.
+// it waits until its context ends, or for 30 s if that has no deadline. It also waits for a missing topic that this producer has
+// seen before, and its error then wraps both ErrUnknownTopic and the context's error. A topic that it has never seen, and
+// ErrForbidden, fail a call at once. After any error but ErrUncertain, the record is not written.
+//
+// A broker closes the connection if a request exceeds its limit, so the call ends at its deadline with ErrUncertain.
+// Set Options.MaxRequestBytes to that limit, and such a record fails at once.
 //
 // The producer is idempotent, so its own resends add no duplicate. Repeating a call can.
 type DelayProducer struct {
@@ -36,9 +39,10 @@ type DelayProducer struct {
 	log      *zap.Logger
 }
 
-// NewDelayProducer returns a producer, even if the cluster is down. A nil logger disables logging.
+// NewDelayProducer returns a producer, even if the cluster is down.
+// A nil logger sends warnings and errors to slog.Default; zap.NewNop silences them.
 func NewDelayProducer(o Options, log *zap.Logger) (*DelayProducer, error) {
-	log = cmp.Or(log, zap.NewNop())
+	log = orSlog(log)
 	producer, err := produce.NewSync(produce.Options{Options: o.forConnection(), Linger: callLinger}, log)
 	if err != nil {
 		return nil, err

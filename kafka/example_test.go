@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"go.uber.org/zap"
-
 	"delay-scheduler/delay"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/kafka"
@@ -41,7 +39,7 @@ func ExampleNewRetryConsumer() {
 	consumer, err := kafka.NewRetryConsumer(kafka.RetryConsumerOptions{
 		Options:         cluster,
 		ConsumerOptions: retry.ConsumerOptions{Group: "billing", Topics: []string{"payments"}},
-	}, retry.JSON(charge), zap.NewNop(), nil)
+	}, retry.JSON(charge), nil, nil)
 	if err != nil {
 		panic(err)
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"net"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -25,7 +26,7 @@ var ErrLogin = connection.ErrLogin
 
 // Options say how to reach a cluster. The options of every client embed them.
 type Options struct {
-	// Brokers are the bootstrap addresses, as host:port.
+	// Brokers are the bootstrap addresses, as host:port. An entry may have several, separated by commas.
 	Brokers []string
 	// ClientID is the prefix of each connection's client id; a role such as "fetch" is appended. Default: delay-scheduler.
 	ClientID string
@@ -57,11 +58,22 @@ type Options struct {
 
 func (o Options) forConnection() connection.Options {
 	return connection.Options{
-		Brokers: o.Brokers, ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
+		Brokers: splitBrokers(o.Brokers), ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
 		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
 		ConnectTimeout: o.ConnectTimeout, Client: (*connection.Client)(o.Client), Background: o.Background,
 	}
+}
+
+func splitBrokers(entries []string) []string {
+	var addrs []string
+	for addr := range strings.SplitSeq(strings.Join(entries, ","), ",") {
+		addr = strings.TrimSpace(addr)
+		if addr != "" {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
 }
 
 // Dialer opens connections to brokers.
@@ -127,9 +139,9 @@ type Security connection.Security
 
 // NewSecurity loads the certificate and credential files that o names. It returns nil if neither TLS nor SASL is
 // enabled. Invalid options are reported later, by the client constructor that is given the result. If a file
-// becomes unusable, its last good contents stay in use and one warning is logged.
+// becomes unusable, its last good contents stay in use and one warning is logged. A nil logger sends it to slog.Default.
 func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
-	return (*Security)(connection.NewSecurity(connection.SecurityOptions(o), log))
+	return (*Security)(connection.NewSecurity(connection.SecurityOptions(o), orSlog(log)))
 }
 
 // Err returns why the options of NewSecurity are invalid, or nil.

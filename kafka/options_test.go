@@ -48,3 +48,17 @@ func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 		require.Equal(t, fmt.Sprint(sample.Interface()), fmt.Sprint(got.Interface()), "%T.%s", from, field.Name)
 	}
 }
+
+func TestF143BrokersMayBeSeparatedByCommas(t *testing.T) {
+	o := Options{Brokers: []string{"a:1, b:2,", "[::1]:3"}}.forConnection()
+	require.NoError(t, o.Validate())
+	require.Equal(t, []string{"a:1", "b:2", "[::1]:3"}, o.Brokers)
+}
+
+func TestErrorsOfBrokersNameTheGoField(t *testing.T) {
+	for brokers, want := range map[string]string{"": "no broker address", "a:1,b": `"b" is not host:port`} {
+		_, err := NewDelayProducer(Options{Brokers: []string{brokers}}, nil)
+		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, "Options.Brokers")
+	}
+}

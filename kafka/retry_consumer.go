@@ -70,12 +70,13 @@ type RetryConsumer struct {
 	topics     *retryTopics
 }
 
-// NewRetryConsumer returns a consumer that is not connected yet. Call Run once. A nil registerer disables
-// metrics.
+// NewRetryConsumer returns a consumer that is not connected yet. Call Run once. A nil registerer disables metrics.
+// A nil logger sends warnings and errors to slog.Default; zap.NewNop silences them.
 func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (*RetryConsumer, error) {
 	if err := errors.Join(o.Validate(), o.forConnection().Validate()); err != nil {
 		return nil, fmt.Errorf("create consumer: %w", err)
 	}
+	log = orSlog(log)
 	o.ConsumerOptions = o.WithDefaults()
 	o.ClientID = cmp.Or(o.ClientID, o.Group)
 	if o.Client == nil {

@@ -57,11 +57,11 @@ type Options struct {
 func (o Options) Validate() error {
 	var errs []error
 	if len(o.Brokers) == 0 {
-		errs = append(errs, errors.New("no broker address is given: set kafka.brokers"))
+		errs = append(errs, errors.New("no broker address is given: set kafka.brokers (Options.Brokers in Go)"))
 	}
 	for _, addr := range o.Brokers {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers", addr))
+			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers (Options.Brokers in Go)", addr))
 		}
 	}
 	if o.MetadataRefresh < 0 {
