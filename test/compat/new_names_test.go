@@ -12,7 +12,13 @@ import (
 
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
-var newNames = map[string]string{}
+var newNames = map[string]string{
+	"delay.HeaderCarrier":         "services pass it to OpenTelemetry's propagator",
+	"delay.HeaderCarrier.Headers": "the headers to read or write",
+	"delay.HeaderCarrier.Get":     "propagation.TextMapCarrier has it",
+	"delay.HeaderCarrier.Set":     "propagation.TextMapCarrier has it",
+	"delay.HeaderCarrier.Keys":    "propagation.TextMapCarrier has it",
+}
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
 	release := needReleases(t, lastRelease)[0]
