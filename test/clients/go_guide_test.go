@@ -4,6 +4,9 @@ package clients
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"text/template"
@@ -12,11 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testproc"
 	"delay-scheduler/kafka"
 )
 
 // kafkaGo is the version that the guides describe.
 const kafkaGo = "github.com/segmentio/kafka-go@v0.4.51"
+
+// openTelemetry is the SDK with which the Go guide's tracing is tested.
+const openTelemetry = "go.opentelemetry.io/otel/sdk@v1.44.0"
 
 // withFragments returns a program of testdata/gosnippets, completed with the Go blocks of a page.
 func withFragments(t *testing.T, name, page string) string {
@@ -36,7 +43,10 @@ func TestGoGuideRunsAsPrinted(t *testing.T) {
 	c := testkafka.Start(t, testkafka.WithUser("shop", "secret"),
 		testkafka.WithListener("SECURE", testkafka.Listener{TLS: true, SASL: []string{testkafka.ScramSHA512}}))
 	p.startScheduler(t, c)
-	p.run(t, "bash", "-euc", strings.Replace(command, "localhost:9092", c.Addrs()[0], 1))
+	brokers := c.Addrs()[0] + "," + strings.Replace(c.Addrs()[0], "127.0.0.1", "localhost", 1)
+	require.Contains(t, command, "localhost:9092,localhost:9093")
+	p.run(t, "bash", "-euc", strings.Replace(command, "localhost:9092,localhost:9093", brokers, 1))
+	runGuidesConsumer(t, p, c, brokers)
 
 	write(t, p.dir, "main.go", withFragments(t, "module.go.tmpl", goGuide))
 	write(t, p.dir, "ca.pem", string(c.Authority().PEM()))
@@ -46,6 +56,37 @@ func TestGoGuideRunsAsPrinted(t *testing.T) {
 	awaitTimersComplete(t, c, 3)
 	testkafka.ReadExactly(t, c, "orders", 0)
 	testkafka.ReadExactly(t, c, "orders-dlq", 0)
+}
+
+// runGuidesConsumer has the guide's consumer dead-letter a payment, which it must log although its logger is nil.
+func runGuidesConsumer(t *testing.T, p goProject, c *testkafka.Cluster, brokers string) {
+	write(t, p.dir, "main.go", printedIn(t, goGuide, "go", "NewRetryConsumer"))
+	p.run(t, "go", "build", "-o", "billing")
+	for _, topic := range []string{"payments", "payments-retry", "payments-dlq", "payments-billing-redelivery"} {
+		c.CreateTopic(topic, 1, nil)
+	}
+	testkafka.Produce(t, c, &kgo.Record{Topic: "payments", Value: []byte(`{"ID": "without an account"}`)})
+	cmd := exec.Command(filepath.Join(p.dir, "billing"))
+	cmd.Env = append(p.env, "BROKERS="+brokers)
+	billing := testproc.Run(t, cmd)
+	require.Len(t, testkafka.ReadAll(t, c, "payments-dlq", 1, patience), 1)
+	require.NoError(t, billing.Stop(os.Interrupt, patience))
+	require.Regexp(t, "WARN .*no account", billing.Output())
+}
+
+func TestGoGuideKeepsOneTraceThroughDelayAndTwoRetries(t *testing.T) {
+	p := newGoProject(t)
+	write(t, p.dir, "main.go", withFragments(t, "trace.go.tmpl", goGuide))
+	p.run(t, "go", "mod", "init", "shop")
+	p.run(t, "go", "mod", "edit", "-replace=delay-scheduler="+path(t, root), "-require="+openTelemetry)
+	p.run(t, "go", "mod", "tidy")
+	p.run(t, "go", "build", "-o", "shop")
+	c := testkafka.Start(t)
+	p.startScheduler(t, c)
+	require.Equal(t, `close order: attempt "", in the trace: true, child of the send: true
+close order: attempt "1", in the trace: true, child of the send: true
+close order: attempt "2", in the trace: true, child of the send: true
+`, p.run(t, "./shop", c.Addrs()[0]))
 }
 
 func TestOtherGoClientsBehaveAsTheGuidesSay(t *testing.T) {
