@@ -50,9 +50,9 @@ func TestDelayProducerGoesOnAfterOversizedRecordAndFencesIt(t *testing.T) {
 			// The producer gets a new id when it forgets a topic that has been idle for 30 minutes.
 			require.NoError(f.t, f.broker.CreateTopic("mails-delay", 1, nil))
 			require.NoError(f.t, f.sendTo("mails", Delayed{}, time.Second))
-			time.Sleep(29 * time.Minute)
+			f.advance(29 * time.Minute)
 			require.NoError(f.t, f.send("keeps the topic in use", time.Second))
-			time.Sleep(2 * time.Minute)
+			f.advance(2 * time.Minute)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -79,10 +79,10 @@ func TestDelayProducerKeepsOversizedRecordOffSharedConnection(t *testing.T) {
 		f.requestLimit.Store(1_000_000)
 		f.closeDelay.Store(int64(100 * time.Millisecond))
 		oversized := f.start("mails", large(), time.Second)
-		time.Sleep(150 * time.Millisecond)
+		f.advance(150 * time.Millisecond)
 		for range 20 {
 			require.NoError(t, f.send("prompt", 10*time.Millisecond))
-			time.Sleep(30 * time.Millisecond)
+			f.advance(30 * time.Millisecond)
 		}
 		requireOversized(t, <-oversized)
 	})
@@ -151,7 +151,7 @@ func TestDelayProducerKeepsResendingWithoutProofOfOversize(t *testing.T) {
 				f.requestLimit.Store(1000)
 				result := f.start("orders", c.record, c.timeout)
 				c.fault(f)
-				time.Sleep(4 * time.Second)
+				f.advance(4 * time.Second)
 				f.requestLimit.Store(0)
 				require.Len(t, f.written(), 2)
 				require.Equal(t, c.timeout == time.Minute, <-result == nil)
@@ -203,7 +203,7 @@ func TestProducerNamesRequestLimitForLargeBatchInDoubt(t *testing.T) {
 			require.NoError(t, err)
 			defer p.Close(t.Context())
 			p.Produce("orders-delay", []delay.Outgoing{{Value: make([]byte, size)}})
-			time.Sleep(5 * time.Second)
+			f.advance(5 * time.Second)
 			f.requestLimit.Store(0)
 			require.Nil(t, (<-acks).Err, "the scheduler's producer abandons nothing")
 			require.Equal(t, 1, logs.Len())

@@ -93,6 +93,11 @@ func withDelayProducer(t *testing.T, test func(*testing.T, *delayFixture)) {
 	})
 }
 
+// advance lets virtual time pass.
+func (f *delayFixture) advance(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // synctest time passes at once
+}
+
 // connect ends the outage, and writes the value "first".
 func (f *delayFixture) connect() {
 	f.down.Store(false)
@@ -235,7 +240,7 @@ func TestDelayProducerReportsRefusedProducerIDAtOnce(t *testing.T) {
 			requireNotWritten(t, f.send("refused", 2*time.Second), ErrForbidden)
 		}
 		grant()
-		time.Sleep(time.Second)
+		f.advance(time.Second)
 		require.Empty(t, f.written())
 	})
 }

@@ -86,7 +86,7 @@ func TestDelayProducerWaitsForTopicThatItHasSeen(t *testing.T) {
 		t.Run(fmt.Sprint("idle for ", idle), func(t *testing.T) {
 			withDelayProducer(t, func(t *testing.T, f *delayFixture) {
 				f.connect()
-				time.Sleep(idle)
+				f.advance(idle)
 				time.AfterFunc(8*time.Second, f.hideTopic())
 				require.NoError(t, f.send("waited", 10*time.Second))
 				require.Equal(t, []string{"first", "waited"}, f.written())
@@ -166,7 +166,7 @@ func TestDelayProducerHashesWaitingRecordsAgainForRecreatedTopic(t *testing.T) {
 				}
 				require.NoError(t, f.broker.DeleteTopic("orders-delay"))
 				answer()
-				time.Sleep(time.Second)
+				f.advance(time.Second)
 				require.NoError(t, f.broker.CreateTopic("orders-delay", int32(partitions), nil))
 
 				written := 0
