@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,21 +33,35 @@ type delayFixture struct {
 	network kfake.VirtualNetwork
 	down    atomic.Bool // dials and writes fail
 	deaf    atomic.Bool // responses are lost
+	// requestLimit, unless it is 0, is the size above which a request closes its connection, after closeDelay.
+	// cutOff is the last such request.
+	requestLimit atomic.Int64
+	closeDelay   atomic.Int64
+	cutOff       atomic.Pointer[[]byte]
 }
 
 type faultyConn struct {
 	net.Conn
-	f *delayFixture
+	f       *delayFixture
+	closing atomic.Bool // the broker reads no more requests
 }
 
-func (c faultyConn) Write(b []byte) (int, error) {
+func (c *faultyConn) Write(b []byte) (int, error) {
 	if c.f.down.Load() {
 		return 0, syscall.EPIPE
+	}
+	if limit := c.f.requestLimit.Load(); limit > 0 && int64(len(b)) > limit {
+		c.f.cutOff.Store(new(bytes.Clone(b)))
+		c.closing.Store(true)
+		time.AfterFunc(time.Duration(c.f.closeDelay.Load())+time.Nanosecond, func() { c.Close() })
+	}
+	if c.closing.Load() {
+		return len(b), nil
 	}
 	return c.Conn.Write(b)
 }
 
-func (c faultyConn) Read(b []byte) (int, error) {
+func (c *faultyConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.f.deaf.Load() {
 		return 0, syscall.ECONNRESET
@@ -58,7 +74,7 @@ func (f *delayFixture) Dial(network, address string) (net.Conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	conn, err := f.network.DialContext(context.Background(), network, address)
-	return faultyConn{conn, f}, err
+	return &faultyConn{Conn: conn, f: f}, err
 }
 
 // withDelayProducer runs a test with a producer that was started while its broker was down.
@@ -77,6 +93,11 @@ func withDelayProducer(t *testing.T, test func(*testing.T, *delayFixture)) {
 	})
 }
 
+// advance lets virtual time pass.
+func (f *delayFixture) advance(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // synctest time passes at once
+}
+
 // connect ends the outage, and writes the value "first".
 func (f *delayFixture) connect() {
 	f.down.Store(false)
@@ -84,9 +105,29 @@ func (f *delayFixture) connect() {
 }
 
 func (f *delayFixture) send(value string, timeout time.Duration) error {
+	return f.sendTo("orders", Delayed{Value: []byte(value)}, timeout)
+}
+
+func (f *delayFixture) sendTo(target string, d Delayed, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(f.t.Context(), timeout)
 	defer cancel()
-	return f.SendAfter(ctx, "orders", time.Hour, Delayed{Value: []byte(value)})
+	return f.SendAfter(ctx, target, time.Hour, d)
+}
+
+// read returns the records of orders-delay.
+func (f *delayFixture) read() []*kgo.Record {
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.broker.ListenAddrs()...), kgo.Dialer(f.network.DialContext), kgo.ConsumeTopics("orders-delay"))
+	require.NoError(f.t, err)
+	defer client.Close()
+	var end int64
+	for _, p := range f.broker.PartitionInfos("orders-delay") {
+		end += p.HighWatermark
+	}
+	var records []*kgo.Record
+	for int64(len(records)) < end {
+		records = append(records, client.PollFetches(f.t.Context()).Records()...)
+	}
+	return records
 }
 
 // written ends all faults, and returns the values that precede one more record.
@@ -94,10 +135,7 @@ func (f *delayFixture) written() (values []string) {
 	f.down.Store(false)
 	f.deaf.Store(false)
 	require.NoError(f.t, f.send("last", time.Minute))
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.broker.ListenAddrs()...), kgo.Dialer(f.network.DialContext), kgo.ConsumeTopics("orders-delay"))
-	require.NoError(f.t, err)
-	defer client.Close()
-	for _, r := range client.PollFetches(f.t.Context()).Records() {
+	for _, r := range f.read() {
 		values = append(values, string(r.Value))
 	}
 	require.Equal(f.t, "last", values[len(values)-1])
@@ -191,6 +229,33 @@ func TestDelayProducerNamesMissingACLAndRecoversAtOnce(t *testing.T) {
 		require.ErrorContains(t, err, "Write")
 		require.Equal(t, []string{"first"}, f.written())
 	})
+}
+
+// Kafka refuses a producer id to a login that may write no topic.
+func TestDelayProducerReportsRefusedProducerIDAtOnce(t *testing.T) {
+	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+		grant := f.refuse("", kerr.ClusterAuthorizationFailed, kmsg.InitProducerID)
+		f.down.Store(false)
+		for range 2 {
+			requireNotWritten(t, f.send("refused", 2*time.Second), ErrForbidden)
+		}
+		grant()
+		f.advance(time.Second)
+		require.Empty(t, f.written())
+	})
+}
+
+func TestDelayProducerReportsLoginThatMayWriteNowhere(t *testing.T) {
+	c := testkafka.Start(t, testkafka.WithACLs())
+	c.CreateTopic("orders-delay", 1, nil)
+	c.Grant(testkafka.Access{User: testkafka.Anonymous, Topic: "orders-delay", Operation: kadm.OpDescribe})
+	p, err := NewDelayProducer(Options{Brokers: c.Addrs()}, nil)
+	require.NoError(t, err)
+	defer p.Close(t.Context())
+	requireNotWritten(t, p.SendAfter(t.Context(), "orders", time.Hour, Delayed{}), ErrForbidden)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	requireNotWritten(t, p.SendAfter(ctx, "orders", time.Hour, Delayed{}), ErrForbidden)
 }
 
 func TestDelayProducerReportsMissingTopicAndOversizedRecord(t *testing.T) {

@@ -43,6 +43,7 @@ func (ps *partitionScheduler) scheduleDirty(now time.Time) {
 func (ps *partitionScheduler) retryBlocked(now time.Time) {
 	ps.nextScan = now.Add(scanEvery)
 	for p := range ps.blocked {
+		ps.abandonOversized(p)
 		if !ps.expireBlocked(p, now) {
 			ps.schedule(p, now)
 		}
@@ -85,6 +86,9 @@ func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
 		delete(ps.blocked, p)
 		ps.coalesce(p)
 		return
+	}
+	if p.needsFence {
+		ps.sequencer.fence(p)
 	}
 	if class, err := ps.blockedBy(p, b, now); err != nil {
 		if !inFlight { // If a batch is in flight, its response will schedule the partition again.
@@ -153,6 +157,8 @@ func (ps *partitionScheduler) blockedBy(p *partitionState, b *batch, now time.Ti
 		return forward.UnknownTopic, p.topic.absent.err.Err
 	case p.node == nil:
 		return forward.Transient, cmp.Or(p.unwritable, connection.ErrNoLeader)
+	case p.needsFence:
+		return forward.Transient, errAwaitsEpoch
 	case now.Before(p.failure.retryAt):
 		return p.failure.class, p.failure.err
 	case ps.transaction != nil && p.addedIn != ps.transaction.number:
@@ -230,7 +236,7 @@ func (ps *partitionScheduler) warnInDoubt(p *partitionState) {
 		p.failure.logged = true
 		ps.log.Warn("produce outcome unknown: retrying the batch until the broker accepts or rejects it",
 			zap.String("topic", p.topic.name), zap.Int32("partition", p.index),
-			zap.Int("records", len(b.records)), zap.Error(p.failure.err))
+			zap.Int("records", len(b.records)), zap.Error(p.failure.err), sizeHint(b))
 	}
 }
 
@@ -254,10 +260,33 @@ func (ps *partitionScheduler) failAll(p *partitionState, err *forward.Error, now
 			ps.acks.complete(b, err, false)
 		}
 	}
+	ps.clearFailure(p)
+	ps.startFailFast(p, n, err, now)
+}
+
+// dropBatches reports all of a partition's batches at once, even those in flight. It leaves a gap in the sequence numbers.
+func (ps *partitionScheduler) dropBatches(p *partitionState, unwritten, uncertain *forward.Error) {
+	for b := p.pop(); b != nil; b = p.pop() {
+		switch {
+		case b.written:
+			ps.acks.complete(b, nil, false)
+		case b.rejected != nil:
+			ps.acks.complete(b, b.rejected, false)
+		case b.unwritten():
+			ps.acks.complete(b, unwritten, false)
+		default:
+			ps.acks.complete(b, uncertain, true)
+		}
+	}
+	ps.clearFailure(p)
+}
+
+// clearFailure forgets why a partition could not send, once the batches concerned are gone.
+func (ps *partitionScheduler) clearFailure(p *partitionState) {
 	delete(ps.blocked, p)
 	p.ready = false
+	p.deferred = nil
 	p.failure = failure{}
-	ps.startFailFast(p, n, err, now)
 }
 
 // failUnsent fails a partition's batches that were never sent, and that wait behind a batch whose outcome is unknown. If they
@@ -351,6 +380,9 @@ func (ps *partitionScheduler) appendRecord(p *partitionState, r *delay.Outgoing,
 	}
 	p.open.add(r, size, ms)
 	ps.acks.bytes += size
+	if ps.synchronous && size > largeBytes {
+		p.open.large.size = size // It is above the limit of a batch, and therefore alone.
+	}
 	if impossible {
 		p.open.rejected = partitionError(p, forward.TooLarge,
 			fmt.Errorf("a record of %d bytes does not fit into a request: %w", size, sarama.ErrMessageSizeTooLarge))
@@ -366,6 +398,9 @@ const unwritableTimeout = 500 * time.Millisecond
 func (ps *partitionScheduler) blockTimeout(p *partitionState) time.Duration {
 	if x := ps.transaction; x != nil && x.pooled && (p.node == nil || p.node.unreachable) {
 		return min(unwritableTimeout, ps.opts.Patience)
+	}
+	if ps.synchronous && p.failure.class == forward.NotAuthorized {
+		return 0 // A call's deadline may be shorter than the retry timeout, and would hide the cause.
 	}
 	return ps.opts.Patience
 }
