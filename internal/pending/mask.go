@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
 )
@@ -15,6 +16,23 @@ func (s *Service) masked(header, text string) string {
 		return "***"
 	}
 	return text
+}
+
+// cause returns the masked text of a failure, with its consumer group.
+func (s *Service) cause(l *delay.Letter) string {
+	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Class: l.Class, Message: l.Message}
+	s.mask.Apply(&i)
+	group := s.masked(delay.HeaderTargetGroup, l.TargetGroup)
+	if i.Cause() != i.Message {
+		return join(": ", group, i.Cause())
+	}
+	return join(": ", group, i.Class, i.Message)
+}
+
+// lastError returns the masked class and message of the failure that led to a retry.
+func (s *Service) lastError(rec *delay.Record) string {
+	l := s.mask.Letter(rec)
+	return s.cause(&delay.Letter{Class: l.Class, Message: l.Message})
 }
 
 func (s *Service) maskedChange(e audit.Entry) audit.Entry {

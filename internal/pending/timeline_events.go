@@ -125,17 +125,6 @@ func (e *Event) addOperator(by, reason string) {
 	}
 }
 
-// cause returns the masked text of a failure, with its consumer group.
-func (k *keySearch) cause(l *delay.Letter) string {
-	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Class: l.Class, Message: l.Message}
-	k.mask.Apply(&i)
-	group := k.masked(delay.HeaderTargetGroup, l.TargetGroup)
-	if i.Cause() != i.Message {
-		return join(": ", group, i.Cause())
-	}
-	return join(": ", group, i.Class, i.Message)
-}
-
 // outcomes returns what became of a record, except for the dead letters that have events of their own.
 func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Target) []Event {
 	if !r.hasOutcome() {

@@ -39,8 +39,14 @@ type fixture struct {
 
 func serve(t *testing.T, records ...*kgo.Record) *fixture {
 	t.Helper()
-	b, c := testkafka.Fake(t), config.Default()
-	c.Kafka.Brokers, c.DeadLetters.Mask = b.Addrs(), []string{"card"}
+	return serveWith(t, config.Default(), records...)
+}
+
+func serveWith(t *testing.T, c *config.Config, records ...*kgo.Record) *fixture {
+	t.Helper()
+	b := testkafka.Fake(t)
+	c.Kafka.Brokers = b.Addrs()
+	c.DeadLetters.Mask = append(c.DeadLetters.Mask, "card")
 	b.CreateTopic("orders-delay", 1, nil)
 	testkafka.Produce(t, b, records...)
 	core, logs := observer.New(zap.InfoLevel)

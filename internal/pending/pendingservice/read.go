@@ -24,7 +24,7 @@ func (c Caller) MayFilter(f *pending.Filter) error {
 	return nil
 }
 
-// withhold returns a record without its key and name, for untrusted callers. It copies only the public fields,
+// withhold returns a record without its key, name and last error, for untrusted callers. It copies only the public fields,
 // so a new field is withheld by default.
 func withhold(r pending.Record) pending.Record {
 	return pending.Record{
