@@ -317,10 +317,10 @@ func TestHistorySaysWhatDueRecordsWaitFor(t *testing.T) {
 		WaitLimit:   {Status: &targets.Status{Limited: 1}, Limit: "1/s"},
 		WaitUnknown: {},
 	} {
-		got, _ := waitOfDue(target, true, 1)
+		got, _ := WaitOfDue(target, true, 1)
 		require.Equal(t, want, got)
 	}
-	got, _ := waitOfDue(breaker, false, 1)
+	got, _ := WaitOfDue(breaker, false, 1)
 	require.Equal(t, WaitUnknown, got, "a circuit breaker stops only retries")
 }
 

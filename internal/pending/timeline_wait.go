@@ -42,11 +42,11 @@ func (k *keySearch) waitOf(r *keyRecord, states func() map[string]targets.Target
 	case !r.entry.is(refused) && v.Due.After(k.snap.basis.At):
 		return WaitTime, "for its due time"
 	}
-	return waitOfDue(states()[v.Target], v.Attempt > 0, k.snap.basis.Members)
+	return WaitOfDue(states()[v.Target], v.Attempt > 0, k.snap.basis.Members)
 }
 
-// waitOfDue says what keeps a due record from its target.
-func waitOfDue(t targets.Target, isRetry bool, members int) (Wait, string) {
+// WaitOfDue says what keeps a due record from its target. The text continues "it waits".
+func WaitOfDue(t targets.Target, isRetry bool, members int) (Wait, string) {
 	var reported targets.Status
 	if t.Status != nil {
 		reported = *t.Status

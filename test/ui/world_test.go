@@ -35,6 +35,7 @@ type world struct {
 	token  string
 	store  string // empty for SQLite
 	listen string
+	more   string // further sections of the configuration
 
 	process *testproc.Process
 }
@@ -83,7 +84,8 @@ dead_letters: {enabled: true, topics: [%[2]s-dlq], data_dir: %[3]q, store: %[4]q
 console: {trace_url: "https://traces.example/trace/{trace_id}"}
 http: {listen: %[5]q, token: %[6]q}
 log: {format: console}
-`, strings.Join(w.broker.Addrs(), ", "), w.orders, dir, w.store, w.listen, w.token), 0o600))
+%[7]s
+`, strings.Join(w.broker.Addrs(), ", "), w.orders, dir, w.store, w.listen, w.token, w.more), 0o600))
 	w.process = testproc.Run(w.t, exec.Command(testproc.Scheduler(w.t), "run", "-c", file))
 	require.NoError(w.t, w.process.AwaitReady(w.t.Context(), w.listen, timeout))
 }
@@ -96,6 +98,17 @@ func (w *world) order(key string, due time.Time) *kgo.Record {
 		"target-topic", w.orders,
 		"deliver-at", strconv.FormatInt(due.UnixMilli(), 10),
 		"delay-name", "close-"+key,
+	)}
+}
+
+// retry returns a third attempt that is due in an hour. Its value equals its key.
+func (w *world) retry(key, class, message string) *kgo.Record {
+	return &kgo.Record{Topic: w.orders + "-retry", Key: []byte(key), Value: []byte(key), Headers: headers(
+		"original-topic", w.orders,
+		"retry-count", "3",
+		"delay-ms", "3600000",
+		"last-error-class", class,
+		"last-error-msg", message,
 	)}
 }
 

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"errors"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/duechart"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
-	"delay-scheduler/internal/pending/pendingfilter"
 )
 
 const (
@@ -27,10 +25,7 @@ const (
 	chartRegion = "due-chart"
 )
 
-var (
-	listTemplate   = newTemplate("list")
-	detailTemplate = newTemplate("detail")
-)
+var listTemplate = newTemplate("list")
 
 type listView struct {
 	Search *search
@@ -111,25 +106,4 @@ func (p *pages) chart(r *web.Request, v *listView) *chartView {
 	query.Del(duechart.FromParameter)
 	c.DueLink = web.LinkQuery(listRoute, with(query, duechart.BeforeParameter, "now"))
 	return c
-}
-
-type detailView struct {
-	At      delay.Position
-	Detail  *pending.Detail
-	Problem *problem
-}
-
-func (p *pages) detail(r *web.Request) (web.Response, error) {
-	at, err := pendingfilter.Position(r.Form.Get(positionParameter))
-	if err != nil {
-		return nil, web.Invalid(err)
-	}
-	v := &detailView{At: at}
-	if r.Partial {
-		if v.Detail, err = p.service.Show(r.Context(), caller(r), at); err != nil {
-			v.Detail = nil
-			v.Problem = explain(err, web.Link(detailRoute, positionParameter, at.String()))
-		}
-	}
-	return web.Page{Template: detailTemplate, Section: web.Pending, Title: at.String(), Data: v}, nil
 }

@@ -12,10 +12,12 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/targets"
 )
 
 const (
@@ -37,6 +39,7 @@ type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
 	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
+	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
 	Start(pendingservice.Caller, pending.Change) *pendingservice.Run
 }

@@ -1,0 +1,87 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cluster/status"
+	"delay-scheduler/internal/console/web/webtest"
+	"delay-scheduler/internal/pending"
+	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/targets"
+)
+
+const (
+	overduePage = "pending-record?at=orders-delay/0/0"
+	notDuePage  = "pending-record?at=orders-delay/0/1"
+)
+
+// serveOverdue has an overdue record and one that is not due, both for the target orders.
+func serveOverdue(t *testing.T, c *config.Config) *fixture {
+	t.Helper()
+	overdue := order("k", "")
+	overdue.Timestamp = time.Now().Add(-2 * time.Hour)
+	f := serveWith(t, c, overdue, order("k", ""))
+	f.broker.CreateTopic("orders", 1, nil)
+	return f
+}
+
+func TestOverdueRecordNamesPauseOfItsTarget(t *testing.T) {
+	f := serveOverdue(t, config.Default())
+	_, err := f.service.SetPaused(t.Context(), pendingservice.Caller{}, targets.Request{Target: "orders", By: "anna", Reason: "<b>migration"}, true)
+	require.NoError(t, err)
+
+	page := webtest.Viewer(t, f.routes).Partial(overduePage)
+	require.Contains(t, page.Text(), "It waits for orders, which is paused, by anna, <b>migration")
+	require.NotContains(t, page.HTML, "<b>migration")
+	require.Equal(t, "targets?name=orders", href(t, page, "Show the target"))
+
+	page = webtest.Stranger(t, f.routes).Partial(overduePage)
+	require.Contains(t, page.Text(), "Its target is paused.")
+	require.NotRegexp(t, "anna|migration", page.HTML)
+	require.Equal(t, "targets?name=orders", href(t, page, "Show the target"))
+
+	require.NotContains(t, f.Partial(notDuePage).Text(), "paused")
+}
+
+// withMember is a Service whose group has a member.
+type withMember struct{ *pendingservice.Service }
+
+func (s withMember) Show(ctx context.Context, c pendingservice.Caller, at delay.Position) (*pending.Detail, error) {
+	d, err := s.Service.Show(ctx, c, at)
+	if err == nil {
+		d.Basis.Members = 1
+	}
+	return d, err
+}
+
+func TestOverdueRecordNamesRateLimitOfItsTarget(t *testing.T) {
+	c := config.Default()
+	c.Targets.Limits = []config.TargetLimit{{Topics: []string{"orders"}, Rate: 7}}
+	routes := Routes(withMember{serveOverdue(t, c).service}, noMember)
+
+	require.Contains(t, webtest.Viewer(t, routes).Partial(overduePage).Text(), "for the rate limit of orders, 7/s")
+	text := webtest.Stranger(t, routes).Partial(overduePage).Text()
+	require.Contains(t, text, "Its target is limited.")
+	require.NotContains(t, text, "7/s")
+}
+
+// unreadableTargets is a Service that cannot read the pauses.
+type unreadableTargets struct{ withMember }
+
+func (unreadableTargets) TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error) {
+	return targets.List{}, errors.New("no leader")
+}
+
+func TestOverdueRecordIsShownIfTargetsCannotBeRead(t *testing.T) {
+	routes := Routes(unreadableTargets{withMember{serveOverdue(t, config.Default()).service}}, noMember)
+
+	require.Regexp(t, "The state of its target is not known: no leader.*Payload", webtest.Viewer(t, routes).Partial(overduePage).Text())
+	require.NotRegexp(t, "no leader|Its target is", webtest.Stranger(t, routes).Partial(overduePage).Text())
+}
