@@ -14,6 +14,11 @@ import (
 // maxCandidates is how many keys the error for an ambiguous name lists.
 const maxCandidates = 3
 
+// SeveralKeysError means that a name or a delay-id has no single history. It wraps an *InvalidError.
+type SeveralKeysError struct{ error }
+
+func (e *SeveralKeysError) Unwrap() error { return e.error }
+
 // candidates are the keys of the records that have a name or a delay-id.
 type candidates struct {
 	key     []byte            // the last one found
@@ -41,7 +46,8 @@ func (k *keySearch) resolve(ctx context.Context, sources, letters []*scan) (bool
 	}
 	printed := slices.Sorted(maps.Values(found.printed))
 	if len(printed) > 1 {
-		return false, invalidf("several keys have this %s, such as %s: search for one of the keys", f.identity().names()[0], strings.Join(printed, ", "))
+		err := invalidf("several keys have this %s, such as %s: search for one of the keys", f.identity().names()[0], strings.Join(printed, ", "))
+		return false, &SeveralKeysError{err}
 	}
 	k.subject.Key = found.key
 	k.printedKey = printed[0]

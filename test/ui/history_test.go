@@ -70,3 +70,16 @@ func TestSearchBoxLeadsToTimelineOfKey(t *testing.T) {
 	b.see("no record was seen", "written before", "open transaction")
 	b.audit("history-empty")
 }
+
+func TestSearchBoxFindsTimerByName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	w.produce(w.order("order-42", time.Now().Add(time.Hour)))
+	w.start()
+
+	b := w.logIn()
+	b.fill(field("^Find a key"), "close-order-42")
+	b.enter()
+	b.see("order-42: 1 waiting", "Found by the name close-order-42")
+	b.audit("history-name")
+}

@@ -76,6 +76,16 @@ func (f *historyForm) parse(now time.Time) (q pending.HistoryQuery, valid bool) 
 	return q, f.Text.Error+f.By.Error+f.Since.Error+f.Source.Error == ""
 }
 
+// asName returns the query that takes the text as a name. It reports false if the form says what the text is, or no name is like it.
+func (f *historyForm) asName() (pending.HistoryQuery, bool) {
+	if f.by() != "" || f.KeyPartitionOnly {
+		return pending.HistoryQuery{}, false
+	}
+	named := *f
+	named.By.Value = "name"
+	return named.parse(wall.Now().UTC())
+}
+
 // searchProgress says how far a search has read.
 type searchProgress struct {
 	page        string // the URL of the search
@@ -88,6 +98,9 @@ type historyView struct {
 	Limit      int
 	Stopped    bool
 	Searches   bool
+
+	NamesSearched bool   // no record has the text as its key, so it was also searched for as a name
+	Name          string // the text, if the Timeline or the Problem comes from a search for a name
 
 	// At most one of these is set.
 	Progress *searchProgress
@@ -121,16 +134,39 @@ func (p *pages) history(r *web.Request) (web.Response, error) {
 	return web.Page{Template: historyTemplate, Title: "History", Data: v}, nil
 }
 
+// readHistory runs the form's search. If no record has the text as its key, it may be a name, as the Pending page shows it.
 func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQuery) {
-	var last *searchProgress
-	found, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
-		last = &searchProgress{page: v.Self, Read: read, Total: total}
-		p.running.Store(last)
-	})
-	p.running.CompareAndSwap(last, nil)
+	found, err := p.searchHistory(r, v.Self, q)
+	byName, mayBeName := v.Form.asName()
+	if mayBeName && err == nil && foundNothing(found) {
+		v.NamesSearched = true
+		named, nameErr := p.searchHistory(r, v.Self, byName)
+		if nameErr != nil || !foundNothing(named) {
+			q = byName
+			found = named
+			err = nameErr
+		}
+	}
+	if q.Filter.Name != nil {
+		v.Name = v.Form.Text.Value
+	}
 	if err != nil {
 		v.Problem = explain(err, v.Self)
 		return
 	}
 	v.Timeline = &timeline{found}
+}
+
+// foundNothing reports whether a search saw no record, although it could read every partition.
+func foundNothing(t *pending.Timeline) bool { return len(t.Events) == 0 && !t.HasFailures() }
+
+// searchHistory reads a history, and publishes its progress for the given page.
+func (p *pages) searchHistory(r *web.Request, page string, q pending.HistoryQuery) (*pending.Timeline, error) {
+	var last *searchProgress
+	found, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
+		last = &searchProgress{page: page, Read: read, Total: total}
+		p.running.Store(last)
+	})
+	p.running.CompareAndSwap(last, nil)
+	return found, err
 }

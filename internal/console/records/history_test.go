@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/pending"
@@ -162,4 +164,57 @@ func TestHistoryLeadsWithAnswerAndOffersCancel(t *testing.T) {
 	require.NotContains(t, webtest.Viewer(t, f.routes).Partial("history?q=k").HTML, changeRoute)
 	require.Contains(t, f.Partial("history?q=excused").Text(), "attempt 7 of 8")
 	require.Contains(t, f.Partial("history?q=spent").Text(), "attempt 6: ")
+}
+
+func TestSearchWithoutMatchingKeyFindsName(t *testing.T) {
+	f := serve(t, order("k", "<b>close"), order("both", ""), order("other", "both"), order("binary", "\xff"))
+
+	page := f.Partial(web.Link(historyRoute, "q", "<b>close"))
+	require.Contains(t, page.Text(), "k : 1 waiting")
+	require.Contains(t, page.Text(), "Found by the name <b>close")
+	require.NotContains(t, page.HTML, "<b>close")
+	require.Contains(t, f.Partial(web.Link(historyRoute, "q", notation.FormatKey([]byte("\xff")))).Text(), "binary : 1 waiting")
+	require.Contains(t, f.Partial("history?q=both").Text(), "both : 1 waiting", "a key comes first")
+
+	for _, text := range []string{"nothing", strings.Repeat("k", delay.MaxName+1)} {
+		page = f.Partial("history?q=" + text)
+		require.Contains(t, page.Text(), "no record was seen")
+		require.NotContains(t, page.HTML, `class="error"`)
+	}
+	for _, narrowed := range []string{"by=key", "key_partition_only=true"} {
+		page = f.Partial(web.Link(historyRoute, "q", "<b>close") + "&" + narrowed)
+		require.Contains(t, page.Text(), "no record was seen", narrowed)
+		require.Contains(t, f.Partial(href(t, page, "search for it as a name")).Text(), "k : 1 waiting", narrowed)
+	}
+}
+
+func TestNameOfSeveralKeysLeadsToTheirRecords(t *testing.T) {
+	c := config.Default()
+	for i := range c.Sources {
+		c.Sources[i].Names = "key"
+	}
+	f := serveWith(t, c, order("a", "close"), order("b", "close"))
+	for _, link := range []string{"history?q=close", "history?q=close&by=name"} {
+		page := f.Partial(link)
+		require.Contains(t, page.Text(), "several keys have this name, such as a, b", link)
+		require.Regexp(t, "orders-delay/0/0.*orders-delay/0/1", f.Partial(href(t, page, "List the pending records with this name")).Text(), link)
+	}
+}
+
+// partlyRead is a Service that cannot read a partition.
+type partlyRead struct {
+	Service
+
+	searches int
+}
+
+func (s *partlyRead) History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error) {
+	s.searches++
+	return &pending.Timeline{Gaps: []pending.Gap{{Kind: pending.GapUnreadable}}}, nil
+}
+
+func TestIncompleteSearchForKeyDoesNotSearchNames(t *testing.T) {
+	service := &partlyRead{}
+	webtest.Operator(t, Routes(service, noMember)).Partial("history?q=k")
+	require.Equal(t, 1, service.searches)
 }

@@ -73,7 +73,11 @@ type problem struct{ Title, Text, Fix, Retry string }
 // explain describes an error of the service. retry is the URL that repeats the request.
 func explain(err error, retry string) *problem {
 	p := &problem{Title: "The request failed", Text: err.Error(), Retry: retry}
+	_, severalKeys := errors.AsType[*pending.SeveralKeysError](err)
 	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
+	case severalKeys:
+		p.Title = "More than one key matches"
+		p.Retry = ""
 	case invalid:
 		p.Title = "This request is not valid"
 		p.Retry = ""
