@@ -22,15 +22,14 @@ const (
 // figures.Forecast.Ranges.
 type span struct {
 	name, title  string
-	label, tick  string // time layouts for a bar's label and for the axis
 	stepsPerTick int
 }
 
 var spans = []span{
-	{"minute", "Minute", "15:04:05", "15:04:05", 15},
-	{"hour", "Hour", "15:04", "15:04", 15},
-	{"day", "Day", "Jan 2 15:04", "15:04", 6},
-	{"month", "Month", "Jan 2", "Jan 2", 7},
+	{"minute", "Minute", 15},
+	{"hour", "Hour", 15},
+	{"day", "Day", 6},
+	{"month", "Month", 7},
 }
 
 // View is a chart with its tabs and totals.
@@ -69,10 +68,10 @@ func New(f *figures.Forecast, route string, query url.Values) View {
 	for i, count := range r.Counts {
 		from, before := r.Bounds(i)
 		end := before.Format(time.RFC3339)
-		bar := web.Bar{Count: int64(count), Label: from.Format(s.label) + " to " + before.Format(s.label) + " UTC", Selected: query.Get(BeforeParameter) == end}
+		bar := web.Bar{Count: int64(count), From: from, To: before, Selected: query.Get(BeforeParameter) == end}
 		// Label every stepsPerTick-th bar, except near the right edge, where the label would not fit.
 		if step := from.Unix() / int64(r.Step/time.Second); step%int64(s.stepsPerTick) == 0 && i < len(r.Counts)*7/8 {
-			bar.Tick = from.Format(s.tick)
+			bar.HasTick = true
 		}
 		selected, _ := time.Parse(time.RFC3339, query.Get(FromParameter))
 		bar.Selected = bar.Selected && !selected.Before(from)

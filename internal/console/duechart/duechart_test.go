@@ -18,8 +18,9 @@ func TestChartBarLinksToItsRecords(t *testing.T) {
 	v := New(f, "", url.Values{"range": {"nonsense"}, "target": {"orders"}})
 	require.Equal(t, []int{7, 7}, []int{v.Total, v.Later})
 	require.Equal(t, Tab{Label: "Hour", Link: "./?range=hour&target=orders", Current: true}, v.Tabs[1])
-	require.Equal(t, "10:30 to 10:31 UTC", v.Chart.Bars[10].Label)
-	require.Equal(t, "10:30", v.Chart.Bars[10].Tick)
+	require.Equal(t, "10:30 to 10:31 UTC", v.Chart.Bars[10].Label())
+	require.True(t, v.Chart.Bars[10].HasTick)
+	require.Contains(t, v.Chart.Bars[10].Tick(), ">10:30<")
 
 	for i, want := range map[int][2]string{0: {"10:20:30", "10:21:00"}, 10: {"10:30:00", "10:31:00"}} {
 		link, err := url.Parse(v.Chart.Bars[i].Link)

@@ -93,15 +93,11 @@ func names(replay *deadletter.Replay, id deadletter.GroupID) bool {
 func chartOf(p parameters, hours []deadletter.Tally, end time.Time, days bool) web.Chart {
 	chart := web.Chart{Label: "Dead letters in each of the last 24 hours", Unit: "dead letter", Bars: make([]web.Bar, deadletter.TrendHours)}
 	step := time.Hour
-	label := "from Jan 2 15:04 UTC"
-	tick := "15:04"
 	ticks := 6
 	if days {
 		chart.Label = "Dead letters on each of the last 30 days"
 		chart.Bars = make([]web.Bar, chartDays)
 		step = day
-		label = "on Jan 2 (UTC)"
-		tick = "Jan 2"
 		end = end.Add(-time.Hour).Truncate(day).Add(day)
 	}
 	start := end.Add(-time.Duration(len(chart.Bars)) * step).UTC()
@@ -110,11 +106,9 @@ func chartOf(p parameters, hours []deadletter.Tally, end time.Time, days bool) w
 		since := from.Format("2006-01-02 15:04")
 		until := from.Add(step).Format("2006-01-02 15:04")
 		chart.Bars[i] = web.Bar{
-			Label: from.Format(label), Link: p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
+			From: from, To: from.Add(step), HasTick: i%ticks == 0,
+			Link:     p.With(groupRoute, "since", since, "until", until, "after", "") + "#records",
 			Selected: p.Values.Get("since") == since && p.Values.Get("until") == until,
-		}
-		if i%ticks == 0 {
-			chart.Bars[i].Tick = from.Format(tick)
 		}
 	}
 	for _, h := range hours {

@@ -149,7 +149,8 @@ func encode(f *deadletter.Filter) url.Values {
 
 type term struct {
 	Label, Value, Link string
-	Secret             bool // only a trusted viewer may see the value
+	Time               time.Time // set instead of Value
+	Secret             bool      // only a trusted viewer may see the value
 }
 
 // maxTerms is how many values of one filter field are listed. A longer list is only counted.
@@ -177,10 +178,10 @@ func describe(f *deadletter.Filter) (terms []term) {
 		terms = append(terms, term{Label: "key", Value: f.KeyText(), Secret: true})
 	}
 	if !f.Since.IsZero() {
-		terms = append(terms, term{Label: "since", Value: web.Time(f.Since)})
+		terms = append(terms, term{Label: "since", Time: f.Since})
 	}
 	if !f.Until.IsZero() {
-		terms = append(terms, term{Label: "before", Value: web.Time(f.Until)})
+		terms = append(terms, term{Label: "before", Time: f.Until})
 	}
 	return terms
 }

@@ -139,7 +139,7 @@ func describe(c *targets.Change) string {
 	case t.Paused && c.Changed:
 		text = t.Name + " is paused."
 	case t.Paused:
-		text = t.Name + " has been paused since " + web.Time(t.Pause.Since) + "."
+		text = t.Name + " was already paused."
 	case c.Changed:
 		text = t.Name + " is resumed."
 	default:

@@ -125,6 +125,12 @@ func TestPagesPauseAndResumeTarget(t *testing.T) {
 	require.Empty(t, f.stored)
 }
 
+// A notice is plain text, in which the browser could not convert a time. The target's row has it.
+func TestNoticeOfRepeatedPauseHasNoTime(t *testing.T) {
+	text := describe(&targets.Change{InEffect: true, Target: describeTarget("orders", state.Pauses{"orders": {Since: noon}})})
+	require.Contains(t, text, "orders was already paused.")
+}
+
 func TestPauseFormCanPauseRedeliveryTopics(t *testing.T) {
 	f := newFake()
 	c := webtest.Operator(t, f.routes())

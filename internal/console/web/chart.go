@@ -2,9 +2,11 @@ package web
 
 import (
 	"fmt"
+	"html/template"
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Chart is the data of the template "chart", which draws a bar chart.
@@ -14,13 +16,56 @@ type Chart struct {
 	Bars  []Bar
 }
 
+// Daily reports whether each bar is a day. Those are days in UTC, so the browser does not convert them.
+func (c Chart) Daily() bool { return slices.ContainsFunc(c.Bars, Bar.isDay) }
+
 // Bar is the data of one bar in a Chart.
 type Bar struct {
 	Count    int64
-	Label    string // the range that the bar covers, in words
-	Tick     string // the label on the axis; set it on about five bars of a chart
+	From, To time.Time
+	HasTick  bool   // the axis has a label here; set it on about five bars of a chart
 	Link     string // ignored if Count is 0
 	Selected bool
+}
+
+func (b Bar) isDay() bool { return b.To.Sub(b.From) >= 24*time.Hour }
+
+// layouts returns the time layouts of the period and of the tick, for a bar that is shorter than a day.
+func (b Bar) layouts() (period, tick string) {
+	switch length := b.To.Sub(b.From); {
+	case length < time.Minute:
+		return "15:04:05", "15:04:05"
+	case length < time.Hour:
+		return "15:04", "15:04"
+	}
+	return "Jan 2 15:04", "15:04"
+}
+
+// Label returns the period that the bar covers, as plain text in UTC.
+func (b Bar) Label() string {
+	if b.isDay() {
+		return b.From.UTC().Format("on Jan 2 (UTC)")
+	}
+	layout, _ := b.layouts()
+	return b.From.UTC().Format(layout) + " to " + b.To.UTC().Format(layout) + " UTC"
+}
+
+// Period is like Label, but has times that the browser can convert.
+func (b Bar) Period() template.HTML {
+	if b.isDay() {
+		return template.HTML(b.Label())
+	}
+	layout, _ := b.layouts()
+	return timeAs(layout, b.From) + " to " + timeAs(layout+" UTC", b.To)
+}
+
+// Tick returns the bar's label on the axis.
+func (b Bar) Tick() template.HTML {
+	if b.isDay() {
+		return template.HTML(b.From.UTC().Format("Jan 2"))
+	}
+	_, layout := b.layouts()
+	return timeAs(layout, b.From)
 }
 
 // Column is a Bar with the size at which it is drawn.

@@ -18,6 +18,8 @@
 //	live "id" "2s"              attributes of a region that is refreshed at an interval
 //	load "id"                   attributes of a region that is fetched once, after the page
 //
+// The browser converts time and clock to its own zone if the user has chosen that. An element with data-zone names the zone.
+//
 // The browser refreshes a region by requesting the page's own URL, with Request.Partial set, and
 // taking the element with that id. If the request fails, it marks the region as out of date.
 // templates/partials.html lists the shared partials, and static/css/base.css the classes.

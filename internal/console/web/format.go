@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -60,6 +59,3 @@ func Clip(limit int, value any) string {
 	}
 	return s
 }
-
-// Time formats an instant with its zone.
-func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }

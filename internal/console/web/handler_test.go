@@ -251,7 +251,7 @@ func TestTemplatesEscapeRecordData(t *testing.T) {
 			{{template "problem" dict "Title" .Text "Text" .Text}}<a href="{{link "list" "key" .Text}}"></a><div {{live "figures" "2s"}}></div>{{end}}`,
 			map[string]any{
 				"Value": value, "Headers": headers, "Text": script, "Line": web.Sparkline{Label: script, Values: []float64{0, 0}},
-				"Chart": web.Chart{Label: script, Unit: "record", Bars: []web.Bar{{Count: 3, Label: script, Link: "list?a=1"}, {}}},
+				"Chart": web.Chart{Label: script, Unit: "record", Bars: []web.Bar{{Count: 3, Link: "list?a=1"}, {}}},
 			}), nil
 	}}})
 	got := c.Get("")

@@ -47,9 +47,9 @@ var functions = template.FuncMap{
 	"link": Link, "text": Text, "clip": Clip, "dict": dict, "nonce": rand.Text,
 	"count": Count, "short": Short, "rate": Rate, "plural": Plural, "size": Size, "duration": Duration, "percent": Percent,
 	"pace":  notation.FormatPerSecond,
-	"time":  func(t time.Time) template.HTML { return timeElement(t, Time(t)) },
-	"clock": func(t time.Time) template.HTML { return timeElement(t, t.UTC().Format("15:04:05 UTC")) },
-	"ago":   func(t time.Time) template.HTML { return timeElement(t, Relative(wall.Until(t))) },
+	"time":  func(t time.Time) template.HTML { return timeAs(timeLayout, t) },
+	"clock": func(t time.Time) template.HTML { return timeAs(clockLayout, t) },
+	"ago":   ago,
 	"wall":  toWall,
 	"live": func(id, every string) template.HTMLAttr {
 		return region(id, "every "+every+", refresh from:body", regionTimeout) + ` data-live`
@@ -60,21 +60,6 @@ var functions = template.FuncMap{
 func region(id, trigger string, timeout time.Duration) template.HTMLAttr {
 	return template.HTMLAttr(fmt.Sprintf(`id="%[1]s" hx-get="" hx-select="#%[1]s" hx-swap="morph" hx-sync="this:drop" hx-trigger="%s" hx-request='{"timeout":%d}'`,
 		template.HTMLEscapeString(id), template.HTMLEscapeString(trigger), timeout.Milliseconds()))
-}
-
-func timeElement(t time.Time, text string) template.HTML {
-	if t.IsZero() {
-		return "–"
-	}
-	return template.HTML(`<time datetime="` + t.UTC().Format("2006-01-02T15:04:05.000Z") + `" title="` + Time(t) + `">` + text + `</time>`)
-}
-
-// toWall converts a time on the machine's clock, such as that of a cached read, to the calendar time that pages show.
-func toWall(t time.Time) time.Time {
-	if t.IsZero() {
-		return t
-	}
-	return t.Add(wall.Offset())
 }
 
 func dict(pairs ...any) map[string]any {

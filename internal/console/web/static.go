@@ -40,7 +40,7 @@ var assets = sync.OnceValue(func() bundle {
 	}
 	files := map[string]asset{
 		"static/console.css": join("text/css; charset=utf-8", "static/css/*.css"),
-		"static/console.js":  join("text/javascript; charset=utf-8", "static/vendor/*.js", "static/console.js"),
+		"static/console.js":  join("text/javascript; charset=utf-8", "static/vendor/*.js", "static/zone.js", "static/console.js"),
 		"static/icon.svg":    join("image/svg+xml", "static/icon.svg"),
 	}
 	return bundle{files, hex.EncodeToString(hash.Sum(nil)[:6])}

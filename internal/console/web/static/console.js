@@ -12,7 +12,7 @@
     history.replaceState(null, "", address);
   }
 
-  // A browser may forbid storage. The theme then follows the system.
+  // A browser may forbid storage. The theme then follows the system, and times are in UTC.
   const stored = (use) => {
     try {
       return use(localStorage);
@@ -30,6 +30,17 @@
     stored((s) => s.setItem("theme", root.dataset.theme));
   }
 
+  let localTime = stored((s) => s.getItem("zone")) === "local";
+  const showTimes = () => window.timeZone.show(localTime);
+  on("htmx:afterSwap", showTimes);
+
+  function switchZone() {
+    localTime = !localTime;
+    stored((s) => s.setItem("zone", localTime ? "local" : "utc"));
+    showTimes();
+    showFreshness();
+  }
+
   // Live regions. One whose refresh fails is greyed out, and a banner says how old it is.
   const loaded = new Date();
   const updated = new Map(); // by id
@@ -41,7 +52,7 @@
     const stale = regions.filter((r) => paused || failed.has(r.id));
     const oldest = new Date(Math.min(...stale.map((r) => updated.get(r.id) ?? loaded)));
     const why = paused ? "Updates are paused." : stale.length > 0 && failed.get(stale[0].id);
-    const text = stale.length === 0 ? "" : `Not current: this page shows the state at ${oldest.toISOString().slice(11, 19)} UTC. ${why}`;
+    const text = stale.length === 0 ? "" : `Not current: this page shows the state at ${window.timeZone.format(oldest, "15:04:05 UTC", localTime)}. ${why}`;
     const banner = document.getElementById("stale");
     if (banner.textContent !== text) banner.textContent = text;
     banner.hidden = text === "";
@@ -109,6 +120,7 @@
   on("click", (e) => {
     for (const picker of all(".picker[open]")) picker.open = picker.contains(e.target);
     if (e.target.closest("#theme")) switchTheme();
+    if (e.target.closest("#zone")) switchZone();
     if (e.target.closest("#updates")) {
       paused = !paused;
       refresh();
@@ -167,6 +179,7 @@
   }
   addEventListener("hashchange", useLoginLink);
   on("DOMContentLoaded", () => {
+    showTimes();
     showFreshness();
     useLoginLink();
   });
