@@ -87,14 +87,14 @@ func TestTimesFollowTheChosenZone(t *testing.T) {
 
 	b.follow(link("^Dead letters$"))
 	b.follow(link("^Declined$"))
-	b.fill(field(`^Since \(UTC\)$`), "2020-01-01")
-	b.follow(button("^Search$"))
-	b.see("since 2019-12-31 20:30:00 -03:30")
 	b.seeNoUTC()
 	b.audit("zone-dead-letters-group")
 	b.follow(link("^30 days$"))
 	b.see("Days are in UTC")
 
+	b.open("dead-letters-replay?since=2020-01-01&topic=" + w.orders + "-dlq")
+	b.see("since 2019-12-31 20:30:00 -03:30")
+	b.seeNoUTC()
 	b.click(zoneButton)
 	b.see("since 2020-01-01 00:00:00 UTC")
 	b.follow(link("^Pending$"))
