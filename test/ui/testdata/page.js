@@ -102,6 +102,19 @@ window.uitest = (() => {
       return [`the page is ${document.documentElement.scrollWidth} px wide`, ...wide.slice(0, 5).map((e) => e.outerHTML.slice(0, 120))];
     },
 
+    // wrapped returns the texts that take more than one line, in the table row that has some text.
+    wrapped(text) {
+      const row = [...document.querySelectorAll('tbody tr')].find((r) => r.innerText.includes(text));
+      const nodes = document.createTreeWalker(row, NodeFilter.SHOW_TEXT);
+      const found = [];
+      while (nodes.nextNode()) {
+        const range = document.createRange();
+        range.selectNodeContents(nodes.currentNode);
+        if (new Set([...range.getClientRects()].map((box) => box.top)).size > 1) found.push(nodes.currentNode.data);
+      }
+      return found;
+    },
+
     async violations() {
       // Colours are measured after the transitions that a change of theme starts.
       for (const animation of document.getAnimations()) {
