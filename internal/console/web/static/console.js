@@ -120,7 +120,7 @@
   on("click", (e) => {
     for (const picker of all(".picker[open]")) picker.open = picker.contains(e.target);
     if (e.target.closest("#theme")) switchTheme();
-    if (e.target.closest("#zone")) switchZone();
+    if (e.target.closest("#time-zone")) switchZone();
     if (e.target.closest("#updates")) {
       paused = !paused;
       refresh();
