@@ -54,10 +54,12 @@ func (p *pages) whyOverdue(r *web.Request, d *pending.Detail) string {
 	switch {
 	case !r.Viewer.Trusted:
 		return publicWaits[wait]
-	case wait == pending.WaitUnknown && unknown != "":
+	case wait != pending.WaitUnknown:
+		return "It waits " + strings.TrimSuffix(detail, ".") + "."
+	case unknown != "":
 		return "The state of its target is not known: " + unknown + "."
 	}
-	return "It waits " + strings.TrimSuffix(detail, ".") + "."
+	return "" // It may have been sent since the last commit.
 }
 
 var publicWaits = map[pending.Wait]string{

@@ -85,3 +85,11 @@ func TestOverdueRecordIsShownIfTargetsCannotBeRead(t *testing.T) {
 	require.Regexp(t, "The state of its target is not known: no leader.*Payload", webtest.Viewer(t, routes).Partial(overduePage).Text())
 	require.NotRegexp(t, "no leader|Its target is", webtest.Stranger(t, routes).Partial(overduePage).Text())
 }
+
+func TestDueRecordWithoutKnownReasonIsNotCalledOverdue(t *testing.T) {
+	routes := Routes(withMember{serveOverdue(t, config.Default()).service}, noMember)
+
+	text := webtest.Viewer(t, routes).Partial(overduePage).Text()
+	require.Contains(t, text, "sent since the last commit still looks pending")
+	require.NotContains(t, text, "overdue")
+}
