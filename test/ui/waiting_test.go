@@ -15,7 +15,7 @@ func TestRetryShowsItsLastError(t *testing.T) {
 
 	b := w.logIn()
 	b.follow(link("^Pending$"))
-	b.staysText("TimeoutError: message")
+	b.staysText("Last error: TimeoutError: message")
 	b.follow(link(`-retry/0/0$`))
 	b.staysText("Last error TimeoutError: message")
 	b.audit("pending-retry")
