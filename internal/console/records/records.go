@@ -12,10 +12,12 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/targets"
 )
 
 const (
@@ -37,6 +39,7 @@ type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
 	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
+	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
 	Start(pendingservice.Caller, pending.Change) *pendingservice.Run
 }
@@ -70,7 +73,11 @@ type problem struct{ Title, Text, Fix, Retry string }
 // explain describes an error of the service. retry is the URL that repeats the request.
 func explain(err error, retry string) *problem {
 	p := &problem{Title: "The request failed", Text: err.Error(), Retry: retry}
+	_, severalKeys := errors.AsType[*pending.SeveralKeysError](err)
 	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
+	case severalKeys:
+		p.Title = "More than one key matches"
+		p.Retry = ""
 	case invalid:
 		p.Title = "This request is not valid"
 		p.Retry = ""
