@@ -81,6 +81,23 @@ func TestDelayProducerReportsLostAnswerAsUncertainWhileTopicIsHidden(t *testing.
 	})
 }
 
+// A broker checks a batch's size and validity before it looks for a duplicate, so a changed setting can reject one that it has.
+func TestDelayProducerReportsRejectionAfterLostAnswerAsUncertain(t *testing.T) {
+	for _, rejection := range []*kerr.Error{kerr.MessageTooLarge, kerr.InvalidRecord} {
+		t.Run(rejection.Message, func(t *testing.T) {
+			withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+				f.connect()
+				result := f.loseAnswer(Delayed{Value: []byte("unanswered")}, time.Minute)
+				accept := f.refuse("orders-delay", rejection, kmsg.Produce)
+				require.ErrorIs(t, <-result, ErrUncertain)
+				accept()
+				require.NoError(t, f.send("later", 10*time.Second))
+				require.Equal(t, []string{"first", "unanswered", "later"}, f.written())
+			})
+		})
+	}
+}
+
 func TestDelayProducerWaitsForTopicThatItHasSeen(t *testing.T) {
 	for _, idle := range []time.Duration{0, 31 * time.Minute} {
 		t.Run(fmt.Sprint("idle for ", idle), func(t *testing.T) {

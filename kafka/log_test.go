@@ -85,3 +85,7 @@ func TestSecurityWithNilLoggerWarnsThroughSlog(t *testing.T) {
 	require.NoError(t, p.SendAfter(t.Context(), "orders", time.Hour, Delayed{}))
 	require.Regexp(t, "level=WARN .* logger=security", logged())
 }
+
+func TestSaramaLoggerMayBeNil(t *testing.T) {
+	require.NotPanics(t, func() { SetLogger(nil) })
+}

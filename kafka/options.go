@@ -147,5 +147,5 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 // Err returns why the options of NewSecurity are invalid, or nil.
 func (s *Security) Err() error { return (*connection.Security)(s).Err() }
 
-// SetLogger sends sarama's log to a logger, at debug level. It applies to the whole process.
-func SetLogger(to *zap.Logger) { connection.SetLogger(to) }
+// SetLogger sends sarama's log to a logger, at debug level. It applies to the whole process. With nil, nothing is logged.
+func SetLogger(to *zap.Logger) { connection.SetLogger(orSlog(to)) }

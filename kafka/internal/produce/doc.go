@@ -29,7 +29,8 @@
 //
 // A batch is "in doubt", or "ambiguous", if the broker may have written it without confirming that. Such a batch is resent
 // with the same sequence number until the outcome is known. A SyncProducer stops that, and reports the batch as uncertain, only
-// if it is a record that closes every connection (oversize.go), or its topic has returned with another number of partitions.
+// if it is a record that closes every connection (oversize.go), if the broker rejects it, or if its topic has returned with another
+// number of partitions.
 //
 // A rejected batch is split to find the bad record. A single record that is too large is retried with gzip, then zstd.
 //

@@ -234,6 +234,8 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 	switch b := p.window[0]; {
 	case ps.transaction != nil && s.action == actionResequence:
 		ps.failAll(p, partitionError(p, forward.Fatal, s.err), now)
+	case s.action == actionSplit && b.ambiguous && ps.synchronous:
+		ps.abandonRejected(p, s)
 	case s.action == actionSplit && b.restamp(s.err, now):
 		ps.resend(p, s.err, outcome{class: forward.Transient}, now)
 	case s.action == actionSplit:
@@ -248,6 +250,13 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 		}
 		ps.resend(p, s.err, s.outcome, now)
 	}
+}
+
+// abandonRejected reports a rejected batch as uncertain, because an earlier send may have been accepted under other settings of the
+// topic. Calls produce the unwritten records behind it again.
+func (ps *partitionScheduler) abandonRejected(p *partitionState, s *deferredAction) {
+	ps.dropBatches(p, partitionError(p, forward.Transient, errAwaitsEpoch), partitionError(p, s.class, s.err))
+	p.needsFence = true
 }
 
 // sendAgain queues a request's batches for another attempt. revoked means that the request was never written.
