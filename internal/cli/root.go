@@ -18,8 +18,7 @@ import (
 // Run executes a command line and returns its exit code.
 func Run(ctx context.Context, linkedVersion string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRoot(version.OfProgram(linkedVersion), stdin, stdout, stderr)
-	root.SetArgs(args)
-	return command.Execute(ctx, root, stderr)
+	return command.Execute(ctx, root, args, stderr)
 }
 
 func newRoot(version string, stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {

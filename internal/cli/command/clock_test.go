@@ -36,8 +36,7 @@ func executeBelowRoot(t *testing.T, c *cobra.Command, args ...string) (code int,
 	root := Root(&cobra.Command{Use: "scheduler"})
 	root.AddCommand(c)
 	root.SetErr(&out)
-	root.SetArgs(append([]string{c.Name()}, args...))
-	code = Execute(t.Context(), root, &out)
+	code = Execute(t.Context(), root, append([]string{c.Name()}, args...), &out)
 	return code, out.String()
 }
 

@@ -34,10 +34,11 @@ func Root(c *cobra.Command) *cobra.Command {
 	return Group(c)
 }
 
-// Execute runs root, prints its error and returns the exit code.
-func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
+// Execute runs root with a command line, prints its error and returns the exit code.
+func Execute(ctx context.Context, root *cobra.Command, args []string, stderr io.Writer) int {
 	var clock testClock
 	defer clock.stop()
+	root.SetArgs(args)
 	recordRepeats(root)
 	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
 		if err := checkRepeats(c); err != nil {
@@ -55,6 +56,7 @@ func Execute(ctx context.Context, root *cobra.Command, stderr io.Writer) int {
 	if errors.Is(err, ErrUnknown) {
 		return ExitUnknown
 	}
+	err = preferUnknownCommand(root, args, err)
 	fmt.Fprintln(stderr, "scheduler:", terminal.EscapeLines(suggestSelection(ran, err).Error()))
 	if _, ok := errors.AsType[usageError](err); ok {
 		return ExitUsage
@@ -121,11 +123,9 @@ func Group(c *cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return nil
 		}
-		hint := didYouMean(c.SuggestionsFor(args[0]))
-		return Usagef("unknown command %q for %q%s (see %s --help)", args[0], c.CommandPath(), hint, c.CommandPath())
+		return Usagef("%w (see %s --help)", unknownCommand(c, args[0]), c.CommandPath())
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
-	c.SuggestionsMinimumDistance = 2
 	return c
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -10,7 +11,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/base/typo"
 )
+
+// maxTypos is the most typos in a name that gets a suggestion.
+const maxTypos = 2
 
 // similarFlags returns the flags that may be meant, if err reports an unknown flag.
 func similarFlags(c *cobra.Command, err error) (near []string) {
@@ -37,16 +42,58 @@ func didYouMean(near []string) string {
 	return ", did you mean " + strings.Join(near, " or ") + "?"
 }
 
-// similar reports whether one name contains the other. Very short names would match by chance.
+// similar reports whether one name contains the other, or is a typo away from it. Very short names would match by chance.
 func similar(a, b string) bool {
-	if min(len(a), len(b)) < 3 {
+	shortest := min(len(a), len(b))
+	if shortest < 3 {
 		return false
 	}
-	return strings.Contains(a, b) || strings.Contains(b, a)
+	const lettersPerTypo = 3
+	typos := min(shortest/lettersPerTypo, maxTypos)
+	return strings.Contains(a, b) || strings.Contains(b, a) || typo.Within(a, b, typos)
+}
+
+// similarCommands returns the subcommands of c that may be meant.
+func similarCommands(c *cobra.Command, given string) []string {
+	var nearest []string
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() && typo.Within(given, sub.Name(), 1) {
+			nearest = append(nearest, sub.Name())
+		}
+	}
+	if len(nearest) > 0 {
+		return nearest
+	}
+	c.SuggestionsMinimumDistance = maxTypos
+	return c.SuggestionsFor(given)
+}
+
+func unknownCommand(c *cobra.Command, given string) error {
+	return fmt.Errorf("unknown command %q for %q%s", given, c.CommandPath(), didYouMean(similarCommands(c, given)))
+}
+
+// preferUnknownCommand replaces the error for an unknown flag if the subcommand is unknown too. Cobra has then parsed the
+// subcommand's flags as those of its parent.
+func preferUnknownCommand(root *cobra.Command, args []string, err error) error {
+	if _, unknownFlag := errors.AsType[*pflag.NotExistError](err); !unknownFlag {
+		return err
+	}
+	parent, rest, findErr := root.Find(args)
+	if findErr != nil || !parent.HasSubCommands() {
+		return err
+	}
+	parent.FParseErrWhitelist.UnknownFlags = true
+	if parent.ParseFlags(rest) != nil {
+		return err
+	}
+	return cmp.Or(parent.ValidateArgs(parent.Flags().Args()), err)
 }
 
 // unexpectedArgument returns the error for an argument of a command that takes only flags.
 func unexpectedArgument(c *cobra.Command, arg string) error {
+	if len(similarCommands(c, arg)) > 0 {
+		return unknownCommand(c, arg)
+	}
 	flags := existingFlags(c, "topic", "key", "source", "target", "member")
 	isYAML := filepath.Ext(arg) == ".yaml" || filepath.Ext(arg) == ".yml"
 	if isYAML && c.Flags().Lookup("config") != nil {

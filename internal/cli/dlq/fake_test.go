@@ -135,8 +135,7 @@ func dlq(t *testing.T, d *fakeBackend, args ...string) testcli.Result {
 	root.SetOut(&out)
 	root.SetErr(&errOut)
 	root.AddCommand(New("dev", d.open))
-	root.SetArgs(append([]string{"dlq"}, args...))
-	code := command.Execute(t.Context(), root, &errOut)
+	code := command.Execute(t.Context(), root, append([]string{"dlq"}, args...), &errOut)
 	plain := func(o *strings.Builder) string { return strings.ReplaceAll(o.String(), os.Args[0], "scheduler") }
 	return testcli.Result{Code: code, Stdout: plain(&out), Stderr: plain(&errOut)}
 }

@@ -43,8 +43,7 @@ func (s *surfaces) cli(args ...string) testcli.Result {
 		}
 		return keptOpen{s.backend.Operations}, nil
 	}))
-	root.SetArgs(append([]string{"dlq"}, args...))
-	code := command.Execute(s.t.Context(), root, &stderr)
+	code := command.Execute(s.t.Context(), root, append([]string{"dlq"}, args...), &stderr)
 	return testcli.RequireOK(s.t, testcli.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()})
 }
 

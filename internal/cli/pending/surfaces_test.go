@@ -73,8 +73,7 @@ func (s *surfaces) cli(args ...string) string {
 	root.SetOut(&out)
 	root.SetErr(&out)
 	root.AddCommand(New())
-	root.SetArgs(slices.Concat([]string{"pending"}, args, []string{"--brokers", s.brokers}))
-	command.Execute(s.t.Context(), root, &out)
+	command.Execute(s.t.Context(), root, slices.Concat([]string{"pending"}, args, []string{"--brokers", s.brokers}), &out)
 	return out.String()
 }
 

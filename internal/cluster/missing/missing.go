@@ -10,10 +10,11 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/typo"
 	"delay-scheduler/kafka"
 )
 
-// maxTypos is the most added, missing or wrong characters in a near name.
+// maxTypos is the most typos in a near name.
 const maxTypos = 2
 
 // Topic is a topic that does not exist, or that the ACLs hide.
@@ -75,21 +76,10 @@ func nearName(c *config.Config, name string, all []kafka.TopicInfo) (near string
 		if _, read := c.SourceFor(t.Name); read || c.IsDeadLetter(t.Name) {
 			continue
 		}
-		for withinTypos(name, fold(t.Name), allowed) {
+		for typo.Within(name, fold(t.Name), allowed) {
 			near = t.Name
 			allowed--
 		}
 	}
 	return near
-}
-
-func withinTypos(a, b string, n int) bool {
-	for min(len(a), len(b)) > 0 && a[0] == b[0] {
-		a = a[1:]
-		b = b[1:]
-	}
-	if min(len(a), len(b), n) <= 0 {
-		return max(len(a), len(b)) <= n
-	}
-	return withinTypos(a[1:], b, n-1) || withinTypos(a, b[1:], n-1) || withinTypos(a[1:], b[1:], n-1)
 }
