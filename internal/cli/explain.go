@@ -100,7 +100,7 @@ func (f *explainFlags) describe(c *cobra.Command, cfg *config.Config, now time.T
 	if f.topic == "" {
 		return e, command.Usagef("name a record, as in explain orders-delay/0/42, or describe one with --topic and --header")
 	}
-	headers, err := f.headers.parse()
+	headers, err := f.headers.parse(c)
 	if err != nil {
 		return e, command.Usage(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/cli/command"
 )
 
 // headerFlags collects the values of --header and --header-binary. It keeps their order, because the last header of a name wins.
@@ -46,7 +47,8 @@ func (h *headerFlags) add(c *cobra.Command) {
 	c.Flags().Var(headerValue{h, true}, "header-binary", "binary header, in hexadecimal (repeatable)")
 }
 
-func (h *headerFlags) parse() ([]delay.Header, error) {
+// parse returns the headers, and warns of each that looks like an HTTP header.
+func (h *headerFlags) parse(c *cobra.Command) ([]delay.Header, error) {
 	var headers []delay.Header
 	for _, f := range h.given {
 		key, value, has := strings.Cut(f.text, "=")
@@ -60,12 +62,19 @@ func (h *headerFlags) parse() ([]delay.Header, error) {
 		case key == "":
 			return nil, fmt.Errorf("--header is %q, must be k=v", f.text)
 		case !has:
+			warnOfColon(c, key)
 			headers = append(headers, delay.Header{Key: []byte(key)})
 		default:
 			headers = append(headers, delay.Header{Key: []byte(key), Value: []byte(value)})
 		}
 	}
 	return headers, nil
+}
+
+func warnOfColon(c *cobra.Command, text string) {
+	if key, value, found := strings.Cut(text, ":"); found && key != "" {
+		command.Warn(c, fmt.Sprintf("--header %q has no =, so all of it is the name and the value is null; did you mean %s=%s?", text, key, strings.TrimSpace(value)))
+	}
 }
 
 func hasHeader(headers []delay.Header, names ...string) bool {

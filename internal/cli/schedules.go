@@ -233,7 +233,7 @@ A paused schedule stays paused unless you pass --paused=false.`,
 		if fs.Changed("paused") {
 			f.Paused = &paused
 		}
-		f.RawHeaders, err = headers.parse()
+		f.RawHeaders, err = headers.parse(c)
 		return manage.Request{Action: manage.Set, Forms: []*manage.Form{&f}}, err
 	})
 }

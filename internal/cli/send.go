@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"slices"
@@ -44,7 +43,7 @@ func newSend() *cobra.Command {
 		Short: "Produce a delayed record and optionally wait for its delivery",
 		Long: `Produce a record with the headers target-topic and either delay-ms (--delay) or deliver-at (--at).
 A retry topic needs none of them: its retry policy applies. The value comes unchanged from the
-argument, --file or standard input.
+argument, --file or standard input, up to 100 MiB.
 
 --name names the record, and replaces the pending record with that name. --cancel writes a record
 that only cancels it. Both need the same --key as that record. They search the topic for it and write
@@ -125,7 +124,7 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 	if err := f.partitioner.check(c); err != nil {
 		return o, err
 	}
-	headers, due, err := f.allHeaders(now)
+	headers, due, err := f.allHeaders(c, now)
 	if err != nil {
 		return o, err
 	}
@@ -157,7 +156,7 @@ func (f *sendFlags) options(c *cobra.Command, cfg *config.Config, args []string,
 
 // allHeaders returns the headers for --target, --delay and --at, followed by those of --header and --header-binary.
 // It also returns the due time that --delay or --at asks for, or zero.
-func (f *sendFlags) allHeaders(now time.Time) (headers []delay.Header, due time.Time, err error) {
+func (f *sendFlags) allHeaders(c *cobra.Command, now time.Time) (headers []delay.Header, due time.Time, err error) {
 	add := func(name, value string) {
 		headers = append(headers, delay.Header{Key: []byte(name), Value: []byte(value)})
 	}
@@ -180,7 +179,7 @@ func (f *sendFlags) allHeaders(now time.Time) (headers []delay.Header, due time.
 		}
 		add(delay.HeaderDeliverAt, strconv.FormatInt(due.UnixMilli(), 10))
 	}
-	given, err := f.headers.parse()
+	given, err := f.headers.parse(c)
 	return append(headers, given...), due, err
 }
 
@@ -206,45 +205,6 @@ func (f *sendFlags) requireHeaders(cfg *config.Config, headers []delay.Header) e
 		return errors.New("--delay or --at is missing: when the record is due" + hint)
 	}
 	return nil
-}
-
-func (f *sendFlags) value(c *cobra.Command, args []string) ([]byte, error) {
-	given := len(args)
-	for _, is := range []bool{f.nullValue, f.file != ""} {
-		if is {
-			given++
-		}
-	}
-	switch {
-	case given > 1:
-		return nil, errors.New("pass only one of a value argument, --file and --null-value")
-	case f.nullValue:
-		return nil, nil
-	case len(args) == 1:
-		return []byte(args[0]), nil
-	case f.file != "":
-		b, err := os.ReadFile(f.file)
-		if err != nil {
-			return nil, fmt.Errorf("--file: %w", err)
-		}
-		return nonNil(b), nil
-	}
-	if terminal.IsTerminal(c.InOrStdin()) {
-		fmt.Fprintln(c.ErrOrStderr(), "reading the value from standard input; Ctrl-D ends it")
-	}
-	b, err := io.ReadAll(c.InOrStdin())
-	if err != nil {
-		return nil, fmt.Errorf("read the value from standard input: %w", err)
-	}
-	return nonNil(b), nil
-}
-
-// nonNil replaces a nil slice with an empty one, so that an empty record value is not written as null.
-func nonNil(b []byte) []byte {
-	if b == nil {
-		return []byte{}
-	}
-	return b
 }
 
 // createTopicHint returns a shell command that creates the topic. For a delay or retry topic that "scheduler topics create" would
