@@ -95,16 +95,22 @@ func startAt(since time.Time) int64 {
 
 // Bounds returns the bounds of all partitions of a topic, or ErrUnknownTopic.
 func (a *Admin) Bounds(ctx context.Context, topic string) (map[int32]Bounds, error) {
-	all := map[string]map[int32]Bounds{}
-	why := map[string]error{}
-	err := connection.Retry(ctx, func() error {
-		if err := a.addBounds(ctx, sarama.OffsetOldest, []string{topic}, all, why); err != nil {
-			return err
-		}
-		return why[topic]
+	var bounds map[int32]Bounds
+	err := connection.Retry(ctx, func() (err error) {
+		bounds, err = a.boundsOnce(ctx, topic)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list the offsets of topic %s: %w", topic, err)
 	}
-	return all[topic], nil
+	return bounds, nil
+}
+
+func (a *Admin) boundsOnce(ctx context.Context, topic string) (map[int32]Bounds, error) {
+	all := map[string]map[int32]Bounds{}
+	why := map[string]error{}
+	if err := a.addBounds(ctx, sarama.OffsetOldest, []string{topic}, all, why); err != nil {
+		return nil, err
+	}
+	return all[topic], why[topic]
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -49,22 +50,33 @@ func (a *Admin) Topics(ctx context.Context) ([]TopicInfo, error) {
 	return infos, nil
 }
 
-// CreateTopic creates a topic and waits until it can be used. A replication of -1 is the broker's default. It
+// newTopicWait is how long a new topic may take to get its leaders. A busy cluster needs more than a few seconds.
+const newTopicWait = 30 * time.Second
+
+// CreateTopic creates a topic and waits up to 30 s until it can be used. A replication of -1 is the broker's default. It
 // returns ErrTopicExists if the topic exists already.
 func (a *Admin) CreateTopic(ctx context.Context, name string, partitions int32, replication int16, configs map[string]string) error {
 	err := a.createTopic(ctx, name, partitions, replication, configs, false)
 	if err == nil {
-		// Wait for the brokers, which learn of the topic later than the controller.
-		err = connection.Retry(ctx, func() error {
-			_, err := a.Bounds(ctx, name)
-			if errors.Is(err, ErrUnknownTopic) {
-				return connection.NotYet(err)
-			}
-			return err
-		})
+		err = a.awaitLeaders(ctx, name)
 	}
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
+	}
+	return nil
+}
+
+// awaitLeaders waits for the brokers, which learn of a new topic later than the controller.
+func (a *Admin) awaitLeaders(ctx context.Context, name string) error {
+	err := connection.RetryUntil(ctx, time.Now().Add(newTopicWait), func() error {
+		_, err := a.boundsOnce(ctx, name)
+		if errors.Is(err, ErrUnknownTopic) {
+			return connection.NotYet(errors.New("the brokers do not list it yet"))
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the topic was created, but is not ready: %w", err)
 	}
 	return nil
 }

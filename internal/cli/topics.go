@@ -22,7 +22,7 @@ import (
 	"delay-scheduler/preflight"
 )
 
-// topicsTimeout limits each step that talks to the cluster.
+// topicsTimeout limits each step that reads from the cluster.
 const topicsTimeout = time.Minute
 
 // The help of flags that several topics commands have.
@@ -97,6 +97,14 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 func suggestExport(err error) error {
 	if errors.Is(err, kafka.ErrForbidden) {
 		return fmt.Errorf(`%w; "scheduler topics export" needs no access, and prints the topics and ACLs for an administrator to apply`, err)
+	}
+	return err
+}
+
+// suggestRepeat adds the fix to an error that may end by itself.
+func suggestRepeat(err error) error {
+	if kafka.Unanswered(err) && !errors.Is(err, kafka.ErrLogin) {
+		return fmt.Errorf("%w; run the command again to finish", err)
 	}
 	return err
 }
@@ -216,10 +224,9 @@ func (f *topicsFlags) create(c *cobra.Command, yes, fix bool) error {
 	}
 	if question != "" {
 		fmt.Fprintln(view)
-		ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
-		defer cancel()
+		// Each topic has its own time limits. One for all would end too soon on a cluster that is slow to elect leaders.
 		if err := admin.CreateTopics(ctx, cfg, plan, fix, func(s string) { fmt.Fprintln(view, terminal.Escape(s)) }); err != nil {
-			return suggestExport(err)
+			return suggestExport(suggestRepeat(err))
 		}
 	}
 	return f.verify(ctx, c, view)
