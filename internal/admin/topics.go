@@ -53,7 +53,8 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 		return preflight.TopicPlan{}, err
 	}
 	defer admin.Close()
-	if err := addExistingTopics(ctx, admin, &request, c.StateTopic(), o.Pause || c.UsesStateTopic()); err != nil {
+	describer := &topicDescriber{admin: admin}
+	if err := addExistingTopics(ctx, describer, &request, c.StateTopic(), o.Pause || c.UsesStateTopic()); err != nil {
 		return preflight.TopicPlan{}, err
 	}
 	addOldest(ctx, admin, c.Group.ID, &request)
@@ -62,7 +63,7 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 			cluster, err := admin.Cluster(ctx)
 			return brokerSetting(ctx, admin, cluster, "offsets.retention.minutes"), err
 		},
-		describe: func(topic string) (*preflight.ExistingTopic, error) { return describeTopic(ctx, admin, topic) },
+		describe: func(topic string) (*preflight.ExistingTopic, error) { return describer.describe(ctx, topic) },
 	})
 	if err != nil {
 		return plan, err
@@ -215,7 +216,7 @@ func refusedTargetNotes(sources *setup.Sources, r preflight.TopicRequest) (notes
 
 // addExistingTopics describes, in r.Existing, each of the requested topics that already exists. That includes stateTopic, which
 // stores the paused targets. If wanted is false, a failure to describe stateTopic is ignored.
-func addExistingTopics(ctx context.Context, admin *kafka.Admin, r *preflight.TopicRequest, stateTopic string, wanted bool) error {
+func addExistingTopics(ctx context.Context, describer *topicDescriber, r *preflight.TopicRequest, stateTopic string, wanted bool) error {
 	names := slices.Concat([]string{r.Topic, stateTopic}, r.Sources(), r.DeadLetters)
 	for _, back := range r.Redelivery {
 		names = append(names, back.Topic)
@@ -223,13 +224,14 @@ func addExistingTopics(ctx context.Context, admin *kafka.Admin, r *preflight.Top
 	if bad := slices.DeleteFunc(slices.Clone(names), delay.ValidTopic); len(bad) > 0 {
 		return nil // preflight.PlanTopics reports the invalid names later, without a broker.
 	}
+	admin := describer.admin
 	cluster, err := admin.Cluster(ctx)
 	if err != nil {
 		return err
 	}
 	r.Brokers = len(cluster.Brokers)
 	r.DefaultSize = brokerSetting(ctx, admin, cluster, "message.max.bytes")
-	states, err := admin.DescribeTopics(ctx, names...)
+	states, err := describer.states(ctx, names...)
 	if err != nil {
 		return err
 	}

@@ -1,15 +1,10 @@
 package admin
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/schedules/spec"
-	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
@@ -35,21 +30,6 @@ func (f topicFacts) planSchedules(c *config.Config, source string, plan *preflig
 	i := slices.IndexFunc(plan.Topics, func(t preflight.PlannedTopic) bool { return t.Name == source })
 	plan.Topics = append(plan.Topics, preflight.PlanScheduleTopic(name, plan.Topics[i], spec.TopicSettings(), existing))
 	return nil
-}
-
-// describeTopic returns a topic's layout and settings, or nil if it does not exist.
-func describeTopic(ctx context.Context, admin *kafka.Admin, name string) (*preflight.ExistingTopic, error) {
-	states, err := admin.DescribeTopics(ctx, name)
-	switch state := states[name]; {
-	case err != nil:
-		return nil, err
-	case errors.Is(state.Err, kafka.ErrUnknownTopic):
-		return nil, nil
-	case state.Err != nil:
-		return nil, fmt.Errorf("describe topic %s: %w", name, state.Err)
-	}
-	settings, _ := inspect.ExistingConfigs(ctx, admin, states)
-	return new(existingTopic(states[name], settings[name])), nil
 }
 
 // addSchedules adds the ACL resources of the schedule topics that feed the listed sources.

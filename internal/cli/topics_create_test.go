@@ -5,7 +5,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
@@ -97,4 +101,44 @@ func TestExportNotesConsumerGroupWithoutRedeliveryTopic(t *testing.T) {
 	const note = `group "billing" gets no redelivery topic`
 	require.Contains(t, testcli.RequireOK(t, scheduler(t, export...)).Stderr, note)
 	require.NotContains(t, testcli.RequireOK(t, scheduler(t, append(export, "--group", "billing")...)).Stderr, note)
+}
+
+func TestTopicsPlanCreatesNothingOnABrokerThatCreatesTopicsOnFirstUse(t *testing.T) {
+	t.Parallel()
+	b, err := devbroker.Start(devbroker.Options{AutoCreateAlways: true}) // as under dev
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, b.Close()) })
+	admin := testkafka.Admin(t, testkafka.Addrs{b.Addr()})
+	flags := strings.Fields("--topic payments --group billing --partitions 2 --replication 1 --set schedules.topics=*-schedule --brokers " + b.Addr())
+
+	for _, line := range []string{"topics plan", "topics plan --pause", "topics create --dry-run"} {
+		testcli.RequireOK(t, scheduler(t, append(strings.Fields(line), flags...)...))
+		topics, err := admin.ListTopics(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, topics.Names(), line)
+	}
+
+	r := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--yes"}, flags...)...))
+	require.Contains(t, r.Stdout, "all topics exist and match the plan")
+	topics, err := admin.ListTopics(t.Context())
+	require.NoError(t, err)
+	require.Len(t, topics["payments-delay"].Partitions, 2)
+}
+
+func TestTopicsCreateSaysToRunAgainIfATopicIsNotReady(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits 30 s for a leader")
+	}
+	b := testkafka.Fake(t)
+	slow := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "orders-delay", Err: kerr.UnknownTopicOrPartition, Count: -1})
+	create := strings.Fields("topics create --topic orders --partitions 1 --replication 1 --yes --brokers " + b.Addrs()[0])
+
+	r := scheduler(t, create...)
+	require.Equal(t, command.ExitFailure, r.Code)
+	require.Contains(t, r.Stderr, "run the command again")
+	require.NotContains(t, r.Stderr, "does not exist")
+
+	slow.Remove()
+	require.Contains(t, testcli.RequireOK(t, scheduler(t, create...)).Stdout, "all topics exist and match the plan")
 }

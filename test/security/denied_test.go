@@ -127,6 +127,7 @@ func (d denials) hiddenSource(t *testing.T) {
 		d.expect(t, asOperator, line, 1, missing, "select only the other topics with "+flag)
 		d.expect(t, asOperator, line+" "+flag+" orders-delay", 0)
 	}
+	d.expect(t, asOperator, "topics plan --topic ship --partitions 1 --replication 1", 1, "describe topic ship", "topics export")
 }
 
 // The member may read neither the target nor the dead letters, and still finds a pending record.
