@@ -136,7 +136,7 @@ func (c *PoolClient) explain(err error) error {
 	case errors.Is(err, sarama.ErrConcurrentTransactions):
 		return fmt.Errorf("the previous transaction cannot end: restore the partitions that have no leader or too few in-sync replicas: %w", err)
 	case errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable):
-		return fmt.Errorf("no transaction coordinator is available: check that there are enough brokers for transaction.state.log.replication.factor and transaction.state.log.min.isr: %w", err)
+		return err // renewIdentity has added the advice.
 	case isRetriable(err):
 		return fmt.Errorf("no answer from a transaction coordinator: check that the brokers are reachable and support transactions: %w", err)
 	}

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -49,7 +50,7 @@ func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send tx
 		switch {
 		case interrupted && busy != nil:
 			err = busy // Report the busy coordinator rather than our own timeout.
-		case answer == sarama.ErrConcurrentTransactions, answer == sarama.ErrConsumerCoordinatorNotAvailable:
+		case answer == sarama.ErrConcurrentTransactions, errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable): // also from the lookup
 			busy = err
 		default:
 			busy = nil
@@ -110,6 +111,8 @@ func (d *txnDriver) renewIdentity(ctx context.Context) error {
 		return nil
 	case isFenced(err):
 		return d.fence(err)
+	case errors.Is(err, sarama.ErrConsumerCoordinatorNotAvailable):
+		err = fmt.Errorf("no transaction coordinator is available: check that there are enough brokers for transaction.state.log.replication.factor and transaction.state.log.min.isr: %w", err)
 	}
 	return d.classified(err)
 }
