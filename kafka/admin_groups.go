@@ -146,6 +146,20 @@ func (a *Admin) Groups(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(found)), nil
 }
 
+// GroupType returns a group's protocol type, such as consumer, share or streams, or "" if its coordinator lists none. DescribeGroup
+// reports a share group or a streams group as nonexistent. GroupType costs more, because the coordinator lists all its groups.
+func (a *Admin) GroupType(ctx context.Context, group string) (string, error) {
+	var types map[string]string
+	err := connection.Retry(ctx, func() (err error) {
+		types, err = a.handle.ListGroupsBeside(ctx, group)
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("look up the type of group %s: %w", group, err)
+	}
+	return types[group], nil
+}
+
 // ErrNoInstance means that a group has no static member with the given instance id.
 var ErrNoInstance = errors.New("the group has no static member with that instance id")
 

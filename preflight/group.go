@@ -20,7 +20,7 @@ func (j *judge) group() {
 		j.add(IDGroup, Fail, name, "the group uses the new consumer protocol (KIP-848), which the scheduler does not support", "choose another group.id, or stop its members and delete the group")
 		return
 	case g.Type != "" && g.Type != protocolType:
-		j.add(IDGroup, Fail, name, fmt.Sprintf("the group is not a consumer group (protocol type %q)", g.Type), "choose another group.id")
+		j.add(IDGroup, Fail, name, fmt.Sprintf("the group is not a consumer group (protocol type %q), so the scheduler cannot join it", g.Type), "choose another group.id")
 		return
 	case g.State == "" || g.State == "Dead":
 		j.add(IDGroup, Pass, name, "the group does not exist yet: the first start creates it", "")

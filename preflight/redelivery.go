@@ -33,7 +33,7 @@ func (b RedeliveryBacklog) Finding() Finding {
 	case b.GroupGone:
 		f.Found = fmt.Sprintf("no group reads up to %d retries: group %q does not exist, and may have handled some before it was deleted", b.Unread, b.Group)
 	default:
-		f.Found = fmt.Sprintf("no group reads up to %d retries: no member of group %q subscribes to the topic", b.Unread, b.Group)
+		f.Found = fmt.Sprintf("no group reads up to %d retries: no member of group %q is known to subscribe to the topic", b.Unread, b.Group)
 	}
 	f.Do = fmt.Sprintf("start that consumer; if its group was renamed, move the unhandled records with scheduler dlq replay --scan --to %s-NEWGROUP-redelivery, "+
 		"and then delete this topic (docs/guides/retries.md#rename-a-consumer-group)", b.Business)

@@ -12,7 +12,9 @@ import (
 
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
-var newNames = map[string]string{}
+var newNames = map[string]string{
+	"kafka.Admin.GroupType": "only package kafka can send ListGroups, which alone shows share groups and streams groups",
+}
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
 	release := needReleases(t, lastRelease)[0]

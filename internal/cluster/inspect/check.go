@@ -219,7 +219,7 @@ func (g *gatherer) topicsAndGroup(ctx context.Context) (err error) {
 		return err
 	}
 	g.facts.NoDescribeConfigs = g.lacksDescribeConfigs(ctx)
-	g.facts.Group = Group(ctx, g.admin, g.config.Group.ID)
+	g.facts.Group = g.ownGroup(ctx)
 	g.facts.Now = time.Now() // Not wall.Now: retention runs on the machine's clock.
 	return nil
 }

@@ -16,6 +16,17 @@ func Group(ctx context.Context, admin *kafka.Admin, id string) preflight.Group {
 	return groupOf(admin.DescribeGroup(ctx, id))
 }
 
+// ownGroup describes the scheduler's group. If that seems not to exist, its id may belong to a share group or a streams group.
+func (g *gatherer) ownGroup(ctx context.Context) preflight.Group {
+	id := g.config.Group.ID
+	group := Group(ctx, g.admin, id)
+	dead := group.State == "" || group.State == "Dead"
+	if dead && group.Err == "" {
+		group.Type, _ = g.admin.GroupType(ctx, id) // After a failure, the answer of DescribeGroup stands.
+	}
+	return group
+}
+
 func groupOf(state kafka.GroupState, err error) preflight.Group {
 	group := preflight.Group{Err: ErrText(err), State: state.State, Type: state.Type, Protocol: state.Protocol, Next: state.Next}
 	group.Forbidden = errors.Is(err, kafka.ErrForbidden)

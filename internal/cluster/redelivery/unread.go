@@ -24,7 +24,8 @@ const (
 type Result struct {
 	Topic
 
-	// Unread means that no member subscribes to the topic, and that its group is gone or has left a record waiting for too long.
+	// Unread means that no member is known to subscribe to the topic, and that its group is gone or has left a record waiting
+	// for too long.
 	Unread    bool
 	GroupGone bool  // the group does not exist, and no other consumer has commits for the topic
 	Records   int64 // an upper bound of the records that no group has read, if Unread
@@ -88,6 +89,7 @@ func (e examiner) examine(ctx context.Context, r *Result) error {
 // decide judges a topic by the given groups.
 func (e examiner) decide(ctx context.Context, t Topic, groups []string) (Result, error) {
 	gone := true
+	var undescribed []string
 	for _, id := range groups {
 		group, err := e.admin.DescribeGroup(ctx, id)
 		if err != nil || subscribes(group, t.Name) {
@@ -95,18 +97,31 @@ func (e examiner) decide(ctx context.Context, t Topic, groups []string) (Result,
 		}
 		// The commits of a tool, such as a replay that has moved records, say what was read. But no consumer will return.
 		tool := id != t.Group && !hadMembers(group)
-		if exists(group) && !tool {
+		switch {
+		case !exists(group):
+			undescribed = append(undescribed, id)
+		case !tool:
 			gone = false
 		}
 	}
 	waiting, err := e.backlog(ctx, t.Name, groups)
-	if err != nil {
+	harmless := waiting.records == 0 && !e.targets
+	if err != nil || harmless {
 		return Result{}, err
+	}
+	for _, id := range undescribed {
+		kind, _ := e.admin.GroupType(ctx, id) // After a failure, the answer of DescribeGroup stands.
+		switch kind {
+		case "share": // It has no commits, so its progress is unknown.
+			return Result{}, nil
+		case "streams":
+			gone = false
+		}
 	}
 	r := Result{Unread: waiting.old, GroupGone: gone, Records: waiting.records}
 	switch {
 	case gone:
-		r.Unread = e.targets || waiting.records > 0
+		r.Unread = true
 	case e.targets && !r.Unread:
 		// Kafka does not say since when a group has had no members, but its backlog on the business topic does.
 		waiting, err = e.backlog(ctx, t.Business, groups)

@@ -83,3 +83,13 @@ func (h *Handle) ListGroups(ctx context.Context, addr string) (map[string]string
 	}
 	return resp.Groups, nil
 }
+
+// ListGroupsBeside is like ListGroups, at the coordinator of a group.
+func (h *Handle) ListGroupsBeside(ctx context.Context, group string) (map[string]string, error) {
+	// A broker lists its groups without an error if this one has moved away, so do not use a cached address.
+	addr, err := h.findCoordinator(ctx, coordinatorKey{sarama.CoordinatorGroup, group})
+	if err != nil {
+		return nil, err
+	}
+	return h.ListGroups(ctx, addr)
+}

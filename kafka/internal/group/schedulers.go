@@ -142,9 +142,12 @@ func (s *CommitSearch) searchBroker(ctx context.Context, addr string) (first err
 func (s *CommitSearch) remaining(types map[string]string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	kinds := []string{"consumer", ""} // A tool such as MirrorMaker leaves no protocol type.
+	if wantsAny := s.wanted(""); wantsAny {
+		kinds = append(kinds, "streams") // Such a group has commits, but never a scheduler's.
+	}
 	maps.DeleteFunc(types, func(id, kind string) bool {
-		hasCommits := kind == "consumer" || kind == "" // A tool such as MirrorMaker leaves no protocol type.
-		return s.done[id] || !hasCommits
+		return s.done[id] || !slices.Contains(kinds, kind)
 	})
 	return slices.Sorted(maps.Keys(types))
 }
