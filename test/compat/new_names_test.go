@@ -18,6 +18,8 @@ var newNames = map[string]string{
 	"delay.HeaderCarrier.Get":     "propagation.TextMapCarrier has it",
 	"delay.HeaderCarrier.Set":     "propagation.TextMapCarrier has it",
 	"delay.HeaderCarrier.Keys":    "propagation.TextMapCarrier has it",
+
+	"kafka.Admin.GroupType": "only package kafka can send ListGroups, which alone shows share groups and streams groups",
 }
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
