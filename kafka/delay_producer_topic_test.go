@@ -98,6 +98,27 @@ func TestDelayProducerReportsRejectionAfterLostAnswerAsUncertain(t *testing.T) {
 	}
 }
 
+func TestDelayProducerClosesAtOnceAfterLostAnswerForDeletedTopic(t *testing.T) {
+	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+		f.connect()
+		result := f.loseAnswer(Delayed{Value: []byte("unanswered")}, 10*time.Second)
+		f.hideTopic()
+		require.ErrorIs(t, <-result, ErrUncertain)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.NoError(t, f.Close(ctx))
+	})
+}
+
+func TestDelayProducerOutlastsBriefRefusalOfProducerID(t *testing.T) {
+	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+		time.AfterFunc(2*time.Second, f.refuse("", kerr.ClusterAuthorizationFailed, kmsg.InitProducerID))
+		f.down.Store(false)
+		requireNotWritten(t, f.send("hurried", time.Second), ErrForbidden)
+		require.NoError(t, f.send("patient", 10*time.Second))
+	})
+}
+
 func TestDelayProducerWaitsForTopicThatItHasSeen(t *testing.T) {
 	for _, idle := range []time.Duration{0, 31 * time.Minute} {
 		t.Run(fmt.Sprint("idle for ", idle), func(t *testing.T) {

@@ -114,6 +114,9 @@ func (l *eventLoop) turn() {
 	}
 	l.inbox.recycle(items)
 	l.brokers.retireOverdue(now) // Do this after the inbox is processed: a response that seems overdue may have been in it.
+	if l.closing && l.synchronous {
+		l.topics.dropDeleted(now)
+	}
 	l.flush(now)
 	l.finished = l.closing && l.acks.pending == 0
 }

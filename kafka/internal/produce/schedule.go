@@ -399,8 +399,5 @@ func (ps *partitionScheduler) blockTimeout(p *partitionState) time.Duration {
 	if x := ps.transaction; x != nil && x.pooled && (p.node == nil || p.node.unreachable) {
 		return min(unwritableTimeout, ps.opts.Patience)
 	}
-	if ps.synchronous && p.failure.class == forward.NotAuthorized {
-		return 0 // A call's deadline may be shorter than the retry timeout, and would hide the cause.
-	}
 	return ps.opts.Patience
 }

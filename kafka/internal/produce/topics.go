@@ -252,6 +252,19 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	}
 }
 
+// dropDeleted ends the batches of topics that have been missing for the retry timeout, so that Close need not wait for them.
+func (tt *topicTable) dropDeleted(now time.Time) {
+	for _, t := range tt.byName {
+		if t.absent.responses < 2 || now.Sub(t.absent.since) < tt.opts.Patience {
+			continue
+		}
+		for _, p := range t.parts {
+			tt.partitions.dropBatches(p, t.absent.err, &forward.Error{Class: forward.Transient, Err: errUnacknowledged})
+			p.needsFence = true
+		}
+	}
+}
+
 // failMisplaced ends the batches of a topic that has returned with another number of partitions. Their keys were hashed with
 // the old number, so cancels would miss them. Calls produce the unwritten records again. The others are reported as uncertain.
 func (tt *topicTable) failMisplaced(t *topicState) {

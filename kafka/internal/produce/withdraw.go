@@ -27,7 +27,11 @@ func (l *eventLoop) withdraw(calls map[call]bool, now time.Time) {
 }
 
 func (l *eventLoop) withdrawFrom(p *partitionState, calls map[call]bool, now time.Time) {
-	err := partitionError(p, forward.Transient, l.withQuota(p.waitReason(), now))
+	class := forward.Transient
+	if p.failure.class == forward.NotAuthorized { // A call's deadline may be shorter than the retry timeout.
+		class = forward.NotAuthorized
+	}
+	err := partitionError(p, class, l.withQuota(p.waitReason(), now))
 	for _, b := range slices.Concat(p.window, p.queue) {
 		l.withdrawFromBatch(b, calls, err)
 	}
