@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testseed"
 )
 
 // These tests check what a backlog pays for the other targets' priority.
@@ -80,5 +82,62 @@ func TestUnequalBacklogsKeepDueOrderAfterPause(t *testing.T) {
 			require.GreaterOrEqual(t, rec.sentAt, last[rec.target], "%+v has overtaken an earlier record", rec)
 			last[rec.target] = rec.sentAt
 		}
+	})
+}
+
+func TestWaitingReadersSurviveRebalancesAndRestarts(t *testing.T) {
+	slow(t)
+	c := costCase{size: 8000, budgets: 10, order: "scattered", partitions: 12, roundTripMs: 30, target: "third"}
+	for seed := range testseed.Range(t, 4) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			withSources(t, c.neighbour(), func(t *testing.T, m *isolationRun) {
+				random := rand.New(rand.NewPCG(seed, 9))
+				r := newCostRun(m, c)
+				r.prepare()
+				for range 8 {
+					r.after(time.Duration(300+random.IntN(400)) * time.Millisecond)
+					switch random.IntN(3) {
+					case 0:
+						r.s.Release(t.Context())
+						r.s.Quiesce(t.Context())
+						r.s.Assign(m, r.claims())
+					case 1:
+						<-r.stopping(time.Minute)
+						r.end()
+						r.begin()
+					case 2:
+						r.paused.set(costTarget, oneOf(random, Limit{Paused: true}, Limit{Rate: 2000}))
+						r.after(700 * time.Millisecond)
+						r.paused.set(costTarget, Limit{})
+					}
+				}
+				r.awaitSent()
+				require.Zero(t, r.unsent)
+			})
+		})
+	}
+}
+
+// Batches of a few long timers among completed records make the reader look slow, and so a slow target fast.
+func TestSparseStartOfLogDoesNotMakeReaderWaitForSlowTarget(t *testing.T) {
+	slow(t)
+	c := costCase{size: 2000, budgets: 4, order: "log", partitions: 1, roundTripMs: 5, target: "slow", bystander: true}
+	withSources(t, c.neighbour(), func(t *testing.T, m *isolationRun) {
+		r := newCostRun(m, c)
+		r.begin()
+		r.after(3 * time.Second)
+		for range 300 {
+			r.sources[0].add("tomorrow", 24*time.Hour)
+			for range 500 {
+				r.put(0, "done", 1, time.Now())
+			}
+			r.after(20 * time.Millisecond)
+		}
+		r.awaitSent()
+		r.end()
+		r.write(time.Now().Add(-time.Minute), time.Minute)
+		r.begin()
+		r.drain(time.Now())
+		require.Less(t, r.worstLateness(), 3*time.Second, "reading takes 2 s, and sending 6 s")
 	})
 }

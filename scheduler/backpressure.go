@@ -1,6 +1,10 @@
 package scheduler
 
-import "time"
+import (
+	"time"
+
+	"delay-scheduler/scheduler/internal/pending"
+)
 
 const (
 	// The reader's own speed is an average over at least minTimedBatches. A fetch that takes longer than maxTimedFetch says nothing
@@ -19,13 +23,16 @@ type backpressure struct {
 	timed  timedBatches
 	waited bool
 
+	until   time.Duration // when the next batch must be taken; unused time is kept, because acknowledgements come in bursts
 	waiting bool
 }
 
 type timedBatches struct {
-	batches, records int
-	took             time.Duration
+	batches int
+	took    time.Duration
 }
+
+func (t timedBatches) interval() time.Duration { return t.took / time.Duration(max(t.batches, 1)) }
 
 // observe notes that the reader has taken a batch.
 func (w *backpressure) observe(b *Batch, boot time.Duration) {
@@ -40,16 +47,21 @@ func (w *backpressure) observe(b *Batch, boot time.Duration) {
 		w.timed = timedBatches{}
 	default:
 		w.timed.batches++
-		w.timed.records += len(b.Records)
 		w.timed.took += took
 	}
 	w.records = len(b.Records)
 	w.takenAt = boot
+	if !w.waited {
+		w.until = boot
+	}
+	w.until += pending.MaxSlowdown * w.timed.interval()
 }
 
 // readRate returns the reader's own speed, in records per second.
-func (w *backpressure) readRate() (rate float64, known bool) {
-	return float64(w.timed.records) / w.timed.took.Seconds(), w.timed.batches >= minTimedBatches
+func (w *backpressure) readRate() float64 { return float64(w.records) / w.timed.interval().Seconds() }
+
+func (w *backpressure) mayWait(boot time.Duration) bool {
+	return w.timed.batches >= minTimedBatches && boot < w.until
 }
 
 // lags reports whether the reader is working through records that were already in the log.
@@ -85,11 +97,12 @@ func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
 
 // senderKeepsUp reports whether the reader may wait for the sender, and until when that holds without another acknowledgement.
 func (p *partition) senderKeepsUp(boot time.Duration) (until time.Duration, ok bool) {
-	rate, known := p.reader.backpressure.readRate()
-	if !known || p.mustRead(boot) {
+	w := &p.reader.backpressure
+	if !w.mayWait(boot) || p.mustRead(boot) {
 		return never, false
 	}
-	return p.store.SenderKeepsUp(rate)
+	until, ok = p.store.SenderKeepsUp(w.readRate())
+	return min(until, w.until), ok
 }
 
 // mustRead reports whether sending has stopped, or anything depends on the unread records.

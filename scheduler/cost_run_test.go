@@ -71,11 +71,16 @@ type costRun struct {
 	broker *countingBroker
 }
 
+func newCostRun(m *isolationRun, c costCase) *costRun {
+	r := &costRun{isolationRun: m, costCase: c, random: rand.New(rand.NewPCG(1, 2))}
+	r.useBroker()
+	return r
+}
+
 func (c costCase) measure(t *testing.T) (cost backlogCost) {
 	t.Helper()
 	withSources(t, c.neighbour(), func(_ *testing.T, m *isolationRun) {
-		r := &costRun{isolationRun: m, costCase: c, random: rand.New(rand.NewPCG(1, 2))}
-		r.useBroker()
+		r := newCostRun(m, c)
 		began := r.prepare()
 		r.drain(began)
 		cost = backlogCost{
@@ -103,7 +108,7 @@ func (r *costRun) useBroker() {
 		topic.watermarkTime = r.RoundTrip
 	}
 	r.broker = &countingBroker{
-		logOf:       func(topic string, _ int32) countedLog { return r.isolationRun.logs[topic] },
+		logOf:       func(topic string, _ int32) countedLog { return r.logs[topic] },
 		recordBytes: int64(r.recordBytes()), batchRecords: int64(max(batchSize/r.recordBytes(), 1)),
 		roundTrip: r.RoundTrip, bandwidth: r.readRate() * float64(r.recordBytes()), passes: map[int32]int{},
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/bucket"
 	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/retry"
 )
@@ -186,25 +185,25 @@ func TestBacklogInLogOrderReportsItsOldestRecord(t *testing.T) {
 	})
 }
 
-func TestRecordsInLogOrderExpireByTheirOwnDueTimes(t *testing.T) {
-	withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
-		w.rules.MaxLateness = scatteredOver / 2
-		dues := w.addNamedBacklog()
-		expired := 0
-		w.out.arrive = func(target string, e bucket.Entry) {
-			late := time.Since(time.UnixMilli(dues[e.Offset]))
-			if target == "dlq" {
-				expired++
+// In log order, old records late in the log would expire while younger ones use the rate.
+func TestLimitedBacklogIsSentBeforeItExpires(t *testing.T) {
+	const maxLateness = scatteredOver + 10*time.Second
+	for _, byHeader := range []bool{false, true} {
+		withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+			w.limits().set("a", Limit{Rate: 60})
+			if !byHeader {
+				w.rules.MaxLateness = maxLateness
 			}
-			if (late-w.rules.MaxLateness).Abs() > time.Second && (target == "dlq") != (late > w.rules.MaxLateness) {
-				t.Errorf("offset %d went to %s %v late", e.Offset, target, late)
+			dues := w.addNamedBacklog()
+			for i := 0; byHeader && i < len(dues); i++ {
+				rec := &w.topic.records[i]
+				rec.Headers = append(rec.Headers, header("delay-expires-at", strconv.FormatInt(dues[i]+maxLateness.Milliseconds(), 10)))
 			}
-		}
-		w.start()
-		w.after(time.Minute)
-		w.once(scatteredRecords)
-		require.InDelta(t, scatteredRecords/2, expired, scatteredRecords/8)
-	})
+			w.start()
+			w.after(2 * time.Minute)
+			require.Equal(t, scatteredRecords, len(w.sentTo("a")))
+		})
+	}
 }
 
 func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {

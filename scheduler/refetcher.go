@@ -51,7 +51,7 @@ type refetcher struct {
 
 	resumeBy       time.Duration // when a suspended pass continues even without free memory
 	notBefore      time.Duration
-	cachedAt       time.Duration // when the last pass ended, if the cache had all its records; otherwise 0
+	cheapAt        time.Duration // when the last pass ended, if the cache had all its records or they were in log order; otherwise 0
 	passTime       time.Duration // the expected duration of a pass
 	reportAt       time.Duration // when to report that a refetch found a different record at a pending offset; 0: none found
 	read, restored int64         // records fetched, and payloads restored from them
@@ -120,7 +120,7 @@ func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot 
 	}
 	awaitsMemory := boot < r.resumeBy && store.Saturated()
 	if awaitsMemory || !r.limits.mayStart(store) {
-		r.cachedAt = 0
+		r.cheapAt = 0
 		r.notBefore = boot + passInterval
 		return
 	}
@@ -155,7 +155,7 @@ func (r *refetcher) begin(store *pending.Store, wanted []bucket.Wanted, boot tim
 	r.limits.large.Add(r.large)
 	r.limits.running.Add(1)
 	r.limits.unfinished.Add(1)
-	r.cachedAt = 0
+	r.cheapAt = 0
 	if !r.beginLookup() {
 		r.fetch(store)
 	}

@@ -14,8 +14,8 @@ import (
 const (
 	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
 	maxFillWait = 2 * time.Second
-	// cachedInterval replaces passInterval for due records while the cache has everything, because such a pass is cheap.
-	cachedInterval = 10 * time.Millisecond
+	// cheapInterval replaces passInterval for due records while the cache has everything, or they are sent in log order.
+	cheapInterval = 10 * time.Millisecond
 )
 
 // lookupStream is the Stream of a cache lookup. Its batches have only Records, in no order: the absence of one means nothing.
@@ -94,15 +94,19 @@ func (r *refetcher) streamEnded(store *pending.Store) {
 			r.fetch(store)
 			return
 		}
-		r.cachedAt = r.clock.Boot()
+		r.cheapAt = r.clock.Boot()
+	}
+	foundAll := len(r.wanted)+len(r.unconfirmed) == 0
+	if foundAll && store.RefetchesInLogOrder() {
+		r.cheapAt = r.clock.Boot()
 	}
 	r.endPass(store)
 }
 
 // nextPassAt returns the earliest boot time for the next pass.
 func (r *refetcher) nextPassAt(store *pending.Store) time.Duration {
-	if r.cachedAt != 0 && store.Refetching() > 0 {
-		return r.cachedAt + cachedInterval
+	if r.cheapAt != 0 && store.Refetching() > 0 {
+		return r.cheapAt + cheapInterval
 	}
 	return r.notBefore
 }

@@ -3,9 +3,10 @@ package pending
 import "time"
 
 const (
-	// The targets keep up if they acknowledge one record for every keepUpDivisor that the reader can read, and the last one within
-	// keepUpSilence. So waiting for them makes reading take at most keepUpDivisor times as long.
-	keepUpDivisor = 4
+	// MaxSlowdown is how many times as long reading may take because it waits for the sender. It bounds how much later a record at
+	// the end of the log is found. The reader does not wait at all for targets that are slower than that.
+	MaxSlowdown = 4
+	// A target that has acknowledged nothing for keepUpSilence does not keep up.
 	keepUpSilence = 500 * time.Millisecond
 	// ratePeriod is how long a lane's current rate is measured.
 	ratePeriod = 400 * time.Millisecond
@@ -65,7 +66,7 @@ func (s *Store) SenderKeepsUp(readRate float64) (until time.Duration, ok bool) {
 			until = min(until, l.delivery.deliveredAt+keepUpSilence)
 		}
 	}
-	return until, all > 0 && all*keepUpDivisor >= readRate
+	return until, all > 0 && all*MaxSlowdown >= readRate
 }
 
 // SenderIsBusy reports whether so many due records wait for such targets that reading more would only fill the memory.

@@ -23,24 +23,33 @@ func (o *laneOverdue) includes(due int64) bool { return o.before != 0 && due < o
 type overdueLanes []*Lane
 
 // mayUseLogOrder is false where log order saves nothing, or where due order matters: dead letters are in log order already, the
-// cache reads by due time, and a circuit breaker releases the oldest retries first.
+// cache reads by due time, a circuit breaker releases the oldest retries first, and the oldest records expire first.
 func (s *Store) mayUseLogOrder(l *Lane) bool {
-	return !l.DLQ && !l.Isolated() && l.Excuser == nil && s.cfg.Cache == nil
+	needsDueOrder := l.Excuser != nil || s.cfg.LimitsLateness
+	savesReads := !l.DLQ && !l.Isolated() && s.cfg.Cache == nil
+	return savesReads && !needsDueOrder
 }
 
-// add counts a new record of a lane.
-func (all *overdueLanes) add(l *Lane, due int64) {
+// countOverdue counts a new record, if it belongs to its lane's overdue backlog.
+func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
 	if !l.overdue.includes(due) {
 		return
 	}
+	if expires && !l.usesLogOrder() {
+		l.keepDueOrder()
+		return
+	}
+	s.scatter.add(due)
 	l.overdue.records++
 	if !l.overdue.listed {
 		l.overdue.listed = true
-		*all = append(*all, l)
+		s.overdue = append(s.overdue, l)
 	}
 }
 
 func (all overdueLanes) anyInLogOrder() bool { return slices.ContainsFunc(all, (*Lane).usesLogOrder) }
+
+func (l *Lane) keepDueOrder() { l.overdue = laneOverdue{} }
 
 func (l *Lane) usesLogOrder() bool { return l.order != sendOrder{} }
 
@@ -53,7 +62,7 @@ func (s *Store) ChooseOrder(pausesKnown bool) {
 	var undecided int64
 	s.overdue = slices.DeleteFunc(s.overdue, func(l *Lane) bool {
 		if !l.usesLogOrder() && l.Paused != nil && l.Paused() { // An operator who pauses a target expects its order to stay.
-			l.overdue = laneOverdue{}
+			l.keepDueOrder()
 		}
 		if !l.usesLogOrder() {
 			undecided += int64(l.overdue.records) * l.recordCost()
@@ -63,7 +72,12 @@ func (s *Store) ChooseOrder(pausesKnown bool) {
 	})
 	fits := undecided <= s.mem.account.Used()+s.mem.account.Free()
 	mayReorder := pausesKnown && !s.offsets.Ordered()
-	if fits || !mayReorder || !s.lacksOverduePayloads() {
+	// If due order is about log order, several lanes read least in the index, from which one pass serves them all.
+	savesReads := len(s.overdue) == 1 || s.scatter.scattered()
+	if fits || !mayReorder || !savesReads {
+		return
+	}
+	if !s.lacksOverduePayloads() {
 		return
 	}
 	for _, l := range s.overdue {
@@ -88,6 +102,26 @@ func (s *Store) useLogOrder(l *Lane) {
 	if l.order.inLogOrder(l.returnedUpTo.Due) { // A record that was returned with an earlier due time may have any offset.
 		l.returnedUpTo.Offset = s.offsets.Next()
 	}
+}
+
+// RefetchesInLogOrder reports whether a single lane has evicted records, and sends them in log order. Its passes then read little else.
+func (s *Store) RefetchesInLogOrder() bool {
+	l := s.due.onlyEvicted()
+	return l != nil && l.sendsInLogOrder()
+}
+
+// onlyEvicted returns the lane with evicted records, or nil if there is not exactly one.
+func (b *backlog) onlyEvicted() (only *Lane) {
+	for _, l := range b.active {
+		switch {
+		case l.evicted.keys.Len() == 0:
+		case only != nil:
+			return nil
+		default:
+			only = l
+		}
+	}
+	return only
 }
 
 // indexHasLogOrder reports whether the index may have records that their lanes send in log order.

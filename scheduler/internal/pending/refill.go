@@ -32,7 +32,7 @@ func (b *backlog) refill() {
 		if paced && l.evicted.keys.Len() > b.mem.pacedCapacity() && !b.mem.pinned {
 			b.evictTail(l, len(l.evicted.tail)) // These records are sent last, so free their memory for larger refetches.
 		}
-		reserves := paced || l.sendsInLogOrder()
+		reserves := paced || l.needsShortPasses(sending)
 		keys := l.evicted.keys.pop(b.refillCount(l, max(sending, 1)), nil)
 		b.request(l, keys)
 		if reserves {
@@ -71,11 +71,15 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 		}
 		l.probedAt = b.boot
 		return min(n, 1)
-	case l.sendsInLogOrder(): // A short pass reads no more for each record than a long one, and need not wait for memory.
+	case l.needsShortPasses(lanes):
 		return min(n, b.fittingRefill(l, lanes, math.MaxInt))
 	}
 	return n
 }
+
+// needsShortPasses reports whether a lane refetches only what fits, so that its pass need not wait for memory. In log order, a short
+// pass reads no more for each record than a long one. But several lanes would drift apart, and each would read the log for itself.
+func (l *Lane) needsShortPasses(lanes int) bool { return lanes <= 1 && l.sendsInLogOrder() }
 
 // fittingRefill returns how many more payloads fit, up to a total of want. Each refetch may read the whole log, so it is 0 until most
 // records of the previous one are sent.

@@ -41,6 +41,8 @@ type Config struct {
 	DLQ        string
 	AssignedAt int64 // when the partition was assigned, in epoch ms
 	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
+	// LimitsLateness is true if records expire when they are too late.
+	LimitsLateness bool
 	// NewLane is called for each new lane, to configure it. It may set the lane's Admission, Excuser and Partitioner fields.
 	NewLane func(*Lane)
 	// Completed is called for each completed record. It must not call the Store.
@@ -63,6 +65,7 @@ type Store struct {
 	names       nameIndex
 	pauses      pauses
 	overdue     overdueLanes
+	scatter     scatter // of their records
 	evictor     evictor
 	router      router
 	expiry      expiry
@@ -161,7 +164,7 @@ func (s *Store) Add(rec *delay.Record, req *delay.Request, ref *delay.Refusal, d
 	}
 	l.expectDue(due)
 	l.addPending(PayloadSize(rec))
-	s.overdue.add(l, due)
+	s.countOverdue(l, due, req.Expires > 0)
 	s.expiry.seen = s.expiry.seen || req.Expires > 0
 	s.hours.add(due, 1)
 	if req.Conflict == nil { // Otherwise the record will not need its target's metadata.
