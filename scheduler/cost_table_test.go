@@ -16,8 +16,8 @@ import (
 // costTable has the lowest cost at which any release has sent each backlog. Apart from budgets, any two settings meet in a row.
 const costTable = "testdata/backlog_costs.csv"
 
-// writeRuns is the number of runs whose worst figures are written, so that a lucky one does not set the limit.
-const writeRuns = 4
+// costWriteRuns is the number of runs whose worst figures are written, so that a lucky one does not set the limit.
+const costWriteRuns = 4
 
 var costsWrite = flag.String("costs.write", "", "this build's version: write its costs to "+costTable+" where they are better")
 
@@ -113,7 +113,7 @@ func TestBacklogsCostNoMoreThanInAnyRelease(t *testing.T) {
 				require.True(t, cost.within(allowedCost(row.backlogCost)), "%+v is worse than %+v in %s", cost, row.backlogCost, row.release)
 				return
 			}
-			for range writeRuns - 1 {
+			for range costWriteRuns - 1 {
 				cost = cost.worst(row.measure(t))
 			}
 			isNew := row.drain == 0
