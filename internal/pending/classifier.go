@@ -71,6 +71,9 @@ func (c *classifier) entry(rec *delay.Record, effect effect) (e entry, target st
 	if ref == nil && req.Expires > 0 && req.Expires <= c.p.newDue {
 		e.flags |= expiresFirst
 	}
+	if ref == nil && req.DueTooLate() && !c.p.staysPredicted {
+		e.flags |= expiresEarly
+	}
 	due := req.Due
 	fromRules := req.FromRules
 	if ref == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
@@ -24,5 +25,64 @@ func TestOnlyPendingRecordsThatMissTheirDeadlineShowAsExpired(t *testing.T) {
 
 	for at, want := range []bool{true, true, false, false, false} {
 		require.Equal(t, want, f.show(int64(at)).Expired, "offset %d", at)
+	}
+}
+
+// dueTooLate builds a record that is due in two hours and expires in one.
+func (f *fixture) dueTooLate(name string) *kgo.Record {
+	return f.delayed(name, "due too late", 2*time.Hour, delay.HeaderDelayExpiresAt, strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10))
+}
+
+func TestReceiptDecidesCancelOfRecordThatIsDueAfterItsDeadline(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		for name, tc := range map[string]struct {
+			name   string
+			change Change
+			want   Outcome
+		}{
+			"dead-lettered":          {"", Change{Action: Cancel, All: true}, AlreadySent},
+			"dead-lettered, named":   {"n", Change{Action: Cancel, All: true}, AlreadySent},
+			"dead-lettered, by name": {"n", Change{Action: Cancel, Filter: byName("n")}, AlreadySent},
+			"waiting for the DLQ":    {"n", Change{Action: Cancel, All: true}, Cancelled},
+		} {
+			t.Run(name, func(t *testing.T) {
+				f := newFixture(t, b, nil)
+				f.produce(f.dueTooLate(tc.name))
+				o := f.own()
+				if tc.want == AlreadySent {
+					o.send(0) // No commit says so yet.
+				}
+
+				require.Equal(t, map[int64]Outcome{0: tc.want}, f.outcomes(tc.change))
+			})
+		}
+	})
+}
+
+func TestRecordThatIsDueAfterItsDeadlineCertainlyWaitsOnlyWithoutProgressTopic(t *testing.T) {
+	for name, waits := range map[string]bool{"with": false, "without": true} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, testkafka.Fake(t), nil)
+			f.loader.predicts = waits
+			f.produce(f.dueTooLate("producer"), f.cancelOf("producer"), f.dueTooLate("operator"), f.dueTooLate("moved"))
+			tracker := f.tracker(1)
+			tracker.Advance(2)
+			f.commit(tracker)
+
+			state := f.show(0).State
+			cancelled := f.outcomes(Change{Action: Cancel, Filter: byName("operator")})
+			moved, _ := f.apply(f.plan(Change{Action: Reschedule, Filter: byName("moved"), Due: time.Now().Add(30 * time.Minute)}))
+
+			if waits {
+				require.Equal(t, StateCancelled, state)
+				require.Equal(t, Cancelled, cancelled[2])
+				require.Equal(t, Rescheduled, moved[0].Outcome)
+				return
+			}
+			require.Equal(t, StateUnknown, state)
+			require.Equal(t, NotConfirmed, cancelled[2])
+			require.Equal(t, Refused, moved[0].Outcome)
+			require.Contains(t, moved[0].Detail, "may be a dead letter already")
+		})
 	}
 }

@@ -72,6 +72,7 @@ func (l Loader) Load(ctx context.Context, partitions []*Partition) {
 		isExact := p.set != nil && p.set.IsExact()
 		if l.predicts && !isExact {
 			p.predicted = true
+			p.staysPredicted = true
 		}
 	}
 	l.restoreExpired(ctx, partitions)

@@ -11,7 +11,7 @@ import (
 // targetCost is the memory that one target topic's name takes, in units of one entry. A matchSet uses it to limit its topic names.
 const targetCost = 8
 
-type flags uint16
+type flags uint32
 
 const (
 	named      flags = 1 << iota
@@ -28,10 +28,13 @@ const (
 	rescheduled  // a copy that a reschedule wrote, or the scheduler's later copy of that record
 	otherDue     // the due time is uncertain: it is unknown whether the scheduler accepted a reschedule
 	expiresFirst // the record would expire by the new due time that a release or reschedule gives it
+	expiresEarly // the record is due after its deadline, so a scheduler may dead-letter it as soon as it reads it
 	isCancel
 	isControl
 
 	notPending = done | dropped | ended | redundant | isCancel | isControl
+	// mayEndEarly has the records that a scheduler may send or dead-letter before entry.due.
+	mayEndEarly = refused | otherRules | expiresEarly
 )
 
 // entry is what a scan keeps in memory for each matching record.

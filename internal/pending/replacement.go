@@ -70,6 +70,8 @@ func (c *changer) whyNotReplaceable(e entry, now time.Time) string {
 		return "the record has no " + delay.HeaderDelayName + " header"
 	case c.notDue(e, now.Add(writeAllowance)):
 		return ""
+	case e.is(expiresEarly):
+		return "the record is due after its deadline, so it may be a dead letter already"
 	case e.due > now.Add(c.config.Clock.MaxSkew+writeAllowance).UnixMilli():
 		return "an earlier reschedule of the record is not confirmed yet"
 	}

@@ -99,8 +99,8 @@ func (e *InvalidError) Error() string { return e.Reason }
 
 func invalidf(format string, args ...any) error { return &InvalidError{fmt.Sprintf(format, args...)} }
 
-// notDue reports whether a record is certainly not due at the local time at, even on a scheduler whose clock
-// is ahead.
+// notDue reports whether a record is certainly not due, for its target or the DLQ, at the local time at, even on a scheduler whose
+// clock is ahead.
 func (s *Service) notDue(e entry, at time.Time) bool {
-	return !e.is(refused|otherRules|otherDue) && at.Add(s.config.Clock.MaxSkew).UnixMilli() < e.due
+	return !e.is(mayEndEarly|otherDue) && at.Add(s.config.Clock.MaxSkew).UnixMilli() < e.due
 }

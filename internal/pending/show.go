@@ -209,7 +209,7 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 	case unread && !e.is(done) && (!e.is(unknown) || s.notDue(e, now)):
 		st.inDoubt = true
 		st.detail += ", which no commit confirms yet: it is still sent if it is due before a scheduler reads that record"
-	case e.is(held | unsent), s.notDue(e, now), e.is(named) && by.appendTime && !e.is(refused|otherRules) && by.timestamp < e.due-appendMargin.Milliseconds():
+	case e.is(held | unsent), s.notDue(e, now), e.is(named) && by.appendTime && !e.is(mayEndEarly) && by.timestamp < e.due-appendMargin.Milliseconds():
 	case p.receiptSaysCancelled(by):
 	case e.is(unknown):
 		st.detail = fmt.Sprintf("either %s, or it was sent: %v", st.detail, p.unreadable)

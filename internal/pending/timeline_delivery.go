@@ -129,7 +129,7 @@ func (r *keyRecord) cancelExplainsMiss() bool {
 	if r.status.endedBy.IsZero() || !r.delivery.missed() {
 		return false
 	}
-	timely := r.ender.written < r.entry.due
+	timely := r.ender.written < r.entry.due && !r.entry.is(expiresEarly)
 	neverArrived := r.entry.is(done) && !r.delivery.mayHaveExpired()
 	return timely && (r.entry.is(named) || neverArrived)
 }
