@@ -51,6 +51,14 @@ func (s *Set) Compare(other *Set) Order {
 	return cmp.Or(s.comparePositions(other), s.compareSummaries(other))
 }
 
+// ConflictsWith reports whether both sets list their completed offsets, and each lists one that the other lacks. That is proof,
+// whereas Compare also returns Diverged if it finds no order. It is false if a set needs Load.
+func (s *Set) ConflictsWith(other *Set) bool {
+	ours, oursListed := s.listedPending()
+	theirs, theirsListed := other.listedPending()
+	return oursListed && theirsListed && compareSpans(s.completedSpans(ours), other.completedSpans(theirs)) == Diverged
+}
+
 // compareSpans orders two ascending lists of completed offsets.
 func compareSpans(ours, theirs iter.Seq[span]) (order Order) {
 	if hasMore(ours, theirs) {

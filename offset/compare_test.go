@@ -63,6 +63,14 @@ func TestCompareOrdersCommitsOfEitherForm(t *testing.T) {
 	require.Equal(t, Ahead, listedSet(t, "pdd").Compare(listedSet(t, "pdppp")), "reading on does not outweigh a delivery")
 }
 
+func TestOnlyListsOfCompletedOffsetsProveAConflict(t *testing.T) {
+	require.True(t, listedSet(t, "pdp").ConflictsWith(listedSet(t, "ppd")))
+	require.False(t, listedSet(t, "pdd").ConflictsWith(listedSet(t, "ppd")))
+	require.False(t, listedSet(t, "pdp").ConflictsWith(listedSet(t, "pdppp")))
+	require.False(t, listedSet(t, "pdp").ConflictsWith(predictedSet(t, "ppd")))
+	require.False(t, predictedSet(t, "pdp").ConflictsWith(listedSet(t, "ppd")))
+}
+
 func TestCompareCountsHeldRecordsBelowTheWatermarkAsPending(t *testing.T) {
 	held := listedSet(t, "dddd")
 	held.Hold = &Hold{Below: 4, Due: Everything}

@@ -34,7 +34,7 @@ func (g *fakeGroup) replace(c storedCommit, traces *evidence.Traces) {
 }
 
 func (c storedCommit) ofOtherGroup() *evidence.Traces {
-	return &evidence.Traces{Others: []evidence.OtherCommit{{Group: "other", Offset: c.offset, Metadata: c.metadata}}}
+	return &evidence.Traces{Others: []evidence.OtherCommit{{Group: "other", Offset: c.offset, Metadata: c.metadata, Epoch: c.epoch}}}
 }
 
 // stopWithCheckpoint stops cleanly, and returns the traces that the stop leaves in the progress topic.

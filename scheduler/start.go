@@ -85,7 +85,7 @@ func startOf(c Claim, exactlyOnce bool) (Claim, start) {
 }
 
 func (c Claim) facts(exactlyOnce bool) evidence.Facts {
-	f := evidence.Facts{TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, ExactlyOnce: exactlyOnce, KeptFor: c.KeptFor}
+	f := evidence.Facts{TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, Epoch: c.Epoch, ExactlyOnce: exactlyOnce, KeptFor: c.KeptFor}
 	if c.Traces != nil {
 		f.Traces = *c.Traces
 	}

@@ -20,6 +20,7 @@ type Facts struct {
 	TopicID     offset.TopicID
 	Committed   int64 // the group's committed offset; -1: none
 	Metadata    string
+	Epoch       offset.Epoch // the commit's leader epoch
 	ExactlyOnce bool
 	restored    bool // Committed and Metadata are the checkpoint's; see RestoreCommit
 
@@ -86,6 +87,7 @@ type OtherCommit struct {
 	Group    string
 	Offset   int64
 	Metadata string
+	Epoch    offset.Epoch
 	Stopped  bool // the group is known to have no members
 }
 

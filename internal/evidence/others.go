@@ -8,6 +8,8 @@ type other struct {
 
 	group string
 	set   *offset.Set
+	// sameLog is false if our commit has a later leader epoch. The log may then have been truncated, and offsets reused.
+	sameLog bool
 }
 
 // sentNothing reports whether the group has stopped without reading a record. Its offset would not show that, because one pending
@@ -27,7 +29,8 @@ func decodeOthers(f Facts) (others []other) {
 			continue
 		}
 		info, _ := offset.Inspect(c.Metadata) // It was decoded above.
-		others = append(others, other{Info: info, group: c.Group, set: set})
+		sameLog := f.Epoch.Number() <= c.Epoch.Number()
+		others = append(others, other{Info: info, group: c.Group, set: set, sameLog: sameLog})
 	}
 	return others
 }
@@ -84,6 +87,8 @@ func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
 	case unordered && DescribesByDueTime(own) && DescribesByDueTime(o.Info):
 		return leadInRecords
 	case unordered, order == offset.Ahead, o.horizonFrom(own.Offset) > horizon(own):
+		return mayLead
+	case o.sameLog && o.set.ConflictsWith(ownSet):
 		return mayLead
 	}
 	return noLead

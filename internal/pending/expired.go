@@ -55,6 +55,7 @@ func (p *Partition) facts() evidence.Facts {
 		return *p.restored
 	}
 	return evidence.Facts{
-		TopicID: p.id, Committed: p.commit.Offset, Metadata: p.commit.Metadata, LogStart: p.bounds.Start, LogEnd: p.bounds.Stable, Now: p.now,
+		TopicID: p.id, Committed: p.commit.Offset, Metadata: p.commit.Metadata, Epoch: p.commit.Epoch,
+		LogStart: p.bounds.Start, LogEnd: p.bounds.Stable, Now: p.now,
 	}
 }

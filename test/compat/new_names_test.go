@@ -13,11 +13,14 @@ import (
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
 var newNames = map[string]string{
-	"delay.HeaderCarrier":         "services pass it to OpenTelemetry's propagator",
-	"delay.HeaderCarrier.Headers": "the headers to read or write",
-	"delay.HeaderCarrier.Get":     "propagation.TextMapCarrier has it",
-	"delay.HeaderCarrier.Set":     "propagation.TextMapCarrier has it",
-	"delay.HeaderCarrier.Keys":    "propagation.TextMapCarrier has it",
+	"delay.HeaderCarrier":                 "services pass it to OpenTelemetry's propagator",
+	"delay.HeaderCarrier.Headers":         "the headers to read or write",
+	"delay.HeaderCarrier.Get":             "propagation.TextMapCarrier has it",
+	"delay.HeaderCarrier.Set":             "propagation.TextMapCarrier has it",
+	"delay.HeaderCarrier.Keys":            "propagation.TextMapCarrier has it",
+	"offset.Set.ConflictsWith":            "internal/evidence needs proof, which only the set's unexported lists give",
+	"internal/evidence.Facts.Epoch":       "a start must rule out a truncation before it compares two groups' offsets",
+	"internal/evidence.OtherCommit.Epoch": "the same, for the other group's commit",
 }
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {

@@ -25,7 +25,7 @@ const parallelHeads = 32
 // keepStart saves what is known so far of how a scheduler would start a partition.
 func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
 	g.starts[progress.Source{Topic: topic, Partition: partition}] = &evidence.Facts{
-		TopicID: g.states[topic].ID, Committed: c.Offset, Metadata: c.Metadata, ExactlyOnce: g.config.ExactlyOnce(),
+		TopicID: g.states[topic].ID, Committed: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch, ExactlyOnce: g.config.ExactlyOnce(),
 		LogStart: b.Start, LogEnd: b.Stable, Now: time.Now(), KeptFor: g.keptFor(),
 	}
 }

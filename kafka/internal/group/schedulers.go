@@ -244,7 +244,7 @@ func (s *CommitSearch) add(g *sarama.OffsetFetchResponseGroup, topics map[string
 		for _, p := range partitions {
 			at := connection.TopicPartition{Topic: topic, Partition: p}
 			b := g.Blocks[topic][p]
-			commit := evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata, Stopped: stopped}
+			commit := evidence.OtherCommit{Group: g.GroupId, Offset: b.Offset, Metadata: b.Metadata, Epoch: offset.EpochOf(b.LeaderEpoch), Stopped: stopped}
 			s.Found.commits[at] = append(s.Found.commits[at], commit)
 		}
 	}

@@ -1,0 +1,99 @@
+package scheduler
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// runWithout runs a scheduler for a while with some targets paused, and returns its last commit.
+func (w *harness) runWithout(limits *fakeLimiter, paused ...string) storedCommit {
+	for _, target := range paused {
+		limits.set(target, Limit{Paused: true})
+	}
+	w.start()
+	w.after(5 * time.Second)
+	w.stopCleanly()
+	for _, target := range paused {
+		limits.set(target, Limit{})
+	}
+	return w.group.save()
+}
+
+// withThreeRecords begins with a record that is not due and a due one for each of the targets a and b.
+func withThreeRecords(t *testing.T, f func(t *testing.T, w *harness, limits *fakeLimiter)) {
+	t.Helper()
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		w.topic.add("c", time.Hour)
+		w.topic.add("a", 0)
+		w.topic.add("b", 0)
+		f(t, w, w.limits())
+	})
+}
+
+func TestRecordThatOnlyADivergedGroupSentIsHeld(t *testing.T) {
+	for _, targets := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		t.Run("we sent to "+targets[0], func(t *testing.T) {
+			withThreeRecords(t, func(t *testing.T, w *harness, limits *fakeLimiter) {
+				common := w.runWithout(limits, "a", "b")
+				theirs := w.runWithout(limits, targets[0])
+				w.group.replace(common, nil)
+				ours := w.runWithout(limits, targets[1])
+
+				w.group.replace(ours, theirs.ofOtherGroup())
+				w.start()
+				w.after(5 * time.Second)
+
+				require.ElementsMatch(t, []int64{1, 2}, w.offsets())
+				require.Contains(t, w.trouble(DegradedHeld), `"other" has continued`)
+				require.EqualValues(t, 1, w.held().Records)
+
+				require.True(t, w.decide(time.Now().UnixMilli()))
+				w.after(5 * time.Second)
+				w.crashAndRestart(2 * time.Hour)
+				require.Nil(t, w.held())
+				w.once(3)
+			})
+		})
+	}
+}
+
+func TestGroupThatContinuedFromALeftoverOneHoldsNothing(t *testing.T) {
+	histories := map[string]func(w *harness, limits *fakeLimiter){
+		"renamed":   func(*harness, *fakeLimiter) {},
+		"continued": func(w *harness, limits *fakeLimiter) { w.topic.add("b", 0); w.runWithout(limits, "a") },
+		"rolled back and upgraded": func(w *harness, limits *fakeLimiter) {
+			w.progress.allow(false)
+			w.topic.add("b", 0)
+			w.runWithout(limits, "a")
+			w.progress.allow(true)
+			w.runWithout(limits, "a")
+		},
+	}
+	for name, history := range histories {
+		for suffix, truncated := range map[string]bool{"": false, ", then truncated": true} {
+			t.Run(name+suffix, func(t *testing.T) {
+				withThreeRecords(t, func(t *testing.T, w *harness, limits *fakeLimiter) {
+					leftover := w.runWithout(limits, "a")
+					w.group.replace(leftover, leftover.ofOtherGroup())
+					history(w, limits)
+					waiting := []int64{1}
+					if truncated { // A pending record takes the offset that the leftover group lists as complete.
+						w.topic.truncate(2)
+						waiting = append(waiting, w.topic.add("a", 0))
+						w.topic.add("b", 0)
+						w.topic.add("b", 0)
+						w.runWithout(limits, "a")
+					}
+
+					w.start()
+					w.after(5 * time.Second)
+
+					require.Nil(t, w.held())
+					require.Equal(t, waiting, w.sentTo("a"))
+				})
+			})
+		}
+	}
+}
