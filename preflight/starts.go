@@ -11,7 +11,8 @@ type Start struct {
 	// Why says why overdue records may have been delivered before. They are held if Holds is true, and otherwise sent.
 	Why   string
 	Holds bool
-	// NeedsProof is true if the hold begins only once the start reads a record that only OtherGroup has completed.
+	// NeedsProof is true if the hold begins only once the start reads a record that only OtherGroup has completed, and the check
+	// could not read the records.
 	NeedsProof bool
 	// Restored is true if the commit has expired, and its copy in the progress topic takes its place.
 	Restored bool
@@ -84,7 +85,8 @@ func (j *judge) uncertainStarts(s *Source) {
 	}
 	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds && st.NeedsProof }); ok {
 		j.add(IDStart, Warn, s.Name,
-			fmt.Sprintf("partitions %s may hold their overdue records, because the commits do not show whether scheduler group %q is further. The start reads the records to find out", partitions, first.OtherGroup),
+			fmt.Sprintf("partitions %s may hold their overdue records, because the commits do not show whether scheduler group %q is further. The start reads the records to find out. In partition %d, %s",
+				partitions, first.OtherGroup, first.Partition, first.Why),
 			fmt.Sprintf("to rule out a hold, stop both groups and run scheduler offsets copy --from-group %q, which copies only if that group is further", first.OtherGroup))
 	}
 	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Why != "" && !st.Holds }); ok {

@@ -223,7 +223,8 @@ func progressAction(from, to *sourceCommit, order offset.Order) (CopyAction, str
 	case order == offset.Behind:
 		return ActionKeep, "the configured group is further"
 	}
-	return ActionConflict, "each group may have sent records that the other has not: start one, and decide on what it holds (scheduler offsets accept)"
+	return ActionConflict, "each group may have sent records that the other has not, and a start can repeat them: " +
+		"start one with its targets paused, compare its overdue records (scheduler pending list) with the targets, and cancel those that have arrived"
 }
 
 // planSchedule decides between the two groups' commits for a partition of a schedule topic. A commit of the configured group

@@ -4,7 +4,6 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/internal/decide"
-	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
 )
 
@@ -190,19 +189,6 @@ func (c *classifier) doneElsewhere(rec *delay.Record) *offset.Hold {
 	s := c.situation(rec.Offset, &e)
 	s.Offsets.Advance(rec.Offset)
 	return decide.DoneElsewhere(s, record, p.decision.Elsewhere, p.now.UnixMilli())
-}
-
-// continuedBy returns a group that has completed a record which is pending in our commit, or "".
-func (c *classifier) continuedBy(u *evidence.Unordered, rec *delay.Record) string {
-	p := c.p
-	e := p.effectOf(rec)
-	if e.Kind == delay.Cancels {
-		return ""
-	}
-	outcome := p.judgeUnlisted(c.parser, rec)
-	parsed := decide.Parsed{Fingerprint: p.source.Fingerprint, Reread: c.parser.Last().Reread}
-	record := decide.Record{Record: rec, Request: &outcome.Request, Refusal: outcome.Refusal, Copy: p.reader.CopyOf(rec, e.Effect)}
-	return decide.ContinuedBy(u, record, parsed)
 }
 
 // skips reports whether a restarted scheduler would skip a record without reading it. Such a record counts as

@@ -90,10 +90,10 @@ func (p *Partition) holdOnProof(ctx context.Context, log Log) error {
 
 // findContinued returns a group that has completed a record which is pending in our commit, or "".
 func (p *Partition) findContinued(ctx context.Context, log Log, u *evidence.Unordered) (group string, err error) {
-	c := newClassifier(p)
+	parser := p.newParser()
 	_, err = p.read(ctx, log, p.from, min(u.Reached(), p.end), func(records []delay.Record, _ int64) bool {
 		for i := 0; i < len(records) && group == ""; i++ {
-			group = c.continuedBy(u, &records[i])
+			group = p.reader.ContinuedBy(u, p.source, parser, &records[i])
 		}
 		return group == ""
 	})

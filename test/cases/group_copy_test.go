@@ -161,6 +161,7 @@ func TestGroupIsCopiedBackDuringBacklogWithoutProgressTopic(t *testing.T) {
 		p = l.member(b...)
 		l.settle(1, backlog+1, p)
 		p.stop()
+		require.NotContains(t, l.cliWith(b, "check"), "hold their overdue records")
 		require.Contains(t, l.copyGroup("-b", a...), "Nothing to copy.")
 
 		l.cliWith(b, "targets", "resume", l.topic("b"))
@@ -172,6 +173,39 @@ func TestGroupIsCopiedBackDuringBacklogWithoutProgressTopic(t *testing.T) {
 
 		p = l.member(a...)
 		l.awaitAll("b")
+		l.finish(1, p)
+		require.Empty(t, l.duplicates())
+	})
+}
+
+func TestGroupHoldsWhatADivergedGroupHasSent(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, l *verifier) {
+		l.createWith("delay", 1, nil)
+		l.targets("b")
+		other := []string{l.groupNamed("-b")}
+		l.cli("targets", "pause", l.topic("b"))
+		l.produce(l.delayed("a", 0, time.Hour), l.delayed("b", 0, 0), l.delayed("a", 0, 0))
+		p := l.member()
+		l.await(1, "a")
+		l.settle(1, 2, p)
+		l.awaitProgress("exact", 1, p)
+		p.stop()
+
+		l.cliWith(other, "targets", "pause", l.topic("a"))
+		p = l.member(other...)
+		p.awaitDegraded("held", true)
+		l.awaitProgress("exact", 1, p)
+		p.stop()
+		l.cliWith(other, "offsets", "accept", "--overdue", "send", "--yes")
+		p = l.member(other...)
+		l.await(1, "b")
+		p.stop()
+
+		l.cli("targets", "resume", l.topic("b"))
+		require.Contains(t, l.cli("check"), "will hold their overdue records")
+		p = l.member()
+		p.awaitDegraded("held", true)
 		l.finish(1, p)
 		require.Empty(t, l.duplicates())
 	})

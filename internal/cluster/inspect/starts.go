@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/progress"
+	"delay-scheduler/internal/cluster/sourcelog"
 	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/kafka"
@@ -144,8 +145,41 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 	start.Holds = d.Action == evidence.Hold
 	start.Why = d.Why
 	start.OtherGroup = d.OtherGroup
-	start.NeedsProof = d.Unordered != nil
+	if d.Unordered == nil {
+		return start
+	}
+	group, unread := g.findContinued(ctx, at, &d)
+	switch {
+	case unread != "":
+		start.NeedsProof = true
+		start.Why = "the records cannot be read: " + unread
+	case group != "":
+		start.OtherGroup = group
+		start.Why = evidence.WhyContinued(group)
+	default:
+		start.Holds = false
+		start.Why = ""
+		start.OtherGroup = ""
+	}
 	return start
+}
+
+// findContinued reads the records that decide a conditional hold. It returns a group that has completed one which is pending in our
+// commit, or "". unread says why the read did not finish.
+func (g *gatherer) findContinued(ctx context.Context, at progress.Source, d *evidence.Decision) (group, unread string) {
+	f := g.starts[at]
+	end := min(d.Unordered.Reached(), f.LogEnd)
+	if d.Hold.From >= end {
+		return "", ""
+	}
+	source := g.sources.Of(at.Topic)
+	reader := sourcelog.Reader{TopicID: f.TopicID, Readings: d.Unordered.Own.Readings(source.NamesPerKey, f.LogEnd)}
+	parser := reader.NewParser(at.Topic, source.Rules)
+	unread = readStream(ctx, g.fetcher.Open(at.Topic, at.Partition, d.Hold.From), func(rec *delay.Record) bool {
+		group = reader.ContinuedBy(d.Unordered, source, parser, rec)
+		return group == "" && rec.Offset+1 < end
+	})
+	return group, unread
 }
 
 func holds(f *evidence.Facts) bool {
