@@ -388,8 +388,8 @@ memory:
   # budget limits the payloads and indexes of all partitions together. It must be at least 8MiB.
   # The payloads due soonest stay in memory; other records keep a 4 to 8 byte index entry and are
   # refetched. Half of the budget is reserved in per-partition shares, which a burst elsewhere
-  # cannot use. Reading pauses only when the index alone uses three quarters. The process needs
-  # more than the budget: size it with docs/operate/memory.md.
+  # cannot use. Reading pauses when the index uses three quarters, or must grow and no payload can
+  # be evicted. The process needs more than the budget: see docs/operate/memory.md.
   # Range: 1 to 1TiB.
   budget: 256MiB
   # max_in_flight limits the bytes sent but not yet acknowledged. One target may use a quarter of the limit. If no
