@@ -20,6 +20,10 @@ var newNames = map[string]string{
 	"delay.HeaderCarrier.Keys":    "propagation.TextMapCarrier has it",
 
 	"kafka.Admin.GroupType": "only package kafka can send ListGroups, which alone shows share groups and streams groups",
+
+	"offset.Set.ConflictsWith":            "internal/evidence needs proof, which only the set's unexported lists give",
+	"internal/evidence.Facts.Epoch":       "a start must rule out a truncation before it compares two groups' offsets",
+	"internal/evidence.OtherCommit.Epoch": "the same, for the other group's commit",
 }
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
