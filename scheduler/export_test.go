@@ -2,8 +2,7 @@ package scheduler
 
 // For implements_test.go, which is outside this package because package kafka imports it.
 type (
-	LoadingLimiter = loadingLimiter
-	PacedLane      = pacedLane
-	SparseResumer  = sparseResumer
-	WaitingPort    = waitingPort
+	PacedLane     = pacedLane
+	SparseResumer = sparseResumer
+	WaitingPort   = waitingPort
 )

@@ -2,7 +2,6 @@ package scheduler_test
 
 import (
 	"delay-scheduler/forward"
-	"delay-scheduler/internal/targets"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/scheduler/internal/admission"
@@ -10,8 +9,7 @@ import (
 
 // The optional interfaces that package app cannot name.
 var (
-	_ scheduler.SparseResumer  = (*kafka.Fetcher)(nil)
-	_ scheduler.WaitingPort    = (*forward.Port)(nil)
-	_ scheduler.LoadingLimiter = (*targets.Limiter)(nil)
-	_ admission.Pacer          = (*scheduler.PacedLane)(nil)
+	_ scheduler.SparseResumer = (*kafka.Fetcher)(nil)
+	_ scheduler.WaitingPort   = (*forward.Port)(nil)
+	_ admission.Pacer         = (*scheduler.PacedLane)(nil)
 )

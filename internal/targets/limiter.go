@@ -110,6 +110,9 @@ func (l *Limiter) Paused(target string) (paused bool) {
 	return paused
 }
 
+// Package scheduler looks for this method, but does not export the interface.
+var _ interface{ KnowsPauses() bool } = (*Limiter)(nil)
+
 // KnowsPauses reports whether the member has read the latest pauses since it joined its group.
 func (l *Limiter) KnowsPauses() bool { return !l.behind.Load() && l.pauses.Load() != nil }
 
