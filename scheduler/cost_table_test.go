@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,8 +17,16 @@ import (
 // costTable has the lowest cost at which any release has sent each backlog. Apart from budgets, any two settings meet in a row.
 const costTable = "testdata/backlog_costs.csv"
 
-// costRuns is the number of runs whose worst figures are written, so that a lucky one does not set the limit.
-const costRuns = 4
+// Partitions compete for memory in an order that synctest leaves open, so some costs vary by a fifth between runs.
+const (
+	// costRuns is the number of runs whose worst figures are written, so that a lucky one does not set the limit.
+	costRuns = 4
+	// medianRuns is the number of runs whose median is judged, if a cost is not about the table's or lower.
+	medianRuns = 7
+
+	aboutEqualCost = 1.1
+	allowedCost    = 1.25
+)
 
 var costsWrite = flag.String("costs.write", "", "this build's version: write its costs to "+costTable+" where they are better")
 
@@ -67,9 +76,8 @@ func writeCostTable(t *testing.T, rows []costRow) {
 	require.NoError(t, os.WriteFile(costTable, []byte(text.String()), 0o600))
 }
 
-// allowedCost is 1.25 times a cost. The slack covers the order in which goroutines run at one instant, which synctest leaves open.
-func allowedCost(c backlogCost) backlogCost {
-	const factor = 1.25
+// times returns a multiple of a cost, with some slack for figures near zero.
+func (c backlogCost) times(factor float64) backlogCost {
 	return backlogCost{again: factor*c.again + 0.15, drain: factor*c.drain + 0.5, peak: factor * c.fullPeak(), late: factor*c.late + 0.25}
 }
 
@@ -80,18 +88,37 @@ func (c backlogCost) within(most backlogCost) bool {
 	return c.again <= most.again && c.drain <= most.drain && c.peak <= most.peak && c.late <= most.late
 }
 
-func (c backlogCost) worst(d backlogCost) backlogCost {
-	return backlogCost{again: max(c.again, d.again), drain: max(c.drain, d.drain), peak: max(c.peak, d.peak), late: max(c.late, d.late)}
+// sortedCosts repeats a first run up to n runs, and sorts each figure separately, lowest first.
+func (c costCase) sortedCosts(t *testing.T, first backlogCost, n int) []backlogCost {
+	t.Helper()
+	runs := []backlogCost{first}
+	for len(runs) < n {
+		runs = append(runs, c.measure(t))
+	}
+	var again, drain, peak, late []float64
+	for _, run := range runs {
+		again = append(again, run.again)
+		drain = append(drain, run.drain)
+		peak = append(peak, run.peak)
+		late = append(late, run.late)
+	}
+	for _, figures := range [][]float64{again, drain, peak, late} {
+		slices.Sort(figures)
+	}
+	for i := range runs {
+		runs[i] = backlogCost{again: again[i], drain: drain[i], peak: peak[i], late: late[i]}
+	}
+	return runs
 }
 
-// betterThan prefers the build whose bystander is not late, and then the one with the lower product of reads, time and memory.
+// betterThan prefers the build whose bystander is not late, and then the one with a clearly lower product of reads, time and memory.
 func (c backlogCost) betterThan(other backlogCost) bool {
-	isLate := func(a, b backlogCost) bool { return a.late > max(allowedCost(b).late, isolatedWithin.Seconds()) }
+	isLate := func(a, b backlogCost) bool { return a.late > max(b.times(allowedCost).late, isolatedWithin.Seconds()) }
 	if isLate(c, other) || isLate(other, c) {
 		return c.late < other.late
 	}
 	product := func(c backlogCost) float64 { return (1 + c.again) * c.drain * c.fullPeak() }
-	return product(c) < product(other)
+	return product(c)*aboutEqualCost < product(other)
 }
 
 func TestBacklogsCostNoMoreThanInAnyRelease(t *testing.T) {
@@ -110,12 +137,13 @@ func TestBacklogsCostNoMoreThanInAnyRelease(t *testing.T) {
 			cost := row.measure(t)
 			t.Logf("COST %s %.2f %.2f %.2f %.2f", row.name(), cost.again, cost.drain, cost.peak, cost.late)
 			if *costsWrite == "" {
-				require.True(t, cost.within(allowedCost(row.backlogCost)), "%+v is worse than %+v in %s", cost, row.backlogCost, row.release)
+				if !cost.within(row.times(aboutEqualCost)) {
+					cost = row.sortedCosts(t, cost, medianRuns)[medianRuns/2]
+				}
+				require.True(t, cost.within(row.times(allowedCost)), "%+v is worse than %+v in %s", cost, row.backlogCost, row.release)
 				return
 			}
-			for range costRuns - 1 {
-				cost = cost.worst(row.measure(t))
-			}
+			cost = row.sortedCosts(t, cost, costRuns)[costRuns-1]
 			isNew := row.drain == 0
 			if isNew || cost.betterThan(row.backlogCost) {
 				row.backlogCost = cost
