@@ -1,7 +1,10 @@
 package records
 
 import (
+	"context"
+	"fmt"
 	"strings"
+	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/console/web"
@@ -9,6 +12,9 @@ import (
 	"delay-scheduler/internal/pending/pendingfilter"
 	"delay-scheduler/internal/targets"
 )
+
+// reasonTimeout is how long a record's page waits for the state of its target. An unreadable state topic makes records overdue.
+const reasonTimeout = 3 * time.Second
 
 var detailTemplate = newTemplate("detail")
 
@@ -45,7 +51,10 @@ func (p *pages) readDetail(r *web.Request, v *detailView) {
 
 // whyOverdue gives the same reason as a history. That may quote an operator or an error, so an untrusted viewer gets less.
 func (p *pages) whyOverdue(r *web.Request, d *pending.Detail) string {
-	list, err := p.service.TargetsWith(r.Context(), caller(r), p.group.View(r.Context()))
+	view := p.group.View(r.Context())
+	ctx, cancel := context.WithTimeoutCause(r.Context(), reasonTimeout, fmt.Errorf("no answer from Kafka within %v", reasonTimeout))
+	defer cancel()
+	list, err := p.service.TargetsWith(ctx, caller(r), view)
 	unknown := strings.Join(list.Warnings, "; ")
 	if err != nil {
 		unknown = err.Error()

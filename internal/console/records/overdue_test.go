@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/pending"
@@ -92,4 +94,28 @@ func TestDueRecordWithoutKnownReasonIsNotCalledOverdue(t *testing.T) {
 	text := webtest.Viewer(t, routes).Partial(overduePage).Text()
 	require.Contains(t, text, "sent since the last commit still looks pending")
 	require.NotContains(t, text, "overdue")
+}
+
+// stalledTargets is a Service with an overdue record, whose state topic does not answer.
+type stalledTargets struct{ Service }
+
+func (stalledTargets) Show(_ context.Context, _ pendingservice.Caller, at delay.Position) (*pending.Detail, error) {
+	record := pending.Record{Position: at, State: pending.StatePending, Target: "orders"}
+	return &pending.Detail{Record: record, Basis: pending.Basis{At: noon, Members: 1}}, nil
+}
+
+func (stalledTargets) TargetsWith(ctx context.Context, _ pendingservice.Caller, _ *status.View) (targets.List, error) {
+	wait.Sleep(ctx, time.Minute)
+	return targets.List{}, context.Cause(ctx)
+}
+
+func TestOverdueRecordDoesNotWaitForStalledStateTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+
+		text := webtest.Viewer(t, Routes(stalledTargets{}, noMember)).Partial(overduePage).Text()
+
+		require.Less(t, time.Since(began), 5*time.Second)
+		require.Contains(t, text, "The state of its target is not known: no answer from Kafka")
+	})
 }
