@@ -154,7 +154,7 @@ func (j *judge) otherGroups() {
 				continueGroup(g.ID))
 		default:
 			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: running both delivers records twice", g.ID, listNames(g.Topics)),
-				"keep this group.id, and delete that group's commits for these topics once no record is held. To go back to it, use scheduler offsets copy")
+				"keep this group.id, and delete that group's commits for these topics once this group runs and holds no record. To go back to it after that, use scheduler offsets copy")
 		}
 	}
 	const grant = "grant DESCRIBE on the cluster and on all groups (scheduler topics acls --checks)"

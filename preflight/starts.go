@@ -16,7 +16,8 @@ type Start struct {
 	NeedsProof bool
 	// Restored is true if the commit has expired, and its copy in the progress topic takes its place.
 	Restored bool
-	// OtherGroup is a scheduler group that has delivered some of those records, if one is known.
+	// OtherGroup is a scheduler group that has delivered some of those records, if one is known. It is empty if the commits
+	// prove that its progress cannot be copied.
 	OtherGroup string
 	// Lost counts the offsets that Kafka has deleted above the last known commit.
 	Lost int64
@@ -79,7 +80,7 @@ func (j *judge) uncertainStarts(s *Source) {
 	if partitions, first, ok := startsWhere(s, func(st Start) bool { return st.Holds && !st.NeedsProof }); ok {
 		do := "start the scheduler, then inspect the held records with scheduler offsets show, and send or drop them with scheduler offsets accept"
 		if first.OtherGroup != "" {
-			do = continueGroup(first.OtherGroup) + "; or " + do
+			do = continueGroup(first.OtherGroup) + "; if that reports a conflict, " + do
 		}
 		j.add(IDStart, Warn, s.Name, fmt.Sprintf("partitions %s will hold their overdue records. In partition %d, %s", partitions, first.Partition, first.Why), do)
 	}

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -145,6 +146,10 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 	start.Holds = d.Action == evidence.Hold
 	start.Why = d.Why
 	start.OtherGroup = d.OtherGroup
+	if conflictsWith(f, d.OtherGroup) {
+		start.Why = fmt.Sprintf("scheduler group %q and this group have each sent records that the other has not, so neither's progress can be copied", d.OtherGroup)
+		start.OtherGroup = ""
+	}
 	if d.Unordered == nil {
 		return start
 	}
@@ -162,6 +167,17 @@ func (g *gatherer) examineStart(ctx context.Context, at progress.Source) preflig
 		start.OtherGroup = ""
 	}
 	return start
+}
+
+// conflictsWith reports whether our commit and a group's prove that "offsets copy" would answer with a conflict.
+func conflictsWith(f *evidence.Facts, group string) bool {
+	i := slices.IndexFunc(f.Others, func(c evidence.OtherCommit) bool { return c.Group == group })
+	if i < 0 || f.Commit() != evidence.Own {
+		return false
+	}
+	ours, _ := offset.Decode(f.Metadata, f.TopicID, f.Committed) // Commit has decoded it.
+	theirs, err := offset.Decode(f.Others[i].Metadata, f.TopicID, f.Others[i].Offset)
+	return err == nil && ours.ConflictsWith(theirs)
 }
 
 // findContinued reads the records that decide a conditional hold. It returns a group that has completed one which is pending in our
