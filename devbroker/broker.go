@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/dev/devcluster"
 	"delay-scheduler/internal/dev/fakecluster"
 )
 
@@ -29,8 +30,6 @@ import (
 const Notice = "the embedded broker stamps records with the producer's time (CreateTime), never with its own (LogAppendTime)"
 
 const (
-	// defaultPartitions is the partition count of a topic that is created without one.
-	defaultPartitions = 4
 	// minSessionTimeout is short, so that a crashed group member is detected quickly. With Kafka's default of 6 s,
 	// every demo of a crash would have to wait.
 	minSessionTimeout = 100 * time.Millisecond
@@ -144,7 +143,7 @@ func (o Options) withDefaults() Options {
 		o.Listen = "127.0.0.1:0"
 	}
 	if o.Partitions <= 0 {
-		o.Partitions = defaultPartitions
+		o.Partitions = devcluster.Partitions
 	}
 	if o.Log == nil {
 		o.Log = zap.NewNop()
@@ -155,7 +154,7 @@ func (o Options) withDefaults() Options {
 func (b *Broker) settings(o Options, listener net.Listener) []kfake.Opt {
 	settings := []kfake.Opt{
 		kfake.NumBrokers(1),
-		kfake.ClusterID("delay-scheduler-dev"),
+		kfake.ClusterID(devcluster.ID),
 		kfake.DefaultNumPartitions(o.Partitions),
 		kfake.BrokerConfigs(map[string]string{ // DescribeConfigs would not show kfake's options for these limits.
 			"group.min.session.timeout.ms": fmt.Sprint(minSessionTimeout.Milliseconds()),

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/topicadmin"
+	"delay-scheduler/internal/dev/devcluster"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
@@ -245,6 +246,11 @@ func addExistingTopics(ctx context.Context, describer *topicDescriber, r *prefli
 			return fmt.Errorf("describe topic %s: %w", name, state.Err)
 		}
 		r.Existing[name] = existingTopic(state, settings[name])
+	}
+	// "scheduler dev" creates the business topic on first use, so it need not exist.
+	if _, exists := r.Existing[r.Topic]; !exists && cluster.ID == devcluster.ID {
+		r.Partitions = cmp.Or(r.Partitions, devcluster.Partitions)
+		r.Replication = cmp.Or(r.Replication, 1)
 	}
 	return nil
 }

@@ -103,26 +103,33 @@ func TestExportNotesConsumerGroupWithoutRedeliveryTopic(t *testing.T) {
 	require.NotContains(t, testcli.RequireOK(t, scheduler(t, append(export, "--group", "billing")...)).Stderr, note)
 }
 
+// partitionCounts lists the topics with a new client, because a client caches the list.
+func partitionCounts(t *testing.T, b *devbroker.Broker) map[string]int {
+	t.Helper()
+	topics, err := testkafka.Admin(t, testkafka.Addrs{b.Addr()}).ListTopics(t.Context())
+	require.NoError(t, err)
+	counts := map[string]int{}
+	for name, topic := range topics {
+		counts[name] = len(topic.Partitions)
+	}
+	return counts
+}
+
 func TestTopicsPlanCreatesNothingOnABrokerThatCreatesTopicsOnFirstUse(t *testing.T) {
 	t.Parallel()
 	b, err := devbroker.Start(devbroker.Options{AutoCreateAlways: true}) // as under dev
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, b.Close()) })
-	admin := testkafka.Admin(t, testkafka.Addrs{b.Addr()})
 	flags := strings.Fields("--topic payments --group billing --partitions 2 --replication 1 --set schedules.topics=*-schedule --brokers " + b.Addr())
 
 	for _, line := range []string{"topics plan", "topics plan --pause", "topics create --dry-run"} {
 		testcli.RequireOK(t, scheduler(t, append(strings.Fields(line), flags...)...))
-		topics, err := admin.ListTopics(t.Context())
-		require.NoError(t, err)
-		require.Empty(t, topics.Names(), line)
+		require.Empty(t, partitionCounts(t, b), line)
 	}
 
 	r := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "create", "--yes"}, flags...)...))
 	require.Contains(t, r.Stdout, "all topics exist and match the plan")
-	topics, err := admin.ListTopics(t.Context())
-	require.NoError(t, err)
-	require.Len(t, topics["payments-delay"].Partitions, 2)
+	require.Equal(t, 2, partitionCounts(t, b)["payments-delay"])
 }
 
 func TestTopicsCreateSaysToRunAgainIfATopicIsNotReady(t *testing.T) {
@@ -141,4 +148,17 @@ func TestTopicsCreateSaysToRunAgainIfATopicIsNotReady(t *testing.T) {
 
 	slow.Remove()
 	require.Contains(t, testcli.RequireOK(t, scheduler(t, create...)).Stdout, "all topics exist and match the plan")
+}
+
+func TestTopicsCreateNeedsNoBusinessTopicUnderDev(t *testing.T) {
+	t.Parallel()
+	b, err := devbroker.Start(devbroker.Options{AutoCreateAlways: true, Topics: []devbroker.Topic{{Name: "existing", Partitions: 3}}})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, b.Close()) })
+
+	for _, flags := range []string{"--topic default", "--topic given --partitions 2", "--topic existing"} {
+		testcli.RequireOK(t, scheduler(t, strings.Fields("topics create --yes --brokers "+b.Addr()+" "+flags)...))
+	}
+
+	require.Subset(t, partitionCounts(t, b), map[string]int{"default-delay": 4, "given-delay": 2, "existing-delay": 3})
 }

@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/testing/testcli"
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/preflight"
 )
 
@@ -73,7 +74,7 @@ func TestInvalidTopicsCommandArgumentsExitWithUsageError(t *testing.T) {
 		require.Equal(t, command.ExitUsage, r.Code, "%v: %s%s", args, r.Stdout, r.Stderr)
 		require.NotEmpty(t, r.Stderr)
 	}
-	missing := scheduler(t, "topics", "plan", "--brokers", broker(t), "--topic", "orders")
+	missing := scheduler(t, "topics", "plan", "--brokers", testkafka.Fake(t).Addrs()[0], "--topic", "orders")
 	require.Equal(t, command.ExitUsage, missing.Code)
 	require.Contains(t, missing.Stderr, "give --partitions")
 	require.Contains(t, missing.Stderr, "give --replication")
