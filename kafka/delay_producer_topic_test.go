@@ -82,8 +82,9 @@ func TestDelayProducerReportsLostAnswerAsUncertainWhileTopicIsHidden(t *testing.
 }
 
 // A broker checks a batch's size and validity before it looks for a duplicate, so a changed setting can reject one that it has.
+// An error about the epoch or the sequence does not show that it lacks the batch either.
 func TestDelayProducerReportsRejectionAfterLostAnswerAsUncertain(t *testing.T) {
-	for _, rejection := range []*kerr.Error{kerr.MessageTooLarge, kerr.InvalidRecord} {
+	for _, rejection := range []*kerr.Error{kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidProducerEpoch, kerr.OutOfOrderSequenceNumber} {
 		t.Run(rejection.Message, func(t *testing.T) {
 			withDelayProducer(t, func(t *testing.T, f *delayFixture) {
 				f.connect()

@@ -84,6 +84,12 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	p.established = false
 }
 
+// requireFence makes a partition that has abandoned a batch send nothing more until sequencer.fence has bumped its epoch.
+func (p *partitionState) requireFence(now time.Time) {
+	p.needsFence = true
+	p.topic.usedAt = now // An idle topic would be forgotten, and go on under a new producer id.
+}
+
 // fence restarts a partition at sequence 0 under a higher epoch of its producer id, unless a batch is in doubt. The broker then
 // rejects a delayed request with an abandoned batch, which a new id would let land behind later records.
 func (sq *sequencer) fence(p *partitionState) {
@@ -104,10 +110,13 @@ func (sq *sequencer) fence(p *partitionState) {
 // inDoubt reports whether any batch's outcome is unknown, in which case the producer epoch must not be bumped.
 // Some brokers keep one epoch for all partitions, so after a bump they would reject that batch's retry. Resending the batch under
 // the new epoch instead would bypass deduplication, and could write it twice.
+//
+// A SyncProducer's batch counts only while a call waits for it, because a doubt can last for ever, as for a deleted topic.
+// Its calls have then returned ErrUncertain, and if a broker rejects its epoch, it is dropped (see abandonRejected).
 func (sq *sequencer) inDoubt() bool {
 	for _, t := range sq.topics {
 		for _, p := range t.parts {
-			if slices.ContainsFunc(p.window, func(b *batch) bool { return b.ambiguous }) {
+			if slices.ContainsFunc(p.window, func(b *batch) bool { return b.ambiguous && b.awaited() }) {
 				return true
 			}
 		}

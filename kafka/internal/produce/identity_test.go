@@ -134,3 +134,18 @@ func TestMetadataWithFewerPartitionsThanBeforeIsIgnored(t *testing.T) {
 	require.Empty(t, acks.all())
 	require.Equal(t, 2, l.topics.byName["t"].count, "keys would go elsewhere")
 }
+
+// A topic that is forgotten as idle gets a new producer id, under which a delayed request could land behind later records.
+func TestBatchAbandonedAfterLongOutageIsFenced(t *testing.T) {
+	l, c, _ := stillLoop(t, "t")
+	l.synchronous = true
+	give(l, "t", 0, testTime)
+	l.brokers.handleResponse(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)
+	now := testTime.Add(2 * topicIdle)
+	l.flush(now)
+	l.brokers.handleResponse(<-c.requests, refusedWith(sarama.ErrInvalidRecord), now)
+	l.cleanup(now)
+	give(l, "t", 1, now)
+	require.Len(t, c.requests, 1)
+	require.Equal(t, identity{id: 7, epoch: 1, generation: 2}, (<-c.requests).parts[0].id)
+}

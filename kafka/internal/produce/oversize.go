@@ -20,13 +20,12 @@ const (
 	oversizeCloses = 3
 )
 
-var errAwaitsEpoch = errors.New("a record was abandoned, and later ones wait until no other partition's outcome is unknown")
+var errAwaitsEpoch = errors.New("a record was abandoned, and later ones wait for other calls whose outcome is unknown")
 
 // largeRecord is what a SyncProducer knows of a batch that is one record above largeBytes. It is zero for other batches.
 type largeRecord struct {
-	size      int
-	closes    int // connections that the broker closed instead of answering
-	callEnded bool
+	size   int
+	closes int // connections that the broker closed instead of answering
 }
 
 // noteClose counts a connection that the broker has closed against the large records of its unanswered request.
@@ -51,19 +50,19 @@ func (p *partitionState) endsInLargeRecord() bool {
 
 // abandonOversized stops resending a large record for which the broker keeps closing connections, once its call has ended with
 // ErrUncertain. The partition sends nothing more until sequencer.fence has bumped its epoch.
-func (ps *partitionScheduler) abandonOversized(p *partitionState) {
+func (ps *partitionScheduler) abandonOversized(p *partitionState, now time.Time) {
 	if len(p.window) != 1 {
 		return
 	}
-	large := p.window[0].large
-	if !large.callEnded || large.closes < oversizeCloses {
+	b := p.window[0]
+	if b.large.closes < oversizeCloses || b.awaited() {
 		return
 	}
 	err := partitionError(p, forward.TooLarge, p.waitReason())
 	ps.log.Warn("produce outcome unknown: the record is not sent again", zap.Error(err))
 	ps.acks.complete(p.pop(), err, true)
 	ps.clearFailure(p)
-	p.needsFence = true
+	p.requireFence(now)
 }
 
 // explain adds the likely cause to the error of a partition that waits for this record.

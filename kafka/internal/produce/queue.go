@@ -32,7 +32,7 @@ type topicState struct {
 	failFast    failFast
 	requestedAt time.Time // time of the last metadata request
 	refreshedAt time.Time // time of the last metadata response
-	usedAt      time.Time // time of the last record or Resolve call
+	usedAt      time.Time // time of the last record, Resolve call or abandoned batch
 }
 
 // absence counts consecutive metadata responses without the topic.

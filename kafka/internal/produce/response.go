@@ -235,7 +235,7 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 	case ps.transaction != nil && s.action == actionResequence:
 		ps.failAll(p, partitionError(p, forward.Fatal, s.err), now)
 	case s.action == actionSplit && b.ambiguous && ps.synchronous:
-		ps.abandonRejected(p, s)
+		ps.abandonRejected(p, s, now)
 	case s.action == actionSplit && b.restamp(s.err, now):
 		ps.resend(p, s.err, outcome{class: forward.Transient}, now)
 	case s.action == actionSplit:
@@ -244,6 +244,8 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 		ps.failAll(p, partitionError(p, s.class, s.err), now)
 	case s.action == actionResequence && p.probeNext(s.err):
 		ps.schedule(p, now)
+	case s.action == actionResequence && b.ambiguous && ps.synchronous:
+		ps.abandonRejected(p, s, now)
 	default:
 		if s.action == actionResequence {
 			ps.sequencer.resequence(p, s.err)
@@ -252,11 +254,12 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 	}
 }
 
-// abandonRejected reports a rejected batch as uncertain, because an earlier send may have been accepted under other settings of the
-// topic. Calls produce the unwritten records behind it again.
-func (ps *partitionScheduler) abandonRejected(p *partitionState, s *deferredAction) {
+// abandonRejected reports a rejected batch as uncertain, because an earlier send may have been accepted: under other settings of the
+// topic, before an epoch bump, or before the broker lost the sequence numbers. With new numbers, it could be written twice.
+// Calls produce the unwritten records behind it again.
+func (ps *partitionScheduler) abandonRejected(p *partitionState, s *deferredAction, now time.Time) {
 	ps.dropBatches(p, partitionError(p, forward.Transient, errAwaitsEpoch), partitionError(p, s.class, s.err))
-	p.needsFence = true
+	p.requireFence(now)
 }
 
 // sendAgain queues a request's batches for another attempt. revoked means that the request was never written.

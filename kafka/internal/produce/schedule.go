@@ -43,7 +43,7 @@ func (ps *partitionScheduler) scheduleDirty(now time.Time) {
 func (ps *partitionScheduler) retryBlocked(now time.Time) {
 	ps.nextScan = now.Add(scanEvery)
 	for p := range ps.blocked {
-		ps.abandonOversized(p)
+		ps.abandonOversized(p, now)
 		if !ps.expireBlocked(p, now) {
 			ps.schedule(p, now)
 		}

@@ -33,7 +33,7 @@ type SyncProducer struct {
 // call is the Tag of a SyncProducer's record. It has room for one outcome.
 type call chan forward.Ack
 
-// answer reports an outcome. Only the first counts: a record is still acknowledged after it was reported as uncertain.
+// answer reports an outcome. It never blocks, not even for endedCall.
 func (c call) answer(ack forward.Ack) {
 	select {
 	case c <- ack:

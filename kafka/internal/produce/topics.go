@@ -222,7 +222,7 @@ func (tt *topicTable) updatePartitions(t *topicState, v *topicMetadata, now time
 	// Without topic ids, a topic that was missing or has shrunk is the only sign of a recreation.
 	replaced := recreated || t.absent.responses > 0 || count < t.count
 	if tt.synchronous && replaced && count != t.count {
-		tt.failMisplaced(t)
+		tt.failMisplaced(t, now)
 	}
 	t.id = v.id
 	t.count = count
@@ -260,24 +260,20 @@ func (tt *topicTable) dropDeleted(now time.Time) {
 		}
 		for _, p := range t.parts {
 			tt.partitions.dropBatches(p, t.absent.err, &forward.Error{Class: forward.Transient, Err: errUnacknowledged})
-			p.needsFence = true
+			p.requireFence(now)
 		}
 	}
 }
 
 // failMisplaced ends the batches of a topic that has returned with another number of partitions. Their keys were hashed with
 // the old number, so cancels would miss them. Calls produce the unwritten records again. The others are reported as uncertain.
-func (tt *topicTable) failMisplaced(t *topicState) {
+func (tt *topicTable) failMisplaced(t *topicState, now time.Time) {
 	err := &forward.Error{Class: forward.Transient, Err: errors.New("the topic has returned with another number of partitions")}
-	var unanswered []*partitionState
 	for _, p := range t.parts {
 		if len(p.window) > 0 {
-			unanswered = append(unanswered, p)
+			p.requireFence(now)
 		}
 		tt.partitions.dropBatches(p, err, err)
-	}
-	for _, p := range unanswered {
-		tt.sequencer.resetIdentity(p, true)
 	}
 }
 

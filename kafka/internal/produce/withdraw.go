@@ -12,6 +12,14 @@ import (
 
 var errNoAnswer = errors.New("no answer from the brokers yet")
 
+// endedCall replaces the Tag of a sent record whose call has returned. Answers to it are discarded.
+var endedCall call
+
+// awaited reports whether a caller still waits for one of the batch's records. Only a SyncProducer's callers stop waiting.
+func (b *batch) awaited() bool {
+	return slices.ContainsFunc(b.records, func(r delay.Outgoing) bool { return r.Tag != endedCall })
+}
+
 // withdraw answers calls of a SyncProducer at once. A record that was never sent is removed, and fails. One that was sent is
 // reported as uncertain, and keeps its place: it is never written after a later record of its partition.
 func (l *eventLoop) withdraw(calls map[call]bool, now time.Time) {
@@ -56,7 +64,7 @@ func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *forwar
 		switch {
 		case !calls[c]:
 		case b.tries > 0:
-			b.large.callEnded = true
+			r.Tag = endedCall
 			c.answer(forward.Ack{Err: err, Uncertain: true})
 		default:
 			b.headers -= len(r.Headers)
