@@ -1,6 +1,8 @@
 package produce
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -38,6 +40,29 @@ func TestCommitOutcomeIsUnknownIfRetryIsFenced(t *testing.T) {
 			})
 		}
 	}
+}
+
+// An outage can outlast one round of retries. A rejection in the next round does not show that the transaction was aborted.
+func TestCommitStaysInDoubtAcrossRoundsOfRetries(t *testing.T) {
+	t.Parallel()
+	c := testkafka.Fake(t, kfake.SeedTopics(1, "out"))
+	x := steppedTransactor(t, c, "id", nil)
+	calls := prepared(t, x, []delay.Outgoing{nth("out", 0)}, GroupOffsets{})
+	_, err := x.endTxn(t.Context(), true) // The coordinator commits before the connection breaks.
+	require.NoError(t, err)
+	round, endRound := context.WithCancel(t.Context())
+	defer endRound()
+	c.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
+		endRound()
+		return nil, errors.New("cut by the test"), true
+	})
+	x.state.committing = newPendingCommit(calls, time.Now())
+	require.Error(t, x.commit(round))
+
+	require.NoError(t, testTransactor(t, c, "id", nil).Own(t.Context()))
+	require.NoError(t, x.commit(t.Context()))
+	require.ErrorIs(t, <-calls[0].done, ErrInDoubt)
+	requireVisible(t, c, "out", 0)
 }
 
 // A batch that waits to be resent to a throttling broker may turn out to be written. Its partition then stays
