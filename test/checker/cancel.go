@@ -16,10 +16,11 @@ const (
 type duty int
 
 const (
-	deliver  duty = iota
-	either        // may be delivered or not: cancelled or replaced at or after its due time
-	withhold      // must not be delivered: cancelled or replaced before its due time
-	consume       // the record is itself a cancel, and must not be forwarded
+	deliver    duty = iota
+	either          // may be delivered or not: cancelled or replaced at or after its due time
+	withhold        // must not be delivered: cancelled or replaced before its due time
+	consume         // the record is itself a cancel, and must not be forwarded
+	asAnswered      // `pending cancel` may have cancelled it, and its answer decides
 )
 
 // duty returns whether the scheduler must, may or must not deliver the record. A record must not be delivered if its cancel was
@@ -28,6 +29,8 @@ func (a sourceRecord) duty() duty {
 	switch {
 	case has(a.record, cancelHeader):
 		return consume
+	case a.endedBy == nil && a.mayBeCancelled():
+		return asAnswered
 	case a.endedBy == nil:
 		return deliver
 	case a.endedBy.acked < a.due:
@@ -61,7 +64,7 @@ func link(want map[int]sourceRecord) {
 // checkCancel checks that neither a cancel record nor a record that was cancelled in time was delivered.
 func (v *Verdict) checkCancel(n int, w sourceRecord, copies []arrived) {
 	switch w.duty() {
-	case deliver:
+	case deliver, asAnswered:
 	case consume:
 		if len(copies) > 0 {
 			v.fault(&v.Leaked, "cancel %d (%d/%d) was forwarded", n, w.partition, w.offset)

@@ -25,8 +25,10 @@ func cancelsThroughKills(t *testing.T, records int, args ...string) {
 	require.Positive(t, v.CloseCalls)
 }
 
+// Records expire while a killed process is away, and when their producer's clock is far behind.
 func TestChaosCancelsSurviveKills(t *testing.T) {
-	cancelsThroughKills(t, 200_000, "-rate", "10000", "-delay", "30s")
+	cancelsThroughKills(t, 200_000, "-rate", "10000", "-delay", "30s",
+		"-progress", exact, "-pending-cancels", "6", "-skewed", "0.05", "-lateness", "1s", "-varied", "-replay")
 }
 
 // The records' delay-names overflow the smallest memory budget, so reading stalls before it reaches the cancels.

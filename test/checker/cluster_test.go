@@ -49,7 +49,9 @@ const (
 	// Half of these delays exceed the retention.
 	carryArgs = "-n 500000 -rate 2400 -delay 60s -retention 30s -kill 27 -term 10 -freeze 6 -restart 14 -cut 14"
 	// With these arguments most records complete out of due order, and the rules change while records are pending.
-	workloadArgs = "-n 150000 -rate 2000 -delay 25s -lagging 30 -skewed 0.3 -backlog 100000 -roll 3 -term 6"
+	// Only retries expire: a source with max_lateness would dead-letter the backlog, and never sends in log order.
+	workloadArgs = "-n 150000 -rate 2000 -delay 25s -lagging 30 -skewed 0.3 -backlog 100000 -roll 3 -term 6 " +
+		"-retry-lateness 20s -pending-cancels 6 -varied -replay"
 	// With this memory budget most payloads are dropped from memory, and must be refetched from Kafka.
 	smallMemory = `memory:\n  budget: 8MiB\n  max_in_flight: 4MiB`
 )
@@ -136,7 +138,7 @@ func row(name string, p part, v Verdict) string {
 	var b strings.Builder
 	for _, cell := range []any{
 		name, p.delivery, v.Seed, v.Records, f.Kills, f.Stops, f.Rolls, f.Rebalances, fmt.Sprintf("%d (%d)", f.BrokerKills+f.BrokerStops, f.BrokerKills), f.Cuts, f.Freezes,
-		v.Cancelled, v.Refused, v.Copies, v.Outlived, v.ProgressRecords, v.Lost, v.Early, v.Changed, v.Revived, v.Allowed + v.Forbidden + v.OtherID,
+		v.Cancelled, v.Refused + v.Expired, v.Copies, v.Outlived, v.ProgressRecords, v.Lost, v.Early, v.Changed, v.Revived, v.Allowed + v.Forbidden + v.OtherID,
 	} {
 		fmt.Fprintf(&b, "| %v ", cell)
 	}

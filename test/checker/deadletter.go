@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,16 +25,38 @@ var deadLetterCauses = map[string]kgo.RecordHeader{
 	expired:       text("delay-expires-at", "1000000000000"),
 }
 
-// letterDiffers describes a wrong header of a dead letter, or returns "". The original-* headers must point to the record that
-// the checker produced, even if the scheduler has since copied it within the source topic (carry).
-func letterDiffers(w sourceRecord, c arrived) string {
-	for key, want := range map[string]string{
-		"dlq-reason": value(w.record, reasonHeader), "trace": value(w.record, "trace"), carryHeader: "",
-		"original-topic": w.record.Topic, "original-partition": fmt.Sprint(w.partition), "original-offset": fmt.Sprint(w.offset),
-	} {
-		if got := value(c.record, key); got != want {
-			return fmt.Sprintf("the dead letter's %s is %q, should be %q", key, got, want)
+func (c arrived) deadLetter() bool { return has(c.record, "dlq-reason") }
+
+// expectedOnLetter returns the headers that the dead letter c must have: all of the producer's, in order, and then the scheduler's.
+func expectedOnLetter(w sourceRecord, c arrived) []kgo.RecordHeader {
+	rescheduled := len(w.versions) > 0 && has(c.record, "dlq-rescheduled")
+	var out []kgo.RecordHeader
+	for _, h := range w.record.Headers {
+		switch {
+		case h.Key == nameHeader:
+			h.Key = "dlq-name"
+		case h.Key == "delay-expires-at":
+			h.Key = "dlq-expires-at"
+		case h.Key == "delay-ms" && rescheduled:
+			continue
 		}
+		out = append(out, h)
 	}
-	return ""
+	if rescheduled {
+		out = append(out, text("deliver-at", fmt.Sprint(w.due)), anyValue(c, "dlq-rescheduled"))
+	}
+	if len(w.copies) > 0 && has(c.record, "dlq-carry") {
+		out = append(out, anyValue(c, "dlq-carry"))
+	}
+	reason := cmp.Or(value(w.record, reasonHeader), expired) // A valid record can only expire.
+	out = append(out, text("dlq-reason", reason), anyValue(c, "dlq-detail"), anyValue(c, "dlq-time"))
+	return append(out, origin(w)...)
+}
+
+// origin returns the original-* headers. They must point to the record that the checker produced, even if the scheduler has since
+// copied it within the source topic (carry).
+func origin(w sourceRecord) []kgo.RecordHeader {
+	return []kgo.RecordHeader{
+		text("original-topic", w.record.Topic), text("original-partition", fmt.Sprint(w.partition)), text("original-offset", fmt.Sprint(w.offset)),
+	}
 }

@@ -32,6 +32,9 @@ func history(w sourceRecord, copies []arrived) string {
 	for _, v := range w.versions[min(1, len(w.versions)):] {
 		fmt.Fprintf(&b, "; change to %s reported as %q", clock(v.due), v.outcome)
 	}
+	for _, a := range w.answers {
+		fmt.Fprintf(&b, "; pending cancel of %s reported as %q (%s) by %s", a.Position, a.Outcome, a.Detail, clock(a.at))
+	}
 	if w.deleted > 0 {
 		fmt.Fprintf(&b, "; original deleted by %s", clock(w.deleted))
 	}

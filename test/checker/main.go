@@ -51,6 +51,10 @@ type options struct {
 	skewed                float64 // share of records whose producer has a wrong clock
 	rolls, changes        int
 	progress              string
+	pendingCancels        int
+	lateness              time.Duration // max_lateness of the delay topic
+	retryLateness         time.Duration // max_lateness of the retry topic
+	varied, replay        bool
 }
 
 const (
@@ -108,6 +112,11 @@ func parse(args []string) (options, error) {
 	f.IntVar(&o.backlog, "backlog", 0, "further records that are overdue in random order at the start, half of them for a target with a rate limit")
 	f.IntVar(&o.rolls, "roll", 0, "rolling restarts that change the retry limit and add a source")
 	f.IntVar(&o.changes, "changes", 0, "commands that release or reschedule records, at random moments")
+	f.IntVar(&o.pendingCancels, "pending-cancels", 0, "runs of the command pending cancel, at random moments")
+	f.DurationVar(&o.lateness, "lateness", 0, "max_lateness of the delay topic; some records must expire, as with -skewed or -lagging")
+	f.DurationVar(&o.retryLateness, "retry-lateness", 0, "the same for the retry topic")
+	f.BoolVar(&o.varied, "varied", false, "also write values of 1 byte to 300 kB, and use every compression codec in turn")
+	f.BoolVar(&o.replay, "replay", false, "replay the dead letters in the end, and compare them again")
 	f.StringVar(&o.progress, "progress", "", "what every partition must report in the end: exact, or predicted, which also turns the progress topic off")
 	f.BoolVar(&o.jsonOut, "json", false, "print the verdict as JSON")
 	if err := f.Parse(args); err != nil {
@@ -166,11 +175,24 @@ func (o options) validateWorkloads() error {
 		return errors.New("-skewed and -backlog write old timestamps: remove -retention and -transaction")
 	case o.attach != "" && (o.lagging+o.rolls > 0 || o.producerTimes() || o.progress != ""):
 		return errors.New("-attach configures nothing: remove -lagging, -skewed, -backlog, -roll and -progress")
+	case o.pendingCancels < 0 || o.lateness < 0 || o.retryLateness < 0:
+		return fmt.Errorf("-pending-cancels is %d, -lateness %v and -retry-lateness %v: use 0 or more", o.pendingCancels, o.lateness, o.retryLateness)
+	case o.pendingCancels > 0 && (o.transaction > 0 || o.pin):
+		return errors.New("-pending-cancels needs a readable log and commits that reach its end: remove -transaction and -pin")
+	case o.retryLateness > 0 && o.retries == 0:
+		return errors.New("-retry-lateness needs a retry topic: set -retries")
+	case o.attach != "" && (o.pendingCancels > 0 || o.expires() || o.varied || o.replay):
+		return errors.New("-attach has no configuration file: remove -pending-cancels, -lateness, -retry-lateness, -varied and -replay")
 	}
 	return nil
 }
 
 func (o options) producerTimes() bool { return o.skewed > 0 || o.backlog > 0 }
+
+func (o options) expires() bool { return o.lateness > 0 || o.retryLateness > 0 }
+
+// commands returns how many `scheduler pending` commands are planned while faults are injected.
+func (o options) commands() int { return o.changes + o.pendingCancels }
 
 func main() {
 	o, err := parse(os.Args[1:])

@@ -24,6 +24,7 @@ type process struct {
 	index    int
 	listen   string
 	revision int // the configuration's revision; each rolling restart raises it
+	starts   int
 	child    *testproc.Process
 	usage    usage // resource usage across all restarts
 }
@@ -35,9 +36,14 @@ func (p *process) start(bootstrap string) error {
 		return err
 	}
 	file := p.configFile()
-	if err := os.WriteFile(file, []byte(p.config()), 0o600); err != nil {
+	// A command may be reading the file, and would take an empty one for the defaults.
+	if err := os.WriteFile(file+".new", []byte(p.config()), 0o600); err != nil {
 		return err
 	}
+	if err := os.Rename(file+".new", file); err != nil {
+		return err
+	}
+	p.starts++
 	cmd := exec.Command(p.o.bin, "run", "-c", file)
 	if p.o.fault != "" {
 		cmd.Env = append(os.Environ(), "SCHEDULER_FAULT="+p.o.fault)
@@ -65,15 +71,16 @@ func (p *process) config() string {
 		b.WriteString("  derive_instance_id: false\n")
 	}
 	if p.o.cluster {
-		b.WriteString("  rebalance_timeout: 5s\n  rebalance_drain: 1s\nforward:\n  linger: 25ms\n") // The linger makes larger batches, which reduces broker load.
+		b.WriteString("  rebalance_timeout: 5s\n  rebalance_drain: 1s\n")
 	}
+	b.WriteString(p.forwardConfig())
 	carry := ""
 	if p.o.retention > 0 {
 		carry = "    carry: true\n"
 	}
-	fmt.Fprintf(&b, "sources:\n  - topics: [\"check-%s-delay\"]\n%s", p.run, carry)
+	fmt.Fprintf(&b, "sources:\n  - topics: [\"check-%s-delay\"]\n%s", p.run, carry+latenessConfig(p.o.lateness))
 	if p.o.retries > 0 {
-		fmt.Fprintf(&b, "  - topics: [\"check-%s-retry\"]\n    retry: {max_attempts: %d}\n%s", p.run, 5+p.revision, carry)
+		fmt.Fprintf(&b, "  - topics: [\"check-%s-retry\"]\n    retry: {max_attempts: %d}\n%s", p.run, 5+p.revision, carry+latenessConfig(p.o.retryLateness))
 	}
 	for i := range p.revision { // Each rolling restart adds a source topic to the configuration. Only the first added topic exists in Kafka.
 		fmt.Fprintf(&b, "  - topics: [\"check-%[1]s-added%[2]d\"]\n    dead_letter_topic: check-%[1]s-dlq\n%[3]s", p.run, i, carry)
@@ -94,6 +101,27 @@ func (p *process) config() string {
 		fmt.Fprintln(&b, strings.ReplaceAll(p.o.extra, `\n`, "\n"))
 	}
 	return b.String()
+}
+
+func (p *process) forwardConfig() string {
+	var keys string
+	if p.o.cluster {
+		keys += "  linger: 25ms\n" // Larger batches reduce the brokers' load.
+	}
+	if p.o.varied {
+		keys += fmt.Sprintf("  compression: %s\n", codecs[(p.index+p.starts)%len(codecs)].name)
+	}
+	if keys == "" {
+		return ""
+	}
+	return "forward:\n" + keys
+}
+
+func latenessConfig(lateness time.Duration) string {
+	if lateness == 0 {
+		return ""
+	}
+	return fmt.Sprintf("    max_lateness: %s\n", lateness)
 }
 
 // configured reports whether the process is configured with a group.instance_id, and so stays in the group when it stops.

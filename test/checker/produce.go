@@ -13,6 +13,19 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
+// connectProducer makes the client that writes the records. It compresses with snappy, unless the flag -varied is set.
+func (r *run) connectProducer() (*kgo.Client, error) {
+	opts := []kgo.Opt{kgo.MaxBufferedRecords(100_000), kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(25 * time.Millisecond)}
+	if r.o.varied {
+		compressor, err := newRotatingCompressor()
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.WithCompressor(compressor))
+	}
+	return r.connect(opts...)
+}
+
 // produce writes all records. It returns their acknowledgement times in epoch ms, indexed by record number, with 0 for a
 // record that was not written. Offsets and due times are not returned: the checker reads them from the source topic.
 func (r *run) produce(ctx context.Context) (acked []int64, err error) {
@@ -136,18 +149,15 @@ func (r *run) behindTransaction(ctx context.Context, victims []write, produce fu
 	return nil
 }
 
-// record builds the Kafka record for w, with a binary value and with duplicate and binary headers.
+// record builds the Kafka record for w, with duplicate, binary, empty and null headers.
 func (r *run) record(w write) *kgo.Record {
-	v := fmt.Appendf(make([]byte, 0, r.o.size), "%s %d ", r.id, w.number)
-	for len(v) < r.o.size && !w.cancel {
-		v = append(v, byte(len(v)*7+w.number))
-	}
-	rec := &kgo.Record{Topic: r.source(), Value: v, Key: w.key(), Timestamp: time.Now().Add(-w.behind)}
+	rec := &kgo.Record{Topic: r.source(), Value: r.o.value(w), Key: w.key(), Timestamp: time.Now().Add(-w.behind)}
+	rec.Headers = []kgo.RecordHeader{text(numberHeader, fmt.Sprintf("%s %d", r.id, w.number))}
 	switch {
 	case w.named:
-		rec.Headers = []kgo.RecordHeader{{Key: nameHeader, Value: w.name(r.o.partitions)}}
+		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: nameHeader, Value: w.name(r.o.partitions)})
 	case w.cancel:
-		rec.Headers = []kgo.RecordHeader{{Key: cancelHeader, Value: w.name(r.o.partitions)}}
+		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: cancelHeader, Value: w.name(r.o.partitions)})
 		// A cancel needs no other header. Give half of the cancels delay headers anyway, to check that they are not forwarded.
 		if w.number%2 == 0 {
 			return rec
@@ -161,6 +171,9 @@ func (r *run) record(w write) *kgo.Record {
 		{Key: "empty", Value: []byte{}},
 		{Key: "null"},
 	}...)
+	if r.o.expires() && w.behind > w.delay {
+		rec.Headers = append(rec.Headers, text(overdueHeader, fmt.Sprint((w.behind-w.delay).Milliseconds())))
+	}
 	if w.added {
 		rec.Topic = r.addedSource()
 	}

@@ -21,6 +21,8 @@ const (
 	quiet = 4 * time.Second
 	// unnumbered is the record number for records that are not in the plan.
 	unnumbered = -1
+	// numberHeader has the run's id and the record's number. A null or empty value could not identify its record.
+	numberHeader = "n"
 )
 
 type topicPartition struct {
@@ -132,11 +134,11 @@ func (r *run) consume(ctx context.Context, topics []string, each func(*kgo.Recor
 }
 
 func (r *run) number(rec *kgo.Record) int {
-	f := strings.SplitN(string(rec.Value[:min(len(rec.Value), 64)]), " ", 3)
-	if len(f) < 3 || f[0] != r.id {
+	id, number, _ := strings.Cut(value(rec, numberHeader), " ")
+	if id != r.id {
 		return unnumbered
 	}
-	n, err := strconv.Atoi(f[1])
+	n, err := strconv.Atoi(number)
 	if err != nil {
 		return unnumbered
 	}

@@ -42,6 +42,7 @@ type run struct {
 	faults  journal
 	commits commitWatch
 	changes changeLog
+	cancels []cancelAnswer
 	began   time.Time // when the workload began
 	planned int       // how many records the plan has; higher numbers are written in overtime
 	// injected is set when the last fault has ended.
@@ -52,13 +53,14 @@ type run struct {
 	detached atomic.Bool
 }
 
-func (r *run) stem() string        { return cmp.Or(r.o.attach, "check-"+r.id) }
-func (r *run) source() string      { return r.stem() + "-delay" }
-func (r *run) target(i int) string { return cmp.Or(r.o.attach, fmt.Sprintf("%s-t%d", r.stem(), i)) }
-func (r *run) deadLetters() string { return r.stem() + "-dlq" }
-func (r *run) retrySource() string { return r.stem() + "-retry" }
-func (r *run) addedSource() string { return r.stem() + "-added0" }
-func (r *run) groupID() string     { return cmp.Or(r.o.group, r.stem()) }
+func (r *run) stem() string         { return cmp.Or(r.o.attach, "check-"+r.id) }
+func (r *run) source() string       { return r.stem() + "-delay" }
+func (r *run) target(i int) string  { return cmp.Or(r.o.attach, fmt.Sprintf("%s-t%d", r.stem(), i)) }
+func (r *run) deadLetters() string  { return r.stem() + "-dlq" }
+func (r *run) retrySource() string  { return r.stem() + "-retry" }
+func (r *run) addedSource() string  { return r.stem() + "-added0" }
+func (r *run) replayTarget() string { return r.stem() + "-replayed" }
+func (r *run) groupID() string      { return cmp.Or(r.o.group, r.stem()) }
 
 // seeds returns broker addresses that bypass the proxies, so that connection cuts hit only the schedulers.
 func (r *run) seeds() []string {
@@ -111,7 +113,7 @@ func check(ctx context.Context, o options) (Verdict, error) {
 
 // supervise starts the scheduler processes and the topic readers, executes the run, and stops them all.
 func (r *run) supervise(ctx context.Context) (v Verdict, err error) {
-	if r.client, err = r.connect(kgo.MaxBufferedRecords(100_000), kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(25*time.Millisecond)); err != nil {
+	if r.client, err = r.connectProducer(); err != nil {
 		return v, err
 	}
 	defer r.client.Close()
@@ -206,7 +208,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 			return Verdict{}, err
 		}
 	}
-	if err := r.releaseFar(ctx); err != nil {
+	if err := r.endFarRecords(ctx); err != nil {
 		return Verdict{}, err
 	}
 	want, err := r.readSources(ctx, acked)
@@ -214,7 +216,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 		return Verdict{}, err
 	}
 	written := len(want)
-	if err := r.readVersions(ctx, want); err != nil {
+	if err := r.readAnswers(ctx, want); err != nil {
 		return Verdict{}, err
 	}
 	last := time.Now().UnixMilli()
@@ -254,14 +256,15 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	for _, c := range got[unnumbered] {
 		v.fault(&v.Leaked, "%s/%d has a record at %d that nobody asked for: %s", c.topic, c.partition, c.offset, c.record.Headers)
 	}
-	if r.o.retention > 0 && !r.o.trim && (v.Copies == 0 || v.Outlived == 0) {
-		v.fault(&v.Unused, "%d copies were written and %d records outlived their original: raise -delay above -retention", v.Copies, v.Outlived)
+	if r.o.replay {
+		r.replay(ctx, &v, want, got)
 	}
+	v.checkExercised(r.o)
 	return v, nil
 }
 
 func (r *run) rules() rules {
-	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions}
+	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions, dlq: r.deadLetters()}
 	if r.o.attach != "" {
 		rules.partitions = int32(r.o.partitions)
 	}
@@ -277,7 +280,7 @@ func (r *run) rules() rules {
 // awaitCommits waits for the committed offsets to reach the ends of the sources, to check that no cancelled or copied record holds
 // them back. It returns a description of each partition that is still behind at the deadline.
 func (r *run) awaitCommits(ctx context.Context, deadline time.Time) (behind []string) {
-	if (r.o.named == 0 && r.o.retention == 0) || r.o.pin {
+	if (r.o.named == 0 && r.o.retention == 0 && r.o.pendingCancels == 0) || r.o.pin {
 		return nil
 	}
 	adm := kadm.NewClient(r.client)
@@ -343,6 +346,9 @@ func (r *run) createTopics(ctx context.Context) error {
 		if !r.o.missing(i) {
 			targets = append(targets, target)
 		}
+	}
+	if r.o.replay {
+		targets = append(targets, r.replayTarget())
 	}
 	return errors.Join(create(r.o.partitions, source, r.sources()...), create(targetPartitions, appendTimes(), targets...), create(1, appendTimes(), r.deadLetters()))
 }

@@ -28,7 +28,7 @@ type sourceLog struct {
 	originals map[int]*kgo.Record
 	copies    map[int][]logged
 	changes   map[int][]int64             // by record number, the distinct due times that releases and reschedules have written
-	numbers   map[string]int              // record number by "topic/partition/offset"; only with the flag -changes
+	numbers   map[string]int              // record number by "topic/partition/offset"; only with -changes or -pending-cancels
 	replaced  []int                       // numbers of the named records that a release or reschedule had to replace by name, because no scheduler answered
 	appends   map[topicPartition][]logged // offset and append time of every record
 	starts    map[topicPartition][]logged // each log start offset, and when it was first seen
@@ -38,7 +38,10 @@ type sourceLog struct {
 func (r *run) watchSources(ctx context.Context) error {
 	l := &r.log
 	if r.o.changes > 0 {
-		l.changes, l.numbers = map[int][]int64{}, map[string]int{}
+		l.changes = map[int][]int64{}
+	}
+	if r.o.commands() > 0 {
+		l.numbers = map[string]int{}
 	}
 	err := r.consume(ctx, r.sources(), func(rec *kgo.Record) { l.add(r.number(rec), rec) }, func() bool { return l.err != nil })
 	return errors.Join(err, l.err)
@@ -54,6 +57,8 @@ func (l *sourceLog) add(n int, rec *kgo.Record) {
 	l.appends[p] = append(l.appends[p], appended)
 	if l.numbers != nil {
 		l.numbers[fmt.Sprintf("%v/%d", p, rec.Offset)] = n
+	}
+	if l.changes != nil {
 		if due := dueOfCopy(rec); due > 0 && !slices.Contains(l.changes[n], due) {
 			l.changes[n] = append(l.changes[n], due)
 		}
@@ -196,6 +201,7 @@ func (r *run) readSources(ctx context.Context, acked []int64) (map[int]sourceRec
 	for n, rec := range l.originals {
 		w := sourceRecord{partition: rec.Partition, offset: rec.Offset, due: rec.Timestamp.UnixMilli(), target: r.deadLetters(), record: rec, acked: acked[n]}
 		w.overtime = n >= r.planned
+		w.lateness = r.maxLateness(rec.Topic).Milliseconds()
 		if !has(rec, reasonHeader) {
 			delay, _ := strconv.ParseInt(value(rec, "delay-ms"), 10, 64) // A cancel may have no delay-ms.
 			w.due, w.target = w.due+delay, value(rec, "target-topic")

@@ -62,7 +62,9 @@ func TestCheckerDetectsLostDuplicateOrAlteredDeadLetters(t *testing.T) {
 	letter := func(reason, offset string) arrived {
 		_, c := good(1)
 		c.topic, c.record.Headers = "a-dlq", []kgo.RecordHeader{
-			text("dlq-reason", reason), text("original-topic", "a-delay"), text("original-partition", "1"), text("original-offset", offset),
+			text("x", "\x00"), text("delay-ms", "500"), text("target-topic", "a"), text(reasonHeader, expired),
+			text("dlq-reason", reason), text("dlq-detail", "why"), text("dlq-time", "1"),
+			text("original-topic", "a-delay"), text("original-partition", "1"), text("original-offset", offset),
 		}
 		return c
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -19,12 +18,14 @@ type sourceRecord struct {
 	due       int64 // epoch ms, from the timestamp in the log
 	target    string
 	record    *kgo.Record
-	acked     int64         // when Kafka acknowledged it, in epoch ms by the checker's clock
-	endedBy   *sourceRecord // the record that cancels or replaces it, if any
-	copies    []logged      // the copies that the schedulers appended, so that the record outlives the topic's retention
-	versions  []version     // its original and new due times, if a release or reschedule tried to change it
-	deleted   int64         // when its deletion was first seen, in epoch ms; 0: never
-	overtime  bool          // written beyond the plan, because faults were late
+	acked     int64          // when Kafka acknowledged it, in epoch ms by the checker's clock
+	endedBy   *sourceRecord  // the record that cancels or replaces it, if any
+	copies    []logged       // the copies that the schedulers appended, so that the record outlives the topic's retention
+	versions  []version      // its original and new due times, if a release or reschedule tried to change it
+	deleted   int64          // when its deletion was first seen, in epoch ms; 0: never
+	overtime  bool           // written beyond the plan, because faults were late
+	lateness  int64          // its source's max_lateness in ms; 0: none
+	answers   []cancelAnswer // what `pending cancel` reported for it, in order
 }
 
 // arrived is one delivery of a record to a target or the dead-letter topic.
@@ -46,6 +47,7 @@ type rules struct {
 	window     time.Duration // how long before a kill a record may be uncommitted if commits are on time
 	murmur     func(key []byte, partitions int32) int32
 	partitions int32
+	dlq        string // the dead-letter topic
 }
 
 // Verdict is the result of a run: counts of deliveries and of each kind of violation.
@@ -82,6 +84,15 @@ type Verdict struct {
 	Replaced       int `json:"replaced_by_command"` // named records that a release or reschedule produced again as new records; not checked
 	Undone         int `json:"changes_undone"`      // deliveries that contradict what a release or reschedule reported
 
+	CancelAnswers map[string]int `json:"cancel_answers,omitempty"` // the results of `pending cancel`, by outcome
+	FalseAnswers  int            `json:"false_cancel_answers"`
+
+	Expired  int `json:"expired"`               // dead letters of records that exceeded max_lateness
+	Stale    int `json:"expired_but_delivered"` // deliveries of records that certainly exceeded it
+	Replayed int `json:"replayed"`
+
+	written, arrived, replayed variety
+
 	ResidentMiB int     `json:"resident_mib"` // peak resident memory of any process
 	Fat         int     `json:"too_much_resident"`
 	Used        float64 `json:"used"`   // final value of the metric given with the flag -used, which shows that a feature was exercised
@@ -106,7 +117,7 @@ type Verdict struct {
 // Kept reports whether all guarantees held.
 func (v Verdict) Kept() bool {
 	return v.Lost+v.Early+v.Changed+v.Misplaced+v.Disordered+v.Forbidden+v.OtherID+v.Exits+v.Fat+v.Unused+
-		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished+v.Undone == 0
+		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished+v.Undone+v.FalseAnswers+v.Stale == 0
 }
 
 func (v Verdict) String() string {
@@ -120,6 +131,15 @@ func (v Verdict) String() string {
 	}
 	if v.Rescheduled+v.NotRescheduled > 0 {
 		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d replaced=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Replaced, v.Undone)
+	}
+	if len(v.CancelAnswers) > 0 {
+		cancels += fmt.Sprintf("cancel_answers=%v false_answers=%d ", v.CancelAnswers, v.FalseAnswers)
+	}
+	if v.Expired+v.Stale > 0 {
+		cancels += fmt.Sprintf("expired=%d stale=%d ", v.Expired, v.Stale)
+	}
+	if v.Replayed > 0 {
+		cancels += fmt.Sprintf("replayed=%d ", v.Replayed)
 	}
 	if v.Overtime > 0 {
 		cancels += fmt.Sprintf("overtime_records=%d ", v.Overtime)
@@ -144,7 +164,7 @@ func (v *Verdict) fault(n *int, format string, args ...any) {
 // judge compares the source records with their deliveries. Both are keyed by record number; deliveries are sorted by
 // append time.
 func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
-	v := Verdict{Records: len(want)}
+	v := Verdict{Records: len(want), CancelAnswers: map[string]int{}}
 	var late []int64
 	for n, w := range want {
 		copies, before := got[n], len(v.details)
@@ -174,7 +194,9 @@ func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	if w.overtime {
 		v.Overtime++
 	}
+	v.written.add(w.record)
 	v.carried(w)
+	v.checkAnswers(n, w, copies, r)
 	v.checkChanges(n, w, copies, r)
 	if len(copies) > 0 {
 		v.checkCancel(n, w.asDelivered(copies[len(copies)-1]), copies)
@@ -191,7 +213,7 @@ func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	switch {
 	case has(w.record, reasonHeader):
 		v.Refused++
-	case has(w.record, retryCountHeader):
+	case has(w.record, retryCountHeader) && !copies[0].deadLetter():
 		v.Retries++
 	}
 	if w.deleted > 0 && w.deleted < w.asDelivered(copies[0]).due {
@@ -214,6 +236,7 @@ func (v *Verdict) carried(w sourceRecord) {
 }
 
 func (v *Verdict) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
+	v.arrived.add(c.record)
 	if c.at < w.due {
 		v.EarliestMS = max(v.EarliestMS, w.due-c.at)
 		v.fault(&v.Early, "record %d was appended %d ms early", n, w.due-c.at)
@@ -221,14 +244,21 @@ func (v *Verdict) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
 	if has(c.record, nameHeader) || has(c.record, cancelHeader) {
 		v.fault(&v.Leaked, "record %d arrived with its %s or %s", n, nameHeader, cancelHeader)
 	}
-	if reason := value(c.record, "dlq-reason"); reason != "" && !has(w.record, reasonHeader) {
-		v.fault(&v.DeadLetters, "record %d was dead-lettered as %s: %s", n, reason, value(c.record, "dlq-detail"))
+	switch {
+	case has(w.record, reasonHeader):
+	case w.expiredAs(c):
+		v.Expired++
+		w.target = r.dlq
+	case c.deadLetter():
+		v.fault(&v.DeadLetters, "record %d was dead-lettered as %s: %s", n, value(c.record, "dlq-reason"), value(c.record, "dlq-detail"))
 		return
+	case w.mustExpire():
+		v.fault(&v.Stale, "record %d was delivered, although it was written %s ms overdue", n, value(w.record, overdueHeader))
 	}
 	if why := differs(w, c); why != "" {
 		v.fault(&v.Changed, "record %d: %s", n, why)
 	}
-	if w.record.Key != nil && !has(w.record, reasonHeader) && c.partition != r.murmur(w.record.Key, r.partitions) {
+	if w.record.Key != nil && !c.deadLetter() && c.partition != r.murmur(w.record.Key, r.partitions) {
 		v.fault(&v.Misplaced, "record %d is in partition %d", n, c.partition)
 	}
 }
@@ -236,7 +266,8 @@ func (v *Verdict) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
 // checkDuplicate checks that a repeated delivery of record n is allowed. Both deliveries must have the same delay-id, and an
 // injected fault must have come soon enough after the first to prevent its commit. A graceful stop does not count as a fault.
 func (v *Verdict) checkDuplicate(n int, from topicPartition, first, c arrived, r rules) {
-	if value(first.record, "delay-id") != value(c.record, "delay-id") {
+	// A record can expire before it is repeated. Its dead letter has no delay-id.
+	if first.deadLetter() == c.deadLetter() && value(first.record, "delay-id") != value(c.record, "delay-id") {
 		v.fault(&v.OtherID, "record %d came again with another delay-id", n)
 		return
 	}
@@ -279,7 +310,7 @@ func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
 	type pair struct{ source, target, at int64 }
 	lines := map[line][]pair{}
 	for n, w := range want {
-		if c := got[n]; len(c) > 0 && w.record.Key != nil && len(w.copies) == 0 && !has(w.record, reasonHeader) {
+		if c := got[n]; len(c) > 0 && w.record.Key != nil && len(w.copies) == 0 && !c[0].deadLetter() {
 			l := line{topicPartition{w.record.Topic, w.partition}, w.due, c[0].topic, c[0].partition}
 			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at})
 		}
@@ -293,61 +324,4 @@ func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
 			}
 		}
 	}
-}
-
-// differs describes how a delivered record differs from its source record, or returns "".
-func differs(w sourceRecord, c arrived) string {
-	switch {
-	case c.topic != w.target:
-		return fmt.Sprintf("is in %s, not in %s", c.topic, w.target)
-	case !same(w.record.Key, c.record.Key):
-		return "has another key"
-	case !same(w.record.Value, c.record.Value):
-		return "has another value"
-	}
-	if has(w.record, reasonHeader) {
-		return letterDiffers(w, c)
-	}
-	want := expected(w)
-	if len(want) != len(c.record.Headers) {
-		return fmt.Sprintf("has %d headers, should have %d", len(c.record.Headers), len(want))
-	}
-	for i, h := range c.record.Headers {
-		if h.Key != want[i].Key || !same(h.Value, want[i].Value) {
-			return fmt.Sprintf("header %d is %s=%q, should be %s=%q", i, h.Key, h.Value, want[i].Key, want[i].Value)
-		}
-	}
-	return ""
-}
-
-// expected returns the headers that a forwarded record must have.
-func expected(w sourceRecord) []kgo.RecordHeader {
-	var out []kgo.RecordHeader
-	for _, h := range w.record.Headers {
-		switch h.Key {
-		case "target-topic", "delay-ms", "next-retry-time", "deliver-at", "delay-id", "delay-due", nameHeader, cancelHeader:
-		default:
-			out = append(out, h)
-		}
-	}
-	out = append(out, text("delay-id", w.id()), text("delay-due", fmt.Sprint(w.due)))
-	if has(w.record, retryCountHeader) {
-		out = append(out, text("retry-attempt", value(w.record, retryCountHeader)))
-	}
-	return out
-}
-
-func (a sourceRecord) id() string {
-	return fmt.Sprintf("%s/%d/%d/%d", a.record.Topic, a.partition, a.offset, a.record.Timestamp.UnixMilli())
-}
-
-func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
-
-func value(r *kgo.Record, key string) string {
-	for _, h := range r.Headers {
-		if h.Key == key {
-			return string(h.Value)
-		}
-	}
-	return ""
 }

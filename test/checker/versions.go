@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,11 +30,9 @@ func dueOfCopy(rec *kgo.Record) int64 {
 	return due
 }
 
-// readVersions sets the field versions of each record that a release or reschedule tried to change. It takes the due times from
-// the source topic, in log order, because a failed command may have written a change without reporting it. Then it adds the
-// outcomes that the commands reported.
-func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error {
-	if r.o.changes == 0 {
+// readAnswers adds what the `scheduler pending` commands reported to the records that they selected.
+func (r *run) readAnswers(ctx context.Context, want map[int]sourceRecord) error {
+	if r.o.commands() == 0 {
 		return nil
 	}
 	ends, err := r.ends(ctx, r.sources())
@@ -44,6 +43,13 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 	if !await(ctx, readWait, func() bool { return l.reached(ends) }) {
 		return fmt.Errorf("read %v up to %v: timed out", r.sources(), ends)
 	}
+	return errors.Join(l.addVersions(want, r.changes), l.addCancels(want, r.cancels))
+}
+
+// addVersions sets the field versions of each record that a release or reschedule tried to change. It takes the due times from
+// the source topic, in log order, because a failed command may have written a change without reporting it. Then it adds the
+// outcomes that the commands reported.
+func (l *sourceLog) addVersions(want map[int]sourceRecord, results changeLog) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for n, dues := range l.changes {
@@ -57,7 +63,7 @@ func (r *run) readVersions(ctx context.Context, want map[int]sourceRecord) error
 	for _, n := range l.replaced { // Skip records that a release or reschedule produced again as new records: their guarantees are weaker.
 		delete(want, n)
 	}
-	for _, result := range r.changes {
+	for _, result := range results {
 		n, known := l.numbers[result.Position]
 		if known && slices.Contains(l.replaced, n) {
 			continue
@@ -94,18 +100,27 @@ func (a sourceRecord) lastConfirmed() (last int) {
 // asDelivered returns the source record with the due time that the delivery c has in its delay-due header. If no release or
 // reschedule asked for that time, the original due time stays, and the checker later reports the header as wrong.
 func (a sourceRecord) asDelivered(c arrived) sourceRecord {
-	if due, _ := strconv.ParseInt(value(c.record, "delay-due"), 10, 64); a.version(due) >= 0 {
+	due, _ := strconv.ParseInt(value(c.record, "delay-due"), 10, 64)
+	if c.deadLetter() { // It has no delay-due, but keeps the headers of a rescheduled copy.
+		due = dueOfCopy(c.record)
+	}
+	if a.version(due) >= 0 {
 		a.due = due
 	}
 	return a
 }
 
-// cancelledAt returns when the record's cancel was acknowledged, or 0.
-func (a sourceRecord) cancelledAt() int64 {
-	if a.endedBy == nil {
-		return 0
+// cancelledAt returns when the record's last cancel was acknowledged or reported, or 0.
+func (a sourceRecord) cancelledAt() (at int64) {
+	if a.endedBy != nil {
+		at = a.endedBy.acked
 	}
-	return a.endedBy.acked
+	for _, answer := range a.answers {
+		if answer.mayCancel() {
+			at = max(at, answer.at)
+		}
+	}
+	return at
 }
 
 // lastDue returns the latest of the record's original and rescheduled due times, or 0. It ignores times so far ahead (see
@@ -145,7 +160,7 @@ func (v *Verdict) checkChanges(n int, w sourceRecord, copies []arrived, r rules)
 			v.fault(&v.Undone, "record %d arrived as due %s, but was rescheduled to %s", n, clock(w.versions[sent].due), clock(w.versions[current].due))
 		}
 	}
-	if len(copies) > 0 && !arrivedAsConfirmed && w.endedBy == nil {
+	if len(copies) > 0 && !arrivedAsConfirmed && w.endedBy == nil && !w.mayBeCancelled() {
 		v.fault(&v.Undone, "record %d never arrived with its confirmed due time %s", n, clock(w.versions[current].due))
 	}
 }

@@ -42,6 +42,7 @@ func (o options) vary(writes []write) []write {
 		}
 		w.added = o.rolls > 0 && !w.named && !w.cancel && !w.retry && rnd.IntN(addedOneIn) == 0
 	}
+	writes = o.addReserved(writes)
 	backlog := make([]write, o.backlog)
 	for i := range backlog {
 		n := len(writes) + i
