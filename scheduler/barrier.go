@@ -64,7 +64,7 @@ type watermark struct {
 }
 
 func newBarrier(sc *scope, request func(chan<- watermark, watermark)) *barrier {
-	b := &barrier{scope: sc, request: request}
+	b := &barrier{scope: sc, request: request, scan: scan{scale: sc.scale}}
 	b.reset()
 	return b
 }

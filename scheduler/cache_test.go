@@ -152,6 +152,7 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 	for _, seed := range writeSeeds(t) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
+				w.drawSettings(seed)
 				m := newWriteModel(w, seed, seed%2 == 0, seed%4 < 2)
 				m.sparse = 2
 				w.limit = small / 4

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/evidence"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // harness is a scheduler with one partition, and fakes for all its dependencies.
@@ -38,6 +39,7 @@ type harness struct {
 	attempts          int
 	rebalance         time.Duration // the group's timeout; 0: a minute
 	evictedAfter      time.Duration
+	scale             pending.Scale
 	precision         time.Duration
 	lookups           []evidence.Lookup
 	limiter           Limiter
@@ -113,7 +115,7 @@ func (w *harness) start() {
 	w.reportRetention(w.retention)
 	w.s, err = New(w.cache.addTo(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
-		Precision: w.precision, Lookups: w.lookups,
+		Precision: w.precision, Lookups: w.lookups, scale: w.scale,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), EvictedAfter: w.evictedAfter, ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {

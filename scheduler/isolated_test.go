@@ -161,6 +161,8 @@ func TestDueOrderIsKeptAsTargetPartitionsFailAndRecover(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				rng := rand.New(rand.NewPCG(seed, 1))
+				w.drawThresholds(seed)
+				w.out.ordered = true
 				w.topic.keys, w.limit = 40, 400_000
 				w.start()
 				const n = 20_000

@@ -212,6 +212,7 @@ func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 3))
 			withStoppedScheduler(t, seed%2 == 1, func(t *testing.T, w *harness) {
+				w.drawThresholds(seed)
 				limits := w.limits()
 				w.out.capacity = 10 << r.IntN(4)
 				w.out.slow["a"] = 50 * time.Millisecond

@@ -64,6 +64,7 @@ func TestRecordsAreSentOnceDespiteRandomTargetAndDLQFailures(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				r := rand.New(rand.NewPCG(seed, 9))
+				w.drawThresholds(seed)
 				w.topic.keys, w.limit = int64(1+r.IntN(60)), small<<r.IntN(4)
 				w.topic.recall.wait = time.Duration(r.IntN(100)) * time.Millisecond
 				w.out.ack = time.Duration(r.IntN(700)) * time.Millisecond

@@ -48,9 +48,13 @@ type processEnd struct {
 func TestExpiredCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
 	const copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt = 10020, 34536, 46447
-	for _, seed := range append(writeSeeds(t), copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt) {
+	drawn := writeSeeds(t)
+	for i, seed := range append(drawn, copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withProgress(t, true, func(_ *testing.T, w *harness) {
+				if i < len(drawn) {
+					w.drawSettings(seed)
+				}
 				m := newWriteModel(w, seed, seed%4 >= 2, seed%8 < 4)
 				m.losesCommits = true
 				m.onlyExpiry = true

@@ -127,10 +127,14 @@ func (l *verifier) repeatsAfterTruncation(first, second sent) bool {
 func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 	slow(t)
 	const passesOtherGroupsSegments = 10186
-	for _, seed := range append(writeSeeds(t), passesOtherGroupsSegments) {
+	drawn := writeSeeds(t)
+	for i, seed := range append(drawn, passesOtherGroupsSegments) {
 		exactlyOnce, carry := seed%4 >= 2, seed%8 < 4
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(_ *testing.T, w *harness) {
+				if i < len(drawn) {
+					w.drawSettings(seed)
+				}
 				m := newWriteModel(w, seed, exactlyOnce, carry)
 				m.losesCommits = true
 				if exactlyOnce && !w.progress.use { // The verdicts and the hold can fill a smaller commit by themselves.

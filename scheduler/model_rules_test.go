@@ -95,6 +95,7 @@ func TestChangedRulesSurviveRandomFaults(t *testing.T) {
 		for _, exactlyOnce := range []bool{false, true} {
 			t.Run(fmt.Sprint("seed ", seed, " exactly-once ", exactlyOnce), func(t *testing.T) {
 				withProgress(t, true, func(t *testing.T, w *harness) {
+					w.drawSettings(seed)
 					m := newWriteModel(w, seed, exactlyOnce, seed%3 < 2)
 					m.exact = true
 					m.toggles = false

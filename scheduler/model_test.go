@@ -253,6 +253,7 @@ func (m *lifecycleModel) mayRepeat(at int64) bool {
 }
 
 func (m *lifecycleModel) verify() {
+	m.requireIntact()
 	m.endNames()
 	t, last := m.t, map[int64]int64{}
 	for _, s := range m.out.all() {
@@ -264,7 +265,7 @@ func (m *lifecycleModel) verify() {
 		previous, repeated := last[s.offset]
 		// A record that is refused for its delay does not wait for its due time. With exact progress, nor does one that expires first.
 		refused := s.target == "dlq" && (rec.tooLong || m.progress.use && rec.expires < rec.due)
-		var fault string
+		fault := m.latenessFault(s, rec.due, rec.expires)
 		switch {
 		case at > rec.confirmedAt:
 			fault = "was sent after its cancellation was confirmed"
@@ -272,9 +273,7 @@ func (m *lifecycleModel) verify() {
 			fault = "was cancelled in time"
 		case at < rec.due && !refused:
 			fault = "was sent early"
-		case s.target != "dlq" && at > rec.expires:
-			fault = "had expired"
-		case s.target == "dlq" && rec.target != "picky" && !refused && at <= rec.expires:
+		case s.target == "dlq" && rec.target != "picky" && !refused && at <= m.lastSendTime(rec.due, rec.expires):
 			fault = "was dead-lettered without a reason"
 		case repeated && !m.mayRepeat(previous):
 			fault = fmt.Sprint("was already sent at ", previous)
@@ -306,6 +305,7 @@ func TestTimelyCancelWinsUnderRandomFaults(t *testing.T) {
 				}
 				w.in2003()
 				w.maybeFaultyCache(seed)
+				w.drawSettings(seed)
 				w.topic.keys, w.limit = 20, []int64{small / 2, small, 2 * small, 64 << 20}[r.IntN(4)]
 				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(300), m.millis(100), time.Millisecond+m.millis(300)
 				m.starts = append(m.starts, m.now())

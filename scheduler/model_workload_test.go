@@ -133,10 +133,14 @@ func (m *workloadModel) disturb() {
 
 func (m *workloadModel) verify() {
 	m.noneEarly()
+	m.requireIntact()
 	sent := map[int64]bool{}
 	for _, s := range m.out.all() {
 		if sent[s.offset] && !m.excused {
 			m.t.Fatalf("offset %d went to %s again at %v", s.offset, s.target, s.at)
+		}
+		if fault := m.latenessFault(s, s.due, notEver); fault != "" {
+			m.t.Fatalf("offset %d went to %s at %d, but %s", s.offset, s.target, s.at.UnixMilli(), fault)
 		}
 		sent[s.offset] = true
 	}
@@ -194,7 +198,10 @@ func TestRandomWorkloadsLoseNoRecordAndBoundDuplicates(t *testing.T) {
 	slow(t)
 	for seed := range testseed.Range(t, *workloadSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			withHarness(t, func(t *testing.T, w *harness) { runWorkload(t, w, seed) })
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.drawSettings(seed)
+				runWorkload(t, w, seed)
+			})
 		})
 	}
 }

@@ -517,6 +517,7 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 		for _, seed := range writeSeeds(t) {
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
 				withHarness(t, func(_ *testing.T, w *harness) {
+					w.drawSettings(seed)
 					m := newWriteModel(w, seed, c.exactlyOnce, c.carry)
 					m.run()
 					runs, changed = runs+1, changed+m.changed
@@ -543,6 +544,7 @@ func TestOverdueBacklogDrainsExactlyOnce(t *testing.T) {
 }
 
 func drainBacklog(w *harness, seed uint64, cause string) {
+	w.drawThresholds(seed)
 	m := newWriteModel(w, seed, true, false)
 	w.rules.Retry, w.policy, m.switches, w.out.batchSize = false, nil, false, max(w.out.batchSize, 256)
 	w.exactlyOnce = cause != "at-least-once predecessor"

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/scheduler/internal/diskcache"
+	"delay-scheduler/scheduler/internal/pending"
 )
 
 // Options configures a Scheduler. All durations must be above 0.
@@ -44,6 +45,7 @@ type Options struct {
 	CacheSize, CacheMemory int64
 
 	openCacheFile func(dir string) (diskcache.File, error) // nil, except in tests
+	scale         pending.Scale                            // 0, except in models
 }
 
 // groupTimeout is how long the group waits for a member before it reassigns its partitions.

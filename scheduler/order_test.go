@@ -60,6 +60,7 @@ func TestEqualDueTimesKeepOrderUnderFailures(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				r := rand.New(rand.NewPCG(seed, 2))
+				w.drawThresholds(seed)
 				w.topic.keys, w.limit, w.out.ordered = 10, small<<r.IntN(3), true
 				w.topic.recall.wait = time.Duration(r.IntN(100)) * time.Millisecond
 				w.out.ack = time.Duration(1+r.IntN(1500)) * time.Millisecond

@@ -20,6 +20,7 @@ type scope struct {
 	clock   *Clock
 	log     *zap.Logger
 	metrics *metrics
+	scale   pending.Scale
 }
 
 // partition is the loop of one assigned partition. It connects the components that read, send and commit, which have no pointer
@@ -66,7 +67,7 @@ type command func(p *partition)
 func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	c, start := startOf(c, s.opts.TransactionInterval > 0)
 	sc := &scope{
-		claim: c, source: src, parser: delay.NewParser(c.Topic, src.Rules), clock: s.parts.Clock, metrics: s.metrics,
+		claim: c, source: src, parser: delay.NewParser(c.Topic, src.Rules), clock: s.parts.Clock, metrics: s.metrics, scale: s.opts.scale,
 		log: s.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
 	}
 	port := s.parts.Outlet.Open(c.Topic, c.Partition, src.Rules)
@@ -93,8 +94,8 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(), AssignedAt: sc.clock.Now().UnixMilli(),
-		LimitsLateness: src.Rules.MaxLateness != 0,
-		NewLane:        p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
+		LimitsLateness: src.Rules.MaxLateness != 0, Scale: sc.scale,
+		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
 	return p
 }

@@ -56,7 +56,7 @@ const (
 func newPredicted(parts *commitParts) *predicted {
 	return &predicted{
 		commitParts:  parts,
-		inFlight:     inFlightCeiling,
+		inFlight:     parts.scale.Of(inFlightCeiling),
 		fullSince:    never,
 		rebuildDelay: reorderAfter,
 		exceptions:   exceptionLimit{size: parts.committer.limit / charactersPerException},
@@ -140,9 +140,9 @@ func (r *predicted) maxInFlight() int { return r.inFlight }
 func (r *predicted) adaptInFlight(enc offset.Encoded, limit int) {
 	switch size := len(enc.Metadata); {
 	case enc.Dropped > 0 || size > limit*3/4:
-		r.inFlight = max(r.inFlight/2, inFlightFloor)
+		r.inFlight = max(r.inFlight/2, r.scale.Of(inFlightFloor))
 	case size < limit/2:
-		r.inFlight = min(r.inFlight*2, inFlightCeiling)
+		r.inFlight = min(r.inFlight*2, r.scale.Of(inFlightCeiling))
 	}
 }
 

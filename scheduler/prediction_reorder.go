@@ -46,20 +46,20 @@ func (l *exceptionLimit) activate(boot time.Duration) {
 	l.changedAt = boot
 }
 
-// readLimit returns how many more records may be read without filling the commit.
-func (l *exceptionLimit) readLimit(store *pending.Store, boot time.Duration) int {
+// readLimit returns how many more records may be read without filling the commit, up to chunk.
+func (l *exceptionLimit) readLimit(store *pending.Store, chunk int, boot time.Duration) int {
 	if !l.active {
-		return readChunk
+		return chunk
 	}
 	offsets := store.Offsets()
 	count := offsets.Open()
 	if store.HasDue() { // Until sending begins, a due record is not open.
 		count = max(count, 1)
 	}
-	free := min(l.size-count, readChunk)
+	free := min(l.size-count, chunk)
 	if !l.logOrder {
 		count = offsets.Exceptions()
-		free = int(min(max(int64(l.size-count), offsets.Described()), readChunk))
+		free = int(min(max(int64(l.size-count), offsets.Described()), int64(chunk)))
 	}
 	if free > 0 || count != l.count {
 		l.count = count
@@ -69,7 +69,7 @@ func (l *exceptionLimit) readLimit(store *pending.Store, boot time.Duration) int
 	// must not block other targets.
 	if boot-l.changedAt >= max(l.timeout, exceptionsTimeout) {
 		l.active = false
-		return readChunk
+		return chunk
 	}
 	return max(free, 0)
 }
@@ -108,15 +108,16 @@ func (r *predicted) isBackInOrder(offsets *offset.Tracker) bool {
 // readLimit lets old records be read even if the commit is full. An unread record is not carried, so Kafka would delete it.
 func (r *predicted) readLimit(store *pending.Store, boot time.Duration) int {
 	offsets := store.Offsets()
+	chunk := r.scale.Of(readChunk)
 	limit := 0
 	if mergeIsRead := offsets.Merging() && !offsets.Restoring(); !mergeIsRead {
-		limit = r.exceptions.readLimit(store, boot)
+		limit = r.exceptions.readLimit(store, chunk, boot)
 	}
-	if limit == readChunk {
+	if limit == chunk {
 		return limit
 	}
 	unread := r.intake.reader.unread
-	return max(limit, r.carrier.wanted(unread[:min(len(unread), readChunk)]))
+	return max(limit, r.carrier.wanted(unread[:min(len(unread), chunk)]))
 }
 
 // maxRefetching returns how many due records may wait for their payload to be refetched. While the commit metadata is nearly full,

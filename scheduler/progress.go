@@ -29,7 +29,9 @@ func newProgress(parts *commitParts, s *Scheduler) *progress {
 	}
 }
 
-func (g *progress) newExact() *exact { return &exact{commitParts: g.parts, writer: g.writer} }
+func (g *progress) newExact() *exact {
+	return &exact{commitParts: g.parts, unrestricted: unrestricted{g.parts.scale}, writer: g.writer}
+}
 
 // suspend keeps the partition from using its completed set until continueAs is called.
 func (g *progress) suspend() { g.recorder = &loading{commitParts: g.parts, cancel: func() {}} }

@@ -53,14 +53,14 @@ type restrictions interface {
 type snapshotFunc func(*offset.Tracker) *offset.Set
 
 // unrestricted is embedded by a recorder that can encode any progress.
-type unrestricted struct{}
+type unrestricted struct{ scale pending.Scale }
 
-func (unrestricted) readLimit(*pending.Store, time.Duration) int             { return readChunk }
+func (u unrestricted) readLimit(*pending.Store, time.Duration) int           { return u.scale.Of(readChunk) }
 func (unrestricted) observe(*offset.Tracker)                                 {}
 func (unrestricted) maySend() bool                                           { return true }
 func (unrestricted) mayCarry(*offset.Tracker) bool                           { return true }
 func (unrestricted) full() bool                                              { return false }
-func (unrestricted) maxInFlight() int                                        { return inFlightCeiling }
+func (u unrestricted) maxInFlight() int                                      { return u.scale.Of(inFlightCeiling) }
 func (unrestricted) maxRefetching() int                                      { return math.MaxInt }
 func (unrestricted) commitsEarly(blocked bool) bool                          { return blocked }
 func (unrestricted) rebuildFrom(*offset.Tracker, time.Duration) snapshotFunc { return nil }

@@ -260,7 +260,7 @@ func batchBytes(records []delay.Record) (bytes int64) {
 }
 
 func (r *refetcher) applyFetched(store *pending.Store) {
-	for n := 0; r.runnable() && n < readChunk; {
+	for n := 0; r.runnable() && n < r.scale.Of(readChunk); {
 		next := r.batch.Next
 		if len(r.wanted) > 0 {
 			next = min(next, r.wanted[0].Offset)

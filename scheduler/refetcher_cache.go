@@ -68,7 +68,7 @@ func (r *refetcher) inLookup() bool { return r.hits != nil }
 
 // applyHits gives pending records their payloads from the next part of the cache's batch.
 func (r *refetcher) applyHits(store *pending.Store) {
-	for range min(len(r.unread), readChunk) {
+	for range min(len(r.unread), r.scale.Of(readChunk)) {
 		rec := &r.unread[0]
 		rec.Topic = r.claim.Topic
 		rec.Partition = r.claim.Partition

@@ -17,6 +17,8 @@ import (
 type scan struct {
 	cursor
 
+	scale pending.Scale
+
 	below   int64 // the reader's position when the scan began; 0: there is no scan
 	next    int64 // the next offset to scan; all cancels below it are applied
 	cleared int64 // epoch ms; a named record that was indexed before the scan began and is due by then has no unread cancel
@@ -49,7 +51,9 @@ type questions struct {
 	last  int64          // the offset of the last copy or control record that waits for these lookups
 }
 
-func (q *questions) full() bool { return len(q.used)/2+len(q.moved) >= maxQuestions }
+func (q *questions) full(scale pending.Scale) bool {
+	return len(q.used)/2+len(q.moved) >= scale.Of(maxQuestions)
+}
 
 // unanswered resets every answer, so that a new scan can look up the same names and offsets.
 func (q questions) unanswered() questions {
@@ -67,7 +71,7 @@ func (s *scan) reset(position int64) {
 	if s.asked.last > 0 {
 		s.answers = s.asked
 	}
-	*s = scan{below: position, next: position, judged: position, cleared: noTime, answers: s.answers.unanswered()}
+	*s = scan{scale: s.scale, below: position, next: position, judged: position, cleared: noTime, answers: s.answers.unanswered()}
 }
 
 // open starts or continues the read-ahead scan. The scan restarts from the main reader's position if that reader has caught up
@@ -92,7 +96,7 @@ func (s *scan) block(needed int64) {
 // outdated reports whether the read-ahead scan should restart, because it met a record that only a new scan can apply. The result
 // stays false while the scan is still collecting more records of that kind, so that one restart handles them all.
 func (s *scan) outdated(position int64) bool {
-	collecting := s.asked.last > 0 && !s.asked.full() && (s.busy || s.next < s.logEnd)
+	collecting := s.asked.last > 0 && !s.asked.full(s.scale) && (s.busy || s.next < s.logEnd)
 	return s.blocked && position > s.needed && !collecting
 }
 
@@ -110,7 +114,7 @@ func (s *scan) appliedTo(position int64) int64 {
 func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	q := &s.asked
 	s.block(0)
-	if q.full() {
+	if q.full(s.scale) {
 		return
 	}
 	if q.last == 0 {
@@ -186,7 +190,7 @@ func (s *scan) apply(store *pending.Store, in *intake) {
 		return
 	}
 	offsets := store.Offsets()
-	records := s.take(readChunk)
+	records := s.take(s.scale.Of(readChunk))
 	before := offsets.Judged()
 	for i := range records {
 		in.checkUnordered(offsets, &records[i])

@@ -103,9 +103,9 @@ func (s *sender) limiterOf(l *pending.Lane) admission.Limiter {
 
 // send offers each lane's ready records to the forwarder. Those it does not accept are offered again in the next loop iteration.
 func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot time.Duration) {
-	chunk := pending.Chunk
+	chunk := s.scale.Of(pending.Chunk)
 	if limits.oneChunk {
-		chunk = lingerChunk
+		chunk = s.scale.Of(lingerChunk)
 	}
 	store.EachLane(func(l *pending.Lane) {
 		maxInFlight := limits.inFlight + s.port.Held()

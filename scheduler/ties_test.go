@@ -30,6 +30,7 @@ func TestEqualDueTimesKeepOrderIfTargetFails(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				r := rand.New(rand.NewPCG(seed, 1))
+				w.drawThresholds(seed)
 				w.limit = small << r.IntN(4)
 				w.topic.recall.wait = time.Duration(r.IntN(100)) * time.Millisecond
 				w.out.ack = time.Duration(r.IntN(500)) * time.Millisecond

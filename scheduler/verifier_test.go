@@ -19,6 +19,7 @@ import (
 
 // producedRecord is what the producer knows of a record. Times are in epoch ms.
 type producedRecord struct {
+	produced     delay.Record
 	original     delay.Message
 	target       string
 	due, expires int64
@@ -121,7 +122,7 @@ func (l *verifier) put(headers ...delay.Header) *producedRecord {
 	req, ref := Source{Rules: rules, Policy: l.policy}.Judge(delay.NewParser(r.Topic, rules), &r)
 	rec := &producedRecord{
 		original: delay.Pack(&r, &req, ref), target: req.Target, due: req.Due, expires: notEver, refused: ref != nil || req.DueTooLate(),
-		byNameAt: notEver, confirmedAt: notEver,
+		byNameAt: notEver, confirmedAt: notEver, produced: r,
 	}
 	if req.Expires > 0 {
 		rec.expires = req.Expires
@@ -179,11 +180,15 @@ func (l *verifier) fault(s sent, first int64, rec *producedRecord) string {
 		return "it was held"
 	case at < due && !refused:
 		return "that is early"
-	case deadLetter && rec.target != "picky" && !refused && at <= rec.expires:
+	case deadLetter && rec.target != "picky" && !refused && at <= l.lastSendTime(due, rec.expires):
 		return fmt.Sprintf("nothing is wrong with it: %+v", s.message.Refusal())
-	case deadLetter:
+	case !s.hasBytesOf(&rec.produced):
+		return fmt.Sprintf("%q is not what was produced", s.message)
+	case deadLetter && refused:
 		return ""
-	case at > rec.expires, rec.refused, s.target != rec.target:
+	case deadLetter:
+		return l.latenessFault(s, due, rec.expires)
+	case at > l.lastSendTime(due, rec.expires), rec.refused, s.target != rec.target:
 		return "it belongs elsewhere"
 	}
 	if got, want := l.forwarded(s.message, s.offset, s.due), l.forwarded(rec.original, first, due); got != want {

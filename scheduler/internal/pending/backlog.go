@@ -35,6 +35,7 @@ type backlog struct {
 	mem       *memory
 	evictions interface{ Add(float64) }
 	log       *zap.Logger
+	scale     Scale
 	capacity  int // the most records that may wait for a refetch at once
 	fit       int // the upper limit that the memory budget puts on the field capacity
 	boot      time.Duration
@@ -53,11 +54,11 @@ type backlog struct {
 
 func newBacklog(cfg Config, mem *memory, created func(*Lane)) backlog {
 	fit := cfg.Budget.Limit() / refetchingDivisor / (bucket.Cost(0) + refetchingBytes)
-	capacity := int(min(max(fit, minRefetching), maxRefetching))
+	capacity := int(min(max(fit, int64(cfg.Scale.Of(minRefetching))), int64(cfg.Scale.Of(maxRefetching))))
 	return backlog{
-		mem: mem, evictions: cfg.Evictions, log: cfg.Log,
+		mem: mem, evictions: cfg.Evictions, log: cfg.Log, scale: cfg.Scale,
 		capacity: capacity, fit: capacity, allRefetching: cfg.Refetching,
-		lanes:      laneTable{byName: map[laneName]*Lane{}, created: created},
+		lanes:      laneTable{byName: map[laneName]*Lane{}, created: created, scale: cfg.Scale},
 		refetching: newRefetchSet(),
 	}
 }
@@ -67,10 +68,10 @@ func newBacklog(cfg Config, mem *memory, created func(*Lane)) backlog {
 func (s *Store) LimitRefetching(n int) {
 	b := &s.due
 	each := bucket.Cost(0) + refetchingBytes
-	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, maxUnordered)
+	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, int64(b.scale.Of(maxUnordered)))
 	left := all - (b.allRefetching.Load() - b.counted)
 	own := b.mem.account.Share() / ownRefetchingDivisor / each
-	b.capacity = min(b.fit, n, int(max(left, own, leastRefetching)))
+	b.capacity = min(b.fit, n, max(int(left), int(own), b.scale.Of(leastRefetching)))
 }
 
 func (b *backlog) countRefetching(n int) {
@@ -96,20 +97,20 @@ func (b *backlog) trim() {
 // spareEntries returns how many unused entries a queue may keep allocated: what fits in an eighth of the partition's memory share.
 func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / entryBytes) }
 
-func (b *backlog) maxUnordered() int { return min(b.capacity, maxUnordered) }
+func (b *backlog) maxUnordered() int { return min(b.capacity, b.scale.Of(maxUnordered)) }
 
 // popLimit returns how many due records may leave the index now. A backlog stays there, where it is cheapest to keep and to prefetch,
 // unless another lane's records may be behind it, or the index needs memory that only leaving it can free.
 func (b *backlog) popLimit(until int64, exact bool) int {
-	limit := min(Chunk, b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
-	enoughReady := b.readyUnlimited() >= largeBacklog && !b.hasIdleLane()
+	limit := min(b.scale.Of(Chunk), b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
+	enoughReady := b.readyUnlimited() >= b.scale.Of(largeBacklog) && !b.hasIdleLane()
 	switch {
 	case !exact && b.predictionIsFull():
 		return 0
 	case limit > 0 && !enoughReady:
 		return limit
 	case b.indexHidesPriority(until), b.mem.indexOverdrawn(0) && b.mem.indexFits():
-		return Chunk
+		return b.scale.Of(Chunk)
 	}
 	return 0
 }
@@ -122,7 +123,7 @@ func (b *backlog) predictionIsFull() bool {
 
 // drainsEvicted reports whether a lane is sending a long evicted queue.
 func (b *backlog) drainsEvicted(l *Lane) bool {
-	return !l.slow(b.boot) && l.evicted.keys.Len() > fewRecords
+	return !l.slow(b.boot) && l.evicted.keys.Len() > b.scale.Of(fewRecords)
 }
 
 func (b *backlog) bytes() int64 {
@@ -190,7 +191,7 @@ func (b *backlog) postponesRefetch(l *Lane) bool {
 	if b.refetching.unordered() >= b.maxUnordered() {
 		return true
 	}
-	return l.slow(b.boot) || (l.refusedSince != 0 || l.Ready() > Chunk) && b.hasIdleLane()
+	return l.slow(b.boot) || (l.refusedSince != 0 || l.Ready() > b.scale.Of(Chunk)) && b.hasIdleLane()
 }
 
 func (b *backlog) addReturned(l *Lane, e bucket.Entry) {

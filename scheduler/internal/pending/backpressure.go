@@ -81,7 +81,7 @@ func (s *Store) SenderIsBusy() bool {
 	if int64(sendable)*s.mem.average > enough {
 		return true
 	}
-	inIndex := sendable >= largeBacklog // Pop has left the other due records there.
+	inIndex := sendable >= s.cfg.Scale.Of(largeBacklog) // Pop has left the other due records there.
 	return inIndex && s.mem.account.Used()-s.mem.headroom-s.mem.batch > enough
 }
 

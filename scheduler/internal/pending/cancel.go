@@ -163,7 +163,7 @@ func (s *Store) Sweep(passRunning bool) {
 		s.unpurged = 0
 		s.names.beginPurge()
 	}
-	s.names.purge(s.offsets.IsPending)
+	s.names.purge(s.cfg.Scale.Of(purgeChunk), s.offsets.IsPending)
 }
 
 func (s *Store) sweepIndex() {

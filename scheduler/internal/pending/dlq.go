@@ -52,5 +52,5 @@ func (s *Store) RetryRejected() {
 	}
 	q.keys = dropFirst(q.keys, n)
 	q.retryAt = b.boot + dlqInterval
-	q.batch = min(2*q.batch, dlqMaxBatch)
+	q.batch = min(2*q.batch, s.cfg.Scale.Of(dlqMaxBatch))
 }

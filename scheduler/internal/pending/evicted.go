@@ -70,7 +70,7 @@ func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 
 func (b *backlog) evictLane(l *Lane) int64 {
 	before := l.evicted.keys.Len()
-	freed := b.evictBeyond(l, keptRecords, b.mem.account.Share()/keptDivisor/int64(len(b.active)))
+	freed := b.evictBeyond(l, b.scale.Of(keptRecords), b.mem.account.Share()/keptDivisor/int64(len(b.active)))
 	if freed > 0 && before == 0 && l.probedAt == 0 { // Log once for each outage of the target.
 		b.log.Info("evicted the payloads of records for a failing target", zap.String("target", l.Target), zap.Int("records", l.evicted.keys.Len()))
 	}

@@ -89,7 +89,7 @@ func (b *backlog) prefetchEvicted(dst []bucket.Wanted, indexPrefetches bool) []b
 		has := l.payloadBytes()
 		more := min(part/int64(len(lanes)-i)-has, free) / l.recordCost()
 		before := len(dst)
-		dst = b.prefetchLane(dst, l, int(min(more, int64(maxPrefetch/len(lanes)))))
+		dst = b.prefetchLane(dst, l, int(min(more, int64(b.scale.Of(maxPrefetch)/len(lanes)))))
 		added := int64(len(dst)-before) * l.recordCost()
 		free -= added
 		part -= has + added
@@ -189,7 +189,7 @@ func (b *backlog) readyPrefetched(l *Lane) bool {
 	q := &l.evicted
 	var next [1]bucket.Key
 	n := 0
-	for ; n < Chunk && q.requested == 0 && q.firstIsPrefetched(); n++ {
+	for ; n < b.scale.Of(Chunk) && q.requested == 0 && q.firstIsPrefetched(); n++ {
 		b.request(l, q.keys.pop(1, next[:0]))
 	}
 	if n > 0 {

@@ -111,7 +111,7 @@ func TestDueTimeForecastMatchesModelAfterRandomOperations(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			m := newModel(t, 128<<10<<r.IntN(6))
+			m := drawModel(t, 128<<10<<r.IntN(6), seed)
 			m.SetTime(forecastStart, 0)
 			for range 25 {
 				span := spans[r.IntN(len(spans))]

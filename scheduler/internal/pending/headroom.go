@@ -33,5 +33,5 @@ func (s *Store) sendsBacklog() bool {
 	if s.mem.headroom > 0 { // Payloads would at once take headroom that is given up in a short dip.
 		return waiting > 0
 	}
-	return waiting >= largeBacklog || int64(waiting)*s.mem.average > s.mem.account.Share()
+	return waiting >= s.cfg.Scale.Of(largeBacklog) || int64(waiting)*s.mem.average > s.mem.account.Share()
 }

@@ -200,6 +200,7 @@ type laneTable struct {
 	isolated []*Lane
 	last     *Lane // caches the last lookup
 	created  func(*Lane)
+	scale    Scale
 }
 
 func (t *laneTable) get(name laneName) *Lane {
@@ -210,7 +211,7 @@ func (t *laneTable) get(name laneName) *Lane {
 		t.last = l
 		return l
 	}
-	l := &Lane{laneName: name, hash: offset.LaneOf(name.Target), soonest: math.MaxInt64}
+	l := &Lane{laneName: name, hash: offset.LaneOf(name.Target), soonest: math.MaxInt64, ready: readyQueue{scale: t.scale}}
 	if name.released {
 		l.hash = offset.HeldLane
 	}

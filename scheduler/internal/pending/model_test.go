@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/testing/testscale"
 	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/offset"
 )
@@ -40,11 +41,18 @@ type model struct {
 	priorityPasses bool // one runs in the middle of each main pass
 }
 
-func newModel(t testing.TB, budget int64) *model {
+func newModel(t testing.TB, budget int64) *model { return newScaledModel(t, budget, 0) }
+
+// drawModel returns a model with a seed's thresholds.
+func drawModel(t testing.TB, budget int64, seed uint64) *model {
+	return newScaledModel(t, budget, Scale(testscale.Draw(t, seed)))
+}
+
+func newScaledModel(t testing.TB, budget int64, scale Scale) *model {
 	m := &model{t: t, completed: map[int64]Reason{}}
 	m.Store = New(Config{
 		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(Loans), DLQ: "dlq",
-		NewLane: func(*Lane) {}, Evictions: &m.evictions, Log: zap.NewNop(),
+		NewLane: func(*Lane) {}, Evictions: &m.evictions, Log: zap.NewNop(), Scale: scale,
 		Completed: func(e bucket.Entry, target string, why Reason) {
 			if _, twice := m.completed[e.Offset]; twice || m.now < m.requests[e.Offset].Due || target != m.requests[e.Offset].Target {
 				t.Fatalf("offset %d completed twice, early or for another target", e.Offset)
@@ -161,7 +169,7 @@ func (m *model) check() {
 	require.Equal(m.t, len(m.records)-len(m.completed), m.index.Len()+due+len(m.awaitingDLQ.keys))
 	require.Equal(m.t, len(m.records)-len(m.completed), m.Offsets().Pending())
 	if m.index.Len() == m.index.Far() { // Payloads in the index cannot be summed here, so check only if it has none.
-		charged := m.cfg.IndexBytes.Load()
+		charged := m.cfg.IndexBytes.Load() + m.mem.paced
 		for _, l := range m.due.lanes.byName {
 			for _, slot := range l.evicted.prefetched.slots {
 				charged += prefetchSlotBytes + payloadCost(slot.message)
@@ -190,7 +198,7 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
-			m := newModel(t, 128<<10<<r.IntN(3))
+			m := drawModel(t, 128<<10<<r.IntN(3), seed)
 			m.priorityPasses = seed%3 != 2
 			if seed%2 == 1 {
 				m.allowLogOrder(1000 * (8 + r.Int64N(8)))

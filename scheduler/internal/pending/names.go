@@ -160,9 +160,9 @@ func (x *nameIndex) rehash(shard *nameShard, extra int, pending func(int64) bool
 // beginPurge starts removing the names of records that are no longer pending. Later calls of purge do the work.
 func (x *nameIndex) beginPurge() { x.purging = len(x.shards) }
 
-// purge rehashes the next few shards after beginPurge, about purgeChunk slots in each call.
-func (x *nameIndex) purge(pending func(int64) bool) {
-	for seen := 0; x.purging > 0 && seen < purgeChunk; {
+// purge rehashes the next few shards after beginPurge, about the given number of slots in each call.
+func (x *nameIndex) purge(slots int, pending func(int64) bool) {
+	for seen := 0; x.purging > 0 && seen < slots; {
 		x.purging--
 		seen += len(x.shards[x.purging].slots)
 		x.rehash(&x.shards[x.purging], 0, pending)

@@ -38,10 +38,10 @@ func TestDelayNameMapsToOffsetOfItsLatestPendingRecord(t *testing.T) {
 			if r.IntN(5000) == 0 {
 				x.beginPurge()
 			}
-			x.purge(pending)
+			x.purge(purgeChunk, pending)
 		}
 		for x.beginPurge(); x.purging > 0; {
-			x.purge(pending)
+			x.purge(purgeChunk, pending)
 		}
 		require.Equal(t, len(live), x.entries)
 	}
@@ -69,7 +69,7 @@ func TestNameIndexDoesNotGrowWhenDelayNamesAreReused(t *testing.T) {
 		}
 	}
 	for x.beginPurge(); x.purging > 0; {
-		x.purge(pending)
+		x.purge(purgeChunk, pending)
 	}
 	require.LessOrEqual(t, x.bytes(), before)
 }

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -27,7 +28,8 @@ type overload struct {
 	read    int64 // the pass's next offset
 	parts   []delay.Part
 	returns bool
-	failed  map[byte]bool // keys with a returned record; their later records in flight are returned too
+	ended   map[int64]bool // the cancelled records
+	failed  map[byte]bool  // keys with a returned record; their later records in flight are returned too
 }
 
 func (o *overload) collect() {
@@ -89,6 +91,7 @@ func (o *overload) send(l *Lane) {
 		if len(batch) == 0 {
 			continue
 		}
+		o.requireSendable(batch)
 		n := min(room, len(batch))
 		if len(o.failed) > 0 || slices.Contains(o.parts, l.Part) {
 			n = 0
@@ -96,6 +99,29 @@ func (o *overload) send(l *Lane) {
 		o.inFlight, room = append(o.inFlight, batch[:n]...), room-n
 		if l.Sent(n, o.due.boot); n < len(batch) {
 			return
+		}
+	}
+}
+
+func (o *overload) requireSendable(batch []bucket.Entry) {
+	for _, e := range batch {
+		intact := bytes.Equal(e.Message, delay.Pack(&o.records[e.Offset], &o.requests[e.Offset], nil))
+		if !intact || !o.Offsets().IsPending(e.Offset) {
+			o.t.Fatalf("offset %d is offered with other bytes, or is not pending", e.Offset)
+		}
+	}
+}
+
+// cancel mostly cancels a single record, and now and then enough of them for a sweep.
+func (o *overload) cancel() {
+	n := 1
+	if o.r.IntN(40) == 0 {
+		n = len(o.records) / 3
+	}
+	for range n {
+		at := o.r.Int64N(int64(len(o.records) + 1))
+		if o.Cancel(at) {
+			o.ended[at] = true
 		}
 	}
 }
@@ -121,15 +147,15 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			m := newModel(t, 128<<10<<r.IntN(5))
-			o := &overload{model: m, r: r, other: m.cfg.Budget.Open(), returns: seed%2 == 0, failed: map[byte]bool{}}
+			m := drawModel(t, 128<<10<<r.IntN(5), seed)
+			o := &overload{model: m, r: r, other: m.cfg.Budget.Open(), returns: seed%2 == 0, failed: map[byte]bool{}, ended: map[int64]bool{}}
 			targets, grain := []string{"a", "b", "c"}[:1+r.IntN(3)], int64(10)<<r.IntN(8)
 			m.SetTime(r.Int64N(span), time.Second)
 			if seed%3 != 1 {
 				m.allowLogOrder(m.now)
 			}
 			m.KeepPayloadsUntil(r.Int64N(2 * span))
-			for turn := 0; len(m.completed) < records; turn++ {
+			for turn := 0; len(m.records) < records || m.entries > 0; turn++ {
 				require.Less(t, turn, 50_000, "no progress")
 				took := r.Int64N(1 + 1000>>r.IntN(8))
 				m.SetTime(m.now+took, m.due.boot+time.Duration(took)*time.Millisecond)
@@ -141,15 +167,23 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 				for range min(r.IntN(2)*r.IntN(300), records-len(m.records)) {
 					m.add(targets[r.IntN(len(targets))], r.Int64N(span)/grain*grain, r.IntN(2000))
 				}
+				if seed%5 < 2 {
+					o.cancel()
+				}
 				m.ChooseOrder(r.IntN(20) == 0)
 				if r.IntN(5) > 0 { // The lease may have ended.
 					m.Pop(m.now)
 					m.EachLane(o.send)
 				}
+				m.Sweep(o.passing)
 				o.plan()
 				m.ChargeIndex()
 			}
 			m.requireEqualDueOrder()
+			for at := range int64(records) {
+				why, completed := m.completed[at]
+				require.True(t, o.ended[at] || completed && why == Delivered, "offset %d is lost", at)
+			}
 		})
 	}
 }

@@ -44,7 +44,7 @@ type pauses struct {
 func (p *pauses) pauseLanes(now, logStart int64) {
 	unpaused := p.index.Len() - p.index.Paused()
 	// Do not drop paused targets' payloads if Kafka has deleted any pending record: its payload could not be refetched.
-	if unpaused < largeBacklog || p.due.boot < p.nextSearch || p.due.mem.pinned || p.offsets.Low() < logStart {
+	if unpaused < p.due.scale.Of(largeBacklog) || p.due.boot < p.nextSearch || p.due.mem.pinned || p.offsets.Low() < logStart {
 		return
 	}
 	p.nextSearch = p.due.boot + pauseInterval
@@ -58,7 +58,7 @@ func (p *pauses) pauseLanes(now, logStart int64) {
 			indexed += l.pending - l.due
 		}
 	}
-	if indexed < max(largeBacklog, unpaused/pauseDivisor) {
+	if indexed < max(p.due.scale.Of(largeBacklog), unpaused/pauseDivisor) {
 		return
 	}
 	for _, l := range found {
@@ -104,7 +104,7 @@ func (p *pauses) pop(until int64, limit int, dst []bucket.Entry) []bucket.Entry 
 	}
 	before := p.index.Paused()
 	dst = p.index.PopDue(until, limit, dst)
-	if n := before - p.index.Paused(); 2*n > limit && !p.offsets.Ordered() && (p.postponing || before > largeBacklog) {
+	if n := before - p.index.Paused(); 2*n > limit && !p.offsets.Ordered() && (p.postponing || before > p.due.scale.Of(largeBacklog)) {
 		// Estimate the number of partitions from this one's memory share: all shares add up to half of the budget.
 		partitions := max(p.due.mem.budget.Limit()/2/max(p.due.mem.account.Share(), 1), 1)
 		p.nextPop = p.due.boot + time.Duration(n)*min(time.Duration(partitions)*pausedPace, slowestPausedPace)

@@ -21,7 +21,11 @@ type pausable struct {
 }
 
 func newPausable(t *testing.T, budget int64, exact bool) *pausable {
-	m := &pausable{model: newModel(t, budget), paused: true}
+	return withPauses(newModel(t, budget), exact)
+}
+
+func withPauses(plain *model, exact bool) *pausable {
+	m := &pausable{model: plain, paused: true}
 	m.due.lanes.created = func(l *Lane) { l.Paused = func() bool { return m.paused && l.Target == "a" } }
 	if m.SetTime(forecastStart, time.Second); exact {
 		m.offsets.Journal()
@@ -163,7 +167,7 @@ func TestPausingTargetKeepsRecordOrderAndCounts(t *testing.T) {
 	for seed := range testseed.Range(t, max(*seeds/3, 2)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 3))
-			m := newPausable(t, 2<<20<<r.IntN(3), seed%2 == 0)
+			m := withPauses(drawModel(t, 2<<20<<r.IntN(3), seed), seed%2 == 0)
 			cancelled, moved := 0, false
 			for round := range 8 {
 				from, grain := m.now+2000+r.Int64N(5000), int64(2)<<r.IntN(12)

@@ -71,7 +71,7 @@ func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Want
 	}
 	soon := s.now + 2*lead.Milliseconds()
 	n := s.prefetchCapacity(soon)
-	if n < minPrefetch && due > s.now {
+	if n < int64(s.cfg.Scale.Of(minPrefetch)) && due > s.now {
 		s.cfg.Budget.Ask(due)
 		return dst, NoMemory
 	}
@@ -104,7 +104,7 @@ func (s *Store) fairPrefetch() int64 {
 	m := s.mem
 	part := int64(fairFactor * m.account.DemandFraction() * float64(m.budget.Limit()-m.allIndexes.Load()))
 	payloads := m.account.Used() - m.index
-	return max(max(part-payloads, part/leastFairDivisor)/m.average, minPrefetch)
+	return max(max(part-payloads, part/leastFairDivisor)/m.average, int64(s.cfg.Scale.Of(minPrefetch)))
 }
 
 // yieldPool drops distant payloads beyond the partition's share, if another partition's prefetch lacked memory. Eviction moves
@@ -128,7 +128,7 @@ func (s *Store) prefetchCapacity(soon int64) int64 {
 		// Drop payloads that are not due soon: a target that was just resumed may need the memory for earlier records.
 		s.evictor.evictIndexed(math.MaxInt64, soon)
 	}
-	return min((account.Free()-slack)/s.mem.average, maxPrefetch)
+	return min((account.Free()-slack)/s.mem.average, int64(s.cfg.Scale.Of(maxPrefetch)))
 }
 
 // promote appends the earliest n records without payloads that are due by until. It replaces those that are not worth
@@ -136,7 +136,7 @@ func (s *Store) prefetchCapacity(soon int64) int64 {
 func (s *Store) promote(dst []bucket.Wanted, n, until, soon int64) ([]bucket.Wanted, Result) {
 	result := Skipped
 	first := len(dst)
-	for left := maxPrefetch; n > 0 && left > 0; {
+	for left := s.cfg.Scale.Of(maxPrefetch); n > 0 && left > 0; {
 		at := len(dst)
 		dst = s.index.Promote(min(int(n), left), until, dst)
 		promoted := len(dst) - at

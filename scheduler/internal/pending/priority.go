@@ -47,7 +47,7 @@ func (b *backlog) measure() {
 
 func (b *backlog) hasLittleDue(l *Lane) bool {
 	bytes := l.dueBytes()
-	few := l.due <= fewRecords && bytes <= b.mem.loans.limit/2
+	few := l.due <= b.scale.Of(fewRecords) && bytes <= b.mem.loans.limit/2
 	return few || bytes <= b.largest/littleDivisor
 }
 
@@ -109,7 +109,7 @@ func (b *backlog) displace(by *Lane, bytes int64) bool {
 
 // priorityRefill returns how many evicted payloads a lane may request even if the refetchSet is full.
 func (b *backlog) priorityRefill(l *Lane) int {
-	own := max(min(b.capacity, maxPriority)/len(b.active), 1)
+	own := max(min(b.capacity, b.scale.Of(maxPriority))/len(b.active), 1)
 	return min(own, b.priorityCount(l)) - l.missing
 }
 
@@ -148,7 +148,7 @@ func (s *Store) AwaitedPriority() (wanted []bucket.Wanted) {
 			break
 		}
 	}
-	return withinSeeks(wanted[:min(len(wanted), maxPriority)])
+	return withinSeeks(wanted[:min(len(wanted), s.cfg.Scale.Of(maxPriority))])
 }
 
 // priorityFit is like priorityCount, but leaves out the payloads that would be fetched in vain for lack of memory.

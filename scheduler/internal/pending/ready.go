@@ -11,6 +11,7 @@ import (
 type readyQueue struct {
 	front, rest []bucket.Entry
 	head        int
+	scale       Scale
 }
 
 // An emptied readyQueue keeps its array for reuse, up to a capacity of maxBusyEntries while the lane still has due records, and of
@@ -58,8 +59,8 @@ func (q *readyQueue) drop(n int) {
 	clear(q.rest[q.head : q.head+n])
 	q.head += n
 	switch left := len(q.rest) - q.head; {
-	case left > 0 && (q.head <= maxSpareEntries || q.head <= left):
-	case cap(q.rest) > maxBusyEntries:
+	case left > 0 && (q.head <= q.scale.Of(maxSpareEntries) || q.head <= left):
+	case cap(q.rest) > q.scale.Of(maxBusyEntries):
 		q.rest = append([]bucket.Entry(nil), q.rest[q.head:]...)
 		q.head = 0
 	default:

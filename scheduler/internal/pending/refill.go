@@ -22,7 +22,7 @@ func (b *backlog) refill() {
 		if !l.evicted.busy() {
 			b.promoteTail(l)
 		}
-		if l.evicted.keys.Len() == 0 || l.Ready() > Chunk/2 {
+		if l.evicted.keys.Len() == 0 || l.Ready() > b.scale.Of(Chunk)/2 {
 			continue
 		}
 		if b.readyPrefetched(l) {
@@ -56,7 +56,7 @@ func (b *backlog) request(l *Lane, keys []bucket.Key) {
 // refillCount returns how many dropped payloads the lane should refetch now, given how many lanes want a refetch.
 func (b *backlog) refillCount(l *Lane, lanes int) int {
 	n := min(b.capacity-len(b.refetching.missing), max(b.capacity/lanes, 1)-l.evicted.requested,
-		max(int(b.mem.capacity())/lanes, minPrefetch))
+		max(int(b.mem.capacity())/lanes, b.scale.Of(minPrefetch)))
 	n = max(n, b.priorityRefill(l))
 	if l.evicted.requested == 0 { // Even if other lanes fill the refetchSet.
 		n = max(n, 1)
@@ -85,7 +85,7 @@ func (l *Lane) needsShortPasses(lanes int) bool { return lanes <= 1 && l.sendsIn
 // records of the previous one are sent.
 func (b *backlog) fittingRefill(l *Lane, lanes, want int) int {
 	have := l.Waiting() - l.evicted.keys.Len() - len(l.evicted.tail)
-	least := min(minPrefetch, int(b.mem.account.Share()/overdraftDivisor/b.mem.average))
+	least := min(b.scale.Of(minPrefetch), int(b.mem.account.Share()/overdraftDivisor/b.mem.average))
 	fit := max(b.mem.pacedCapacity()/lanes, least, 1)
 	if have > min(want, fit)/2 {
 		return 0

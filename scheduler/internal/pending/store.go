@@ -32,7 +32,7 @@ const (
 	DeliveredCancelled // the record was cancelled while in flight, and was delivered
 )
 
-// Config configures a Store, and is kept across a Reset. All fields except Cache are required.
+// Config configures a Store, and is kept across a Reset. All fields except Cache and Scale are required.
 type Config struct {
 	Budget     *bucket.Budget
 	IndexBytes *atomic.Int64 // the index memory of all stores that share the Budget
@@ -51,6 +51,7 @@ type Config struct {
 	Log       *zap.Logger
 	// Cache is told which records are pending.
 	Cache *diskcache.Partition
+	Scale Scale
 }
 
 // Store holds a partition's pending records.
@@ -210,7 +211,7 @@ func (s *Store) SetMessage(e *bucket.Entry, m delay.Message) {
 // due by the time until, rounded down to Config.Precision. It also requests the evicted payloads that the lanes need next.
 func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
-	limit := Chunk
+	limit := s.cfg.Scale.Of(Chunk)
 	if !s.indexHasLogOrder() {
 		limit = s.due.popLimit(until, s.offsets.IsExact())
 	}
@@ -321,7 +322,7 @@ func (s *Store) remove(l *Lane, k bucket.Key) {
 	s.entries--
 	l.removePending(k.Due)
 	if l.due == 0 {
-		l.ready.trim(min(s.due.spareEntries(), maxSpareEntries))
+		l.ready.trim(min(s.due.spareEntries(), s.cfg.Scale.Of(maxSpareEntries)))
 	}
 	s.due.lanes.removeIfEmpty(l)
 }
