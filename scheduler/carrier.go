@@ -247,7 +247,8 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
 	c.sendAfter = 0
 	bytes := 0
-	for n := 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < c.scale.Of(readChunk); n++ {
+	// readChunk is not scaled here: the size of an append sets the rate of carrying, which must keep up with retention.
+	for n := 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
 		c.deadline = rec.Timestamp + c.retention
 		if rec.Timestamp > now-c.retention/16*7 {

@@ -71,7 +71,7 @@ func (s *Store) LimitRefetching(n int) {
 	all := max(b.mem.budget.Limit()/allRefetchingDivisor/each, int64(b.scale.Of(maxUnordered)))
 	left := all - (b.allRefetching.Load() - b.counted)
 	own := b.mem.account.Share() / ownRefetchingDivisor / each
-	b.capacity = min(b.fit, n, max(int(left), int(own), b.scale.Of(leastRefetching)))
+	b.capacity = min(b.fit, n, int(max(left, own, int64(b.scale.Of(leastRefetching)))))
 }
 
 func (b *backlog) countRefetching(n int) {
