@@ -112,17 +112,20 @@ func (o *overload) requireSendable(batch []bucket.Entry) {
 	}
 }
 
-// cancel mostly cancels a single record, and now and then enough of them for a sweep.
-func (o *overload) cancel() {
-	n := 1
-	if o.r.IntN(40) == 0 {
-		n = len(o.records) / 3
-	}
+// cancel cancels up to n random records from the offset first on.
+func (o *overload) cancel(first, n int) {
 	for range n {
-		at := o.r.Int64N(int64(len(o.records) + 1))
+		at := int64(first + o.r.IntN(len(o.records)-first+1))
 		if o.Cancel(at) {
 			o.ended[at] = true
 		}
+	}
+}
+
+func (o *overload) requireNoneLost() {
+	for at := range int64(len(o.records)) {
+		why, completed := o.completed[at]
+		require.True(o.t, o.ended[at] || completed && why == Delivered, "offset %d is lost", at)
 	}
 }
 
@@ -168,7 +171,7 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 					m.add(targets[r.IntN(len(targets))], r.Int64N(span)/grain*grain, r.IntN(2000))
 				}
 				if seed%5 < 2 {
-					o.cancel()
+					o.cancel(0, r.IntN(10))
 				}
 				m.ChooseOrder(r.IntN(20) == 0)
 				if r.IntN(5) > 0 { // The lease may have ended.
@@ -180,11 +183,54 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 				m.ChargeIndex()
 			}
 			m.requireEqualDueOrder()
-			for at := range int64(records) {
-				why, completed := m.completed[at]
-				require.True(t, o.ended[at] || completed && why == Delivered, "offset %d is lost", at)
-			}
+			o.requireNoneLost()
 		})
+	}
+}
+
+// With enough memory, bursts make the ready queues long enough to be compacted, while cancels and returns change them.
+func TestBurstsStayIntactUnderCancelsAndReturns(t *testing.T) {
+	const records = 50_000
+	for seed := range testseed.Range(t, *seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 4))
+			m := drawModel(t, 64<<20, seed)
+			o := &overload{model: m, r: r, failed: map[byte]bool{}, ended: map[int64]bool{}}
+			m.add("idle", msPerDay, 0) // For this lane's sake, a whole burst leaves the index.
+			for len(m.records) < records {
+				o.returns = r.IntN(2) == 0
+				o.burst(1 + r.IntN(min(m.cfg.Scale.Of(2*maxBusyEntries), records)))
+			}
+			m.SetTime(msPerDay, m.due.boot)
+			m.step(faults{}, 0)
+			m.step(faults{}, 0)
+			o.requireNoneLost()
+			m.requireEqualDueOrder()
+			require.Zero(t, m.cfg.Budget.Used())
+		})
+	}
+}
+
+// burst adds n due records, and runs until they have left the store. It cancels up to about half of them at a time.
+func (o *overload) burst(n int) {
+	first, others := len(o.records), o.entries
+	for range n {
+		o.add("a", o.now, o.r.IntN(20))
+	}
+	for turn := 0; o.entries > others; turn++ {
+		require.Less(o.t, turn, 50_000, "no progress")
+		o.SetTime(o.now+1, o.due.boot+time.Millisecond)
+		o.collect()
+		for more := true; more; {
+			more = o.Pop(o.now)
+		}
+		o.cancel(first, 1)
+		o.EachLane(o.send)
+		if o.r.IntN(n) < 100 {
+			o.cancel(first, o.r.IntN(n))
+		}
+		o.Sweep(false)
+		o.ChargeIndex()
 	}
 }
 
