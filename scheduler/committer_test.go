@@ -79,7 +79,7 @@ func TestCommitterTellsItsOwnLastCommitFromAnyOther(t *testing.T) {
 
 func TestLargeCommitMetadataLowersInFlightLimit(t *testing.T) {
 	c, g := startCommitter()
-	r := newPredicted(&commitParts{committer: c})
+	r := newPredicted(&commitParts{scope: newScope(), committer: c})
 	for range 10 {
 		r.adaptInFlight(offset.Encoded{Metadata: strings.Repeat("x", 800)}, c.limit)
 	}
