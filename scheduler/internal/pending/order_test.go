@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -27,7 +28,8 @@ type overload struct {
 	read    int64 // the pass's next offset
 	parts   []delay.Part
 	returns bool
-	failed  map[byte]bool // keys with a returned record; their later records in flight are returned too
+	ended   map[int64]bool // the cancelled records
+	failed  map[byte]bool  // keys with a returned record; their later records in flight are returned too
 }
 
 func (o *overload) collect() {
@@ -89,6 +91,7 @@ func (o *overload) send(l *Lane) {
 		if len(batch) == 0 {
 			continue
 		}
+		o.requireSendable(batch)
 		n := min(room, len(batch))
 		if len(o.failed) > 0 || slices.Contains(o.parts, l.Part) {
 			n = 0
@@ -97,6 +100,32 @@ func (o *overload) send(l *Lane) {
 		if l.Sent(n, o.due.boot); n < len(batch) {
 			return
 		}
+	}
+}
+
+func (o *overload) requireSendable(batch []bucket.Entry) {
+	for _, e := range batch {
+		intact := bytes.Equal(e.Message, delay.Pack(&o.records[e.Offset], &o.requests[e.Offset], nil))
+		if !intact || !o.Offsets().IsPending(e.Offset) {
+			o.t.Fatalf("offset %d is offered with other bytes, or is not pending", e.Offset)
+		}
+	}
+}
+
+// cancel cancels up to n random records from the offset first on.
+func (o *overload) cancel(first, n int) {
+	for range n {
+		at := int64(first + o.r.IntN(len(o.records)-first+1))
+		if o.Cancel(at) {
+			o.ended[at] = true
+		}
+	}
+}
+
+func (o *overload) requireNoneLost() {
+	for at := range int64(len(o.records)) {
+		why, completed := o.completed[at]
+		require.True(o.t, o.ended[at] || completed && why == Delivered, "offset %d is lost", at)
 	}
 }
 
@@ -121,15 +150,15 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			m := newModel(t, 128<<10<<r.IntN(5))
-			o := &overload{model: m, r: r, other: m.cfg.Budget.Open(), returns: seed%2 == 0, failed: map[byte]bool{}}
+			m := drawModel(t, 128<<10<<r.IntN(5), seed)
+			o := &overload{model: m, r: r, other: m.cfg.Budget.Open(), returns: seed%2 == 0, failed: map[byte]bool{}, ended: map[int64]bool{}}
 			targets, grain := []string{"a", "b", "c"}[:1+r.IntN(3)], int64(10)<<r.IntN(8)
 			m.SetTime(r.Int64N(span), time.Second)
 			if seed%3 != 1 {
 				m.allowLogOrder(m.now)
 			}
 			m.KeepPayloadsUntil(r.Int64N(2 * span))
-			for turn := 0; len(m.completed) < records; turn++ {
+			for turn := 0; len(m.records) < records || m.entries > 0; turn++ {
 				require.Less(t, turn, 50_000, "no progress")
 				took := r.Int64N(1 + 1000>>r.IntN(8))
 				m.SetTime(m.now+took, m.due.boot+time.Duration(took)*time.Millisecond)
@@ -141,16 +170,67 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 				for range min(r.IntN(2)*r.IntN(300), records-len(m.records)) {
 					m.add(targets[r.IntN(len(targets))], r.Int64N(span)/grain*grain, r.IntN(2000))
 				}
+				if seed%5 < 2 {
+					o.cancel(0, r.IntN(10))
+				}
 				m.ChooseOrder(r.IntN(20) == 0)
 				if r.IntN(5) > 0 { // The lease may have ended.
 					m.Pop(m.now)
 					m.EachLane(o.send)
 				}
+				m.Sweep(o.passing)
 				o.plan()
 				m.ChargeIndex()
 			}
 			m.requireEqualDueOrder()
+			o.requireNoneLost()
 		})
+	}
+}
+
+// With enough memory, bursts make the ready queues long enough to be compacted, while cancels and returns change them.
+func TestBurstsStayIntactUnderCancelsAndReturns(t *testing.T) {
+	const records = 50_000
+	for seed := range testseed.Range(t, *seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 4))
+			m := drawModel(t, 64<<20, seed)
+			o := &overload{model: m, r: r, failed: map[byte]bool{}, ended: map[int64]bool{}}
+			m.add("idle", msPerDay, 0) // For this lane's sake, a whole burst leaves the index.
+			for len(m.records) < records {
+				o.returns = r.IntN(2) == 0
+				o.burst(1 + r.IntN(min(m.cfg.Scale.Of(2*maxBusyEntries), records)))
+			}
+			m.SetTime(msPerDay, m.due.boot)
+			m.step(faults{}, 0)
+			m.step(faults{}, 0)
+			o.requireNoneLost()
+			m.requireEqualDueOrder()
+			require.Zero(t, m.cfg.Budget.Used())
+		})
+	}
+}
+
+// burst adds n due records, and runs until they have left the store. It cancels up to about half of them at a time.
+func (o *overload) burst(n int) {
+	first, others := len(o.records), o.entries
+	for range n {
+		o.add("a", o.now, o.r.IntN(20))
+	}
+	for turn := 0; o.entries > others; turn++ {
+		require.Less(o.t, turn, 50_000, "no progress")
+		o.SetTime(o.now+1, o.due.boot+time.Millisecond)
+		o.collect()
+		for more := true; more; {
+			more = o.Pop(o.now)
+		}
+		o.cancel(first, 1)
+		o.EachLane(o.send)
+		if o.r.IntN(n) < 100 {
+			o.cancel(first, o.r.IntN(n))
+		}
+		o.Sweep(false)
+		o.ChargeIndex()
 	}
 }
 
