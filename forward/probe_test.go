@@ -268,6 +268,21 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 	})
 }
 
+func TestFatalErrorStopsAllSendingEvenIfRecordMayBeWritten(t *testing.T) {
+	inBubble(t, Options{}, []string{"orders", "bills"}, func(w *world) {
+		w.cluster.set("orders", func(t *topic) { t.silent = true })
+		o := w.owner("a-delay", 0)
+		o.send("orders", entry(0, 5))
+		synctest.Wait()
+		w.f.Acks([]Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag, Err: errFatal, Uncertain: true}})
+		o.send("bills", entry(1, 5))
+		pass(time.Minute)
+		require.Equal(t, 1, o.outcome(delay.InDoubt))
+		require.Zero(t, w.cluster.produced("bills"))
+		require.Contains(t, w.f.Degraded(), Trouble{DegradedProducer, "producer", "fenced"})
+	})
+}
+
 // Responses to records sent before the lane was parked arrive late. They must not change the lane's state.
 func TestLateAcksNeitherReopenNorParkRecoveringLane(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders"}, func(w *world) {
