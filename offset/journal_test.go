@@ -184,11 +184,13 @@ func (m *journalModel) tryCommit(j *Journal) {
 			batch = append(batch, at)
 		}
 	}
+	var leftOut []int64
 	if m.r.IntN(3) == 0 { // A transaction's batch may grow or shrink while its offsets are written to the progress topic.
 		if w := j.WriteBatch(slices.Clone(batch[:m.r.IntN(len(batch)+1)]), m.now); w != nil {
 			m.write = w
 			m.finishWrite(j)
-			batch = batch[min(m.r.IntN(2), len(batch)):]
+			leftOut = batch[:min(m.r.IntN(2), len(batch))]
+			batch = batch[len(leftOut):]
 		}
 	}
 	if enc, ok := j.Encode(m.limit, batch, m.now); ok {
@@ -198,12 +200,22 @@ func (m *journalModel) tryCommit(j *Journal) {
 			m.complete(at)
 		}
 		m.commit, m.saved = enc, maps.Clone(m.completed)
-	} else if enc, ok := j.Checkpoint(m.limit, m.now); ok {
+		for _, at := range leftOut {
+			require.False(m.t, restored(load(m.t, enc, &m.log)).Read(at, m.due[at], 7, false), "offset %d was not sent", at)
+		}
+	} else {
+		m.makeSpace(j)
+	}
+}
+
+// makeSpace commits what the progress topic has, or begins to write the completed offsets there.
+func (m *journalModel) makeSpace(j *Journal) {
+	if enc, ok := j.Checkpoint(m.limit, m.now); ok {
+		require.GreaterOrEqual(m.t, len(m.atCall), len(m.saved), "the checkpoint is older than the last commit")
 		m.commit, m.saved = enc, m.atCall
 	} else if w := j.WriteNow(m.limit, m.now); w != nil {
 		m.write, m.atCall = w, maps.Clone(m.completed)
 	}
-	require.LessOrEqual(m.t, len(m.commit.Metadata), m.limit)
 }
 
 // checkRollback checks that an old release would lose no record, and would repeat none without an operator's decision.
@@ -248,7 +260,10 @@ func TestJournalRestoresCompletedSetUnderRandomFaults(t *testing.T) {
 			}
 			if m.tr.IsExact() && r.IntN(2) == 0 {
 				m.tryCommit(j)
+			} else if m.tr.IsExact() && r.IntN(3) == 0 { // As for a commit that is too large, although the next one may fit.
+				m.makeSpace(j)
 			}
+			require.LessOrEqual(t, len(m.commit.Metadata), m.limit)
 			if r.IntN(25) == 0 {
 				m.restart()
 			}

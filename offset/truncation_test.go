@@ -20,3 +20,23 @@ func TestCommitMetadataIsDecodableAfterLogTruncation(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 50, set.Reached())
 }
+
+// A record that is not due yet cannot have been sent, except up to the last offset that was completed early.
+func TestNewRecordsAtCompletedOffsetsArePendingAfterUnnoticedTruncation(t *testing.T) {
+	const past, future, early, end = 1000, 9000, 1, 4
+	log, tr := new(memoryLog), New(Options{})
+	commitExactly(t, tr, log, 4096)
+	tr.Read(0, future, 7, false)
+	tr.Read(early, future, 7, false)
+	tr.Complete(early, future, 7)
+	for at := int64(early + 1); at < end; at++ {
+		tr.Read(at, past, 7, false)
+		tr.Due(at, past, 7)
+		tr.Complete(at, past, 7)
+	}
+	next := New(Options{})
+	next.Restore(load(t, commitExactly(t, tr, log, 4096), log).Unverified())
+	for at := range int64(end) {
+		require.Equal(t, at == early, next.Read(at, future, 7, false), "offset %d", at)
+	}
+}
