@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -30,6 +31,61 @@ func (f *delayFixture) bumpEpoch() {
 	require.NoError(f.t, f.sendTo("mails", Delayed{}, time.Second))
 }
 
+// rejections are calls for orders whose request is lost, and cannot be resent.
+var rejections = map[string]func(*delayFixture) error{
+	"rejected resend": func(f *delayFixture) error {
+		result := f.loseRequest()
+		f.refuseOnce(kerr.InvalidRecord)
+		return <-result
+	},
+	"lost sequence": func(f *delayFixture) error {
+		result := f.loseRequest()
+		f.refuseOnce(kerr.OutOfOrderSequenceNumber)
+		return <-result
+	},
+	"recreated topic": func(f *delayFixture) error {
+		result := f.loseRequest()
+		require.NoError(f.t, f.broker.DeleteTopic("orders-delay"))
+		f.advance(time.Second)
+		require.NoError(f.t, f.broker.CreateTopic("orders-delay", 2, nil))
+		return <-result
+	},
+}
+
+// requireFenced checks that orders takes records, and that the lost request cannot land behind them.
+func (f *delayFixture) requireFenced() {
+	for n := range 8 { // These keys reach both partitions of the recreated topic.
+		require.NoError(f.t, f.sendTo("orders", keyed(n), time.Second))
+	}
+	before := len(f.read())
+	f.deliverLate()
+	require.Equal(f.t, before, len(f.read()), "the abandoned record landed behind later ones")
+}
+
+func TestDelayProducerGoesOnAfterRejectionWhileAnotherCallWaitsInDoubt(t *testing.T) {
+	for cause, abandon := range rejections {
+		t.Run(cause, func(t *testing.T) {
+			withDelayProducer(t, func(t *testing.T, f *delayFixture) {
+				require.NoError(t, f.broker.CreateTopic("mails-delay", 1, nil))
+				f.connect()
+				require.NoError(t, f.sendTo("mails", Delayed{}, time.Second))
+				f.deaf.Store(true)
+				mail := f.start("mails", Delayed{}, time.Minute)
+				f.deaf.Store(false)
+				accept := f.refuse("mails-delay", kerr.NotEnoughReplicas, kmsg.Produce)
+
+				require.ErrorIs(t, abandon(f), ErrUncertain)
+				f.requireFenced()
+
+				accept()
+				require.ErrorIs(t, <-mail, ErrUncertain, "the embedded broker keeps one epoch for all partitions")
+				require.NoError(t, f.sendTo("mails", Delayed{}, time.Second))
+				require.EqualValues(t, 3, f.broker.PartitionInfos("mails-delay")[0].HighWatermark)
+			})
+		})
+	}
+}
+
 func TestDelayProducerFencesAbandonedRecordWhileAnotherStaysInDoubt(t *testing.T) {
 	doubts := map[string]func(*delayFixture){
 		"deleted topic": func(f *delayFixture) { require.NoError(f.t, f.broker.DeleteTopic("mails-delay")) },
@@ -41,24 +97,8 @@ func TestDelayProducerFencesAbandonedRecordWhileAnotherStaysInDoubt(t *testing.T
 			f.requestLimit.Store(1_000_000)
 			return f.sendTo("orders", large(), time.Second)
 		},
-		"rejected resend": func(f *delayFixture) error {
-			result := f.loseRequest()
-			f.refuseOnce(kerr.InvalidRecord)
-			return <-result
-		},
-		"lost sequence": func(f *delayFixture) error {
-			result := f.loseRequest()
-			f.refuseOnce(kerr.OutOfOrderSequenceNumber)
-			return <-result
-		},
-		"recreated topic": func(f *delayFixture) error {
-			result := f.loseRequest()
-			require.NoError(f.t, f.broker.DeleteTopic("orders-delay"))
-			f.advance(time.Second)
-			require.NoError(f.t, f.broker.CreateTopic("orders-delay", 2, nil))
-			return <-result
-		},
 	}
+	maps.Copy(causes, rejections)
 	for doubt, keepInDoubt := range doubts {
 		for cause, abandon := range causes {
 			t.Run(doubt+", "+cause, func(t *testing.T) {
@@ -73,12 +113,7 @@ func TestDelayProducerFencesAbandonedRecordWhileAnotherStaysInDoubt(t *testing.T
 					require.ErrorIs(t, <-mail, ErrUncertain)
 
 					require.ErrorIs(t, abandon(f), ErrUncertain)
-					for n := range 8 { // These keys reach both partitions of the recreated topic.
-						require.NoError(t, f.sendTo("orders", keyed(n), time.Second))
-					}
-					before := len(f.read())
-					f.deliverLate()
-					require.Equal(t, before, len(f.read()), "the abandoned record landed behind later ones")
+					f.requireFenced()
 				})
 			})
 		}

@@ -20,7 +20,7 @@ import (
 //
 // The producer prefers bumping the epoch to getting a new id. After a bump, brokers reject a delayed earlier request; after a
 // change of id, they would write it as a duplicate. But the epoch is not bumped while any batch's outcome is unknown (see
-// inDoubt).
+// inDoubt), except by fence.
 type identity struct {
 	id            int64
 	epoch         int16
@@ -84,30 +84,36 @@ func (sq *sequencer) resetIdentity(p *partitionState, mayBump bool) {
 	p.established = false
 }
 
-// requireFence makes a partition that has abandoned a batch send nothing more until sequencer.fence has bumped its epoch.
+// requireFence makes a partition that has abandoned a batch wait until no batch is in doubt, and then bump its epoch.
 func (p *partitionState) requireFence(now time.Time) {
 	p.needsFence = true
 	p.topic.usedAt = now // An idle topic would be forgotten, and go on under a new producer id.
 }
 
-// fence restarts a partition at sequence 0 under a higher epoch of its producer id, unless a batch is in doubt. The broker then
-// rejects a delayed request with an abandoned batch, which a new id would let land behind later records.
-func (sq *sequencer) fence(p *partitionState) {
-	if sq.inDoubt() {
-		return
-	}
+// fence restarts a SyncProducer's partition at sequence 0 under a higher epoch of its producer id. The broker then rejects a
+// delayed request with an abandoned batch, which a new id would let land behind later records.
+//
+// If the broker keeps one epoch for all partitions, other batches in doubt end as uncertain (see abandonRejected).
+func (sq *sequencer) fence(p *partitionState, now time.Time) {
 	p.needsFence = false
+	p.topic.usedAt = now // See requireFence.
 	bumped, ok := p.id.next()
-	if !ok || sq.identity.generation != 0 && sq.identity.id == p.id.id {
+	switch {
+	case !ok:
 		sq.resetIdentity(p, true)
-		return
+	case sq.identity.generation == 0 || sq.identity.id != p.id.id:
+		p.id = bumped // Other partitions have moved on to a new id.
+	case sq.identity.epoch > p.id.epoch:
+		p.id = sq.identity
+	default:
+		sq.identity = bumped
+		p.id = bumped
 	}
-	p.id = bumped // Other partitions have moved on to a new id.
 	p.next = 0
 	p.established = false
 }
 
-// inDoubt reports whether any batch's outcome is unknown, in which case the producer epoch must not be bumped.
+// inDoubt reports whether any batch's outcome is unknown, in which case an epoch bump is avoided.
 // Some brokers keep one epoch for all partitions, so after a bump they would reject that batch's retry. Resending the batch under
 // the new epoch instead would bypass deduplication, and could write it twice.
 //

@@ -258,8 +258,8 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 // topic, before an epoch bump, or before the broker lost the sequence numbers. With new numbers, it could be written twice.
 // Calls produce the unwritten records behind it again.
 func (ps *partitionScheduler) abandonRejected(p *partitionState, s *deferredAction, now time.Time) {
-	ps.dropBatches(p, partitionError(p, forward.Transient, errAwaitsEpoch), partitionError(p, s.class, s.err))
-	p.requireFence(now)
+	ps.dropBatches(p, partitionError(p, forward.Transient, errNotSent), partitionError(p, s.class, s.err))
+	ps.sequencer.fence(p, now)
 }
 
 // sendAgain queues a request's batches for another attempt. revoked means that the request was never written.

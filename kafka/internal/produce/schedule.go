@@ -87,8 +87,8 @@ func (ps *partitionScheduler) schedule(p *partitionState, now time.Time) {
 		ps.coalesce(p)
 		return
 	}
-	if p.needsFence {
-		ps.sequencer.fence(p)
+	if p.needsFence && !ps.sequencer.inDoubt() {
+		ps.sequencer.fence(p, now)
 	}
 	if class, err := ps.blockedBy(p, b, now); err != nil {
 		if !inFlight { // If a batch is in flight, its response will schedule the partition again.

@@ -270,10 +270,11 @@ func (tt *topicTable) dropDeleted(now time.Time) {
 func (tt *topicTable) failMisplaced(t *topicState, now time.Time) {
 	err := &forward.Error{Class: forward.Transient, Err: errors.New("the topic has returned with another number of partitions")}
 	for _, p := range t.parts {
-		if len(p.window) > 0 {
-			p.requireFence(now)
-		}
+		sent := len(p.window) > 0
 		tt.partitions.dropBatches(p, err, err)
+		if sent {
+			tt.sequencer.fence(p, now)
+		}
 	}
 }
 
