@@ -151,7 +151,8 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 	slow(t)
 	for _, seed := range writeSeeds(t) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			withHarness(t, func(t *testing.T, w *harness) {
+			var read int64 // A single run may write to the cache and never read it.
+			withHarness(t, func(_ *testing.T, w *harness) {
 				w.drawSettings(seed)
 				m := newWriteModel(w, seed, seed%2 == 0, seed%4 < 2)
 				m.sparse = 2
@@ -160,8 +161,9 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 					w.useFaultyCache(seed)
 				}
 				m.run()
-				require.Positive(t, w.cache.disk.Stats().Read)
+				read += w.cache.disk.Stats().Read
 			})
+			require.Positive(t, read)
 		})
 	}
 }
