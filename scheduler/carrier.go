@@ -19,6 +19,7 @@ const (
 	// behind schedule.
 	slowGap, fastGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// One pass over the log reads at most carryPass records. One append has at most carryBytes, or a single record.
+	// No size of a pass or an append follows pending.Scale: they set the rate of carrying, which must keep up with retention.
 	carryPass  = 1 << 14
 	carryBytes = 1 << 20
 	// rescueBytes limits the payload bytes that are copied from memory in one go, after Kafka has deleted their records. Those
@@ -247,7 +248,6 @@ func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot tim
 	out := make([]delay.Outgoing, 0, min(most, len(c.unread)))
 	c.sendAfter = 0
 	bytes := 0
-	// readChunk is not scaled here: the size of an append sets the rate of carrying, which must keep up with retention.
 	for n := 0; len(c.unread) > 0 && len(out) < most && bytes < carryBytes && n < readChunk; n++ {
 		rec := &c.unread[0]
 		c.deadline = rec.Timestamp + c.retention

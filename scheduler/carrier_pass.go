@@ -38,7 +38,7 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 // whether there are any.
 func (c *carrier) readMemory(store *pending.Store) bool {
 	r := c.round
-	records := store.Records(r.next, min(store.LogStart(), r.end), min(c.scale.Of(carryPass), int(1+rescueBytes/store.RecordBytes())))
+	records := store.Records(r.next, min(store.LogStart(), r.end), int(min(carryPass, 1+rescueBytes/store.RecordBytes())))
 	c.rescuing = len(records) > 0 || c.rescuing && r.refused
 	if len(records) == 0 {
 		r.next = max(r.next, store.LogStart())
@@ -69,7 +69,7 @@ func (c *carrier) readLog(store *pending.Store) bool {
 			continue
 		}
 		wanted = append(wanted, at)
-		if len(wanted) == c.scale.Of(carryPass) {
+		if len(wanted) == carryPass {
 			break
 		}
 	}

@@ -41,10 +41,11 @@ func (m *writeModel) changeRules() {
 	}
 }
 
-// refusalsDelayCarrying reports whether carrying is already as late as roughFor allows. With a full index, wrong rules can do that
-// without a fault, because the reader must first dead-letter every new record. More faults would exceed what carry promises.
-func (m *writeModel) refusalsDelayCarrying() bool {
-	if m.ruleChanges.undo == nil {
+// backlogDelaysCarrying reports whether carrying is already as late as roughFor allows. With a full index, wrong rules can do that
+// without a fault, because the reader must first dead-letter every new record. So can small chunks, with which the smallest
+// index takes far fewer records for each scan of the log. More faults would exceed what carry promises.
+func (m *writeModel) backlogDelaysCarrying() bool {
+	if m.ruleChanges.undo == nil && m.scale == 0 {
 		return false
 	}
 	committed, _, _ := m.group.committed()

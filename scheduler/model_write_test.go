@@ -334,7 +334,7 @@ func (m *writeModel) calm() {
 }
 
 func (m *writeModel) disturb() {
-	mayStopCarrying := time.Since(m.began)%roughEvery < roughFor && !m.refusalsDelayCarrying()
+	mayStopCarrying := time.Since(m.began)%roughEvery < roughFor && !m.backlogDelaysCarrying()
 	rough := !m.byAge || mayStopCarrying
 	if !rough {
 		m.calm()
