@@ -38,7 +38,7 @@ const (
 	unsavedNothing  unsaved = iota
 	unsavedPosition         // records were read; losing that only means reading them again
 	unsavedProgress         // records were completed, or the commit must be written again
-	unsavedAnswer           // a client waits for the commit to learn the outcome of its cancel or reschedule
+	unsavedAnswer           // sending waits for the commit, or a client does, to learn the outcome of its cancel or reschedule
 )
 
 // sessionState says whether a session's commits can still succeed. A failed commit ends sessionOpen. A new generation leads from
@@ -150,6 +150,14 @@ func (c *committer) markRead() { c.unsaved = max(c.unsaved, unsavedPosition) }
 func (c *committer) markDirty() { c.unsaved = max(c.unsaved, unsavedProgress) }
 
 func (c *committer) markUrgent() { c.unsaved = unsavedAnswer }
+
+// confirmOwnership stops sending until a new commit is accepted. A transaction needs no such proof, because it has its own commit.
+func (c *committer) confirmOwnership(boot time.Duration) {
+	if !c.transactional {
+		c.lease.doubtedAt = boot
+		c.markUrgent()
+	}
+}
 
 // settled reports whether all completed records are committed and no commit is in flight. Unlike saved, it is true even if records
 // were read since the last commit.

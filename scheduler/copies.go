@@ -24,6 +24,7 @@ type copies struct {
 	inFlight []int64
 	listed   bool
 	warned   bool
+	doubted  bool // a copy was accepted in doubt since the last call of takeDoubt
 
 	carried, rejected prometheus.Counter
 }
@@ -33,6 +34,13 @@ func (c *copies) forgetInFlight() {
 	c.inFlight = nil
 	c.listed = false
 	c.tookBack = false
+}
+
+// takeDoubt reports whether a copy was accepted since the last call, although the state of its original is unknown.
+func (c *copies) takeDoubt() bool {
+	doubted := c.doubted
+	c.doubted = false
+	return doubted
 }
 
 // forgetEarlierFrom drops the earlier verdicts on offsets that a truncation at end has freed.
@@ -168,7 +176,7 @@ func (c *copies) judgeUnread(store *pending.Store, at int64, cp decide.Copy, nam
 		c.reject(offsets, at, cp.Of, offset.OriginalEnded)
 		return
 	}
-	c.acceptAhead(store, at, cp.Of, offset.CopyAccepted, s)
+	c.acceptAhead(store, at, cp.Of, offset.OriginalUnknown, s)
 	c.Accepted(offset.OriginalUnknown, cp, name, original)
 	endOlderHolder(store, name, at)
 }
@@ -195,6 +203,9 @@ func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy
 func (c *copies) accept(store *pending.Store, at, original int64, verdict offset.Verdict) {
 	store.Offsets().AcceptCopy(at, original)
 	store.Cancel(original)
+	if verdict == offset.OriginalUnknown {
+		c.doubted = true
+	}
 	if verdict == offset.OriginalPending {
 		c.count(&c.carried, c.metrics.carried)
 	}

@@ -73,6 +73,9 @@ func (p *partition) read(now instant) {
 	p.store.SetSending(p.progress.maySend())
 	p.store.LimitRefetching(p.progress.maxRefetching())
 	p.readAhead(now)
+	if p.canceller.copies.takeDoubt() { // If this process was replaced, its successor may have seen the original and rejected the copy.
+		p.committer.confirmOwnership(now.boot)
+	}
 }
 
 func (p *partition) readAhead(now instant) {
@@ -101,7 +104,7 @@ func (p *partition) maySend(boot time.Duration) bool {
 	switch {
 	case !p.intake.start.done(), p.drains.resetting():
 		return false
-	case !p.committer.lease.holds(boot), !p.progress.maySend():
+	case !p.committer.lease.allowsSending(boot), !p.progress.maySend():
 		return false
 	case p.carrier.blocksSending(p.judged(), boot):
 		return false

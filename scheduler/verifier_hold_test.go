@@ -45,3 +45,26 @@ func TestZombieWithoutCommitSendsNoHeldRecordThatWasNotRescheduled(t *testing.T)
 		w.finish(5 * time.Second)
 	})
 }
+
+// While the replaced process waits for a lookup, its successor rejects the copy, and Kafka deletes the original and its cancel.
+func TestZombieSendsNoCopyThatItAcceptedInDoubt(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		cancelled := w.add("", time.Minute)
+		w.control(cancelled)
+		w.records[cancelled].byPosition++
+		afterCancel := w.topic.logEnd()
+		w.failLookup("retention", 3*time.Second)
+		w.start()
+		m := &writeModel{verifier: w}
+		defer m.stopZombies()
+		w.failLookup("retention", 0)
+		m.usurp()
+		w.after(100 * time.Millisecond)
+		require.False(t, w.reschedule(cancelled, 0))
+		w.topic.cut(afterCancel)
+
+		w.after(10 * time.Second)
+		require.Empty(t, w.offsets())
+		w.finish(5 * time.Second)
+	})
+}
