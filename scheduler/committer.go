@@ -62,6 +62,7 @@ type committer struct {
 	session Session
 	state   sessionState
 	lease   lease
+	doubt   doubt
 
 	unsaved        unsaved
 	postponed      bool // the next commit waits for a write to the progress topic
@@ -114,6 +115,7 @@ func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer 
 		upgraded:      o.Upgraded,
 		transactional: o.TransactionInterval > 0,
 		lease:         lease{groupTimeout: o.groupTimeout(), renewEvery: o.renewEvery(), onChange: onLease, jumps: jumps},
+		doubt:         doubt{uncommitted: noDoubt, committing: noDoubt},
 		results:       make(chan commitResult, 1),
 		limit:         o.MetadataLimit,
 	}
@@ -151,13 +153,15 @@ func (c *committer) markDirty() { c.unsaved = max(c.unsaved, unsavedProgress) }
 
 func (c *committer) markUrgent() { c.unsaved = unsavedAnswer }
 
-// confirmOwnership stops sending until a new commit is accepted. A transaction needs no such proof, because it has its own commit.
-func (c *committer) confirmOwnership(boot time.Duration) {
-	if !c.transactional {
-		c.lease.doubtedAt = boot
+// confirmOwnership commits at once if a copy in doubt may be due before the next periodic commit is answered. now is in epoch ms.
+func (c *committer) confirmOwnership(now int64) {
+	if !c.transactional && c.doubt.uncommitted <= now+2*c.interval.Milliseconds() {
 		c.markUrgent()
 	}
 }
+
+// awaitsOwnership reports whether sending waits for a commit. A transaction needs no such proof, because it has its own commit.
+func (c *committer) awaitsOwnership(now int64) bool { return !c.transactional && c.doubt.due() <= now }
 
 // settled reports whether all completed records are committed and no commit is in flight. Unlike saved, it is true even if records
 // were read since the last commit.
@@ -331,6 +335,7 @@ func (c *committer) send(sent sentCommit, records []delay.Outgoing, boot time.Du
 	sent.session = c.session
 	c.sent = sent
 	c.inFlight = true
+	c.doubt.commitSent()
 	c.unsaved = unsavedNothing
 	c.postponed = false
 
@@ -365,6 +370,7 @@ func (c *committer) finish(r commitResult) error {
 
 func (c *committer) succeeded(commit sentCommit) {
 	c.accepted = commit
+	c.doubt.commitAccepted()
 	c.stored.Store(&commit)
 	c.failures = 0
 	if commit.session == c.session && !c.lease.jumpedSince(commit.at) {

@@ -23,12 +23,9 @@ type lease struct {
 	from, until time.Duration
 	jumps       int // clock jumps seen so far
 	jumpedAt    time.Duration
-	doubtedAt   time.Duration // sending waits for a renewal from this time or later
 }
 
 func (l *lease) holds(boot time.Duration) bool { return boot < l.until }
-
-func (l *lease) allowsSending(boot time.Duration) bool { return l.holds(boot) && l.from >= l.doubtedAt }
 
 func (l *lease) renew(from time.Duration) {
 	l.from = from

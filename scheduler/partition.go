@@ -88,6 +88,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.transactions = newTransactions(port, s.opts.TransactionInterval)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.canceller.copies.takeBack = p.takeBack
+	p.canceller.copies.doubt = &p.committer.doubt
 	p.carrier = newCarrier(sc, s, p.canceller.copies, p.sleeper.signal)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)

@@ -73,9 +73,7 @@ func (p *partition) read(now instant) {
 	p.store.SetSending(p.progress.maySend())
 	p.store.LimitRefetching(p.progress.maxRefetching())
 	p.readAhead(now)
-	if p.canceller.copies.takeDoubt() { // If this process was replaced, its successor may have seen the original and rejected the copy.
-		p.committer.confirmOwnership(now.boot)
-	}
+	p.committer.confirmOwnership(now.ms)
 }
 
 func (p *partition) readAhead(now instant) {
@@ -91,7 +89,7 @@ func (p *partition) readAhead(now instant) {
 // send sends the due records, and requests what the next ones need: a high watermark for the read barrier, and their payloads.
 // moreDue is true if more can be sent without waiting.
 func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
-	if p.maySend(now.boot) {
+	if p.maySend(now.boot) && !p.committer.awaitsOwnership(now.ms) {
 		moreDue = p.sendDue(now)
 	}
 	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
@@ -104,7 +102,7 @@ func (p *partition) maySend(boot time.Duration) bool {
 	switch {
 	case !p.intake.start.done(), p.drains.resetting():
 		return false
-	case !p.committer.lease.allowsSending(boot), !p.progress.maySend():
+	case !p.committer.lease.holds(boot), !p.progress.maySend():
 		return false
 	case p.carrier.blocksSending(p.judged(), boot):
 		return false
