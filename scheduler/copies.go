@@ -207,10 +207,10 @@ func (c *copies) accept(store *pending.Store, rec *delay.Record, original int64,
 	}
 }
 
-// dueOf returns a copy's due time in epoch ms, or 0 if it is refused and so goes to the DLQ at once.
+// dueOf returns a copy's due time in epoch ms, or 0 if it may go to the DLQ at once.
 func (c *copies) dueOf(rec *delay.Record) int64 {
 	req, refusal := c.source.Judge(c.parser, rec)
-	if refusal != nil {
+	if refusal != nil || req.DueTooLate() {
 		return 0
 	}
 	return req.Due

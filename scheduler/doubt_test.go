@@ -34,3 +34,19 @@ func TestCopiesInDoubtCostNothingUntilTheyAreDue(t *testing.T) {
 		w.finish(2 * time.Minute)
 	})
 }
+
+func TestRescheduledCopyInDoubtWaitsForCommitAfterItsRead(t *testing.T) {
+	d := doubt{uncommitted: noDoubt, committing: noDoubt}
+	d.add(9000)
+	d.commitSent()
+	d.reschedule(5000)
+	require.EqualValues(t, 5000, d.due())
+
+	d.add(8000)
+	d.reschedule(7000)
+	d.commitAccepted()
+	require.EqualValues(t, 7000, d.due(), "that commit was sent before the second copy was read")
+	d.commitSent()
+	d.commitAccepted()
+	require.EqualValues(t, int64(noDoubt), d.due())
+}
