@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/offset"
@@ -153,15 +154,18 @@ func (c *committer) markDirty() { c.unsaved = max(c.unsaved, unsavedProgress) }
 
 func (c *committer) markUrgent() { c.unsaved = unsavedAnswer }
 
-// confirmOwnership commits at once if a copy in doubt may be due before the next periodic commit is answered. now is in epoch ms.
-func (c *committer) confirmOwnership(now int64) {
-	if !c.transactional && c.doubt.uncommitted <= now+2*c.interval.Milliseconds() {
+// cutInDoubt returns the start of a batch that needs no proof of ownership, and requests the commit that the rest waits for.
+// A transaction needs no such proof, because it has its own commit.
+func (c *committer) cutInDoubt(batch []bucket.Entry) []bucket.Entry {
+	if c.transactional {
+		return batch
+	}
+	confirmed := c.doubt.cut(batch)
+	if len(confirmed) < len(batch) && !c.inFlight {
 		c.markUrgent()
 	}
+	return confirmed
 }
-
-// awaitsOwnership reports whether sending waits for a commit. A transaction needs no such proof, because it has its own commit.
-func (c *committer) awaitsOwnership(now int64) bool { return !c.transactional && c.doubt.due() <= now }
 
 // settled reports whether all completed records are committed and no commit is in flight. Unlike saved, it is true even if records
 // were read since the last commit.

@@ -66,7 +66,7 @@ func (c *copies) judge(store *pending.Store, rec *delay.Record, cp decide.Copy, 
 		offsets.Advance(at + 1)
 		return
 	}
-	c.accept(store, rec, cp.Of, verdict)
+	c.accept(store, at, cp.Of, verdict)
 	takesName := c.Accepted(verdict, cp, name, original)
 	if takesName && added { // A completed copy would take the delay-name from a pending record.
 		store.Name(name, at)
@@ -115,7 +115,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 	case verdict == offset.CopyRejected:
 	case verdict == offset.CopyAccepted && s.blocked && at >= offsets.Judged(): // Verdicts are stored in log order.
 	case verdict == offset.CopyAccepted:
-		c.acceptAhead(store, rec, cp.Of, verdict, s)
+		c.acceptAhead(store, at, cp.Of, verdict, s)
 		c.noteHolder(s, name, cp)
 		endOlderHolder(store, name, at)
 	case needsName && (s.blocked || !answered):
@@ -125,11 +125,11 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 		c.reject(offsets, at, cp.Of, verdict)
 	case adoptable, stateUnread && cp.Of >= store.LogStart():
 		mayEndReplacement := name.Name != nil && (used || !adoptable)
-		c.judgeUnread(store, rec, cp, name, mayEndReplacement, s)
+		c.judgeUnread(store, at, cp, name, mayEndReplacement, s)
 	case cp.Of >= s.below && !doubted:
 		s.block(cp.Of)
 	case !(needsName && used) && c.Accepts(verdict, offsets.Hold(), at, cp, name, original):
-		c.acceptAhead(store, rec, cp.Of, verdict, s)
+		c.acceptAhead(store, at, cp.Of, verdict, s)
 		if needsName {
 			c.Accepted(verdict, cp, name, original)
 			endOlderHolder(store, name, at)
@@ -161,8 +161,7 @@ func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
 // judgeUnread decides about a copy whose original is not read yet. Waiting for the main reader could deadlock, because that reader
 // may need index space that only later copies free. Normally the copy is rejected: the original stays pending and is copied later.
 // If the verdicts are lost, it is accepted unless it is known to be outdated, because retention may be about to delete the original.
-func (c *copies) judgeUnread(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name, outdated bool, s *scan) {
-	at := rec.Offset
+func (c *copies) judgeUnread(store *pending.Store, at int64, cp decide.Copy, name pending.Name, outdated bool, s *scan) {
 	offsets := store.Offsets()
 	original := decide.Original{NameTaken: name.Name != nil && store.HasName(name)}
 	acceptable := !outdated && c.Accepts(offset.OriginalUnknown, offsets.Hold(), at, cp, name, original)
@@ -170,13 +169,13 @@ func (c *copies) judgeUnread(store *pending.Store, rec *delay.Record, cp decide.
 		c.reject(offsets, at, cp.Of, offset.OriginalEnded)
 		return
 	}
-	c.acceptAhead(store, rec, cp.Of, offset.OriginalUnknown, s)
+	c.acceptAhead(store, at, cp.Of, offset.OriginalUnknown, s)
 	c.Accepted(offset.OriginalUnknown, cp, name, original)
 	endOlderHolder(store, name, at)
 }
 
-func (c *copies) acceptAhead(store *pending.Store, rec *delay.Record, original int64, verdict offset.Verdict, s *scan) {
-	c.accept(store, rec, original, verdict)
+func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict offset.Verdict, s *scan) {
+	c.accept(store, at, original, verdict)
 	if original >= store.Offsets().Next() {
 		s.noteMove(original)
 	}
@@ -194,26 +193,15 @@ func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy
 	return verdict, original
 }
 
-func (c *copies) accept(store *pending.Store, rec *delay.Record, original int64, verdict offset.Verdict) {
-	store.Offsets().AcceptCopy(rec.Offset, original)
+func (c *copies) accept(store *pending.Store, at, original int64, verdict offset.Verdict) {
+	store.Offsets().AcceptCopy(at, original)
 	store.Cancel(original)
 	if verdict == offset.OriginalUnknown {
-		c.doubt.add(c.dueOf(rec))
-	} else if c.doubt.due() != noDoubt {
-		c.doubt.reschedule(c.dueOf(rec))
+		c.doubt.add(at)
 	}
 	if verdict == offset.OriginalPending {
 		c.count(&c.carried, c.metrics.carried)
 	}
-}
-
-// dueOf returns a copy's due time in epoch ms, or 0 if it may go to the DLQ at once.
-func (c *copies) dueOf(rec *delay.Record) int64 {
-	req, refusal := c.source.Judge(c.parser, rec)
-	if refusal != nil || req.DueTooLate() {
-		return 0
-	}
-	return req.Due
 }
 
 func (c *copies) reject(offsets *offset.Tracker, at, original int64, verdict offset.Verdict) {

@@ -1,33 +1,47 @@
 package scheduler
 
-import "math"
+import (
+	"math"
+
+	"delay-scheduler/bucket"
+	"delay-scheduler/delay"
+)
 
 const noDoubt = math.MaxInt64
 
-// doubt has the earliest due times, in epoch ms, of the copies that were accepted although their originals are unknown. If this
-// process was replaced, its successor may have rejected them. A commit sent after the read proves that there was no successor.
+// doubt has the lowest offsets of the copies that were accepted although their originals are unknown. If this process was replaced,
+// its successor may have rejected them. A commit sent after the read proves that there was no successor.
 type doubt struct {
 	uncommitted int64 // of the copies read since the last commit was sent
 	committing  int64 // of those read before, until a commit is accepted
 }
 
-// due returns the time from which sending waits for a commit.
-func (d *doubt) due() int64 { return min(d.uncommitted, d.committing) }
+func (d *doubt) add(offset int64) { d.uncommitted = min(d.uncommitted, offset) }
 
-func (d *doubt) add(due int64) { d.uncommitted = min(d.uncommitted, due) }
+func (d *doubt) lowest() int64 { return min(d.uncommitted, d.committing) }
 
-// reschedule notes a due time that a copy in doubt may have been given.
-func (d *doubt) reschedule(due int64) {
-	if d.uncommitted != noDoubt {
-		d.add(due)
-	} else {
-		d.committing = min(d.committing, due)
+// cut ends a batch before the first copy that waits for a commit. Every later copy waits too, because it may replace one in doubt.
+func (d *doubt) cut(batch []bucket.Entry) []bucket.Entry {
+	lowest := d.lowest()
+	if lowest == noDoubt {
+		return batch
 	}
+	for i := range batch {
+		if batch[i].Offset >= lowest && isCopy(batch[i].Message) {
+			return batch[:i]
+		}
+	}
+	return batch
 }
 
 func (d *doubt) commitSent() {
-	d.committing = d.due()
+	d.committing = d.lowest()
 	d.uncommitted = noDoubt
 }
 
 func (d *doubt) commitAccepted() { d.committing = noDoubt }
+
+func isCopy(m delay.Message) bool {
+	rec := m.Record()
+	return delay.EffectOf(&rec).Copy
+}

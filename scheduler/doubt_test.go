@@ -35,18 +35,58 @@ func TestCopiesInDoubtCostNothingUntilTheyAreDue(t *testing.T) {
 	})
 }
 
-func TestRescheduledCopyInDoubtWaitsForCommitAfterItsRead(t *testing.T) {
-	d := doubt{uncommitted: noDoubt, committing: noDoubt}
-	d.add(9000)
-	d.commitSent()
-	d.reschedule(5000)
-	require.EqualValues(t, 5000, d.due())
+func TestOtherTargetsDoNotWaitForCopyInDoubt(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.carrying(time.Hour)
+		v := newVerifier(w)
+		original := v.add("", time.Second)
+		inDoubt := v.land(v.copyOf(original))
+		w.topic.cut(inDoubt)
+		other := w.topic.add("other", 2*time.Second)
+		w.group.refuse(ErrUnavailable)
+		w.start()
+		w.after(3 * time.Second)
+		require.Equal(t, map[int64]int64{other: 0}, w.lateness())
 
-	d.add(8000)
-	d.reschedule(7000)
-	d.commitAccepted()
-	require.EqualValues(t, 7000, d.due(), "that commit was sent before the second copy was read")
-	d.commitSent()
-	d.commitAccepted()
-	require.EqualValues(t, int64(noDoubt), d.due())
+		w.group.refuse(nil)
+		w.after(5 * time.Second)
+		require.Equal(t, []int64{other, inDoubt}, w.offsets())
+	})
+}
+
+func TestConfirmedCopiesAreSentWhileMoreInDoubtAreRead(t *testing.T) {
+	withHarness(t, func(t *testing.T, h *harness) {
+		h.carrying(time.Hour)
+		w := newVerifier(h)
+		copies := make([]delay.Record, 100)
+		for i := range copies {
+			copies[i] = w.copyOf(w.add("", time.Millisecond))
+		}
+		end := w.topic.logEnd()
+		w.topic.land(copies)
+		w.topic.cut(end)
+		w.topic.fetchSize = 1
+		w.topic.fetchTime = 8 * time.Millisecond
+		w.group.answerAfter = 10 * time.Millisecond
+		w.start()
+		w.after(400 * time.Millisecond)
+		require.GreaterOrEqual(t, len(w.offsets()), 45, "50 have been read")
+		w.finish(5 * time.Second)
+	})
+}
+
+func TestCopyOfCopyInDoubtWaitsForCommit(t *testing.T) {
+	withChanges(t, func(t *testing.T, w *verifier) {
+		inDoubt := w.land(w.copyOf(w.add("", time.Minute)))
+		w.topic.cut(inDoubt)
+		w.writeChange(w.recordAt(inDoubt), time.Second)
+		w.group.refuse(ErrUnavailable)
+		w.start()
+		w.after(3 * time.Second)
+		require.Empty(t, w.offsets())
+
+		w.group.refuse(nil)
+		w.after(5 * time.Second)
+		require.Len(t, w.offsets(), 1)
+	})
 }

@@ -45,21 +45,22 @@ func (c *fakeClock) suspend(d time.Duration) {
 
 // fakeGroup is the coordinator: it stores commits of the current generation.
 type fakeGroup struct {
-	mu         sync.Mutex
-	generation int
-	offset     int64
-	metadata   string
-	epoch      offset.Epoch
-	topicID    offset.TopicID
-	count      int
-	fail       func(Commit) error
-	failAfter  time.Duration // how long a failing commit takes
-	log        []int64
-	keptFor    time.Duration
-	traces     *evidence.Traces
-	bareClaims bool      // claims have neither keptFor nor traces
-	stamped    time.Time // time of the last accepted commit
-	txn        fakeTransactions
+	mu          sync.Mutex
+	generation  int
+	offset      int64
+	metadata    string
+	epoch       offset.Epoch
+	topicID     offset.TopicID
+	count       int
+	fail        func(Commit) error
+	failAfter   time.Duration // how long a failing commit takes
+	answerAfter time.Duration // how long any other answer to a plain commit takes
+	log         []int64
+	keptFor     time.Duration
+	traces      *evidence.Traces
+	bareClaims  bool      // claims have neither keptFor nor traces
+	stamped     time.Time // time of the last accepted commit
+	txn         fakeTransactions
 	// stored, if set, is called under the lock for each accepted commit.
 	stored func(Commit)
 }
@@ -116,6 +117,10 @@ func (s *fakeSession) Commit(commits []Commit) {
 		err := s.store(c)
 		if err != nil && s.g.failAfter > 0 {
 			time.AfterFunc(s.g.failAfter, func() { c.Done(err) })
+			continue
+		}
+		if s.g.answerAfter > 0 {
+			time.AfterFunc(s.g.answerAfter, func() { c.Done(err) })
 			continue
 		}
 		c.Done(err)

@@ -84,7 +84,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 		sleeper:    sleeper{wake: make(chan struct{}, 1)},
 	}
 	p.reader.offsets = func() *offset.Tracker { return p.store.Offsets() }
-	p.sender = newSender(sc, port, p.barrier, s.parts.Limiter)
+	p.sender = newSender(sc, port, p.barrier, p.committer, s.parts.Limiter)
 	p.transactions = newTransactions(port, s.opts.TransactionInterval)
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.canceller.copies.takeBack = p.takeBack

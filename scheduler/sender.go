@@ -13,16 +13,17 @@ import (
 // lingerChunk is how many records are sent to a target between two commits while a slow rebalance is under way.
 const lingerChunk = 128
 
-// sender hands due records to the forwarder, unless they must wait for unread cancels (the read barrier) or a rate limit, or have
-// expired. It reports the outcomes of the sends to the store.
+// sender hands due records to the forwarder, unless they must wait for unread cancels (the read barrier), a commit (see doubt) or
+// a rate limit, or have expired. It reports the outcomes of the sends to the store.
 type sender struct {
 	*scope
 
-	port    Port
-	barrier *barrier
-	limits  *limits // nil: no target is ever paused or limited
-	givenUp givenUp
-	blocked map[*pending.Lane]struct{} // the lanes with due records that could not be sent
+	port      Port
+	barrier   *barrier
+	committer *committer
+	limits    *limits // nil: no target is ever paused or limited
+	givenUp   givenUp
+	blocked   map[*pending.Lane]struct{} // the lanes with due records that could not be sent
 
 	dlqRefusedAt time.Duration // when the DLQ began to refuse expired records, in boot time; the constant never if it accepts them
 }
@@ -65,8 +66,8 @@ type sendLimits struct {
 	oneChunk bool // a slow rebalance is under way, so send at most lingerChunk records
 }
 
-func newSender(sc *scope, port Port, b *barrier, limiter Limiter) *sender {
-	s := &sender{scope: sc, port: port, barrier: b, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source), dlqRefusedAt: never}
+func newSender(sc *scope, port Port, b *barrier, c *committer, limiter Limiter) *sender {
+	s := &sender{scope: sc, port: port, barrier: b, committer: c, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source), dlqRefusedAt: never}
 	s.blocked = map[*pending.Lane]struct{}{}
 	if limiter != nil {
 		s.limits = &limits{Limiter: limiter}
@@ -133,6 +134,10 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 		if s.barrier.waited(boot) >= barrierSlow {
 			l.Sent(0, boot)
 		}
+		return false
+	}
+	batch = s.committer.cutInDoubt(batch)
+	if len(batch) == 0 {
 		return false
 	}
 	batch, expired := s.cutAtExpiry(store, l, batch, now)

@@ -73,7 +73,6 @@ func (p *partition) read(now instant) {
 	p.store.SetSending(p.progress.maySend())
 	p.store.LimitRefetching(p.progress.maxRefetching())
 	p.readAhead(now)
-	p.committer.confirmOwnership(now.ms)
 }
 
 func (p *partition) readAhead(now instant) {
@@ -89,7 +88,7 @@ func (p *partition) readAhead(now instant) {
 // send sends the due records, and requests what the next ones need: a high watermark for the read barrier, and their payloads.
 // moreDue is true if more can be sent without waiting.
 func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
-	if p.maySend(now.boot) && !p.committer.awaitsOwnership(now.ms) {
+	if p.maySend(now.boot) {
 		moreDue = p.sendDue(now)
 	}
 	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
