@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -86,7 +87,17 @@ func preferUnknownCommand(root *cobra.Command, args []string, err error) error {
 	if parent.ParseFlags(rest) != nil {
 		return err
 	}
-	return cmp.Or(parent.ValidateArgs(parent.Flags().Args()), err)
+	words := parent.Flags().Args()
+	if len(words) == 0 {
+		return err
+	}
+	// Cobra takes the word after an unknown flag for its value, even if that is the subcommand.
+	skipped := rest[:max(slices.Index(rest, words[0]), 0)]
+	wasSkipped := func(sub *cobra.Command) bool { return slices.Contains(skipped, sub.Name()) }
+	if slices.ContainsFunc(parent.Commands(), wasSkipped) {
+		return err
+	}
+	return cmp.Or(parent.ValidateArgs(words), err)
 }
 
 // unexpectedArgument returns the error for an argument of a command that takes only flags.
