@@ -364,6 +364,10 @@ func TestOffsetSetAcceptsInsertsInAnyOrder(t *testing.T) {
 			switch at := r.Int64N(width); r.IntN(8) {
 			case 0:
 				to := at + r.Int64N(width/50)
+				if r.IntN(20) == 0 { // Remove a prefix, as a rising watermark does.
+					at = 0
+					to /= 2
+				}
 				s.removeSpan(span{at, to})
 				maps.DeleteFunc(want, func(o int64, _ bool) bool { return at <= o && o < to })
 			default:
@@ -372,6 +376,9 @@ func TestOffsetSetAcceptsInsertsInAnyOrder(t *testing.T) {
 			}
 			if i%500 == 0 {
 				s = s.clone()
+			}
+			if s.len() > 0 { // min advances page.first, which a later insert must lower again.
+				require.Equal(t, s.nextFrom(0), s.min(), "seed %d", seed)
 			}
 		}
 		var got []int64
