@@ -52,6 +52,34 @@ func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	require.Equal(t, 2, store.Offsets().Pending())
 }
 
+// A cancelled record is not compared with the index, so its offset may hold a new record too. Trusting it would lose that record.
+func TestRefetchTrustsTruncatedLogOnlyUpToLastComparedRecord(t *testing.T) {
+	var boot time.Duration
+	sc := newScope()
+	sc.clock = NewClock(func() time.Time { return time.Unix(1, 0).Add(boot) }, func() time.Duration { return boot }, time.Minute, JumpHold)
+	records := recordsDueAt2s(4)
+	store := newStore(sc, func(*pending.Lane) {})
+	store.KeepPayloadsUntil(0)
+	addAll(sc, store, records)
+	store.Pop(2000)
+	r := refetcher{scope: sc, from: new(recordingRecaller), limits: newPassLimits(0, new(atomic.Int64))}
+	r.plan(store, nil, boot)
+
+	const truncatedAt = 1
+	store.Cancel(truncatedAt)
+	for i := truncatedAt; i < len(records); i++ {
+		records[i].Timestamp++ // A new record, with another due time.
+	}
+	r.accept(store, Batch{Records: records[:3], Next: 3}, true)
+	require.Nil(t, r.apply(store), "the main reader gets time to report the truncation")
+
+	boot += drainTimeout
+	r.accept(store, Batch{From: 3, Records: records[3:], Next: 4}, true)
+	m := r.apply(store)
+	require.NotNil(t, m)
+	require.EqualValues(t, truncatedAt, m.trustedBelow)
+}
+
 func TestRefetchMergesNearbyOffsetsIntoOneRange(t *testing.T) {
 	var wanted []bucket.Wanted
 	for _, o := range []int64{10, 11, 12, 100, 150, 900_000, 900_003} {
