@@ -104,3 +104,30 @@ func TestDuePayloadsMakeWayForIndexUnlessKafkaHasDeletedThem(t *testing.T) {
 		})
 	}
 }
+
+// The loop yields memory before it calls Requeue, so the returned records are not in their lane yet.
+func TestReturnedPayloadsOfFailingTargetAreEvictedFirst(t *testing.T) {
+	const returned = 100
+	m := newModel(t, 1<<20)
+	for range returned {
+		m.add("a", 1000, 2000)
+	}
+	m.add("healthy", 60_000, 2000)
+	m.popAll(1000)
+	l := m.due.lanes.get(laneName{Target: "a"})
+	batch := slices.Clone(m.Next(l, returned, func(string) []delay.Part { return nil }))
+	l.Sent(len(batch), m.due.boot)
+	l.Sent(0, m.due.boot)
+	m.SetTime(m.now, m.due.boot+refusingAfter)
+	for _, e := range batch {
+		m.Finish(e, delay.Returned)
+	}
+
+	m.cfg.Budget.Ask(m.now)
+	m.YieldMemory()
+	require.Zero(t, m.index.Far(), "the healthy target keeps its payload")
+	require.Positive(t, l.evicted.keys.Len())
+	m.finish()
+	require.Len(t, m.order, returned+1)
+	require.IsIncreasing(t, m.order)
+}
