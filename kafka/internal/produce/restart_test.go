@@ -99,6 +99,19 @@ func TestUnackedBatchIsResentToRecreatedTopic(t *testing.T) {
 	require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
 }
 
+// The acknowledged record has offset 100. The skipped batch is in the log if an offset is free for it before the accepted one.
+func TestSkippedBatchIsResentOnlyIfLogHasNoRoomForIt(t *testing.T) {
+	for acceptedAt, resent := range map[int64]bool{101: true, 102: false, 103: false} {
+		l, next, acks := passingOver(t)
+		next(taken("t", acceptedAt))
+		require.Equal(t, resent, l.topics.byName["t"].parts[0].busy(), "accepted at offset %d", acceptedAt)
+		if resent {
+			next(taken("t", acceptedAt+1))
+		}
+		require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
+	}
+}
+
 func TestCloseMarksUnackedRecordsUncertain(t *testing.T) {
 	l, _, acks := passingOver(t)
 	l.abandon(testTime)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -215,22 +216,69 @@ func TestFailuresOfPipelinedBatchesAreReportedInSendOrder(t *testing.T) {
 	require.Zero(t, counter(t, p.loop.metrics.resequenced), "the numbers have a gap")
 }
 
-// A later batch whose response was lost may still be queued in the broker when the batch before it fails. It
-// must not be written afterwards.
+// A batch whose response was lost may still be queued in the broker when its partition fails. It must not be
+// written afterwards, or make the broker drop a new batch with the same sequence number.
 func TestGivingUpOnUnackedBatchRenewsProducerID(t *testing.T) {
-	p := &partitionState{topic: &topicState{name: "t", limit: 1 << 20}, id: identity{id: 1, generation: 1}, next: 7}
-	sq := &sequencer{loopEnv: &loopEnv{}, identity: p.id, identityRequested: true}
-	for _, doubt := range []bool{false, true} {
-		b := newBatch(p, testTime)
-		b.add(&delay.Outgoing{}, 10, 0)
-		b.ambiguous = doubt
-		p.window = append(p.window, b)
-		p.sequence(b, sq.identity)
+	const batches = 3
+	for inDoubt := range batches {
+		p := &partitionState{topic: &topicState{name: "t", limit: 1 << 20}, id: identity{id: 1, generation: 1}, next: 7}
+		sq := &sequencer{loopEnv: &loopEnv{}, identity: p.id, identityRequested: true}
+		for i := range batches {
+			b := newBatch(p, testTime)
+			b.add(&delay.Outgoing{}, 10, 0)
+			b.ambiguous = i == inDoubt
+			p.window = append(p.window, b)
+			p.sequence(b, sq.identity)
+		}
+		sq.rewindSequence(p)
+		require.Len(t, p.queue, batches)
+		require.Equal(t, identity{}, p.id, "batch %d is in doubt, so the partition waits for a new id", inDoubt)
+		require.Zero(t, p.next)
 	}
-	sq.rewindSequence(p)
-	require.Len(t, p.queue, 2)
-	require.Equal(t, identity{}, p.id, "it waits for a new one")
-	require.Zero(t, p.next)
+}
+
+// The broker rejects each possible subset of a batch's records.
+func TestSplitBatchWritesEveryOtherRecordOnceAndInOrder(t *testing.T) {
+	const n = 5
+	for subset := 1; subset < 1<<n; subset++ {
+		t.Run(fmt.Sprintf("%0*b", n, subset), func(t *testing.T) {
+			isBad := func(i int) bool { return subset>>i&1 == 1 }
+			rejection := refusedWith(sarama.ErrInvalidRecord)
+			block := rejection.resp.Blocks["t"][0]
+			var records []delay.Outgoing
+			var good []any
+			for i := range n {
+				records = append(records, outgoing("t", "k", i))
+				if isBad(i) {
+					block.RecordErrors = append(block.RecordErrors, sarama.ProduceResponseRecordError{BatchIndex: int32(i)})
+				} else {
+					good = append(good, records[i].Tag)
+				}
+			}
+			l, c, acks := stillLoop(t, "t")
+			l.accept("t", records, testTime.UnixMilli(), testTime)
+			l.flush(testTime)
+			l.brokers.handleResponse(<-c.requests, rejection, testTime)
+			l.flush(testTime)
+
+			var written []any
+			for len(c.requests) > 0 {
+				r := <-c.requests
+				accepted := taken("t", int64(len(written)))
+				require.EqualValues(t, len(written), r.parts[0].seq)
+				for _, rec := range r.parts[0].batch.records {
+					written = append(written, rec.Tag)
+				}
+				l.brokers.handleResponse(r, accepted, testTime)
+				l.flush(testTime)
+			}
+			require.Equal(t, good, written)
+			requireTagsInOrder(t, acks.all(), n, 1)
+			for i, a := range acks.all() {
+				require.Equal(t, isBad(i), a.Err != nil, "record %d", i)
+			}
+		})
+	}
 }
 
 func TestOnlyRejectedRecordsFailWhenPipelining(t *testing.T) {
