@@ -34,6 +34,8 @@ type Query struct {
 	MaxRead int64
 	// Count asks for Listing.Total. Counting all matches takes more memory than finding one page.
 	Count bool
+	// LastErrors asks for Record.LastError. Masking it doubles the cost of a long listing.
+	LastErrors bool
 }
 
 // TooLongError means that a query would read more offsets than its MaxRead allows. Nothing was read.
@@ -123,7 +125,7 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 		page = page[:limit]
 		l.Next = page[limit-1].rank().cursor()
 	}
-	l.Records, err = s.records(ctx, log, page)
+	l.Records, err = s.records(ctx, log, page, q.LastErrors)
 	return l, err
 }
 
@@ -159,7 +161,7 @@ func (t *total) add(w *matchSet) {
 
 // records fetches the matched records from Kafka and converts them to Records. It leaves out those
 // that Kafka has deleted since the scan.
-func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Record, error) {
+func (s *Service) records(ctx context.Context, log Log, matches []match, lastErrors bool) ([]Record, error) {
 	indexes := map[*Partition]map[int64]int{}
 	for i, m := range matches {
 		if indexes[m.p] == nil {
@@ -176,6 +178,9 @@ func (s *Service) records(ctx context.Context, log Log, matches []match) ([]Reco
 			return p.fetch(ctx, log, slices.Sorted(maps.Keys(index)), func(rec *delay.Record) bool {
 				i := index[rec.Offset]
 				all[i] = s.describe(ctx, matches[i], parser, rec)
+				if lastErrors {
+					s.addLastError(&all[i], rec)
+				}
 				return true
 			})
 		})

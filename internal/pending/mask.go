@@ -29,10 +29,13 @@ func (s *Service) cause(l *delay.Letter) string {
 	return join(": ", group, i.Class, i.Message)
 }
 
-// lastError returns the masked class and message of the failure that led to a retry.
-func (s *Service) lastError(rec *delay.Record) string {
+// addLastError gives a retry the masked class and message of the failure that led to it.
+func (s *Service) addLastError(r *Record, rec *delay.Record) {
+	if r.Attempt == 0 {
+		return
+	}
 	l := s.mask.Letter(rec)
-	return s.cause(&delay.Letter{Class: l.Class, Message: l.Message})
+	r.LastError = s.cause(&delay.Letter{Class: l.Class, Message: l.Message})
 }
 
 func (s *Service) maskedChange(e audit.Entry) audit.Entry {

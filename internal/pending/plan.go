@@ -193,7 +193,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		if c.Limit > 0 && plan.Matched > int64(c.Limit) {
 			plan.limitTo(first.matches[:c.Limit])
 		}
-		plan.Sample, err = s.records(ctx, log, first.matches[:min(plan.Matched, sampleSize)])
+		plan.Sample, err = s.records(ctx, log, first.matches[:min(plan.Matched, sampleSize)], true)
 		return err
 	})
 	if err != nil {

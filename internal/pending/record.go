@@ -89,7 +89,7 @@ type Record struct {
 	NameText string `json:"name_text,omitempty"`
 	// KeyJSON is the key decoded with its Schema Registry schema, with dead_letters.mask applied.
 	KeyJSON string `json:"key_json,omitempty"`
-	// LastError is the masked error of a retry's previous attempt, for the console.
+	// LastError is the masked error of a retry's previous attempt, for the console. See Query.LastErrors.
 	LastError string `json:"-"`
 }
 
@@ -148,9 +148,6 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 			r.Expires = safejson.Time(deadline)
 			r.Expired = !m.is(notPending|unknown) && deadline < max(m.due, wall.Now().UnixMilli())
 		}
-	}
-	if r.Attempt > 0 {
-		r.LastError = s.lastError(rec)
 	}
 	s.identify(&r, rec.Key, effect.Name)
 	var hidden bool

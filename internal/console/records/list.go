@@ -67,7 +67,7 @@ func (p *pages) list(r *web.Request) (web.Response, error) {
 }
 
 func (p *pages) search(r *web.Request, v *listView) {
-	q := pending.Query{Filter: v.Search.Filter, Limit: pageSize, Count: r.Viewer.CanChange, Cursor: r.Form.Get(cursorParameter)}
+	q := pending.Query{Filter: v.Search.Filter, Limit: pageSize, Count: r.Viewer.CanChange, Cursor: r.Form.Get(cursorParameter), LastErrors: true}
 	if v.Search.Empty() && q.Cursor == "" && !r.Form.Has(searchParameter) {
 		q.MaxRead = unaskedRead
 	}
