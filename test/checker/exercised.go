@@ -32,7 +32,7 @@ func (v *Verdict) checkExercised(o options) {
 	if o.expires() && v.Expired == 0 {
 		v.fault(&v.Unused, "no record exceeded max_lateness: set -skewed or -lagging")
 	}
-	if o.pendingCancels > 0 && v.CancelAnswers["cancelled"] == 0 {
+	if o.pendingCancels > 0 && v.CancelAnswers.Cancelled == 0 {
 		v.fault(&v.Unused, "pending cancel confirmed no cancel")
 	}
 	if o.replay && !(v.replayed.null && v.replayed.empty) {

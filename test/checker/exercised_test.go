@@ -13,7 +13,7 @@ func TestRunFailsUnlessItExercisedWhatItsFlagsAskFor(t *testing.T) {
 	all := variety{true, true, true, [...]bool{true, true, true, true, true}}
 	for name, omit := range map[string]func(*Verdict){
 		"expiry":                func(v *Verdict) { v.Expired = 0 },
-		"a confirmed cancel":    func(v *Verdict) { v.CancelAnswers = map[string]int{"not_confirmed": 1} },
+		"a confirmed cancel":    func(v *Verdict) { v.CancelAnswers = answerCounts{NotConfirmed: 1} },
 		"a null value":          func(v *Verdict) { v.arrived.null = false },
 		"an empty value":        func(v *Verdict) { v.arrived.empty = false },
 		"a large value":         func(v *Verdict) { v.arrived.large = false },
@@ -22,7 +22,7 @@ func TestRunFailsUnlessItExercisedWhatItsFlagsAskFor(t *testing.T) {
 		"a null replay":         func(v *Verdict) { v.replayed.null = false },
 		"an empty replay":       func(v *Verdict) { v.replayed.empty = false },
 	} {
-		v := Verdict{Expired: 1, CancelAnswers: map[string]int{"cancelled": 1}, written: all, arrived: all, replayed: all}
+		v := Verdict{Expired: 1, CancelAnswers: answerCounts{Cancelled: 1}, written: all, arrived: all, replayed: all}
 		v.checkExercised(o)
 		require.True(t, v.Kept(), v)
 		omit(&v)

@@ -109,10 +109,31 @@ func (l *sourceLog) addCancels(want map[int]sourceRecord, answers []cancelAnswer
 	return nil
 }
 
+// answerCounts counts the results of `pending cancel` by outcome.
+type answerCounts struct {
+	Cancelled    int `json:"cancelled"`
+	NotConfirmed int `json:"not_confirmed"`
+	AlreadySent  int `json:"already_sent"`
+	NotFound     int `json:"not_found"`
+}
+
+func (c *answerCounts) add(outcome string) {
+	switch outcome {
+	case "cancelled":
+		c.Cancelled++
+	case "not_confirmed":
+		c.NotConfirmed++
+	case "already_sent":
+		c.AlreadySent++
+	case "not_found":
+		c.NotFound++
+	}
+}
+
 // checkAnswers checks that what `pending cancel` reported for a record is true.
 func (v *Verdict) checkAnswers(n int, w sourceRecord, copies []arrived, r rules) {
 	for i, a := range w.answers {
-		v.CancelAnswers[a.Outcome]++
+		v.CancelAnswers.add(a.Outcome)
 		if why := a.whyFalse(w, w.answers[:i], copies, r); why != "" {
 			v.fault(&v.FalseAnswers, "pending cancel reported record %d as %s, but %s", n, a.Outcome, why)
 		}

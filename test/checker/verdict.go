@@ -84,8 +84,8 @@ type Verdict struct {
 	Replaced       int `json:"replaced_by_command"` // named records that a release or reschedule produced again as new records; not checked
 	Undone         int `json:"changes_undone"`      // deliveries that contradict what a release or reschedule reported
 
-	CancelAnswers map[string]int `json:"cancel_answers,omitempty"` // the results of `pending cancel`, by outcome
-	FalseAnswers  int            `json:"false_cancel_answers"`
+	CancelAnswers answerCounts `json:"cancel_answers,omitzero"`
+	FalseAnswers  int          `json:"false_cancel_answers"`
 
 	Expired  int `json:"expired"`               // dead letters of records that exceeded max_lateness
 	Stale    int `json:"expired_but_delivered"` // deliveries of records that certainly exceeded it
@@ -132,8 +132,8 @@ func (v Verdict) String() string {
 	if v.Rescheduled+v.NotRescheduled > 0 {
 		cancels += fmt.Sprintf("rescheduled=%d not_rescheduled=%d replaced=%d undone=%d ", v.Rescheduled, v.NotRescheduled, v.Replaced, v.Undone)
 	}
-	if len(v.CancelAnswers) > 0 {
-		cancels += fmt.Sprintf("cancel_answers=%v false_answers=%d ", v.CancelAnswers, v.FalseAnswers)
+	if v.CancelAnswers != (answerCounts{}) {
+		cancels += fmt.Sprintf("cancel_answers=%+v false_answers=%d ", v.CancelAnswers, v.FalseAnswers)
 	}
 	if v.Expired+v.Stale > 0 {
 		cancels += fmt.Sprintf("expired=%d stale=%d ", v.Expired, v.Stale)
@@ -164,7 +164,7 @@ func (v *Verdict) fault(n *int, format string, args ...any) {
 // judge compares the source records with their deliveries. Both are keyed by record number; deliveries are sorted by
 // append time.
 func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
-	v := Verdict{Records: len(want), CancelAnswers: map[string]int{}}
+	v := Verdict{Records: len(want)}
 	var late []int64
 	for n, w := range want {
 		copies, before := got[n], len(v.details)
