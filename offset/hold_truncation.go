@@ -1,7 +1,5 @@
 package offset
 
-import "slices"
-
 // After a truncation the whole log is read again. A held record that a truncated copy, replacement or cancel had ended must be held
 // again, and a delivered one must not. A commit lists both as complete, so only the tracker that ended them can tell them apart.
 
@@ -47,19 +45,4 @@ func (x *exact) staysComplete(offset int64) bool {
 		return false
 	}
 	return x.listsAsDone(offset) && !x.heldAgain.has(offset)
-}
-
-// IsReopened reports whether a record was completed, and is read again because of a truncation. Call it before WasReleased.
-func (t *Tracker) IsReopened(offset int64) bool {
-	if x := t.exact; x.readsAll() {
-		return x.reopened && x.listsAsDone(offset)
-	}
-	return slices.ContainsFunc(t.restored.unread, func(seg segment) bool { return seg.reopens(offset) })
-}
-
-// reopens reports whether Set.Reopened has made this segment, for completed records that include offset.
-func (s *segment) reopens(offset int64) bool {
-	byTime := s.horizon.Offset == maxOffset && slices.Equal(s.lanes, []laneHorizon{rereadMark})
-	inRange := s.from <= offset && offset < s.to
-	return byTime && inRange && !contains(s.pending, offset)
 }

@@ -107,32 +107,6 @@ func TestLogTruncationAfterOffsetsAcceptHoldsNoRecordAgain(t *testing.T) {
 	})
 }
 
-// A hold after a loss of progress covers records that are not due. A truncation makes their released copies pending again.
-func TestLogTruncationDoesNotHoldReleasedCopyThatIsNotDue(t *testing.T) {
-	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
-		var copies []delay.Record
-		for _, wait := range []time.Duration{0, time.Minute, 0} {
-			original := w.recordAt(w.add("", wait))
-			held := delay.HeldCopyOf(&original, w.group.topicID)
-			copies = append(copies, delay.Record{Topic: held.Topic, Key: held.Key, Value: held.Value, Headers: held.Headers, Timestamp: nowMilli()})
-		}
-		first := w.topic.logEnd()
-		w.topic.land(copies)
-		w.topic.cut(first)
-		w.start()
-		w.after(2 * time.Second)
-		require.True(t, w.decide(0))
-		w.after(2 * time.Second)
-		w.topic.truncate(w.land(w.copyOf(first + 1)))
-		w.after(5 * time.Second)
-		require.Nil(t, w.held())
-
-		w.crashAndRestart(2 * time.Second)
-		require.Nil(t, w.held())
-		w.finish(2 * time.Minute)
-	})
-}
-
 func TestCarriedHeldRecordsStayHeldAfterGroupOffsetIsLost(t *testing.T) {
 	withCarry(t, 20*time.Second, func(t *testing.T, w *verifier) {
 		w.startHeld(3)

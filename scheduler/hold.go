@@ -72,8 +72,6 @@ func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy boo
 	h := decide.Held(s, r)
 	if h.Begins != nil {
 		offsets.SetHold(h.Begins)
-	}
-	if h.Begins != nil && !h.Begins.Decided {
 		in.log.Error("the partition has copies of held records, and no commit has a decision about them: "+
 			"they are held until you run scheduler offsets accept", zap.Int64("from", r.Offset))
 	}

@@ -59,30 +59,23 @@ func (r Record) heldBy(s Situation) (at int64, deadLetter bool) {
 }
 
 func (r Record) holding(s Situation, heldBy int64, deadLetter bool) Holding {
+	h := Holding{HeldCopy: true}
 	switch {
 	case !r.heldAtAnyTime():
 		return Holding{Fate: s.Hold.Fate(r.Offset, heldBy)}
 	case !r.Copy.Own:
 		return Holding{Fate: s.Hold.FateOfCopy(r.Offset, heldBy)}
-	case s.Hold == nil:
-		return r.withoutHold(s, heldBy)
+	case s.Hold != nil:
+	case s.Offsets.WasReleased(r.Offset, heldBy, r.Request.FromRules || r.refusedByRules()): // It is read again after a truncation.
+		return Holding{Fate: offset.Released}
+	default:
+		h.Begins = &offset.Hold{From: r.Offset, Below: max(s.LogEnd, r.Offset+1)}
 	}
 	if deadLetter {
 		heldBy = r.Copy.Timestamp
 	}
-	return Holding{Fate: s.Hold.FateOfHeldCopy(heldBy), HeldCopy: true}
-}
-
-// withoutHold decides about a copy of a held record if the partition has no hold.
-func (r Record) withoutHold(s Situation, heldBy int64) Holding {
-	reopened := s.Offsets.IsReopened(r.Offset)
-	if s.Offsets.WasReleased(r.Offset, heldBy, r.Request.FromRules || r.refusedByRules()) { // It is read again after a truncation.
-		return Holding{Fate: offset.Released}
-	}
-	if reopened { // It was completed, which proves a decision. Commits need that decision again while the copy is pending.
-		return Holding{Fate: offset.Released, HeldCopy: true, Begins: &offset.Hold{From: r.Offset, Below: r.Offset + 1, Decided: true}}
-	}
-	return Holding{Fate: offset.Kept, HeldCopy: true, Begins: &offset.Hold{From: r.Offset, Below: max(s.LogEnd, r.Offset+1)}}
+	h.Fate = s.Hold.FateOfHeldCopy(heldBy)
+	return h
 }
 
 // heldAtAnyTime reports whether a hold covers the record whatever its due time.

@@ -22,7 +22,6 @@ var newNames = map[string]string{
 	"kafka.Admin.GroupType": "only package kafka can send ListGroups, which alone shows share groups and streams groups",
 
 	"offset.Set.ConflictsWith":            "internal/evidence needs proof, which only the set's unexported lists give",
-	"offset.Tracker.IsReopened":           "internal/decide needs proof that a held copy was completed before a truncation",
 	"internal/evidence.Facts.Epoch":       "a start must rule out a truncation before it compares two groups' offsets",
 	"internal/evidence.OtherCommit.Epoch": "the same, for the other group's commit",
 }
