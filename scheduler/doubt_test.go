@@ -9,14 +9,19 @@ import (
 	"delay-scheduler/delay"
 )
 
+// addAndCopy appends n records, and returns a copy of each that is not yet in the log.
+func (l *verifier) addAndCopy(n int, wait time.Duration) (copies []delay.Record) {
+	for range n {
+		copies = append(copies, l.copyOf(l.add("", wait)))
+	}
+	return copies
+}
+
 func TestCopiesInDoubtCostNothingUntilTheyAreDue(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.carrying(time.Hour)
 		w := newVerifier(h)
-		copies := make([]delay.Record, 100)
-		for i := range copies {
-			copies[i] = w.copyOf(w.add("", time.Minute))
-		}
+		copies := w.addAndCopy(100, time.Minute)
 		other := w.add("", 800*time.Millisecond)
 		w.topic.land(copies)
 		w.topic.cut(other)
@@ -58,10 +63,7 @@ func TestConfirmedCopiesAreSentWhileMoreInDoubtAreRead(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.carrying(time.Hour)
 		w := newVerifier(h)
-		copies := make([]delay.Record, 100)
-		for i := range copies {
-			copies[i] = w.copyOf(w.add("", time.Millisecond))
-		}
+		copies := w.addAndCopy(100, time.Millisecond)
 		end := w.topic.logEnd()
 		w.topic.land(copies)
 		w.topic.cut(end)
