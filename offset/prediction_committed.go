@@ -33,7 +33,7 @@ func (enc *predictionEncoder) asCommitted() *Set {
 		return nil
 	}
 	last, _, err := parse(enc.committed.metadata)
-	if err != nil {
+	if err != nil || slices.ContainsFunc(last.segments, underOtherRules) {
 		return nil
 	}
 	s := enc.header()

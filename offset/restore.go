@@ -221,14 +221,23 @@ func (r *restoredSets) keepHeldPending() {
 }
 
 // reusable returns the restored offset ranges that a new commit can repeat unchanged: those that end above low, the watermark.
-// It returns nil if any of them was written under other settings for due times or for refusing records.
+// It returns nil while other settings for due times or for refusing records may matter to any of them.
 func (r *restoredSets) reusable(low int64) []segment {
 	r.original = slices.DeleteFunc(r.original, func(seg segment) bool { return seg.to <= low })
-	if slices.ContainsFunc(r.original, func(seg segment) bool { return seg.stale || seg.lenient }) {
+	noRecordAffected := !r.active() && !r.unsure
+	if noRecordAffected {
+		for i := range r.original {
+			r.original[i].stale = false
+			r.original[i].lenient = false
+		}
+	}
+	if slices.ContainsFunc(r.original, underOtherRules) {
 		return nil
 	}
 	return r.original
 }
+
+func underOtherRules(seg segment) bool { return seg.stale || seg.lenient }
 
 func (r *restoredSets) bytes() (sum int64) {
 	for i := range r.unread {
