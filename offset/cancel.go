@@ -92,7 +92,8 @@ func (t *Tracker) Cancel(offset int64) bool {
 		return false
 	}
 	t.cancels.any = true
-	if t.holds.held.remove(offset) {
+	wasKept := t.holds.held.remove(offset)
+	if wasKept || t.holds.mayBeCopy(offset) {
 		t.holds.ended.offsets.insert(offset)
 	}
 	t.exact.unmarkExpired(offset)

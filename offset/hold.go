@@ -108,6 +108,8 @@ type holds struct {
 	held    offsetSet // the offsets of the records that wait for an operator; see Tracker.Keep
 	ended   endedHeld
 	copyEnd int64 // the offset after the last record that is a copy of a held record
+	// foreignEnd is the offset after the last copy from another log.
+	foreignEnd int64
 	// refusals has the ascending offsets of the held records that are to be dead-lettered. Some may no longer be pending.
 	refusals        []int64
 	assumedRefusals map[int64]struct{} // the offsets in refusals that an open transaction completes; nil except in EncodeWhole
@@ -128,6 +130,7 @@ func (t *Tracker) WidenHold(h Hold) {
 	t.restored.keepHeldPending()
 	if t.exact != nil {
 		t.exact.predictable = false
+		t.exact.heldAgain = nil // It knows only the records that the narrower hold covers.
 	}
 }
 
@@ -165,6 +168,11 @@ func (t *Tracker) WasSentUnheld(offset, due int64, lane uint64, fromRules bool) 
 // MarkHeldCopy notes that the record at offset is a copy of a held record. The Hold then lasts until the watermark has passed
 // the copy. Call it before passing the copy to Keep or Read.
 func (t *Tracker) MarkHeldCopy(offset int64) { t.holds.copyEnd = max(t.holds.copyEnd, offset+1) }
+
+// MarkForeignCopy notes that the record at offset is a copy from another log. Call it before passing the copy to Keep or Read.
+func (t *Tracker) MarkForeignCopy(offset int64) {
+	t.holds.foreignEnd = max(t.holds.foreignEnd, offset+1)
+}
 
 // Keep is called instead of Read for a record that must wait for an operator's decision (see Hold). The record stays pending in
 // commits, whatever its due time. A completed record that is read again after a truncation stays complete, unless the truncation
@@ -208,7 +216,6 @@ func (h *holds) inForce(w *window, judged int64) *Hold {
 	passed := h.current.over(w.low) && w.low >= h.copyEnd
 	if passed && h.allRead(w.next, judged) {
 		h.current = nil
-		h.ended.offsets = offsetSet{}
 	}
 	return h.current
 }

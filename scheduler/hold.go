@@ -100,6 +100,7 @@ func (in *intake) keepOrDrop(offsets *offset.Tracker, at int64, fate offset.Fate
 func (in *intake) holdForeign(store *pending.Store, at int64, cp decide.Copy) {
 	offsets := store.Offsets()
 	offsets.MarkEffect(at)
+	offsets.MarkForeignCopy(at)
 	name := make([]byte, delay.MaxName) // Pad the internal name built below, so that it is longer than any producer's delay-name.
 	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
 	before := offsets.Hold()

@@ -22,6 +22,7 @@ var newNames = map[string]string{
 	"kafka.Admin.GroupType": "only package kafka can send ListGroups, which alone shows share groups and streams groups",
 
 	"offset.Set.ConflictsWith":            "internal/evidence needs proof, which only the set's unexported lists give",
+	"offset.Tracker.MarkForeignCopy":      "after a truncation the tracker must know whether such a copy was delivered or only replaced",
 	"internal/evidence.Facts.Epoch":       "a start must rule out a truncation before it compares two groups' offsets",
 	"internal/evidence.OtherCommit.Epoch": "the same, for the other group's commit",
 }
