@@ -154,3 +154,40 @@ func TestTruncationAfterDecisionHoldsNoDeliveredMirroredCopy(t *testing.T) {
 		require.Len(t, w.sentTo("b"), 1)
 	})
 }
+
+// A predicted commit cannot keep a copy complete under a hold, so the operator must see every copy that a decision would send.
+func TestHoldAfterTruncationCountsEveryRecordThatItsDecisionSends(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		pending := w.copyOf(w.topic.add("b", 30*time.Minute))
+		first := w.startWith([]delay.Record{pending, w.heldCopy("", 0), w.heldCopy("", time.Minute)})
+		require.True(t, w.decide(0))
+		w.after(2 * time.Second)
+		end := w.topic.logEnd()
+		w.land(w.copyOf(first), w.copyOf(first+2))
+		w.topic.truncate(end)
+		w.after(5 * time.Second)
+		require.NotNil(t, w.held())
+		sent, held := len(w.sentTo("a")), w.held().Records
+
+		require.True(t, w.decide(0))
+		w.after(2 * time.Minute)
+		require.EqualValues(t, held, len(w.sentTo("a"))-sent)
+	})
+}
+
+func TestCopiesThatSurviveTruncationNeedNoHold(t *testing.T) {
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		pending := w.copyOf(w.topic.add("b", 30*time.Minute))
+		first := w.startWith([]delay.Record{pending, w.heldCopy("", 0), w.heldCopy("", time.Minute)})
+		require.True(t, w.decide(0))
+		w.after(2 * time.Second)
+		w.land(w.copyOf(first), w.copyOf(first+2))
+		other := w.topic.add("c", 30*time.Minute)
+		w.topic.change(func() { w.topic.fetchSize, w.topic.fetchTime = 1, 50*time.Millisecond })
+		w.topic.truncate(w.land(w.copyOf(other)))
+		w.after(2 * time.Minute)
+
+		require.Nil(t, w.held())
+		require.Len(t, w.sentTo("a"), 2)
+	})
+}

@@ -72,6 +72,7 @@ func (in *intake) applyHold(offsets *offset.Tracker, r decide.Record, isCopy boo
 	h := decide.Held(s, r)
 	if h.Begins != nil {
 		offsets.SetHold(h.Begins)
+		in.uncounted = !offsets.IsExact() && offsets.Restoring() && offsets.Low() < r.Offset
 		in.log.Error("the partition has copies of held records, and no commit has a decision about them: "+
 			"they are held until you run scheduler offsets accept", zap.Int64("from", r.Offset))
 	}
@@ -122,6 +123,18 @@ func (in *intake) mayBeExact(offsets *offset.Tracker) bool {
 	}
 	use, known := in.exact()
 	return use || !known
+}
+
+// recountHold reads the partition again if a hold that is still needed began after held copies were passed as complete. Under a
+// predicted commit the decision applies to those too, so the operator must see them.
+func (in *intake) recountHold(offsets *offset.Tracker) {
+	if !in.uncounted || !offsets.HoldRead() {
+		return
+	}
+	in.uncounted = false
+	if offsets.Kept() > 0 {
+		in.start.stage = rereading
+	}
 }
 
 // liftEmptyHold stops waiting for an operator's decision if all held offsets were read and none of their records was overdue.

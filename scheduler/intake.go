@@ -33,6 +33,7 @@ type intake struct {
 
 	start       start
 	heldBecause string // why this owner began the hold; empty if it has not
+	uncounted   bool   // the hold may cover copies that were read before it began; see recountHold
 	seen        seen
 	lifecycle   bool // a record had a name, cancel, expiry or control header, which old releases ignore
 
@@ -149,6 +150,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 	}
 	in.producers.endBatch(b, now)
 	in.producers.flushWellFormed(boot)
+	in.recountHold(offsets)
 	in.liftEmptyHold(offsets)
 	in.retries.flush(b.Records)
 	in.metrics.recentRetries.take(&in.retried, boot)
