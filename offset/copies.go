@@ -81,7 +81,7 @@ func (t *Tracker) ObserveLog(start, end int64) {
 		t.copies.deleted.addUnread(&t.state, start)
 	}
 	t.copies.observeLog(start, end)
-	t.holds.ended.observeLog(start, end)
+	t.holds.ended.observeLog(start, max(end, t.position())) // A truncated log ends below what an earlier owner has read.
 }
 
 // Verdict tells whether to accept the record at offset, which is a copy of the record at original. Call AcceptCopy or

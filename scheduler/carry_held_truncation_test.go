@@ -39,7 +39,11 @@ func (l *verifier) startWithHeldCopies(delays ...time.Duration) int64 {
 
 // heldCopy appends a record, and returns the copy that carry would make of it during a hold.
 func (l *verifier) heldCopy(name string, wait time.Duration) delay.Record {
-	original := l.recordAt(l.add(name, wait))
+	return l.heldCopyOf(l.add(name, wait))
+}
+
+func (l *verifier) heldCopyOf(at int64) delay.Record {
+	original := l.recordAt(at)
 	held := delay.HeldCopyOf(&original, l.group.topicID)
 	return delay.Record{Topic: held.Topic, Key: held.Key, Value: held.Value, Headers: held.Headers, Timestamp: nowMilli()}
 }
@@ -105,6 +109,26 @@ func TestTruncationHoldsOverdueMirroredCopyWhoseReplacementItRemoves(t *testing.
 		require.True(t, w.decide(0))
 		w.after(time.Minute)
 		require.Len(t, w.sentTo("b"), 1)
+	})
+}
+
+func TestOwnerThatStartsAfterTruncationHoldsCopyWhoseCancelItRemoved(t *testing.T) {
+	withExactCarry(t, func(t *testing.T, w *verifier) {
+		w.start()
+		original := w.recordAt(w.add("n", 5*time.Minute))
+		w.topic.cancel("n")
+		at := w.land(copied(&original, offset.TopicID{9}))
+		end := w.land(w.heldCopyOf(at))
+		w.topic.cancel("n")
+		w.topic.add("c", 0)
+		w.after(5 * time.Second)
+		require.Nil(t, w.held())
+
+		w.crash()
+		w.topic.truncate(end)
+		w.start()
+		w.after(5 * time.Second)
+		require.NotNil(t, w.held())
 	})
 }
 
