@@ -77,9 +77,10 @@ type writeModel struct {
 	unsaved  bool  // commits of this process have failed
 	decideAt int64 // when an operator begins to release held records
 
-	truncatedAt  int64
-	losesCommits bool
-	counted      map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
+	truncatedAt        int64
+	unheldTruncationAt int64 // the last truncation while nothing was held
+	losesCommits       bool
+	counted            map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
 }
 
 func (m *writeModel) millis(below int) time.Duration {
@@ -318,6 +319,9 @@ func (m *writeModel) cutOffCopies() {
 	if end == m.topic.logEnd() {
 		return
 	}
+	if m.status().Held == nil {
+		m.unheldTruncationAt = nowMilli()
+	}
 	m.topic.truncate(end)
 	m.truncatedAt = nowMilli()
 	if m.toggles {
@@ -410,7 +414,7 @@ func (m *writeModel) pass(d time.Duration) {
 		require.False(m.t, m.degraded(DegradedResent))
 	}
 	if h := m.status().Held; h != nil && nowMilli() >= m.decideAt {
-		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due})
+		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due, Since: m.since(h)})
 	}
 	if m.degraded(DegradedRulesChanged) {
 		require.False(m.t, m.exact, "the rules matter in spite of the progress topic")
@@ -424,6 +428,17 @@ func (m *writeModel) pass(d time.Duration) {
 	if at, _, _ := m.group.committed(); m.source.Carry && !m.byAge && at > m.topic.logStart() && m.r.IntN(4) == 0 {
 		m.topic.cut(at)
 	}
+}
+
+// since returns the operator's --since. It is 0, except for the hold that a truncation begins without the progress topic. That one
+// covers delivered copies too, and the truncation's time tells them from the pending ones.
+func (m *writeModel) since(h *Held) int64 {
+	onlyCopies := h.Due == 0
+	causedByTruncation := m.unheldTruncationAt > m.decideAt
+	if m.exact || !onlyCopies || !causedByTruncation {
+		return 0
+	}
+	return m.unheldTruncationAt + 1
 }
 
 func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel {
