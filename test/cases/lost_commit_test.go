@@ -152,7 +152,11 @@ func TestReturnToEarlierGroupHoldsWhatTheOtherSent(t *testing.T) {
 		p.stop()
 
 		d.group = d.name
-		require.Contains(t, d.says("check", "-o", "json"), "has continued since")
+		// The other group still holds the first ten records, so a copy of its progress would be refused.
+		findings := d.says("check", "-o", "json")
+		require.Contains(t, findings, "have each sent records that the other has not")
+		require.NotContains(t, findings, "offsets copy --from-group")
+		require.Contains(t, d.says("offsets", "copy", "--from-group", d.name+"-b", "--yes"), "cannot be copied")
 		d.run(50)
 		d.awaitStatus("has continued since")
 		d.exactly("a", 60, waitTimeout, time.Second)
