@@ -74,6 +74,9 @@ func (r *run) restartBrokers(ctx context.Context) error {
 		}
 		node := int(r.nextDown.Load())
 		r.nextDown.Store(int32(node+1+rnd.IntN(brokers-1)) % brokers) // Pick another broker: the last one restarted leads no partition yet.
+		if err := r.noteLedBy(ctx, node); err != nil {
+			return fmt.Errorf("list the partitions that broker %d leads: %w", node, err)
+		}
 		down := time.Now()
 		if i%2 == 0 {
 			r.faults.note(&r.faults.BrokerKills, "SIGKILL broker %d", node)
@@ -86,26 +89,38 @@ func (r *run) restartBrokers(ctx context.Context) error {
 		}
 		// Restart the broker only once it leads no partition. If it came back as a leader of __transaction_state, it would act on
 		// unreplicated records, and Kafka 4.4.0 would commit a transaction in some partitions and abort it in others.
-		if err := r.awaitPartitions(ctx, func(p partition) bool { return p.Leader != int32(node) }); err != nil {
+		if err := r.awaitPartitions(ctx, func(_ string, p partition) bool { return p.Leader != int32(node) }); err != nil {
 			return fmt.Errorf("wait until broker %d leads nothing: %w", node, err)
 		}
 		if err := r.server.Restart(node); err != nil {
 			return err
 		}
 		r.faults.note(nil, "broker %d serves", node)
-		if err := r.awaitPartitions(ctx, func(p partition) bool { return len(p.ISR) == len(p.Replicas) }); err != nil {
+		if err := r.awaitPartitions(ctx, func(_ string, p partition) bool { return len(p.ISR) == len(p.Replicas) }); err != nil {
 			return fmt.Errorf("wait until broker %d is in sync: %w", node, err)
 		}
+		r.ledByDown.Clear()
 		r.faults.note(nil, "broker %d is in sync", node)
 		r.faults.outage(down)
 	}
 	return nil
 }
 
+// noteLedBy stops -trim in the partitions that a broker leads. Their next leader would delete the start of its epoch, so the broker
+// would keep records that it never replicated. Kafka 4.4.0 then marks its replica as failed, and never brings it in sync.
+func (r *run) noteLedBy(ctx context.Context, node int) error {
+	return r.awaitPartitions(ctx, func(topic string, p partition) bool {
+		if p.Leader == int32(node) {
+			r.ledByDown.Store(topicPartition{topic, p.Partition}, true)
+		}
+		return true
+	})
+}
+
 type partition = kmsg.MetadataResponseTopicPartition
 
 // awaitPartitions waits until every partition meets a condition. Its error names one that does not.
-func (r *run) awaitPartitions(ctx context.Context, condition func(partition) bool) (err error) {
+func (r *run) awaitPartitions(ctx context.Context, condition func(topic string, p partition) bool) (err error) {
 	await(ctx, 5*time.Minute, func() bool {
 		var resp *kmsg.MetadataResponse
 		if resp, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client); err != nil {
@@ -113,7 +128,7 @@ func (r *run) awaitPartitions(ctx context.Context, condition func(partition) boo
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if !condition(p) {
+				if !condition(*t.Topic, p) {
 					err = fmt.Errorf("%s/%d has the leader %d, the replicas %v and the ISR %v", *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 					return false
 				}

@@ -49,6 +49,8 @@ type run struct {
 	injected atomic.Bool
 	// nextDown is the broker that is restarted next.
 	nextDown atomic.Int32
+	// ledByDown has the partitions that a restarted broker led, until it is in sync again.
+	ledByDown sync.Map
 	// detached tells the checker to stop producing. With the flag -attach, it is set when the parent process closes standard input.
 	detached atomic.Bool
 }

@@ -123,6 +123,9 @@ func (r *run) deletable() kadm.Offsets {
 	defer r.log.mu.Unlock()
 	var offsets kadm.Offsets
 	for p, offset := range commits {
+		if _, leaderRestarts := r.ledByDown.Load(p); leaderRestarts {
+			continue
+		}
 		if read := r.log.appends[p]; len(read) > 0 {
 			offsets.AddOffset(p.topic, p.partition, min(offset, read[len(read)-1].offset+1), -1)
 		}
