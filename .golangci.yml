@@ -168,6 +168,7 @@ linters:
             - delay-scheduler/scheduler$
             - delay-scheduler/deadletter/internal
             - delay-scheduler/internal/cluster/logread$
+            - delay-scheduler/internal/contentfilter$
             - delay-scheduler/internal/schemaregistry$
         deadletter-internal:
           list-mode: strict

@@ -4,6 +4,7 @@ package display
 
 import (
 	"encoding/hex"
+	"math"
 	"strconv"
 	"strings"
 	"unicode"
@@ -52,6 +53,15 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 		headers = append(headers, f)
 	}
 	return format(m, rec.Key, maxValue, m.WithholdsKey(rec.Key)), format(m, rec.Value, maxValue, m.WithholdsValue(rec.Value)), headers
+}
+
+// MasksHeader reports whether the mask changes the value of rec.Headers[n], also where Record would truncate it.
+func MasksHeader(m *mask.Mask, rec *delay.Record, n int) bool {
+	if m == nil {
+		return false
+	}
+	h := rec.Headers[n]
+	return header(m, h, math.MaxInt).Masked || string(m.Errors(rec).Headers[n].Value) != string(h.Value)
 }
 
 // Decoded formats a key or value that was decoded to JSON with its schema. size is its size in bytes before decoding. If

@@ -1,0 +1,118 @@
+// Package contentfilter selects records by a field of their value, a header or a text, for dead letters and pending
+// records alike. It sees only what an operator may be shown. A Matcher is immutable and safe for concurrent use.
+package contentfilter
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// MaxCandidates is the most records that one request of the API or the console may read for a filter.
+const MaxCandidates = 100_000
+
+// Filter holds the filters by content as the user wrote them. Different paths and names are combined with AND, and the
+// values of one with OR.
+type Filter struct {
+	Fields  []string // PATH=VALUE
+	Headers []string // NAME=VALUE
+	Payload string   // a part of the value
+}
+
+// IsEmpty reports whether the filter selects every record.
+func (f Filter) IsEmpty() bool { return len(f.Fields) == 0 && len(f.Headers) == 0 && f.Payload == "" }
+
+// Validate returns an error that lists every invalid field and header. It quotes no VALUE.
+func (f Filter) Validate() error {
+	_, _, err := f.parse()
+	return err
+}
+
+// condition requires one of several values in a field or header.
+type condition struct {
+	name   string   // as it was written
+	path   []string // a header's has one element
+	values map[string]bool
+}
+
+func (f Filter) parse() (fields, headers []condition, err error) {
+	fields, fieldErr := parseAll("field", f.Fields, parseField)
+	headers, headerErr := parseAll("header", f.Headers, parseHeader)
+	return fields, headers, errors.Join(fieldErr, headerErr)
+}
+
+func parseAll(kind string, texts []string, parse func(string) (term, error)) ([]condition, error) {
+	var all []condition
+	var errs []error
+	for _, text := range texts {
+		t, err := parse(text)
+		if err == nil {
+			err = t.check()
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s %.60q %w", kind, t.name, err))
+			continue
+		}
+		n := slices.IndexFunc(all, func(c condition) bool { return slices.Equal(c.path, t.path) })
+		if n < 0 {
+			n = len(all)
+			all = append(all, condition{name: t.name, path: t.path, values: map[string]bool{}})
+		}
+		all[n].values[t.value] = true
+	}
+	return all, errors.Join(errs...)
+}
+
+// term is one PATH=VALUE or NAME=VALUE.
+type term struct {
+	name  string
+	path  []string
+	value string
+}
+
+func (t term) check() error {
+	switch {
+	case slices.Contains(t.path, ""):
+		return errors.New("has an empty name")
+	case t.value == "":
+		return errors.New("has an empty value: give the value to look for after the =")
+	// JSON turns every invalid byte into U+FFFD, so that character would stand for many values.
+	case strings.ContainsRune(t.name, utf8.RuneError), strings.ContainsRune(t.value, utf8.RuneError):
+		return errors.New("is not valid UTF-8, or has the replacement character U+FFFD: only text can be matched")
+	}
+	return nil
+}
+
+func parseHeader(text string) (term, error) {
+	name, value, ok := strings.Cut(text, "=")
+	if !ok {
+		return term{name: text}, errors.New("must be NAME=VALUE, such as tenant=acme")
+	}
+	return term{name: name, path: []string{name}, value: value}, nil
+}
+
+// parseField splits the path at its dots. In a path, a backslash makes the next dot, = or backslash part of a name.
+func parseField(text string) (term, error) {
+	var path []string
+	var name []byte
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '=':
+			return term{name: text[:i], path: append(path, string(name)), value: text[i+1:]}, nil
+		case '.':
+			path = append(path, string(name))
+			name = nil
+		case '\\':
+			i++
+			if i == len(text) || !strings.Contains(`.=\`, text[i:i+1]) {
+				return term{name: text[:i]}, errors.New(`has a backslash that is not part of \., \= or \\`)
+			}
+			name = append(name, text[i])
+		default:
+			name = append(name, text[i])
+		}
+	}
+	return term{name: text}, errors.New("must be PATH=VALUE, such as customer.id=c9")
+}
