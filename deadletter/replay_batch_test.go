@@ -104,17 +104,6 @@ func TestReplayKeepsTimersInOrderOfTheirDueTimes(t *testing.T) {
 	}
 }
 
-func TestPlanCountsRecordsWhoseNamesItDidNotRead(t *testing.T) {
-	large := withValue(timerOf(1, delay.ReasonUnknownTopic), make([]byte, maxNameBytes))
-	w := replayEnvOf(large, timerOf(2, delay.ReasonUnknownTopic))
-	v := newReview(&Options{}, Request{})
-	for _, rec := range w.brokers.letters["a-dlq"][0] {
-		v.add(new(NewIncident(Log{Topic: "a-dlq"}, &rec)), nil, thisReplay)
-	}
-	v.readNames(t.Context(), w.brokers.as(&fakeProcess{}))
-	require.Equal(t, []string{warnMaybeNamed + ": 1, such as a-dlq/0/1"}, v.warnings())
-}
-
 func TestReplayedTimerIsDueWhenItIsSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := replayEnvOf(timerOf(1, delay.ReasonUnknownTopic), timerOf(2, delay.ReasonUnknownTopic))

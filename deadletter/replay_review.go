@@ -14,7 +14,7 @@ import (
 const maxReviewed = 100_000
 
 // review predicts a replay's transactions from its incidents, to warn of records that will be out of order, repeated,
-// delayed again, early or without their names. It is not safe for concurrent use.
+// delayed again, early, past their deadline or without their names. It is not safe for concurrent use.
 type review struct {
 	opts    *Options
 	req     Request
@@ -22,6 +22,8 @@ type review struct {
 	logIDs  map[Log]int32
 	letters []reviewed
 	partial bool // there are more than maxReviewed
+	// unlisted is how many dead letters of this replay are not in letters.
+	unlisted int
 	// findings has the number of dead letters that each warning applies to, and one of them.
 	findings map[string]finding
 }
@@ -62,6 +64,8 @@ type reviewed struct {
 	naming             naming
 	rateLimited        bool
 	merged             bool
+	unread             bool // only its incident is known
+	expired            bool // it will arrive after its deadline
 }
 
 func newReview(o *Options, r Request) *review {
@@ -104,10 +108,12 @@ func (v *review) describe(l *reviewed, i *Incident, rec *delay.Record, to string
 	default:
 		l.timing = atOnce
 	}
-	switch {
-	case rec != nil:
-		l.naming = namingIn(rec)
-	case i.Reason.IsRefusal():
+	if rec != nil {
+		v.inspect(l, rec)
+		return
+	}
+	l.unread = true
+	if i.Reason.IsRefusal() {
 		l.naming = maybeNamed
 	}
 }
@@ -149,6 +155,8 @@ const (
 	warnReordered  = "Keys whose records are reordered, to restore their original order"
 	warnNamed      = "Records that lose their names, so that they can no longer be cancelled or replaced by name, and cancels since they were dead-lettered do not apply"
 	warnMaybeNamed = "Records that were not read for this plan, and lose their names if they have any"
+	warnExpired    = "Records that are past their deadline, and are sent all the same"
+	warnUnread     = "Records that were not read for this plan, and may be past their deadline"
 	warnMerged     = "Repeats of an original position that are merged if their value and headers are equal, and otherwise sent too"
 	warnSplit      = "Repeats of an original position that may be sent twice, because they are in different transactions"
 	warnDiffering  = "Repeats of an original position that are sent too, because their destination, group, key or replay count differs"
@@ -171,7 +179,7 @@ func (v *review) warnings() (all []string) {
 		all = append(all, fmt.Sprintf("%s: %d, such as %s", text, f.count, f.example))
 	}
 	if v.partial {
-		all = append(all, fmt.Sprintf("Only %d dead letters were checked: the others may be out of order, be repeats or wait again. "+
+		all = append(all, fmt.Sprintf("Only %d dead letters were checked: the others may be out of order, be repeats, wait again or be past their deadline. "+
 			"A narrower filter checks them all", maxReviewed))
 	}
 	return all
@@ -219,12 +227,29 @@ func (v *review) checkEach() {
 	namings := map[naming]string{named: warnNamed, maybeNamed: warnMaybeNamed}
 	for n := range v.letters {
 		l := &v.letters[n]
-		for _, warning := range [...]string{timings[l.timing], namings[l.naming]} {
-			if l.turn == thisReplay && warning != "" {
+		if l.turn != thisReplay {
+			continue
+		}
+		for _, warning := range [...]string{timings[l.timing], namings[l.naming], l.deadlineWarning()} {
+			if warning != "" {
 				v.note(warning, l)
 			}
 		}
 	}
+	if unread, ok := v.findings[warnUnread]; ok {
+		unread.count += v.unlisted
+		v.findings[warnUnread] = unread
+	}
+}
+
+func (l *reviewed) deadlineWarning() string {
+	switch {
+	case l.unread:
+		return warnUnread
+	case l.expired:
+		return warnExpired
+	}
+	return ""
 }
 
 // arrangeTransactions notes what the sender will merge and reorder. Of a record's content, it knows only the replay count.

@@ -127,7 +127,7 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 	if err != nil {
 		return fmt.Errorf("plan a replay: %w", err)
 	}
-	v.readNames(ctx, d.cluster)
+	v.readSample(ctx, d.cluster, p.Total)
 	p.Warnings = append(p.Warnings, v.warnings()...)
 	return nil
 }

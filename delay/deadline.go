@@ -2,6 +2,7 @@ package delay
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"hash/crc32"
@@ -94,6 +95,22 @@ func DeadlineOf(rec *Record) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	return time.UnixMilli(d.at), true
+}
+
+// DeadlineOfLetter returns the time after which a dead letter's record was not to be delivered: the delay-expires-at that its
+// producer set. It returns false if there is none, or if rec's deadline headers were copied from another record.
+func DeadlineOfLetter(rec *Record) (time.Time, bool) {
+	var h history
+	h.read(rec.Headers)
+	at := retryDeadline(rec, &h.History, cmp.Or(h.route(rec).Target, h.originPosition().Topic))
+	if text := Find(rec.Headers, HeaderDLQExpiresAt); text != nil {
+		expires, kind, ref := readTime(HeaderDelayExpiresAt, text)
+		valid := ref == nil && kind == whole
+		if valid && (at == 0 || expires < at) {
+			at = expires
+		}
+	}
+	return time.UnixMilli(at), at > 0
 }
 
 // retryDeadline returns the delay-deadline header that a failed record got when it was last delivered, in

@@ -12,7 +12,9 @@ import (
 
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
-var newNames = map[string]string{}
+var newNames = map[string]string{
+	"delay.DeadlineOfLetter": "a replay's plan, in package deadletter, must read a deadline by the rules for retries, which need delay's internal dialects",
+}
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {
 	release := needReleases(t, lastRelease)[0]
