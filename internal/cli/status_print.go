@@ -99,7 +99,7 @@ func (p *statusPage) figures(d *verdict.Document) {
 		}
 		field("due", formatDue(d.Due))
 		a := d.LastMinute
-		field("last minute", fmt.Sprintf("%s forwarded (%s/s), %s dead-lettered", human.Count(a.Forwarded), human.Rate(a.ForwardedPerSecond), human.Count(a.DeadLettered)))
+		field("last minute", fmt.Sprintf("%s forwarded (%s/s), %s dead-lettered by the scheduler itself", human.Count(a.Forwarded), human.Rate(a.ForwardedPerSecond), human.Count(a.DeadLettered)))
 		if a.P99 != nil {
 			field("lateness", "median "+formatLateness(a.P50)+", p99 "+formatLateness(a.P99))
 		}

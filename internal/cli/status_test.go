@@ -55,6 +55,13 @@ func TestStatusTextListsProblemsAndEscapesControlCharacters(t *testing.T) {
 	require.NotContains(t, format(failingGroup("x\nOK: forged")), "\nOK")
 }
 
+func TestStatusSaysThatItsCountOfDeadLettersLacksThoseOfConsumers(t *testing.T) {
+	d, err := verdict.Describe(healthyGroup(), "", verdict.Observer{})
+	require.NoError(t, err)
+	d.OpenDeadLetters = new(int64(5000))
+	require.Regexp(t, `(?s)^OK: .*0 dead-lettered by the scheduler itself\n.*dead letters +5,000 open`, formatStatus(d, 100))
+}
+
 func TestStatusPrintsCountsByTimeUntilDue(t *testing.T) {
 	v := healthyGroup()
 	v.Now = time.Date(2026, 3, 4, 10, 20, 30, 0, time.UTC)
