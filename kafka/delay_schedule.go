@@ -21,7 +21,8 @@ type Schedule struct {
 	Every time.Duration
 	// Zone is an IANA name. Default: UTC.
 	Zone string
-	// Start and End limit the runs, and are both inclusive.
+	// Start and End limit the runs, and are both inclusive. A run is sure to be sent only if the schedule is written 2 s
+	// before it, so a Start of now skips the first run. Choose a later Start, or send that run yourself.
 	Start, End time.Time
 	// Missed says which runs are sent after a downtime: latest (the default), all or none.
 	Missed string

@@ -26,6 +26,10 @@ class Schedule:
     zone: str | None = None
     """An IANA name. The default is UTC."""
     start: datetime | None = None
+    """Allows no run before this time. A run is sure to be sent only if the schedule is written 2 s before it.
+
+    So a start of now skips the first run. Choose a later start, or send that run yourself.
+    """
     end: datetime | None = None
     missed: Literal["latest", "all", "none"] | None = None
     """Which runs to send after downtime. The default is latest."""

@@ -85,7 +85,10 @@ public final class Schedule<V> {
         return with(Option.ZONE, "UTC");
     }
 
-    /** Allows no run before this time. */
+    /**
+     * Allows no run before this time. A run is sure to be sent only if the schedule is written 2 s before it, so a start of now
+     * skips the first run. Choose a later start, or send that run yourself.
+     */
     public Schedule<V> start(Instant time) {
         return with(Option.START, Checks.millis("start", time));
     }
