@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -89,8 +90,21 @@ type Record struct {
 	NameText string `json:"name_text,omitempty"`
 	// KeyJSON is the key decoded with its Schema Registry schema, with dead_letters.mask applied.
 	KeyJSON string `json:"key_json,omitempty"`
+	// LastAttempt is, for a retry, the number of the last attempt that its source allows, including excused ones.
+	LastAttempt int64 `json:"-"`
 	// LastError is the masked error of a retry's previous attempt, for the console. See Query.LastErrors.
 	LastError string `json:"-"`
+}
+
+// PrintedAttempt returns "2 of 5" for a retry, only "6" if no attempt is left, and "" for any other record.
+func (r Record) PrintedAttempt() string {
+	switch {
+	case r.Attempt <= 0:
+		return ""
+	case int64(r.Attempt) > r.LastAttempt:
+		return fmt.Sprint(r.Attempt)
+	}
+	return fmt.Sprintf("%d of %d", r.Attempt, r.LastAttempt)
 }
 
 // PrintedKey returns the key in the notation that commands and filters accept, or <masked>.
@@ -141,6 +155,9 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 		r.DelayID = delay.Identity(m.p.topic, m.p.number, effect.Origin.Offset, effect.Origin.Timestamp)
 		r.Due = safejson.Time(m.due)
 		r.Attempt = req.Attempt
+		if r.Attempt > 0 {
+			r.LastAttempt = int64(m.p.source.Attempts) + int64(req.Excused)
+		}
 		deadline := m.p.source.Rules.Deadline(m.due, req.Expires)
 		if ref != nil {
 			r.Refused = string(ref.Reason)

@@ -3,7 +3,6 @@ package pending
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -207,13 +206,10 @@ func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 
 // attemptText returns "attempt 2 of 5" for a retry, and "" for any other record.
 func (v *version) attemptText() string {
-	switch {
-	case v.Attempt <= 0:
+	if v.Attempt <= 0 {
 		return ""
-	case int64(v.Attempt) > v.attempts:
-		return fmt.Sprint("attempt ", v.Attempt)
 	}
-	return fmt.Sprintf("attempt %d of %d", v.Attempt, v.attempts)
+	return "attempt " + v.PrintedAttempt()
 }
 
 // sent returns the event of a record that is proven to be sent.

@@ -23,7 +23,6 @@ type version struct {
 	verdict    verdict
 	of         int64 // for a copy, the offset of its predecessor
 	written    int64 // epoch ms
-	attempts   int64 // for a retry, the number of the last attempt that its source allows
 	appendTime bool
 	changesDue bool
 	isRun      bool
@@ -169,10 +168,6 @@ func (r *keyReader) versionOf(ctx context.Context, rec *delay.Record) version {
 		change: r.k.lastChange(rec), failure: r.k.mask.Letter(rec), follows: delayIDOf(rec), isRun: delay.Find(rec.Headers, spec.HeaderTime) != nil,
 	}
 	v.route = routeOf(&v.Record, rec, r.w.p.source.Rules)
-	if v.Attempt > 0 {
-		req, _ := r.parser.Parse(rec) // describe has reported a refusal.
-		v.attempts = int64(r.w.p.source.Attempts) + int64(req.Excused)
-	}
 	if c, err := delay.ReadCopy(rec); err == nil {
 		v.changesDue = c.ChangesDue(rec)
 		v.appendTime = c.AppendTime

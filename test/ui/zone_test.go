@@ -4,6 +4,7 @@ package ui
 
 import (
 	"fmt"
+	"net/url"
 	"regexp"
 	"testing"
 	"time"
@@ -56,16 +57,16 @@ func TestTimesFollowTheChosenZone(t *testing.T) {
 	b.audit("zone-pending")
 
 	b.follow(link("^Reschedule all"))
-	b.see("A time without a zone is in UTC")
+	b.see("A time without a zone is in America/St_Johns")
 	b.fill(field("^New due time$"), soon.Add(time.Hour).In(zone).Format(localLayout))
 	b.follow(button("^Preview$"))
 	b.see("Reschedule 1 pending record to " + soon.Add(time.Hour).In(zone).Format(localLayout))
-	b.fill(field("^New due time$"), soon.Format(time.DateTime))
+	b.fill(field("^New due time$"), soon.In(zone).Format(time.DateTime))
 	b.follow(button("^Preview$"))
 	b.see("Reschedule 1 pending record to " + soon.In(zone).Format(localLayout))
 
 	b.open("history?q=soon")
-	b.see(soon.In(zone).Format(localLayout), "A time without a zone is in UTC")
+	b.see(soon.In(zone).Format(localLayout), "A time without a zone is in America/St_Johns")
 	b.seeNoUTC()
 
 	b.open("?range=day")
@@ -99,6 +100,46 @@ func TestTimesFollowTheChosenZone(t *testing.T) {
 	b.see("since 2020-01-01 00:00:00 UTC")
 	b.follow(link("^Pending$"))
 	b.see(soon.Format(utcLayout), "Times are in UTC")
+}
+
+func TestTypedTimesAreInTheChosenZone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	w.produce(w.deadLetter("dead", "Declined", "no funds"))
+	w.start()
+	w.awaitDeadLetters(1)
+	b := w.logIn()
+	b.setBrowserZone("Asia/Tokyo")
+	search := func(page, label, text string) url.Values {
+		b.open(page)
+		value[bool](b, "document.querySelectorAll('form details').forEach(d => d.open = true) ?? true")
+		b.fill(field(label), text)
+		b.enter()
+		return b.location().Query()
+	}
+	require.Equal(t, "18:33", search("dead-letters", "^Before", "18:33").Get("until"), "UTC is chosen")
+
+	b.click(zoneButton)
+	for typed, sent := range map[string]string{
+		"18:33":             "18:33 Asia/Tokyo",
+		" 2026-12-24 ":      "2026-12-24 Asia/Tokyo",
+		"2026-12-24T10:00":  "2026-12-24T10:00 Asia/Tokyo",
+		"18:33 UTC":         "18:33 UTC",
+		"2026-12-24 10:00Z": "2026-12-24 10:00Z",
+		"18:33-03:30":       "18:33-03:30",
+		"2h":                "2h",
+	} {
+		require.Equal(t, sent, search("dead-letters", `^Before \(Asia/Tokyo\)`, typed).Get("until"))
+		require.NotContains(t, b.text(), "not valid")
+	}
+	old := search("dead-letters?since=2020-01-01", "^Before", "18:33")
+	require.Equal(t, "2020-01-01 UTC", old.Get("since"), "a link's time keeps its meaning")
+	require.Equal(t, "18:33 Asia/Tokyo", search("dead-letters?until=18:33", "^Before", "18:33").Get("until"))
+	require.Equal(t, "9:00 Asia/Tokyo", search("history?q=dead", "^Written since$", "9:00").Get("since"))
+	require.Equal(t, "18:33", search("pending", "^Key$", "18:33").Get("key"))
+
+	search("pending", "^Due before$", "2031-01-02 18:33")
+	b.see("due before 2031-01-02 18:33:00 +09:00")
 }
 
 func TestNextRunsNameTheChosenZone(t *testing.T) {

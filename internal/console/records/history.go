@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingfilter"
+	"delay-scheduler/internal/schedules/manage"
 )
 
 const (
@@ -30,7 +31,7 @@ type historyForm struct {
 func readHistoryForm(query url.Values) *historyForm {
 	return &historyForm{
 		Text: newField(query, "q", "Search for", "order-4711"), By: newField(query, "by", "As", ""),
-		Since: newField(query, "since", "Written since", "2h, 2026-12-24"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
+		Since: timeField(query, "since", "Written since", "2h, 2026-12-24"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
 		KeyPartitionOnly: query.Get("key_partition_only") == "true",
 	}
 }
@@ -102,6 +103,10 @@ type historyView struct {
 	NamesSearched bool   // no record has the text as its key, so it was also searched for as a name
 	Name          string // the text, if the Timeline or the Problem comes from a search for a name
 
+	// Schedules are those whose name is the text. They are searched only if no record was seen.
+	Schedules     []manage.Schedule
+	ScheduleError error
+
 	// At most one of these is set.
 	Progress *searchProgress
 	Timeline *timeline
@@ -155,6 +160,19 @@ func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQue
 		return
 	}
 	v.Timeline = &timeline{found}
+	if foundNothing(found) && q.Filter.ID == nil {
+		p.findSchedules(r, v)
+	}
+}
+
+// findSchedules takes the text as the name of a schedule, which has no record until its first run.
+func (p *pages) findSchedules(r *web.Request, v *historyView) {
+	found, err := p.service.Schedules(r.Context(), caller(r), manage.Query{Name: v.Form.Text.Value, Limit: pageSize})
+	if err == nil {
+		v.Schedules = found.Schedules
+	} else if !errors.Is(err, manage.ErrDisabled) {
+		v.ScheduleError = err
+	}
 }
 
 // foundNothing reports whether a search saw no record, although it could read every partition.

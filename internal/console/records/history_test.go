@@ -19,6 +19,8 @@ import (
 	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/schedules/manage"
+	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -79,6 +81,10 @@ func (s *halfRead) History(_ context.Context, _ pendingservice.Caller, _ pending
 	report(5, 10)
 	s.meanwhile()
 	return &pending.Timeline{}, nil
+}
+
+func (*halfRead) Schedules(context.Context, pendingservice.Caller, manage.Query) (*manage.Listing, error) {
+	return nil, manage.ErrDisabled
 }
 
 func TestHistoryShowsProgressOfItsOwnSearch(t *testing.T) {
@@ -164,6 +170,41 @@ func TestHistoryLeadsWithAnswerAndOffersCancel(t *testing.T) {
 	require.NotContains(t, webtest.Viewer(t, f.routes).Partial("history?q=k").HTML, changeRoute)
 	require.Contains(t, f.Partial("history?q=excused").Text(), "attempt 7 of 8")
 	require.Contains(t, f.Partial("history?q=spent").Text(), "attempt 6: ")
+}
+
+func TestWaitingRetryShowsHowManyAttemptsItHas(t *testing.T) {
+	f := serve(t)
+	f.broker.CreateTopic("orders-retry", 1, nil)
+	retry := func(more ...string) *kgo.Record {
+		return &kgo.Record{Topic: "orders-retry", Headers: headers(append(more, "original-topic", "orders", "delay-ms", "1800000")...)}
+	}
+	testkafka.Produce(t, f.broker, retry("retry-count", "4"), retry("retry-count", "7", "retry-excused", "3"))
+
+	for _, client := range []*webtest.Client{f.Client, webtest.Stranger(t, f.routes)} {
+		require.Regexp(t, "attempt 4 of 5 .*attempt 7 of 8 ", client.Partial("pending").Text())
+		require.Contains(t, client.Partial("pending-record?at=orders-retry/0/1").Text(), "Attempt 7 of 8")
+	}
+}
+
+func TestSearchForScheduleThatHasNotRunLinksToIt(t *testing.T) {
+	c := config.Default()
+	c.Schedules.Topics = []string{"*-schedule"}
+	f := serveWith(t, c)
+	for _, topic := range []string{"a-schedule", "b-schedule"} {
+		f.broker.CreateTopic(topic, 1, spec.TopicSettings())
+	}
+	set := manage.Request{Action: manage.Set, Topic: "b-schedule", By: "ann", Forms: []*manage.Form{
+		{Name: "<b>report&", Target: "orders", Cron: "30 2 * * *"}, {Name: "reports", Target: "orders", Cron: "30 2 * * *"},
+	}}
+	_, err := f.service.ChangeSchedules(t.Context(), pendingservice.Caller{Trusted: true}, set, false)
+	require.NoError(t, err)
+
+	for _, by := range []string{"", "name"} {
+		page := f.Partial(web.Link(historyRoute, "q", "<b>report&", "by", by))
+		require.Equal(t, web.Link("schedule", "topic", "b-schedule", "name", "<b>report&"), href(t, page, "Show the schedule in b-schedule"))
+		require.NotContains(t, page.HTML, "<b>report")
+	}
+	require.NotContains(t, f.Partial("history?q=report").Text(), "Show the schedule", "a name must match exactly")
 }
 
 func TestSearchWithoutMatchingKeyFindsName(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
+	"delay-scheduler/internal/schedules/manage"
 	"delay-scheduler/internal/targets"
 )
 
@@ -39,6 +40,7 @@ type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
 	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
+	Schedules(context.Context, pendingservice.Caller, manage.Query) (*manage.Listing, error)
 	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
 	Start(pendingservice.Caller, pending.Change) *pendingservice.Run

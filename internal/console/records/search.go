@@ -17,7 +17,10 @@ import (
 
 const hexParameter = "hex"
 
-type field struct{ Name, Label, Placeholder, Value, Error string }
+type field struct {
+	Name, Label, Placeholder, Value, Error string
+	IsTime                                 bool // the browser adds the chosen zone to a time that is typed without one
+}
 
 func newField(query url.Values, name, label, placeholder string) field {
 	f := field{Name: name, Label: label, Placeholder: placeholder}
@@ -29,6 +32,12 @@ func newField(query url.Values, name, label, placeholder string) field {
 		f.Value = values[0]
 		f.Error = "Give only one value."
 	}
+	return f
+}
+
+func timeField(query url.Values, name, label, placeholder string) field {
+	f := newField(query, name, label, placeholder)
+	f.IsTime = true
 	return f
 }
 
@@ -87,8 +96,8 @@ func readSearch(query url.Values, now time.Time) *search {
 		Key: newField(query, "key", "Key", "exact key"), Name: newField(query, "name", "Name", "exact delay-name"),
 		ID:     newField(query, "delay_id", "Delay ID", "topic/0/42/179…"),
 		Target: topicsField(query, "target", "Target", "topic or pattern*"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
-		From:   newField(query, duechart.FromParameter, "Due from", "now, -1h, 14:00"),
-		Before: newField(query, duechart.BeforeParameter, "Due before", "30m, 2026-12-24"),
+		From:   timeField(query, duechart.FromParameter, "Due from", "now, -1h, 14:00"),
+		Before: timeField(query, duechart.BeforeParameter, "Due before", "30m, 2026-12-24"),
 		Hex:    query.Get(hexParameter) != "",
 	}
 	form := pendingfilter.Form{

@@ -42,7 +42,7 @@ type selection struct {
 func readSelection(query url.Values, now time.Time) (*selection, error) {
 	s := &selection{
 		Action: pending.Action(query.Get(actionParameter)), Matching: query.Get(matchingParameter) != "",
-		Search: readSearch(query, now), Due: newField(query, dueParameter, "New due time", "2h, 7d, 2026-12-24 10:00"),
+		Search: readSearch(query, now), Due: timeField(query, dueParameter, "New due time", "2h, 7d, 2026-12-24 10:00"),
 		Limit: newField(query, limitParameter, "Limit", "all matches"),
 	}
 	var err error

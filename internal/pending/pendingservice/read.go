@@ -29,7 +29,7 @@ func (c Caller) MayFilter(f *pending.Filter) error {
 func withhold(r pending.Record) pending.Record {
 	return pending.Record{
 		Position: r.Position, DelayID: r.DelayID, Carried: r.Carried, Rescheduled: r.Rescheduled, State: r.State, Due: r.Due, Target: r.Target,
-		Refused: r.Refused, Timestamp: r.Timestamp, Expires: r.Expires, Expired: r.Expired, Attempt: r.Attempt, Size: r.Size,
+		Refused: r.Refused, Timestamp: r.Timestamp, Expires: r.Expires, Expired: r.Expired, Attempt: r.Attempt, LastAttempt: r.LastAttempt, Size: r.Size,
 		Key: new("***"), KeyEncoding: Withheld,
 	}
 }

@@ -18,7 +18,7 @@ func (s *Service) openSchedules(log *zap.Logger) (*manage.Service, error) {
 
 // Schedules lists schedules. An untrusted caller gets only their counts.
 func (s *Service) Schedules(ctx context.Context, c Caller, q manage.Query) (*manage.Listing, error) {
-	if !c.Trusted && (q.Text != "" || q.After != "") {
+	if !c.Trusted && (q.Text+q.Name+q.After != "") {
 		return nil, errNames
 	}
 	use := func(ctx context.Context, service *manage.Service) (*manage.Listing, error) {

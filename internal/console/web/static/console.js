@@ -33,6 +33,9 @@
   let localTime = stored((s) => s.getItem("zone")) === "local";
   const showTimes = () => window.timeZone.show(localTime);
   on("htmx:afterSwap", showTimes);
+  on("submit", (e) => {
+    if (localTime) window.timeZone.addLocalZone(e.target);
+  });
 
   function switchZone() {
     localTime = !localTime;

@@ -1,4 +1,4 @@
-// Shows a page's times in UTC or in the browser's time zone. The server always writes UTC.
+// Shows a page's times in UTC or in the browser's time zone. The server writes UTC, and reads a time without a zone as UTC.
 ;window.timeZone = (() => {
   "use strict";
   const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
@@ -29,7 +29,31 @@
     if (element.textContent !== text) element.textContent = text;
   }
 
+  const localName = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+  // A date, a time of day or both, as the server reads them, without a zone.
+  const withoutZone = /^(\d{4}-\d\d-\d\d|(\d{4}-\d\d-\d\d([Tt]| +))?\d\d?:\d\d(:\d\d([.,]\d+)?)?)$/;
+  const lackingZone = (within) => [...within.querySelectorAll("input[data-time]")].filter((input) => withoutZone.test(input.value.trim()));
+
+  const edited = new WeakSet();
+  document.addEventListener("input", (e) => edited.add(e.target));
+  // A value that the browser restores causes no input event.
+  const isTyped = (input) => edited.has(input) || input.value !== input.defaultValue;
+
+  // addLocalZone makes the server read a form's typed times in the browser's zone. A name, unlike an offset, follows daylight saving.
+  function addLocalZone(form) {
+    for (const input of lackingZone(form).filter(isTyped)) input.value = `${input.value.trim()} ${localName()}`;
+  }
+
+  // A time from a link is in UTC, although its label now names another zone.
+  function markPrefilledTimes() {
+    for (const input of lackingZone(document)) {
+      if (!isTyped(input)) input.value = `${input.value.trim()} UTC`;
+    }
+  }
+
   function show(local) {
+    if (local) markPrefilledTimes();
     for (const time of document.querySelectorAll("time[data-layout]")) {
       const date = new Date(time.dateTime);
       // A browser cannot read a year above 9999 in this form. That time stays in UTC, and says so.
@@ -38,11 +62,11 @@
     for (const bar of document.querySelectorAll(".bar[aria-label]")) {
       bar.setAttribute("aria-label", `${bar.querySelector(".period").textContent}: ${bar.querySelector("b").textContent}`);
     }
-    const name = local ? Intl.DateTimeFormat().resolvedOptions().timeZone : "UTC";
+    const name = local ? localName() : "UTC";
     for (const element of document.querySelectorAll("[data-zone]")) setText(element, name);
     setText(document.getElementById("zone-choice"), local ? "Local" : "UTC");
     document.getElementById("zone-note").hidden = !local;
   }
 
-  return { format, show };
+  return { format, show, addLocalZone };
 })();
