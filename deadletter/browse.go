@@ -109,6 +109,9 @@ func (d *storeOperations) Backlog(ctx context.Context) ([]Backlog, error) {
 
 // GroupPage implements Browser. It masks sensitive values in each group's sample and pattern.
 func (d *storeOperations) GroupPage(ctx context.Context, q GroupQuery) (GroupPage, error) {
+	if q.Filter.HasContent() {
+		return GroupPage{}, errContentGroups
+	}
 	page, err := browse(d, func(b Browser) (GroupPage, error) { return b.GroupPage(ctx, q) })
 	for n := range page.Groups {
 		d.mask.applyToGroup(&page.Groups[n].Group)

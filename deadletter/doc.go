@@ -6,7 +6,7 @@
 // [Group].
 //
 //	ingest*.go           topics to store (Reader), and whether that keeps up (IngestChecker)
-//	operations_store.go  queries on a store (NewOperations)
+//	operations_*.go      queries on a store (NewOperations), and its filters by content
 //	browse.go            paged queries for the console (Browser)
 //	scan*.go             queries and replays on the topics alone (Scanner, NewScanOperations)
 //	replay*.go           dead letters to their targets (Replayer)

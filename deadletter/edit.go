@@ -70,7 +70,7 @@ type Drafter interface {
 	Draft(ctx context.Context, p delay.Position) (Draft, error)
 }
 
-// ErrSchemas reports that an edit needs the Schema Registry, which gave no usable response.
+// ErrSchemas reports that an edit or a filter by content needs the Schema Registry, which gave no usable response.
 var ErrSchemas = edit.ErrUnavailable
 
 var (

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/contentfilter"
 )
 
 // Filter selects incidents. Fields are combined with AND and list values with OR. The zero value
@@ -25,7 +26,9 @@ type Filter struct {
 	TargetGroup string           `json:"target_group,omitempty"`
 	Key         *string          `json:"key,omitempty"`     // matches the whole record key
 	Text        string           `json:"text,omitempty"`    // a substring of the message or detail, case-insensitive
-	Payload     string           `json:"payload,omitempty"` // a substring of the masked record value; only a Scanner supports it
+	Payload     string           `json:"payload,omitempty"` // a substring of the masked record value
+	Fields      []string         `json:"fields,omitempty"`  // PATH=VALUE in a JSON value; different paths are combined with AND
+	Headers     []string         `json:"headers,omitempty"` // NAME=VALUE; different names are combined with AND
 	States      []State          `json:"states,omitempty"`
 	Positions   []delay.Position `json:"positions,omitempty"`
 	Replay      string           `json:"replay,omitempty"`     // incidents that the replay with this id selected
@@ -35,12 +38,30 @@ type Filter struct {
 	// Snapshot, a value from Browser.Snapshot, excludes the incidents that were stored after the snapshot was
 	// taken. It is valid only for the store that made it, and is not part of the HTTP API.
 	Snapshot string `json:"-"`
+	// Matches, unless it is nil, excludes all incidents but those at these offsets. Operations set it for their store, which
+	// cannot apply Payload, Fields and Headers itself. It is neither stored nor part of the HTTP API.
+	Matches map[Log][]int64 `json:"-"`
+}
+
+// HasContent reports whether the filter has a condition that only the record can answer: Payload, Fields or Headers.
+func (f *Filter) HasContent() bool { return !f.content().IsEmpty() }
+
+func (f *Filter) content() contentfilter.Filter {
+	return contentfilter.Filter{Fields: f.Fields, Headers: f.Headers, Payload: f.Payload}
+}
+
+func (f *Filter) withoutContent() Filter {
+	rest := *f
+	rest.Fields = nil
+	rest.Headers = nil
+	rest.Payload = ""
+	return rest
 }
 
 // Match reports whether the filter selects an incident. It ignores Filter.Payload, which MatchPayload checks. It
-// returns false if Filter.DiedAgain or Filter.Snapshot is set, because only a store can evaluate those.
+// returns false if DiedAgain, Snapshot or Matches is set, which need a store, or Fields or Headers, which need the record.
 func (f *Filter) Match(i *Incident) bool {
-	return f.matchTime(i.Died) && f.DiedAgain == "" && f.Snapshot == "" &&
+	return f.matchTime(i.Died) && f.DiedAgain == "" && f.Snapshot == "" && f.Matches == nil && len(f.Fields)+len(f.Headers) == 0 &&
 		(f.Replay == "" || f.Replay == i.Replay) &&
 		(f.TargetGroup == "" || f.TargetGroup == i.TargetGroup) &&
 		(f.matchKey(i.Key) || f.Key != nil && len(i.Key) == MaxKey && strings.HasPrefix(*f.Key, string(i.Key))) &&
@@ -118,7 +139,7 @@ func (f *Filter) Validate() error {
 	if slices.Contains(f.Classes, "") || slices.Contains(f.Reasons, "") {
 		errs = append(errs, errors.New("an empty class or reason selects nothing: leave it out"))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, f.content().Validate())...)
 }
 
 func validGroup(id GroupID) bool {

@@ -24,6 +24,10 @@ type Options struct {
 	Mask []string
 	// Schemas, if not nil, decodes keys and values for display, search and edits.
 	Schemas *schemaregistry.Client
+	// MaxCandidates is the most dead letters that one call on a store may read for a filter by content. Zero means no limit.
+	MaxCandidates int64
+	// Progress, if not nil, is called while such a call reads them.
+	Progress func(Progress)
 }
 
 // storeOperations implements Operations on an incident store. It uses Kafka only for payloads, replays and
@@ -64,7 +68,7 @@ func (d *storeOperations) Get(ctx context.Context, p delay.Position) (Incident, 
 
 // List implements Querier.
 func (d *storeOperations) List(ctx context.Context, f Filter, o Order) (Listing, error) {
-	l, err := d.store.List(ctx, f, o)
+	l, err := d.list(ctx, f, o)
 	for n := range l.Incidents {
 		d.mask.applyToStored(&l.Incidents[n])
 		d.viewer().decodeKey(ctx, &l.Incidents[n])
@@ -74,6 +78,9 @@ func (d *storeOperations) List(ctx context.Context, f Filter, o Order) (Listing,
 
 // Groups implements Querier.
 func (d *storeOperations) Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error) {
+	if f.HasContent() {
+		return nil, errContentGroups
+	}
 	groups, err := d.store.Groups(ctx, f, states)
 	for n := range groups {
 		d.mask.applyToGroup(&groups[n])
@@ -81,9 +88,22 @@ func (d *storeOperations) Groups(ctx context.Context, f Filter, states []GroupSt
 	return groups, err
 }
 
+// Count implements Querier.
+func (d *storeOperations) Count(ctx context.Context, f Filter) (int64, error) {
+	if _, err := d.matchContent(ctx, &f); err != nil {
+		return 0, err
+	}
+	return d.store.Count(ctx, f)
+}
+
 // Stats implements Querier.
 func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
+	unreadable, err := d.matchContent(ctx, &f)
+	if err != nil {
+		return Stats{}, err
+	}
 	s, err := d.store.Stats(ctx, f)
+	s.Unreadable = unreadable
 	if err == nil && d.mask.rules().HidesClass() {
 		s.Classes = d.mask.classes(s.Classes)
 		s.Judge() // The advice names classes.
@@ -100,13 +120,20 @@ func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	return p, err
 }
 
-// plan computes the dry run of a replay. If the request has an edit, plan also replaces r.Edit with its stored form, r.Sealed.
+// plan computes the dry run of a replay. It also sets r.Filter.Matches, and replaces r.Edit with its stored form, r.Sealed.
 func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
+	unreadable, err := d.matchContent(ctx, &r.Filter)
+	if err != nil {
+		return Plan{}, err
+	}
 	original := *r
-	return retryTimeouts(ctx, d.replayer, func() (Plan, error) {
+	p, err := retryTimeouts(ctx, d.replayer, func() (Plan, error) {
 		*r = original // A failed attempt may have removed the edit.
 		return d.planOnce(ctx, r)
 	})
+	p.Unreadable = unreadable
+	p.Warnings = withUnreadable(p.Warnings, unreadable)
+	return p, err
 }
 
 func (d *storeOperations) planOnce(ctx context.Context, r *Request) (Plan, error) {
@@ -142,7 +169,16 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 	if r.Checkpoints, err = d.replayer.readCheckpoints(ctx, p.Topics); err != nil {
 		return Replay{}, err
 	}
-	return d.replayer.Replay(ctx, r, watch)
+	warn := func(a Replay) Replay {
+		a.Warnings = withUnreadable(a.Warnings, p.Unreadable)
+		return a
+	}
+	a, err := d.replayer.Replay(ctx, r, func(a Replay) {
+		if watch != nil {
+			watch(warn(a))
+		}
+	})
+	return warn(a), err
 }
 
 // Resume implements Operations.
@@ -266,6 +302,10 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	if err := d.checkTopics(ctx, &c.Filter, false); err != nil {
 		return Changed{}, err
 	}
+	unreadable, err := d.matchChange(ctx, &c)
+	if err != nil {
+		return Changed{}, err
+	}
 	changed, err := d.store.Change(ctx, c)
 	if errors.Is(err, ErrRunning) {
 		// The replay that blocks the change may have crashed. End any crashed replays, and try the change again.
@@ -277,6 +317,7 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	if err == nil && changed == (Changed{}) && c.Action != Ack && c.Action != Reopen {
 		err = d.checkTopics(ctx, &c.Filter, true)
 	}
+	changed.Unreadable = unreadable
 	return changed, err
 }
 

@@ -24,6 +24,8 @@ type Plan struct {
 	// Deleted counts the incidents that are left out because Kafka has deleted their records. A replay without Request.Max
 	// reports them as skipped.
 	Deleted int64 `json:"deleted,omitempty"`
+	// Unreadable counts the incidents that are left out because a filter by content could not search them. Warnings says so too.
+	Unreadable int64 `json:"unreadable,omitempty"`
 	// Problems lists what prevents the replay, such as a target topic that is missing, paused or a dead-letter
 	// topic.
 	Problems []string `json:"problems,omitempty"`

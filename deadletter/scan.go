@@ -37,7 +37,7 @@ type Progress struct {
 	Share   float64 // the fraction read, 0 to 1
 	// Unsearched counts the records whose values were not searched for Filter.Payload, because ScanOptions.Mask hides them entirely.
 	Unsearched int64
-	// Undecoded counts the records that a search by key or payload may have missed, because it could not read them as JSON or text.
+	// Undecoded counts the records that a search by key or content may have missed, because it could not read them as JSON or text.
 	Undecoded int64
 }
 
@@ -92,6 +92,10 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 	if err := scannable(&f); err != nil {
 		return err
 	}
+	content, err := s.viewer().Matcher(f.Fields, f.Headers, f.Payload)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrRequest, err)
+	}
 	extents, err := s.extents(ctx, &f)
 	if err != nil {
 		return err
@@ -100,15 +104,21 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 		m := newMatcher(&f, log, s.mask)
 		m.unsearched = &r.unsearched
 		m.undecoded = &r.undecoded
-		m.useSchemas(ctx, s.viewer())
-		return visit(m)
+		m.useSchemas(ctx, s.viewer(), content)
+		consume := visit(m)
+		return func(records []delay.Record) error {
+			if err := consume(records); err != nil {
+				return err
+			}
+			return m.err
+		}
 	})
 }
 
 // scannable rejects filters that are invalid or need a store.
 func scannable(f *Filter) error {
 	switch {
-	case f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "":
+	case f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "" || f.Matches != nil:
 		return fmt.Errorf("filter by replay: %w", ErrNoStore)
 	case len(f.States) > 0 && !slices.Contains(f.States, Open):
 		return fmt.Errorf("filter by state %s: %w", f.States[0], ErrNoStore)

@@ -3,7 +3,6 @@ package deadletter
 import (
 	"bytes"
 	"context"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"delay-scheduler/deadletter/internal/fingerprint"
 	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/schemaregistry"
 )
 
@@ -23,10 +23,11 @@ type matcher struct {
 	mask       *Mask
 	unsearched *atomic.Int64 // counts the record values that the mask kept from being searched; shared by all partitions
 	undecoded  *atomic.Int64 // counts the records that may match, but could not be read; shared by all partitions
-	// These two functions decode a record's key or value with its schema, so that the search can look at the JSON.
-	// decodedKeyMatches is nil unless the filter's key may be JSON.
+	// These two functions may decode a record's key or value with its schema. decodedKeyMatches is nil unless the filter's key
+	// may be JSON, and matchContent unless the filter has a condition on the content.
 	decodedKeyMatches func(*delay.Record) (bool, error)
-	decodeValue       func(*delay.Record) *schemaregistry.Decoded
+	matchContent      func(*delay.Record) (contentfilter.Result, error)
+	err               error // why matchContent failed; it ends the scan
 	// needsIncident is set if the filter has positions or a target group. matcher.prefilter does not check those, so its
 	// matches must be confirmed with matcher.read, which decodes the whole record.
 	needsIncident bool
@@ -40,7 +41,6 @@ type matcher struct {
 func newMatcher(f *Filter, log Log, m *Mask) *matcher {
 	return &matcher{
 		filter: f, log: log, mask: m, unsearched: new(atomic.Int64), undecoded: new(atomic.Int64), classes: map[string]bool{},
-		decodeValue:   func(*delay.Record) *schemaregistry.Decoded { return nil },
 		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
 		text:          strings.ToLower(f.Text), causes: newCauseCache(),
 	}
@@ -61,7 +61,7 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 	if !m.headersMatch() {
 		return false
 	}
-	result := min(key, m.searchValue(rec))
+	result := min(key, m.searchContent(rec))
 	if result == inconclusive {
 		m.undecoded.Add(1)
 	}
@@ -86,14 +86,14 @@ const (
 	found
 )
 
-// useSchemas makes the matcher also search the JSON that keys and values decode to with their schemas.
-func (m *matcher) useSchemas(ctx context.Context, v Viewer) {
+// useSchemas makes the matcher apply the filters by content, and search the JSON that keys decode to with their schemas.
+func (m *matcher) useSchemas(ctx context.Context, v Viewer, content *contentfilter.Matcher) {
 	if key := m.filter.Key; key != nil && mask.LooksLikeJSON([]byte(*key)) {
 		want := []byte(*key)
 		m.decodedKeyMatches = func(rec *delay.Record) (bool, error) { return v.MatchesKey(ctx, rec, want) }
 	}
-	m.decodeValue = func(rec *delay.Record) *schemaregistry.Decoded {
-		return v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers)
+	if content != nil {
+		m.matchContent = func(rec *delay.Record) (contentfilter.Result, error) { return content.Match(ctx, rec) }
 	}
 }
 
@@ -119,51 +119,26 @@ func isPlain(rec *delay.Record) bool {
 	return readable && !schemaregistry.HasID(schemaregistry.Value, rec.Value, rec.Headers)
 }
 
-// searchValue looks for Filter.Payload in a record's value, and in the JSON that it decodes to with its schema.
-func (m *matcher) searchValue(rec *delay.Record) searchResult {
-	if m.filter.Payload == "" {
+// searchContent applies the filters by content. It keeps a failure in m.err.
+func (m *matcher) searchContent(rec *delay.Record) searchResult {
+	if m.matchContent == nil {
 		return found
 	}
-	rules := m.mask.rules()
-	withheld := rules.WithholdsValue(rec.Value) != ""
-	if !withheld && m.contains(rules, rec.Value) {
-		return found
-	}
-	d := m.decodeValue(rec)
-	decoded := d != nil && d.Err == nil
-	if decoded {
-		withheld = rules.WithholdsValue(d.JSON) != ""
-	}
-	if withheld {
-		m.unsearched.Add(1)
-	}
+	result, err := m.matchContent(rec)
 	switch {
-	case decoded && !withheld && m.containsInJSON(rules.ForValue(d.Bytes), d.JSON):
+	case err != nil:
+		m.err = err
+	case result == contentfilter.Match:
 		return found
-	case d == nil && (withheld || isPlain(rec)), decoded && d.Unread == "":
-		return notFound
+	case result == contentfilter.Withheld:
+		m.unsearched.Add(1)
+	case result == contentfilter.Undecoded:
+		if m.filter.Payload != "" && m.mask.rules().WithholdsValue(rec.Value) != "" { // Its bytes were not searched either.
+			m.unsearched.Add(1)
+		}
+		return inconclusive
 	}
-	return inconclusive
-}
-
-// contains searches a value for Filter.Payload. It hides the masked fields first, so that a user cannot discover their values by
-// guessing.
-func (m *matcher) contains(rules *mask.Mask, value []byte) bool {
-	// Search the raw value first: masking is slow, and most values do not match at all.
-	return m.filter.MatchPayload(value) && (rules == nil || m.filter.MatchPayload(rules.InPlace(value)))
-}
-
-// containsInJSON is like contains, but also searches the indented JSON that users see. They may have copied the search text
-// from there, with a space after each colon.
-func (m *matcher) containsInJSON(rules *mask.Mask, text []byte) bool {
-	if m.contains(rules, text) {
-		return true
-	}
-	if !strings.Contains(m.filter.Payload, `": `) {
-		return false
-	}
-	shown, _, _ := rules.JSON(text, math.MaxInt, "\n")
-	return strings.Contains(shown, m.filter.Payload)
+	return notFound
 }
 
 // containsText searches text for Filter.Text. It masks text first, so that guessing cannot reveal masked values.
@@ -190,7 +165,7 @@ func (m *matcher) read() *Incident {
 		m.incident.Group = m.cause().group.id
 	}
 	if m.needsIncident {
-		rest := *m.filter
+		rest := m.filter.withoutContent()
 		rest.Key = nil // The full key has matched already, and the incident's copy may be truncated.
 		if !rest.Match(&m.incident) {
 			return nil

@@ -83,6 +83,9 @@ type Listing struct {
 	// Miss is a message that says why a search by record key found nothing, for example because the time filter excludes
 	// that key's dead letters. Only the HTTP API and the command line set it.
 	Miss string `json:"miss,omitempty"`
+	// Unreadable counts the dead letters between this page's cursor and the next that a filter by content could not search.
+	// They are not listed. A Scanner reports them in Progress instead.
+	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
 // Action is a state change that an operator applies to incidents or error groups.
@@ -108,9 +111,12 @@ type Change struct {
 type Changed struct {
 	Incidents int64 `json:"incidents"`
 	Groups    int64 `json:"groups"`
+	// Unreadable counts the dead letters that a filter by content could not search. They were not changed.
+	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
-// Querier queries incidents and changes their state. A store has no payloads, so it rejects Filter.Payload.
+// Querier queries incidents and changes their state. A store has no records, so it rejects Filter.Payload, Fields and Headers
+// without Filter.Matches. The Operations on a store apply them, except to error groups.
 type Querier interface {
 	// Groups returns the error groups that have matching incidents, those with the most open incidents first.
 	// It ignores Filter.States. If states is nil, groups in any state are returned.
@@ -138,6 +144,8 @@ type Stats struct {
 	Hours     []Tally  `json:"hours"`     // named by their start in RFC 3339; empty hours are omitted
 	Temporary float64  `json:"temporary"` // the fraction of incidents whose error a retry might have fixed; see the function Temporary
 	Advice    []string `json:"advice,omitempty"`
+	// Unreadable counts the dead letters that a filter by content could not search. A Scanner reports them in Progress instead.
+	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
 // Tally is the number of incidents that share one topic, reason, error class or the like.

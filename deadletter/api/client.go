@@ -132,10 +132,15 @@ func (c *client) Silence(ctx context.Context, groups []deadletter.GroupID, until
 	return err
 }
 
+var errMatches = fmt.Errorf("%w: Filter.Matches cannot be sent to a server", deadletter.ErrRequest)
+
 // sendable checks that a filter is valid and can be sent in a JSON body.
 func sendable(f *deadletter.Filter) error {
 	if f.Snapshot != "" {
 		return fmt.Errorf("%w: a snapshot cannot be sent to a server", deadletter.ErrRequest)
+	}
+	if f.Matches != nil {
+		return errMatches
 	}
 	if err := dlqops.CheckFilter(f); err != nil {
 		return badRequest(err)
@@ -148,6 +153,9 @@ func sendable(f *deadletter.Filter) error {
 func search[T any](ctx context.Context, c *client, path string, f *deadletter.Filter, more url.Values) (answer T, err error) {
 	if err := f.Validate(); err != nil {
 		return answer, &Problem{Code: "request", Message: err.Error()}
+	}
+	if f.Matches != nil {
+		return answer, errMatches
 	}
 	q := queryOf(f)
 	maps.Copy(q, more)

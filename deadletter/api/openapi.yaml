@@ -41,6 +41,7 @@ paths:
     get:
       operationId: groups
       summary: List error groups, ordered by their number of open dead letters
+      description: Error groups cannot be selected by payload, fields or headers. Those fail with 400.
       parameters:
         - name: states
           in: query
@@ -57,6 +58,8 @@ paths:
         - {$ref: "#/components/parameters/key_hex"}
         - {$ref: "#/components/parameters/text"}
         - {$ref: "#/components/parameters/payload"}
+        - {$ref: "#/components/parameters/fields"}
+        - {$ref: "#/components/parameters/headers"}
         - {$ref: "#/components/parameters/positions"}
         - {$ref: "#/components/parameters/replay"}
         - {$ref: "#/components/parameters/died_again"}
@@ -91,6 +94,8 @@ paths:
         - {$ref: "#/components/parameters/key_hex"}
         - {$ref: "#/components/parameters/text"}
         - {$ref: "#/components/parameters/payload"}
+        - {$ref: "#/components/parameters/fields"}
+        - {$ref: "#/components/parameters/headers"}
         - {$ref: "#/components/parameters/positions"}
         - {$ref: "#/components/parameters/replay"}
         - {$ref: "#/components/parameters/died_again"}
@@ -142,6 +147,8 @@ paths:
         - {$ref: "#/components/parameters/key_hex"}
         - {$ref: "#/components/parameters/text"}
         - {$ref: "#/components/parameters/payload"}
+        - {$ref: "#/components/parameters/fields"}
+        - {$ref: "#/components/parameters/headers"}
         - {$ref: "#/components/parameters/positions"}
         - {$ref: "#/components/parameters/replay"}
         - {$ref: "#/components/parameters/died_again"}
@@ -585,7 +592,9 @@ components:
     target_group: {name: target_group, in: query, description: The consumer group that the record was meant for, schema: {type: string}}
     key: {name: key, in: query, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)", schema: {type: string}}
     text: {name: text, in: query, description: "Case-insensitive substring of the error message or detail", schema: {type: string}}
-    payload: {name: payload, in: query, description: "Substring of the value. The server rejects it, because the store has no payloads", schema: {type: string}}
+    payload: {name: payload, in: query, description: "Substring of the value. Like fields and headers, it reads up to 100,000 records from Kafka, and never matches what a mask hides", schema: {type: string, minLength: 1}}
+    fields: {name: fields, in: query, description: "PATH=VALUE: a field of a JSON value, by a dotted path, exactly. Different paths are combined with AND", schema: {$ref: "#/components/schemas/Assignments"}}
+    headers: {name: headers, in: query, description: "NAME=VALUE: a header, exactly. Different names are combined with AND", schema: {$ref: "#/components/schemas/Assignments"}}
     states: {name: states, in: query, description: "Record states: open, replayed, resolved or discarded", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
     positions: {name: positions, in: query, schema: {type: array, items: {$ref: "#/components/schemas/PlaceList"}}}
     replay: {name: replay, in: query, description: "A replay id: matches the dead letters that it selected", schema: {type: string}}
@@ -655,6 +664,7 @@ components:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}}
         miss: {type: string, description: "Why a filter with a key selected nothing. The wording may change"}
         next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
+        unreadable: &unreadable {type: integer, format: int64, description: "Records that payload or fields could not search, or that Kafka has deleted. They do not match"}
     Incident:
       type: object
       additionalProperties: false
@@ -730,6 +740,7 @@ components:
       required: [count]
       properties:
         count: {type: integer, format: int64}
+        unreadable: *unreadable
     Stats:
       type: object
       additionalProperties: false
@@ -744,6 +755,7 @@ components:
         hours: *tallies
         temporary: {type: number, description: "The fraction of errors that look temporary, 0 to 1"}
         advice: {type: array, items: {type: string}}
+        unreadable: *unreadable
     Tally:
       type: object
       additionalProperties: false
@@ -751,6 +763,11 @@ components:
       properties:
         name: {type: string}
         count: {type: integer, format: int64}
+    Assignments:
+      type: array
+      description: "Each is PATH=VALUE for a field, or NAME=VALUE for a header. Values of one path or name are combined with OR. An erased one is <expired>"
+      minItems: 1
+      items: {type: string, minLength: 3, example: customer.id=c9}
     Filter:
       type: object
       description: "Fields are combined with AND; list values with OR. {} matches everything. A plan, replay or change that names a misspelt or unread topic fails with 404."
@@ -766,7 +783,9 @@ components:
         key: {type: string, description: "The exact record key: text, even if it has a comma or begins with 0x, or a printed form (hex:ff00, <empty>, <null>)"}
         key_hex: {$ref: "#/components/schemas/Hex"}
         text: {type: string}
-        payload: {type: string}
+        payload: {type: string, minLength: 1}
+        fields: {$ref: "#/components/schemas/Assignments"}
+        headers: {$ref: "#/components/schemas/Assignments"}
         states: {type: array, items: {$ref: "#/components/schemas/StateList"}}
         positions: {type: array, items: {$ref: "#/components/schemas/PlaceList"}}
         replay: {type: string}
@@ -787,6 +806,7 @@ components:
       properties:
         incidents: {type: integer, format: int64}
         groups: {type: integer, format: int64}
+        unreadable: *unreadable
     Silence:
       type: object
       additionalProperties: false
@@ -869,6 +889,7 @@ components:
         limited: {type: integer, format: int64, description: "Excluded by the replay limit; force includes them"}
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
         deleted: {type: integer, format: int64, description: "Excluded because Kafka has deleted them; a replay without max reports them as skipped"}
+        unreadable: *unreadable
         problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
         warnings: {type: array, items: {type: string}, description: "Records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose their names, or whose target is uncertain or has a rate limit"}
         differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: What the request's edit changes}

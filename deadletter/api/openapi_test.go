@@ -66,7 +66,8 @@ func TestURLQuerySupportsEveryFilterField(t *testing.T) {
 	}
 	written := queryOf(&deadletter.Filter{
 		Topics: []string{"a"}, Since: noon, Until: noon, Reasons: []string{"a"}, Classes: []string{"a"}, Groups: []deadletter.GroupID{"a"},
-		TargetGroup: "a", Key: new(""), Text: "a", Payload: "a", States: []deadletter.State{"a"}, Positions: []delay.Position{{}}, Replay: "a", DiedAgain: "a",
+		TargetGroup: "a", Key: new(""), Text: "a", Payload: "a", Fields: []string{"a"}, Headers: []string{"a"},
+		States: []deadletter.State{"a"}, Positions: []delay.Position{{}}, Replay: "a", DiedAgain: "a",
 	})
 	require.ElementsMatch(t, parsed, slices.Collect(maps.Keys(written)))
 	doc := document3(t)

@@ -16,7 +16,8 @@ func filterOf(q *httpapi.Query, now time.Time) deadletter.Filter {
 	f, err := parseFilter(&dlqfilter.Form{
 		Topics: q.Take("topics"), Since: q.Optional("since"), Until: q.Optional("until"),
 		Reasons: q.Take("reasons"), Classes: q.Take("classes"), Groups: q.Take("groups"), TargetGroup: q.Text("target_group"),
-		Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Text: q.Text("text"), Payload: q.Text("payload"),
+		Key: q.Optional("key"), KeyHex: q.Optional("key_hex"), Text: q.Text("text"),
+		Payload: q.Optional("payload"), Fields: q.Take("fields"), Headers: q.Take("headers"),
 		States: q.Take("states"), Positions: q.Take("positions"), Replay: q.Text("replay"), DiedAgain: q.Text("died_again"),
 	}, now)
 	q.Add(err)
@@ -28,6 +29,9 @@ func parseFilter(form *dlqfilter.Form, now time.Time) (deadletter.Filter, error)
 	f, errs := form.Parse(now.UTC())
 	errs.Add("reasons", dlqops.CheckText(f.Reasons...))
 	errs.Add("classes", dlqops.CheckText(f.Classes...))
+	errs.Add("payload", dlqops.CheckText(f.Payload))
+	errs.Add("fields", dlqops.CheckText(f.Fields...))
+	errs.Add("headers", dlqops.CheckText(f.Headers...))
 	return f, errs.Join(nil)
 }
 
@@ -38,6 +42,8 @@ func queryOf(f *deadletter.Filter) url.Values {
 	addAll(q, "reasons", f.Reasons)
 	addAll(q, "classes", f.Classes)
 	addAll(q, "groups", f.Groups)
+	addAll(q, "fields", f.Fields)
+	addAll(q, "headers", f.Headers)
 	addAll(q, "states", f.States)
 	for _, p := range f.Positions {
 		q.Add("positions", p.String())

@@ -37,6 +37,8 @@ const MostListed = 1000
 // Count is the response with the number of incidents that a filter selects.
 type Count struct {
 	Count int64 `json:"count"`
+	// Unreadable counts the dead letters that a filter by content could not search.
+	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
 // Silence is the body of a request that suppresses the alerts of error groups until a time. A request with a zero
@@ -99,8 +101,8 @@ func (s *Server) count(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.ops.Count(r.Context(), f)
-	return Count{n}, err
+	n, unreadable, err := dlqfilter.Count(r.Context(), s.ops, f)
+	return Count{Count: n, Unreadable: unreadable}, err
 }
 
 func (s *Server) stats(r *http.Request) (any, error) {

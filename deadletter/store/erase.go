@@ -117,16 +117,22 @@ func (a *storedReplay) hasItem(ctx context.Context, t *txn, p delay.Position) (f
 	return found, err
 }
 
-// eraseSelection erases the filter's key and text once the replay has no incident left. With a precheck, it also erases why
+// eraseSelection erases the filter's key, text and content once the replay has no incident left. With a precheck, it also erases why
 // the replay stopped, which quotes that command's output.
 func (a *storedReplay) eraseSelection(ctx context.Context, t *txn) error {
 	left, err := all(ctx, t, sqlf("select off from item where replay = ? order by log, off limit 1", a.id), number)
 	if err != nil || len(left) > 0 {
 		return err
 	}
-	texts := []*string{&a.Request.Filter.Text}
-	if a.Request.Filter.Key != nil {
-		texts = append(texts, a.Request.Filter.Key)
+	f := &a.Request.Filter
+	texts := []*string{&f.Text, &f.Payload}
+	if f.Key != nil {
+		texts = append(texts, f.Key)
+	}
+	for _, list := range [][]string{f.Fields, f.Headers} {
+		for i := range list {
+			texts = append(texts, &list[i])
+		}
 	}
 	if a.Request.Precheck != "" {
 		texts = append(texts, &a.Why)

@@ -47,31 +47,36 @@ func (s *Store) List(ctx context.Context, f deadletter.Filter, o deadletter.Orde
 		o.Most = defaultMost
 	}
 	err = s.read(ctx, "list incidents", func(t *txn) error {
-		sc, err := scopeOf(ctx, t, &f)
+		keys, more, err := pageKeys(ctx, t, &f, o.After, o.Most)
 		if err != nil {
 			return err
 		}
-		var after *sortKey
-		if o.After != "" {
-			cursor, err := parseCursor(o.After)
-			if err != nil {
-				return err
-			}
-			after = &cursor
-		}
-		// Read one extra row to learn whether there is a next page.
-		keys, err := sc.newest(ctx, t, after, o.Most+1)
-		if err != nil {
-			return err
-		}
-		if len(keys) > o.Most {
-			keys = keys[:o.Most]
+		if more {
 			listing.Next = keys[o.Most-1].cursor()
 		}
 		listing.Incidents, err = incidentsAt(ctx, t, keys)
 		return err
 	})
 	return listing, err
+}
+
+// pageKeys returns the sort keys of the page that follows a cursor, and whether there are more.
+func pageKeys(ctx context.Context, t *txn, f *deadletter.Filter, cursor string, most int) (keys []sortKey, more bool, err error) {
+	sc, err := scopeOf(ctx, t, f)
+	if err != nil {
+		return nil, false, err
+	}
+	var after *sortKey
+	if cursor != "" {
+		key, err := parseCursor(cursor)
+		if err != nil {
+			return nil, false, err
+		}
+		after = &key
+	}
+	// Read one extra row to learn whether there is a next page.
+	keys, err = sc.newest(ctx, t, after, most+1)
+	return keys[:min(len(keys), most)], len(keys) > most, err
 }
 
 // newest returns the sort keys of one page of matching incidents, newest first. The parameter most is the page

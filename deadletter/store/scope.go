@@ -46,12 +46,12 @@ type branch struct {
 	open, count int64 // how many incidents the whole error group has: open ones, and in total
 }
 
-// errPayload refuses a search in payloads, which the store does not keep.
-var errPayload = fmt.Errorf("%w: payloads are only in the topics: search them with --scan", deadletter.ErrRequest)
+// errPayload refuses a filter by content whose matches are unknown.
+var errPayload = fmt.Errorf("%w: payloads and headers are only in the topics: a store cannot filter by them", deadletter.ErrRequest)
 
-// check returns deadletter.ErrRequest if a filter is invalid or searches payloads.
+// check returns deadletter.ErrRequest if a filter is invalid, or needs the records.
 func check(f *deadletter.Filter) error {
-	if f.Payload != "" {
+	if f.HasContent() && f.Matches == nil {
 		return errPayload
 	}
 	err := f.Validate()
@@ -95,7 +95,7 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 		s.order = "+"
 	}
 	for _, conditionOf := range []func(context.Context, *txn, *deadletter.Filter) (condition, error){
-		positionCondition, replayCondition, againCondition, snapshotCondition,
+		positionCondition, replayCondition, againCondition, snapshotCondition, matchesCondition,
 	} {
 		c, err := conditionOf(ctx, t, f)
 		if err != nil {

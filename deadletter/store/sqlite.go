@@ -239,6 +239,8 @@ func (f *sqliteFile) within(blocks string) string {
 	return fmt.Sprintf("%s b cross join incident i where i.log = b.column1 and i.off >= b.column2 and i.off < b.column2 + %d and ", blocks, blockSize)
 }
 
+func (f *sqliteFile) isSet(index string) string { return "substr(?, " + index + " + 1, 1) = x'01'" }
+
 func init() {
 	sqlite.MustRegisterDeterministicScalarFunction("dead_letter_has", 2, func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
 		text, _ := args[0].(string)

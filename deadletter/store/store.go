@@ -64,6 +64,8 @@ type engine interface {
 	// key. The incidents get the alias i. blocks is an SQL table with one row for each range of blockSize offsets: the row id of
 	// the dead-letter partition, and the range's first offset.
 	within(blocks string) string
+	// isSet returns the SQL condition that a blob has the byte 1 at an index, counted from 0. The blob is its only placeholder.
+	isSet(index string) string
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.
 	explain(err error) error

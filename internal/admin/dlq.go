@@ -17,7 +17,7 @@ type DLQOptions struct {
 	Scan   bool   // read the topics directly
 	Server string // query a DLQ service, such as http://10.0.0.7:8080
 	Token  string // the bearer token of Server
-	// Progress is called while the dead-letter topics are scanned. It may be nil.
+	// Progress is called while the dead-letter topics are scanned, or read for a filter by content. It may be nil.
 	Progress func(deadletter.Progress)
 }
 
@@ -30,7 +30,7 @@ func OpenDLQ(ctx context.Context, c *config.Config, o DLQOptions, log *zap.Logge
 	case o.Scan:
 		return dlqservice.OpenScan(c, o.Progress, log)
 	}
-	return dlqservice.OpenStore(ctx, c, log)
+	return dlqservice.OpenStore(ctx, c, o.Progress, log)
 }
 
 func serverOperations(c *config.Config, o DLQOptions) (deadletter.Operations, error) {

@@ -13,6 +13,18 @@ import (
 // MaxCandidates is the most records that one request of the API or the console may read for a filter.
 const MaxCandidates = 100_000
 
+// ErrTooMany is wrapped by the refusal of a request that has more than MaxCandidates.
+var ErrTooMany = errors.New("the filter by content has too many candidates")
+
+// Warning says that n dead letters could not be searched.
+func Warning(n int64) string {
+	const why = "deleted from Kafka, not JSON, not decodable, or withheld by dead_letters.mask"
+	if n == 1 {
+		return "1 dead letter could not be searched and is left out: it is " + why
+	}
+	return fmt.Sprintf("%d dead letters could not be searched and are left out: they are %s", n, why)
+}
+
 // Filter holds the filters by content as the user wrote them. Different paths and names are combined with AND, and the
 // values of one with OR.
 type Filter struct {
@@ -28,6 +40,25 @@ func (f Filter) IsEmpty() bool { return len(f.Fields) == 0 && len(f.Headers) == 
 func (f Filter) Validate() error {
 	_, _, err := f.parse()
 	return err
+}
+
+// ByName groups fields or headers by what they name, for a description: those of one group are combined with OR.
+func ByName(terms []string) (groups [][]string) {
+	index := map[string]int{}
+	for _, text := range terms {
+		t, err := parseField(text)
+		if err != nil { // A header's name may have any backslash.
+			t, _ = parseHeader(text)
+		}
+		n, known := index[t.name]
+		if !known {
+			n = len(groups)
+			index[t.name] = n
+			groups = append(groups, nil)
+		}
+		groups[n] = append(groups[n], text)
+	}
+	return groups
 }
 
 // condition requires one of several values in a field or header.

@@ -128,8 +128,11 @@ func TestHungSchemaRegistryDelaysNoDelivery(t *testing.T) {
 	require.Zero(t, r.Requests())
 
 	require.Contains(t, s.ok("dlq", "show", at), "not decoded: the Schema Registry is unavailable")
-	out, warning, _ := s.run("dlq", "list", "--scan", "--payload", "amount")
-	require.Contains(t, warning, "could not decode 1 record", out)
+	for _, search := range [][]string{{"list", "--scan", "--payload", "amount"}, {"discard", "--field", "amount=42", "-y"}} {
+		out, failure, code := s.run(append([]string{"dlq"}, search...)...)
+		require.Equal(t, 1, code, out)
+		require.Contains(t, failure, "the Schema Registry is unavailable")
+	}
 	require.Contains(t, s.ok("dlq", "list", "--scan", "--payload", "secret"), at)
 	require.Regexp(t, `warn +schema_registry`, stdoutOf(s.run("check")))
 }

@@ -13,7 +13,22 @@ import (
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
 var newNames = map[string]string{
-	"delay.DeadlineOfLetter": "a replay's plan, in package deadletter, must read a deadline by the rules for retries, which need delay's internal dialects",
+	"deadletter.Filter.Fields":             "a filter by content, which every implementation of Operations takes",
+	"deadletter.Filter.Headers":            "a filter by content, which every implementation of Operations takes",
+	"deadletter.Filter.HasContent":         "the store, the commands and the console must agree on which filters need the records",
+	"deadletter.Filter.Matches":            "carries the matches of a filter by content to package store",
+	"deadletter/store.Store.Candidates":    "package deadletter asks the store for the candidates of a filter by content",
+	"deadletter/store.Store.ListMatching":  "package deadletter asks the store for the candidates of a listing, page by page",
+	"deadletter.Options.MaxCandidates":     "the service limits a search, and the commands do not",
+	"deadletter.Options.Progress":          "the commands show the progress of a search",
+	"deadletter.Changed.Unreadable":        "a field of the API's answer",
+	"deadletter.Listing.Unreadable":        "a field of the API's answer",
+	"deadletter.Plan.Unreadable":           "a field of the API's answer",
+	"deadletter.Stats.Unreadable":          "a field of the API's answer",
+	"deadletter/api.Count.Unreadable":      "a field of the API's answer",
+	"deadletter.Viewer.Matcher":            "pending records share the matcher, which needs deadletter's internal mask",
+	"internal/contentfilter.Matcher.Match": "the only method of what Viewer.Matcher returns",
+	"delay.DeadlineOfLetter":               "a replay's plan, in package deadletter, must read a deadline by the rules for retries, which need delay's internal dialects",
 }
 
 func TestAPIOfGoGrowsOnlyByListedNames(t *testing.T) {

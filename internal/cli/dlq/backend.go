@@ -33,6 +33,8 @@ type backendFlags struct {
 	mayScan      bool          // the command may scan without --scan
 	stderr       func() io.Writer
 	ingest       deadletter.IngestStatus // whether the store has caught up with the topics; not set for --scan
+	hasStore     bool                    // the configuration has a store or a server, even if --scan ignores it
+	unreadable   int64                   // the dead letters that a filter by content could not search; "with" warns of them at the end
 }
 
 func (d *backendFlags) add(c *cobra.Command, open Opener) {
@@ -63,6 +65,7 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 	if err != nil {
 		return nil, err
 	}
+	d.hasStore = expectsStore(cfg) || cfg.DeadLetters.Server != "" || dlqservice.HasStore(cfg)
 	if !d.o.Scan && !d.flags.Changed("server") {
 		d.o.Server = cfg.DeadLetters.Server
 	}
@@ -92,7 +95,11 @@ func (d *backendFlags) scansByDefault(cfg *config.Config) bool {
 	if !d.mayScan || d.flags.Changed("scan") {
 		return false
 	}
-	return !cfg.DeadLetters.Enabled && cfg.DeadLetters.DataDir == config.Default().DeadLetters.DataDir
+	return !expectsStore(cfg)
+}
+
+func expectsStore(cfg *config.Config) bool {
+	return cfg.DeadLetters.Enabled || cfg.DeadLetters.DataDir != config.Default().DeadLetters.DataDir
 }
 
 // openScan continues as if --scan were given, so that the suggested commands have it too.
@@ -115,7 +122,9 @@ func (d *backendFlags) warnIngest(c *cobra.Command) {
 	}
 }
 
-func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadletter.Operations) error) error {
+// showProgress makes the backend draw its progress in reading records. The result warns of the records that a scan
+// may have missed since its last call.
+func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
 	p := terminal.NewProgress(c.ErrOrStderr())
 	var drawing sync.Mutex // guards p and the counts
 	var unsearched, undecoded int64
@@ -129,6 +138,18 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 			p.Clear()
 		}
 	}
+	return func() {
+		drawing.Lock()
+		defer drawing.Unlock()
+		warnUnsearched(c.ErrOrStderr(), unsearched)
+		warnUndecoded(c.ErrOrStderr(), undecoded)
+		unsearched = 0
+		undecoded = 0
+	}
+}
+
+func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadletter.Operations) error) error {
+	warnMissed := d.showProgress(c)
 	ctx, _, release := command.Signals(c.Context())
 	defer release()
 	backend, err := d.open(ctx)
@@ -144,8 +165,8 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 	if !d.changes && (err == nil || d.ingest.State != deadletter.IngestUnknown) {
 		d.warnIngest(c)
 	}
-	warnUnsearched(c.ErrOrStderr(), unsearched) // No lock is needed, because every scan has ended.
-	warnUndecoded(c.ErrOrStderr(), undecoded)
+	warnMissed()
+	warnUnreadable(c.ErrOrStderr(), d.unreadable)
 	return errors.Join(err, backend.Close())
 }
 
@@ -197,6 +218,7 @@ func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Operatio
 		if err != nil {
 			return err
 		}
+		d.unreadable += l.Unreadable
 		if err := do(l); err != nil {
 			return err
 		}
@@ -213,6 +235,7 @@ func (d *backendFlags) list(ctx context.Context, backend deadletter.Operations, 
 	err := d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
 		l.Incidents = append(l.Incidents, page.Incidents...)
 		l.Next = page.Next
+		l.Unreadable += page.Unreadable
 		return nil
 	})
 	return l, err

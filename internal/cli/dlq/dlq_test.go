@@ -139,16 +139,17 @@ func TestAllCommandsShareFilterFlags(t *testing.T) {
 	want := deadletter.Filter{
 		Topics: []string{"a-dlq", "b*"}, Since: at, Until: at.Add(time.Hour), Reasons: []string{"LOOP"}, Classes: []string{"Timeout*"},
 		TargetGroup: "billing", Key: &key, Text: "refused", States: []deadletter.State{deadletter.Open},
+		Fields: []string{"a.b=c,d", "e=f"}, Headers: []string{"tenant=acme"}, Payload: "4711",
 	}
 	for _, name := range []string{"list", "stats", "export", "replay", "resolve", "discard", "reopen", "ack"} {
 		d := &fakeBackend{}
 		args := []string{
 			name, "--topic", "a-dlq", "--since", "2026-01-02T03:04:05Z", "--until", "2026-01-02T04:04:05Z", "--reason", "loop",
 			"--class", "Timeout*", "--target-group", "billing", "--key", key, "--text", "refused", "--state", "open", "b*",
+			"--field", "a.b=c,d", "--field", "e=f", "--header", "tenant=acme", "--payload", "4711",
 		}
-		want := want
 		if slices.Contains([]string{"list", "stats", "export", "replay"}, name) {
-			args, want.Payload = append(args, "--scan", "--payload", "4711"), "4711"
+			args = append(args, "--scan")
 		}
 		if name == "replay" {
 			args = append(args, "--dry-run")
@@ -162,7 +163,7 @@ func TestAllCommandsShareFilterFlags(t *testing.T) {
 			got = d.filters[0]
 		}
 		require.Equal(t, want, got, name)
-		require.Equal(t, want.Payload != "", d.options.Scan)
+		require.Equal(t, slices.Contains(args, "--scan"), d.options.Scan)
 		require.Equal(t, 1, d.closed)
 	}
 }
@@ -196,7 +197,7 @@ func TestSinceFlagAcceptsAgeOrTimeOfDay(t *testing.T) {
 func TestInvalidArgumentsExitWithTwo(t *testing.T) {
 	for _, args := range []string{
 		"list a-dlq/0", "list 3f2a a-dlq/0/1", "list 3f2a a-dlq", "list --since yesterday", "list --since 1h --until 2h", "list --state dead",
-		"list --group xyz", "list --payload x", "list --max -1", "list -o yaml", "list --scan --server http://a:1", "groups --state replayed", "groups --all --state open", "resolve a --scan",
+		"list --group xyz", "list --field a", "list --field a=", "discard a --header =b", "list --max -1", "list -o yaml", "list --scan --server http://a:1", "groups --state replayed", "groups --all --state open", "resolve a --scan",
 		"show", "show a-dlq", "show a-dlq/0", "resolve", "replay", "discard --yes", "replay a --to a/b", "replay a --delay 5m", "replay a --to redelivery",
 		"replay a --to retry --delay soon", "replay a --rate -1", "replay a --max -1", "replay a --precheck true --server http://a:1",
 		"replay a --resume x", "replay --resume x --rate 5", "silence 3f2a", "silence 3f2a --for 0s", "silence 3f2a --for 1h --off", "silence a-dlq --off",

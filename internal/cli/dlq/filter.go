@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/cli/command"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
@@ -27,7 +28,9 @@ type filterFlags struct {
 const filterHelp = `Select dead letters with filter flags and one kind of argument: error groups (3f2a91c0; a prefix is
 enough), records (orders-dlq/0/42) or topics (orders-dlq, '*-dlq'). A record must match every filter,
 and any one value of a repeated filter. Times are an age (1h, 7d, 1w), now, or
-` + command.TimeFormats + ". In a filter, 10:00 means today."
+` + command.TimeFormats + `. In a filter, 10:00 means today.
+--field, --header and --payload read each record that the other filters select from Kafka. They match
+nothing that dead_letters.mask hides. With a store, "dlq groups" and "dlq ack" refuse them.`
 
 const scanTimeNote = "note: --scan cannot tell when a dead letter arrived if it has neither dlq-time nor LogAppendTime; it may be newer than its timestamp"
 
@@ -37,7 +40,7 @@ var flagNames = map[string]string{
 	"positions": "record",
 }
 
-// add adds the filter flags to a command. Call it after addScan, because it adds --payload only if the command has --scan.
+// add adds the filter flags to a command.
 func (s *filterFlags) add(c *cobra.Command) {
 	s.stderr = c.ErrOrStderr
 	fs := c.Flags()
@@ -52,14 +55,13 @@ func (s *filterFlags) add(c *cobra.Command) {
 	command.Alias(c, "consumer-group", "target-group")
 	command.KeyFilterFlags(c, &s.form.Key, &s.form.KeyHex)
 	fs.StringVar(&s.form.Text, "text", "", "text in the error message or detail")
-	if fs.Lookup("scan") != nil {
-		fs.StringVar(&s.form.Payload, "payload", "", "text in the record value; requires --scan")
-		command.NotEmpty(c, "payload")
-	}
+	fs.StringArrayVar(&s.form.Fields, "field", nil, "PATH=VALUE: a field of the JSON value, exactly, such as customer.id=c9 (repeatable)")
+	fs.StringArrayVar(&s.form.Headers, "header", nil, "NAME=VALUE: a header, exactly (repeatable)")
+	command.OptionalVar(c, &s.form.Payload, "payload", "text in the record value")
 	fs.StringVar(&s.form.Replay, "replay", "", "records selected by the replay with this ID")
 	fs.StringVar(&s.form.DiedAgain, "died-again", "", "records dead-lettered again after the replay with this ID")
 	fs.StringArrayVar(&s.form.States, "state", nil, "record state: open, replayed, resolved or discarded (repeatable, or a,b)")
-	command.NotEmpty(c, "consumer-group", "text", "replay", "died-again")
+	command.NotEmpty(c, "consumer-group", "text", "payload", "replay", "died-again")
 }
 
 // filter builds the dead-letter filter from the flags and arguments. Every error is a usage error.
@@ -83,9 +85,6 @@ func (s *filterFlags) filter(args []string, scan bool, now time.Time) (deadlette
 	f, errs := form.Parse(now)
 	if len(errs) > 0 {
 		return f, command.Usage(errs.Join(flagNames))
-	}
-	if f.Payload != "" && !scan {
-		return f, command.Usagef("--payload needs --scan: the store has no payloads")
 	}
 	if f.Since.After(now) {
 		fmt.Fprintf(s.stderr(), "warning: --since is %s, which is in the future: for an earlier day, add its date\n", terminal.Timestamp(f.Since))
@@ -167,6 +166,13 @@ func describeWith(f *deadletter.Filter, timeText func(time.Time) string) string 
 	if f.Payload != "" {
 		add("payload with ", strconv.Quote(f.Payload))
 	}
+	addContent := func(what string, terms []string) {
+		for _, same := range contentfilter.ByName(terms) {
+			add(what, quoted(same)...)
+		}
+	}
+	addContent("field ", f.Fields)
+	addContent("header ", f.Headers)
 	add("state ", texts(f.States)...)
 	add("taken by replay ", f.Replay)
 	add("dead again after replay ", f.DiedAgain)
@@ -177,6 +183,13 @@ func describeWith(f *deadletter.Filter, timeText func(time.Time) string) string 
 }
 
 const minuteLayout = "2006-01-02 15:04"
+
+func quoted(values []string) (all []string) {
+	for _, v := range values {
+		all = append(all, strconv.Quote(v))
+	}
+	return all
+}
 
 func texts[T any](values []T) []string {
 	var all []string

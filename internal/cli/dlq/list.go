@@ -36,6 +36,7 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 		Example: `  scheduler dlq list 3f2a91c0 -c scheduler.yaml
   scheduler dlq list payments-dlq --since 1h --class SocketTimeoutException --state open
   scheduler dlq list --key order-17 --since 7d
+  scheduler dlq list 3f2a91c0 --field customer.id=c9 --header tenant=acme
   scheduler dlq list --scan --payload '"account":"ada"' --brokers kafka-1:9092
   scheduler dlq list --since 3h --until 1h --limit 0 -o csv`,
 	}
@@ -102,7 +103,7 @@ func attemptsCell(n int32) string {
 func (d *backendFlags) printListFooter(ctx context.Context, w io.Writer, backend deadletter.Operations, f deadletter.Filter, l deadletter.Listing) error {
 	if l.Next != "" {
 		rest := ", and there are more"
-		if f.Text == "" { // No total for a text search: counting all matches is much slower than finding the newest.
+		if f.Text == "" && !f.HasContent() { // No total for a search: counting all matches is much slower than finding the newest.
 			total, err := backend.Count(ctx, f)
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/cli/terminal"
+	"delay-scheduler/internal/contentfilter"
 )
 
 // omitted counts the exported records with missing data, by cause. The counts are printed, so that nobody mistakes an
@@ -45,6 +46,13 @@ func (o *omitted) warn(w io.Writer) {
 	line(o.unread, `with a field that could not be decoded (see "undecoded")`)
 	line(o.gone, `no longer in the topic (see "gone")`)
 	fmt.Fprintln(w, "To keep the real bytes, copy the topic with a Kafka client. Replays always send the real bytes.")
+}
+
+// warnUnreadable warns that a filter by content could not search n dead letters of the store.
+func warnUnreadable(w io.Writer, n int64) {
+	if n > 0 {
+		fmt.Fprintln(w, "warning:", contentfilter.Warning(n))
+	}
 }
 
 // warnUnsearched warns that --payload did not search n records, because dead_letters.mask could not be applied to them.

@@ -35,7 +35,11 @@ type replayFlags struct {
 	dryRun, yes       bool
 	args              []string
 	warned            []string // the warnings that have been printed
+	warnMissed        func()   // see backendFlags.showProgress
 }
+
+const scanReplayWarning = "the incident store will not learn of a replay with --scan: these dead letters stay open there, " +
+	"and a later replay sends them again. Remove --scan to replay each once"
 
 func newReplay(open Opener) *cobra.Command {
 	var f replayFlags
@@ -88,11 +92,12 @@ A rejected record stays open, with the reason as its note. If the command exits,
 else or does not respond for a minute, the replay stops and shows the command's standard error.
 
 --scan has no replay history and may send a record twice, so it requires --again. The replay limit
-then relies on the replay-count header alone.
+then relies on the replay-count header alone. A store does not learn of such a replay.
 
 The exit code is 0 if all selected records were sent. It is 1 if any failed, were skipped or remain,
 or if a named topic is unknown or has not been read.`,
 		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
+  scheduler dlq replay 3f2a91c0 --field channel=sms
   scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
   scheduler dlq replay --topic payments-dlq --class SocketTimeoutException --since 1h --rate 50 --note OPS-1204
   scheduler dlq replay payments-dlq --to retry --delay 10m --limit 1000 --yes
@@ -139,6 +144,7 @@ func (f *replayFlags) run(c *cobra.Command) error {
 	}
 	ctx, abort, release := command.Signals(c.Context())
 	defer release()
+	f.warnMissed = f.backend.showProgress(c)
 	backend, err := f.backend.open(ctx)
 	if err != nil {
 		return f.backend.withHint(ctx, err)
@@ -148,6 +154,9 @@ func (f *replayFlags) run(c *cobra.Command) error {
 			"with --server=''", f.backend.o.Server), backend.Close())
 	}
 	f.backend.warnIngest(c)
+	if f.backend.o.Scan && f.backend.hasStore {
+		command.Warn(c, scanReplayWarning)
+	}
 	err = f.backend.withHint(ctx, f.replay(ctx, abort, c, backend, r))
 	if abort.Err() != nil {
 		return err // skip Close after a second signal, because it would wait for in-flight records
@@ -171,6 +180,7 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 		if err != nil {
 			return err
 		}
+		f.warnMissed()
 		if matchesNothing(&plan) {
 			explainMiss(ctx, c, backend, r.Filter)
 		}
@@ -325,6 +335,10 @@ func excludeArrivals(ctx context.Context, backend deadletter.Operations, f *dead
 }
 
 func newestTime(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (time.Time, error) {
+	// The newest candidate is at least as new as the newest match, which could take a search of all records to find.
+	f.Fields = nil
+	f.Headers = nil
+	f.Payload = ""
 	l, err := backend.List(ctx, f, deadletter.Order{Most: 1})
 	if err != nil || len(l.Incidents) == 0 {
 		return time.Time{}, err

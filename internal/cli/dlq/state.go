@@ -64,6 +64,7 @@ group with no open dead letters is resolved. A new dead letter reopens it and ra
 		long: `Close dead letters that are no longer needed, marking them discarded rather than resolved. The
 records stay in their topic until retention deletes them. "dlq reopen" undoes this.` + confirmHelp,
 		examples: `  scheduler dlq discard 3f2a91c0 --note "test payments"
+  scheduler dlq discard --field customer.id=c9 --note "erasure request 17"
   scheduler dlq discard payments-dlq/0/42 payments-dlq/0/43 -c scheduler.yaml`,
 		from: []deadletter.State{deadletter.Open},
 	},
@@ -110,8 +111,9 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 			if dryRun {
 				return change.preview(ctx, c, backend, f, output)
 			}
+			var warned int64
 			if !yes && change.action != deadletter.Ack && len(f.Positions) == 0 {
-				if err := change.confirm(ctx, c, backend, f); err != nil {
+				if warned, err = change.confirm(ctx, c, backend, f); err != nil {
 					return err
 				}
 			}
@@ -119,13 +121,17 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if changed == (deadletter.Changed{}) {
+			if changed.Unreadable != warned {
+				d.unreadable = changed.Unreadable
+			}
+			nothing := changed.Incidents == 0 && changed.Groups == 0
+			if nothing {
 				change.explainMiss(ctx, c, backend, f)
 			}
 			if output == "json" {
 				return app.EncodeJSON(c.OutOrStdout(), changed)
 			}
-			if changed == (deadletter.Changed{}) {
+			if nothing {
 				_, err := fmt.Fprintf(c.OutOrStdout(), "nothing to %s: looked for %s (%s)\n", change.action, terminal.Escape(describeFilter(&f)), d.groupsHint())
 				return err
 			}
@@ -135,21 +141,23 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 	return c
 }
 
-// count returns how many of the dead letters that f selects are in a state that the action changes.
-func (change *stateChange) count(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (int64, error) {
+// count returns how many of the dead letters that f selects are in a state that the action changes, and how many
+// could not be searched.
+func (change *stateChange) count(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (n, unreadable int64, err error) {
 	asked := f.States
 	f.States = slices.DeleteFunc(slices.Clone(change.from), func(s deadletter.State) bool { return len(asked) > 0 && !slices.Contains(asked, s) })
 	if len(f.States) == 0 {
-		return 0, nil
+		return 0, 0, nil
 	}
-	return backend.Count(ctx, f)
+	return dlqfilter.Count(ctx, backend, f)
 }
 
 // preview prints how many dead letters the action would change. For ack, it counts error groups.
 func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, output string) error {
 	noun := "dead letter"
 	field := "incidents"
-	n, err := change.count(ctx, backend, f)
+	n, unreadable, err := change.count(ctx, backend, f)
+	warnUnreadable(c.ErrOrStderr(), unreadable)
 	if change.action == deadletter.Ack {
 		var groups []deadletter.Group
 		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
@@ -164,18 +172,24 @@ func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backen
 	case err != nil:
 		return err
 	case output == "json":
-		return app.EncodeJSON(c.OutOrStdout(), map[string]any{"dry_run": true, field: n})
+		answer := map[string]any{"dry_run": true, field: n}
+		if unreadable > 0 {
+			answer["unreadable"] = unreadable
+		}
+		return app.EncodeJSON(c.OutOrStdout(), answer)
 	}
 	return terminal.Lines(c.OutOrStdout(), fmt.Sprintf("%s would be %s: %s (dry run: nothing was changed)", terminal.Count(int(n), noun), change.done, describeFilter(&f)))
 }
 
-func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter) error {
-	n, err := change.count(ctx, backend, f)
+// confirm asks whether to go on. It returns the number of unreadable dead letters that it has warned of.
+func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter) (int64, error) {
+	n, unreadable, err := change.count(ctx, backend, f)
+	warnUnreadable(c.ErrOrStderr(), unreadable)
 	if err != nil || n == 0 {
-		return err
+		return unreadable, err
 	}
 	verb := strings.ToUpper(string(change.action[:1])) + string(change.action[1:])
-	return command.Confirm(c, fmt.Sprintf("%s %s (%s)?", verb, terminal.Count(int(n), "dead letter"), terminal.Escape(describeFilter(&f))))
+	return unreadable, command.Confirm(c, fmt.Sprintf("%s %s (%s)?", verb, terminal.Count(int(n), "dead letter"), terminal.Escape(describeFilter(&f))))
 }
 
 func (change *stateChange) report(c *cobra.Command, changed deadletter.Changed) error {

@@ -48,6 +48,7 @@ out patterns, such as mostly temporary failures that longer retries would have c
 			if err != nil {
 				return err
 			}
+			d.unreadable = stats.Unreadable
 			if stats.Total == 0 {
 				explainMiss(ctx, c, backend, f)
 			}

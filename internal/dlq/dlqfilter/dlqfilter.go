@@ -3,6 +3,7 @@
 package dlqfilter
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,8 +17,8 @@ import (
 
 // Form is a deadletter.Filter as the user wrote it. A nil field was not given.
 //
-// Each value of Topics, Groups, States and Positions may be a comma-separated list. Reasons, Classes
-// and Key are never split, because producers choose them and they may contain commas.
+// Each value of Topics, Groups, States and Positions may be a comma-separated list. Reasons, Classes, Fields,
+// Headers and Key are never split, because producers choose them and they may contain commas.
 type Form struct {
 	Topics      []string `json:"topics,omitempty"`
 	Since       *string  `json:"since,omitempty"`
@@ -29,7 +30,9 @@ type Form struct {
 	Key         *string  `json:"key,omitempty"`
 	KeyHex      *string  `json:"key_hex,omitempty"`
 	Text        string   `json:"text,omitempty"`
-	Payload     string   `json:"payload,omitempty"`
+	Payload     *string  `json:"payload,omitempty"`
+	Fields      []string `json:"fields,omitempty"`
+	Headers     []string `json:"headers,omitempty"`
 	States      []string `json:"states,omitempty"`
 	Positions   []string `json:"positions,omitempty"`
 	Replay      string   `json:"replay,omitempty"`
@@ -56,8 +59,12 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 		States:    notation.List(&errs, "states", form.States, state),
 		Positions: notation.List(&errs, "positions", form.Positions, delay.ParsePosition),
 		Reasons:   form.Reasons, Classes: form.Classes, TargetGroup: form.TargetGroup,
-		Text: form.Text, Payload: form.Payload, Replay: form.Replay, DiedAgain: form.DiedAgain,
+		Text: form.Text, Fields: form.Fields, Headers: form.Headers, Replay: form.Replay, DiedAgain: form.DiedAgain,
 	}
+	if form.Payload != nil {
+		f.Payload = *form.Payload
+	}
+	form.refuseEmptyContent(&errs)
 	key, err := notation.KeyOf(form.Key, form.KeyHex)
 	errs.Add("key_hex", err)
 	if key != nil {
@@ -71,6 +78,21 @@ func (form *Form) Parse(now time.Time) (deadletter.Filter, notation.FieldErrors)
 	}
 	errs.Add("", f.Validate())
 	return f, errs
+}
+
+var errEmpty = errors.New("is empty: give a value, or leave it out")
+
+// refuseEmptyContent refuses a filter by content that is given but empty, because it would select every record.
+func (form *Form) refuseEmptyContent(errs *notation.FieldErrors) {
+	if form.Payload != nil && *form.Payload == "" {
+		errs.Add("payload", errEmpty)
+	}
+	if form.Fields != nil && len(form.Fields) == 0 {
+		errs.Add("fields", errEmpty)
+	}
+	if form.Headers != nil && len(form.Headers) == 0 {
+		errs.Add("headers", errEmpty)
+	}
 }
 
 var groupDigits = regexp.MustCompile(`^[0-9a-fA-F]{4,16}$`)

@@ -112,6 +112,6 @@ func conditions(f *deadletter.Filter) (all []condition) {
 	add(f.Text != "", "text", &deadletter.Filter{Text: f.Text})
 	add(len(f.States) > 0, "state", &deadletter.Filter{States: f.States})
 	add(len(f.Positions) > 0, "position", &deadletter.Filter{Positions: f.Positions})
-	add(f.Payload != "" || f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "", "", nil)
+	add(f.HasContent() || f.Replay != "" || f.DiedAgain != "" || f.Snapshot != "", "", nil)
 	return all
 }

@@ -24,7 +24,8 @@ func CheckFilter(f *deadletter.Filter) error {
 	return errors.Join(
 		checkText("topics", f.Topics...), checkText("reasons", f.Reasons...), checkText("classes", f.Classes...),
 		checkText("groups", f.Groups...), checkText("target_group", f.TargetGroup), checkText("text", f.Text),
-		checkText("payload", f.Payload), checkText("states", f.States...), checkText("positions", positions...),
+		checkText("payload", f.Payload), checkText("fields", f.Fields...), checkText("headers", f.Headers...),
+		checkText("states", f.States...), checkText("positions", positions...),
 		checkText("replay", f.Replay), checkText("died_again", f.DiedAgain), f.Validate())
 }
 

@@ -51,7 +51,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 			p = nil
 		}
 	}()
-	incidents, ops, err := openOperations(ctx, c, false, log)
+	incidents, ops, err := openOperations(ctx, c, false, nil, log)
 	if err != nil {
 		return p, err
 	}

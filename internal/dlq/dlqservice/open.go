@@ -13,14 +13,15 @@ import (
 	"delay-scheduler/deadletter"
 	"delay-scheduler/deadletter/store"
 	"delay-scheduler/internal/cluster/setup"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/kafka"
 )
 
 // ErrStoreMissing means that the SQLite file of the incident store does not exist yet.
 var ErrStoreMissing = errors.New("there is no incident store")
 
-// OpenStore opens the configured incident store for a command. It never creates the SQLite file.
-func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadletter.Operations, error) {
+// OpenStore opens the configured incident store for a command. It never creates the SQLite file. progress may be nil.
+func OpenStore(ctx context.Context, c *config.Config, progress func(deadletter.Progress), log *zap.Logger) (deadletter.Operations, error) {
 	path := sqlitePath(c)
 	if _, err := os.Stat(path); path != "" && errors.Is(err, os.ErrNotExist) {
 		if abs, err := filepath.Abs(path); err == nil {
@@ -29,7 +30,7 @@ func OpenStore(ctx context.Context, c *config.Config, log *zap.Logger) (deadlett
 		return nil, fmt.Errorf("%w at %s (dead_letters.data_dir): create it with scheduler dlq run, "+
 			"name a running service with --server or dead_letters.server, or read the topics directly with --scan (a replay then needs --again)", ErrStoreMissing, path)
 	}
-	_, ops, err := openOperations(ctx, c, true, log)
+	_, ops, err := openOperations(ctx, c, true, progress, log)
 	return ops, err
 }
 
@@ -61,11 +62,12 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 }
 
 // openOperations opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
-func openOperations(ctx context.Context, c *config.Config, local bool, log *zap.Logger) (*store.Store, deadletter.Operations, error) {
+func openOperations(ctx context.Context, c *config.Config, local bool, progress func(deadletter.Progress), log *zap.Logger) (*store.Store, deadletter.Operations, error) {
 	options, err := operationsOptions(c, local, log)
 	if err != nil {
 		return nil, nil, err
 	}
+	options.Progress = progress
 	s, err := openStore(ctx, c, log)
 	if err != nil {
 		return nil, nil, err
@@ -78,9 +80,13 @@ func openOperations(ctx context.Context, c *config.Config, local bool, log *zap.
 }
 
 // operationsOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP API. Only on
-// the command line may a replay run a program that the user names (a precheck).
+// the command line may a replay run a program that the user names (a precheck), or a filter read any number of records.
 func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
 	schemas, err := setup.SchemaRegistry(c, log)
+	var maxCandidates int64
+	if !local {
+		maxCandidates = contentfilter.MaxCandidates
+	}
 	return deadletter.Options{
 		ReplayerOptions: deadletter.ReplayerOptions{
 			Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c, SourceRules: dueTimeRules(c),
@@ -94,7 +100,7 @@ func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadlette
 			},
 			IsRateLimited: func(topic string) bool { return c.Targets.LimitFor(topic) >= 0 },
 		},
-		Mask: c.DeadLetters.Mask, Schemas: schemas,
+		Mask: c.DeadLetters.Mask, Schemas: schemas, MaxCandidates: maxCandidates,
 	}, err
 }
 

@@ -1,0 +1,198 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"maps"
+	"slices"
+
+	"delay-scheduler/deadletter"
+)
+
+// The store has no payloads. For a filter by content it lists the candidates, and is then given those that match.
+
+// Candidates returns the ascending offsets of the incidents that a filter selects: at most the given number, unless that is 0.
+func (s *Store) Candidates(ctx context.Context, f deadletter.Filter, most int64) (candidates map[deadletter.Log][]int64, err error) {
+	err = s.read(ctx, "list the candidates of a search", func(t *txn) error {
+		sc, err := scopeOf(ctx, t, &f)
+		if err != nil {
+			return err
+		}
+		q := sc.incidents(sqlf("select i.log, i.off from "))
+		if most > 0 {
+			q.add(" limit ?", most)
+		}
+		offsets := map[int64][]int64{}
+		var log, off int64
+		_, err = all(ctx, t, q, func(row *sql.Rows) (struct{}, error) {
+			err := row.Scan(&log, &off)
+			offsets[log] = append(offsets[log], off)
+			return struct{}{}, err
+		})
+		if err != nil {
+			return err
+		}
+		logs, err := logsByID(ctx, t)
+		candidates = sortedByLog(offsets, logs)
+		return err
+	})
+	return candidates, err
+}
+
+func sortedByLog(offsets map[int64][]int64, logs map[int64]deadletter.Log) map[deadletter.Log][]int64 {
+	sorted := make(map[deadletter.Log][]int64, len(offsets))
+	for id, some := range offsets {
+		slices.Sort(some)
+		sorted[logs[id]] = some
+	}
+	return sorted
+}
+
+// These limit the candidates that a listing reads at once. Within them it reads as many as it has read so far, and so at
+// most twice what it needs. It stops at each multiple of the larger, which is the most that a request to the API may read.
+const (
+	minCandidates = 500
+	maxCandidates = 100_000
+)
+
+// ListMatching is like List, but lists only the matches. It calls match, outside any transaction, with further candidates
+// until the page is full. All offsets are in ascending order.
+func (s *Store) ListMatching(ctx context.Context, f deadletter.Filter, o deadletter.Order,
+	match func(candidates map[deadletter.Log][]int64) (matches, unreadable map[deadletter.Log][]int64, err error),
+) (deadletter.Listing, error) {
+	most := cmp.Or(max(o.Most, 0), defaultMost)
+	var listing deadletter.Listing
+	var found []sortKey
+	after := o.After
+	for read := 0; listing.Next == ""; {
+		page, err := s.candidatePage(ctx, f, after, min(max(read, most+1, minCandidates), maxCandidates-read%maxCandidates))
+		if err != nil {
+			return deadletter.Listing{}, err
+		}
+		matches, unreadable, err := match(page.offsets())
+		if err != nil {
+			return deadletter.Listing{}, err
+		}
+		for n, key := range page.keys {
+			if page.isIn(unreadable, key) {
+				listing.Unreadable++
+			}
+			if !page.isIn(matches, key) {
+				continue
+			}
+			if len(found) == most { // The next page begins with this match, so that it counts no candidate again.
+				listing.Next = page.cursorBefore(n)
+				break
+			}
+			found = append(found, key)
+		}
+		if !page.more {
+			break
+		}
+		read += len(page.keys)
+		after = page.cursorBefore(len(page.keys))
+	}
+	err := s.read(ctx, "list incidents", func(t *txn) (err error) {
+		listing.Incidents, err = incidentsAt(ctx, t, found)
+		return err
+	})
+	return listing, err
+}
+
+// candidatePage is a page of a listing, without the incidents.
+type candidatePage struct {
+	after string // the cursor at which it begins
+	keys  []sortKey
+	more  bool
+	logs  map[int64]deadletter.Log
+}
+
+func (s *Store) candidatePage(ctx context.Context, f deadletter.Filter, after string, most int) (candidatePage, error) {
+	p := candidatePage{after: after}
+	err := s.read(ctx, "list the candidates of a search", func(t *txn) (err error) {
+		if p.keys, p.more, err = pageKeys(ctx, t, &f, after, most); err != nil {
+			return err
+		}
+		p.logs, err = logsByID(ctx, t)
+		return err
+	})
+	return p, err
+}
+
+func (p *candidatePage) offsets() map[deadletter.Log][]int64 {
+	offsets := map[int64][]int64{}
+	for _, key := range p.keys {
+		offsets[key.log] = append(offsets[key.log], key.off)
+	}
+	return sortedByLog(offsets, p.logs)
+}
+
+func (p *candidatePage) isIn(offsets map[deadletter.Log][]int64, key sortKey) bool {
+	_, found := slices.BinarySearch(offsets[p.logs[key.log]], key.off)
+	return found
+}
+
+// cursorBefore returns the cursor of a page that begins with p.keys[n].
+func (p *candidatePage) cursorBefore(n int) string {
+	if n == 0 {
+		return p.after
+	}
+	return p.keys[n-1].cursor()
+}
+
+// matchRange is a range of offsets in one partition. Each of them has a byte in a blob, which is 1 if it matches.
+type matchRange struct {
+	log, first, last int64
+	start            int64 // the index of the byte for first
+}
+
+// maxMatchGap is the largest distance between two matches in one matchRange. It keeps the SQL for a million offsets below 40 KiB.
+const maxMatchGap = 4096
+
+// matchesCondition selects the incidents in Filter.Matches. A list of a million offsets would cost either database hundreds
+// of MiB, so each row looks itself up in a blob.
+func matchesCondition(ctx context.Context, t *txn, f *deadletter.Filter) (condition, error) {
+	if f.Matches == nil {
+		return nil, nil
+	}
+	logs, err := logsByID(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	var ranges []matchRange
+	var blob []byte
+	for _, log := range slices.Sorted(maps.Keys(logs)) {
+		for n, off := range slices.Sorted(slices.Values(f.Matches[logs[log]])) {
+			if n == 0 || off-ranges[len(ranges)-1].last > maxMatchGap {
+				ranges = append(ranges, matchRange{log: log, first: off, start: int64(len(blob))})
+			}
+			r := &ranges[len(ranges)-1]
+			r.last = off
+			index := r.start + off - r.first
+			blob = append(blob, make([]byte, index+1-int64(len(blob)))...)
+			blob[index] = 1
+		}
+	}
+	if len(ranges) == 0 {
+		return func(q *query) { q.add("1 = 0") }, nil
+	}
+	isSet := t.engine.isSet(string(appendIndex(nil, ranges)))
+	return func(q *query) { q.add(isSet, blob) }, nil
+}
+
+// appendIndex appends an SQL expression for the index of incident i's byte, which is null outside the ranges. It is a
+// binary search.
+func appendIndex(text []byte, ranges []matchRange) []byte {
+	half := len(ranges) / 2
+	r := ranges[half]
+	if half == 0 {
+		return fmt.Appendf(text, "case when i.log = %d and i.off between %d and %d then i.off - %[2]d + %[4]d end", r.log, r.first, r.last, r.start)
+	}
+	text = fmt.Appendf(text, "case when (i.log, i.off) < (%d, %d) then ", r.log, r.first)
+	text = appendIndex(text, ranges[:half])
+	text = append(text, " else "...)
+	text = appendIndex(text, ranges[half:])
+	return append(text, " end"...)
+}
