@@ -290,6 +290,9 @@ paths:
         - {$ref: "#/components/parameters/due_from"}
         - {$ref: "#/components/parameters/due_before"}
         - {$ref: "#/components/parameters/key_partition_only"}
+        - {$ref: "#/components/parameters/fields"}
+        - {$ref: "#/components/parameters/headers"}
+        - {$ref: "#/components/parameters/payload"}
       responses:
         "200":
           description: One page of records
@@ -335,6 +338,9 @@ paths:
         - {$ref: "#/components/parameters/due_from"}
         - {$ref: "#/components/parameters/due_before"}
         - {$ref: "#/components/parameters/key_partition_only"}
+        - {$ref: "#/components/parameters/fields"}
+        - {$ref: "#/components/parameters/headers"}
+        - {$ref: "#/components/parameters/payload"}
       responses:
         "200":
           description: The counts
@@ -1030,6 +1036,7 @@ components:
       required: [records, basis]
       properties:
         records: {type: array, items: {$ref: "#/components/schemas/PendingRecord"}}
+        unreadable: *unreadable
         miss: {$ref: "#/components/schemas/Miss"}
         next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
         basis: {$ref: "#/components/schemas/Basis"}
@@ -1057,7 +1064,7 @@ components:
         ended_by: {$ref: "#/components/schemas/Position"}
         detail: {type: string, description: "Explains the state"}
         changes: {$ref: "#/components/schemas/OperatorChanges"}
-        excluded_by: {type: array, items: {type: string, enum: [name, key, delay-id, source, key partition, target, due time]}}
+        excluded_by: {type: array, items: {type: string, enum: [name, key, delay-id, source, key partition, target, due time, content]}}
     PendingDetail:
       type: object
       description: "A PendingRecord with more fields. ended_by is the record that cancelled or replaced it."
@@ -1121,6 +1128,7 @@ components:
         named: {type: integer, format: int64}
         overdue: {type: integer, format: int64}
         unknown: {type: integer, format: int64, description: "Records whose progress cannot be read. No other count includes them"}
+        unreadable: *unreadable
         next_due: {type: string, format: date-time}
         last_due: {type: string, format: date-time}
         sources: {type: array, items: {$ref: "#/components/schemas/TopicCount"}}
@@ -1157,6 +1165,9 @@ components:
         due_from: {type: string, format: due, description: Any form of Due, example: now}
         due_before: {type: string, format: due, description: Any form of Due, example: 1d}
         key_partition_only: {type: boolean}
+        fields: {$ref: "#/components/schemas/Assignments"}
+        headers: {$ref: "#/components/schemas/Assignments"}
+        payload: {type: string, minLength: 1, description: "Substring of the value. With it, fields or headers, at most 100,000 pending records may pass the other filters"}
     PendingChange:
       type: object
       description: "Set exactly one of positions, filter and all. timeout limits each write and each confirmation: 1s to 5m, default 30s."
@@ -1198,6 +1209,7 @@ components:
         matched: {type: integer, format: int64, description: "Pending records that were selected"}
         outcomes: {type: object, additionalProperties: {type: integer, format: int64}, description: The number of results by Outcome}
         miss: {$ref: "#/components/schemas/Miss"}
+        unreadable: *unreadable
         untouched: {type: integer, format: int64, description: "Matches without a result: the change stopped early, or Kafka deleted them"}
         complete: {type: boolean, description: "Everything that was asked for happened"}
         unnamed: {type: integer, format: int64, description: "Matches without a name. Only a running group with the progress topic can reschedule or release them"}

@@ -60,9 +60,10 @@ type Summary struct {
 	Outcomes map[Outcome]int64 `json:"outcomes"`
 	// Untouched counts the matching records that have no Result, because the change stopped early
 	// or Kafka deleted the records.
-	Untouched int64 `json:"untouched"`
-	Complete  bool  `json:"complete"`       // every selected record was changed as requested
-	Miss      *Miss `json:"miss,omitempty"` // why a filter with a key, name or delay-id matched nothing
+	Untouched  int64 `json:"untouched"`
+	Complete   bool  `json:"complete"`             // every selected record was changed as requested
+	Unreadable int64 `json:"unreadable,omitempty"` // see Listing.Unreadable
+	Miss       *Miss `json:"miss,omitempty"`       // why a filter with a key, name or delay-id matched nothing
 }
 
 // Apply carries out a plan and calls report with each record's result, one call at a time. The summary
@@ -70,6 +71,7 @@ type Summary struct {
 func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), onProgress Progress) (Summary, error) {
 	c := &plan.change
 	sum := Summary{Action: c.Action, DryRun: c.DryRun, Matched: plan.Matched, Outcomes: map[Outcome]int64{}, Untouched: plan.Matched, Complete: true}
+	sum.Unreadable = plan.Unreadable
 	var mu sync.Mutex // guards sum and report
 	record := func(r Result, matched bool) {
 		mu.Lock()
@@ -83,6 +85,9 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 	log.Info("changing pending records")
 	if len(plan.scans) == 0 {
 		detail := "no pending record matches: it was sent, cancelled or never written"
+		if !c.Filter.Content.IsEmpty() {
+			detail = "no pending record matches"
+		}
 		sum.Miss = plan.Miss
 		if sum.Miss != nil {
 			detail = "no pending record matches. " + sum.Miss.Summary
@@ -165,6 +170,7 @@ func (s *Service) changeLog(c *Change) *zap.Logger {
 	if r.Name != "" {
 		fields = append(fields, zap.String("name", r.PrintedName()))
 	}
+	fields = append(fields, s.contentFields(f.Content)...)
 	return s.log.With(fields...)
 }
 

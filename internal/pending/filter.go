@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cluster/sourcelog"
+	"delay-scheduler/internal/contentfilter"
 )
 
 // Filter selects pending records. Fields are combined with AND, and the values of one field with OR.
@@ -23,8 +24,11 @@ type Filter struct {
 	// KeyPartitionOnly reads only the partition that the Java client's partitioner chooses for Key. It
 	// misses records from other partitioners, and those written before partitions were added.
 	KeyPartitionOnly bool
+	// Content selects by the value and the headers. It reveals them, as Key reveals keys.
+	Content contentfilter.Filter
 
-	reportsHidden bool // the caller reports the sources that the ACLs hide, so only finding none is an error
+	search        *contentSearch // Service.snapshot sets it unless Content is empty
+	reportsHidden bool           // the caller reports the sources that the ACLs hide, so only finding none is an error
 }
 
 func (f *Filter) validate() error {
@@ -41,12 +45,13 @@ func (f *Filter) validate() error {
 	return nil
 }
 
-func (f *Filter) isEmpty() bool { return len(f.Sources) == 0 && f.Name == nil && !f.describesRecord() }
+// IsEmpty reports whether the filter selects every record.
+func (f *Filter) IsEmpty() bool { return len(f.Sources) == 0 && f.Name == nil && !f.describesRecord() }
 
 // describesRecord reports whether the filter has conditions other than source and delay-name. If so, a cancel
 // by name is unsafe, because it could hit a newer record that has the name but fails the other conditions.
 func (f *Filter) describesRecord() bool {
-	return len(f.Targets) > 0 || f.ID != nil || f.Key != nil || !f.DueFrom.IsZero() || !f.DueBefore.IsZero()
+	return len(f.Targets) > 0 || f.ID != nil || f.Key != nil || !f.DueFrom.IsZero() || !f.DueBefore.IsZero() || !f.Content.IsEmpty()
 }
 
 func (f *Filter) hasKey(key []byte) bool {

@@ -53,6 +53,8 @@ type Listing struct {
 	Next  string `json:"next,omitempty"`
 	Basis Basis  `json:"basis"`
 	Miss  *Miss  `json:"miss,omitempty"` // why a search by key, name or delay-id found nothing
+	// Unreadable counts the records that a filter by content left out, because their value is masked or cannot be decoded.
+	Unreadable int64 `json:"unreadable,omitempty"`
 	// Total counts the matches on all pages, if Query.Count is set. AtLeast says that Total is only a lower bound, because the
 	// matches did not all fit in memory.
 	Total   int64 `json:"-"`
@@ -116,6 +118,7 @@ func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, on
 		return nil, err
 	}
 	l := &Listing{Basis: snap.describe()}
+	l.Unreadable, _ = snap.unreadable()
 	page := first.matches
 	if q.Count {
 		l.Total = total.matches.Load()

@@ -131,7 +131,15 @@ func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *histor
 				if err != nil {
 					return err
 				}
-				seen = append(seen, Seen{Record: d.Record, EndedBy: d.EndedBy, Detail: d.Detail, Changes: d.Changes, ExcludedBy: h.excluding(p, &d.Record)})
+				excludedBy := h.excluding(p, &d.Record)
+				otherContent, err := h.filter.excludesByContent(ctx, log, p, at)
+				if err != nil {
+					return err
+				}
+				if otherContent {
+					excludedBy = append(excludedBy, "content")
+				}
+				seen = append(seen, Seen{Record: d.Record, EndedBy: d.EndedBy, Detail: d.Detail, Changes: d.Changes, ExcludedBy: excludedBy})
 			}
 			return nil
 		})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -61,7 +62,7 @@ type Change struct {
 }
 
 func (c *Change) validate(now time.Time) error {
-	switch ways := one(len(c.Positions) > 0) + one(!c.Filter.isEmpty()) + one(c.All); {
+	switch ways := one(len(c.Positions) > 0) + one(!c.Filter.IsEmpty()) + one(c.All); {
 	case !slices.Contains([]Action{Cancel, Reschedule, Release}, c.Action):
 		return invalidf("the action %.40q is unknown: use cancel, reschedule or release", c.Action)
 	case ways == 0:
@@ -99,7 +100,8 @@ type Plan struct {
 	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
-	Miss        *Miss `json:"miss,omitempty"` // why a filter with a key, a name or a delay-id matched nothing
+	Unreadable  int64 `json:"unreadable,omitempty"` // see Listing.Unreadable
+	Miss        *Miss `json:"miss,omitempty"`       // why a filter with a key, a name or a delay-id matched nothing
 
 	last      *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
 	expiring  int64 // how many of the matched records expire before their new due time
@@ -156,6 +158,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		var mu sync.Mutex // guards plan
 		err := runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
 			again := scan{viewer: sc.viewer, p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
+			again.content.next = math.MaxInt64 // The plan counts the candidates, so that their limit cannot stop Apply halfway.
 			if sc.offsets != nil {
 				again.from = sc.from
 			}
@@ -203,6 +206,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		plan.Miss = s.explainMiss(ctx, &c.Filter)
 	}
 	plan.Basis = snap.describe()
+	plan.Unreadable, _ = snap.unreadable()
 	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings()...)
 	return plan, nil
 }

@@ -39,8 +39,10 @@ type scan struct {
 	partial bool
 
 	viewer deadletter.Viewer
-	keyErr error // set if keys cannot be compared with the filter for now, because the Schema Registry is unavailable
-	unread unreadKeys
+	// filterErr is set if the filter cannot be applied, for example because the Schema Registry is unavailable.
+	filterErr error
+	unread    unreadKeys
+	content   contentCount
 
 	read       readFunc
 	classifier *classifier
@@ -125,10 +127,10 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		}
 		s.progress.read.Add(next - counted)
 		counted = next
-		return s.keyErr == nil && !s.isFinal(w, next)
+		return s.filterErr == nil && !s.isFinal(w, next)
 	})
-	if s.keyErr != nil { // Fail rather than skip the record: a cancel by key would silently miss it.
-		err = fmt.Errorf("compare the key with decoded keys: %w", s.keyErr)
+	if s.filterErr != nil { // Fail rather than skip the record: a cancel would silently miss it.
+		err = s.filterErr
 	}
 	if err == nil {
 		s.progress.total.Add(min(reached-s.p.end, 0))
@@ -169,6 +171,9 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 		return
 	}
 	e, target := s.classifier.entry(rec, effect)
+	if s.offsets == nil && !s.hasContent(ctx, rec, e, target) {
+		return
+	}
 	switch {
 	case s.offsets != nil:
 		w.add(e, target, effect)
@@ -190,7 +195,7 @@ func (s *scan) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
 	switch {
 	case err == nil:
 	case errors.Is(err, deadletter.ErrSchemas) || ctx.Err() != nil:
-		s.keyErr = err
+		s.filterErr = fmt.Errorf("compare the key with decoded keys: %w", err)
 	case rec.Offset >= s.unread.next: // A scan may read a record several times.
 		s.unread.count++
 		s.unread.next = rec.Offset + 1

@@ -35,6 +35,8 @@ type Options struct {
 	Capacity int
 	// Parallel is how many partitions one call reads at a time. Each needs its own fetch buffers. Default: 8.
 	Parallel int
+	// MaxCandidates, if positive, is the most pending records that one call may search by content. With more, the call is invalid.
+	MaxCandidates int64
 	// Cache, if not nil, keeps progress records for later calls. Services of one group may share it.
 	Cache *Cache
 	// Log gets a line before and after every change. It may be nil.
@@ -52,6 +54,8 @@ type Service struct {
 	capacity int
 	parallel int
 	log      *zap.Logger
+
+	maxCandidates int64
 
 	newWriter   func(ctx context.Context, topic string) (writer, error)
 	stableGroup func(ctx context.Context) (preflight.Group, error)
@@ -74,8 +78,9 @@ func New(c *config.Config, o Options) (*Service, error) {
 	return &Service{
 		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: deadletter.NewMask(c.DeadLetters.Mask), schemas: schemas,
 		capacity: cmp.Or(o.Capacity, DefaultCapacity), parallel: cmp.Or(o.Parallel, defaultParallel), log: cmp.Or(o.Log, zap.NewNop()),
-		newWriter:   func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
-		stableGroup: func(ctx context.Context) (preflight.Group, error) { return inspect.StableGroup(ctx, admin, c.Group.ID) },
+		maxCandidates: o.MaxCandidates,
+		newWriter:     func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
+		stableGroup:   func(ctx context.Context) (preflight.Group, error) { return inspect.StableGroup(ctx, admin, c.Group.ID) },
 	}, nil
 }
 

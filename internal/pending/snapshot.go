@@ -62,6 +62,9 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 	if err := f.validate(); err != nil {
 		return nil, err
 	}
+	if err := s.compileContent(f); err != nil {
+		return nil, err
+	}
 	topics, err := s.sourceTopics(ctx, f)
 	if err != nil {
 		return nil, err
@@ -199,6 +202,9 @@ func (snap *snapshot) describe() Basis {
 		b.Notes = append(b.Notes, where+": "+note)
 	}
 	if note := snap.unreadKeysNote(); note != "" {
+		b.Notes = append(b.Notes, note)
+	}
+	if _, note := snap.unreadable(); note != "" {
 		b.Notes = append(b.Notes, note)
 	}
 	return b

@@ -34,13 +34,14 @@ type StatsQuery struct {
 // Stats counts pending records. Held records are included in every count. Records in the unknown state are
 // counted only in Unknown.
 type Stats struct {
-	Pending int64     `json:"pending"`
-	Held    int64     `json:"held"`
-	Named   int64     `json:"named"`
-	Overdue int64     `json:"overdue"`
-	Unknown int64     `json:"unknown,omitempty"` // records whose state is unknown, because the progress topic cannot be read
-	NextDue time.Time `json:"next_due,omitzero"`
-	LastDue time.Time `json:"last_due,omitzero"`
+	Pending    int64     `json:"pending"`
+	Held       int64     `json:"held"`
+	Named      int64     `json:"named"`
+	Overdue    int64     `json:"overdue"`
+	Unknown    int64     `json:"unknown,omitempty"`    // records whose state is unknown, because the progress topic cannot be read
+	Unreadable int64     `json:"unreadable,omitempty"` // see Listing.Unreadable
+	NextDue    time.Time `json:"next_due,omitzero"`
+	LastDue    time.Time `json:"last_due,omitzero"`
 
 	Sources []TopicCount `json:"sources"` // pending records by source topic, largest count first
 	Targets []TopicCount `json:"targets"`
@@ -94,6 +95,7 @@ func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQue
 	stats.Sources = largestFirst(t.sources)
 	stats.Targets = largestFirst(t.targets)
 	stats.Basis = snap.describe()
+	stats.Unreadable, _ = snap.unreadable()
 	if stats.Pending > 0 {
 		stats.NextDue = safejson.Time(t.next)
 		stats.LastDue = safejson.Time(t.last)

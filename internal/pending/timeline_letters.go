@@ -136,9 +136,9 @@ func (k *keySearch) readLetters(ctx context.Context, sc *scan) error {
 			since = max(delay.ReadLetter(rec).Died, rec.Timestamp) + k.config.Clock.MaxSkew.Milliseconds()
 		}
 		k.takeLetter(ctx, sc, rec)
-		return sc.keyErr == nil
+		return sc.filterErr == nil
 	})
-	err = cmp.Or(err, sc.keyErr)
+	err = cmp.Or(err, sc.filterErr)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,8 @@ confirmed stays in the log, and takes effect if a scheduler reads it before it s
 ` + changeHelp,
 		Example: `  scheduler pending cancel -c scheduler.yaml --name close-order-42 --reason "OPS-1204, paid by invoice"
   scheduler pending cancel -c scheduler.yaml orders-delay/0/42 orders-delay/3/7 --yes
-  scheduler pending cancel -c scheduler.yaml --target newsletter --due-before 1d --dry-run`,
+  scheduler pending cancel -c scheduler.yaml --target newsletter --due-before 1d --dry-run
+  scheduler pending cancel -c scheduler.yaml --header tenant=acme --field customer.id=c9 --dry-run`,
 	})
 }
 

@@ -14,12 +14,15 @@ import (
 )
 
 const filterHelp = `Filters are combined with AND; repeated values with OR. A time is a duration from now (30m, -1h, 1w),
-now, ` + command.TimeFormats + ". In a filter, 10:00 means today."
+now, ` + command.TimeFormats + ". In a filter, 10:00 means today." + `
+
+Different paths of --field and names of --header are combined with AND. A filter by content never matches
+what dead_letters.mask hides, or a value that cannot be decoded.`
 
 // flagNames maps the fields of a pendingfilter.Form to the flag names that error messages show.
 var flagNames = map[string]string{
 	"sources": "--source", "targets": "--target", "key_hex": "--key-hex", "name": "--name", "delay_id": "--id",
-	"due_from": "--due-from", "due_before": "--due-before",
+	"due_from": "--due-from", "due_before": "--due-before", "fields": "--field:", "headers": "--header:", "payload": "--payload",
 }
 
 type filterFlags struct {
@@ -35,6 +38,9 @@ func addFilter(c *cobra.Command) *filterFlags {
 	f.addIdentity(c)
 	command.FilterTimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
 	command.FilterTimeVar(c, &f.dueBefore, "due-before", "due before this time")
+	f.flags.StringArrayVar(&f.form.Fields, "field", nil, "PATH=VALUE: exact field of a JSON value, such as customer.id=c9 (repeatable)")
+	f.flags.StringArrayVar(&f.form.Headers, "header", nil, "NAME=VALUE: exact header, such as tenant=acme (repeatable)")
+	command.OptionalVar(c, &f.form.Payload, "payload", "text that the value contains")
 	return f
 }
 

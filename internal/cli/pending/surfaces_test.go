@@ -52,7 +52,8 @@ func newSurfaces(t *testing.T) *surfaces {
 		key, target string
 		hours       int
 	}{{"a,b", "orders", 1}, {"0xff", "mails", 72}, {"\xff", "bills", 240}} {
-		testkafka.Produce(t, b, &kgo.Record{Topic: "orders-delay", Key: []byte(r.key), Headers: []kgo.RecordHeader{
+		value := fmt.Appendf(nil, `{"to": {"topic": %q}, "hours": %d, "note": "a,b"}`, r.target, r.hours)
+		testkafka.Produce(t, b, &kgo.Record{Topic: "orders-delay", Key: []byte(r.key), Value: value, Headers: []kgo.RecordHeader{
 			{Key: "target-topic", Value: []byte(r.target)},
 			{Key: "delay-ms", Value: []byte(strconv.Itoa(r.hours * 3_600_000))},
 			{Key: "delay-name", Value: []byte(r.target)},
@@ -134,6 +135,13 @@ func TestFiltersAgreeInCLIAPIAndConsole(t *testing.T) {
 		{"targets", "orders,bills", "02"},
 		{"targets", "orders, mai*", "01"},
 		{"sources", "orders-delay,orders-*", "012"},
+		{"fields", "to.topic=mails", "1"},
+		{"fields", "to.topic=mail", ""},
+		{"fields", "to.topic=mails,bills", ""},
+		{"fields", "hours=240", "2"},
+		{"fields", "note=a,b", "012"},
+		{"headers", "target-topic=orders", "0"},
+		{"payload", "ills", "2"},
 	} {
 		for surface, output := range s.search(c[0], c[1]) {
 			t.Run(fmt.Sprint(surface, c), func(t *testing.T) { require.Equal(t, c[2], offsets(output), output) })
@@ -158,6 +166,20 @@ func TestCLIAPIAndConsoleExplainInvalidFiltersAlike(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestCommandsRefuseContentFiltersThatCouldSelectMore(t *testing.T) {
+	s := newSurfaces(t)
+	for says, flags := range map[string][]string{
+		"must be PATH=VALUE": {"--field", ""},
+		"has an empty value": {"--header", "target-topic="},
+		"--payload is empty": {"--payload", ""},
+		"--payload":          {"--payload", "orders", "--payload", "a"},
+		"exclude each other": {"--field", "hours=1", "--all"},
+	} {
+		require.Contains(t, s.cli(append([]string{"cancel", "--yes", "--source", "orders-delay"}, flags...)...), says)
+	}
+	require.Equal(t, "012", offsets(s.cli("list")))
 }
 
 func TestDueTimesParseInCLIAPIAndConsole(t *testing.T) {

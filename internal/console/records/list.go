@@ -83,7 +83,8 @@ func (p *pages) search(r *web.Request, v *listView) {
 	v.Listing = listing
 	v.Matching = map[string]string{}
 	for _, action := range actions {
-		v.Matching[string(action)] = web.LinkQuery(changeRoute, with(v.Search.Query(), actionParameter, string(action), matchingParameter, "1"))
+		all := selection{Action: action, Matching: true, Search: v.Search}
+		v.Matching[string(action)] = web.LinkQuery(changeRoute, all.Query())
 	}
 	query := with(v.Search.Query(), duechart.RangeParameter, v.Range, searchParameter, "1")
 	if q.Cursor != "" {

@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
 	"delay-scheduler/internal/schedules/manage"
+	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/internal/targets"
 )
 
@@ -96,6 +97,8 @@ func explain(err error, retry string) *problem {
 	case errors.Is(err, acl.ErrDenied):
 		p.Title = web.DeniedTitle
 		p.Fix = web.DeniedFix
+	case errors.Is(err, schemaregistry.ErrUnavailable):
+		p.Title = "The Schema Registry is unavailable"
 	case errors.Is(err, pendingservice.ErrKafka):
 		p.Title = "The request to Kafka failed"
 		p.Fix = "Check that the brokers are running and reachable. The command scheduler check tests the connection and the ACLs."

@@ -83,10 +83,30 @@ func (f *field) checkYear(t time.Time) time.Time {
 	return t.UTC()
 }
 
+// terms is a filter by content that has one input for each value, because a value may contain any separator.
+type terms struct {
+	Name, Label, Placeholder, Error string
+	Values                          []string
+}
+
+func newTerms(query url.Values, name, label, placeholder string) terms {
+	t := terms{Name: name, Label: label, Placeholder: placeholder}
+	if values := nonEmpty(query[name]); len(values) > 0 {
+		t.Values = values
+	}
+	return t
+}
+
+func (t *terms) refuse(err error) { t.Error = "The " + err.Error() + "." }
+
+// Inputs returns the values, and an empty one for the next.
+func (t terms) Inputs() []string { return slices.Concat(t.Values, []string{""}) }
+
 // search holds the fields of the search form for pending records, and the filter parsed from them. Empty fields are ignored.
 type search struct {
-	Key, Name, ID, Target, Source, From, Before field
-	Hex                                         bool
+	Key, Name, ID, Target, Source, From, Before, Payload field
+	Fields, Headers                                      terms
+	Hex                                                  bool
 
 	Filter pending.Filter // usable only if Valid reports true
 }
@@ -98,11 +118,14 @@ func readSearch(query url.Values, now time.Time) *search {
 		Target: topicsField(query, "target", "Target", "topic or pattern*"), Source: topicsField(query, "source", "Source", "topic or pattern*"),
 		From:   timeField(query, duechart.FromParameter, "Due from", "now, -1h, 14:00"),
 		Before: timeField(query, duechart.BeforeParameter, "Due before", "30m, 2026-12-24"),
-		Hex:    query.Get(hexParameter) != "",
+		Fields: newTerms(query, "field", "JSON field", "customer.id=c9"), Headers: newTerms(query, "header", "Header", "tenant=acme"),
+		Payload: newField(query, "payload", "Value contains", "any text"),
+		Hex:     query.Get(hexParameter) != "",
 	}
 	form := pendingfilter.Form{
 		Sources: s.Source.list(), Targets: s.Target.list(), Key: s.Key.given(), Name: s.Name.given(),
 		DueFrom: s.From.trimmed(), DueBefore: s.Before.trimmed(),
+		Fields: s.Fields.Values, Headers: s.Headers.Values, Payload: s.Payload.given(),
 	}
 	if s.Hex {
 		form.KeyHex = form.Key
@@ -112,8 +135,9 @@ func readSearch(query url.Values, now time.Time) *search {
 		form.DelayID = new(strings.TrimSpace(s.ID.Value))
 	}
 	f, errs := form.Parse(now.UTC(), pendingfilter.ServerPatterns)
-	inputs := map[string]*field{
+	inputs := map[string]interface{ refuse(error) }{
 		"sources": &s.Source, "targets": &s.Target, "key_hex": &s.Key, "name": &s.Name, "delay_id": &s.ID, "due_from": &s.From, "due_before": &s.Before,
+		"fields": &s.Fields, "headers": &s.Headers, "payload": &s.Payload,
 	}
 	for _, e := range errs {
 		inputs[e.Field].refuse(e.Err)
@@ -125,19 +149,16 @@ func readSearch(query url.Values, now time.Time) *search {
 }
 
 func (s *search) fields() []*field {
-	return []*field{&s.Key, &s.Name, &s.ID, &s.Target, &s.Source, &s.From, &s.Before}
+	return []*field{&s.Key, &s.Name, &s.ID, &s.Target, &s.Source, &s.From, &s.Before, &s.Payload}
 }
 
 // Valid reports whether no field has an error.
 func (s *search) Valid() bool {
-	return !slices.ContainsFunc(s.fields(), func(f *field) bool { return f.Error != "" })
+	return s.Fields.Error+s.Headers.Error == "" && !slices.ContainsFunc(s.fields(), func(f *field) bool { return f.Error != "" })
 }
 
 // Empty reports whether the search matches every record.
-func (s *search) Empty() bool {
-	f := &s.Filter
-	return f.Key == nil && f.Name == nil && f.ID == nil && len(f.Targets)+len(f.Sources) == 0 && f.DueFrom.IsZero() && f.DueBefore.IsZero()
-}
+func (s *search) Empty() bool { return s.Filter.IsEmpty() }
 
 // Query returns the search's URL parameters, with the values as the user typed them.
 func (s *search) Query() url.Values {
@@ -145,6 +166,11 @@ func (s *search) Query() url.Values {
 	for _, f := range s.fields() {
 		if f.Value != "" {
 			query.Set(f.Name, f.Value)
+		}
+	}
+	for _, t := range []terms{s.Fields, s.Headers} {
+		for _, value := range t.Values {
+			query.Add(t.Name, value)
 		}
 	}
 	if s.Hex {

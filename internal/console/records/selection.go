@@ -23,6 +23,9 @@ const (
 	matchingParameter = "matching"
 	dueParameter      = "due"
 	limitParameter    = "limit"
+	// byContent ends the action of a change that filters by content. Release 0.9.0 ignores such filters, and would change every
+	// record that passes the others. It refuses an action that it does not know.
+	byContent = "-by-content"
 )
 
 var actions = []pending.Action{pending.Cancel, pending.Reschedule, pending.Release}
@@ -40,8 +43,9 @@ type selection struct {
 }
 
 func readSelection(query url.Values, now time.Time) (*selection, error) {
+	action, needsContent := strings.CutSuffix(query.Get(actionParameter), byContent)
 	s := &selection{
-		Action: pending.Action(query.Get(actionParameter)), Matching: query.Get(matchingParameter) != "",
+		Action: pending.Action(action), Matching: query.Get(matchingParameter) != "",
 		Search: readSearch(query, now), Due: timeField(query, dueParameter, "New due time", "2h, 7d, 2026-12-24 10:00"),
 		Limit: newField(query, limitParameter, "Limit", "all matches"),
 	}
@@ -57,6 +61,8 @@ func readSelection(query url.Values, now time.Time) (*selection, error) {
 	switch {
 	case !slices.Contains(actions, s.Action):
 		return nil, web.Invalid(fmt.Errorf("the action %.40q is unknown: use cancel, reschedule or release", s.Action))
+	case needsContent && s.Search.Filter.Content.IsEmpty():
+		return nil, web.Invalid(errors.New("the link has lost its filter by content: search again"))
 	case s.Matching && s.Positions != nil:
 		return nil, web.Invalid(errors.New("positions and matching exclude each other: use one"))
 	case s.Action == pending.Reschedule && s.Due.trimmed() != nil:
@@ -96,6 +102,9 @@ func (s *selection) query(query url.Values) url.Values {
 	query.Set(actionParameter, string(s.Action))
 	if s.Matching {
 		query.Set(matchingParameter, "1")
+	}
+	if s.Matching && !s.Search.Filter.Content.IsEmpty() {
+		query.Set(actionParameter, string(s.Action)+byContent)
 	}
 	for _, at := range s.Positions {
 		query.Add(positionParameter, at.String())

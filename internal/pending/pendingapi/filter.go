@@ -16,6 +16,9 @@ func filterOf(q *httpapi.Query, now time.Time) pending.Filter {
 	form.Targets = q.Take("targets")
 	form.DueFrom = q.Optional("due_from")
 	form.DueBefore = q.Optional("due_before")
+	form.Fields = q.Take("fields")
+	form.Headers = q.Take("headers")
+	form.Payload = q.Optional("payload")
 	f, err := parseFilter(form, now)
 	q.Add(err)
 	return f

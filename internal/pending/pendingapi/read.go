@@ -18,7 +18,7 @@ const (
 )
 
 // readFilter parses the filter in a request's query. Call it after reading the other parameters: it rejects any that
-// are left. An untrusted caller may not filter by key or delay-name, because the matches would reveal those values.
+// are left. An untrusted caller may not filter by key, delay-name or content, because the matches would reveal those values.
 func (s *Server) readFilter(r *http.Request, q *httpapi.Query) (pending.Filter, error) {
 	f := filterOf(q, wall.Now())
 	if err := s.caller(r).MayFilter(&f); err != nil {

@@ -3,16 +3,18 @@
 package pendingfilter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/pending"
 )
 
-// ServerPatterns is the most source patterns, and the most target patterns, in a filter sent to the HTTP API or the console.
+// ServerPatterns is the most values in each list of a filter sent to the HTTP API or the console.
 // Each pattern is tried on every record, which takes CPU from the scheduler in the same process.
 const ServerPatterns = 100
 
@@ -20,6 +22,7 @@ const ServerPatterns = 100
 // ignored, so an unset variable in a script cannot widen a filter.
 //
 // Each value of Sources and Targets may be a comma-separated list. Key and Name are read by notation.ParseKey.
+// Fields, Headers and Payload are those of a contentfilter.Filter.
 type Form struct {
 	Sources          []string `json:"sources,omitempty"`
 	Targets          []string `json:"targets,omitempty"`
@@ -30,10 +33,13 @@ type Form struct {
 	DueFrom          *string  `json:"due_from,omitempty"`
 	DueBefore        *string  `json:"due_before,omitempty"`
 	KeyPartitionOnly bool     `json:"key_partition_only,omitempty"`
+	Fields           []string `json:"fields,omitempty"`
+	Headers          []string `json:"headers,omitempty"`
+	Payload          *string  `json:"payload,omitempty"`
 }
 
 // Parse validates the form and converts it to a filter. A time without a zone gets the zone of the argument
-// now. maxPatterns limits the number of source patterns and of target patterns; 0 is no limit. Do not use the
+// now. maxPatterns limits the number of values in each list; 0 is no limit. Do not use the
 // filter after an error: it may lack the invalid values, and so select too many records.
 func (form *Form) Parse(now time.Time, maxPatterns int) (pending.Filter, notation.FieldErrors) {
 	var errs notation.FieldErrors
@@ -70,7 +76,31 @@ func (form *Form) Parse(now time.Time, maxPatterns int) (pending.Filter, notatio
 		}
 		errs.Add("due_before", err)
 	}
+	f.Content = form.content(&errs, maxPatterns)
 	return f, errs
+}
+
+func (form *Form) content(errs *notation.FieldErrors, limit int) contentfilter.Filter {
+	f := contentfilter.Filter{Fields: form.Fields, Headers: form.Headers}
+	errs.Add("fields", cmp.Or(checkCount(f.Fields, limit), contentfilter.Filter{Fields: f.Fields}.Validate()))
+	errs.Add("headers", cmp.Or(checkCount(f.Headers, limit), contentfilter.Filter{Headers: f.Headers}.Validate()))
+	if form.Payload != nil {
+		f.Payload = *form.Payload
+		if f.Payload == "" {
+			errs.Add("payload", errors.New("is empty: give the text to look for, or omit it"))
+		}
+	}
+	return f
+}
+
+func checkCount(terms []string, limit int) error {
+	switch {
+	case terms != nil && len(terms) == 0:
+		return errors.New("list has 0 values: give one, or omit it")
+	case limit > 0 && len(terms) > limit:
+		return fmt.Errorf("list has %d values, must have 1 to %d", len(terms), limit)
+	}
+	return nil
 }
 
 func patterns(errs *notation.FieldErrors, field string, values []string, limit int) []string {

@@ -12,13 +12,14 @@ import (
 // Withheld is the KeyEncoding of a record whose key the caller may not see.
 const Withheld pending.Encoding = "withheld"
 
-// ErrUntrusted is returned if an untrusted caller filters by key or delay-name. The matches would reveal which
-// keys and names exist.
-var ErrUntrusted = errors.New("filtering by key or name needs a token, except on loopback")
+// ErrUntrusted is returned if an untrusted caller filters by key, delay-name or content. The matches would reveal
+// what the records hold.
+var ErrUntrusted = errors.New("filtering by key or name, or by content, needs a token, except on loopback")
 
 // MayFilter returns ErrUntrusted if the caller may not use a filter.
 func (c Caller) MayFilter(f *pending.Filter) error {
-	if (f.Key != nil || f.Name != nil) && !c.Trusted {
+	revealsData := f.Key != nil || f.Name != nil || !f.Content.IsEmpty()
+	if revealsData && !c.Trusted {
 		return ErrUntrusted
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/http/httpapi"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/schedules/manage"
@@ -104,7 +105,7 @@ func New(c *config.Config, log *zap.Logger) *Service {
 	return &Service{
 		config: c, log: log.Named("api"),
 		OpenPending: func(log *zap.Logger) (Pending, error) {
-			return pending.New(c, pending.Options{Capacity: scanCapacity, Parallel: scanParallel, Cache: cache, Log: log})
+			return pending.New(c, pending.Options{Capacity: scanCapacity, Parallel: scanParallel, MaxCandidates: contentfilter.MaxCandidates, Cache: cache, Log: log})
 		},
 		scans: newSlots("scans", 1, ReadTimeout), changes: newSlots("changes of pending records", 1, changeTimeout),
 		targetReads: newSlots("target listings", 2, targetsTimeout), targetChanges: newSlots("pauses and resumes", 2, changeTimeout),
