@@ -68,7 +68,9 @@ func runDemo[R interface{ Kept() bool }](
 		return fmt.Errorf("locate the scheduler binary: %w", err)
 	}
 	view := command.MessageWriter(c, output)
-	ctx, _, release := command.Signals(c.Context())
+	connected, stop := command.UntilHangup(c.Context()) // The demo's scheduler logs to a file, so it would outlive a closed terminal.
+	defer stop()
+	ctx, _, release := command.Signals(connected)
 	defer release()
 	result, err := run(ctx, binary, view)
 	if err != nil {

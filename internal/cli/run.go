@@ -20,6 +20,9 @@ func newRun(version string) *cobra.Command {
 (shutdown.drain_timeout), commits and exits. A second signal skips the wait. While no broker is
 reachable, the scheduler keeps retrying and /readyz reports the reason.
 
+SIGHUP reloads nothing: changed settings need a restart. It stops the scheduler only if standard
+error is a terminal.
+
 Settings apply in this order of precedence: flags, environment (SCHEDULER_KAFKA_BROKERS=a:9092),
 file, defaults. "scheduler config default" lists all keys.`,
 		Example: `  scheduler run -c scheduler.yaml

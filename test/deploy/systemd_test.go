@@ -35,3 +35,8 @@ func TestSystemdUnitCanWriteToTheDocumentedCacheDir(t *testing.T) {
 		require.Contains(t, unit, "\nCacheDirectory="+dir[1]+"\n")
 	}
 }
+
+// To systemd, death by SIGHUP, SIGINT, SIGTERM or SIGPIPE is no failure.
+func TestF156SystemdRestartsAfterEveryExit(t *testing.T) {
+	require.Contains(t, file(t, "deploy/systemd/delay-scheduler.service"), "\nRestart=always\n")
+}

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/cli/terminal"
 )
 
 // escapeWriter escapes the control characters that zap's encoders let through.
@@ -49,14 +50,15 @@ func Serve(c *cobra.Command, cfg *config.Config, version string, newApp func(*co
 		return Usage(err)
 	}
 	defer func() { _ = log.Sync() }() // standard error may be a terminal, which cannot be synced
+	// Ask now: once a terminal has closed, its file no longer seems to be one.
+	ctx, abort, release := serviceSignals(c.Context(), log, terminal.IsTerminal(c.ErrOrStderr()))
+	defer release()
 	if f := c.Flags().Lookup("config"); f != nil && !f.Changed && f.Value.String() != "" {
 		log.Info("found a configuration file", zap.Stringer("file", f.Value))
 	}
 	for _, w := range cfg.Warnings() {
 		log.Warn("configuration: " + w)
 	}
-	ctx, abort, release := Signals(c.Context())
-	defer release()
 	a, err := newApp(cfg, version, log)
 	if err != nil {
 		return err

@@ -51,6 +51,7 @@ func newRun(version string) *cobra.Command {
 		Long: `Run the DLQ service until SIGTERM or SIGINT. It reads the topics in dead_letters.topics into the
 store, alerts on new error groups and serves /v1/dead-letters. With SQLite, each process reads all
 partitions. With PostgreSQL, processes share them in the consumer group <group.id>.dead-letters.
+SIGHUP reloads nothing, and stops the service only if standard error is a terminal.
 
 You do not need this command if "scheduler run" has dead_letters.enabled. On the same machine as a
 scheduler, give it a different http.listen address.`,
