@@ -18,11 +18,11 @@ const maxNamedSchedules = 20
 // Check compares a configuration with its cluster and this machine, and names invalid and suspect schedules. A running scheduler's
 // checks do not name them, because its findings are shown to callers who may not read keys.
 func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
-	facts, err := inspect.Gather(ctx, c)
+	facts, delayReaders, err := inspect.GatherWithDelayReaders(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	findings := slices.Concat(preflight.Judge(facts), SourceKindNotes(c, facts.Sources), namesNotes(c))
+	findings := slices.Concat(preflight.Judge(facts), SourceKindNotes(c, facts.Sources), namesNotes(c), delayReaderNotes(delayReaders))
 	if facts.Unreachable != "" {
 		return findings, nil
 	}

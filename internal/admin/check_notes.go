@@ -14,9 +14,10 @@ import (
 
 // The ids of the notes about sources.
 const (
-	idNames      = "names"
-	idSourceKind = "source_kind"
-	idSourceName = "source_name"
+	idDelayReader = "delay_topic_reader"
+	idNames       = "names"
+	idSourceKind  = "source_kind"
+	idSourceName  = "source_name"
 )
 
 func newNote(id, subject, found, do string) preflight.Finding {
@@ -33,6 +34,17 @@ func namesNotes(c *config.Config) (notes []preflight.Finding) {
 				"names is not set: records with the same delay-name replace each other, even if their keys differ",
 				"set names: key (or SCHEDULER_NAMES=key), or names: partition if that is intended"))
 		}
+	}
+	return notes
+}
+
+// delayReaderNotes returns a note for each other consumer group on a source of delays. It is no warning, because the group may
+// only archive or monitor the topic.
+func delayReaderNotes(readers []preflight.Reader) (notes []preflight.Finding) {
+	for _, r := range readers {
+		notes = append(notes, newNote(idDelayReader, r.Topic,
+			fmt.Sprintf("consumer group %q also reads this delay topic: it gets records before they are due, even those that are cancelled later", r.Group),
+			"unless it only archives or monitors them, remove the topic from its subscription, or narrow its pattern"))
 	}
 	return notes
 }

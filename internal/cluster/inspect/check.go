@@ -23,9 +23,16 @@ import (
 // Gather collects all facts about a configuration's cluster and this machine. A failed lookup is one of the facts. Gather
 // returns an error only for invalid client options, a cancelled context, or a deadline before any broker has answered.
 func Gather(ctx context.Context, c *config.Config) (preflight.Facts, error) {
+	facts, _, err := GatherWithDelayReaders(ctx, c)
+	return facts, err
+}
+
+// GatherWithDelayReaders is Gather, and also returns the consumer groups, other than schedulers, whose members subscribe to
+// a source of delays. That list can be incomplete.
+func GatherWithDelayReaders(ctx context.Context, c *config.Config) (preflight.Facts, []preflight.Reader, error) {
 	g := &gatherer{config: c, full: true}
 	err := g.collect(ctx, false)
-	return g.facts, err
+	return g.facts, g.delayReaders, err
 }
 
 // CheckRunning judges the facts of Gather, but skips the slow steps. A running scheduler calls it.
@@ -120,6 +127,8 @@ type gatherer struct {
 	starts  map[progress.Source]*evidence.Facts
 	pauses  state.Pauses
 	resumes map[string]state.Resume
+	// delayReaders has the groups that subscribe to a source of delays.
+	delayReaders []preflight.Reader
 	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.
 	// Only "scheduler check" sets it; a running scheduler notices the same problems during its normal work.
 	full bool
@@ -156,7 +165,7 @@ func (g *gatherer) steps() []step {
 		{"the partitions of named records", g.samplePlacement},
 		{"what changed settings do to pending records", g.sampleRules},
 		{"the retention of all pending records", g.scanPending},
-		{"other readers of the retry topics", g.retryReaders},
+		{"other readers of the sources", g.sourceReaders},
 		{"the readers of the redelivery topics", g.redeliveries},
 	}...)
 }

@@ -14,10 +14,10 @@ import (
 // groupLookups is how many groups are examined at one time.
 const groupLookups = 8
 
-// retryReaders searches for consumer groups, other than schedulers, that read the retry topics.
-func (g *gatherer) retryReaders(ctx context.Context) error {
-	topics := g.retryTopics()
-	if len(topics) == 0 {
+// sourceReaders searches for consumer groups, other than schedulers, that read the sources.
+func (g *gatherer) sourceReaders(ctx context.Context) error {
+	retries, delays := g.sourcesByKind()
+	if len(retries)+len(delays) == 0 {
 		return nil
 	}
 	ctx, cancel := searchContext(ctx)
@@ -31,22 +31,38 @@ func (g *gatherer) retryReaders(ctx context.Context) error {
 	for first := range groupLookups {
 		wg.Go(func() {
 			for i := first; i < len(groups); i += groupLookups {
-				found[i], errs[i] = readBy(ctx, g.admin, groups[i], topics)
+				found[i], errs[i] = readBy(ctx, g.admin, groups[i], retries, delays)
 			}
 		})
 	}
 	wg.Wait()
-	g.facts.RetryReaders = &preflight.ReaderSearch{Found: slices.Concat(found...), Err: ErrText(cmp.Or(err, cmp.Or(errs...)))}
+	search := &preflight.ReaderSearch{Err: ErrText(cmp.Or(err, cmp.Or(errs...)))}
+	for _, r := range slices.Concat(found...) {
+		if slices.Contains(delays, r.Topic) {
+			g.delayReaders = append(g.delayReaders, r)
+		} else {
+			search.Found = append(search.Found, r)
+		}
+	}
+	if len(retries) > 0 {
+		g.facts.RetryReaders = search
+	}
 	return nil
 }
 
-func (g *gatherer) retryTopics() (topics []string) {
+// sourcesByKind returns the names of the sources that exist.
+func (g *gatherer) sourcesByKind() (retries, delays []string) {
 	for _, s := range g.facts.Sources {
-		if source, ok := g.config.SourceFor(s.Name); ok && source.Retry != nil && len(s.Partitions) > 0 {
-			topics = append(topics, s.Name)
+		source, ok := g.config.SourceFor(s.Name)
+		switch {
+		case !ok || len(s.Partitions) == 0:
+		case source.Retry != nil:
+			retries = append(retries, s.Name)
+		default:
+			delays = append(delays, s.Name)
 		}
 	}
-	return topics
+	return retries, delays
 }
 
 // isSchedulerGroup reports whether a group is ours, or another scheduler's, which has a finding of its own.
@@ -60,8 +76,9 @@ func (g *gatherer) isSchedulerGroup(id string) bool {
 }
 
 // readBy returns an entry for each of the topics that a group reads. Subscriptions decide if they are known, because
-// a group has no commit before the first retry, and keeps its commits after it has left a topic.
-func readBy(ctx context.Context, admin *kafka.Admin, group string, topics []string) ([]preflight.Reader, error) {
+// a group has no commit before the first retry, and keeps its commits after it has left a topic. For delay topics, commits
+// never count.
+func readBy(ctx context.Context, admin *kafka.Admin, group string, retries, delays []string) ([]preflight.Reader, error) {
 	state, err := admin.DescribeGroup(ctx, group)
 	if err != nil {
 		return nil, err
@@ -71,6 +88,9 @@ func readBy(ctx context.Context, admin *kafka.Admin, group string, topics []stri
 	}
 	known := len(state.Members) > 0
 	subscribed := map[string]bool{}
+	for _, topic := range state.NextTopics {
+		subscribed[topic] = true
+	}
 	for _, m := range state.Members {
 		if m.Subscription == nil {
 			known = false
@@ -84,11 +104,11 @@ func readBy(ctx context.Context, admin *kafka.Admin, group string, topics []stri
 		}
 	}
 	var commits map[string]map[int32]kafka.Committed
-	if !known {
-		commits, err = admin.LastCommitted(ctx, group, topics...)
+	if !known && len(retries) > 0 {
+		commits, err = admin.LastCommitted(ctx, group, retries...)
 	}
 	var readers []preflight.Reader
-	for _, topic := range topics {
+	for _, topic := range slices.Concat(retries, delays) {
 		if subscribed[topic] || hasCommit(commits[topic]) {
 			readers = append(readers, preflight.Reader{Topic: topic, Group: group, Subscribed: subscribed[topic]})
 		}
