@@ -1,4 +1,4 @@
-# The scheduler's image: one static binary, which includes CA certificates and time zones.
+# The scheduler's image: one static binary, which includes CA certificates and time zones, and any newer zone files.
 # It runs with a read-only root and no capabilities. Only the SQLite store writes a file.
 
 # Any image with Go and git will do, such as a copy in your own registry.
@@ -15,6 +15,8 @@ ARG TARGETARCH
 ARG VERSION
 RUN mkdir -p /out/data && CGO_ENABLED=0 GOOS=linux GOARCH=${TARGETARCH} \
     go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/scheduler ./cmd/scheduler
+# Go's zone rules can be a year old.
+RUN sh deploy/zoneinfo.sh /usr/share/zoneinfo /out/zoneinfo
 
 FROM scratch
 
@@ -27,6 +29,7 @@ LABEL org.opencontainers.image.title="delay-scheduler" \
       org.opencontainers.image.revision="${REVISION}"
 
 COPY --from=build /out/scheduler /usr/local/bin/scheduler
+COPY --from=build /out/zoneinfo /usr/share/zoneinfo
 
 # An empty directory: a volume that is mounted there takes over who owns it.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/delay-scheduler

@@ -1,6 +1,6 @@
 package cli
 
-// A scratch image has no CA certificates or time zones, so the binary embeds both.
+// The image has no CA certificates, and may have no time zones, so the binary embeds both.
 // The system's own take precedence.
 import (
 	_ "time/tzdata"

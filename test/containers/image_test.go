@@ -147,7 +147,7 @@ func withoutRights(t *testing.T, w *world) {
 	}
 }
 
-// timeOfDay checks that the binary knows time zones, although the image has no zone files. An unknown zone
+// timeOfDay checks that the binary knows time zones, even if the image has no zone files. An unknown zone
 // would be read as UTC, nine hours off.
 func timeOfDay(t *testing.T, w *world) {
 	tokyo, err := time.LoadLocation("Asia/Tokyo")

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // the image has no zone database
+	_ "time/tzdata" // for machines and images without zone files
 
 	cron "github.com/netresearch/go-cron"
 )
