@@ -154,9 +154,11 @@ func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Req
 					return err
 				}
 			}
+			printed := len(plan.Warnings)
 			if err := s.step(func(ctx context.Context) error { return s.service.Apply(ctx, plan) }); err != nil {
 				return err
 			}
+			command.Warn(c, plan.Warnings[printed:]...)
 		}
 		printScheduleOutcome(view, plan)
 		if s.output == "json" {

@@ -97,6 +97,12 @@ func TestScheduleIsCreatedOnlyAfterPreview(t *testing.T) {
 	require.Contains(t, f.send(again, "paused", "1").Text(), "A schedule with this name exists")
 }
 
+func TestPreviewWarnsOfZoneWithoutDaylightSaving(t *testing.T) {
+	f := newFixture(t)
+	ask := f.send(f.Get(setRoute), "name", "report", "target", "orders", "cron", "0 9 * * *", "zone", "EST")
+	require.Contains(t, ask.Text(), "America/New_York")
+}
+
 func TestEditKeepsUntouchedFieldsExactly(t *testing.T) {
 	f := newFixture(t)
 	header := func(name string, value []byte) delay.Header { return delay.Header{Key: []byte(name), Value: value} }

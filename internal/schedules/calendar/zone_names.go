@@ -13,6 +13,21 @@ var (
 	zoneWord   = regexp.MustCompile(`[a-z]+`)
 )
 
+// usualZones has the zones that people commonly write for a region's local time, although they keep standard time all year.
+var usualZones = map[string]string{
+	"EST": "America/New_York for Eastern Time",
+	"MST": "America/Denver for Mountain Time, or America/Phoenix for Arizona",
+}
+
+// ReviewZone returns a warning if a valid zone is probably not the one that its author meant, or "".
+func ReviewZone(name string) string {
+	usual, found := usualZones[name]
+	if !found {
+		return ""
+	}
+	return fmt.Sprintf("time zone %s has no daylight saving time: write %s", name, usual)
+}
+
 // TranslateZone returns the IANA name of a zone that is written in another way, if that has only one meaning.
 // A name that Zone accepts is returned as it is.
 func TranslateZone(name string) (string, error) {

@@ -22,6 +22,7 @@ const (
 )
 
 // Apply makes the changes of a plan. It writes nothing if one of its schedules has changed since Plan.
+// It may append to the plan's warnings.
 func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	if p.request.Confirmed != "" && p.request.Confirmed != p.Digest() {
 		return conflictf("the changes are no longer those of the preview, so nothing was written: try again")
@@ -47,7 +48,9 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	}
 	p.Written = err == nil
-	p.countRemaining(wall.Now().UnixMilli()) // The user may have taken long to confirm.
+	now := wall.Now() // The user may have taken long to confirm.
+	p.countRemaining(now.UnixMilli())
+	p.reviewPassedStarts(now)
 	return err
 }
 

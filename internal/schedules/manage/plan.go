@@ -73,6 +73,8 @@ type Plan struct {
 	parser  spec.Parser
 	warned  int                            // the number of warnings about single schedules
 	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
+
+	futureStarts []futureStart
 }
 
 // write is a record that Apply appends to the schedule topic.

@@ -44,6 +44,12 @@ func (p *Plan) reviewForm(f *Form, d *spec.Definition) error {
 	if d.Cron != stored.Cron || d.Zone != stored.Zone {
 		p.reviewNewTimes(f, d, timing)
 	}
+	if text := calendar.ReviewZone(d.Zone); text != "" && d.Zone != stored.Zone {
+		p.warn(f.Name, text)
+	}
+	if d.Start != stored.Start {
+		p.reviewNewStart(f.Name, time.UnixMilli(d.Start))
+	}
 	if text := p.reviewEnd(f, d, timing); text != "" {
 		p.warn(f.Name, text)
 	} else if next, _ := timing.Next(p.now); d.End != 0 && d.End != stored.End && next > d.End {

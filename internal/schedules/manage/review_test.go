@@ -124,3 +124,66 @@ func TestF84RemainingRunsAreThoseThatJitterDelaysBeyondTheChange(t *testing.T) {
 	gotRuns, _ = v.remaining(&spec.Progress{Began: began}, lastDue)
 	require.Zero(t, gotRuns)
 }
+
+func TestZoneWithoutDaylightSavingWarnsOnlyWhenNewlyGiven(t *testing.T) {
+	f := setUp(t, 1)
+	for _, test := range []struct{ zone, usual string }{
+		{"EST", "America/New_York"}, {"mst", "America/Denver"}, {"EST5EDT", ""}, {"America/Phoenix", ""}, {"HST", ""},
+	} {
+		warnings := warningsOf(f.must(setForm(Form{Cron: "0 9 * * *", Zone: test.zone})))
+		require.Contains(t, warnings, test.usual)
+		require.Equal(t, test.usual == "", warnings == "", warnings)
+
+		for _, cron := range []string{"0 9 * * *", "0 10 * * *"} {
+			require.NotContains(t, warningsOf(f.must(setForm(Form{Cron: cron, Zone: test.zone}))), "daylight saving")
+		}
+		require.Empty(t, f.show("a").Warning)
+		require.Empty(t, f.list(Query{States: []string{Suspect}}).Schedules, "status and check report these")
+	}
+}
+
+const skippedStart = "so a run at that time may not be sent"
+
+func TestF160StartOfNowWarnsOnlyWhenNewOrChanged(t *testing.T) {
+	f := setUp(t, 1)
+	form := Form{Every: "720h", Start: instant(time.Now().UnixMilli())}
+
+	p := f.must(setForm(form))
+
+	require.Contains(t, warningsOf(p), skippedStart)
+	require.Contains(t, warningsOf(p), "scheduler schedules trigger")
+	require.Equal(t, 1, strings.Count(strings.Join(p.Warnings, "\n"), skippedStart))
+	form.Value = "changed"
+	require.Empty(t, warningsOf(f.must(setForm(form))))
+	form.Start = instant(time.Now().UnixMilli() - 5000)
+	require.Contains(t, warningsOf(f.must(setForm(form))), skippedStart)
+}
+
+func TestStartWarnsFromAMinuteAgoToTwoSecondsAhead(t *testing.T) {
+	now := time.UnixMilli(1_800_000_000_000)
+	const ms = time.Millisecond
+	for ahead, warns := range map[time.Duration]bool{
+		-time.Minute - ms: false, -time.Minute: true, 0: true, 2 * time.Second: true, 2*time.Second + ms: false,
+	} {
+		p := &Plan{topic: &topic{}, now: now.UnixMilli()}
+		p.reviewNewStart("a", now.Add(ahead))
+		require.Equal(t, warns, len(p.topic.warnings) == 1, ahead)
+
+		p.reviewPassedStarts(now)
+		require.Empty(t, p.Warnings, ahead)
+	}
+}
+
+func TestStartThatPassesBeforeTheConfirmationWarns(t *testing.T) {
+	f := setUp(t, 1)
+	r := setForm(Form{Every: "720h", Start: "2090-01-01"})
+	r.By = "ann"
+	p, err := f.Plan(t.Context(), r)
+	require.NoError(t, err)
+	require.Empty(t, warningsOf(p))
+	p.futureStarts[0].at = time.Now() // as if the user had waited until then
+
+	require.NoError(t, f.Apply(t.Context(), p))
+
+	require.Contains(t, warningsOf(p), skippedStart)
+}
