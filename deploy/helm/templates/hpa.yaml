@@ -8,7 +8,8 @@
 #     - seriesQuery: 'delay_scheduler_budget_index_bytes'
 #       name: {as: delay_scheduler_budget_index_percent}
 #       resources: {overrides: {namespace: {resource: namespace}}}
-#       metricsQuery: '100 * sum(delay_scheduler_budget_index_bytes) / sum(delay_scheduler_budget_limit_bytes)'
+#       metricsQuery: '100 * sum(delay_scheduler_budget_index_bytes{<<.LabelMatchers>>}) / sum(delay_scheduler_budget_limit_bytes{<<.LabelMatchers>>})'
+# The adapter replaces <<.LabelMatchers>> with this autoscaler's namespace.
 #
 # maxReplicas is at most the number of source partitions.
 apiVersion: autoscaling/v2
