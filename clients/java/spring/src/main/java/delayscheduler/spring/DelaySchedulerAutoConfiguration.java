@@ -25,6 +25,9 @@ public class DelaySchedulerAutoConfiguration {
                 return;
             }
             BeanDefinition registry = beans.getBeanDefinition(name);
+            if (RetryRegistry.class.getName().equals(registry.getBeanClassName())) {
+                return; // AOT processing has replaced it at build time.
+            }
             if (!KafkaListenerEndpointRegistry.class.getName().equals(registry.getBeanClassName())) {
                 throw new IllegalStateException("@ScheduledRetry would have no effect, because the application defines the bean "
                         + name + ": remove that bean");
