@@ -5,7 +5,7 @@ import time
 
 import confluent_kafka
 import pytest
-from confluent_kafka import KafkaError, Message, TopicPartition
+from confluent_kafka import OFFSET_INVALID, KafkaError, Message, TopicPartition
 
 
 class Kafka:
@@ -17,6 +17,7 @@ class Kafka:
         self.stored, self.paused = {}, set()
         self.refuse = lambda record: None
         self.closed = False
+        self.position = OFFSET_INVALID
 
     def sleep(self, seconds):
         self.now += seconds
@@ -29,6 +30,11 @@ class Kafka:
         for value in values:
             offset = sum(isinstance(m, Message) and m.partition() == partition for m in self.script)
             self.script.append(Message(topic, partition, offset, b"key", value, headers, timestamp=(1, 1)))
+
+    def add_end(self, offset):
+        """Report the end of partition 0, which has been read up to there."""
+        self.position = offset
+        self.script.append(Message("payments", 0, offset, error=KafkaError(KafkaError._PARTITION_EOF)))
 
     def revoke(self, partition=0):
         self.on_revoke(FakeConsumer(self), [TopicPartition("payments", partition)])
@@ -53,6 +59,9 @@ class Kafka:
 class FakeProducer:
     def __init__(self, kafka):
         self.kafka = kafka
+
+    def __len__(self):
+        return len(self.kafka.queued)
 
     def produce(self, topic, value, key, headers, on_delivery):
         self.kafka.queued.append(({"topic": topic, "key": key, "value": value, "headers": headers}, on_delivery))
@@ -100,8 +109,13 @@ class FakeConsumer:
     def resume(self, partitions):
         self.kafka.paused -= {p.partition for p in partitions}
 
-    def store_offsets(self, message):
-        self.kafka.stored[message.partition()] = message.offset() + 1
+    def store_offsets(self, message=None, offsets=()):
+        if message is not None:
+            self.kafka.stored[message.partition()] = message.offset() + 1
+        self.kafka.stored |= {p.partition: p.offset for p in offsets}
+
+    def position(self, partitions):
+        return [TopicPartition(p.topic, p.partition, self.kafka.position, leader_epoch=7) for p in partitions]
 
     def close(self):
         self.kafka.closed = True

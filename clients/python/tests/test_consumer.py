@@ -145,6 +145,34 @@ def test_unacknowledged_stays_uncommitted(kafka, end):
     assert (kafka.stored, kafka.paused, handler.seen) == ({0: 1}, set(), [b"a", b"refused"])
 
 
+@pytest.mark.parametrize("size", [1, 10])
+def test_commit_passes_transaction_marker(kafka, size):
+    kafka.add(b"a", b"refused")
+    kafka.add_end(3)
+    kafka.run(consumer(), Handler().batch, size)
+    assert kafka.stored == {0: 3}
+
+
+@pytest.mark.parametrize("end", ["stop", "revoke", "lose"])
+def test_marker_behind_unacknowledged_record_stays_uncommitted(kafka, end):
+    def handle(records):
+        kafka.script.append(getattr(kafka, end))
+        raise BatchError({records[1]: PermanentError()})
+
+    kafka.refuse = lambda _: KafkaError.NOT_ENOUGH_REPLICAS
+    kafka.add(b"a", b"refused")
+    kafka.add_end(3)
+    kafka.run(consumer(), handle, size=10)
+    assert kafka.stored == {0: 1}
+
+
+def test_end_does_not_undo_the_commit_of_later_records(kafka):
+    kafka.add_end(1)
+    kafka.add(b"a", b"b")
+    kafka.run(consumer(), Handler().batch, size=10)
+    assert kafka.stored == {0: 3}
+
+
 def test_stop_republishes_waiting_record(kafka):
     def handle(records):
         kafka.stop()

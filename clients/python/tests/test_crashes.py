@@ -203,6 +203,20 @@ def test_another_record_at_the_suspects_offset_is_handled(kafka, group):
     assert (group.calls[-1], kafka.written) == ([b"fine"], [])
 
 
+@pytest.mark.parametrize("end", ["stop", "kill"])
+@pytest.mark.parametrize("records", [0, 1])
+def test_commit_past_a_marker_keeps_the_mark(kafka, group, records, end):
+    group.logs = [[]]
+    group.commits[0] = TopicPartition("payments", 0, 0, "crashes=2 by=other")
+    kafka.add(*[b"fine"] * records)
+    kafka.add_end(records + 1)
+    if end == "kill":
+        kafka.script += [lambda: kafka.sleep(1)] * 3 + [group.kill]
+    with contextlib.suppress(Killed):
+        kafka.run(RetryConsumer({"group.id": "billing"}, ["payments"], max_crashes=2), group.handle, 1)
+    assert (group.commits[0].offset, group.commits[0].leader_epoch, group.mark()) == (records + 1, 7, Mark(2))
+
+
 def test_exclusive_request_waits_for_holders_and_is_not_overtaken():
     lock = CallLock()
     assert lock.acquire("a", 0, exclusive=False)

@@ -87,6 +87,5 @@ def for_consumer(config: Config) -> dict[str, Any]:
     commits = {"enable.auto.commit": True, "enable.auto.offset.store": False}
     # StartPositions applies the application's reset, to business topics only.
     own = {key: value for key, value in config.items() if key != "topic.auto.offset.reset"}
-    if offset_reset(config) == "latest":  # The event tells where a partition without new records has started.
-        own["enable.partition.eof"] = True
-    return {**defaults, **own, **commits, "auto.offset.reset": "earliest"}
+    # The event tells where a partition without new records has started, and where its transaction markers end.
+    return {**defaults, **own, **commits, "auto.offset.reset": "earliest", "enable.partition.eof": True}

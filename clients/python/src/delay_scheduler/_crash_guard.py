@@ -73,7 +73,8 @@ class CrashGuard:
         self._dead_letter = dead_letter
         self._writer = secrets.token_hex(4)
         self._partitions: dict[Key, _Partition] = {}  # the assigned ones that have had a record
-        self._starts: dict[Key, int] = {}  # the uncommitted starts of those that have had none
+        self._starts: dict[Key, TopicPartition] = {}  # the uncommitted starts of those that have had none
+        self._ends: dict[Key, TopicPartition] = {}  # their next starts, which still lack the commit's mark
         self._released: dict[Key, Mark] = {}  # the true marks, in case a partition's last commit failed
         self._blaming: Key | None = None  # whose commit may count an isolated call
         self._commit_at = time.monotonic() + interval
@@ -98,7 +99,7 @@ class CrashGuard:
         self._unlock()
 
     def store_starts(self, starts: list[TopicPartition]) -> None:
-        self._starts |= {(p.topic, p.partition): p.offset for p in starts}
+        self._starts |= {(p.topic, p.partition): p for p in starts}
 
     def store(self, task: Task) -> None:
         partition = self._partitions[task.partition]
@@ -108,17 +109,26 @@ class CrashGuard:
             self._commit_at = 0.0
         partition.mark = Mark() if self._passed(partition) else Mark(partition.mark.crashes)
 
+    def store_end(self, end: TopicPartition) -> None:
+        key = end.topic, end.partition
+        if partition := self._partitions.get(key):
+            partition.offset = end.offset
+            partition.epoch = end.leader_epoch
+        else:
+            self._ends[key] = end
+
     def release(self, partitions: list[TopicPartition], *, owned: bool) -> None:
         keys = self._partitions.keys() & {(p.topic, p.partition) for p in partitions}
         marks = {key: self._partitions[key].mark for key in keys}
         try:
             if owned:
+                self._start_at_ends()
                 self._commit(marks)
         except KafkaException as e:
             log.warning("the last commit failed, which another member takes for a crash: %s", e.args[0].str())
         self._released |= marks
         for p in partitions:
-            self._starts.pop((p.topic, p.partition), None)
+            self._forget_start((p.topic, p.partition))
         for key in keys:
             del self._partitions[key]
         if self._blaming in keys:
@@ -204,13 +214,35 @@ class CrashGuard:
                 log.warning("the consumer has crashed repeatedly near %s: handling one record at a time", task.position)
             epoch = task.message.leader_epoch()
             self._partitions[task.partition] = _Partition(mark, task.raw.offset, epoch, time.monotonic())
-            self._starts.pop(task.partition, None)
+            self._forget_start(task.partition)
         return True
+
+    def _forget_start(self, key: Key) -> None:
+        self._starts.pop(key, None)
+        self._ends.pop(key, None)
+
+    def _start_at_ends(self) -> None:
+        """Move the starts past transaction markers. No record was handled there, so each commit's mark stays."""
+        if not self._ends:
+            return
+        partitions = [TopicPartition(*key) for key in self._ends]
+        try:
+            commits = _checked(self._kafka.committed(partitions, timeout=_LOOKUP_TIMEOUT))
+        except KafkaException as e:
+            log.warning("cannot read the group's offsets, so its lag may stay too high: %s", e.args[0].str())
+            return
+        for commit in commits:
+            key = commit.topic, commit.partition
+            end = self._ends.pop(key)
+            epoch = -1 if end.leader_epoch is None else end.leader_epoch
+            self._starts[key] = TopicPartition(*key, end.offset, commit.metadata or "", epoch)
 
     def _commit_due(self, tasks: list[Task]) -> bool:
         """Commit the marks that a call of tasks needs, and all progress if it is due. Return whether it succeeded."""
         now = time.monotonic()
         due = self._uncommitted >= _MAX_UNCOMMITTED or now >= self._commit_at
+        if due:
+            self._start_at_ends()
         keys = set(self._partitions) if due else {task.partition for task in tasks}
         if self._blaming:
             keys.add(self._blaming)
@@ -232,7 +264,7 @@ class CrashGuard:
         return True
 
     def _commit(self, marks: dict[Key, Mark]) -> None:
-        offsets = [TopicPartition(*key, offset) for key, offset in self._starts.items()]
+        offsets = list(self._starts.values())
         for key, mark in marks.items():
             partition = self._partitions[key]
             partition.stored_mark = None

@@ -1,9 +1,10 @@
 """Polls for records, and stores a partition's offset only up to its first unfinished record."""
 
+import contextlib
 import logging
 import operator
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -63,6 +64,9 @@ class Offsets(Protocol):
     def store(self, task: Task) -> None:
         """Note that task and the records before it in its partition are finished."""
 
+    def store_end(self, end: TopicPartition) -> None:
+        """Note that all records before this offset are finished."""
+
     def release(self, partitions: list[TopicPartition], *, owned: bool) -> None:
         """Forget the partitions, after a last commit if they are still owned."""
 
@@ -80,14 +84,24 @@ class AutoCommit:
             log.warning("cannot store the start for the next commit: %s", e.args[0].str())
 
     def store(self, task: Task) -> None:
-        try:
+        with _if_assigned():
             self.kafka.store_offsets(task.message)
-        except KafkaException as e:
-            if e.args[0].code() != KafkaError._STATE:  # The partition is no longer assigned.
-                raise
+
+    def store_end(self, end: TopicPartition) -> None:
+        with _if_assigned():
+            self.kafka.store_offsets(offsets=[end])
 
     def release(self, partitions: list[TopicPartition], *, owned: bool) -> None:
         """librdkafka commits when the rebalance callback returns."""
+
+
+@contextlib.contextmanager
+def _if_assigned() -> Iterator[None]:
+    try:
+        yield
+    except KafkaException as e:
+        if e.args[0].code() != KafkaError._STATE:  # The partition is no longer assigned.
+            raise
 
 
 class Reader:
@@ -111,6 +125,7 @@ class Reader:
         self._tasks: list[Task] = []
         self._paused: set[tuple[str, int]] = set()
         self._unknown_starts: set[tuple[str, int]] = set()  # the partitions whose end librdkafka still looks up
+        self._ends: dict[tuple[str, int], TopicPartition] = {}  # not stored yet, and after all tasks of the partition
         self._polled = 0.0
         self._overdue = False  # the current poll comes after max_poll
         self._too_slow: dict[tuple[str, int], int] = {}  # the first offset of each partition's last overdue attempt
@@ -176,6 +191,8 @@ class Reader:
         self._tasks = unfinished
         for task in last.values():
             self._offsets.store(task)
+        for partition in self._ends.keys() - blocked:
+            self._offsets.store_end(self._ends.pop(partition))
 
     def close(self) -> None:
         if self._guard.inherited:  # A process that a handler forked is exiting.
@@ -205,6 +222,7 @@ class Reader:
                 raise KafkaException(error)
             if error.code() == KafkaError._PARTITION_EOF:
                 self._learn_start(message)
+                self._learn_end(message)
             else:
                 log.warning("cannot read: %s", error.str())
             timeout = 0
@@ -215,6 +233,20 @@ class Reader:
         if partition in self._unknown_starts:
             self._unknown_starts.remove(partition)
             self._offsets.store_starts([TopicPartition(*partition, event.offset() or 0)])
+
+    def _learn_end(self, event: Message) -> None:
+        """Note how far the partition is read. A transaction's marker after its last record would count as lag.
+
+        The event is queued behind the partition's records, so all before its offset have been polled. That is not
+        true of the high watermark.
+        """
+        partition = event.topic() or "", event.partition() or 0
+        offset = event.offset() or 0
+        # The event's leader epoch is always 0. The position has that of the last record or marker.
+        (position,) = self._kafka.position([TopicPartition(*partition)])
+        if 0 <= position.offset <= offset:  # Otherwise nothing was read, or the log was truncated.
+            epoch = -1 if position.leader_epoch is None else position.leader_epoch
+            self._ends[partition] = TopicPartition(*partition, offset, leader_epoch=epoch)
 
     def _poll(self, timeout: float) -> Task | None:
         message = self._next_message(timeout)
@@ -231,6 +263,7 @@ class Reader:
             self._reads[topic], message.key(), message.value(), tuple(headers), *position, message.timestamp()[1]
         )
         self._tasks.append(Task(message, raw, unreadable))
+        self._ends.pop(self._tasks[-1].partition, None)
         return self._tasks[-1]
 
     def _assigned(self, kafka: Consumer, partitions: list[TopicPartition]) -> None:
@@ -259,6 +292,7 @@ class Reader:
     def _forget(self, partitions: list[TopicPartition]) -> None:
         gone = {(p.topic, p.partition) for p in partitions}
         self._unknown_starts -= gone
+        self._ends = {partition: end for partition, end in self._ends.items() if partition not in gone}
         self._outbox.abandon({task.write for task in self._tasks if task.write and task.partition in gone})
         self._tasks = [task for task in self._tasks if task.partition not in gone]
         self._resume(self._paused & gone)  # A pause would outlast the assignment.
