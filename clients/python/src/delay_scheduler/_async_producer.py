@@ -13,11 +13,12 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 
 from . import _drafts as drafts
 from ._config import Config, for_producer
+from ._connection import Connection
+from ._connections import Connections
 from ._drafts import Draft, RecordOptions
 from ._headers import Header
-from ._process import Connections
-from ._producer import check_report, enqueue
 from ._schedule import Schedule
+from ._send import MissingTopics, Send
 
 AsyncSerializer = Callable[[Any, SerializationContext], Awaitable[bytes | str | None] | bytes | str | None]
 
@@ -39,12 +40,13 @@ class AsyncDelayProducer:
         value_serializer: AsyncSerializer | None = None,
     ) -> None:
         self._connections = Connections(for_producer(config), awaited=True)
+        self._missing = MissingTopics(config)
         self._serializers = {MessageField.KEY: key_serializer, MessageField.VALUE: value_serializer}
 
     @property
     def kafka(self) -> Producer:
-        """This process's underlying producer. A background thread serves its callbacks."""
-        return self._connections.current().kafka
+        """This process's current client. Read it for each use. A background thread serves its callbacks."""
+        return self._connections.client()
 
     async def send_after(
         self,
@@ -104,8 +106,14 @@ class AsyncDelayProducer:
 
     async def flush(self) -> None:
         """Wait until Kafka has answered for every record, including those of cancelled calls."""
-        while self._connections.existing() and len(self.kafka):
+        while (connection := self._connections.existing()) and connection.outstanding:
             await asyncio.sleep(_PAUSE)
+
+    async def close(self) -> None:
+        """Flush, and disconnect from Kafka. Later sends raise RuntimeError. The end of a with block only flushes."""
+        self._connections.refuse_calls()
+        await self.flush()
+        await asyncio.to_thread(self._connections.close)
 
     async def __aenter__(self) -> Self:
         await asyncio.to_thread(self._connections.current)  # A new producer may wait for an OAuth token.
@@ -137,6 +145,26 @@ class AsyncDelayProducer:
             with contextlib.suppress(RuntimeError):  # The loop is closed, so nobody waits.
                 loop.call_soon_threadsafe(resolve, error)
 
-        while not enqueue(self.kafka, out, report):
+        def look_up_topic() -> None:
+            if self._missing.claim(out.topic):
+                loop.run_in_executor(None, self._missing.ask, connection, out.topic)
+
+        send = Send(out, report)
+        connection = await self._connection()
+        while not send.offer(connection):
             await asyncio.sleep(_PAUSE)
-        check_report(out, await reported)
+            connection = await self._connection()
+        lookup = loop.call_later(self._missing.ask_after, look_up_topic)
+        try:
+            send.check(await reported, connection, self._missing)
+        finally:
+            lookup.cancel()
+
+    async def _connection(self) -> Connection:
+        """Return the connection of self.kafka, which a subclass may override. A replacement does not block the loop."""
+        old = self._connections.existing()
+        if old and old.failed:
+            while old.outstanding:
+                await asyncio.sleep(_PAUSE)
+            await asyncio.to_thread(self._connections.current)
+        return self._connections.connection_of(self.kafka)

@@ -1,5 +1,6 @@
 """The librdkafka settings that the guarantees depend on."""
 
+import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -38,6 +39,19 @@ def for_producer(config: Config) -> dict[str, Any]:
             raise ValueError(f"{key}={config[key]} can lose an acknowledged record: remove it, or set 'all'")
     defaults = {"enable.idempotence": True, "partitioner": "murmur2_random"}
     return {**defaults, **config, "delivery.report.only.error": False}
+
+
+def may_replace_producer(config: Config) -> bool:
+    """Return whether a new client may follow a fatal error. It would fence a transaction's owner, or leave a gap."""
+    gapless = str(config.get("enable.gapless.guarantee", False)).lower() in ("true", "t", "1")
+    return not gapless and not config.get("transactional.id")
+
+
+def message_timeout(config: Config) -> float:
+    """Return how long a record may wait for its acknowledgement, in seconds."""
+    settings = {**config.get("default.topic.config", {}), **config}
+    timeout = settings.get("message.timeout.ms", settings.get("delivery.timeout.ms", 300_000))
+    return float(timeout) / 1000 or math.inf
 
 
 def for_failures(consumer_config: Config, overrides: Config) -> dict[str, Any]:

@@ -193,7 +193,7 @@ class RetryConsumer(Generic[K, V]):
         self._calls = Calls(loop, self._is_stopping, self._drain_timeout, self._max_poll)
 
     def _consume(self, handler: Callable[[list[Record[K, V]]], object], size: int) -> None:
-        self._outbox = Outbox(confluent_kafka.Producer(self._producer_config))
+        self._outbox = Outbox(self._producer_config)
         kafka = confluent_kafka.Consumer(self._consumer_config)
         rebalance = Rebalance(self._start.assigned, self._drain, self._notify)
         self._guard: CrashGuard | None = None

@@ -5,11 +5,13 @@ import logging
 import time
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+import confluent_kafka
+from confluent_kafka import KafkaError, KafkaException, Message
 
+from ._connection import POLL, Connection
 from ._failure import Failure, cut
-from ._process import ForkGuard
 from ._record import Record
 
 log = logging.getLogger("delay_scheduler")
@@ -56,23 +58,26 @@ class Write:
 
 
 class Outbox:
-    """The writes that have no acknowledgement yet. A write that fails is repeated, with backoff."""
+    """The writes that have no acknowledgement yet. A write that fails is repeated, with backoff.
 
-    def __init__(self, producer: Producer) -> None:
-        self._producer = producer
-        self._guard = ForkGuard(producer)
+    A producer that has failed is replaced for the next write, so the backoff also limits how often that happens.
+    """
+
+    def __init__(self, config: dict[str, Any]) -> None:
+        self._config = config
+        self._connection = self._connect()
         self.writes: list[Write] = []
 
     def wait(self, seconds: float) -> None:
         """Send what may be sent, until everything is acknowledged or the time is over."""
         if not self.writes:
-            self._producer.poll(0)  # Statistics, logs and errors are queued until a poll.
+            self._connection.poll(0)  # Statistics, logs and errors are queued until a poll.
         deadline = time.monotonic() + seconds
         while self.writes and (now := time.monotonic()) < deadline:
             for write in self.writes:
                 if not write.in_flight and write.not_before <= now:
                     self._send(write)
-            self._producer.poll(0.05)
+            self._connection.poll(POLL)
             self.writes = [write for write in self.writes if not write.acknowledged]
 
     def abandon(self, writes: set[Write]) -> None:
@@ -81,29 +86,37 @@ class Outbox:
             return
         self.writes = [write for write in self.writes if write not in writes]
         # The other writes that this removes from the queue are reported as failed, and are repeated.
-        self._producer.purge(in_queue=True, in_flight=False)
-        self._producer.poll(0)
+        self._connection.purge()
+        self._connection.poll(0)
 
     def close(self) -> None:
         """Release the producer, which would otherwise keep reconnecting until the consumer is garbage-collected."""
-        # Producer.close would wait for the writes that drain_timeout has given up.
-        del self._producer
-        del self._guard
+        self._connection.release()  # A close would wait for the writes that drain_timeout has given up.
+
+    def _connect(self) -> Connection:
+        return Connection(confluent_kafka.Producer(self._config), replaceable=True)
+
+    def _replace(self) -> None:
+        old = self._connection
+        self._connection = self._connect()
+        old.release()
 
     def _send(self, write: Write) -> None:
+        if self._connection.failed and self._connection.outstanding:
+            return  # Only the failed producer can tell which of its writes need no repeat.
         failure = write.failure
         if write.trimmed:
             failure = dataclasses.replace(failure, stack="", message=cut(failure.message, _TRIMMED_MESSAGE))
         out = (failure.pointer if write.pointer else failure.outgoing)(write.record, write.topic)
         write.in_flight = True
         try:
-            report = partial(self._reported, write)
-            self._producer.produce(out.topic, out.value, out.key, headers=[*out.headers], on_delivery=report)
+            if self._connection.failed:
+                self._replace()
+            if not self._connection.enqueue(out, partial(self._reported, write)):
+                raise BufferError
         except BufferError:
             self._reported(write, KafkaError(KafkaError._QUEUE_FULL))
         except KafkaException as e:
-            if e.args[0].fatal() or e.args[0].code() == KafkaError._FATAL:
-                raise
             self._reported(write, e.args[0])
 
     def _reported(self, write: Write, error: KafkaError | None, _: Message | None = None) -> None:
@@ -114,4 +127,5 @@ class Outbox:
             write.backoff = min(2 * write.backoff, _MAX_BACKOFF)
             write.not_before = time.monotonic() + write.backoff
             if self.writes and write is self.writes[0]:
-                log.warning("cannot write a failed record to %s, so the consumer waits: %s", write.topic, error.str())
+                cause = self._connection.explain(error).str()
+                log.warning("cannot write a failed record to %s, so the consumer waits: %s", write.topic, cause)

@@ -1,26 +1,26 @@
 """Sends, replaces and cancels delayed records, and writes recurring schedules."""
 
 import dataclasses
+import math
 from collections.abc import Callable
 from datetime import datetime, timedelta
+from time import monotonic
 from typing import Any, Self, TypedDict, Unpack
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaError, Producer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 from . import _drafts as drafts
 from ._calls import is_async
 from ._config import Config, for_producer
+from ._connection import POLL, OnDelivery
+from ._connections import Connections
 from ._drafts import Draft, RecordOptions
 from ._headers import Header
-from ._process import Connections
-from ._record import Outgoing
 from ._schedule import Schedule
+from ._send import MissingTopics, Send
 
 Serializer = Callable[[Any, SerializationContext], bytes | str | None]
-OnDelivery = Callable[[KafkaError | None, Message], None]
-
-_POLL = 0.05  # seconds; another thread may serve this thread's delivery report
 
 
 class SendOptions(RecordOptions, TypedDict, total=False):
@@ -35,6 +35,9 @@ class DelayProducer:
 
     Each call waits for Kafka's acknowledgement, and raises KafkaException without one. Serializers get the target
     topic, so a schema is registered under the subject that its consumers use.
+
+    After a fatal error, the next call has a new client, unless the producer is transactional or has the application's
+    own. No record is sent again.
     """
 
     def __init__(
@@ -43,12 +46,13 @@ class DelayProducer:
         if is_async(key_serializer) or is_async(value_serializer):
             raise TypeError("a serializer is async: use AsyncDelayProducer")
         self._connections = Connections(for_producer(config), awaited=False)
+        self._missing = MissingTopics(config)
         self._serializers = {MessageField.KEY: key_serializer, MessageField.VALUE: value_serializer}
 
     @property
     def kafka(self) -> Producer:
-        """This process's underlying producer, for transactions and for records without a delay."""
-        return self._connections.current().kafka
+        """This process's current client, for transactions and for records without a delay. Read it for each use."""
+        return self._connections.client()
 
     @kafka.setter
     def kafka(self, producer: Producer) -> None:
@@ -110,9 +114,14 @@ class DelayProducer:
     def flush(self) -> None:
         """Wait until every on_delivery callback has been called."""
         if connection := self._connections.existing():
-            while connection.kafka.flush(1):
-                pass
+            connection.flush()
             connection.raise_callback_error()
+            connection.raise_fatal_error()
+
+    def close(self) -> None:
+        """Flush, and disconnect from Kafka. Later sends raise RuntimeError. The end of a with block only flushes."""
+        self._connections.close()
+        self.flush()  # Only raises what the last records have caused.
 
     def __enter__(self) -> Self:
         return self
@@ -129,40 +138,22 @@ class DelayProducer:
             if serializer := self._serializers[field]:
                 draft.fields[field] = serializer(value, context)
         out = draft.outgoing()
+        results: list[KafkaError | None] = []
+        send = Send(out, on_delivery or (lambda error, _: results.append(error)))
         connection = self._connections.current()
         connection.raise_callback_error()
-        kafka = connection.kafka
-        results: list[KafkaError | None] = []
-        report = on_delivery or (lambda error, _: results.append(error))
-        while not enqueue(kafka, out, report):
-            kafka.poll(_POLL)
+        while not send.offer(connection):
+            if not connection.failed:
+                connection.poll(POLL)
+            connection = self._connections.current()
         if on_delivery:
-            kafka.poll(0)
+            connection.poll(0)
             return
+        ask_at = monotonic() + self._missing.ask_after
         while not results:
-            kafka.poll(_POLL)
-        check_report(out, results[0])
-
-
-def enqueue(kafka: Producer, out: Outgoing, report: OnDelivery) -> bool:
-    """Queue a record for sending. Return False if the queue has no room for it yet."""
-    for was_empty in (False, True):
-        try:
-            kafka.produce(out.topic, out.value, out.key, headers=[*out.headers], on_delivery=report)
-        except BufferError:
-            if len(kafka):
-                break
-            # Another thread may have just emptied the queue. The second time, the record alone is larger than it.
-            if was_empty:
-                raise
-        else:
-            return True
-    return False
-
-
-def check_report(out: Outgoing, error: KafkaError | None) -> None:
-    if error is not None:
-        text = f"write to {out.topic}: {error.str()}"
-        raise KafkaException(
-            KafkaError(error.code(), text, error.fatal(), error.retriable(), error.txn_requires_abort())
-        )
+            if monotonic() >= ask_at:
+                ask_at = math.inf
+                if self._missing.claim(out.topic):
+                    self._missing.ask(connection, out.topic)
+            connection.poll(POLL)
+        send.check(results[0], connection, self._missing)

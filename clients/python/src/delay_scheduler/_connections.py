@@ -1,0 +1,98 @@
+"""Keeps a working producer in each process."""
+
+import os
+import threading
+from typing import Any
+
+import confluent_kafka
+from confluent_kafka import Producer
+
+from ._config import may_replace_producer
+from ._connection import Connection
+
+_BROKERS = ("bootstrap.servers", "metadata.broker.list")
+
+
+class Connections:
+    """Creates a producer in each process that uses it, at its first use, and another after a fatal error.
+
+    A new producer's threads resolve the brokers' names under a lock of the C library. A fork at that moment would
+    leave the lock taken for ever in the child, and servers fork right after they have imported the application.
+    """
+
+    def __init__(self, config: dict[str, Any], *, awaited: bool) -> None:
+        """awaited says that callers never poll."""
+        self._config = config
+        self._awaited = awaited
+        self._by_process: dict[int, Connection] = {}
+        # Each process has its own lock, because another thread could hold the parent's at the fork.
+        self._locks: dict[int, threading.RLock] = {}
+        self._creator = os.getpid()
+        self._closed = False
+        # A producer without brokers checks the settings now.
+        unconnected = {key: value for key, value in config.items() if key not in _BROKERS}
+        confluent_kafka.Producer({**unconnected, "log_level": 0})
+
+    def existing(self) -> Connection | None:
+        return self._by_process.get(os.getpid())
+
+    def current(self) -> Connection:
+        """Return the connection for the next record. That is a failed one only if it cannot be drained."""
+        self._check_open()
+        old = self.existing()
+        if old and not old.failed:
+            return old
+        # Without the wait, a cancel could overtake its record.
+        if old and not old.drain():
+            return old
+        with self._lock():
+            self._check_open()
+            if self.existing() is old:
+                self._by_process[os.getpid()] = self._connect(old)
+        if old:
+            old.close()
+        return self._by_process[os.getpid()]
+
+    def client(self) -> Producer:
+        self.current()
+        with self._lock():  # A connection is released only after it is replaced or closed.
+            self._check_open()
+            return self._by_process[os.getpid()].kafka
+
+    def connection_of(self, kafka: Producer) -> Connection:
+        """Return the connection that has this client. A client of the application gets one of its own."""
+        connection = self.existing()
+        if connection and connection.kafka is kafka:
+            return connection
+        self._check_open()
+        return Connection(kafka, replaceable=False)
+
+    def refuse_calls(self) -> None:
+        self._closed = True
+
+    def close(self) -> None:
+        with self._lock():
+            self.refuse_calls()
+        if connection := self.existing():
+            connection.close()
+
+    def _lock(self) -> threading.RLock:
+        """Return the lock that guards this process's entry."""
+        return self._locks.setdefault(os.getpid(), threading.RLock())
+
+    def _check_open(self) -> None:
+        if self._closed:
+            raise RuntimeError("this producer is closed: create a new one")
+
+    def _connect(self, old: Connection | None) -> Connection:
+        if os.getpid() != self._creator and "transactional.id" in self._config:
+            raise RuntimeError(
+                f"a producer with transactional.id={self._config['transactional.id']} was created before a fork: "
+                "create one in each process, each with its own id"
+            )
+        connection = Connection(confluent_kafka.Producer(self._config), replaceable=may_replace_producer(self._config))
+        if old:
+            connection.callback_errors = old.callback_errors
+        if self._awaited or int(self._config.get("statistics.interval.ms", 0)) > 0:
+            connection.serve(self, continuously=self._awaited)
+        return connection
