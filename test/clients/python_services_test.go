@@ -25,6 +25,7 @@ func TestPythonRunsInExistingServices(t *testing.T) {
 	for _, scenario := range []string{
 		"coroutine_threadsafe", "async_handler", "producer_before_fork", "consumer_and_forks", "statistics",
 		"max_poll_interval", "latest", "latest_cooperative", "latest_consumer_protocol", "latest_with_pending_retry", "unset_reset",
+		"markers", "markers_with_max_crashes", "marker_behind_unwritten_record", "missing_topic", "close",
 	} {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()

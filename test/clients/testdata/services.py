@@ -5,6 +5,7 @@ The topic has two partitions, and its group has the same name. A scenario exits 
 
 import asyncio
 import collections
+import contextlib
 import json
 import logging
 import multiprocessing
@@ -15,10 +16,11 @@ import threading
 import time
 from datetime import timedelta
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+import pytest
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from delay_scheduler import AsyncDelayProducer, DelayProducer, PermanentError, RetryConsumer
+from delay_scheduler import AsyncDelayProducer, BatchError, DelayProducer, PermanentError, RetryConsumer
 
 scenario, brokers, topic = sys.argv[1:]
 redelivery = f"{topic}-{topic}-redelivery"
@@ -153,7 +155,7 @@ def statistics():
         def note(text):
             reports[json.loads(text)["type"]] += 1
             if reports["consumer"] >= 200:
-                producers.append(consumer._outbox._producer)  # The stop releases it.
+                producers.append(consumer._outbox._connection.kafka)  # The stop releases it.
                 consumer.stop()
 
         producers = []
@@ -248,6 +250,135 @@ def unset_reset():
     assert f"no commit for {topic}/0, and" in warning
     assert "auto.offset.reset" in warning
     assert handled == ["old", "new"]
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+
+
+@contextlib.contextmanager
+def running(consumer, handler):
+    thread = threading.Thread(target=consumer.run, args=[handler], daemon=True)
+    thread.start()
+    yield
+    consumer.stop()
+    thread.join()
+
+
+def transaction(*values, partition=0):
+    """Return a producer that has written the values in a transaction, which is still open."""
+    producer = Producer({**cluster, "transactional.id": f"{topic}-{values[0]}"})
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    for value in values:
+        producer.produce(topic, value, partition=partition)
+    assert producer.flush(PATIENCE) == 0
+    return producer
+
+
+def markers(**options):
+    """A replay writes in transactions, and each ends with a marker that takes an offset."""
+    reader = Consumer({**group, "enable.auto.commit": False})
+    transaction("a", "b").commit_transaction(PATIENCE)
+    transaction("earlier", partition=1).commit_transaction(PATIENCE)
+    reader.commit(offsets=[TopicPartition(topic, 1, 1, "crashes=2 by=other")], asynchronous=False)
+    seen = []
+    with running(RetryConsumer(group, [topic], **options), lambda record: seen.append(record.value)):
+        wait_until(lambda: committed() == [3, 2])
+        transaction("aborted").abort_transaction(PATIENCE)
+        wait_until(lambda: committed() == [5, 2])
+
+        undecided = transaction("undecided")
+        produce(topic, "behind")
+        transaction("c", partition=1).commit_transaction(PATIENCE)
+        wait_until(lambda: committed()[1] == 4)
+        assert committed() == [5, 4]  # The high watermark is 7.
+        undecided.commit_transaction(PATIENCE)
+        wait_until(lambda: committed() == [8, 4])
+    assert seen == [b"a", b"b", b"c", b"undecided", b"behind"]
+
+    commits = reader.committed([TopicPartition(topic, p) for p in (0, 1)], PATIENCE)
+    reader.assign([TopicPartition(topic, 0, 6)])
+    assert commits[0].leader_epoch == reader.poll(PATIENCE).leader_epoch()
+    reader.close()
+    return commits
+
+
+def markers_with_max_crashes():
+    assert [commit.metadata[:9] for commit in markers(max_crashes=2) if commit.partition == 1] == ["crashes=2"]
+
+
+def marker_behind_unwritten_record():
+    def handle(records):
+        raise BatchError({record: PermanentError() for record in records if record.value == b"refused"})
+
+    transaction("fine", "refused").commit_transaction(PATIENCE)
+    for max_crashes in (None, 2):
+        logged.clear()
+        consumer = RetryConsumer(
+            group,
+            [topic],
+            dead_letter_topic="{topic}-missing",
+            producer_config={"message.timeout.ms": 2000},
+            drain_timeout=timedelta(milliseconds=100),
+            max_crashes=max_crashes,
+        )
+        thread = threading.Thread(target=consumer.run_batches, args=[handle], daemon=True)
+        thread.start()
+        wait_until(lambda: any("cannot write" in line for line in logged))
+        consumer.stop()
+        thread.join()
+        assert committed() == [1, None]
+
+
+def missing_topic():
+    def errors(config, target):
+        async def gather():
+            sends = [awaited.send_after(target, SOON, "close") for _ in range(50)]
+            return await asyncio.gather(*sends, return_exceptions=True)
+
+        config = {**config, "message.timeout.ms": 4000}
+        awaited = AsyncDelayProducer(config)
+        with pytest.raises(KafkaException) as raised:
+            DelayProducer(config).send_after(target, SOON, "close")
+        return {(e.args[0].code(), e.args[0].str()) for e in [raised.value, *asyncio.run(gather())]}
+
+    timed_out = f"write to {topic}-typo-delay: Local: Message timed out"
+    explained = f"{timed_out}: the topic does not exist: create it, or correct its name"
+    assert errors(cluster, f"{topic}-typo") == {(KafkaError._MSG_TIMED_OUT, explained)}
+    assert errors({}, f"{topic}-typo") == {(KafkaError._MSG_TIMED_OUT, timed_out)}  # No broker has said anything.
+
+
+def close():
+    def threads():
+        return len(os.listdir("/proc/self/task"))
+
+    async def close_awaited():
+        sends = [asyncio.create_task(awaited.send_after(topic, SOON, "close")) for _ in range(10)]
+        await asyncio.sleep(0)
+        sends[0].cancel()
+        await awaited.close()
+        assert count(f"{topic}-delay") == 21
+        await asyncio.gather(*sends[1:])
+
+    before = threads()
+    reports = []
+    config = {**cluster, "linger.ms": 500, "statistics.interval.ms": 100, "stats_cb": len}
+    with DelayProducer(config) as producer:
+        producer.send_after(topic, SOON, "close")
+    with pytest.raises(KafkaException) as kept:  # Its traceback must not keep the client.
+        producer.send_after(topic, SOON, bytes(2 << 20))
+    for _ in range(10):
+        producer.send_after(topic, SOON, "close", on_delivery=lambda error, _: reports.append(error))
+    producer.close()
+    assert reports == [None] * 10
+    awaited = AsyncDelayProducer(config)
+    asyncio.run(close_awaited())
+    wait_until(lambda: threads() == before)
+    assert kept.value.args[0].code() == KafkaError.MSG_SIZE_TOO_LARGE
 
 
 class Log(logging.Handler):
