@@ -19,14 +19,22 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// TestPythonRunsInExistingServices runs the scenarios of testdata/services.py, which has the assertions.
 func TestPythonRunsInExistingServices(t *testing.T) {
-	broker := starterBroker(t)
-	for _, scenario := range []string{
+	runServices(t,
 		"coroutine_threadsafe", "async_handler", "producer_before_fork", "consumer_and_forks", "statistics",
 		"max_poll_interval", "latest", "latest_cooperative", "latest_consumer_protocol", "latest_with_pending_retry", "unset_reset",
-		"markers", "markers_with_max_crashes", "marker_behind_unwritten_record", "missing_topic", "close",
-	} {
+		"missing_topic", "close",
+	)
+}
+
+func TestF162PythonConsumerCommitsPastTransactionMarkers(t *testing.T) {
+	runServices(t, "markers", "markers_with_max_crashes", "marker_behind_unwritten_record")
+}
+
+// runServices runs scenarios of testdata/services.py, which has the assertions.
+func runServices(t *testing.T, scenarios ...string) {
+	broker := starterBroker(t)
+	for _, scenario := range scenarios {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			topic := "py" + strings.ToLower(rand.Text()[:10])

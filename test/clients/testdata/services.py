@@ -270,7 +270,7 @@ def running(consumer, handler):
 
 def transaction(*values, partition=0):
     """Return a producer that has written the values in a transaction, which is still open."""
-    producer = Producer({**cluster, "transactional.id": f"{topic}-{values[0]}"})
+    producer = Producer({**cluster, "partitioner": "murmur2_random", "transactional.id": f"{topic}-{values[0]}"})
     producer.init_transactions(PATIENCE)
     producer.begin_transaction()
     for value in values:
