@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
 var changeTemplate = newTemplate("change")
@@ -66,12 +67,13 @@ func (a *action) amount(n int64) string {
 type changePreview struct {
 	*preview
 	*action
-	Name    string
-	Count   int64
-	Amount  string
-	States  []deadletter.Tally
-	Groups  []deadletter.GroupTrend
-	Running string // the id of a running replay, which may have selected some of the records
+	Name       string
+	Count      int64
+	Amount     string
+	States     []deadletter.Tally
+	Groups     []deadletter.GroupTrend
+	Running    string // the id of a running replay, which may have selected some of the records
+	Unreadable string // the warning of dead letters that a filter by content could not search
 }
 
 func readChange(r *request) (*changePreview, error) {
@@ -100,21 +102,24 @@ func (c *changePreview) count(ctx context.Context, r *request) error {
 		c.Groups = found.Groups
 		return err
 	}
+	var unreadable int64
 	for _, state := range c.records {
 		if len(c.filter.States) > 0 && !slices.Contains(c.filter.States, state) {
 			continue
 		}
 		f := c.filter
 		f.States = []deadletter.State{state}
-		n, err := r.backend.Count(ctx, f)
+		n, missed, err := dlqfilter.Count(ctx, r.backend, f)
 		if err != nil {
 			return err
 		}
 		c.Count += n
+		unreadable += missed
 		if n > 0 {
 			c.States = append(c.States, deadletter.Tally{Name: string(state), Count: n})
 		}
 	}
+	c.Unreadable = unreadableWarning(unreadable)
 	return nil
 }
 

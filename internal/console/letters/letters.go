@@ -166,10 +166,10 @@ func (r *request) failure(err error) (web.Response, error) {
 		o.Fix = web.DeniedFix
 	case errors.Is(err, deadletter.ErrBrokers):
 		o.Title = "The brokers do not answer"
-		o.Fix = "A replay needs Kafka. Check the brokers and the network."
+		o.Fix = "A replay needs Kafka, and so does a filter by content. Check the brokers and the network."
 	case errors.Is(err, deadletter.ErrSchemas):
 		o.Title = "The Schema Registry does not answer"
-		o.Fix = "An edit needs the record's schema. Check schema_registry.url and the network."
+		o.Fix = "Edits and filters by content need the record's schema. Check schema_registry.url and the network."
 	case errors.Is(err, context.DeadlineExceeded):
 		o.Title = "The incident store did not answer in time"
 		o.Fix = "Check the database. If this is a search, narrow it to a shorter time or one topic."

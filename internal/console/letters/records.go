@@ -2,6 +2,7 @@ package letters
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/dlq/dlqfilter"
 )
 
@@ -32,11 +34,12 @@ type recordList struct {
 	Clear   string     // the link that clears the filter; empty if no filter is set
 	Invalid error
 
-	Selection url.Values
-	Total     int64 // -1: not counted
-	Rows      []deadletter.Incident
-	Next      string
-	Miss      string // why a search by record key found nothing
+	Selection  url.Values
+	Total      int64 // -1: not counted
+	Rows       []deadletter.Incident
+	Next       string
+	Miss       string // why a search by record key found nothing
+	Unreadable string // the warning of dead letters that a filter by content could not search
 }
 
 func showRecords(ctx context.Context, r *request) (web.Response, error) {
@@ -72,6 +75,10 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 		return list, nil
 	}
 	found, err := r.backend.List(ctx, f, order)
+	if f.HasContent() && errors.Is(err, deadletter.ErrRequest) { // Keep the form, in which the filter can be narrowed.
+		list.Invalid = err
+		return list, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -84,13 +91,25 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if found.Next != "" {
 		list.Next = p.With(route, "after", found.Next)
 	}
+	list.Unreadable = unreadableWarning(found.Unreadable)
 	switch {
 	case found.Next == "" && order.After == "":
 		list.Total = int64(len(list.Rows))
 	case f.Text == "": // Do not count the matches of a text search, because that may read every stored dead letter.
-		list.Total, err = r.backend.Count(ctx, f)
+		err = list.count(ctx, r, f)
 	}
 	return list, err
+}
+
+// count counts the matches on all pages, unless a filter by content would have to read too many records for that.
+func (l *recordList) count(ctx context.Context, r *request, f deadletter.Filter) error {
+	total, unreadable, err := dlqfilter.Count(ctx, r.backend, f)
+	if errors.Is(err, contentfilter.ErrTooMany) {
+		return nil
+	}
+	l.Total = total
+	l.Unreadable = unreadableWarning(unreadable)
+	return err
 }
 
 const (

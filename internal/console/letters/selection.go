@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/internal/dlq/dlqfilter"
 	"delay-scheduler/internal/dlq/dlqops"
 	"delay-scheduler/internal/http/httpapi"
@@ -75,6 +76,7 @@ func (p parameters) filterIn(states []string, now time.Time) deadletter.Filter {
 		Topics: notation.Split(strings.Join(p.Take("topic"), ",")), Groups: p.Take("group"), States: states,
 		Since: p.trimmed("since"), Until: p.trimmed("until"),
 		Key: p.Optional("key"), Text: p.Text("text"), Replay: p.Text("replay"), DiedAgain: p.Text("again"),
+		Fields: p.Take("field"), Headers: p.Take("header"), Payload: p.Optional("payload"),
 	}
 	if p.Text("hex") != "" {
 		form.KeyHex = form.Key
@@ -88,6 +90,9 @@ func (p parameters) filterIn(states []string, now time.Time) deadletter.Filter {
 	}
 	f, errs := form.Parse(now.UTC())
 	errs.Add("classes", dlqops.CheckText(f.Classes...))
+	errs.Add("field", dlqops.CheckText(f.Fields...))
+	errs.Add("header", dlqops.CheckText(f.Headers...))
+	errs.Add("payload", dlqops.CheckText(f.Payload))
 	f.Positions = notation.List(&errs, "at", p.Take("at"), dlqfilter.Position)
 	p.Add(errs.Join(parameterNames))
 	return f
@@ -115,9 +120,9 @@ func (p parameters) count(name string) int64 {
 	return int64(n)
 }
 
-// permit refuses a search by record key or error text if the viewer may not see record data. The matches would reveal that data.
+// permit refuses a search by record key, content or error text if the viewer may not see record data. The matches would reveal that data.
 func (r *request) permit(f *deadletter.Filter) error {
-	if !r.Viewer.Trusted && (f.Key != nil || f.Text != "") {
+	if !r.Viewer.Trusted && (f.Key != nil || f.Text != "" || f.HasContent()) {
 		return web.ErrWithheld
 	}
 	return nil
@@ -126,7 +131,10 @@ func (r *request) permit(f *deadletter.Filter) error {
 // encode converts a filter to the parameters that recordFilter reads. Times become absolute, so that the
 // selection stays the same while its preview is open.
 func encode(f *deadletter.Filter) url.Values {
-	values := url.Values{"topic": f.Topics, "class": f.Classes, "text": {f.Text}, "replay": {f.Replay}, "again": {f.DiedAgain}}
+	values := url.Values{
+		"topic": f.Topics, "class": f.Classes, "text": {f.Text}, "replay": {f.Replay}, "again": {f.DiedAgain},
+		"field": f.Fields, "header": f.Headers, "payload": {f.Payload},
+	}
 	for _, id := range f.Groups {
 		values.Add("group", string(id))
 	}
@@ -164,7 +172,10 @@ func describe(f *deadletter.Filter) (terms []term) {
 	terms = appendTerms(terms, "class", f.Classes, nil)
 	terms = appendTerms(terms, "reason", f.Reasons, nil)
 	terms = appendTerms(terms, "state", f.States, nil)
+	terms = appendContent(terms, "field", f.Fields)
+	terms = appendContent(terms, "header", f.Headers)
 	for _, t := range []term{
+		{Label: "value contains", Value: f.Payload, Secret: true},
 		{Label: "consumer group", Value: f.TargetGroup},
 		{Label: "error contains", Value: f.Text, Secret: true},
 		{Label: "selected by replay", Value: f.Replay, Link: progressLink(f.Replay)},
@@ -206,6 +217,25 @@ func appendTerms[T any](terms []term, label string, values []T, link func(string
 		terms = append(terms, t)
 	}
 	return terms
+}
+
+// appendContent lists the filters on fields or headers.
+func appendContent(terms []term, label string, filters []string) []term {
+	for _, same := range contentfilter.ByName(filters) {
+		for _, t := range appendTerms(nil, label, same, nil) {
+			t.Secret = t.Value != ""
+			terms = append(terms, t)
+		}
+	}
+	return terms
+}
+
+// unreadableWarning returns the warning of n dead letters that a filter by content could not search, or "".
+func unreadableWarning(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return contentfilter.Warning(n) + "."
 }
 
 func progressLink(id string) string { return web.Link(progressRoute, "id", id) }
