@@ -128,7 +128,7 @@ func TestHungSchemaRegistryDelaysNoDelivery(t *testing.T) {
 	require.Zero(t, r.Requests())
 
 	require.Contains(t, s.ok("dlq", "show", at), "not decoded: the Schema Registry is unavailable")
-	for _, search := range [][]string{{"list", "--scan", "--payload", "amount"}, {"discard", "--field", "amount=42", "-y"}} {
+	for _, search := range [][]string{{"list", "--scan", "--payload", "amount"}, {"reopen", "--field", "amount=42", "-y"}} {
 		out, failure, code := s.run(append([]string{"dlq"}, search...)...)
 		require.Equal(t, 1, code, out)
 		require.Contains(t, failure, "the Schema Registry is unavailable")
