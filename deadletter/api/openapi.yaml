@@ -897,7 +897,7 @@ components:
         deleted: {type: integer, format: int64, description: "Excluded because Kafka has deleted them; a replay without max reports them as skipped"}
         unreadable: *unreadable
         problems: {type: array, items: {type: string}, description: "Problems that would prevent the replay, such as a paused target"}
-        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose their names, or whose target is uncertain or has a rate limit"}
+        warnings: {type: array, items: {type: string}, description: "Records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose their names, are past their deadline or were not read, or whose target is uncertain or has a rate limit"}
         differences: {type: array, items: {$ref: "#/components/schemas/Difference"}, description: What the request's edit changes}
     Steering:
       type: object
