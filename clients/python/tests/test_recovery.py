@@ -156,7 +156,7 @@ def test_callback_of_a_failed_client_does_not_wait_for_itself(events):
 def test_transactional_gapless_or_own_client_is_not_replaced(events, config):
     producer = DelayProducer(config)
     if not config:
-        producer.kafka = confluent_kafka.Producer({})
+        producer.kafka = confluent_kafka.Producer({"partitioner": "murmur2_random"})
     client = producer.kafka
     with pytest.raises(KafkaException, match="desynchronized"):
         producer.send_after("orders", SOON, "fatal")
