@@ -116,7 +116,7 @@ func (c *canceller) countEnded(counter prometheus.Counter, ended pending.Ended, 
 		c.count(counter, true)
 	}
 	if ended.Collided {
-		c.collisions.add(name, at)
+		c.collisions.add(at)
 	}
 	return ended.Records > 0
 }

@@ -6,9 +6,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
-
-	"delay-scheduler/internal/base/notation"
-	"delay-scheduler/scheduler/internal/pending"
 )
 
 // collisionReportedFor is how long the process reports itself degraded after a record has cancelled one with the same delay-name
@@ -16,7 +13,7 @@ import (
 const collisionReportedFor = 15 * time.Minute
 
 // collisions reports each cancel or replacement that removes a pending record with the same delay-name but another key. That can
-// happen when sources[].names is "partition".
+// happen when sources[].names is "partition". It gives the offset and never the name, which dead_letters.mask may hide.
 type collisions struct {
 	*scope
 
@@ -24,24 +21,21 @@ type collisions struct {
 	from    int64 // an earlier owner has reported the collisions below this offset
 
 	count  int
-	latest int64  // offset of the latest cancel or replacement that collided
-	name   []byte // the delay-name of that record
+	latest int64 // offset of the latest cancel or replacement that collided
 	at     time.Duration
 }
 
 // add counts a collision: the record at offset at has cancelled a record with the same name but another key.
-func (c *collisions) add(name pending.Name, at int64) {
+func (c *collisions) add(at int64) {
 	if at < c.from {
 		return
 	}
 	c.counter.Inc()
 	c.latest = at
-	c.name = append(c.name[:0], name.Name...)
 	c.at = c.clock.Boot()
 	c.count++
 	if c.count == 1 {
-		c.log.Warn("a record has replaced or cancelled one with the same delay-name and another key: "+collisionFix,
-			zap.Int64("offset", at), zap.String("name", notation.FormatKey(name.Name)))
+		c.log.Warn("a record has replaced or cancelled one with the same delay-name and another key: "+collisionFix, zap.Int64("offset", at))
 	}
 }
 
@@ -52,9 +46,9 @@ func (c *collisions) describe(st *PartitionStatus, boot time.Duration) {
 	case c.count == 0 || boot-c.at >= collisionReportedFor:
 	case c.source.NamesPerKey:
 		st.collision = fmt.Sprintf("records from before the change of sources[].names to key have replaced or cancelled %d with the same delay-name "+
-			"and another key, the latest at offset %d for the name %s: send those again", c.count, c.latest, notation.FormatKey(c.name))
+			"and another key, the latest at offset %d: send those again", c.count, c.latest)
 	default:
-		st.collision = fmt.Sprintf("records have replaced or cancelled %d with the same delay-name and another key, the latest at offset %d for the name %s: %s",
-			c.count, c.latest, notation.FormatKey(c.name), collisionFix)
+		st.collision = fmt.Sprintf("records have replaced or cancelled %d with the same delay-name and another key, the latest at offset %d: %s",
+			c.count, c.latest, collisionFix)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"time"
 
@@ -24,10 +23,6 @@ const (
 	// partitions. That list is cut last, because readers show an omitted partition's state as unknown.
 	partitionsShrinkAt = 6
 )
-
-// collidingName matches the delay-name in the health message about two records with the same name and different keys. Encode
-// removes the name, because a status report must contain no record data. No other message quotes a record.
-var collidingName = regexp.MustCompile(`(?s) for the name .*: `)
 
 // Encode returns a report as a record value of at most limit bytes, which must not exceed MaxReport.
 func Encode(r *Report, limit int) ([]byte, error) {
@@ -105,9 +100,6 @@ func (b *body) addTroubles(all []scheduler.Trouble, limit int) {
 		seen[t.Reason]++
 		if seen[t.Reason] > limit {
 			continue
-		}
-		if t.Reason == scheduler.DegradedNameCollision {
-			t.Detail = collidingName.ReplaceAllString(t.Detail, ": ")
 		}
 		b.Troubles = append(b.Troubles, t)
 	}

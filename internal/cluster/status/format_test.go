@@ -104,14 +104,6 @@ func TestOversizeStatusReportIsTruncatedAndSaysSo(t *testing.T) {
 	require.Less(t, len(value), 63<<10, "forward.max_request_size applies")
 }
 
-func TestStatusReportOmitsDelayNamesOfRecords(t *testing.T) {
-	r := fullReport()
-	r.Troubles = []scheduler.Trouble{{Reason: scheduler.DegradedNameCollision, Detail: "the latest at offset 4 for the name card: 4111: send those again"}}
-	value := string(encode(t, r))
-	require.Contains(t, value, "at offset 4: send those again")
-	require.NotContains(t, value, "card")
-}
-
 func TestMalformedOrOutOfRangeStatusReportsAreRejected(t *testing.T) {
 	good := string(encode(t, fullReport()))
 	for _, c := range []struct {
