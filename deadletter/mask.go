@@ -1,6 +1,8 @@
 package deadletter
 
 import (
+	"slices"
+
 	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
 )
@@ -25,6 +27,19 @@ func (m *Mask) Letter(rec *delay.Record) delay.Letter {
 	l.Message = m.rules().Redact(shown.Message)
 	l.Detail = m.rules().Redact(shown.Detail)
 	return l
+}
+
+// Refusal returns the detail of a record's refusal, masked as it is in the record's dead letter.
+func (m *Mask) Refusal(rec *delay.Record, ref *delay.Refusal) string {
+	if m == nil {
+		return ref.Detail
+	}
+	letter := delay.Record{Headers: slices.Concat(rec.Headers, []delay.Header{
+		{Key: []byte(delay.HeaderDLQReason), Value: []byte(ref.Reason)},
+		{Key: []byte(delay.HeaderDLQDetail), Value: []byte(ref.Detail)},
+	})}
+	headers := m.rules().Errors(&letter).Headers
+	return m.rules().Redact(string(headers[len(headers)-1].Value))
 }
 
 // Apply hides masked values in an incident's class, message, detail and key. If that changes the error, the incident's

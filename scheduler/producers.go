@@ -107,7 +107,7 @@ func (f *producerFaults) refused(rec *delay.Record, ref *delay.Refusal, boot tim
 	}
 	if recent.mayLog(f.claim.Topic, ref.Reason, boot) {
 		f.log.Warn("a record is invalid and goes to the dead-letter topic",
-			zap.Int64("offset", rec.Offset), zap.String("reason", string(ref.Reason)), zap.String("detail", ref.Detail))
+			zap.Int64("offset", rec.Offset), zap.String("reason", string(ref.Reason)), zap.String("detail", f.source.MaskedDetail(rec, ref)))
 	}
 }
 

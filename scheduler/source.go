@@ -28,6 +28,18 @@ type Source struct {
 	// NamesPerKey makes a cancel or replacement match only records with the same key, not all in the partition with that delay-name.
 	// A change applies only to records that no owner of the partition has read yet.
 	NamesPerKey bool
+	// Mask hides the values of sensitive headers where a refusal is logged or shown. It may be nil.
+	Mask interface {
+		Refusal(rec *delay.Record, ref *delay.Refusal) string
+	}
+}
+
+// MaskedDetail returns the detail of a record's refusal for a log or a page. The dead letter gets the unmasked one.
+func (s Source) MaskedDetail(rec *delay.Record, ref *delay.Refusal) string {
+	if s.Mask == nil {
+		return ref.Detail
+	}
+	return s.Mask.Refusal(rec, ref)
 }
 
 // Judge returns a record's due time and target, or why it must be dead-lettered. It depends only on the record and the

@@ -173,7 +173,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 		e.DueMS = req.Due
 	}
 	if ref != nil {
-		e.Refused = &Refused{Reason: string(ref.Reason), Detail: ref.Detail}
+		e.Refused = &Refused{Reason: string(ref.Reason), Detail: rules.MaskedDetail(rec, ref)}
 		return e, nil
 	}
 	base := safejson.Time(req.Base)

@@ -48,7 +48,7 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		rec.Headers = out.Headers
 		req := c.p.judgeUnlisted(parser, &rec)
 		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
-			return "with the new time, the record would be dead-lettered: " + ref.Detail
+			return "with the new time, the record would be dead-lettered: " + c.p.source.MaskedDetail(&rec, ref)
 		}
 		if c.retention > 0 && !c.p.source.Carry && req.Due-timestamp >= c.retention {
 			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, raise retention.ms (%d) of %s, or set sources[].carry: true", c.retention, c.p.topic)

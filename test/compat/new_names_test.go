@@ -13,6 +13,10 @@ import (
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
 var newNames = map[string]string{
+	"deadletter.Mask.Refusal":              "the scheduler's log needs the mask, whose rules are internal to deadletter",
+	"scheduler.Source.Mask":                "the scheduler logs refusals, and cannot import deadletter",
+	"scheduler.Source.Mask.Refusal":        "the only method of that field",
+	"scheduler.Source.MaskedDetail":        "the log and the commands mask a refusal alike",
 	"deadletter.Filter.Fields":             "a filter by content, which every implementation of Operations takes",
 	"deadletter.Filter.Headers":            "a filter by content, which every implementation of Operations takes",
 	"deadletter.Filter.HasContent":         "the store, the commands and the console must agree on which filters need the records",

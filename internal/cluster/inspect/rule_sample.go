@@ -186,7 +186,7 @@ func (s *ruleSample) classify(rec *delay.Record, effect sourcelog.Effect) affect
 	listed := outcome.Deferred != nil || rec.Offset < s.listedEnd
 	a := affected{example: fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset), due: due, listed: listed}
 	if ref != nil {
-		a.example += " (" + delay.WithoutHint(ref.Detail) + ")"
+		a.example += " (" + delay.WithoutHint(s.source.MaskedDetail(rec, ref)) + ")"
 	}
 	notDue := hasDue && due > s.now
 	switch {

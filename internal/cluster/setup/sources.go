@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 
 	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
@@ -21,9 +22,10 @@ type Sources struct {
 // NewSources builds the rules, retry policy and circuit breaker of each configured source.
 func NewSources(c *config.Config) (*Sources, error) {
 	s := &Sources{config: c, byConfig: map[*config.Source]scheduler.Source{}}
+	mask := deadletter.NewMask(c.DeadLetters.Mask)
 	for i := range c.Sources {
 		src := &c.Sources[i]
-		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key"}
+		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key", Mask: mask}
 		var policy retry.Policy
 		if src.Retry != nil {
 			p, err := newPolicy(src.Retry)

@@ -198,12 +198,25 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	}
 	d := &Detail{s.describe(t, found, wall.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
 	rec := *found[0].record
-	d.Schedule.Changes = audit.Of(rec.Headers)
+	d.Schedule.Changes = s.maskedChanges(audit.Of(rec.Headers))
 	rec.Headers = without(rec.Headers, delay.HeaderDelayChange)
 	_, value, headers := s.mask.Show(&rec)
 	d.Schedule.Value = &value
 	d.Schedule.Headers = headers
 	return d, nil
+}
+
+// maskedChanges hides each operator's name and reason if the mask hides any part of it.
+func (s *Service) maskedChanges(changes []audit.Entry) []audit.Entry {
+	for i := range changes {
+		for _, text := range []*string{&changes[i].By, &changes[i].Reason} {
+			_, _, shown := s.mask.Show(&delay.Record{Headers: []delay.Header{{Key: []byte(delay.HeaderDelayChange), Value: []byte(*text)}}})
+			if *text != "" && shown[0].Masked {
+				*text = "***"
+			}
+		}
+	}
+	return changes
 }
 
 func parseName(printed string) string { return string(notation.ParseKey(printed).Bytes) }

@@ -93,7 +93,9 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 		p.quota.Truncate(p.end)
 		err := s.read(ctx, t.name, i, bounds[i].Start, p.end, func(rec *delay.Record) {
 			name := string(rec.Key)
-			switch v := p.apply(parser, i, rec); {
+			v := p.apply(parser, i, rec)
+			s.maskProblem(v, rec)
+			switch {
 			case v == nil:
 			case whole(name):
 				v.record = clone(rec)
@@ -110,6 +112,17 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 		t.warnf("%d more invalid records are not listed: see its dead letters", omitted)
 	}
 	return t, context.Cause(ctx)
+}
+
+// maskProblem hides the masked headers that the problem of an invalid schedule quotes. v may be nil.
+func (s *Service) maskProblem(v *version, rec *delay.Record) {
+	if v == nil || v.problem == nil {
+		return
+	}
+	why := delay.Refusal{Reason: delay.ReasonMalformedHeader, Detail: v.problem.Error()}
+	if masked := s.mask.Refusal(rec, &why); masked != why.Detail {
+		v.problem = errors.New(masked)
+	}
 }
 
 // apply updates the partition's schedules with the next record of its log, as the runner does. It returns nil for

@@ -180,7 +180,9 @@ func (p *partition) attemptLetters(ctx context.Context, topic string) error {
 		case failure == nil:
 			continue
 		case permanent && one.pointer:
-			p.log.Error("the dead-letter topic rejects a dead letter", zap.Int64("version_offset", one.offset), zap.String("detail", one.why.Detail), zap.Error(failure))
+			rec := one.message.Record()
+			detail := p.mask.Refusal(&rec, &one.why)
+			p.log.Error("the dead-letter topic rejects a dead letter", zap.Int64("version_offset", one.offset), zap.String("detail", detail), zap.Error(failure))
 			continue
 		case permanent:
 			one.pointer = true

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/schedules/spec"
@@ -40,6 +41,7 @@ type partition struct {
 	topicID offset.TopicID
 	source  string
 	rules   *delay.Rules
+	mask    *deadletter.Mask
 	log     *zap.Logger
 	status  status
 	visits  chan func() // a function sent here starts a round, and is called after it
@@ -255,7 +257,8 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 		from = min(rec.Timestamp, now+lead) // Cap the timestamp, so that a fast broker clock cannot delay a change or deletion.
 		if why := p.table.apply(rec, from); why != nil && !p.letters.written(rec.Offset, why) {
 			p.metrics.invalid.Inc()
-			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(why))
+			masked := delay.Refusal{Reason: why.Reason, Detail: p.mask.Refusal(rec, why)}
+			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(masked))
 			p.letters.add(rec, letter{why: *why, offset: rec.Offset})
 		}
 		p.observePause(rec)

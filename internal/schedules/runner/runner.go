@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/ownership"
@@ -184,6 +185,7 @@ func (h *handler) partition(c scheduler.Claim) *partition {
 	source, _ := h.config.ScheduleSource(c.Topic)
 	return &partition{
 		clients: &h.clients, topic: c.Topic, id: c.Partition, topicID: c.TopicID, source: source, rules: h.sources.Of(source).Rules,
+		mask:   deadletter.NewMask(h.config.DeadLetters.Mask),
 		log:    h.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
 		limit:  metadataLimit{bytes: h.config.Commit.MetadataLimit},
 		status: status{checked: make(chan struct{}, 1)},
