@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
 )
 
 // runWithout runs a scheduler for a while with some targets paused, and returns its last commit.
@@ -59,6 +61,33 @@ func TestRecordThatOnlyADivergedGroupSentIsHeld(t *testing.T) {
 	}
 }
 
+func TestRecordThatADivergedGroupSentByOtherRulesIsHeld(t *testing.T) {
+	for name, afterwards := range map[string]func(w *harness){
+		"one run":   func(*harness) {},
+		"restarted": func(w *harness) { w.runWithout(w.limits(), "b") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withThreeRecords(t, func(t *testing.T, w *harness, limits *fakeLimiter) {
+				common := w.runWithout(limits, "a", "b")
+				undo := w.editRules(func(r *delay.Rules) { r.MaxHops++ })
+				w.runWithout(limits, "b")
+				afterwards(w)
+				theirs := w.group.save()
+				undo()
+				w.group.replace(common, nil)
+				ours := w.runWithout(w.limits(), "a")
+
+				w.group.replace(ours, theirs.ofOtherGroup())
+				w.start()
+				w.after(5 * time.Second)
+
+				require.Equal(t, []int64{1, 2}, w.offsets())
+				require.EqualValues(t, 1, w.held().Records)
+			})
+		})
+	}
+}
+
 func TestGroupThatContinuedFromALeftoverOneHoldsNothing(t *testing.T) {
 	histories := map[string]func(w *harness, limits *fakeLimiter){
 		"renamed":   func(*harness, *fakeLimiter) {},
@@ -96,4 +125,28 @@ func TestGroupThatContinuedFromALeftoverOneHoldsNothing(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestGroupThatOnlyDeadLetteredByOtherRulesHoldsNothing(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		limits := w.limits()
+		w.topic.add("b", time.Hour)
+		far := w.topic.add("c", time.Hour)
+		timer := w.topic.add("a", time.Minute)
+		done := w.topic.add("a", 8*time.Second)
+		undo := w.editRules(func(r *delay.Rules) { r.Allow = []string{"a", "b"} })
+		theirs := w.runWithout(limits)
+		undo()
+		require.Equal(t, []int64{far}, w.sentTo("dlq"))
+		w.group.replace(noCommit, nil)
+		ours := w.runWithout(limits)
+		w.after(2 * time.Minute)
+
+		w.group.replace(ours, theirs.ofOtherGroup())
+		w.start()
+		w.after(5 * time.Second)
+
+		require.Nil(t, w.held())
+		require.Equal(t, []int64{done, timer}, w.sentTo("a"))
+	})
 }

@@ -88,10 +88,17 @@ func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
 		return leadInRecords
 	case unordered, order == offset.Ahead, o.horizonFrom(own.Offset) > horizon(own):
 		return mayLead
-	case o.sameLog && o.set.ConflictsWith(ownSet):
+	case o.sameLog && o.mayHaveCompletedOurs(own) && o.set.ConflictsWith(ownSet):
 		return mayLead
 	}
 	return noLead
+}
+
+// mayHaveCompletedOurs is false if o has sent nothing and refuses other records than we do. It has then only dead-lettered records
+// that we still have to send.
+func (o other) mayHaveCompletedOurs(own offset.Info) bool {
+	sameRefusals := o.Fingerprint>>32 == own.Fingerprint>>32
+	return sameRefusals || horizon(o.Info) > 0
 }
 
 // DescribesByDueTime reports whether a commit alone can say of any record whether it is complete.

@@ -209,6 +209,34 @@ func TestGroupHoldsWhatADivergedGroupHasSent(t *testing.T) {
 	})
 }
 
+func TestGroupThatOnlyDeadLetteredByNarrowerRulesCausesNoHold(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, l *verifier) {
+		l.createWith("delay", 1, nil)
+		l.targets("b")
+		far := l.ask(l.old("b", 0, time.Hour), "dlq", 0)
+		l.produce(l.delayed("a", 0, time.Hour), far, l.delayed("a", 0, 0))
+		p := l.member()
+		l.await(1, "a")
+		l.awaitProgress("exact", 1, p)
+		p.stop()
+
+		p = l.member(l.groupNamed("-b"), fmt.Sprintf("targets: {allow: [%s]}", l.topic("a")))
+		l.awaitAll("dlq")
+		l.awaitProgress("exact", 1, p)
+		p.stop()
+
+		for range 5 {
+			l.produce(l.delayed("a", 0, 0))
+		}
+		p = l.member()
+		l.await(6, "a")
+		require.False(t, p.degraded("held"))
+		l.finish(1, p)
+		require.Empty(t, l.duplicates())
+	})
+}
+
 func TestCopyEndsTheHoldOfAGroupThatWasStartedWithoutIt(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {
