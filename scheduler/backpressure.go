@@ -67,32 +67,54 @@ func (w *backpressure) mayWait(boot time.Duration) bool {
 // lags reports whether the reader is working through records that were already in the log.
 func (r *reader) lags() bool { return r.backpressure.records > 0 && !r.halted() }
 
-// awaitSender decides whether the reader takes no batch until the next turn, and returns when that turn must be.
-//
-// The stream has fetched the next batch meanwhile. If the budget cannot be charged for it, the stream is closed during the wait.
-func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
-	r := p.reader
-	w := &r.backpressure
-	wasWaiting := w.waiting
-	p.store.ReleaseBatch()
-	wakeAt, w.waiting = p.senderKeepsUp(boot)
-	fits := true
-	if w.waiting {
-		fits = p.store.ReserveBatch(w.records)
-		w.waiting = !fits || p.store.SenderIsBusy()
-	}
+// readerWait says whether the reader takes no batch until the next turn. The stream fetches the next one meanwhile.
+type readerWait uint8
+
+const (
+	noWait readerWait = iota
+	waitWithBatch
+	waitClosed // the budget has no room for that batch, so the stream is closed
+)
+
+// chooseWait decides whether the reader waits for a sender that keeps up with it.
+func chooseWait(batchFits, senderIsBusy bool) readerWait {
 	switch {
-	case !fits:
-		r.cursor.close()
-	case wasWaiting && r.stream == nil:
-		r.openStream(p.store.Offsets().Next())
+	case !batchFits:
+		return waitClosed
+	case senderIsBusy:
+		return waitWithBatch
 	}
-	if !w.waiting {
+	return noWait
+}
+
+// awaitSender makes the reader wait for the sender if it should, and returns when the next turn must be.
+func (p *partition) awaitSender(boot time.Duration) (wakeAt time.Duration) {
+	p.store.ReleaseBatch()
+	until, keepsUp := p.senderKeepsUp(boot)
+	wait := noWait
+	if keepsUp {
+		fits := p.store.ReserveBatch(p.reader.backpressure.records) // Only trying tells, because it may evict payloads.
+		wait = chooseWait(fits, p.store.SenderIsBusy())
+	}
+	p.reader.setWait(wait)
+	if wait == noWait {
 		p.store.ReleaseBatch()
 		return never
 	}
-	w.waited = true
-	return wakeAt
+	return until
+}
+
+// setWait begins, continues or ends a wait, and closes or reopens the stream for it.
+func (r *reader) setWait(wait readerWait) {
+	w := &r.backpressure
+	switch {
+	case wait == waitClosed:
+		r.cursor.close()
+	case w.waiting && r.stream == nil:
+		r.openStream(r.offsets().Next())
+	}
+	w.waiting = wait != noWait
+	w.waited = w.waited || w.waiting
 }
 
 // senderKeepsUp reports whether the reader may wait for the sender, and until when that holds without another acknowledgement.
