@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/retry"
@@ -206,6 +208,47 @@ func TestLimitedBacklogIsSentBeforeItExpires(t *testing.T) {
 	}
 }
 
+// addCode appends a record for the target a that was due before all of addNamedBacklog's, and has a deadline.
+func (w *harness) addCode(expiresIn time.Duration) int64 {
+	expires := header("delay-expires-at", strconv.FormatInt(time.Now().Add(expiresIn).UnixMilli(), 10))
+	return w.topic.putAt(time.Now().Add(-2*scatteredOver).UnixMilli(), append(delayHeaders("a", 0), expires)...)
+}
+
+func TestCodesLateInLimitedBacklogEndLogOrder(t *testing.T) {
+	withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+		const codes = 20
+		core, logs := observer.New(zap.InfoLevel)
+		w.logger = zap.New(core)
+		w.limits().set("a", Limit{Rate: 50})
+		w.addNamedBacklog()
+		for range codes {
+			w.addCode(3 * time.Second) // too soon to wait for the payloads that are in memory
+		}
+		w.start()
+		w.after(2 * time.Minute)
+		require.Len(t, w.sentTo("a"), scatteredRecords+codes)
+		w.requireTiesInOrder()
+		require.Less(t, w.overtaken(), 0.05, "the lane has switched again")
+		require.Equal(t, 1, logs.FilterMessageSnippet("is sent in log order").FilterField(zap.String("target", "a")).Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("returns to due order").Len())
+	})
+}
+
+func TestLogOrderIsLoggedOnceForAllPartitions(t *testing.T) {
+	core, logs := observer.New(zap.InfoLevel)
+	o := &orderLog{log: zap.New(core)}
+	o.report("a", true)
+	o.report("a", true)
+	require.Equal(t, 1, logs.Len())
+	for i := range 2 * maxLoggedOrders {
+		o.report(strconv.Itoa(i), true)
+	}
+	require.Equal(t, maxLoggedOrders, logs.Len())
+	o.reset()
+	o.report("a", true)
+	require.Equal(t, maxLoggedOrders+1, logs.Len())
+}
+
 func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
 	slow(t)
 	for seed := range testseed.Range(t, *seeds) {
@@ -225,6 +268,10 @@ func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
 				later := 0
 				for range 20 {
 					w.after(time.Duration(r.Int64N(int64(time.Second))))
+					if r.IntN(20) == 0 {
+						w.addCode(time.Hour)
+						later++
+					}
 					limits.set("a", oneOf(r, Limit{}, Limit{}, Limit{Rate: 200}, Limit{Paused: true}))
 					w.out.set(func() { w.out.refuse["a"] = r.IntN(5) == 0 })
 					w.topic.add(oneOf(r, "a", "b"), time.Duration(r.Int64N(int64(time.Second))))
@@ -239,6 +286,40 @@ func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
 				w.once(scatteredRecords - len(cancelled) + later)
 				w.requireTiesInOrder()
 				require.False(t, slices.ContainsFunc(w.out.offsets(), func(o int64) bool { return slices.Contains(cancelled, int(o)) }))
+			})
+		})
+	}
+}
+
+func TestBacklogInLogOrderDoesNotReportCancelledRecordsAsOldest(t *testing.T) {
+	for name, hinder := range map[string]func(*fakeOut){
+		"slow target":    func(o *fakeOut) { o.slow["a"] = time.Second },
+		"failing target": func(o *fakeOut) { o.refuse["a"] = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStoppedScheduler(t, false, func(t *testing.T, w *harness) {
+				const old = scatteredRecords / 10
+				w.out.capacity = 10
+				hinder(w.out)
+				hourAgo := time.Now().Add(-time.Hour).UnixMilli()
+				addOld := func(from, to int) {
+					for i := from; i < to; i++ {
+						w.topic.putAt(hourAgo, append(delayHeaders("a", 0), header("delay-name", fmt.Sprint("old", i)))...)
+					}
+				}
+				addOld(0, old/2)
+				dues := w.addNamedBacklog()
+				addOld(old/2, old)
+				w.start()
+				w.after(5 * time.Second)
+				require.Equal(t, hourAgo, w.status().OldestOverdue)
+
+				for i := range old {
+					w.topic.cancel(fmt.Sprint("old", i))
+				}
+				w.after(4 * time.Second)
+				require.InDelta(t, slices.Min(dues), w.status().OldestOverdue, 2000)
+				require.LessOrEqual(t, w.status().OldestOverdue, slices.Min(dues)+100)
 			})
 		})
 	}

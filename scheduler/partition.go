@@ -96,7 +96,8 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(), AssignedAt: sc.clock.Now().UnixMilli(),
 		LimitsLateness: src.Rules.MaxLateness != 0, Scale: sc.scale,
-		NewLane: p.sender.configure, Completed: p.completed, Evictions: s.metrics.evicted, Log: sc.log,
+		NewLane: p.sender.configure, Completed: p.completed, Reordered: s.orderLog.report,
+		Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))
 	return p
 }

@@ -75,6 +75,7 @@ type Scheduler struct {
 	lease          sharedLease
 	losses         recentLosses
 	warnings       startWarnings
+	orderLog       *orderLog
 	rebuilds       rebuildLoad
 	carrying       carryTurns
 	forecasts      chan forecast // holds the cached forecast, and serves as its lock
@@ -102,9 +103,10 @@ func New(o Options, parts Parts, log *zap.Logger, reg prometheus.Registerer) (*S
 		opts: o, parts: parts, log: log.Named("scheduler"),
 		rebuilds: rebuildLoad{budget: parts.Budget},
 		passes:   newPassLimits(parts.Budget.Limit(), large), priorityPasses: newPassLimits(parts.Budget.Limit(), large),
-		nonce:  binary.BigEndian.Uint64(seed[:]),
-		loops:  map[topicPartition]*partition{},
-		memory: map[topicPartition][]remembered{},
+		orderLog: &orderLog{log: log.Named("scheduler")},
+		nonce:    binary.BigEndian.Uint64(seed[:]),
+		loops:    map[topicPartition]*partition{},
+		memory:   map[topicPartition][]remembered{},
 	}
 	if err := s.startCache(reg); err != nil {
 		return nil, err
@@ -224,6 +226,9 @@ func (s *Scheduler) Assign(session Session, claims []Claim) {
 			s.metrics.series.use(c.Topic, s.parts.Clock.Boot())
 			added = append(added, newPartition(s, c, s.opts.Source(c.Topic)))
 		}
+	}
+	if len(added) > 0 {
+		s.orderLog.reset()
 	}
 	searches := s.planSearches(added)
 	for _, p := range added {

@@ -25,7 +25,7 @@ func newScope() *scope {
 func newStore(sc *scope, newLane func(*pending.Lane)) *pending.Store {
 	return pending.New(pending.Config{
 		Budget: bucket.NewBudget(64 << 20), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(pending.Loans), DLQ: "a-dlq", NewLane: newLane,
-		Completed: func(bucket.Entry, string, pending.Reason) {}, Evictions: sc.metrics.evicted, Log: sc.log,
+		Reordered: func(string, bool) {}, Completed: func(bucket.Entry, string, pending.Reason) {}, Evictions: sc.metrics.evicted, Log: sc.log,
 	}, offset.New(offset.Options{}))
 }
 

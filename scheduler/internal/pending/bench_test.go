@@ -31,7 +31,7 @@ func BenchmarkRecord(b *testing.B) {
 func addAndComplete(n, spread int64) {
 	s := New(Config{
 		Budget: bucket.NewBudget(1 << 30), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(Loans), NewLane: func(*Lane) {},
-		Completed: func(bucket.Entry, string, Reason) {}, Evictions: new(counter), Log: zap.NewNop(),
+		Reordered: func(string, bool) {}, Completed: func(bucket.Entry, string, Reason) {}, Evictions: new(counter), Log: zap.NewNop(),
 	}, offset.New(offset.Options{}))
 	r, rec := rand.New(rand.NewPCG(1, 2)), delay.Record{Value: make([]byte, 200)}
 	for rec.Offset = range n {

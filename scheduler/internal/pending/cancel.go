@@ -2,6 +2,7 @@ package pending
 
 import (
 	"slices"
+	"time"
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
@@ -77,6 +78,7 @@ func (s *Store) Cancel(offset int64) bool {
 		return false
 	}
 	s.unswept++
+	s.laneSweep.needed = true
 	s.unpurged++
 	return true
 }
@@ -101,6 +103,8 @@ func (s *Store) cancelledEntries() int { return s.entries - (s.offsets.Pending()
 func (s *Store) hasCancelled() bool { return s.cancelledEntries() > 0 }
 
 func (s *Store) cancelled(offset int64) bool { return s.hasCancelled() && !s.offsets.IsPending(offset) }
+
+func (s *Store) isPending(e bucket.Entry) bool { return !s.cancelled(e.Offset) }
 
 // discard removes the entry of a cancelled record. The caller must return the entry's memory to the budget.
 func (s *Store) discard(l *Lane, k bucket.Key) {
@@ -140,7 +144,7 @@ func (s *Store) discardNext(l *Lane, next []bucket.Entry) bool {
 
 // Sweep frees the memory of cancelled records and unused delay-names, once there are enough to justify the search. It also drops
 // the payloads of paused targets' large backlogs. Call it once per loop iteration. While payloads are being refetched
-// (passRunning), it frees only names: the other work moves index entries, which the refetch would then not find.
+// (passRunning), it leaves the index alone: that work moves index entries, which the refetch would then not find.
 func (s *Store) Sweep(passRunning bool) {
 	divisor := sweepDivisor
 	if s.Full() {
@@ -151,6 +155,7 @@ func (s *Store) Sweep(passRunning bool) {
 		s.sweepIndex()
 		s.sweepLanes()
 	}
+	s.sweepLogOrder()
 	if !passRunning {
 		s.pauses.pauseLanes(s.now, s.logStart)
 	}
@@ -180,6 +185,29 @@ func (s *Store) sweepIndex() {
 	}))
 }
 
+// laneSweep paces sweepLogOrder.
+type laneSweep struct {
+	needed bool          // a record was cancelled since the last sweep
+	nextAt time.Duration // boot time
+}
+
+// sweepLogOrder discards cancelled records early if a lane uses log order. Its oldest records are spread over its queue, and would
+// be reported as overdue until their turn came.
+func (s *Store) sweepLogOrder() {
+	if !s.laneSweep.needed || s.due.boot < s.laneSweep.nextAt {
+		return
+	}
+	if !s.overdue.anyInLogOrder() || s.indexHasLogOrder() {
+		return
+	}
+	visited := 0
+	for _, l := range s.due.active {
+		visited += l.queued()
+	}
+	s.sweepLanes()
+	s.laneSweep = laneSweep{nextAt: nextSearchAt(s.due.boot, visited)}
+}
+
 // sweepLanes discards cancelled records that are already due. For a paused or failing target they could
 // otherwise stay indefinitely.
 func (s *Store) sweepLanes() {
@@ -189,6 +217,7 @@ func (s *Store) sweepLanes() {
 	s.due.requeue()
 	for _, l := range s.due.active {
 		l.ready.deleteFunc(s.discardDue)
+		l.evicted.refetched = slices.DeleteFunc(l.evicted.refetched, s.discardDue)
 		l.evicted.tail = slices.DeleteFunc(l.evicted.tail, s.discardDue)
 		l.evicted.keys.deleteFunc(func(k bucket.Key) bool {
 			cancelled := s.cancelled(k.Offset)

@@ -8,13 +8,6 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The search for expired records in paused, rate-limited or failing lanes runs at most every expiryInterval. After a long search it
-// waits expiryPace for each record visited, so that searching takes at most about 1% of a processor.
-const (
-	expiryInterval = time.Second
-	expiryPace     = 10 * time.Microsecond
-)
-
 // expiry is a store's state for records with a deadline. With the progress topic, a record that cannot be sent in time is
 // dead-lettered early, through a separate lane. Without that topic, commits assume that each lane completes its records in due
 // order, so the record must wait in its target's lane.
@@ -87,5 +80,5 @@ func (s *Store) ExpireWaiting(rules *delay.Rules) {
 	if len(moved) > 0 {
 		b.insert(s.expiredLane(), moved)
 	}
-	s.expiry.nextSearch = b.boot + max(expiryInterval, time.Duration(visited)*expiryPace)
+	s.expiry.nextSearch = nextSearchAt(b.boot, visited)
 }

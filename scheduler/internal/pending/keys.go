@@ -86,11 +86,15 @@ func (s *keyQueue) removed(k bucket.Key) {
 	}
 }
 
-func (s *keyQueue) push(k bucket.Key) {
+func (s *keyQueue) added(k bucket.Key) {
 	s.n++
 	if s.order.inLogOrder(k.Due) {
 		s.oldest.add(k.Due, s.order.logOrderBefore-k.Due)
 	}
+}
+
+func (s *keyQueue) push(k bucket.Key) {
+	s.added(k)
 	for _, r := range s.runs {
 		if s.order.less(r.last, k) {
 			r.push(k)
@@ -118,13 +122,14 @@ func (s *keyQueue) all(yield func(bucket.Key) bool) {
 func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
 	runs := s.runs
 	s.runs = nil
+	s.n = 0
+	s.oldest = nil // Counting anew also forgets the due times of keys that were popped.
 	for _, r := range runs {
 		kept := new(keyRun)
 		for r.n > 0 {
 			k := r.pop()
-			if del(k) {
-				s.removed(k)
-			} else {
+			if !del(k) {
+				s.added(k)
 				kept.push(k)
 			}
 		}

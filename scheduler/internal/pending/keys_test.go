@@ -64,6 +64,7 @@ func TestQueueInLogOrderKnowsItsOldestKey(t *testing.T) {
 	slices.SortFunc(later, compareKeys)
 	cancelled := func(k bucket.Key) bool { return k.Offset%5 == 0 }
 	s.deleteFunc(cancelled)
+	require.Equal(t, slices.MinFunc(slices.DeleteFunc(slices.Clone(overdue), cancelled), compareKeys).Due, s.oldestDue())
 	for want := slices.DeleteFunc(slices.Concat(overdue, later), cancelled); len(want) > 0; want = want[1:] {
 		oldest := slices.MinFunc(want, compareKeys).Due
 		require.LessOrEqual(t, s.oldestDue(), oldest)

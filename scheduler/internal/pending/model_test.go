@@ -39,6 +39,7 @@ type model struct {
 	evictions counter
 
 	priorityPasses bool // one runs in the middle of each main pass
+	deadlinesFrom  int  // some records from this offset on have a distant deadline, which ends log order; 0: none
 }
 
 func newModel(t testing.TB, budget int64) *model { return newScaledModel(t, budget, 0) }
@@ -52,7 +53,7 @@ func newScaledModel(t testing.TB, budget int64, scale Scale) *model {
 	m := &model{t: t, completed: map[int64]Reason{}}
 	m.Store = New(Config{
 		Budget: bucket.NewBudget(budget), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(Loans), DLQ: "dlq",
-		NewLane: func(*Lane) {}, Evictions: &m.evictions, Log: zap.NewNop(), Scale: scale,
+		NewLane: func(*Lane) {}, Reordered: func(string, bool) {}, Evictions: &m.evictions, Log: zap.NewNop(), Scale: scale,
 		Completed: func(e bucket.Entry, target string, why Reason) {
 			if _, twice := m.completed[e.Offset]; twice || m.now < m.requests[e.Offset].Due || target != m.requests[e.Offset].Target {
 				t.Fatalf("offset %d completed twice, early or for another target", e.Offset)
@@ -74,6 +75,9 @@ func (m *model) add(target string, due int64, size int) {
 	at := len(m.records)
 	m.records = append(m.records, delay.Record{Offset: int64(at), Key: []byte{byte(at % 7)}, Value: make([]byte, size)})
 	m.requests = append(m.requests, delay.Request{Target: target, Due: due})
+	if m.deadlinesFrom > 0 && at >= m.deadlinesFrom && at%100 == 0 {
+		m.requests[at].Expires = due + msPerDay
+	}
 	require.True(m.t, m.Add(&m.records[at], &m.requests[at], nil, due, false))
 }
 
@@ -202,6 +206,7 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 			m.priorityPasses = seed%3 != 2
 			if seed%2 == 1 {
 				m.allowLogOrder(1000 * (8 + r.Int64N(8)))
+				m.deadlinesFrom = r.IntN(6000)
 			}
 			outcomes := []delay.Outcome{delay.Sent, delay.Sent, delay.Returned}
 			ordered := seed%4 != 0

@@ -156,6 +156,7 @@ func TestStoreKeepsDueOrderWhenMemoryIsShort(t *testing.T) {
 			m.SetTime(r.Int64N(span), time.Second)
 			if seed%3 != 1 {
 				m.allowLogOrder(m.now)
+				m.deadlinesFrom = r.IntN(records * 3 / 2)
 			}
 			m.KeepPayloadsUntil(r.Int64N(2 * span))
 			for turn := 0; len(m.records) < records || m.entries > 0; turn++ {

@@ -12,9 +12,10 @@ import (
 
 // laneOverdue is a lane's overdue backlog.
 type laneOverdue struct {
-	before  int64 // Config.AssignedAt; 0 if the lane keeps due order
-	records int
-	listed  bool // the lane is in overdueLanes
+	before      int64 // Config.AssignedAt; 0 if the lane keeps due order
+	records     int
+	hasDeadline bool
+	listed      bool // the lane is in overdueLanes
 }
 
 func (o *laneOverdue) includes(due int64) bool { return o.before != 0 && due < o.before }
@@ -22,21 +23,13 @@ func (o *laneOverdue) includes(due int64) bool { return o.before != 0 && due < o
 // overdueLanes are the lanes with an overdue backlog that is sent in log order, or may be later.
 type overdueLanes []*Lane
 
-// mayUseLogOrder is false where log order saves nothing, or where due order matters: dead letters are in log order already, the
-// cache reads by due time, a circuit breaker releases the oldest retries first, and the oldest records expire first.
-func (s *Store) mayUseLogOrder(l *Lane) bool {
-	needsDueOrder := l.Excuser != nil || s.cfg.LimitsLateness
-	savesReads := !l.DLQ && !l.Isolated() && s.cfg.Cache == nil
-	return savesReads && !needsDueOrder
-}
-
 // countOverdue counts a new record, if it belongs to its lane's overdue backlog.
 func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
-	if !l.overdue.includes(due) {
-		return
+	if expires && l.overdue.includes(due) {
+		l.overdue.hasDeadline = true
+		s.judgeLane(l)
 	}
-	if expires && !l.usesLogOrder() {
-		l.keepDueOrder()
+	if !l.overdue.includes(due) {
 		return
 	}
 	s.scatter.add(due)
@@ -49,7 +42,7 @@ func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
 
 func (all overdueLanes) anyInLogOrder() bool { return slices.ContainsFunc(all, (*Lane).usesLogOrder) }
 
-func (l *Lane) keepDueOrder() { l.overdue = laneOverdue{} }
+func (l *Lane) overdueBytes() int64 { return int64(l.overdue.records) * l.recordCost() }
 
 func (l *Lane) usesLogOrder() bool { return l.order != sendOrder{} }
 
@@ -59,31 +52,49 @@ func (l *Lane) sendsInLogOrder() bool { return l.order.inLogOrder(l.evicted.keys
 // ChooseOrder switches lanes to log order if their overdue backlogs do not fit in memory. Call it once per loop iteration.
 // It switches none before it is known which targets are paused.
 func (s *Store) ChooseOrder(pausesKnown bool) {
-	var undecided int64
 	s.overdue = slices.DeleteFunc(s.overdue, func(l *Lane) bool {
-		if !l.usesLogOrder() && l.Paused != nil && l.Paused() { // An operator who pauses a target expects its order to stay.
-			l.keepDueOrder()
-		}
-		if !l.usesLogOrder() {
-			undecided += int64(l.overdue.records) * l.recordCost()
-		}
+		s.judgeLane(l) // A lane that keeps due order must not count among the backlogs.
 		l.overdue.listed = l.overdue.records > 0
 		return !l.overdue.listed
 	})
-	fits := undecided <= s.mem.account.Used()+s.mem.account.Free()
-	mayReorder := pausesKnown && !s.offsets.Ordered()
-	// If due order is about log order, several lanes read least in the index, from which one pass serves them all.
-	savesReads := len(s.overdue) == 1 || s.scatter.scattered()
-	if fits || !mayReorder || !savesReads {
+	if len(s.overdue) == 0 {
 		return
 	}
-	if !s.lacksOverduePayloads() {
-		return
+	all := s.backlogFacts(pausesKnown)
+	for _, l := range s.overdue {
+		s.applyOrder(l, decideOrder(s.laneFacts(l), all))
 	}
+}
+
+// judgeLane applies what follows from a lane's own facts.
+func (s *Store) judgeLane(l *Lane) { s.applyOrder(l, decideOrder(s.laneFacts(l), backlogFacts{})) }
+
+func (s *Store) laneFacts(l *Lane) laneFacts {
+	return laneFacts{
+		inLogOrder:  l.usesLogOrder(),
+		deadLetters: l.DLQ,
+		isolated:    l.Isolated(),
+		cached:      s.cfg.Cache != nil,
+		hasBreaker:  l.Excuser != nil,
+		canExpire:   s.cfg.LimitsLateness || l.overdue.hasDeadline,
+		paused:      l.overdue.records > 0 && l.Paused != nil && l.Paused(),
+	}
+}
+
+func (s *Store) backlogFacts(pausesKnown bool) backlogFacts {
+	var undecided int64
 	for _, l := range s.overdue {
 		if !l.usesLogOrder() {
-			s.useLogOrder(l)
+			undecided += l.overdueBytes()
 		}
+	}
+	return backlogFacts{
+		lanes:         len(s.overdue),
+		scattered:     s.scatter.scattered(),
+		exceedsMemory: undecided > s.mem.account.Used()+s.mem.account.Free(),
+		lacksPayloads: s.lacksOverduePayloads(),
+		pausesKnown:   pausesKnown,
+		exactProgress: !s.offsets.Ordered(),
 	}
 }
 
@@ -94,14 +105,40 @@ func (s *Store) lacksOverduePayloads() bool {
 	return slices.ContainsFunc(s.overdue, func(l *Lane) bool { return l.missing > 0 || l.evicted.keys.Len() > 0 })
 }
 
-func (s *Store) useLogOrder(l *Lane) {
-	l.order = sendOrder{logOrderBefore: l.overdue.before}
-	s.due.dropPrefetched(l)
-	l.evicted.keys.reorder(l.order)
-	slices.SortFunc(l.ready.front, l.order.compare)
-	if l.order.inLogOrder(l.returnedUpTo.Due) { // A record that was returned with an earlier due time may have any offset.
-		l.returnedUpTo.Offset = s.offsets.Next()
+func (s *Store) applyOrder(l *Lane, verdict orderVerdict) {
+	switch verdict {
+	case dueOrderForNow:
+	case dueOrderForGood:
+		if l.usesLogOrder() {
+			s.returnToDueOrder(l)
+		}
+		l.overdue = laneOverdue{}
+	case logOrder:
+		if !l.usesLogOrder() {
+			s.setOrder(l, sendOrder{logOrderBefore: l.overdue.before})
+		}
 	}
+}
+
+// returnToDueOrder also evicts the payloads that were read in log order. The oldest records would otherwise wait for all of them.
+func (s *Store) returnToDueOrder(l *Lane) {
+	s.setOrder(l, sendOrder{})
+	if s.mayEvictDue() {
+		s.due.requeue()
+		s.due.evictBeyond(l, 0, 0)
+	}
+}
+
+// setOrder sorts a lane's queues by another order. Records with equal due times keep theirs.
+func (s *Store) setOrder(l *Lane, order sendOrder) {
+	l.order = order
+	s.due.dropPrefetched(l)
+	l.evicted.keys.reorder(order)
+	slices.SortFunc(l.ready.front, order.compare)
+	if l.overdue.includes(l.returnedUpTo.Due) { // Any overdue record may be among those that were returned before it.
+		l.returnedUpTo = bucket.Key{Due: l.overdue.before - 1, Offset: s.offsets.Next()}
+	}
+	s.cfg.Reordered(l.Target, l.usesLogOrder())
 }
 
 // RefetchesInLogOrder reports whether a single lane has evicted records, and sends them in log order. Its passes then read little else.

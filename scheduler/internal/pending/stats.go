@@ -2,6 +2,7 @@ package pending
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"delay-scheduler/bucket"
@@ -52,6 +53,9 @@ func (s *Store) Stats() Stats {
 	st.OldestRefetching = math.MaxInt64
 	for at, tied := range s.due.refetching.ties {
 		if s.Lane(at.lane).limited() {
+			continue
+		}
+		if !slices.ContainsFunc(tied, s.isPending) { // A refetch may wait long for memory before it discards them.
 			continue
 		}
 		st.OldestRefetching = min(st.OldestRefetching, at.due)

@@ -47,6 +47,8 @@ type Config struct {
 	NewLane func(*Lane)
 	// Completed is called for each completed record. It must not call the Store.
 	Completed func(e bucket.Entry, target string, why Reason)
+	// Reordered is called when a lane switches to log order, or back. It must not call the Store.
+	Reordered func(target string, logOrder bool)
 	Evictions interface{ Add(float64) }
 	Log       *zap.Logger
 	// Cache is told which records are pending.
@@ -70,6 +72,7 @@ type Store struct {
 	evictor     evictor
 	router      router
 	expiry      expiry
+	laneSweep   laneSweep
 
 	entries  int // the entries in any state, including those of cancelled records
 	unswept  int // cancellations since the entries of cancelled records were last removed
@@ -95,9 +98,8 @@ func New(cfg Config, offsets *offset.Tracker) *Store {
 
 func (s *Store) configure(l *Lane) {
 	s.cfg.NewLane(l)
-	if s.mayUseLogOrder(l) {
-		l.overdue.before = s.cfg.AssignedAt
-	}
+	l.overdue.before = s.cfg.AssignedAt
+	s.judgeLane(l)
 }
 
 // Reset closes the store and returns an empty one for the same log. Nothing may be in flight.
