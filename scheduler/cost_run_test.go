@@ -3,6 +3,7 @@ package scheduler
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,20 +17,22 @@ const (
 	bytesPerSecond   = 400e6
 	recordOverhead   = 70 // bytes of a record's key, headers and framing
 	batchSize        = 16 << 10
-	costTarget       = "0"
+	costTarget       = "0" // the first of the backlog's targets
+	overdueFor       = time.Minute
 )
 
 // targetSpeeds are relative to the reader's speed.
 var targetSpeeds = map[string]float64{"fast": 1, "third": 1.0 / 3, "slow": 1.0 / 20}
 
-// costCase describes a backlog for one target.
+// costCase describes a backlog.
 type costCase struct {
 	size        int    // of a value
 	budgets     int    // the size of the backlog
-	cause       string // "outage", "first-start", "limit" (an outage, and a rate limit), "burst" or "pause"
+	cause       string // "outage", "first-start", "burst", "pause", or an outage with a rate "limit" or a "missing" target
 	order       string // of the due times: "log" or "scattered"
 	names       bool
 	partitions  int
+	targets     int
 	roundTripMs int
 	target      string // a key of targetSpeeds
 	bystander   bool   // another target has timers in the same sources
@@ -43,7 +46,8 @@ type backlogCost struct {
 }
 
 func (c costCase) name() string {
-	return fmt.Sprintf("%dB,%s,%s,names=%t,%dp,%dms,%s,bystander=%t", c.size, c.cause, c.order, c.names, c.partitions, c.roundTripMs, c.target, c.bystander)
+	return fmt.Sprintf("%dB,%s,%s,names=%t,%dp,%dt,%dms,%s,bystander=%t",
+		c.size, c.cause, c.order, c.names, c.partitions, c.targets, c.roundTripMs, c.target, c.bystander)
 }
 
 func (c costCase) recordBytes() int { return c.size + recordOverhead }
@@ -57,7 +61,8 @@ func (c costCase) sendRate() float64 { return c.readRate() * targetSpeeds[c.targ
 
 func (c costCase) neighbour() neighbour {
 	return neighbour{
-		Budget: costBudget, Partitions: c.partitions, Size: c.size, Records: c.budgets * costBudget / int(bucket.Cost(c.recordBytes())),
+		Budget: costBudget, Partitions: c.partitions, Targets: max(c.targets, 1), Size: c.size,
+		Records:   c.budgets * costBudget / int(bucket.Cost(c.recordBytes())),
 		Bandwidth: c.sendRate() * float64(c.size), RoundTrip: time.Duration(c.roundTripMs) * time.Millisecond, NamedBacklog: c.names, Exact: true,
 	}
 }
@@ -83,6 +88,9 @@ func (c costCase) measure(t *testing.T) (cost backlogCost) {
 		r := newCostRun(m, c)
 		began := r.prepare()
 		r.drain(began)
+		if c.cause == "missing" { // The forwarder finds the new topic after a random backoff.
+			began = m.backlogBegin
+		}
 		cost = backlogCost{
 			again: r.recordsReadAgain() / float64(m.Records), drain: m.backlogEnd.Sub(began).Seconds(),
 			peak: float64(m.peak) / costBudget, late: m.worstLateness().Seconds(),
@@ -117,7 +125,7 @@ func (r *costRun) useBroker() {
 
 // prepare writes the backlog, and returns when its first record may be sent.
 func (r *costRun) prepare() time.Time {
-	const overdueFor, readTime = time.Minute, 10 * time.Second
+	const readTime = 10 * time.Second
 	if r.cause != "first-start" {
 		r.begin()
 		r.after(3 * time.Second)
@@ -129,19 +137,28 @@ func (r *costRun) prepare() time.Time {
 		r.write(due, spread[r.order])
 		r.after(time.Until(due))
 	case "pause":
-		r.paused.set(costTarget, Limit{Paused: true})
+		r.pauseBacklog(true)
 		r.write(time.Now().Add(-overdueFor), overdueFor)
 		r.after(readTime)
-		r.paused.set(costTarget, Limit{})
+		r.pauseBacklog(false)
+	case "missing":
+		r.producer.setMissing(costTarget)
+		r.restartWithBacklog()
+		r.watchMemory(readTime)
+		r.producer.setMissing("")
 	case "limit":
 		r.paused.set(costTarget, Limit{Rate: r.sendRate() / 2})
-		fallthrough
+		r.restartWithBacklog()
 	default:
-		r.end()
-		r.write(time.Now().Add(-overdueFor), overdueFor)
-		r.begin()
+		r.restartWithBacklog()
 	}
 	return time.Now()
+}
+
+func (r *costRun) restartWithBacklog() {
+	r.end()
+	r.write(time.Now().Add(-overdueFor), overdueFor)
+	r.begin()
 }
 
 func (r *costRun) write(first time.Time, spread time.Duration) {
@@ -150,7 +167,8 @@ func (r *costRun) write(first time.Time, spread time.Duration) {
 		if r.order == "scattered" {
 			part = r.random.Float64()
 		}
-		r.put(i%r.partitions, costTarget, r.size, first.Add(time.Duration(part*float64(spread))))
+		target := strconv.Itoa(i / r.partitions % r.Targets)
+		r.put(i%r.partitions, target, r.size, first.Add(time.Duration(part*float64(spread))))
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-// costTable has the lowest cost at which any release has sent each backlog. Apart from budgets, any two settings meet in a row.
+// costTable has the lowest cost at which any release has sent each backlog. Apart from budgets, targets and a missing target,
+// any two settings meet in a row.
 const costTable = "testdata/backlog_costs.csv"
 
 // Partitions compete for memory in an order that synctest leaves open, so some costs vary by a fifth between runs.
@@ -26,6 +27,8 @@ const (
 
 	aboutEqualCost = 1.1
 	allowedCost    = 1.25
+	// allowedPeak is in budgets, and applies whatever earlier releases took.
+	allowedPeak = 1.35
 )
 
 var costsWrite = flag.String("costs.write", "", "this build's version: write its costs to "+costTable+" where they are better")
@@ -38,16 +41,16 @@ type costRow struct {
 	release string
 }
 
-var costColumns = strings.Fields("size budgets cause order names partitions round_trip_ms target bystander again drain_s peak late_s release")
+var costColumns = strings.Fields("size budgets cause order names partitions targets round_trip_ms target bystander again drain_s peak late_s release")
 
 func (r *costRow) parse(fields []string) error {
-	_, err := fmt.Sscan(strings.Join(fields, " "), &r.size, &r.budgets, &r.cause, &r.order, &r.names, &r.partitions, &r.roundTripMs, &r.target, &r.bystander,
-		&r.again, &r.drain, &r.peak, &r.late, &r.release)
+	_, err := fmt.Sscan(strings.Join(fields, " "), &r.size, &r.budgets, &r.cause, &r.order, &r.names, &r.partitions, &r.targets, &r.roundTripMs,
+		&r.target, &r.bystander, &r.again, &r.drain, &r.peak, &r.late, &r.release)
 	return err
 }
 
 func (r *costRow) fields() []string {
-	return strings.Fields(fmt.Sprintln(r.size, r.budgets, r.cause, r.order, r.names, r.partitions, r.roundTripMs, r.target, r.bystander,
+	return strings.Fields(fmt.Sprintln(r.size, r.budgets, r.cause, r.order, r.names, r.partitions, r.targets, r.roundTripMs, r.target, r.bystander,
 		fmt.Sprintf("%.2f %.2f %.2f %.2f", r.again, r.drain, r.peak, r.late), r.release))
 }
 
@@ -78,7 +81,8 @@ func writeCostTable(t *testing.T, rows []costRow) {
 
 // times returns a multiple of a cost, with some slack for figures near zero.
 func (c backlogCost) times(factor float64) backlogCost {
-	return backlogCost{again: factor*c.again + 0.15, drain: factor*c.drain + 0.5, peak: factor * c.fullPeak(), late: factor*c.late + 0.25}
+	peak := min(factor*c.fullPeak(), allowedPeak)
+	return backlogCost{again: factor*c.again + 0.15, drain: factor*c.drain + 0.5, peak: peak, late: factor*c.late + 0.25}
 }
 
 // fullPeak is at least 1, because memory within the budget is there to be used.
@@ -111,8 +115,12 @@ func (c costCase) sortedCosts(t *testing.T, first backlogCost, n int) []backlogC
 	return runs
 }
 
-// betterThan prefers the build whose bystander is not late, and then the one with a clearly lower product of reads, time and memory.
+// betterThan prefers the build that keeps allowedPeak, then the one whose bystander is not late, and then the one with a clearly
+// lower product of reads, time and memory.
 func (c backlogCost) betterThan(other backlogCost) bool {
+	if max(c.peak, other.peak) > allowedPeak {
+		return c.peak < other.peak
+	}
 	isLate := func(a, b backlogCost) bool { return a.late > max(b.times(allowedCost).late, isolatedWithin.Seconds()) }
 	if isLate(c, other) || isLate(other, c) {
 		return c.late < other.late

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -27,12 +28,30 @@ func (l *fakeLink) transfer(bytes int) time.Duration {
 type linkProducer struct {
 	acks forward.Sink
 
-	mu      sync.Mutex // guards the links and the calls of written
+	mu      sync.Mutex // guards the links, missing and the calls of written
 	linkTo  func(target string) *fakeLink
 	written func(target string, r *delay.Outgoing)
+	missing string // a topic that does not exist
 }
 
-func (*linkProducer) Resolve(context.Context, string) *forward.Error { return nil }
+func (p *linkProducer) setMissing(target string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.missing = target
+}
+
+func (p *linkProducer) Resolve(_ context.Context, target string) *forward.Error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.errorOf(target)
+}
+
+func (p *linkProducer) errorOf(target string) *forward.Error {
+	if target != p.missing {
+		return nil
+	}
+	return &forward.Error{Class: forward.UnknownTopic, Err: errors.New("unknown topic")}
+}
 
 func (*linkProducer) ResolvePart(context.Context, string, int32) *forward.Error { return nil }
 
@@ -42,9 +61,11 @@ func (p *linkProducer) Produce(target string, records []delay.Outgoing) {
 	acks := make([]forward.Ack, len(records))
 	bytes := 0
 	for i := range records {
-		acks[i].Tag = records[i].Tag
-		bytes += len(records[i].Value)
-		p.written(target, &records[i])
+		acks[i] = forward.Ack{Tag: records[i].Tag, Err: p.errorOf(target)}
+		if acks[i].Err == nil {
+			bytes += len(records[i].Value)
+			p.written(target, &records[i])
+		}
 	}
 	afterFunc(p.linkTo(target).transfer(bytes), func() { p.acks(acks) })
 }

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math"
@@ -88,6 +89,7 @@ type isolationRun struct {
 	lastOfTie       map[isolationTie]int
 	unsent          int
 	peak, peakIndex int64
+	backlogBegin    time.Time // the first delivery to costTarget
 	backlogEnd      time.Time
 }
 
@@ -217,6 +219,9 @@ func (m *isolationRun) written(target string, out *delay.Outgoing) {
 	m.unsent--
 	m.peak = max(m.peak, m.budget.Used())
 	m.peakIndex = max(m.peakIndex, m.s.indexBytes.Load())
+	if target == costTarget {
+		m.backlogBegin = cmp.Or(m.backlogBegin, time.Now())
+	}
 	if target != timersTarget {
 		m.backlogEnd = time.Now()
 	}
@@ -231,6 +236,16 @@ func (m *isolationRun) putBacklog(r *rand.Rand, due time.Time) {
 func (m *isolationRun) pauseBacklog(paused bool) {
 	for i := range m.Targets {
 		m.paused.set(strconv.Itoa(i), Limit{Paused: paused})
+	}
+}
+
+// watchMemory lets time pass, and notes the peak even if nothing is sent.
+func (m *isolationRun) watchMemory(d time.Duration) {
+	for range d / (10 * time.Millisecond) {
+		m.after(10 * time.Millisecond)
+		m.producer.mu.Lock()
+		m.peak = max(m.peak, m.budget.Used())
+		m.producer.mu.Unlock()
 	}
 }
 

@@ -94,8 +94,11 @@ func (b *backlog) trim() {
 	}
 }
 
-// spareEntries returns how many unused entries a queue may keep allocated: what fits in an eighth of the partition's memory share.
-func (b *backlog) spareEntries() int { return int(b.mem.account.Share() / 8 / entryBytes) }
+// spareEntries returns how many unused entries a lane may keep allocated. All lanes together get an eighth of the partition's
+// memory share.
+func (b *backlog) spareEntries() int {
+	return int(b.mem.account.Share()/8/entryBytes) / max(len(b.lanes.byName), 1)
+}
 
 func (b *backlog) maxUnordered() int { return min(b.capacity, b.scale.Of(maxUnordered)) }
 

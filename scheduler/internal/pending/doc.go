@@ -20,7 +20,8 @@
 // records with the same due time, offsets ascend along these states.
 //
 // The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
-// see the type pauses. A lane sorts what has left the index by due time, or an overdue backlog beyond memory by offset (overdue.go).
+// see the type pauses. A lane sorts what has left the index by due time, or an overdue backlog beyond memory by offset
+// (order_decision.go).
 //
 // # Memory
 //
@@ -32,7 +33,7 @@
 // Half of the budget is divided into the partitions' shares. The loan limit is an eighth of the budget, and at most 8 MiB.
 //
 //	who                  charges                                   may exceed the budget by
-//	Add, Restore         a payload                                 one record, if the partition has no other memory
+//	Add, Restore         a payload                                 a quarter of the share, if the partition has no other memory
 //	Prepay               the payloads of the next Add calls        nothing
 //	ReserveBatch         a batch that waits with the reader        nothing
 //	KeepHeadroom         a third of the share, left unused         nothing
@@ -54,6 +55,7 @@
 //   - A record that loses its payload takes the later ones of its lane and due time with it.
 //   - A refetched record waits for the earlier ones that either pass still lacks.
 //   - A working target's due payloads stay in memory if Kafka may have deleted their records (mayEvictDue).
+//   - A refusing lane drops a payload that it has borrowed only after offering it (evictRefused).
 //   - The first waiting record of a due time can always get memory, even from a record behind it.
 //   - Whatever grows with the records is charged, including maps and unused capacity, and has a limit for the whole process.
 //   - No lane that waits for its target stops the reader, the index or the refetches of another lane.

@@ -57,15 +57,41 @@ func (b *backlog) evictTail(l *Lane, n int) (freed int64) {
 	return freed
 }
 
+// The payloads of a partition's lanes are interleaved in memory, so evicting only some lanes would free few pages for the index.
+// evictTails and evictSlowLanes therefore take all lanes together.
+func (b *backlog) evictTails() (freed int64) {
+	for _, l := range b.active {
+		freed += b.evictTail(l, len(l.evicted.tail))
+	}
+	return freed
+}
+
 func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 	b.requeue() // First queue the records that were refetched or that the forwarder returned, or they would overtake evicted ones.
 	freed = b.mem.releasePaced()
+	if freed >= goal || b.mem.pinned {
+		return freed
+	}
 	for _, l := range b.active {
-		if freed < goal && l.slow(b.boot) && !b.mem.pinned {
+		if l.slow(b.boot) {
 			freed += b.evictLane(l)
 		}
 	}
 	return freed
+}
+
+// evictRefused drops a refusing lane's payloads if they may be loans beyond a limit. Oversized loans would otherwise grow for as
+// long as the target fails. Call it only after the lane has offered them: a payload that is dropped before could never be sent.
+func (b *backlog) evictRefused(l *Lane) {
+	if !l.Refusing(b.boot) || !b.mayEvictDue() {
+		return
+	}
+	exceedsOversized := b.mem.oversizedLoans.any() && b.mem.oversizedLeft() < 0
+	exceedsPriority := b.mem.loans.any() && b.lendable(l) < 0
+	if exceedsOversized || exceedsPriority {
+		b.requeue()
+		b.evictLane(l)
+	}
 }
 
 func (b *backlog) evictLane(l *Lane) int64 {

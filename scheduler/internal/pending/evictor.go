@@ -50,10 +50,8 @@ func (v *evictor) evict(bytes, after int64) {
 		return
 	}
 	freed := v.evictIndexed(goal, after)
-	for _, l := range v.due.active {
-		if freed < bytes {
-			freed += v.due.evictTail(l, len(l.evicted.tail))
-		}
+	if freed < bytes {
+		freed += v.due.evictTails()
 	}
 	for _, l := range v.due.active {
 		neededLater := l.order.rank(l.evicted.prefetched.last).Due >= after

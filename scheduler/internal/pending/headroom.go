@@ -3,14 +3,15 @@ package pending
 // headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
 const headroomDivisor = 3
 
-// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent.
+// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, or while several lanes have
+// a backlog.
 //
 // Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
 // allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
 // Headroom comes only from free memory, because evicting for it would free no page.
 func (s *Store) KeepHeadroom(lagging bool) {
 	m := s.mem
-	needed := lagging && s.sendsBacklog()
+	needed := lagging && s.sendsBacklog() || s.hasSeveralBacklogs()
 	switch {
 	case needed && m.headroom == 0:
 		if bytes := m.account.Share() / headroomDivisor; m.tryCharge(bytes) {
@@ -34,4 +35,22 @@ func (s *Store) sendsBacklog() bool {
 		return waiting > 0
 	}
 	return waiting >= s.cfg.Scale.Of(largeBacklog) || int64(waiting)*s.mem.average > s.mem.account.Share()
+}
+
+// hasSeveralBacklogs reports whether several lanes have a backlog from an outage, a pause or a limit, and those would take more
+// than the headroom. Once headroom is kept, any due records count, so that it lasts until such a backlog is sent.
+func (s *Store) hasSeveralBacklogs() bool {
+	lanes := len(s.overdue)
+	var bytes int64
+	for _, l := range s.overdue {
+		bytes += l.overdueBytes()
+	}
+	for _, l := range s.due.active {
+		counts := s.mem.headroom > 0 || l.slow(s.due.boot)
+		if counts && !l.overdue.listed {
+			lanes++
+			bytes += l.dueBytes()
+		}
+	}
+	return lanes > 1 && bytes > s.mem.account.Share()/headroomDivisor
 }

@@ -52,6 +52,8 @@ func (l *loans) free() int64 {
 // slow lanes leave enough for one that has less due.
 func (l *loans) available(dueBytes int64) int64 { return l.free() - min(dueBytes, l.limit/2) }
 
+func (l *loans) any() bool { return len(l.byOffset) > 0 }
+
 func (l *loans) add(offset, bytes int64) {
 	if l.byOffset == nil {
 		l.byOffset = map[int64]int64{}

@@ -44,6 +44,7 @@ type memory struct {
 	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
 	headroom  int64 // charged but unused while a backlog is read and sent (Store.KeepHeadroom)
 	average   int64 // moving average of a record's cost
+	averaged  int64 // over how many records
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
 	pinned    bool  // no payload may be evicted (Store.PinPayloads)
@@ -78,7 +79,8 @@ func (m *memory) close() {
 // cost returns the memory that a record with a payload of this size takes, and updates the average record size.
 func (m *memory) cost(size int) int64 {
 	cost := bucket.Cost(size)
-	m.average += (cost - m.average) / 64
+	m.averaged = min(m.averaged+1, 64) // The first records count in full, or a few large ones would pass for small.
+	m.average += (cost - m.average) / m.averaged
 	return cost
 }
 
@@ -89,7 +91,12 @@ func (m *memory) fairPart() int64 {
 
 func (m *memory) capacity() int64 { return m.account.Free() / m.average }
 
+// tryCharge charges the budget if the bytes fit. Account.Take grants an empty account any amount, and all partitions could take
+// that at once. So it gets no more than its overdraft.
 func (m *memory) tryCharge(bytes int64) bool {
+	if m.account.Used() == 0 && bytes > max(m.account.Free(), m.overdraftLeft()) {
+		return false
+	}
 	fits := m.account.Take(bytes)
 	if fits {
 		m.indexDebt = 0

@@ -62,12 +62,20 @@ func (b *backlog) priorityCount(l *Lane) int {
 
 func (b *backlog) hasPriority(l *Lane) bool { return b.priorityCount(l) > 0 }
 
+// lendable returns how much a lane with priority may borrow. A refusing lane leaves half of the limit, because it may never repay.
+func (b *backlog) lendable(l *Lane) int64 {
+	if l.Refusing(b.boot) {
+		return b.mem.loans.available(math.MaxInt64)
+	}
+	return b.mem.loans.available(l.dueBytes())
+}
+
 // lend charges a payload that does not fit in the budget, if its lane has priority, and reports whether it did.
 func (b *backlog) lend(l *Lane, offset, bytes int64) bool {
 	if !b.hasPriority(l) {
 		return false
 	}
-	if bytes > b.mem.loans.available(l.dueBytes()) && !b.displace(l, bytes) {
+	if bytes > b.lendable(l) && !b.displace(l, bytes) {
 		return false
 	}
 	b.mem.borrow(bytes, offset)
@@ -153,7 +161,7 @@ func (s *Store) AwaitedPriority() (wanted []bucket.Wanted) {
 
 // priorityFit is like priorityCount, but leaves out the payloads that would be fetched in vain for lack of memory.
 func (s *Store) priorityFit(l *Lane) int {
-	free := max(s.mem.account.Free(), s.mem.overdraftLeft(), s.mem.loans.available(l.dueBytes()), s.due.displaceable(l))
+	free := max(s.mem.account.Free(), s.mem.overdraftLeft(), s.due.lendable(l), s.due.displaceable(l))
 	return min(s.due.priorityCount(l), int(free/l.recordCost()))
 }
 

@@ -73,7 +73,7 @@ func (s *Store) AwaitedLarge() (bytes, room int64) {
 		}
 		bytes = max(bytes, l.recordCost())
 		if s.due.hasPriority(l) {
-			lendable = max(lendable, s.mem.loans.available(l.dueBytes()))
+			lendable = max(lendable, s.due.lendable(l))
 		}
 	}
 	if bytes <= s.mem.account.Share()-s.mem.account.Used() {

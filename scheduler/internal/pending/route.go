@@ -23,6 +23,7 @@ func (s *Store) EachLane(send func(*Lane)) {
 				l.Sent(0, b.boot)
 			default:
 				send(l)
+				b.evictRefused(l)
 			}
 		}
 	}
