@@ -114,8 +114,11 @@ func statusTopic(group string) string { return "__" + group + "-status" }
 type fixture struct {
 	b              *bench
 	source, target string
+	moreTargets    []string // for a backlog with several targets
 	cleanups       []func()
 }
+
+func (f *fixture) targets() []string { return append([]string{f.target}, f.moreTargets...) }
 
 func (b *bench) fixture(ctx context.Context) *fixture {
 	f := &fixture{b: b}

@@ -37,7 +37,9 @@ type generator func(first, n int) []delay.Outgoing
 // due time, so that measuring lateness does not depend on headers that the scheduler writes.
 type recipe struct {
 	target string
-	due    func(number int) time.Time
+	// moreTargets get the same part of the records as target, at random.
+	moreTargets []string
+	due         func(number int) time.Time
 	// size returns the length of a record's value. If it is nil, the length is valueBytes.
 	size func(number int) int
 	// named gives each record a delay-name header, with the record's key as its value. The scheduler does not forward that header.
@@ -95,7 +97,7 @@ func (r recipe) make(first, n int) []delay.Outgoing {
 		free = filled[len(filled):]
 		return slices.Clip(filled)
 	}
-	target := []byte(r.target)
+	targets := per(append([]string{r.target}, r.moreTargets...), func(name string) []byte { return []byte(name) })
 	for i := range records {
 		number := first + i
 		key := take(appendKey(free, number))
@@ -107,7 +109,7 @@ func (r recipe) make(first, n int) []delay.Outgoing {
 		start := len(headers)
 		headers = append(headers,
 			delay.Header{Key: []byte(traceHeader), Value: take(load.Noise(free, ^uint64(number), traceBytes))},
-			delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: target},
+			delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: targets[rand.IntN(len(targets))]},
 			delay.Header{Key: []byte(delay.HeaderDeliverAt), Value: due})
 		if r.named {
 			headers = append(headers, delay.Header{Key: []byte(delay.HeaderDelayName), Value: key})

@@ -86,6 +86,11 @@ var measurements = append([]measurement{
 	{"outage", (*bench).outage},
 	{"first-start", (*bench).firstStart},
 	{"large-burst", (*bench).largeBurst},
+	{"large-pairs", (*bench).largePairs},
+	{"many-targets", (*bench).manyTargets},
+	{"many-targets-sidecar", (*bench).manyTargetsInSidecar},
+	{"paused-targets", (*bench).pausedTargets},
+	{"missing-target", (*bench).missingTarget},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
 }, slices.Concat(readsMeasurements(), isolationMeasurements())...)

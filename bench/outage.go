@@ -12,13 +12,11 @@ const (
 	// backlogRelease is the release that sent the backlogs of this file at the lowest cost.
 	backlogRelease = "0.7.0"
 
-	largeRecords   = 80 // in as many partitions
-	largeValue     = 900_000
 	largeRoundTrip = 30 * time.Millisecond
 )
 
 var (
-	backlogNames = []string{"outage", "first-start", "large-burst"}
+	backlogNames = []string{"outage", "first-start", "large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target"}
 
 	goalBacklogCost = goal{must: 1.2, aim: 1}
 
@@ -78,11 +76,20 @@ func (b *bench) compareSmallBacklog(ctx context.Context, name string, firstStart
 	b.reportBacklogRuns(name, current, earlier)
 }
 
-// largeBurst compares how many records two builds refetch for a burst of large records in many partitions.
 func (b *bench) largeBurst(ctx context.Context) {
+	b.compareLargeBurst(ctx, "large burst", readsRow{records: 80, partitions: 80, size: 900_000, budget: leastBudget})
+}
+
+func (b *bench) largePairs(ctx context.Context) {
+	b.compareLargeBurst(ctx, "large pairs", readsRow{records: 100, partitions: 50, size: 700_000, span: 200 * time.Millisecond, budget: leastBudget})
+}
+
+// compareLargeBurst compares how many records two builds refetch for a burst of large records in many partitions.
+func (b *bench) compareLargeBurst(ctx context.Context, name string, w readsRow) {
 	outer := &fixture{b: b}
 	defer outer.close()
-	w := readsRow{records: largeRecords, partitions: largeRecords, size: largeValue, budget: leastBudget}.scaled(b.o.readsScale, 1)
+	spread := w.span + 1 // Scaling would raise it to a second.
+	w = w.scaled(b.o.readsScale, 1)
 	b, brokers := outer.distantCluster(largeRoundTrip)
 	s := b.backlogBuilds(ctx)
 	earlier, current := inPairs(s, func(b *bench, run string) backlogRun {
@@ -92,11 +99,10 @@ func (b *bench) largeBurst(ctx context.Context) {
 		f.target = f.topic(ctx, "target")
 		p := f.startForReads(ctx, w, brokers)
 		due := time.Now().Add(b.o.lead)
-		size := b.fill(ctx, f.source, w.records, recipe{target: f.target, due: at(due), size: func(int) int { return w.size }}.make)
+		size := b.fill(ctx, f.source, w.records, recipe{target: f.target, due: dueWithin(due, spread), size: func(int) int { return w.size }}.make)
 		p.awaitPendingBefore(ctx, w.records, due)
 		return f.finishBacklog(ctx, p, run, due, w.records, size)
 	})
-	const name = "large burst"
 	s.limit(name+": time", seconds, current, earlier, func(r backlogRun) float64 { return r.seconds })
 	s.limit(name+": refetched", unit{"records", 0}, current, earlier, func(r backlogRun) float64 { return max(r.again*float64(w.records), 1) })
 	b.reportBacklogRuns(name, current, earlier)
@@ -106,13 +112,13 @@ func (b *bench) largeBurst(ctx context.Context) {
 func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, began time.Time, n int, size int64) backlogRun {
 	b := f.b
 	profiled := b.profileCPU(ctx, p, name, 5*time.Second)
-	b.awaitAppended(ctx, f.target, n)
+	f.awaitAllTargets(ctx, n)
 	profiled()
 	metrics := must(p.Metrics(ctx))
 	used := p.usage()
 	documented := must(p.status(ctx)).Budget.Process
 	p.stop()
-	delivered := b.cluster.read(ctx, f.target)
+	delivered := slices.Concat(per(f.targets(), func(target string) deliveries { return b.cluster.read(ctx, target) })...)
 	_, last := delivered.appendSpan()
 	r := backlogRun{
 		faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), cpu: used.cpu.Seconds(),
@@ -122,6 +128,17 @@ func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, be
 	b.say("%s: %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
 		name, r.seconds, r.cpu, r.again, used.peak>>20, documented>>20)
 	return r
+}
+
+// awaitAllTargets waits until the targets have n records together. Of those that get equal parts, it polls one for most of the time.
+func (f *fixture) awaitAllTargets(ctx context.Context, n int) {
+	ctx, cancel := context.WithTimeout(ctx, 2*timeoutFor(n))
+	defer cancel()
+	targets := f.targets()
+	f.b.awaitAppended(ctx, f.target, n*9/10/len(targets))
+	for sum(per(targets, func(target string) int { return f.b.cluster.count(ctx, target) })) < n {
+		sleep(ctx, slowPoll)
+	}
 }
 
 // limit adds a report row that limits a cost of the current build, relative to the earlier one.

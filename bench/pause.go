@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // pausedRun is the result of steady traffic to one target while another target is paused.
@@ -70,4 +72,13 @@ func (p *process) setTarget(ctx context.Context, action, target string) {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
 	must(p.Command(ctx, "targets", action, target))
+}
+
+// setTargets runs setTarget for all targets at once.
+func (p *process) setTargets(ctx context.Context, action string, targets []string) {
+	var all errgroup.Group
+	for _, target := range targets {
+		all.Go(func() error { return try(func() { p.setTarget(ctx, action, target) }) })
+	}
+	check(all.Wait())
 }

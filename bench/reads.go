@@ -133,7 +133,7 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 		f.setQuota(ctx, s.clientID+"-fetch", "consumer_byte_rate", w.quota)
 	}
 	if w.paused {
-		p.setTarget(ctx, "pause", f.target)
+		p.setTargets(ctx, "pause", f.targets())
 	}
 	p.start()
 	p.awaitReady(ctx)
@@ -163,7 +163,7 @@ func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (siz
 	if w.backlog() {
 		first = began.Add(-w.span)
 	}
-	records := recipe{target: f.target, due: dueWithin(first, w.span), size: func(int) int { return cmp.Or(w.size, smallValue) }}
+	records := recipe{target: f.target, moreTargets: f.moreTargets, due: dueWithin(first, w.span), size: func(int) int { return cmp.Or(w.size, smallValue) }}
 	records.named = w.named
 	records.compressible = w.compressed
 	if w.ordered {
@@ -187,7 +187,8 @@ func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (siz
 		return size, first
 	}
 	if w.paused {
-		p.await(ctx, timeoutFor(w.records), slowPoll, "the backlog to be paused", func(s status) bool { return s.limited(f.target) == w.records })
+		allWait := func(s status) bool { return sum(per(f.targets(), s.limited)) == w.records }
+		p.await(ctx, timeoutFor(w.records), slowPoll, "the backlog to be paused", allWait)
 	} else if err := try(func() { p.awaitPendingBefore(ctx, w.records, first) }); err != nil {
 		check(fmt.Errorf("%w: give it more time with -reads-lead", err))
 	}
