@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"fmt"
-	"maps"
 	"slices"
 
 	"delay-scheduler/deadletter"
@@ -50,6 +48,17 @@ func sortedByLog(offsets map[int64][]int64, logs map[int64]deadletter.Log) map[d
 	return sorted
 }
 
+// byRowID is the inverse of sortedByLog. It leaves out the partitions that have no offsets, or that the store lacks.
+func byRowID(offsets map[deadletter.Log][]int64, logs map[int64]deadletter.Log) map[int64][]int64 {
+	byID := map[int64][]int64{}
+	for id, log := range logs {
+		if some := offsets[log]; len(some) > 0 {
+			byID[id] = slices.Sorted(slices.Values(some))
+		}
+	}
+	return byID
+}
+
 // These limit the candidates that a listing reads at once. Within them it reads as many as it has read so far, and so at
 // most twice what it needs. It stops at each multiple of the larger, which is the most that a request to the API may read.
 const (
@@ -75,11 +84,13 @@ func (s *Store) ListMatching(ctx context.Context, f deadletter.Filter, o deadlet
 		if err != nil {
 			return deadletter.Listing{}, err
 		}
+		matching := byRowID(matches, page.logs)
+		missed := byRowID(unreadable, page.logs)
 		for n, key := range page.keys {
-			if page.isIn(unreadable, key) {
+			if key.isIn(missed) {
 				listing.Unreadable++
 			}
-			if !page.isIn(matches, key) {
+			if !key.isIn(matching) {
 				continue
 			}
 			if len(found) == most { // The next page begins with this match, so that it counts no candidate again.
@@ -129,8 +140,8 @@ func (p *candidatePage) offsets() map[deadletter.Log][]int64 {
 	return sortedByLog(offsets, p.logs)
 }
 
-func (p *candidatePage) isIn(offsets map[deadletter.Log][]int64, key sortKey) bool {
-	_, found := slices.BinarySearch(offsets[p.logs[key.log]], key.off)
+func (p sortKey) isIn(offsets map[int64][]int64) bool {
+	_, found := slices.BinarySearch(offsets[p.log], p.off)
 	return found
 }
 
@@ -142,57 +153,22 @@ func (p *candidatePage) cursorBefore(n int) string {
 	return p.keys[n-1].cursor()
 }
 
-// matchRange is a range of offsets in one partition. Each of them has a byte in a blob, which is 1 if it matches.
-type matchRange struct {
-	log, first, last int64
-	start            int64 // the index of the byte for first
-}
-
-// maxMatchGap is the largest distance between two matches in one matchRange. It keeps the SQL for a million offsets below 40 KiB.
-const maxMatchGap = 4096
-
-// matchesCondition selects the incidents in Filter.Matches. A list of a million offsets would cost either database hundreds
-// of MiB, so each row looks itself up in a blob.
-func matchesCondition(ctx context.Context, t *txn, f *deadletter.Filter) (condition, error) {
-	if f.Matches == nil {
-		return nil, nil
-	}
+// selectMatches narrows the scope to Filter.Matches.
+func (s *scope) selectMatches(ctx context.Context, t *txn, matches map[deadletter.Log][]int64) error {
 	logs, err := logsByID(ctx, t)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var ranges []matchRange
-	var blob []byte
-	for _, log := range slices.Sorted(maps.Keys(logs)) {
-		for n, off := range slices.Sorted(slices.Values(f.Matches[logs[log]])) {
-			if n == 0 || off-ranges[len(ranges)-1].last > maxMatchGap {
-				ranges = append(ranges, matchRange{log: log, first: off, start: int64(len(blob))})
-			}
-			r := &ranges[len(ranges)-1]
-			r.last = off
-			index := r.start + off - r.first
-			blob = append(blob, make([]byte, index+1-int64(len(blob)))...)
-			blob[index] = 1
-		}
+	offsets := byRowID(matches, logs)
+	if len(offsets) == 0 {
+		s.rows = append(s.rows, func(q *query) { q.add("1 = 0") })
+		return nil
 	}
-	if len(ranges) == 0 {
-		return func(q *query) { q.add("1 = 0") }, nil
+	c, byKey := t.engine.among(offsets)
+	s.rows = append(s.rows, c)
+	if byKey {
+		s.aside = "+"
+		s.order = "+"
 	}
-	isSet := t.engine.isSet(string(appendIndex(nil, ranges)))
-	return func(q *query) { q.add(isSet, blob) }, nil
-}
-
-// appendIndex appends an SQL expression for the index of incident i's byte, which is null outside the ranges. It is a
-// binary search.
-func appendIndex(text []byte, ranges []matchRange) []byte {
-	half := len(ranges) / 2
-	r := ranges[half]
-	if half == 0 {
-		return fmt.Appendf(text, "case when i.log = %d and i.off between %d and %d then i.off - %[2]d + %[4]d end", r.log, r.first, r.last, r.start)
-	}
-	text = fmt.Appendf(text, "case when (i.log, i.off) < (%d, %d) then ", r.log, r.first)
-	text = appendIndex(text, ranges[:half])
-	text = append(text, " else "...)
-	text = appendIndex(text, ranges[half:])
-	return append(text, " end"...)
+	return nil
 }

@@ -139,10 +139,6 @@ func (p *postgres) search(part string) (in func(text string) string, argument st
 	return func(text string) string { return "strpos(lower(" + text + "), lower(?)) > 0" }, part
 }
 
-func (p *postgres) isSet(index string) string {
-	return "get_byte(?, cast(" + index + " as integer)) = 1"
-}
-
 // within implements engine. OFFSET 0 keeps PostgreSQL's planner from merging the subquery into the outer query. After such a
 // merge, the planner overestimates the matching rows and scans the whole table.
 func (p *postgres) within(blocks string) string {

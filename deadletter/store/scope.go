@@ -95,7 +95,7 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 		s.order = "+"
 	}
 	for _, conditionOf := range []func(context.Context, *txn, *deadletter.Filter) (condition, error){
-		positionCondition, replayCondition, againCondition, snapshotCondition, matchesCondition,
+		positionCondition, replayCondition, againCondition, snapshotCondition,
 	} {
 		c, err := conditionOf(ctx, t, f)
 		if err != nil {
@@ -105,7 +105,10 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 			s.rows = append(s.rows, c)
 		}
 	}
-	return s, nil
+	if f.Matches != nil {
+		err = s.selectMatches(ctx, t, f.Matches)
+	}
+	return s, err
 }
 
 // bound rounds a time up to epoch milliseconds. It returns none for the zero time.

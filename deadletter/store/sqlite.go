@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -239,7 +240,13 @@ func (f *sqliteFile) within(blocks string) string {
 	return fmt.Sprintf("%s b cross join incident i where i.log = b.column1 and i.off >= b.column2 and i.off < b.column2 + %d and ", blocks, blockSize)
 }
 
-func (f *sqliteFile) isSet(index string) string { return "substr(?, " + index + " + 1, 1) = x'01'" }
+// among implements engine.
+func (f *sqliteFile) among(offsets map[int64][]int64) (c condition, byKey bool) {
+	text, _ := json.Marshal(offsets) // cannot fail
+	return func(q *query) {
+		q.add("(i.log, i.off) in (select cast(p.key as integer), o.value + 0 from json_each(?) p cross join json_each(p.value) o)", string(text))
+	}, true
+}
 
 func init() {
 	sqlite.MustRegisterDeterministicScalarFunction("dead_letter_has", 2, func(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {

@@ -64,8 +64,10 @@ type engine interface {
 	// key. The incidents get the alias i. blocks is an SQL table with one row for each range of blockSize offsets: the row id of
 	// the dead-letter partition, and the range's first offset.
 	within(blocks string) string
-	// isSet returns the SQL condition that a blob has the byte 1 at an index, counted from 0. The blob is its only placeholder.
-	isSet(index string) string
+	// among returns the condition that incident i is at one of the offsets, which are ascending, by the partition's row id, and
+	// not empty. They may be a million, which as a list in SQL would cost hundreds of MiB. byKey is true if the database is to
+	// look them up by primary key.
+	among(offsets map[int64][]int64) (c condition, byKey bool)
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.
 	explain(err error) error
