@@ -164,7 +164,10 @@ func (s *scope) selectMatches(ctx context.Context, t *txn, matches map[deadlette
 		s.rows = append(s.rows, func(q *query) { q.add("1 = 0") })
 		return nil
 	}
-	c, byKey := t.engine.among(offsets)
+	c, byKey, err := t.engine.among(ctx, t, offsets)
+	if err != nil {
+		return err
+	}
 	s.rows = append(s.rows, c)
 	if byKey {
 		s.aside = "+"

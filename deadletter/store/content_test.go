@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testfields"
+	"delay-scheduler/internal/testing/testpostgres"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -81,6 +82,18 @@ func TestStoreRefusesContentWithoutMatchesAndIgnoresOtherTopicIDs(t *testing.T) 
 		recreated.TopicID[0]++
 		require.Empty(t, list(t, s, deadletter.Filter{Matches: logOffsets{recreated: {0}}}))
 	})
+}
+
+func TestPostgresDoesNotCompileTheMatches(t *testing.T) {
+	s := testDB{testpostgres.Need(t), &clock{start}}.open(t)
+	add(t, s, died("orders-dlq", 0))
+	var jit string
+	require.NoError(t, s.read(t.Context(), "look up a setting", func(tx *txn) error {
+		_, err := scopeOf(t.Context(), tx, &deadletter.Filter{Matches: logOffsets{ordersLog: {0}}})
+		require.NoError(t, err)
+		return one(t.Context(), tx, sqlf("show jit"), &jit)
+	}))
+	require.Equal(t, "off", jit)
 }
 
 func TestPagesOfMatchesCoverEachCandidateOnce(t *testing.T) {

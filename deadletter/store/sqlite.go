@@ -241,11 +241,11 @@ func (f *sqliteFile) within(blocks string) string {
 }
 
 // among implements engine.
-func (f *sqliteFile) among(offsets map[int64][]int64) (c condition, byKey bool) {
-	text, _ := json.Marshal(offsets) // cannot fail
+func (f *sqliteFile) among(_ context.Context, _ *txn, offsets map[int64][]int64) (c condition, byKey bool, err error) {
+	text, err := json.Marshal(offsets)
 	return func(q *query) {
 		q.add("(i.log, i.off) in (select cast(p.key as integer), o.value + 0 from json_each(?) p cross join json_each(p.value) o)", string(text))
-	}, true
+	}, true, err
 }
 
 func init() {

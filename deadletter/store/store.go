@@ -67,7 +67,7 @@ type engine interface {
 	// among returns the condition that incident i is at one of the offsets, which are ascending, by the partition's row id, and
 	// not empty. They may be a million, which as a list in SQL would cost hundreds of MiB. byKey is true if the database is to
 	// look them up by primary key.
-	among(offsets map[int64][]int64) (c condition, byKey bool)
+	among(ctx context.Context, t *txn, offsets map[int64][]int64) (c condition, byKey bool, err error)
 	// explain rewrites a database error so that an operator can act on it. Transient errors match
 	// deadletter.ErrUnavailable.
 	explain(err error) error
