@@ -295,7 +295,7 @@ fuzz: ## Run every fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: ## Benchmark on Apache Kafka and update the published figures (140 minutes, or BENCH=-quick)
+bench: ## Benchmark on Apache Kafka and update the published figures (165 minutes, or BENCH=-quick)
 	$(GO) run ./bench -write $(BENCH)
 
 .PHONY: bench-micro

@@ -91,11 +91,13 @@ func (all results) isolationTable() string {
 	for _, f := range all.figures() {
 		figures[f.Name] = f
 	}
+	releases := all.releases()
 	var table strings.Builder
 	for _, w := range isolationRows {
 		late := make([]string, len(allVariants))
 		var drain, reads string
 		var memory float64
+		var measuredOn []string
 		for i, variant := range allVariants {
 			w.variant = variant
 			if f, ok := figures[w.name()+addedLateness]; ok {
@@ -104,9 +106,16 @@ func (all results) isolationTable() string {
 			drain = cmp.Or(drain, figures[w.name()+drainTime].Text)
 			reads = cmp.Or(reads, figures[w.name()+refetchRatio].Text)
 			memory = max(memory, figures[w.name()+memoryRatio].Value)
+			for _, suffix := range []string{addedLateness, drainTime, refetchRatio, memoryRatio} {
+				if release := releases[w.name()+suffix]; release != "" {
+					measuredOn = append(measuredOn, release)
+				}
+			}
 		}
 		if drain != "" {
-			fmt.Fprintf(&table, "|`%s`|%s|%s|%s|%s|%.2f|\n", w.id, w.what, strings.Join(late, "|"), drain, reads, memory)
+			slices.Sort(measuredOn)
+			release := strings.Join(slices.Compact(measuredOn), ", ")
+			fmt.Fprintf(&table, "|`%s`|%s|%s|%s|%s|%.2f|%s|\n", w.id, w.what, strings.Join(late, "|"), drain, reads, memory, release)
 		}
 	}
 	return table.String()

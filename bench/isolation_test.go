@@ -35,7 +35,7 @@ func TestIsolationVariantsShareOneRowOfThePage(t *testing.T) {
 
 	page := published(t).with(r).render("report.md")
 
-	require.Contains(t, page, "|`link`|12,000 × 10 kB at 3 MB/s|40 ms|50 ms|900 ms||40.00 s|1.00|0.90|\n")
+	require.Contains(t, page, "|`link`|12,000 × 10 kB at 3 MB/s|40 ms|50 ms|900 ms||40.00 s|1.00|0.90||\n")
 	require.Contains(t, page, "|900 ms|≤500 ms, **missed**|")
 	require.NotContains(t, page, "`isolation-link-cache`")
 }

@@ -36,7 +36,7 @@ var templates embed.FS
 var readmeFigures = regexp.MustCompile(`(?s)<!-- Generated from .*<!-- End of the generated figures. -->\n`)
 
 // results is the published benchmark data: one report per run, oldest first. A figure appears only in the latest report that
-// measured it. Each report has its run's commit, date, machine, broker and command.
+// measured it. Each report has its run's commit, release, date, machine, broker and command.
 type results []report
 
 func readResults(root string) (all results, err error) {
@@ -112,6 +112,17 @@ func (all results) figure(name string) figure {
 	return figures[i]
 }
 
+// releases maps the name of each figure to the release that it was measured on.
+func (all results) releases() map[string]string {
+	releases := map[string]string{}
+	for _, r := range all {
+		for _, f := range r.Figures {
+			releases[f.Name] = r.Machine.Release
+		}
+	}
+	return releases
+}
+
 // isPassedCheck reports whether f is a count that is required to be zero, such as lost records, and meets that requirement.
 func isPassedCheck(f figure) bool { return strings.TrimPrefix(f.Must, "<= ") == "0" && *f.Held }
 
@@ -130,7 +141,7 @@ func (all results) render(name string) string {
 	rows := slices.DeleteFunc(all.figures(), isPassedCheck)
 	checks := len(all.figures()) - len(rows)
 	rows = slices.DeleteFunc(rows, onlyInIsolationTable)
-	data := map[string]any{"Setup": all.setup(), "Table": table(rows), "Checks": checks}
+	data := map[string]any{"Setup": all.setup(), "Table": table(rows, all.releases()), "Checks": checks}
 	var page strings.Builder
 	check(must(template.New(name).Funcs(functions).ParseFS(templates, "testdata/"+name)).Execute(&page, data))
 	return page.String()
@@ -160,14 +171,18 @@ func (all results) setup() string {
 // longNumber matches the numbers that the table prints with thousands separators.
 var longNumber = regexp.MustCompile(`\b\d{5,}\b`)
 
-func table(rows []figure) string {
-	lines := []string{"| Measurement | Figure | Value | Requirement |", "|---|---|---|---|"}
+func table(rows []figure, releases map[string]string) string {
+	lines := []string{"| Measurement (release) | Figure | Value | Requirement |", "|---|---|---|---|"}
 	last := ""
 	for _, f := range rows {
-		measurement := ""
-		if f.Measurement != last {
-			measurement = "`" + f.Measurement + "`"
-			last = f.Measurement
+		measurement := "`" + f.Measurement + "`"
+		if release := releases[f.Name]; release != "" {
+			measurement += " (" + release + ")"
+		}
+		if measurement == last {
+			measurement = ""
+		} else {
+			last = measurement
 		}
 		requirement := f.Must
 		if f.Held != nil && !*f.Held {

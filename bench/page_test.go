@@ -76,6 +76,18 @@ func TestHeadlineFollowsFromResults(t *testing.T) {
 	}
 }
 
+func TestReportNamesReleaseOfEachFigure(t *testing.T) {
+	r := reportOf("Monday", "burst: new", "burst: newer")
+	r.Machine.Release = "7.0.0"
+	r.add(figure{Measurement: "isolation-link", Name: "isolation-link" + drainTime, Text: "1 s"})
+	all := published(t).with(r)
+
+	page := all.render("report.md")
+
+	require.Contains(t, page, "|`burst` (7.0.0)|new|value of Monday||\n||newer|")
+	require.Regexp(t, "(?m)^\\|`link`\\|.*, 7\\.0\\.0\\|$", page, "the row's other figures are older")
+}
+
 func TestPublishingFailsIfReadmeHasNoPlaceForFigures(t *testing.T) {
 	root := publishedCopy(t)
 	require.NoError(t, os.WriteFile(filepath.Join(root, readmeFile), []byte("# Title\n"), 0o600))
@@ -99,7 +111,7 @@ func TestRunOfOneBenchmarkKeepsOtherPublishedResults(t *testing.T) {
 	all, err := readResults(root)
 	require.NoError(t, err)
 	require.Equal(t, append(published(t), *r), all)
-	require.Contains(t, readFile(t, root, reportFile), "||new|value of Monday||\n")
+	require.Contains(t, readFile(t, root, reportFile), "|`burst`|new|value of Monday||\n")
 }
 
 func TestOnlyFullBenchmarkRunReplacesAllPublishedResults(t *testing.T) {

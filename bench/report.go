@@ -10,17 +10,20 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"delay-scheduler/internal/base/version"
 )
 
 type machine struct {
-	Date   string `json:"date"`
-	Commit string `json:"commit"`
-	Cores  int    `json:"cores"`
-	CPU    string `json:"cpu"`
-	Memory string `json:"memory"`
-	Load   string `json:"load"` // the system load average over the minute before the run
-	Go     string `json:"go"`
-	Kafka  string `json:"kafka"`
+	Date    string `json:"date"`
+	Commit  string `json:"commit"`
+	Release string `json:"release"` // the first release that contains the commit
+	Cores   int    `json:"cores"`
+	CPU     string `json:"cpu"`
+	Memory  string `json:"memory"`
+	Load    string `json:"load"` // the system load average over the minute before the run
+	Go      string `json:"go"`
+	Kafka   string `json:"kafka"`
 	// The machine's speed without a scheduler, measured in the same run.
 	CopyRate float64 `json:"copy_per_second"` // 0: not measured
 	Probed   bool    `json:"probed"`
@@ -121,7 +124,7 @@ func writeJSON(w io.Writer, v any) error {
 // describeMachine describes this machine. Values that cannot be read are "unknown".
 func describeMachine(ctx context.Context) machine {
 	m := machine{
-		Date: time.Now().UTC().Format(time.DateTime) + " UTC", Commit: commit(ctx), Cores: runtime.NumCPU(),
+		Date: time.Now().UTC().Format(time.DateTime) + " UTC", Commit: commit(ctx), Release: version.Release, Cores: runtime.NumCPU(),
 		CPU: "unknown CPU", Memory: "unknown memory", Load: "unknown", Go: runtime.Version(),
 	}
 	m.readHardware("/proc")

@@ -76,5 +76,6 @@ func TestMachineDescriptionHasGoVersionGitCommitAndCores(t *testing.T) {
 	m := describeMachine(t.Context())
 	require.NotEmpty(t, m.Go)
 	require.NotEmpty(t, m.Commit)
+	require.NotEmpty(t, m.Release)
 	require.Positive(t, m.Cores)
 }
