@@ -110,7 +110,8 @@ func (a *Account) Used() int64 { return a.used.Load() }
 // and then the pool that all accounts have in common. It always fails on a closed account.
 //
 // A new account may not get its full share at once. Older accounts may still hold that memory, and their excess is charged to
-// the pool only at their next Take or Release. Even then, Take never lets the total exceed the budget's limit.
+// the pool only at their next Take or Release. Even then, Take lets the total exceed the budget's limit only for an
+// empty account.
 func (a *Account) Take(n int64) bool {
 	if a.closed {
 		return false

@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/internal/testing/testseed"
 )
 
-// costTable has the lowest cost at which any release has sent each backlog. Apart from budgets, targets and a missing target,
-// any two settings meet in a row.
+// costTable has each backlog's costs in the release that did best overall (see betterThan), so a single figure may have been lower
+// in another. Apart from budgets, targets and a missing target, any two settings meet in a row.
 const costTable = "testdata/backlog_costs.csv"
 
 // Partitions compete for memory in an order that synctest leaves open, so some costs vary by a fifth between runs.

@@ -2,8 +2,8 @@
 // HTTP API and the console. It limits concurrent calls and their duration, withholds record data from
 // untrusted callers, logs every change, and interrupts calls when the process stops.
 //
-// Each call opens and closes its own Kafka connections. So an idle Service has no connection, no call competes with
-// forwarding for one, and a call's log lines name its caller. Calls share only a bounded cache of progress records.
+// Each call opens and closes its own service, so a call's log lines name its caller. Calls share a bounded cache of progress
+// records, and their admin requests use the connection pool of the process (setup.Admin).
 package pendingservice
 
 import (

@@ -11,8 +11,8 @@
 //	awaiting DLQ  dlqQueue      rejected by its target while the DLQ accepts nothing
 //
 // A record ends in Store.complete or Store.Cancel. A cancelled record is no longer pending, but
-// its entry stays in its state until Store.Sweep or its lane discards it. Only the type memory
-// charges the budget.
+// its entry stays in its state until Store.Sweep or its lane discards it. The type memory
+// charges the budget, except for the slots of an evicted queue, which prefetchLane charges itself.
 //
 // # Order
 //

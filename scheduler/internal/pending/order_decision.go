@@ -46,7 +46,7 @@ func decideOrder(lane laneFacts, all backlogFacts) orderVerdict {
 		return dueOrderForNow
 	case !all.exceedsMemory, !all.lacksPayloads:
 		return dueOrderForNow
-	case all.lanes > 1 && !all.scattered: // They read least in the index, from which one pass serves them all.
+	case all.lanes > 1 && !all.scattered: // Due times ascend with the log, so one pass in due order already serves all lanes.
 		return dueOrderForNow
 	}
 	return logOrder
