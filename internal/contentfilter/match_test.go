@@ -17,7 +17,7 @@ import (
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
-	. "delay-scheduler/internal/contentfilter" //nolint:revive // The mask comes from deadletter, which imports this package.
+	. "delay-scheduler/internal/contentfilter" // The mask comes from deadletter, which imports this package.
 	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/internal/testing/testregistry"
 )
