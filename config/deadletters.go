@@ -54,7 +54,7 @@ type DeadLetters struct {
 	// Default: false.
 	AllowEdits bool `mapstructure:"allow_edits"`
 	// Mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-	// such as [authorization, "*card*"]. With a mask, a value that is not a JSON object or array,
+	// such as [authorization, card_number]. With a mask, a value that is not a JSON object or array,
 	// as written or by its schema, is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
 	// Default: none.
 	Mask []string `mapstructure:"mask"`

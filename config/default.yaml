@@ -553,7 +553,7 @@ dead_letters:
   # through the API and with --precheck (docs/guides/dlq-service.md#fix-and-replay).
   allow_edits: false
   # mask lists names or patterns of headers and JSON fields whose values are hidden in output,
-  # such as [authorization, "*card*"]. With a mask, a value that is not a JSON object or array,
+  # such as [authorization, card_number]. With a mask, a value that is not a JSON object or array,
   # as written or by its schema, is withheld entirely (docs/guides/dlq-service.md#masking). Replays keep the real bytes.
   mask: []
   # alerts configures notifications. They are sent per error group, not per record.

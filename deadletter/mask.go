@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"slices"
+	"strings"
 
 	"delay-scheduler/deadletter/internal/mask"
 	"delay-scheduler/delay"
@@ -87,8 +88,20 @@ func (m *Mask) applyHeaders(i *Incident, rec *delay.Record) {
 // the incident is stored.
 func (m *Mask) applyToStored(i *Incident) {
 	group := i.Group
+	i.Message = m.rules().RedactStored(i.Message)
+	i.Detail = m.rules().RedactStored(i.Detail)
+	i.Note = m.storedNote(i.Note)
 	m.Apply(i)
 	i.Group = group
+}
+
+// storedNote masks a note again if it was masked before it was stored, as a precheck's answer is. An operator's own
+// words stay.
+func (m *Mask) storedNote(note string) string {
+	if !strings.Contains(note, mask.Stars) {
+		return note
+	}
+	return m.rules().RedactStored(note)
 }
 
 // applyToGroup masks an error group, which may have been stored before the mask was configured.
@@ -99,12 +112,15 @@ func (m *Mask) applyToGroup(g *Group) {
 	} else {
 		sample.Message = g.Sample
 	}
-	m.Apply(&sample)
+	m.applyToStored(&sample)
 	g.Class = sample.Class
-	g.Sample = sample.Cause()
-	g.Pattern = m.rules().Redact(g.Pattern)
-	if g.Sample == mask.Stars {
-		g.Pattern = mask.Stars
+	// A pattern lacks the quotes that show where a value ends, so derive it from the masked sample.
+	switch {
+	case g.Sample == "":
+		g.Pattern = m.rules().RedactStored(g.Pattern)
+	case g.Sample != sample.Cause():
+		g.Sample = sample.Cause()
+		g.Pattern = Fingerprint(g.Sample)
 	}
 }
 

@@ -27,6 +27,8 @@ func TestMaskedHeaderIsHiddenWhereverItIsRepeated(t *testing.T) {
 		"a quoted header":     {"token", []string{"token", "secret", "last-error-msg", "secret is invalid"}, "*** is invalid"},
 		"a truncated quote":   {"token", []string{"token", long, "last-error-msg", "bad " + long[:99] + "..."}, "bad ***..."},
 		"a short value":       {"pin", []string{"pin", "12", "last-error-msg", `"12" in line 123`}, `"***" in line 123`},
+		"in hexadecimal":      {"delay-ms", []string{"delay-ms", "\xffsecret", "dlq-reason", "MALFORMED_HEADER", "dlq-detail", "delay-ms 0xff736563726574 is no integer"}, "delay-ms *** is no integer"},
+		"with escapes":        {"token", []string{"token", `a"secret`, "last-error-msg", `bad "a\"secret"`}, `bad "***"`},
 		"name":                {"delay-name", []string{"dlq-name", "secret"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,4 +49,50 @@ func TestMaskedHeaderIsHiddenWhereverItIsRepeated(t *testing.T) {
 			require.Equal(t, unmasked, NewIncident(log, &rec), "the record is unchanged")
 		})
 	}
+}
+
+func TestErrorGroupsDifferOnlyByWhatTheMaskShows(t *testing.T) {
+	m := NewMask([]string{"authorization", "card"})
+	log := Log{Topic: "orders-dlq"}
+	groupOf := func(message string) GroupID {
+		rec := failureOf("k", 1, "last-error-msg", message)
+		i := NewIncident(log, &rec)
+		m.applyToRead(&i, &rec)
+		scan := newMatcher(&Filter{Groups: []GroupID{i.Group}}, log, m)
+		require.True(t, scan.prefilter(&rec), "a scan finds the same group")
+		return i.Group
+	}
+	for _, form := range []string{
+		"{Authorization=Bearer %s, reason=%s}", "Authorization: Bearer %s\r\nReason: %s", "card=4242 %s reason=%s", "{'card': b'%s'} is %s",
+		"card=%s\nit is %s", `card="%s" is %s`, `Get "/pay?card=%s": %s`, `{"card":{"holder":"%s"},"error":"%s"}`,
+	} {
+		group := groupOf(fmt.Sprintf(form, "jane", "stolen"))
+		require.Equal(t, group, groupOf(fmt.Sprintf(form, "john doe", "stolen")), form)
+		require.NotEqual(t, group, groupOf(fmt.Sprintf(form, "jane", "expired")), form)
+	}
+	require.Equal(t, groupOf("charge card: was stolen"), groupOf("charge card: has expired"))
+	for _, message := range []string{"the card was declined: code=51", "discard=all of it, total=12", "{'total': b'12'} is wrong"} {
+		rec := failureOf("k", 1, "last-error-msg", message)
+		require.Equal(t, NewIncident(log, &rec).Group, groupOf(message), message)
+	}
+}
+
+func TestWhatEarlierReleasesStoredOfValuesIsHiddenInOutput(t *testing.T) {
+	m := NewMask([]string{"authorization", "card"})
+	for stored, want := range map[string]string{
+		"Authorization: *** secret":               "Authorization: ***",
+		"{'authorization': ***'secret'}":          "{'authorization': ***}",
+		"Pay[card=***, holder=secret], total=12]": "Pay[card=***]",
+		`card="***" was declined`:                 `card="***" was declined`,
+	} {
+		i := Incident{Group: "stored", Message: stored, Detail: stored, Note: stored}
+		m.applyToStored(&i)
+		require.Equal(t, Incident{Group: "stored", Message: want, Detail: want, Note: want}, i)
+		g := Group{ID: "stored", Sample: stored, Pattern: Fingerprint(stored)}
+		m.applyToGroup(&g)
+		require.Equal(t, Group{ID: "stored", Sample: want, Pattern: Fingerprint(want)}, g)
+	}
+	i := Incident{Note: "card: replaced by the bank"}
+	m.applyToStored(&i)
+	require.Equal(t, "card: replaced by the bank", i.Note, "an operator's note")
 }

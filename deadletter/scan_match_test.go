@@ -131,10 +131,10 @@ func BenchmarkPrefilter(b *testing.B) {
 
 func TestScanMasksErrorMessages(t *testing.T) {
 	by := newMatcher(&Filter{}, Log{Topic: "orders-dlq"}, NewMask([]string{"card"}))
-	rec := delay.Record{Headers: []delay.Header{{Key: []byte("last-error-msg"), Value: []byte("no card=4242 here")}}}
+	rec := delay.Record{Headers: []delay.Header{{Key: []byte("last-error-msg"), Value: []byte("no card=4242, total=12")}}}
 	require.True(t, by.prefilter(&rec))
-	require.Equal(t, "no card=*** here", by.read().Message)
-	require.Equal(t, "no card=*** here", by.cause().text)
+	require.Equal(t, "no card=***, total=12", by.read().Message)
+	require.Equal(t, "no card=***, total=12", by.cause().text)
 }
 
 // BenchmarkScannedGroups measures the cost of finding one record's error group.

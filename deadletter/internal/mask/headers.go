@@ -3,7 +3,9 @@ package mask
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"slices"
+	"strconv"
 	"strings"
 
 	"delay-scheduler/delay"
@@ -101,7 +103,7 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 		return rec
 	}
 	hidden, secrets := m.secretsOf(rec)
-	if hidden == 0 && len(secrets) == 0 {
+	if hidden == 0 && len(secrets) == 0 && !slices.ContainsFunc(rec.Headers, m.needsLineEnds) {
 		return rec
 	}
 	masked := *rec
@@ -117,8 +119,18 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 		case part != delay.PartClass:
 			h.Value = withoutSecrets(h.Value, secrets)
 		}
+		if m.needsLineEnds(*h) {
+			h.Value = []byte(m.redactLines(string(h.Value)))
+		}
 	}
 	return &masked
+}
+
+// needsLineEnds reports whether h is an error text that must be masked before an incident joins its lines. Otherwise
+// a masked value would seem to continue on the next line. JSON shows by itself where a value ends.
+func (m *Mask) needsLineEnds(h delay.Header) bool {
+	isJoined := errorHeaders[string(h.Key)]&(delay.PartMessage|delay.PartDetail) != 0
+	return isJoined && bytes.ContainsAny(h.Value, lineEnds) && !LooksLikeJSON(h.Value) && m.OccursIn(string(h.Value))
 }
 
 // secretsOf returns the parts of a record's error that are hidden whole, and the values of its masked headers, longest first.
@@ -138,8 +150,22 @@ func (m *Mask) secretsOf(rec *delay.Record) (hidden delay.ErrorParts, secrets []
 		f := Failure{Reason: l.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail}
 		hidden = f.withQuoting(hidden)
 	}
+	secrets = append(secrets, escapedForms(secrets)...)
 	slices.SortFunc(secrets, func(a, b []byte) int { return cmp.Compare(len(b), len(a)) })
 	return hidden, secrets
+}
+
+// escapedForms returns the other forms in which an error quotes those values that are not plain text: in hexadecimal, as a
+// refusal does, and with backslashes.
+func escapedForms(values [][]byte) (forms [][]byte) {
+	needsEscape := func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }
+	for _, v := range values {
+		if bytes.ContainsFunc(v, needsEscape) {
+			quoted := strconv.AppendQuote(nil, string(v))
+			forms = append(forms, hex.AppendEncode([]byte("0x"), v), quoted[1:len(quoted)-1])
+		}
+	}
+	return forms
 }
 
 func withoutSecrets(text []byte, secrets [][]byte) []byte {

@@ -17,7 +17,7 @@ import (
 type Mask struct {
 	names      []string
 	within     []string         // the name patterns with * on both sides, to match a substring
-	assignment *regexp.Regexp   // matches a masked name and the = or : before its value
+	assignment *regexp.Regexp   // matches a masked name and the separator before its value
 	opaque     map[string]bool  // the names of one record's bytes fields that are hidden too; see ForValue
 	errorParts delay.ErrorParts // hidden in every record
 }
@@ -39,7 +39,10 @@ func New(patterns []string) *Mask {
 	if len(names) == 0 {
 		return nil
 	}
-	m.assignment = regexp.MustCompile(`(?i)(?:^|[^\w])(?:` + strings.Join(names, "|") + `)\\*["']?\s*[:=]\s*`)
+	name := `(?:` + strings.Join(names, "|") + `)`
+	assigned := `(?:^|[^\w]|\\[nrt])` + name + `\\*["']?\]?\s*(?:=>|[:=])`
+	paired := `[\[(,]\s*[\[(]\s*b?\\*["']` + name + `\\*["'],` // in a list of pairs: [('card', '4242')]
+	m.assignment = regexp.MustCompile(`(?i)(?:` + assigned + `|` + paired + `)\s*`)
 	return &m
 }
 
@@ -98,20 +101,36 @@ func (m *Mask) Key(key []byte, limit int) []byte {
 }
 
 // Redact hides assigned values in free text, such as card=4242, "card": "4242" or PostgreSQL's Key (card)=(4242).
-func (m *Mask) Redact(text string) string {
+// Redacting its result changes nothing.
+func (m *Mask) Redact(text string) string { return m.redact(text, valueScanner.replacement) }
+
+var lineJoiner = strings.NewReplacer("\r", " ", "\n", " ")
+
+// redactLines is like Redact, for text whose lines will be joined. A value still ends where its line did.
+func (m *Mask) redactLines(text string) string {
+	return m.redact(text, func(s valueScanner, rest string) string {
+		return s.replacement(lineJoiner.Replace(rest[:min(len(rest), maxFieldStart)]))
+	})
+}
+
+func (m *Mask) redact(text string, replacement func(s valueScanner, rest string) string) string {
 	if !m.OccursIn(text) {
 		return text
 	}
 	text = pgdetail.Replace(text, m.redactColumns)
 	var b strings.Builder
+	var enclosing string
 	for {
 		at := m.assignment.FindStringIndex(text)
 		if at == nil {
 			break
 		}
-		b.WriteString(text[:at[1]])
-		b.WriteString("***")
-		text = text[at[1]+valueLength(text[at[1]:]):]
+		before := text[:at[1]]
+		enclosing = openingsIn(enclosing + before)
+		scanner := m.newValueScanner(before[at[0]:], enclosing)
+		text = scanner.skip(text[at[1]:])
+		b.WriteString(before)
+		b.WriteString(replacement(scanner, text))
 	}
 	b.WriteString(text)
 	return b.String()
@@ -124,34 +143,4 @@ func (m *Mask) redactColumns(columns, values string) string {
 		return "***"
 	}
 	return values
-}
-
-// valueLength returns the length of the value at the start of text. An object, an array or an unterminated
-// string is taken to extend to the end of text.
-func valueLength(text string) int {
-	escapes := len(text) - len(strings.TrimLeft(text, `\`))
-	rest := text[escapes:]
-	if rest == "" {
-		return len(text)
-	}
-	switch c := rest[0]; c {
-	case '{', '[':
-		return len(text)
-	case '"', '\'':
-		end := text[:escapes+1] // If the opening quote is escaped, as in nested JSON, so is the closing one.
-		for from := escapes + 1; ; {
-			i := strings.Index(text[from:], end)
-			if i < 0 {
-				return len(text)
-			}
-			from += i + len(end)
-			if before := from - len(end) - 1; before < escapes+1 || text[before] != '\\' {
-				return from
-			}
-		}
-	}
-	if i := strings.IndexAny(text, " \t\r\n,;&}])\"'"); i >= 0 {
-		return i
-	}
-	return len(text)
 }
