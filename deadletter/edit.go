@@ -180,6 +180,7 @@ func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
 // maskReplay hides sensitive values in a replay's list of edits. The edits were masked when they were stored, but the configured
 // mask may have changed since.
 func (d *storeOperations) maskReplay(r Replay) Replay {
+	r.Why = d.mask.storedNote(r.Why)
 	r.Edits = slices.Clone(r.Edits)
 	for n := range r.Edits {
 		all := slices.Clone(r.Edits[n].Differences)

@@ -91,6 +91,7 @@ func TestWhatEarlierReleasesStoredOfValuesIsHiddenInOutput(t *testing.T) {
 		g := Group{ID: "stored", Sample: stored, Pattern: Fingerprint(stored)}
 		m.applyToGroup(&g)
 		require.Equal(t, Group{ID: "stored", Sample: want, Pattern: Fingerprint(want)}, g)
+		require.Equal(t, want, (&storeOperations{mask: m}).maskReplay(Replay{Why: stored}).Why)
 	}
 	i := Incident{Note: "card: replaced by the bank"}
 	m.applyToStored(&i)
