@@ -129,7 +129,7 @@ type Querier interface {
 	// nothing and returns ErrRunning. A stopped replay will skip the incidents that Change closes.
 	Change(ctx context.Context, c Change) (Changed, error)
 	// Silence suppresses alerts for error groups until a time. The zero time ends a silence.
-	Silence(ctx context.Context, groups []GroupID, until time.Time, m, note string) error
+	Silence(ctx context.Context, groups []GroupID, until time.Time, by, note string) error
 }
 
 // Stats counts incidents by topic, reason, error class, attempts and hour. Hours is in time order; the other
