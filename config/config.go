@@ -203,7 +203,8 @@ type Clock struct {
 
 // Log configures logging to standard error.
 type Log struct {
-	// Level is the minimum log level. Keys and payloads are never logged.
+	// Level is the minimum log level. Record values are never logged. A key or a name is logged only
+	// as the masked filter of a change, such as a cancel.
 	// Default: info.
 	Level string `mapstructure:"level" oneof:"debug info warn error"`
 	// Format selects structured (json) or human-readable (console) log lines.

@@ -390,7 +390,7 @@ memory:
   # refetched. Half of the budget is reserved in per-partition shares, which a burst elsewhere
   # cannot use. Reading pauses when the index uses three quarters, or must grow and no payload can
   # be evicted. The process needs more than the budget: see docs/operate/memory.md.
-  # Range: 1 to 1TiB.
+  # Range: 8MiB to 1TiB.
   budget: 256MiB
   # max_in_flight limits the bytes sent but not yet acknowledged. One target may use a quarter of the limit. If no
   # other target is active, it may use half (three quarters with exactly-once). A lower value shortens shutdown; a
@@ -696,7 +696,8 @@ console:
 
 # log configures logging to standard error.
 log:
-  # level is the minimum log level. Keys and payloads are never logged.
+  # level is the minimum log level. Record values are never logged. A key or a name is logged only
+  # as the masked filter of a change, such as a cancel.
   # One of: debug, info, warn, error.
   level: info
   # format selects structured (json) or human-readable (console) log lines.

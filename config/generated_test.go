@@ -85,7 +85,7 @@ func (c comments) defaultYAML() string {
 		told[key] = true
 		text, _ := c.text(section, f)
 		if f.limits != "" {
-			text += "\nRange: " + wantRange(f) + "."
+			text += "\nRange: " + acceptedRange(f) + "."
 		}
 		if f.oneOf != "" {
 			text += "\nOne of: " + strings.Join(strings.Fields(f.oneOf), ", ") + "."
@@ -123,8 +123,13 @@ func (c comments) docs() string {
 var docsHead string
 
 var (
-	// literal matches key names and topic patterns, whose _ and * Markdown would interpret.
-	literal = regexp.MustCompile(`(?:[\w-]+\.)*[\w-]*[_*][\w*-]*`)
+	// literal matches text whose _ and * Markdown would interpret. It matches an example as a whole, so that it can be copied.
+	literal = regexp.MustCompile(strings.Join([]string{
+		`\[[^\]]*[_*][^\]]*\]`,             // a list
+		`"[^"\s]*[_*][^"\s]*"`,             // a quoted value
+		`(?:https://\S*)?\{\w+_\w+\}`,      // a placeholder, or a URL that ends in one
+		`(?:[\w-]+[.=])*[\w-]*[_*][\w*-]*`, // a key, a pattern or a setting
+	}, "|"))
 	pageRef = regexp.MustCompile(`docs/((?:[a-z-]+/)?([a-z-]+\.md)(?:#[a-z-]+)?)`)
 )
 
@@ -201,13 +206,22 @@ func written(v reflect.Value, f field) string {
 	return scalar(v, f)
 }
 
+// acceptedRange is a key's range. The minimum of memory.budget is not in its tag, because its error gives the reason.
+func acceptedRange(f field) string {
+	if f.name == "budget" {
+		_, high, _ := strings.Cut(f.limits, "..")
+		return Bytes(leastBudget).String() + " to " + high
+	}
+	return wantRange(f)
+}
+
 // allowedValues describes a key's range or choices, or returns "" if it has neither.
 func allowedValues(f field) (text string) {
 	switch {
 	case f.oneOf != "":
 		text = "Values: `" + strings.Join(strings.Fields(f.oneOf), "`, `") + "`"
 	case f.limits != "":
-		text = "Range: " + wantRange(f)
+		text = "Range: " + acceptedRange(f)
 	default:
 		return ""
 	}
