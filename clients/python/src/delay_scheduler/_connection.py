@@ -87,16 +87,13 @@ class Connection:
                 raise
 
     def poll(self, timeout: float) -> None:
-        with self._serving():
-            self.kafka.poll(timeout)
+        self._serve_callbacks(lambda: self.kafka.poll(timeout))
 
     def flush(self) -> None:
         """Wait until every record is reported."""
-        while True:
-            with self._serving():
-                # With 0.2 s or more, confluent-kafka would go on to call callbacks while an exception is pending.
-                if not self.kafka.flush(POLL):
-                    return
+        # With 0.2 s or more, confluent-kafka would go on to call callbacks while an exception is pending.
+        while self._serve_callbacks(lambda: self.kafka.flush(POLL)):
+            pass
 
     def purge(self) -> None:
         """Fail the records that are not in flight. A poll reports them."""
@@ -179,15 +176,14 @@ class Connection:
                 return True
         return False
 
-    @contextlib.contextmanager
-    def _serving(self) -> Iterator[None]:
-        """Enclose a call that serves callbacks."""
+    def _serve_callbacks(self, call: Callable[[], int]) -> int:
+        """Return the result of a poll or flush, or 1 if the client failed in it."""
         if self.failed:
             self.purge()  # A request that fails after librdkafka's own purge is queued again, and never sent.
         thread = threading.get_ident()
         self._polling.append(thread)
         try:
-            yield
+            return call()
         except KafkaException as e:
             error = e.args[0] if e.args else None  # A callback may raise one with any arguments.
             is_fatal = isinstance(error, KafkaError) and error.fatal()
@@ -196,6 +192,7 @@ class Connection:
             self._cause = error
             self._failed = True
             log.warning("the producer has failed, and the next write gets a new one: %s", e.args[0].str())
+            return 1
         finally:
             self._polling.remove(thread)
 
@@ -211,8 +208,8 @@ class Connection:
         # A thread that waits in poll takes the delivery reports of blocking sends, which then notice them late.
         poll, pause = (_BACKGROUND_POLL, 0.0) if continuously else (0.0, _BACKGROUND_POLL)
         while not stop.wait(pause):
-            with self._keeping_errors(), self._serving():
-                self._created.poll(poll)
+            with self._keeping_errors():
+                self._serve_callbacks(lambda: self._created.poll(poll))
 
 
 def _end(thread: threading.Thread, stop: threading.Event) -> None:
