@@ -199,10 +199,11 @@ func skipDelimiter(text string) string {
 	return strings.TrimLeft(text, blanks)
 }
 
-// skipGroup skips from an opening bracket to its closing one, or to the end of text if there is none.
+// skipGroup skips from an opening bracket to its closing one. If there is none, it skips to the next line of a stack
+// trace, or to the end of text.
 func (s *valueScanner) skipGroup(text string) string {
 	var awaited []byte
-	for text != "" {
+	for text != "" && !startsTraceLine(text) {
 		switch {
 		case startsString(text):
 			text = s.skipString(text)
@@ -222,6 +223,18 @@ func (s *valueScanner) skipGroup(text string) string {
 		}
 	}
 	return text
+}
+
+// startsTraceLine reports whether text starts with a line end and then a frame of Java or Python, or the marks under
+// Python's source line. Python quotes only the first line of a statement, so card = load( is never closed.
+func startsTraceLine(text string) bool {
+	line, found := strings.CutPrefix(text, "\n")
+	if !found {
+		return false
+	}
+	line = strings.TrimLeft(line, " |") // An exception group indents with bars.
+	isMarks := startsWithAny(line, "^~") && startsWithAny(line[1:], "^~")
+	return isMarks || strings.HasPrefix(line, `File "`) || strings.HasPrefix(line, "\tat ")
 }
 
 func startsGroup(text string) bool {

@@ -103,6 +103,19 @@ func TestRedactEndsValueAtNextFieldBracketOrLineEnd(t *testing.T) {
 	}
 }
 
+func TestOpenBracketDoesNotHideRestOfStackTrace(t *testing.T) {
+	for _, rest := range []string{
+		"\n           ^^^^^\nTypeError: load() missing 1 required positional argument: 'id'",
+		"\n  File \"pay.py\", line 2, in load\nTimeoutError: no answer",
+		"\n    |        ~~~~^\n    | TimeoutError: no answer",
+		"\n\tat Pay.run(Pay.java:3)\nCaused by: java.net.ConnectException: refused",
+	} {
+		for _, value := range []string{"load(", "a if n<limit else b", "[3, 4)", "Card(\n  number=SECRET,"} {
+			require.Equal(t, "card = ***"+rest, secrets.Redact("card = "+value+rest))
+		}
+	}
+}
+
 func TestRedactStoredHidesWhatEarlierReleasesLeftOfValues(t *testing.T) {
 	for stored, want := range map[string]string{
 		"Authorization: *** SECRET":                           "Authorization: ***",
@@ -181,7 +194,7 @@ func TestNoPartOfMaskedValueSurvivesAndOtherFieldsDo(t *testing.T) {
 func TestRedactingTwiceChangesNothing(t *testing.T) {
 	piece := rapid.SampledFrom([]string{
 		"card=", "card:", "card: ", `"card":`, "'card'=>", "Authorization: ", "cookie=", "[('card', ", "a=", "a: ", `"a":`, "a", "b", "n", "1", "***",
-		" ", ", ", ";", "&", "=", ":", ".", "+", "\n", `\`, `"`, "'", "(", ")", "[", "]", "{", "}", "<", ">",
+		" ", ", ", ";", "&", "=", ":", ".", "+", "\n", `\`, `"`, "'", "(", ")", "[", "]", "{", "}", "<", ">", "^", "\tat ",
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		text := strings.Join(rapid.SliceOfN(piece, 2, 16).Draw(t, "pieces"), "")
