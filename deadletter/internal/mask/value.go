@@ -118,8 +118,11 @@ func (s *valueScanner) endsFields(text string) bool {
 		return true
 	}
 	kind := strings.IndexByte(closers, text[0])
-	// A password may have a bracket in its middle.
-	return kind >= 0 && startsWithAny(openers[kind:], s.enclosing) && !startsWord(text[1:])
+	if kind < 0 || !startsWithAny(openers[kind:], s.enclosing) {
+		return false
+	}
+	after := text[1:]
+	return !startsWord(after) && !startsWithAny(after, "!#$%*+?@^_~") // A password may have a bracket in its middle.
 }
 
 // endsQuotation reports whether text starts with the end of a quotation around the assignment, as in

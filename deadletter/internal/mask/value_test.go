@@ -231,3 +231,13 @@ func BenchmarkRedact(b *testing.B) {
 		}
 	}
 }
+
+func TestClosingBracketWithinPasswordDoesNotEndIt(t *testing.T) {
+	for text, want := range map[string]string{
+		"<User card=SEC>!RET> kept":  "<User card=***> kept",
+		"User(card=SEC)#RET). kept":  "User(card=***). kept",
+		"[User(card=SEC)$RET)] kept": "[User(card=***)] kept",
+	} {
+		require.Equal(t, want, secrets.Redact(text))
+	}
+}
