@@ -234,6 +234,28 @@ func TestCodesLateInLimitedBacklogEndLogOrder(t *testing.T) {
 	})
 }
 
+func TestDeadlineLateInBacklogCostsNoMoreThanDueOrder(t *testing.T) {
+	slow(t)
+	c := costCase{size: 2000, budgets: 6, order: "scattered", names: true, partitions: 4, roundTripMs: 5, target: "fast"}
+	withSources(t, c.neighbour(), func(t *testing.T, m *isolationRun) {
+		m.in2003()
+		r := newCostRun(m, c)
+		r.begin()
+		r.after(3 * time.Second)
+		r.end()
+		r.write(time.Now().Add(-overdueFor), overdueFor)
+		for _, source := range r.sources {
+			last := &source.records[len(source.records)-1]
+			last.Headers = append(last.Headers, header("delay-expires-at", strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10)))
+		}
+		r.begin()
+		r.awaitSent()
+		again := r.recordsReadAgain() / float64(r.Records)
+		t.Logf("%.2f reads", again)
+		require.Less(t, again, 6.0, "it is about 4 from the index, and 8 from the evicted queue")
+	})
+}
+
 func TestLogOrderIsLoggedOnceForAllPartitions(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	o := &orderLog{log: zap.New(core)}

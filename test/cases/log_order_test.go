@@ -18,7 +18,7 @@ func afterOutage(t *testing.T, partitions int) *verifier {
 	l := newVerifier(t, testkafka.Need(t), atLeastOnce)
 	l.createWith("delay", partitions, nil)
 	p := l.member()
-	l.awaitProgress("exact", partitions, p)
+	l.settle(partitions, 0, p)
 	p.stop()
 	return l
 }

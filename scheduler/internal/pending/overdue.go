@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"math"
 	"slices"
 
 	"delay-scheduler/bucket"
@@ -26,8 +27,7 @@ type overdueLanes []*Lane
 // countOverdue counts a new record, if it belongs to its lane's overdue backlog.
 func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
 	if expires && l.overdue.includes(due) {
-		l.overdue.hasDeadline = true
-		s.judgeLane(l)
+		s.heedDeadline(l)
 	}
 	if !l.overdue.includes(due) {
 		return
@@ -38,6 +38,43 @@ func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
 		l.overdue.listed = true
 		s.overdue = append(s.overdue, l)
 	}
+}
+
+// heedDeadline is for a lane's first overdue record with a deadline. That may be due before the backlog that was read so far, and
+// must not wait for all of it. Evicted records are sorted, so the backlog is evicted if it is sent slowly or in log order.
+func (s *Store) heedDeadline(l *Lane) {
+	slow := l.slow(s.due.boot)
+	wouldWait := slow || l.usesLogOrder()
+	l.overdue.hasDeadline = true
+	s.judgeLane(l)
+	if !wouldWait || !s.mayEvictDue() {
+		return
+	}
+	s.due.requeue()
+	s.due.evictBeyond(l, 0, 0)
+	if !slow {
+		s.reindex(l)
+	}
+}
+
+// reindex moves a lane's evicted records back to the index. In due order they take half the reads there, because the partitions
+// take turns with all of the memory.
+func (s *Store) reindex(l *Lane) {
+	q := &l.evicted.keys
+	mustStay := l.hasReturned || s.offsets.Ordered() // awaitsReturned and the prediction know a due record only in its lane.
+	if mustStay || q.Len() == 0 {
+		return
+	}
+	s.evictor.evictIndexed(math.MaxInt64, q.first().Due-1)
+	q.deleteFunc(func(k bucket.Key) bool {
+		moved := s.index.Defer(bucket.Entry{Due: k.Due, Offset: k.Offset, Lane: l.id})
+		if moved {
+			s.hours.add(k.Due, 1)
+			l.expectDue(k.Due)
+			l.due--
+		}
+		return moved
+	})
 }
 
 func (all overdueLanes) anyInLogOrder() bool { return slices.ContainsFunc(all, (*Lane).usesLogOrder) }
@@ -110,22 +147,13 @@ func (s *Store) applyOrder(l *Lane, verdict orderVerdict) {
 	case dueOrderForNow:
 	case dueOrderForGood:
 		if l.usesLogOrder() {
-			s.returnToDueOrder(l)
+			s.setOrder(l, sendOrder{})
 		}
 		l.overdue = laneOverdue{}
 	case logOrder:
 		if !l.usesLogOrder() {
 			s.setOrder(l, sendOrder{logOrderBefore: l.overdue.before})
 		}
-	}
-}
-
-// returnToDueOrder also evicts the payloads that were read in log order. The oldest records would otherwise wait for all of them.
-func (s *Store) returnToDueOrder(l *Lane) {
-	s.setOrder(l, sendOrder{})
-	if s.mayEvictDue() {
-		s.due.requeue()
-		s.due.evictBeyond(l, 0, 0)
 	}
 }
 
