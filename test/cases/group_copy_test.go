@@ -213,24 +213,29 @@ func TestGroupThatOnlyDeadLetteredByNarrowerRulesCausesNoHold(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)
-		l.targets("b")
-		far := l.ask(l.old("b", 0, time.Hour), "dlq", 0)
-		l.produce(l.delayed("a", 0, time.Hour), far, l.delayed("a", 0, 0))
-		p := l.member()
-		l.await(1, "a")
-		l.awaitProgress("exact", 1, p)
-		p.stop()
-
-		p = l.member(l.groupNamed("-b"), fmt.Sprintf("targets: {allow: [%s]}", l.topic("a")))
-		l.awaitAll("dlq")
-		l.awaitProgress("exact", 1, p)
-		p.stop()
-
-		for range 5 {
-			l.produce(l.delayed("a", 0, 0))
+		l.targets("b", "timers")
+		delayedBy := func(delay string) string {
+			return fmt.Sprintf("sources: [{topics: [%s], delay: %s}]", l.topic("delay"), delay)
 		}
-		p = l.member()
-		l.await(6, "a")
+		l.cli("targets", "pause", l.topic("timers"))
+		p := l.member(delayedBy("1ms"))
+		// Its longer delay keeps the timers from falling due for it, however slow the machine is.
+		other := l.member(l.groupNamed("-b"), delayedBy("1h"), fmt.Sprintf("targets: {allow: [%s, %s]}", l.topic("a"), l.topic("timers")))
+		l.produce(l.delayed("a", 0, time.Hour), l.ask(l.old("b", 0, time.Hour), "dlq", 0))
+		for range 5 {
+			l.produce(l.ask(l.record("delay", "timers"), "timers", 0))
+		}
+		l.awaitAll("dlq")
+		l.settle(1, 6, other)
+		l.awaitProgress("exact", 2, other, p)
+		other.stop()
+		l.produce(l.delayed("a", 0, 0))
+		l.await(1, "a")
+		p.stop()
+
+		l.cli("targets", "resume", l.topic("timers"))
+		p = l.member(delayedBy("1ms"))
+		require.Eventually(t, func() bool { return p.degraded("held") || l.got("timers") == 5 }, waitTimeout, 50*time.Millisecond)
 		require.False(t, p.degraded("held"))
 		l.finish(1, p)
 		require.Empty(t, l.duplicates())
