@@ -37,8 +37,8 @@ func (s *Store) sendsBacklog() bool {
 	return waiting >= s.cfg.Scale.Of(largeBacklog) || int64(waiting)*s.mem.average > s.mem.account.Share()
 }
 
-// hasSeveralBacklogs reports whether several lanes have a backlog from an outage, a pause or a limit, and those would take more
-// than the headroom. Once headroom is kept, any due records count, so that it lasts until such a backlog is sent.
+// hasSeveralBacklogs reports whether several lanes have a backlog, and those would take more than the headroom. A backlog counts
+// if it is from an outage, or waits for a slow target and has lost payloads.
 func (s *Store) hasSeveralBacklogs() bool {
 	lanes := len(s.overdue)
 	var bytes int64
@@ -46,8 +46,8 @@ func (s *Store) hasSeveralBacklogs() bool {
 		bytes += l.overdueBytes()
 	}
 	for _, l := range s.due.active {
-		counts := s.mem.headroom > 0 || l.slow(s.due.boot)
-		if counts && !l.overdue.listed {
+		waitsEvicted := l.evicted.keys.Len() > 0 && l.slow(s.due.boot)
+		if waitsEvicted && !l.overdue.listed {
 			lanes++
 			bytes += l.dueBytes()
 		}

@@ -21,7 +21,7 @@ func (m *model) refuseAll() {
 	m.SetTime(m.now, m.due.boot+refusingAfter)
 }
 
-func TestHeadroomIsKeptForSeveralBacklogsUntilTheyAreSent(t *testing.T) {
+func TestHeadroomIsKeptForSeveralBacklogsAndThenReturned(t *testing.T) {
 	for name, c := range map[string]struct {
 		targets                  []string
 		outage, refused, expects bool
@@ -38,12 +38,14 @@ func TestHeadroomIsKeptForSeveralBacklogsUntilTheyAreSent(t *testing.T) {
 		m.addBacklogs(c.targets...)
 		if c.refused {
 			m.refuseAll()
+			m.evictor.evict(1, m.now)
 		}
 		m.KeepHeadroom(false)
 		require.Equal(t, c.expects, m.mem.headroom > 0, name)
 
-		m.step(faults{}, 0)
-		m.step(faults{}, 0)
+		for m.Offsets().Pending() > 0 {
+			m.step(faults{}, maxPrefetch)
+		}
 		m.KeepHeadroom(false)
 		require.Zero(t, m.cfg.Budget.Used(), name)
 	}
