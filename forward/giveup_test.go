@@ -37,6 +37,28 @@ func (o *owner) hold(target string) (release func()) {
 	return func() { o.send(target, held...) }
 }
 
+func TestPortReportsParkedTargetUntilItIsGivenUpOrWorks(t *testing.T) {
+	for _, givenUp := range []bool{false, true} {
+		eachRefusal(t, func(t *testing.T, w *world, fix func()) {
+			o := w.owner("a-delay", 0)
+			parked := func() (is bool) {
+				o.do(func() { is = o.port.Parked("late") })
+				return is
+			}
+			require.False(t, parked())
+			o.send("late", entries(0, 1, 5)...)
+			pass(5 * time.Second)
+			o.hold("late")
+			require.True(t, parked())
+			if !givenUp {
+				fix()
+			}
+			pass(2 * time.Minute)
+			require.False(t, parked())
+		})
+	}
+}
+
 func TestF67_PausedTimeDoesNotCountTowardsGivingUpOnTarget(t *testing.T) {
 	eachRefusal(t, func(t *testing.T, w *world, _ func()) {
 		var paused atomic.Bool

@@ -105,6 +105,15 @@ func (p *Port) StopWaiting(target string) {
 	}
 }
 
+// Parked reports whether a target is failing, so that Send accepts no record for it until a probe succeeds. It is false once the
+// target's records are dead-lettered.
+func (p *Port) Parked(target string) bool {
+	p.f.mu.Lock()
+	defer p.f.mu.Unlock()
+	l := p.f.lanes.byName[target]
+	return l != nil && l.state == parked && !l.givenUp()
+}
+
 // SendDeadLetters is like Send, but sends to the dead-letter topic. Each entry's Message must contain the
 // reason (a delay.Refusal).
 func (p *Port) SendDeadLetters(entries []bucket.Entry) int {

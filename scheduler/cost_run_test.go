@@ -145,7 +145,7 @@ func (r *costRun) prepare() time.Time {
 		r.producer.setMissing(costTarget)
 		r.restartWithBacklog()
 		r.watchMemory(readTime)
-		r.producer.setMissing("")
+		r.producer.setMissing()
 	case "limit":
 		r.paused.set(costTarget, Limit{Rate: r.sendRate() / 2})
 		r.restartWithBacklog()

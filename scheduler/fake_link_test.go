@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,13 +32,13 @@ type linkProducer struct {
 	mu      sync.Mutex // guards the links, missing and the calls of written
 	linkTo  func(target string) *fakeLink
 	written func(target string, r *delay.Outgoing)
-	missing string // a topic that does not exist
+	missing []string // topics that do not exist
 }
 
-func (p *linkProducer) setMissing(target string) {
+func (p *linkProducer) setMissing(targets ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.missing = target
+	p.missing = targets
 }
 
 func (p *linkProducer) Resolve(_ context.Context, target string) *forward.Error {
@@ -47,7 +48,7 @@ func (p *linkProducer) Resolve(_ context.Context, target string) *forward.Error 
 }
 
 func (p *linkProducer) errorOf(target string) *forward.Error {
-	if target != p.missing {
+	if !slices.Contains(p.missing, target) {
 		return nil
 	}
 	return &forward.Error{Class: forward.UnknownTopic, Err: errors.New("unknown topic")}

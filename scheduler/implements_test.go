@@ -11,5 +11,6 @@ import (
 var (
 	_ scheduler.SparseResumer = (*kafka.Fetcher)(nil)
 	_ scheduler.WaitingPort   = (*forward.Port)(nil)
+	_ scheduler.ParkingPort   = (*forward.Port)(nil)
 	_ admission.Pacer         = (*scheduler.PacedLane)(nil)
 )

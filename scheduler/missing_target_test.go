@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ func withMissingTarget(t *testing.T, partitions, loaded, size int, f func(t *tes
 		r.begin()
 		f(t, r)
 
-		r.producer.setMissing("")
+		r.producer.setMissing()
 		r.awaitSent()
 		require.Less(t, float64(r.peak)/costBudget, allowedPeak)
 	})
@@ -33,12 +34,10 @@ func withMissingTarget(t *testing.T, partitions, loaded, size int, f func(t *tes
 func TestLargeRecordsForMissingTargetStayWithinBudget(t *testing.T) {
 	slow(t)
 	withMissingTarget(t, 200, 200, 900_000, func(t *testing.T, r *costRun) {
-		r.watchMemory(10 * time.Second)
+		r.watchMemory(time.Minute) // Each record is offered once, four in a second.
 		before := r.recordsReadAgain()
-		r.watchMemory(time.Minute)
-		perSecond := (r.recordsReadAgain() - before) / time.Minute.Seconds()
-		t.Logf("%.1f records a second are read again", perSecond)
-		require.Less(t, perSecond, 10.0)
+		r.watchMemory(20 * time.Second)
+		require.Less(t, r.recordsReadAgain()-before, 20.0)
 	})
 }
 
@@ -53,8 +52,47 @@ func TestWorkingTargetIsOnTimeBesideMissingOne(t *testing.T) {
 			r.watchMemory(330 * time.Millisecond)
 		}
 		r.watchMemory(time.Second)
-		r.producer.setMissing("")
+		r.producer.setMissing()
 		r.awaitSent()
 		require.LessOrEqual(t, r.worstLateness(), isolatedWithin)
+	})
+}
+
+func TestTargetThatReturnsDoesNotWaitForOneThatStaysUnavailable(t *testing.T) {
+	slow(t)
+	const partitions, returning, returned = 100, 20, "1"
+	for name, unavailable := range map[string]func(r *costRun, targets ...string){
+		"missing": func(r *costRun, targets ...string) { r.producer.setMissing(targets...) },
+		"paused": func(r *costRun, targets ...string) {
+			for _, target := range []string{costTarget, returned} {
+				r.paused.set(target, Limit{Paused: slices.Contains(targets, target)})
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMissingTarget(t, partitions, partitions-returning, 900_000, func(t *testing.T, r *costRun) {
+				unavailable(r, costTarget, returned)
+				for i := range returning {
+					r.put(partitions-1-i, returned, r.size, time.Now())
+				}
+				r.watchMemory(10 * time.Second)
+				unavailable(r, costTarget)
+				r.watchMemory(25 * time.Second) // The forwarder's probes are up to 10 s apart.
+				r.producer.mu.Lock()
+				unsent := r.unsent
+				r.producer.mu.Unlock()
+				require.Equal(t, partitions-returning, unsent)
+				unavailable(r)
+			})
+		})
+	}
+}
+
+func TestLargeRecordsForLimitedTargetStayWithinBudget(t *testing.T) {
+	slow(t)
+	withMissingTarget(t, 100, 100, 900_000, func(_ *testing.T, r *costRun) {
+		r.producer.setMissing()
+		r.paused.set(costTarget, Limit{Rate: 1})
+		r.watchMemory(time.Minute)
 	})
 }

@@ -33,6 +33,11 @@ type waitingPort interface {
 	StopWaiting(target string)
 }
 
+// parkingPort is a Port that knows without being offered a record that a target accepts none.
+type parkingPort interface {
+	Parked(target string) bool
+}
+
 type limits struct {
 	Limiter
 
@@ -78,6 +83,9 @@ func newSender(sc *scope, port Port, b *barrier, c *committer, limiter Limiter) 
 func (s *sender) configure(l *pending.Lane) {
 	if !l.DLQ {
 		l.Partitioner = s.source.Rules.PartitionerFor(l.Target)
+	}
+	if port, ok := s.port.(parkingPort); ok {
+		l.Parked = func() bool { return port.Parked(l.Target) }
 	}
 	if s.source.Guard != nil && !l.DLQ {
 		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)

@@ -13,6 +13,8 @@ import (
 // newNames has the public Go names that the last release lacks, each with the reason why it cannot be internal.
 // A released name must keep working for good. Empty this list after a release.
 var newNames = map[string]string{
+	"forward.Port.Parked": "package scheduler must know that a target fails, without reading a large payload to offer it",
+
 	"deadletter.Mask.Refusal":              "the scheduler's log needs the mask, whose rules are internal to deadletter",
 	"scheduler.Source.Mask":                "the scheduler logs refusals, and cannot import deadletter",
 	"scheduler.Source.Mask.Refusal":        "the only method of that field",

@@ -80,10 +80,10 @@ func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 	return freed
 }
 
-// evictRefused drops a refusing lane's payloads if they may be loans beyond a limit. Oversized loans would otherwise grow for as
-// long as the target fails. Call it only after the lane has offered them: a payload that is dropped before could never be sent.
+// evictRefused drops a slow lane's payloads if they may be loans beyond a limit. Oversized loans would otherwise grow for as long
+// as the target is slow. Call it only after the lane has offered them: a payload that is dropped before could never be sent.
 func (b *backlog) evictRefused(l *Lane) {
-	if !l.Refusing(b.boot) || !b.mayEvictDue() {
+	if !l.slow(b.boot) || !b.mayEvictDue() {
 		return
 	}
 	exceedsOversized := b.mem.oversizedLoans.any() && b.mem.oversizedLeft() < 0

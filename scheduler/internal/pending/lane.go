@@ -23,6 +23,8 @@ type Lane struct {
 	Excuser   admission.Excuser   // nil: attempts always count
 	// Paused reports whether the target is paused, without offering it a record. It is nil if that cannot be known.
 	Paused func() bool
+	// Parked reports in the same way whether the forwarder has found the target failing. It is nil if that cannot be known.
+	Parked func() bool
 
 	id       uint32
 	hash     uint64 // identifies the lane in commits
@@ -122,6 +124,17 @@ func (l *Lane) Sent(n int, boot time.Duration) {
 // Refusing reports whether the forwarder has refused all of the lane's records for at least refusingAfter.
 func (l *Lane) Refusing(boot time.Duration) bool {
 	return l.refusedSince != 0 && boot-l.refusedSince >= refusingAfter
+}
+
+// unavailable reports whether the target refuses the lane's records, and is known to refuse the next one too.
+func (l *Lane) unavailable() bool {
+	if l.refusedSince == 0 {
+		return false
+	}
+	if l.Paused != nil && l.Paused() {
+		return true
+	}
+	return l.Parked != nil && l.Parked()
 }
 
 func (l *Lane) state() admission.State {

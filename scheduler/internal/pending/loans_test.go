@@ -36,7 +36,7 @@ func TestRefusedOversizedPayloadIsOfferedAndThenDroppedUnlessPinned(t *testing.T
 	}
 }
 
-func TestRefusingLanesLeaveHalfOfThePriorityLoans(t *testing.T) {
+func TestLanesOfUnavailableTargetsLeaveHalfOfThePriorityLoans(t *testing.T) {
 	const budget = 1 << 20
 	m := newModel(t, budget)
 	m.cfg.Budget.Open().Force(2 * budget)
@@ -45,5 +45,7 @@ func TestRefusingLanesLeaveHalfOfThePriorityLoans(t *testing.T) {
 	l := m.due.lanes.get(laneName{Target: "a"})
 	require.Equal(t, m.mem.loans.limit*3/4, m.due.lendable(l))
 	l.Sent(0, refusingAfter)
+	require.Equal(t, m.mem.loans.limit*3/4, m.due.lendable(l))
+	l.Parked = func() bool { return true }
 	require.Equal(t, m.mem.loans.limit/4, m.due.lendable(l))
 }

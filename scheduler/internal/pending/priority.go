@@ -62,9 +62,10 @@ func (b *backlog) priorityCount(l *Lane) int {
 
 func (b *backlog) hasPriority(l *Lane) bool { return b.priorityCount(l) > 0 }
 
-// lendable returns how much a lane with priority may borrow. A refusing lane leaves half of the limit, because it may never repay.
+// lendable returns how much a lane with priority may borrow. One whose target is unavailable leaves half of the limit, because it
+// may never repay.
 func (b *backlog) lendable(l *Lane) int64 {
-	if l.Refusing(b.boot) {
+	if l.unavailable() {
 		return b.mem.loans.available(math.MaxInt64)
 	}
 	return b.mem.loans.available(l.dueBytes())

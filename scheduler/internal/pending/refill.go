@@ -69,12 +69,19 @@ func (b *backlog) refillCount(l *Lane, lanes int) int {
 		if l.Ready() > 0 || b.boot-l.probedAt < refusingAfter || b.refetching.hasBefore(l, bucket.Endless) {
 			return 0
 		}
+		if b.needsLoan(l) && l.unavailable() { // The payload would be dropped again, after taking another lane's turn at the loans.
+			return 0
+		}
 		l.probedAt = b.boot
 		return min(n, 1)
 	case l.needsShortPasses(lanes):
 		return min(n, b.fittingRefill(l, lanes, math.MaxInt))
 	}
 	return n
+}
+
+func (b *backlog) needsLoan(l *Lane) bool {
+	return l.recordCost() > max(b.mem.account.Free(), b.mem.overdraftLeft())
 }
 
 // needsShortPasses reports whether a lane refetches only what fits, so that its pass need not wait for memory. In log order, a short
