@@ -123,6 +123,18 @@ func TestContentFilterWithoutMatchWritesNothing(t *testing.T) {
 	require.EqualValues(t, 2, bounds[1].End)
 }
 
+func TestChangeByIdentityAndOtherContentExplainsItsMiss(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), nil)
+	f.produce(f.delayed("a", mail, time.Hour))
+	for _, c := range []Change{{Action: Cancel}, {Action: Release}, {Action: Reschedule, Due: time.Now().Add(time.Hour)}} {
+		c.Filter = byField("channel=sms")
+		c.Filter.Name = []byte("a")
+		plan := f.plan(c)
+		require.Zero(t, plan.Matched)
+		require.Contains(t, plan.Miss.Summary, "it is pending, but does not match the filter on content")
+	}
+}
+
 func TestCancelByNameAndContentSparesNewerRecordWithThatName(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", sms, time.Hour))

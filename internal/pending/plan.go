@@ -203,7 +203,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		return nil, err
 	}
 	if len(plan.scans) == 0 && c.Confirmed == nil {
-		plan.Miss = s.explainMiss(ctx, &c.Filter)
+		plan.Miss = s.explainMiss(ctx, &plan.change.Filter) // Only this copy has been compiled.
 	}
 	plan.Basis = snap.describe()
 	plan.Unreadable, _ = snap.unreadable()
