@@ -59,7 +59,8 @@ Resume a crashed replay within the brokers' offsets.retention.minutes. After tha
 tells what it had sent, and --resume requires --again.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan. It warns of records
-that are reordered or out of order, as --rate can cause, are repeated, wait again or lose their names.
+that are reordered or out of order, as --rate can cause, are repeated, wait again, lose their names
+or are past their deadline.
 
 A replay to a paused target is refused, and a pause stops one that is running. A replay shares a
 target's rate limit (targets.limits) with the schedulers.
