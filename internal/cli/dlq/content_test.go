@@ -132,6 +132,16 @@ func TestFiltersByContentAgreeWithAScan(t *testing.T) {
 	})
 }
 
+func TestScanByContentCountsItsMatchesAndSuggestsOnlyThem(t *testing.T) {
+	r := newReminders(t)
+	require.Contains(t, r.dlq("list --scan --payload sms --limit 1").Stdout, "Showing the newest 1 of 3:")
+
+	const filters = "--field channel=sms --header tenant=t0 --header tenant=t1 --payload c9"
+	steps := testcli.RequireOK(t, r.dlq("groups --scan "+filters)).Stdout
+	require.Regexp(t, `dlq list \w+ `+filters, steps)
+	require.Regexp(t, `dlq replay \w+ `+filters+" --again", steps)
+}
+
 func TestChangesByContentTouchOnlyTheMatches(t *testing.T) {
 	eachBackend(t, func(t *testing.T, r *reminders, backend string) {
 		for _, action := range []string{"discard", "resolve", "replay"} {

@@ -212,10 +212,11 @@ func (d *backendFlags) printNextSteps(w io.Writer, groups []deadletter.Group) er
 	}
 	id := shortID(groups[i].ID)
 	fmt.Fprintf(w, " Next steps, for example for %s:\n\n", id)
-	steps := [][2]string{{"list records", d.commandLine("list", id)}}
+	selection := append([]string{id}, d.givenFlags("field", "header", "payload")...)
+	steps := [][2]string{{"list records", d.commandLine(append([]string{"list"}, selection...)...)}}
 	if unacked(groups[i]) && !d.o.Scan {
 		steps = append(steps, [2]string{"acknowledge", d.commandLine("ack", id, "--note", "...")})
 	}
-	steps = append(steps, [2]string{"replay after the fix", d.replayCommandLine(id, false)})
+	steps = append(steps, [2]string{"replay after the fix", d.replayCommandLine(selection, false)})
 	return printSteps(w, steps)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"delay-scheduler/deadletter"
@@ -17,25 +18,31 @@ var backendFlagNames = []string{"config", "brokers", "set", "server", "scan"}
 
 // commandLine returns a dlq command for the user to paste. It repeats the current command's connection flags, such as --brokers.
 func (d *backendFlags) commandLine(words ...string) string {
-	words = append([]string{os.Args[0], "dlq"}, words...)
-	for _, name := range backendFlagNames {
-		if f := d.flags.Lookup(name); f != nil && f.Changed {
-			words = append(words, command.FlagArgs(f)...)
-		}
-	}
+	words = slices.Concat([]string{os.Args[0], "dlq"}, words, d.givenFlags(backendFlagNames...))
 	for i := range words {
 		words[i] = notation.ShellQuote(words[i])
 	}
 	return strings.Join(words, " ")
 }
 
+// givenFlags returns the arguments that repeat those of the named flags that the user gave.
+func (d *backendFlags) givenFlags(names ...string) (words []string) {
+	for _, name := range names {
+		if f := d.flags.Lookup(name); f != nil && f.Changed {
+			words = append(words, command.FlagArgs(f)...)
+		}
+	}
+	return words
+}
+
 // replayCommandLine returns a "dlq replay" command for the user to paste. The parameter before says that the records were already
 // replayed or closed, which adds --again. A replay with --scan always gets --again.
-func (d *backendFlags) replayCommandLine(what string, before bool) string {
+func (d *backendFlags) replayCommandLine(selection []string, before bool) string {
+	words := append([]string{"replay"}, selection...)
 	if d.o.Scan || before {
-		return d.commandLine("replay", what, "--again")
+		words = append(words, "--again")
 	}
-	return d.commandLine("replay", what)
+	return d.commandLine(words...)
 }
 
 func (d *backendFlags) groupsHint() string {

@@ -103,7 +103,9 @@ func attemptsCell(n int32) string {
 func (d *backendFlags) printListFooter(ctx context.Context, w io.Writer, backend deadletter.Operations, f deadletter.Filter, l deadletter.Listing) error {
 	if l.Next != "" {
 		rest := ", and there are more"
-		if f.Text == "" && !f.HasContent() { // No total for a search: counting all matches is much slower than finding the newest.
+		// Counting all matches of these searches is much slower than finding the newest.
+		slowToCount := f.Text != "" || f.HasContent() && !d.o.Scan
+		if !slowToCount {
 			total, err := backend.Count(ctx, f)
 			if err != nil {
 				return err

@@ -70,7 +70,7 @@ With a mask, a value that is not a JSON object or array, as written or by its sc
 func (d *backendFlags) printAfterShow(w io.Writer, e *deadletter.DetailView) error {
 	steps := [][2]string{{"others with this cause", d.commandLine("list", shortID(e.Incident.Group))}}
 	if e.Gone == "" {
-		steps = append(steps, [2]string{"replay this one", d.replayCommandLine(e.Incident.Position.String(), e.Incident.State != deadletter.Open)})
+		steps = append(steps, [2]string{"replay this one", d.replayCommandLine([]string{e.Incident.Position.String()}, e.Incident.State != deadletter.Open)})
 	}
 	fmt.Fprintln(w)
 	return printSteps(w, steps)
