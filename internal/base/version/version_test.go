@@ -40,7 +40,7 @@ func TestGoBuildHasAtLeastTheComingReleaseUnlessItIsTagged(t *testing.T) {
 		"v0.7.10-0." + revision:               untagged,
 		"v0.7.0-rc.1.0." + revision:           untagged,
 		"v" + Release + "-rc.1.0." + revision: "v" + Release + "-rc.1.0." + revision,
-		"v0.100.1-0." + revision:              "v0.100.1-0." + revision,
+		"v1.100.1-0." + revision:              "v1.100.1-0." + revision,
 		"v0.7.0+dirty":                        "v0.7.0+dirty",
 	} {
 		require.Equal(t, want, ofModule(module), module)
