@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // YesFlag adds --yes and -y to a command that asks before it changes something.
@@ -44,6 +45,21 @@ func NotEmpty(c *cobra.Command, names ...string) {
 		}}
 	}
 }
+
+// PairsVar adds a repeatable flag whose values the help shows as k=v.
+func PairsVar(c *cobra.Command, to *[]string, name, usage string) {
+	c.Flags().StringArrayVar(to, name, nil, usage)
+	f := c.Flags().Lookup(name)
+	f.Value = pairs{f.Value, f.Value.(pflag.SliceValue)}
+	f.DefValue = ""
+}
+
+type pairs struct {
+	pflag.Value
+	pflag.SliceValue
+}
+
+func (pairs) Type() string { return "k=v" }
 
 // OptionalVar adds a string flag. *to stays nil unless the flag is given.
 func OptionalVar(c *cobra.Command, to **string, name, usage string) {

@@ -56,7 +56,7 @@ func (s *filterFlags) add(c *cobra.Command) {
 	command.KeyFilterFlags(c, &s.form.Key, &s.form.KeyHex)
 	fs.StringVar(&s.form.Text, "text", "", "text in the error message or detail")
 	fs.StringArrayVar(&s.form.Fields, "field", nil, "PATH=VALUE: a field of the JSON value, exactly, such as customer.id=c9 (repeatable)")
-	fs.StringArrayVar(&s.form.Headers, "header", nil, "NAME=VALUE: a header, exactly (repeatable)")
+	command.PairsVar(c, &s.form.Headers, "header", "a header, exactly, such as tenant=acme (repeatable)")
 	command.OptionalVar(c, &s.form.Payload, "payload", "text in the record value")
 	fs.StringVar(&s.form.Replay, "replay", "", "records selected by the replay with this ID")
 	fs.StringVar(&s.form.DiedAgain, "died-again", "", "records dead-lettered again after the replay with this ID")

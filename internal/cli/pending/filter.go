@@ -39,8 +39,9 @@ func addFilter(c *cobra.Command) *filterFlags {
 	command.FilterTimeVar(c, &f.dueFrom, "due-from", "due at or after this time")
 	command.FilterTimeVar(c, &f.dueBefore, "due-before", "due before this time")
 	f.flags.StringArrayVar(&f.form.Fields, "field", nil, "PATH=VALUE: exact field of a JSON value, such as customer.id=c9 (repeatable)")
-	f.flags.StringArrayVar(&f.form.Headers, "header", nil, "NAME=VALUE: exact header, such as tenant=acme (repeatable)")
+	command.PairsVar(c, &f.form.Headers, "header", "exact header, such as tenant=acme (repeatable)")
 	command.OptionalVar(c, &f.form.Payload, "payload", "text that the value contains")
+	command.NotEmpty(c, "payload")
 	return f
 }
 
