@@ -32,7 +32,7 @@ const (
 )
 
 var (
-	errContentStore  = fmt.Errorf("%w: this incident store cannot filter by field, header or payload: use --scan", ErrRequest)
+	errContentStore  = fmt.Errorf("%w: this incident store cannot filter by field, header or payload: use scheduler dlq with --scan", ErrRequest)
 	errContentGroups = fmt.Errorf("%w: error groups cannot be selected by field, header or payload: use these filters on records, or leave them out", ErrRequest)
 )
 
@@ -122,7 +122,7 @@ func (s *contentSearch) match(ctx context.Context, candidates map[Log][]int64) (
 	s.total += countOffsets(candidates)
 	if s.limit > 0 && s.total > s.limit {
 		return nil, nil, fmt.Errorf("%w: %w: it would read more than %d dead letters. Narrow it by topic, error group, class, key, state or time "+
-			"(since, until), or run the command where the store is, without --server", ErrRequest, contentfilter.ErrTooMany, s.limit)
+			"(since, until), or run scheduler dlq where the store is, without --server", ErrRequest, contentfilter.ErrTooMany, s.limit)
 	}
 	matches = map[Log][]int64{}
 	unreadable = map[Log][]int64{}
