@@ -27,8 +27,8 @@
 //
 // When a payload does not fit, the evictor drops payloads that are needed later, and the budget asks the other partitions to do
 // the same. Store.Prefetch selects the payloads to read again before they are needed. A lane with little due has priority over a
-// backlog (priority.go). The store is full, and reading stops, if the indexes have three quarters of the budget, or if they need
-// more memory and no payload can make way.
+// backlog (priority.go). The store is full, and reading stops, if the indexes have three quarters of the budget, or if an index
+// beyond its partition's share needs more memory and no payload can make way.
 //
 // Half of the budget is divided into the partitions' shares. The loan limit is an eighth of the budget, and at most 8 MiB.
 //

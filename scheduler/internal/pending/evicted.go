@@ -83,10 +83,11 @@ func (b *backlog) evictSlowLanes(goal int64) (freed int64) {
 // evictRefused drops a slow lane's payloads if they may be loans beyond a limit. Oversized loans would otherwise grow for as long
 // as the target is slow. Call it only after the lane has offered them: a payload that is dropped before could never be sent.
 func (b *backlog) evictRefused(l *Lane) {
-	if !l.slow(b.boot) || !b.mayEvictDue() {
+	offered := l.Ready() > 0 // A payload that is still in refetched was not.
+	if !offered || !l.slow(b.boot) || !b.mayEvictDue() {
 		return
 	}
-	exceedsOversized := b.mem.oversizedLoans.any() && b.mem.oversizedLeft() < 0
+	exceedsOversized := b.mem.oversizedLoans.amongOthers() && b.mem.oversizedLeft() < 0 // The only one may stay.
 	exceedsPriority := b.mem.loans.any() && b.lendable(l) < 0
 	if exceedsOversized || exceedsPriority {
 		b.requeue()

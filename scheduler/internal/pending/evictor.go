@@ -189,7 +189,7 @@ func (s *Store) Resume() bool {
 		if s.evictor.allocate(bytes, s.now) {
 			s.mem.refund(bytes)
 		}
-		if s.mem.indexOverdrawn(0) {
+		if s.mem.indexBlocked(0) {
 			return false
 		}
 	}

@@ -54,6 +54,15 @@ func (l *loans) available(dueBytes int64) int64 { return l.free() - min(dueBytes
 
 func (l *loans) any() bool { return len(l.byOffset) > 0 }
 
+// amongOthers reports whether both this store and another one have a loan.
+func (l *loans) amongOthers() bool {
+	var own int64
+	for _, bytes := range l.byOffset {
+		own += bytes
+	}
+	return own > 0 && own < l.all.Load()
+}
+
 func (l *loans) add(offset, bytes int64) {
 	if l.byOffset == nil {
 		l.byOffset = map[int64]int64{}

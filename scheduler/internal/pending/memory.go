@@ -306,9 +306,16 @@ func (m *memory) repayIndex(freed int64) { m.indexDebt = max(m.indexDebt-freed, 
 
 // checkFull marks the store as full if its index may not grow.
 func (m *memory) checkFull() {
-	if m.indexOverdrawn(m.loans.limit) || !m.indexFits() {
+	if m.indexBlocked(m.loans.limit) || !m.indexFits() {
 		m.full = true
 	}
+}
+
+// indexBlocked reports whether an overdrawn index must stop growing. It need not while it is within the partition's share, and
+// payloads can make way for it. Loans to slow lanes would otherwise stop the reader, and make unread timers late.
+func (m *memory) indexBlocked(by int64) bool {
+	mayGrow := m.index <= m.account.Share() && !m.pinned
+	return m.indexOverdrawn(by) && !mayGrow
 }
 
 func (m *memory) indexFits() bool {
