@@ -173,7 +173,7 @@ func TestCommandsRefuseContentFiltersThatCouldSelectMore(t *testing.T) {
 	for says, flags := range map[string][]string{
 		"must be PATH=VALUE": {"--field", ""},
 		"has an empty value": {"--header", "target-topic="},
-		"--payload is empty": {"--payload", ""},
+		"it is empty: give a value, or remove --payload": {"--payload", ""},
 		"--payload":          {"--payload", "orders", "--payload", "a"},
 		"exclude each other": {"--field", "hours=1", "--all"},
 	} {
