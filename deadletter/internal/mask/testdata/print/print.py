@@ -27,7 +27,7 @@ def show(text: object) -> None:
 
 
 show({"authorization": b"Bearer SECRET1", "total": "kept"})
-show({b"authorization": b"SECRET1's \"SECRET2\"", b"total": b"kept"})
+show({b"authorization": b'SECRET1\'s "SECRET2"', b"total": b"kept"})
 show({"card": ("SECRET1", {"cvc": "SECRET2}"}), "total": "kept"})
 show(OrderedDict(card="SECRET1 SECRET2", total="kept"))
 show([("authorization", b"Bearer SECRET1"), ("total", b"kept")])
