@@ -44,7 +44,6 @@ type memory struct {
 	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
 	headroom  int64 // charged but unused while a backlog is read and sent (Store.KeepHeadroom)
 	average   int64 // moving average of a record's cost
-	averaged  int64 // over how many records
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
 	pinned    bool  // no payload may be evicted (Store.PinPayloads)
@@ -79,8 +78,7 @@ func (m *memory) close() {
 // cost returns the memory that a record with a payload of this size takes, and updates the average record size.
 func (m *memory) cost(size int) int64 {
 	cost := bucket.Cost(size)
-	m.averaged = min(m.averaged+1, 64) // The first records count in full, or a few large ones would pass for small.
-	m.average += (cost - m.average) / m.averaged
+	m.average += (cost - m.average) / 64
 	return cost
 }
 
