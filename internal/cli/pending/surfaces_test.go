@@ -171,11 +171,11 @@ func TestCLIAPIAndConsoleExplainInvalidFiltersAlike(t *testing.T) {
 func TestCommandsRefuseContentFiltersThatCouldSelectMore(t *testing.T) {
 	s := newSurfaces(t)
 	for says, flags := range map[string][]string{
-		"must be PATH=VALUE": {"--field", ""},
-		"has an empty value": {"--header", "target-topic="},
+		"must be PATH=VALUE":                             {"--field", ""},
+		"has an empty value":                             {"--header", "target-topic="},
 		"it is empty: give a value, or remove --payload": {"--payload", ""},
-		"--payload":          {"--payload", "orders", "--payload", "a"},
-		"exclude each other": {"--field", "hours=1", "--all"},
+		"--payload":                                      {"--payload", "orders", "--payload", "a"},
+		"exclude each other":                             {"--field", "hours=1", "--all"},
 	} {
 		require.Contains(t, s.cli(append([]string{"cancel", "--yes", "--source", "orders-delay"}, flags...)...), says)
 	}
