@@ -15,34 +15,69 @@ const (
 	backlogReadTime = (backlogRecords/50 + 1) * 10 * time.Millisecond
 	// A target takes 100 records at a time. With this time for each 100, it has 5/8 of the reader's speed.
 	fastAck = 32 * time.Millisecond
+	// backlogDelay is long enough to read and commit three such backlogs before any record is due.
+	backlogDelay = 5 * time.Second
 )
 
-// withOutage runs a test in both modes, on a stopped scheduler whose target "a" needs the time ack for 100 records.
-func withOutage(t *testing.T, ack time.Duration, f func(t *testing.T, w *harness)) {
+// outage is a stopped scheduler, for which a backlog becomes overdue.
+type outage struct {
+	*harness
+
+	// readBefore: the scheduler read the backlog and committed it as pending. Otherwise it is written during the stop.
+	readBefore bool
+}
+
+// withOutage runs a test in both modes and for both kinds of outage. The target "a" needs the time ack for 100 records.
+func withOutage(t *testing.T, ack time.Duration, f func(t *testing.T, w outage)) {
 	t.Helper()
-	withBothModes(t, func(t *testing.T, w *harness) {
-		w.limit = 10 << 20
-		w.topic.fetchSize = 50
-		w.topic.fetchTime = 10 * time.Millisecond
-		w.out.slow["a"] = ack
-		w.out.capacity = 100
-		w.group.transact(func(records int) txnOutcome { return txnOutcome{decided: ack * time.Duration(records) / 100} })
-		w.start()
-		w.after(5 * time.Second)
-		w.stopCleanly()
-		f(t, w)
-	})
+	for name, readBefore := range map[string]bool{"read before": true, "written during": false} {
+		t.Run(name, func(t *testing.T) {
+			withBothModes(t, func(t *testing.T, w *harness) {
+				if testing.Short() && readBefore == w.exactlyOnce {
+					t.Skip("the quick tests run each kind of outage in one mode")
+				}
+				w.stopForOutage(ack)
+				f(t, outage{harness: w, readBefore: readBefore})
+			})
+		})
+	}
+}
+
+func (w *harness) stopForOutage(ack time.Duration) {
+	w.limit = 10 << 20
+	w.topic.fetchSize = 50
+	w.topic.fetchTime = 10 * time.Millisecond
+	w.out.slow["a"] = ack
+	w.out.capacity = 100
+	w.group.transact(func(records int) txnOutcome { return txnOutcome{decided: ack * time.Duration(records) / 100} })
+	w.start()
+	w.after(5 * time.Second)
+	w.stopCleanly()
 }
 
 func (w *harness) addBacklog() {
 	for i := range backlogRecords {
-		w.topic.putLarge(1200, delayHeaders("a", time.Duration(i*7919%1000)*time.Millisecond)...)
+		w.topic.putLarge(1200, delayHeaders("a", backlogDelay+time.Duration(i*7919%1000)*time.Millisecond)...)
 	}
 }
 
+// commitAsPending runs the scheduler until it has read all records, and stops it before one is due.
+func (w *harness) commitAsPending() {
+	w.t.Helper()
+	w.start()
+	w.after(backlogDelay - time.Second)
+	require.Equal(w.t, w.topic.logEnd(), w.readPosition())
+	w.stopCleanly()
+	require.Empty(w.t, w.out.all())
+}
+
 // startOverdue starts the scheduler when all records are due, and returns that time.
-func (w *harness) startOverdue() time.Time {
-	w.after(2 * time.Second)
+func (w outage) startOverdue() time.Time {
+	w.t.Helper()
+	if w.readBefore {
+		w.commitAsPending()
+	}
+	w.after(backlogDelay + 2*time.Second)
 	w.start()
 	return time.Now()
 }
@@ -63,10 +98,10 @@ func (w *harness) sentAt(offset int64) time.Time {
 }
 
 func TestOverdueBacklogIsReadOnce(t *testing.T) {
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, fastAck, func(t *testing.T, w outage) {
 		w.limit = 2 << 20
 		w.addBacklog()
-		timer := w.topic.add("b", 0)
+		timer := w.topic.add("b", backlogDelay)
 		began := w.startOverdue()
 		w.after(10 * time.Second)
 		w.once(backlogRecords + 1)
@@ -76,9 +111,9 @@ func TestOverdueBacklogIsReadOnce(t *testing.T) {
 }
 
 // withLargeBatches runs a test on a backlog of which the budget holds only two batches, and then little else.
-func withLargeBatches(t *testing.T, f func(t *testing.T, w *harness)) {
+func withLargeBatches(t *testing.T, f func(t *testing.T, w outage)) {
 	t.Helper()
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, fastAck, func(t *testing.T, w outage) {
 		w.limit = 1 << 20
 		w.topic.fetchSize = 250
 		w.topic.fetchTime = 50 * time.Millisecond
@@ -88,7 +123,7 @@ func withLargeBatches(t *testing.T, f func(t *testing.T, w *harness)) {
 }
 
 func TestReaderWaitsForSenderIfNextBatchDoesNotFit(t *testing.T) {
-	withLargeBatches(t, func(t *testing.T, w *harness) {
+	withLargeBatches(t, func(t *testing.T, w outage) {
 		w.startOverdue()
 		w.after(time.Minute)
 		w.once(backlogRecords)
@@ -97,15 +132,15 @@ func TestReaderWaitsForSenderIfNextBatchDoesNotFit(t *testing.T) {
 }
 
 func TestClosedStreamIsOpenedWhenWaitEnds(t *testing.T) {
-	for name, end := range map[string]func(*harness, *fakeLimiter){
-		"pause":     func(_ *harness, limits *fakeLimiter) { limits.set("a", Limit{Paused: true}) },
-		"rebalance": func(w *harness, _ *fakeLimiter) { w.rebalanceGroup(time.Second, true) },
-		"restart":   func(w *harness, _ *fakeLimiter) { w.restart(false) },
+	for name, end := range map[string]func(outage, *fakeLimiter){
+		"pause":     func(_ outage, limits *fakeLimiter) { limits.set("a", Limit{Paused: true}) },
+		"rebalance": func(w outage, _ *fakeLimiter) { w.rebalanceGroup(time.Second, true) },
+		"restart":   func(w outage, _ *fakeLimiter) { w.restart(false) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			withLargeBatches(t, func(t *testing.T, w *harness) {
+			withLargeBatches(t, func(t *testing.T, w outage) {
 				limits := w.limits()
-				timer := w.topic.add("b", 0)
+				timer := w.topic.add("b", backlogDelay)
 				began := w.startOverdue()
 				for !w.s.ask(w.s.all()[0], func(p *partition) bool { return p.reader.backpressure.waiting && p.reader.stream == nil }) {
 					require.Less(t, time.Since(began), backlogReadTime, "the stream was never closed")
@@ -123,9 +158,9 @@ func TestClosedStreamIsOpenedWhenWaitEnds(t *testing.T) {
 }
 
 func TestReaderKeepsAQuarterOfItsSpeed(t *testing.T) {
-	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, 2*fastAck, func(t *testing.T, w outage) {
 		w.addBacklog()
-		timer := w.topic.add("b", 0)
+		timer := w.topic.add("b", backlogDelay)
 		w.startOverdue()
 		w.after(4 * backlogReadTime)
 		require.Greater(t, w.readPosition(), timer)
@@ -147,11 +182,11 @@ func TestReaderDoesNotWaitForRestrictedTarget(t *testing.T) {
 		"failing": {ack: fastAck, failing: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withOutage(t, c.ack, func(t *testing.T, w *harness) {
+			withOutage(t, c.ack, func(t *testing.T, w outage) {
 				w.limits().set("a", c.limit)
 				w.out.set(func() { w.out.refuse["a"] = c.failing })
 				w.addBacklog()
-				timer := w.topic.add("b", 0)
+				timer := w.topic.add("b", backlogDelay)
 				began := w.startOverdue()
 				w.after(backlogReadTime)
 				require.Greater(t, w.readPosition(), timer)
@@ -163,11 +198,11 @@ func TestReaderDoesNotWaitForRestrictedTarget(t *testing.T) {
 }
 
 func TestNamedBacklogDrainsAndItsCancelsWin(t *testing.T) {
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, fastAck, func(t *testing.T, w outage) {
 		const cancelled = 40
 		w.limit = 2 << 20
 		for i := range backlogRecords {
-			w.topic.putLarge(1200, append(delayHeaders("a", time.Second), header("delay-name", strconv.Itoa(i)))...)
+			w.topic.putLarge(1200, append(delayHeaders("a", backlogDelay+time.Second), header("delay-name", strconv.Itoa(i)))...)
 		}
 		for i := range cancelled {
 			w.topic.cancel(strconv.Itoa(i))
@@ -180,8 +215,8 @@ func TestNamedBacklogDrainsAndItsCancelsWin(t *testing.T) {
 }
 
 func TestReaderDoesNotWaitWhileNamedRecordNeedsIt(t *testing.T) {
-	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
-		w.topic.addNamed("timer", "b", 0)
+	withOutage(t, 2*fastAck, func(t *testing.T, w outage) {
+		w.topic.addNamed("timer", "b", backlogDelay)
 		w.addBacklog()
 		w.startOverdue()
 		w.after(backlogReadTime)
@@ -190,20 +225,20 @@ func TestReaderDoesNotWaitWhileNamedRecordNeedsIt(t *testing.T) {
 }
 
 func TestReaderStopsWaitingWhenSendingStops(t *testing.T) {
-	for name, stop := range map[string]func(*harness, *fakeLimiter){
-		"rebalance": func(w *harness, _ *fakeLimiter) { w.s.Release(w.t.Context()) },
-		"pause": func(w *harness, limits *fakeLimiter) {
+	for name, stop := range map[string]func(outage, *fakeLimiter){
+		"rebalance": func(w outage, _ *fakeLimiter) { w.s.Release(w.t.Context()) },
+		"pause": func(w outage, limits *fakeLimiter) {
 			limits.set("a", Limit{Paused: true})
 			w.after(2 * fastAck)
 		},
-		"no answer": func(w *harness, _ *fakeLimiter) {
+		"no answer": func(w outage, _ *fakeLimiter) {
 			w.out.set(func() { w.out.slow["a"] = 3 * time.Second })
 			w.group.transactOnce(txnOutcome{decided: 3 * time.Second})
 			w.after(600 * time.Millisecond)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+			withOutage(t, 2*fastAck, func(t *testing.T, w outage) {
 				limits := w.limits()
 				w.addBacklog()
 				w.startOverdue()
@@ -221,7 +256,7 @@ func TestReaderStopsWaitingWhenSendingStops(t *testing.T) {
 
 // Kafka could delete an unread record before it is carried.
 func TestReaderDoesNotWaitUnderCarry(t *testing.T) {
-	withOutage(t, 2*fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, 2*fastAck, func(t *testing.T, w outage) {
 		w.carrying(time.Hour)
 		w.addBacklog()
 		w.startOverdue()
@@ -231,7 +266,7 @@ func TestReaderDoesNotWaitUnderCarry(t *testing.T) {
 }
 
 func TestBacklogLeavesHeadroomOnlyWhileItIsRead(t *testing.T) {
-	withOutage(t, 100*time.Millisecond, func(t *testing.T, w *harness) {
+	withOutage(t, 100*time.Millisecond, func(t *testing.T, w outage) {
 		w.limit = 7 << 20 // Without headroom, this holds all payloads that the target has not taken yet.
 		w.addBacklog()
 		w.startOverdue()

@@ -22,8 +22,9 @@ func (w *harness) addTraffic(perSecond int, d time.Duration) {
 // The reader can take 5,000 records a second, and the target 3,125.
 func TestOverloadedTargetDoesNotDelayReading(t *testing.T) {
 	slow(t)
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withBothModes(t, func(t *testing.T, w *harness) {
 		const overload = 4 * time.Second
+		w.stopForOutage(fastAck)
 		w.limit = 4 << 20
 		w.start()
 		cancelled := w.topic.add("b", overload+time.Second)
@@ -42,7 +43,7 @@ func TestOverloadedTargetDoesNotDelayReading(t *testing.T) {
 
 func TestReaderCatchesUpWithTrafficInTwiceItsTime(t *testing.T) {
 	slow(t)
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, fastAck, func(t *testing.T, w outage) {
 		const traffic = 3000
 		const withoutWaiting = backlogRecords * time.Second / (5000 - traffic)
 		w.addBacklog()
@@ -57,11 +58,11 @@ func TestReaderCatchesUpWithTrafficInTwiceItsTime(t *testing.T) {
 
 func TestReaderStopsWaitingWhenTargetTurnsSlow(t *testing.T) {
 	slow(t)
-	withOutage(t, fastAck, func(t *testing.T, w *harness) {
+	withOutage(t, fastAck, func(t *testing.T, w outage) {
 		const slowAck = 200 * time.Millisecond // a tenth of the reader's speed
 		w.limit = 20 << 20
 		for range 3 * backlogRecords {
-			w.topic.putLarge(1200, delayHeaders("a", 0)...)
+			w.topic.putLarge(1200, delayHeaders("a", backlogDelay)...)
 		}
 		w.startOverdue()
 		w.after(2 * time.Second)
