@@ -48,6 +48,7 @@ func thousands(v float64) string { return withCommas(int(math.Round(v/1000)) * 1
 // chart draws the headline figures as SVG, with colours for light and for dark pages.
 func (all results) chart() string {
 	var body strings.Builder
+	releases := all.releases()
 	y := 0
 	for _, panel := range panels {
 		y += 28
@@ -67,7 +68,7 @@ func (all results) chart() string {
 			y += 10
 			fmt.Fprintf(&body, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", barLeft-10, y+barHeight+5, pair.label)
 			f := all.figure(pair.figure)
-			bar("ours", median(f.Runs), "scheduler")
+			bar("ours", median(f.Runs), "scheduler "+releases[f.Name])
 			bar("other", median(f.Baseline), pair.baseline)
 		}
 	}

@@ -23,7 +23,7 @@ type figure struct {
 	Always bool `json:"always,omitempty"`
 	// Unenforced is the reason why a missed requirement does not fail the run.
 	Unenforced string `json:"unbound,omitempty"`
-	// Note holds remarks on this run, which are published beside the figure in bench/README.md.
+	// Note holds remarks on this run, which results.json keeps.
 	Note string `json:"note,omitempty"`
 	// Ratio is set if Value is the median of Runs[i] / Baseline[i]. It is then shown with its confidence interval.
 	Ratio bool `json:"ratio,omitempty"`

@@ -112,28 +112,20 @@ func (all results) figure(name string) figure {
 	return figures[i]
 }
 
-// releases maps the name of each figure to the release that it was measured on.
-func (all results) releases() map[string]string {
-	releases := map[string]string{}
-	for _, r := range all {
-		for _, f := range r.Figures {
-			releases[f.Name] = r.Machine.Release
-		}
-	}
-	return releases
-}
-
 // isPassedCheck reports whether f is a count that is required to be zero, such as lost records, and meets that requirement.
 func isPassedCheck(f figure) bool { return strings.TrimPrefix(f.Must, "<= ") == "0" && *f.Held }
 
-// render fills in one of the templates. Its functions take the name of a figure.
+// render fills in one of the templates. Most of its functions take the name of a figure.
 func (all results) render(name string) string {
+	quoted := &quotations{all: all}
 	functions := template.FuncMap{
-		"value":          func(name string) float64 { return all.figure(name).Value },
-		"ours":           func(name string) float64 { return median(all.figure(name).Runs) }, // the scheduler's side of a comparison
-		"text":           func(name string) string { return all.figure(name).Text },
-		"comparison":     func(name string) string { return all.figure(name).comparison() },
-		"note":           func(name string) string { return all.figure(name).Note },
+		"value":          func(name string) float64 { return quoted.figure(name).Value },
+		"ours":           func(name string) float64 { return median(quoted.figure(name).Runs) }, // the scheduler's side of a comparison
+		"text":           func(name string) string { return quoted.figure(name).Text },
+		"comparison":     func(name string) string { return quoted.figure(name).comparison() },
+		"sources":        quoted.takeSources,
+		"release":        results.releaseNames,
+		"setup":          results.setup,
 		"readsTable":     all.readsTable,
 		"isolationTable": all.isolationTable,
 		"thousands":      thousands,
@@ -154,18 +146,6 @@ func (all results) readme(root string) string {
 		check(fmt.Errorf("%s has no generated figures: restore the two comments around them", readmeFile))
 	}
 	return readmeFigures.ReplaceAllLiteralString(text, all.render("headline.md"))
-}
-
-// setup describes the machines, brokers and dates of all reports in one sentence.
-func (all results) setup() string {
-	distinct := func(separator string, of func(machine) string) string {
-		values := slices.Compact(slices.Sorted(slices.Values(per(all, func(r report) string { return of(r.Machine) }))))
-		return strings.Join(values, separator)
-	}
-	day := func(r report) string { return strings.Fields(r.Machine.Date)[0] }
-	return fmt.Sprintf("Measured from %s to %s on %s, shared with one broker of Apache Kafka %s.", day(all[0]), day(all[len(all)-1]),
-		distinct(" or ", func(m machine) string { return fmt.Sprintf("%d cores (%s, %s)", m.Cores, m.CPU, m.Memory) }),
-		distinct(" or ", func(m machine) string { return m.Kafka }))
 }
 
 // longNumber matches the numbers that the table prints with thousands separators.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -86,6 +87,45 @@ func TestReportNamesReleaseOfEachFigure(t *testing.T) {
 
 	require.Contains(t, page, "|`burst` (7.0.0)|new|value of Monday||\n||newer|")
 	require.Regexp(t, "(?m)^\\|`link`\\|.*, 7\\.0\\.0\\|$", page, "the row's other figures are older")
+}
+
+func TestPagesNameReleaseOfTheFiguresThatTheyQuote(t *testing.T) {
+	all := published(t)
+	for i := range all {
+		all[i].Machine.Release = "6.0.0"
+	}
+	remeasured := func(name string) results {
+		r := &report{Machine: machine{Date: "Monday", Release: "7.0.0"}}
+		r.add(all.figure(name))
+		return all.with(r)
+	}
+
+	burst := remeasured("burst: throughput")
+	require.Contains(t, burst.render("headline.md"), "on release 6.0.0 or 7.0.0,")
+	require.Regexp(t, `(?s)on release 6.0.0 or 7.0.0 .*## CPU and precision.*on release 6.0.0\.`, burst.render("benchmarks.md"))
+
+	unquoted := remeasured("burst: CPU per record")
+	require.NotContains(t, unquoted.render("headline.md")+unquoted.render("benchmarks.md")+unquoted.chart(), "7.0.0")
+
+	require.Contains(t, remeasured("restart: time with 1 M pending / plain read").chart(), "scheduler 7.0.0")
+	require.Contains(t, remeasured("500 k in due order: p99 lateness").render("benchmarks.md"), "| 6.0.0 or 7.0.0 |\n")
+}
+
+// Each measurement can be repeated alone, so a sentence with two of them could join two runs.
+func TestEachSentenceQuotesOneMeasurement(t *testing.T) {
+	all := published(t)
+	figureOrEnd := regexp.MustCompile(`\{\{(?:value|ours|text|comparison) "([^"]+)"[^}]*\}\}|\. |\n`)
+	for _, name := range []string{"headline.md", "benchmarks.md"} {
+		var inSentence []string
+		for _, match := range figureOrEnd.FindAllStringSubmatch(readFile(t, "testdata", name), -1) {
+			if match[1] == "" {
+				inSentence = nil
+				continue
+			}
+			inSentence = append(inSentence, all.figure(match[1]).Measurement)
+			require.Len(t, slices.Compact(slices.Clone(inSentence)), 1, "%s: the sentence with %q", name, match[1])
+		}
+	}
 }
 
 func TestPublishingFailsIfReadmeHasNoPlaceForFigures(t *testing.T) {

@@ -23,19 +23,32 @@ func (all results) readsSummary(measurement string) string {
 	return strings.Join(parts, " ")
 }
 
-// readsTable returns a table row for each workload and round trip that has a result.
+// manualReads are the workloads that the manual shows, each with its round trip.
+var manualReads = map[string]time.Duration{
+	"fixed":   0,
+	"500k":    networkRoundTrip,
+	"pause":   networkRoundTrip,
+	"overdue": networkRoundTrip,
+	"named":   networkRoundTrip,
+}
+
+// readsTable returns a table row for each workload of the manual that has a result.
 func (all results) readsTable() string {
 	var table strings.Builder
 	for _, w := range readsRows {
-		for _, roundTrip := range []time.Duration{0, networkRoundTrip} {
-			w.roundTrip = roundTrip
-			w.cache = true
-			with := all.readsSummary(w.name())
-			w.cache = false
-			if without := all.readsSummary(w.name()); without+with != "" {
-				fmt.Fprintf(&table, "| %s | %s min | %d MiB | %s | %s |\n", w.title(), withCommas(int(w.span.Minutes())), w.budget>>20, without, with)
-			}
+		roundTrip, shown := manualReads[w.id]
+		if !shown {
+			continue
 		}
+		w.roundTrip = roundTrip
+		cached := w
+		cached.cache = true
+		sources := all.having(func(f figure) bool { return f.Measurement == w.name() || f.Measurement == cached.name() })
+		if len(sources) == 0 {
+			continue
+		}
+		fmt.Fprintf(&table, "| %s | %.0f min | %d MiB | %s | %s | %s |\n", w.title(), w.span.Minutes(), w.budget>>20,
+			all.readsSummary(w.name()), all.readsSummary(cached.name()), sources.releaseNames())
 	}
 	return table.String()
 }

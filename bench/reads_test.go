@@ -11,6 +11,7 @@ import (
 func TestReadsAreMergedIntoPage(t *testing.T) {
 	all := published(t)
 	w := readsRows[2]
+	w.roundTrip = networkRoundTrip
 	for _, fetched := range []float64{140, 11} {
 		b := &bench{report: reportOf("Monday")}
 		b.reportFetched(w, fetched, 10)
@@ -21,7 +22,7 @@ func TestReadsAreMergedIntoPage(t *testing.T) {
 		all = all.with(b.report)
 		w.cache = true
 	}
-	require.Contains(t, all.render("benchmarks.md"), "| 500 k scattered | 1 min | 32 MiB | 14.0 times (p99 lateness 30 ms) | 1.1 times (p99 lateness 30 ms) |")
+	require.Contains(t, all.render("benchmarks.md"), "| 500 k scattered, 5ms | 1 min | 32 MiB | 14.0 times (p99 lateness 30 ms) | 1.1 times (p99 lateness 30 ms) |")
 }
 
 func TestHeadlineShowsLatestBacklogAndTimerFigures(t *testing.T) {
@@ -30,7 +31,7 @@ func TestHeadlineShowsLatestBacklogAndTimerFigures(t *testing.T) {
 		{Name: "1500 k overdue, 5ms: time to deliver / plain copy", Value: 3.14},
 		{Name: "isolation-link" + addedLateness, Value: 321},
 	}
-	require.Regexp(t, `\n- After an outage.* 3\.1 times .*\n- .* 321 ms .*\n<!-- End`, published(t).with(latest).render("headline.md"))
+	require.Regexp(t, `\n- After an outage.* 3\.1 times .*\n- .* 321 ms `, published(t).with(latest).render("headline.md"))
 }
 
 func TestBacklogIsJudgedAgainstPlainCopy(t *testing.T) {
