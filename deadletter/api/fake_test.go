@@ -43,7 +43,7 @@ func stocked() *fakeOperations {
 		s.incidents = append(s.incidents, deadletter.Incident{
 			Position: delay.Position{Topic: "payments-dlq", Partition: 0, Offset: int64(n)},
 			Group:    "5a1e0c77b2d94f10", State: deadletter.Open, Died: noon.Add(time.Duration(n-10) * time.Minute),
-			Key: []byte(fmt.Sprintf("order-%d", n)), Size: 512, Reason: delay.ReasonMaxRetryExceeded, Detail: "retry-count is 6, the policy has 5",
+			Key: []byte(fmt.Sprintf("order-%d", n)), Size: 512, Reason: delay.ReasonMaxRetryExceeded, Detail: "attempt 6 is above max_attempts 5",
 			Class: "com.example.GatewayTimeout", Message: fmt.Sprintf("no answer for order %d after 3000 ms", n), Attempts: 6,
 			Born: delay.Position{Topic: "payments", Partition: 3, Offset: int64(1000 + n)}, Previous: delay.Position{Topic: "payments-retry", Partition: -1, Offset: -1},
 			FirstFailure: noon.Add(-time.Hour),
