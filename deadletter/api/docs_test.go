@@ -1,6 +1,8 @@
 package api
 
 import (
+	"encoding/json"
+	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -13,9 +15,10 @@ import (
 	"delay-scheduler/deadletter"
 )
 
-// example matches a command in the manual, and its output if the manual shows one.
-var example = regexp.MustCompile("(?ms)^```sh\n(.*?)^```\n(?:\n```json\n(.*?)^```\n)?")
+// example matches a command in the manual.
+var example = regexp.MustCompile("(?ms)^```sh\n(.*?)^```\n")
 
+// The manual has the commands, and openapi.yaml their answers.
 func TestDocumentedCurlExamplesRun(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs curl: run make test-integration")
@@ -27,6 +30,7 @@ func TestDocumentedCurlExamplesRun(t *testing.T) {
 	s := slow()
 	s.ids = "20260308-1200-k3m9"
 	_, base := serve(t, s, Options{Admits: admits})
+	var answers []any
 	for _, e := range examples {
 		if strings.Contains(e[1], "$V1/") {
 			continue // the tests of internal/pending/pendingapi run the $V1 examples
@@ -40,10 +44,35 @@ func TestDocumentedCurlExamplesRun(t *testing.T) {
 		cmd.Stderr = &complaints
 		out, err := cmd.Output()
 		require.NoError(t, err, "%s\n%s%s", e[1], out, complaints.String())
-		if e[2] != "" {
-			require.JSONEq(t, e[2], string(out), "%s\n%s", e[1], out)
+		if len(out) > 0 {
+			var answer any
+			require.NoError(t, json.Unmarshal(out, &answer), "%s\n%s", e[1], out)
+			answers = append(answers, answer)
 		}
 	}
+	documented := exampleAnswers(t)
+	require.Len(t, documented, 6)
+	for operation, answer := range documented {
+		require.Contains(t, answers, answer, "no command in the manual gets the example answer of %s", operation)
+	}
+}
+
+// exampleAnswers returns the example answers of openapi.yaml, by operation id.
+func exampleAnswers(t *testing.T) map[string]any {
+	t.Helper()
+	answers := map[string]any{}
+	for _, path := range document3(t).Paths.Map() {
+		for _, op := range path.Operations() {
+			response := op.Responses.Status(http.StatusOK)
+			if response == nil {
+				continue
+			}
+			if body := response.Value.Content["application/json"]; body != nil && body.Example != nil {
+				answers[op.OperationID] = body.Example
+			}
+		}
+	}
+	return answers
 }
 
 // finish lets all replays run to their end.

@@ -67,7 +67,18 @@ paths:
         "200":
           description: All matching error groups
           headers: *warning
-          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Group"}}}}
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Group"}}
+              example:
+                [
+                  {
+                    "id": "5a1e0c77b2d94f10", "topic": "payments-dlq", "reason": "MAX_RETRY_EXCEEDED",
+                    "class": "com.example.GatewayTimeout", "pattern": "no answer for order <n> after <n> ms",
+                    "sample": "no answer for order 2 after 3000 ms", "state": "open", "first_seen": "2026-03-08T11:50:00Z",
+                    "last_seen": "2026-03-08T11:52:00Z", "count": 3, "open": 3, "keys": 3, "rate_hour": 3
+                  }
+                ]
         default: {$ref: "#/components/responses/Problem"}
   /incidents:
     get:
@@ -103,7 +114,22 @@ paths:
         "200":
           description: One page of dead letters
           headers: *warning
-          content: {application/json: {schema: {$ref: "#/components/schemas/Listing"}}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Listing"}
+              example:
+                {
+                  "incidents": [
+                    {
+                      "position": "payments-dlq/0/2", "group": "5a1e0c77b2d94f10", "state": "open",
+                      "died": "2026-03-08T11:52:00Z", "key": "b3JkZXItMg==", "key_text": "order-2", "size": 512, "reason": "MAX_RETRY_EXCEEDED",
+                      "detail": "attempt 6 is above max_attempts 5", "class": "com.example.GatewayTimeout",
+                      "message": "no answer for order 2 after 3000 ms", "attempts": 6, "original": "payments/3/1002",
+                      "previous": "payments-retry", "first_failure": "2026-03-08T11:00:00Z", "replays": 0
+                    }
+                  ],
+                  "next": "1"
+                }
         default: {$ref: "#/components/responses/Problem"}
   /incidents/{topic}/{partition}/{offset}:
     parameters: &position
@@ -128,7 +154,25 @@ paths:
         "200":
           description: The dead letter. If its record is no longer in the topic, gone says why.
           headers: *warning
-          content: {application/json: {schema: {$ref: "#/components/schemas/Exhibit"}}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Exhibit"}
+              example:
+                {
+                  "incident": {
+                    "position": "payments-dlq/0/2", "group": "5a1e0c77b2d94f10", "state": "open",
+                    "died": "2026-03-08T11:52:00Z", "key": "b3JkZXItMg==", "key_text": "order-2", "size": 512, "reason": "MAX_RETRY_EXCEEDED",
+                    "detail": "attempt 6 is above max_attempts 5", "class": "com.example.GatewayTimeout",
+                    "message": "no answer for order 2 after 3000 ms", "attempts": 6, "original": "payments/3/1002",
+                    "previous": "payments-retry", "first_failure": "2026-03-08T11:00:00Z", "replays": 0
+                  },
+                  "key": {"form": "text", "text": "order-2", "size": 7},
+                  "value": {"form": "json", "text": "{\n  \"amount\": 1290\n}", "size": 15},
+                  "headers": [
+                    {"name": "trace", "form": "text", "text": "4711", "size": 4},
+                    {"name": "session", "form": "text", "size": 32, "masked": true}
+                  ]
+                }
         default: {$ref: "#/components/responses/Problem"}
   /count:
     get:
@@ -184,7 +228,13 @@ paths:
         "200":
           description: The number of dead letters and error groups changed
           headers: *warning
-          content: {application/json: {schema: {$ref: "#/components/schemas/Changed"}}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Changed"}
+              example:
+                {
+                  "incidents": 1, "groups": 1
+                }
         default: {$ref: "#/components/responses/Problem"}
   /silences:
     post:
@@ -209,7 +259,15 @@ paths:
         "200":
           description: The counts, and any problems that would prevent the replay
           headers: *warning
-          content: {application/json: {schema: {$ref: "#/components/schemas/Plan"}}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Plan"}
+              example:
+                {
+                  "total": 3, "topics": [{"name": "payments-dlq", "count": 3}],
+                  "classes": [{"name": "com.example.GatewayTimeout", "count": 3}],
+                  "targets": [{"name": "payments", "count": 3}], "limited": 0, "taken": 0
+                }
         default: {$ref: "#/components/responses/Problem"}
   /replays:
     get:
@@ -240,7 +298,15 @@ paths:
         "200":
           description: The replay, running or already done
           headers: *warning
-          content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Replay"}
+              example:
+                {
+                  "id": "20260308-1200-k3m91", "request": {"filter": {"groups": ["5a1e0c"]}, "by": "anna", "note": "the gateway is back"},
+                  "state": "running", "began": "2026-03-08T12:00:00Z", "selected": 3, "sent": 0, "skipped": 0, "left": 3,
+                  "died_again": 0
+                }
         default: {$ref: "#/components/responses/Problem"}
   /replays/{id}:
     parameters:
