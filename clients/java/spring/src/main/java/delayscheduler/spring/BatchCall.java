@@ -15,7 +15,8 @@ final class BatchCall {
     private List<ConsumerRecord<Object, Object>> live;
     private List<ConsumerRecord<Object, Object>> given;
     private List<Header> errorHeaders;
-    private boolean committedLast;
+    private boolean sawCommit;
+    private boolean sawRollback;
 
     BatchCall(List<ConsumerRecord<Object, Object>> chosen) {
         this.chosen = chosen;
@@ -77,12 +78,16 @@ final class BatchCall {
     }
 
     void transactionEnded(boolean committed) {
-        committedLast = committed;
+        if (committed) {
+            sawCommit = true;
+        } else {
+            sawRollback = true;
+        }
     }
 
-    /** Says whether the last transaction that ended in this call was seen to commit. */
-    boolean committedLast() {
-        return committedLast;
+    /** Says whether a transaction was seen to commit in this call, and none to roll back. Any of them may hold the records' work. */
+    boolean onlyCommitted() {
+        return sawCommit && !sawRollback;
     }
 
     private static Header errorHeader(ConsumerRecord<?, ?> record) {

@@ -94,7 +94,8 @@ abstract class OnMockClients {
         var container = new KafkaMessageListenerContainer<>(factory, properties);
         customizer.accept(container);
         var outcomes = new Outcomes(new Classifier(List.of(IllegalArgumentException.class)), new QuickRetry.Policy(2, Duration.ZERO));
-        new ContainerHooks(container, outcomes, republisher, false).install();
+        boolean transactional = Transactions.enclose(List.of(), listener.getClass(), container.getContainerProperties());
+        new ContainerHooks(container, outcomes, republisher, transactional).install();
         container.start();
         try {
             committed.get(2, TimeUnit.MINUTES); // Only a hang takes this long.
