@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -24,7 +25,8 @@ import (
 
 // ingestEnv fakes single-partition topics, an incident store and a consumer group. Tests may change it at any time.
 type ingestEnv struct {
-	t *testing.T
+	t      *testing.T
+	masked bool // the readers hide tokenHeader
 
 	mu      sync.Mutex // guards what follows
 	logs    map[string]*fakeLog
@@ -62,6 +64,9 @@ func (m *ingestEnv) change(how func()) {
 
 func (m *ingestEnv) open(o ReaderOptions) *Reader {
 	m.t.Helper()
+	if m.masked {
+		o.Mask = []string{tokenHeader}
+	}
 	o.Cluster = func(context.Context) (string, error) { return "cluster", nil }
 	r, err := NewReader(o, m, m.store, func(news []News) {
 		m.mu.Lock()
@@ -121,6 +126,9 @@ func (s *fakeStream) Batches() <-chan scheduler.Batch { return s.batches }
 // Close implements scheduler.Stream.
 func (s *fakeStream) Close() { s.once.Do(func() { close(s.quit) }) }
 
+// fetchRecords is the most records in a fetch. A reader must split so many into several pages.
+const fetchRecords = pageRecords * 5 / 2
+
 func (s *fakeStream) feed(m *ingestEnv, topic string, id offset.TopicID, next int64) {
 	for told := int64(-1); ; {
 		m.mu.Lock()
@@ -140,7 +148,7 @@ func (s *fakeStream) feed(m *ingestEnv, topic string, id offset.TopicID, next in
 			}
 			b.Next = log.start
 		default:
-			b.Next = min(next+500, log.end)
+			b.Next = min(next+fetchRecords, log.end)
 			b.Records = deadRecords(topic, next, b.Next)
 		}
 		if b.Next == next && b.Err == nil && told == log.end {
@@ -173,16 +181,24 @@ func (m *ingestEnv) await(changed, quit chan struct{}) chan struct{} {
 	}
 }
 
-// deadRecords generates dead letters that cycle through forty error messages.
+const tokenHeader = "token"
+
+func tokenOf(key string) string { return "secret" + key }
+
+func errorOf(key, token string) string { return "order " + key + " has " + token }
+
+// deadRecords generates dead letters whose key is their offset. Each has its own error, which quotes its key and its token.
 func deadRecords(topic string, from, below int64) []delay.Record {
 	records := make([]delay.Record, 0, below-from)
 	for at := from; at < below; at++ {
+		key := strconv.FormatInt(at, 10)
 		records = append(records, delay.Record{
-			Topic: topic, Offset: at, Timestamp: time.Now().UnixMilli(), Key: fmt.Append(nil, at), Value: []byte("{}"),
+			Topic: topic, Offset: at, Timestamp: time.Now().UnixMilli(), Key: []byte(key), Value: []byte("{}"),
 			Headers: []delay.Header{
 				{Key: []byte("dlq-reason"), Value: []byte(delay.ReasonMaxRetryExceeded)},
 				{Key: []byte("last-error-class"), Value: []byte("Timeout")},
-				{Key: []byte("last-error-msg"), Value: fmt.Appendf(nil, "provider %d does not answer", at%40)},
+				{Key: []byte("last-error-msg"), Value: []byte(errorOf(key, tokenOf(key)))},
+				{Key: []byte(tokenHeader), Value: []byte(tokenOf(key))},
 			},
 		})
 	}
@@ -193,15 +209,21 @@ func deadRecords(topic string, from, below int64) []delay.Record {
 type fakeIngestStore struct {
 	mu      sync.Mutex // guards what follows
 	next    map[Log]int64
-	offsets map[Log][]int64 // the offsets of the stored incidents, in order of arrival
-	adds    [][]Page        // the pages of each Add call, without their incidents
+	stored  map[Log][]storedIncident // in order of arrival
+	adds    [][]Page                 // the pages of each Add call, without their incidents
 	refuse  func([]Page) error
 	takes   time.Duration
 	expired []int // the counts that the next Expire calls return
 }
 
+// storedIncident is what the fake store keeps of an incident.
+type storedIncident struct {
+	offset       int64
+	key, message string
+}
+
 func newFakeIntake() *fakeIngestStore {
-	return &fakeIngestStore{next: map[Log]int64{}, offsets: map[Log][]int64{}}
+	return &fakeIngestStore{next: map[Log]int64{}, stored: map[Log][]storedIncident{}}
 }
 
 func (f *fakeIngestStore) set(how func()) {
@@ -253,10 +275,10 @@ func (f *fakeIngestStore) Add(ctx context.Context, pages []Page) ([]News, error)
 	for i, p := range pages {
 		f.next[p.Log] = p.Next
 		if p.Next < p.From {
-			f.offsets[p.Log] = slices.DeleteFunc(f.offsets[p.Log], func(at int64) bool { return at >= p.Next })
+			f.stored[p.Log] = slices.DeleteFunc(f.stored[p.Log], func(in storedIncident) bool { return in.offset >= p.Next })
 		}
 		for _, in := range p.Incidents {
-			f.offsets[p.Log] = append(f.offsets[p.Log], in.Position.Offset)
+			f.stored[p.Log] = append(f.stored[p.Log], storedIncident{in.Position.Offset, string(in.Key), in.Message})
 		}
 		added += int64(len(p.Incidents))
 		pages[i].Incidents = nil
@@ -279,16 +301,22 @@ func (f *fakeIngestStore) Expire(_ context.Context, _ time.Time, most int) (int,
 	return n, nil
 }
 
-// has asserts that the store has exactly one incident for each offset in [from, below).
+// has asserts that the store has exactly one incident for each offset in [from, below), with the key and the error of that record.
 func (m *ingestEnv) has(topic string, id byte, from, below int64) {
 	m.t.Helper()
 	m.store.mu.Lock()
 	defer m.store.mu.Unlock()
 	log := Log{Cluster: "cluster", TopicID: offset.TopicID{id}, Topic: topic}
 	require.Equal(m.t, below, m.store.next[log], topic)
-	require.Len(m.t, m.store.offsets[log], int(below-from), topic)
-	for i, at := range m.store.offsets[log] {
-		require.Equal(m.t, from+int64(i), at, topic)
+	require.Len(m.t, m.store.stored[log], int(below-from), topic)
+	for i, got := range m.store.stored[log] {
+		at := from + int64(i)
+		key := strconv.FormatInt(at, 10)
+		token := tokenOf(key)
+		if m.masked {
+			token = "***"
+		}
+		require.Equal(m.t, storedIncident{at, key, errorOf(key, token)}, got, topic)
 	}
 }
 

@@ -18,27 +18,32 @@ import (
 )
 
 func TestReaderStoresEachDeadLetterOnce(t *testing.T) {
-	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
-		m.set("a-dlq", 1, 0, 3000)
-		m.set("b-dlq", 2, 10, 20) // Records that were deleted before the first read do not count as lost.
-		m.set("c-dlq", 3, 0, 0)
-		r := m.open(ReaderOptions{})
-		defer r.Stop()
-		m.assign(r)
-		after(2 * time.Second)
-		m.has("a-dlq", 1, 0, 3000)
-		m.has("b-dlq", 2, 10, 20)
-		m.change(func() { require.Equal(t, map[string]int64{"a-dlq": 3000, "b-dlq": 20, "c-dlq": 0}, m.told) })
-		require.Zero(t, counted(t, r.metrics.lost))
-		require.Equal(t, 3010.0, counted(t, r.metrics.incidents.WithLabelValues("a-dlq", "MAX_RETRY_EXCEEDED", "Timeout"))+
-			counted(t, r.metrics.incidents.WithLabelValues("b-dlq", "MAX_RETRY_EXCEEDED", "Timeout")))
+	for name, masked := range map[string]bool{"without a mask": false, "with a mask": true} {
+		t.Run(name, func(t *testing.T) {
+			withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
+				m.masked = masked
+				m.set("a-dlq", 1, 0, 3000)
+				m.set("b-dlq", 2, 10, 20) // Records that were deleted before the first read do not count as lost.
+				m.set("c-dlq", 3, 0, 0)
+				r := m.open(ReaderOptions{})
+				defer r.Stop()
+				m.assign(r)
+				after(2 * time.Second)
+				m.has("a-dlq", 1, 0, 3000)
+				m.has("b-dlq", 2, 10, 20)
+				m.change(func() { require.Equal(t, map[string]int64{"a-dlq": 3000, "b-dlq": 20, "c-dlq": 0}, m.told) })
+				require.Zero(t, counted(t, r.metrics.lost))
+				require.Equal(t, 3010.0, counted(t, r.metrics.incidents.WithLabelValues("a-dlq", "MAX_RETRY_EXCEEDED", "Timeout"))+
+					counted(t, r.metrics.incidents.WithLabelValues("b-dlq", "MAX_RETRY_EXCEEDED", "Timeout")))
 
-		m.change(func() { m.logs["c-dlq"].end = 7 })
-		after(time.Second)
-		m.has("c-dlq", 3, 0, 7)
-		m.change(func() { require.NotEmpty(t, m.news) })
-		require.Empty(t, r.Degradations())
-	})
+				m.change(func() { m.logs["c-dlq"].end = 7 })
+				after(time.Second)
+				m.has("c-dlq", 3, 0, 7)
+				m.change(func() { require.NotEmpty(t, m.news) })
+				require.Empty(t, r.Degradations())
+			})
+		})
+	}
 }
 
 func TestDLQReaderResumesAtDatabaseOffsetNotKafkaCommit(t *testing.T) {
