@@ -43,7 +43,7 @@ func replayEnvOf(letters ...delay.Record) *replayEnv {
 		partitions[rec.Partition] = append(partitions[rec.Partition], rec)
 	}
 	b.letters["a-dlq"] = partitions
-	return &replayEnv{b, newFakeJournal(b)}
+	return &replayEnv{brokers: b, journal: newFakeJournal(b)}
 }
 
 func (w *replayEnv) replay(t *testing.T, r Request, batch int) Replay {

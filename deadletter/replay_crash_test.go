@@ -10,12 +10,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+
+	"delay-scheduler/deadletter/internal/refetch"
+	"delay-scheduler/delay"
 )
 
 // replayEnv is a cluster and a journal that outlive the processes of a test.
 type replayEnv struct {
 	brokers *brokers
 	journal *fakeJournal
+	// skips has the dead letters that cannot be sent, and the note that each must get.
+	skips map[delay.Position]string
 }
 
 func newReplayEnv() *replayEnv {
@@ -23,7 +28,30 @@ func newReplayEnv() *replayEnv {
 	b.addDeadLetters("a-dlq", 0, "a", 11)
 	b.addDeadLetters("a-dlq", 1, "a", 4)
 	b.addDeadLetters("b-dlq", 0, "b", 5)
-	return &replayEnv{b, newFakeJournal(b)}
+	return &replayEnv{brokers: b, journal: newFakeJournal(b)}
+}
+
+// newReplayEnvWithSkips is like newReplayEnv, but a dead letter is skipped at each stage: fetching, routing and sending. The
+// journal records skips slowly, so that a checkpoint passes any skip that the replay does not wait for.
+func newReplayEnvWithSkips() *replayEnv {
+	const tooLarge = "too large"
+	w := newReplayEnv()
+	w.journal.skipTakes = time.Second
+	w.skips = map[delay.Position]string{
+		{Topic: "a-dlq", Offset: 1}: refetch.WhyCompacted,
+		{Topic: "a-dlq", Offset: 7}: whyNoOrigin,
+		{Topic: "b-dlq", Offset: 1}: tooLarge,
+	}
+	log := w.brokers.letters["a-dlq"][0]
+	log[7].Headers = nil
+	w.brokers.letters["a-dlq"][0] = slices.Delete(log, 1, 2)
+	w.brokers.refuse = func(r delay.Outgoing) string {
+		if string(r.Value) == "b-dlq/0/1" {
+			return tooLarge
+		}
+		return ""
+	}
+	return w
 }
 
 // process returns a Replayer whose fake process is killed at the given step, or never if the step is 0.
@@ -33,14 +61,16 @@ func (w *replayEnv) process(last int) (*Replayer, *fakeProcess) {
 	return NewReplayer(o, w.journal.of(m), w.brokers.as(m), zap.NewNop()), m
 }
 
-// requireArrivedOnce asserts that every dead letter reached its target exactly once.
+// requireArrivedOnce asserts that every dead letter reached its target exactly once, except those in w.skips.
 func (w *replayEnv) requireArrivedOnce(t *testing.T) {
 	t.Helper()
 	for topic, partitions := range w.brokers.letters {
 		var want []string
 		for _, records := range partitions {
 			for _, r := range records {
-				want = append(want, string(r.Value))
+				if w.skips[delay.Position{Topic: topic, Partition: r.Partition, Offset: r.Offset}] == "" {
+					want = append(want, string(r.Value))
+				}
 			}
 		}
 		slices.Sort(want)
@@ -52,7 +82,13 @@ func (w *replayEnv) requireArrivedOnce(t *testing.T) {
 func (w *replayEnv) requireOnce(t *testing.T) {
 	t.Helper()
 	w.requireArrivedOnce(t)
-	require.Equal(t, map[State]int{Replayed: 20}, w.journal.states())
+	sendable := 20 - len(w.skips)
+	states := map[State]int{Replayed: sendable}
+	for at, why := range w.skips {
+		states[Open]++
+		require.Equal(t, why, w.journal.note(at.Topic, at.Partition, at.Offset), at)
+	}
+	require.Equal(t, states, w.journal.states())
 	var sent int64
 	for _, r := range w.journal.replays {
 		require.Equal(t, r.Selected, r.Sent+r.Skipped+r.Left, "account of %s", r.ID)
@@ -60,7 +96,7 @@ func (w *replayEnv) requireOnce(t *testing.T) {
 		require.NotEqual(t, ReplayRunning, r.State, r.ID)
 		sent += r.Sent
 	}
-	require.Equal(t, int64(20), sent)
+	require.Equal(t, int64(sendable), sent)
 }
 
 func TestReplaySendsEachDeadLetterOnce(t *testing.T) {
@@ -115,7 +151,7 @@ func TestReplayKilledTwiceNeitherRepeatsNorSkips(t *testing.T) {
 func stepsOf(t *testing.T) (steps int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p, life := newReplayEnv().process(0)
+		p, life := newReplayEnvWithSkips().process(0)
 		_, err := p.Replay(t.Context(), Request{}, nil)
 		require.NoError(t, err)
 		steps = life.steps
@@ -128,7 +164,7 @@ func stepsOf(t *testing.T) (steps int) {
 func killedAt(t *testing.T, goOn func(context.Context, *testing.T, *replayEnv, *Replayer) error, lasts ...int) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := newReplayEnv()
+		w := newReplayEnvWithSkips()
 		for n, last := range append(lasts, 0) {
 			p, _ := w.process(last)
 			var err error

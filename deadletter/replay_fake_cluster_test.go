@@ -53,9 +53,17 @@ type brokers struct {
 	fail func() error
 	// silent is how many attempts to acquire a transactional id (Producer.Own) get no response.
 	silent int
-	// These count the transactions whose response is lost: doubt those that commit, dropped those that abort.
-	doubt, dropped int
+	// unanswered has the outcome of each transaction whose response is lost, by its number. The first is 1.
+	unanswered   map[int]txnOutcome
+	transactions int
 }
+
+type txnOutcome string
+
+const (
+	txnCommitted txnOutcome = "committed"
+	txnAborted   txnOutcome = "aborted"
+)
 
 func newBrokers() *brokers {
 	return &brokers{
@@ -207,8 +215,8 @@ func (o *fakeProducer) commit(records []delay.Outgoing, m Checkpoint) error {
 			return err
 		}
 	}
-	if o.dropped > 0 {
-		o.dropped--
+	o.transactions++
+	if o.unanswered[o.transactions] == txnAborted {
 		return ErrInDoubt
 	}
 	refused := RefusedError{Why: map[int]string{}}
@@ -228,8 +236,7 @@ func (o *fakeProducer) commit(records []delay.Outgoing, m Checkpoint) error {
 		o.checkpoints[o.topic] = map[int32]Checkpoint{}
 	}
 	o.checkpoints[o.topic][m.Partition] = m
-	if o.doubt > 0 {
-		o.doubt--
+	if o.unanswered[o.transactions] == txnCommitted {
 		return ErrInDoubt
 	}
 	return nil

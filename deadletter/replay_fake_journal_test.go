@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 )
 
 // fakeJournal is a minimal in-memory Journal, which records the progress of replays.
@@ -16,7 +17,8 @@ type fakeJournal struct {
 	mu          sync.Mutex
 	entries     map[Log][]*entry
 	replays     map[string]*replayEntry
-	unavailable int // how many of the next calls fail with ErrUnavailable
+	unavailable int           // how many of the next calls fail with ErrUnavailable
+	skipTakes   time.Duration // how long Skip takes; set before the first call
 }
 
 type entry struct {
@@ -205,7 +207,10 @@ func (p *journalClient) Items(_ context.Context, id string, log Log, from int64,
 	return items, err
 }
 
-func (p *journalClient) Skip(_ context.Context, id string, log Log, skips []Skip) error {
+func (p *journalClient) Skip(ctx context.Context, id string, log Log, skips []Skip) error {
+	if p.skipTakes > 0 && !wait.Sleep(ctx, p.skipTakes) {
+		return ctx.Err()
+	}
 	return p.write(id, func() error {
 		for _, s := range skips {
 			if e := p.entries[log][s.Position.Offset]; e.waiting && e.replay == id {

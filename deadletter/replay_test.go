@@ -3,6 +3,8 @@ package deadletter
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,15 +72,77 @@ func TestReplayObeysRateLimit(t *testing.T) {
 	})
 }
 
+// Each transaction in turn loses its response, alone or together with the next one. By then Kafka may have checkpoints of this
+// replay and of other partitions, and none of them proves that the transaction has committed.
 func TestReplaySendsOnceIfTxnCommitOutcomeIsUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newReplayEnv()
-		w.brokers.doubt, w.brokers.dropped = 2, 2
-		p, _ := w.process(0)
-		_, err := p.Replay(t.Context(), Request{}, nil)
-		require.NoError(t, err)
-		w.requireOnce(t)
-	})
+	const transactions = 7
+	for n := 1; n <= transactions; n++ {
+		for _, unanswered := range []map[int]txnOutcome{
+			{n: txnCommitted},
+			{n: txnAborted},
+			{n: txnCommitted, n + 1: txnCommitted},
+			{n: txnCommitted, n + 1: txnAborted},
+			{n: txnAborted, n + 1: txnCommitted},
+			{n: txnAborted, n + 1: txnAborted},
+		} {
+			t.Run(fmt.Sprint(unanswered), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newReplayEnvWithSkips()
+					w.brokers.unanswered = unanswered
+					w.replay(t, Request{}, 3)
+					require.GreaterOrEqual(t, w.brokers.transactions, transactions)
+					w.requireOnce(t)
+				})
+			})
+		}
+	}
+}
+
+// An earlier replay of the same dead letters has left checkpoints at or above this one's.
+func TestEarlierReplaysCheckpointDoesNotProveCommit(t *testing.T) {
+	for _, batch := range []int{3, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newReplayEnv()
+			w.replay(t, Request{}, batch)
+			w.brokers.arrived = nil
+			w.brokers.unanswered = map[int]txnOutcome{w.brokers.transactions + 1: txnAborted}
+			w.replay(t, Request{Again: true}, batch)
+			w.requireArrivedOnce(t)
+		})
+	}
+}
+
+func TestReplayPlacesRecordByPartitionerOfItsTarget(t *testing.T) {
+	const partitions, original = 1000, 7
+	key := []byte("k")
+	hashed := func(p delay.Partitioner) int32 { return p.Place("", nil).Partition(key, partitions) }
+	partitioners := map[string]delay.Partitioner{"a": delay.OriginalPartition, "b": delay.OriginalPartition, "c": delay.CRC32, "d": delay.FNV1a}
+	letter := func(more ...string) delay.Record {
+		return failureOf(string(key), 1, append(more, "last-error-msg", "no", "original-partition", strconv.Itoa(original))...)
+	}
+	for name, c := range map[string]struct {
+		letter delay.Record
+		to     Target
+		want   int32
+	}{
+		"its original topic":   {letter(), Target{}, original},
+		"another topic":        {letter(), Target{Topic: "b"}, hashed(delay.Murmur2)},
+		"another partitioner":  {letter(), Target{Topic: "c"}, hashed(delay.CRC32)},
+		"its target topic":     {letter("target-topic", "d"), Target{}, hashed(delay.FNV1a)},
+		"its retry topic":      {letter(), Target{Retry: true}, hashed(delay.Murmur2)},
+		"its redelivery topic": {letter("target-group", "g"), Target{}, hashed(delay.Murmur2)},
+		"an uncertain target":  {letter("target-topic", "__internal"), Target{Topic: "a"}, hashed(delay.Murmur2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := replayEnvOf(c.letter)
+			p, _ := w.process(0)
+			p.cluster.Partitioner = func(target string) delay.Partitioner { return partitioners[target] }
+			_, err := p.Replay(t.Context(), Request{To: c.to}, nil)
+			require.NoError(t, err)
+			require.Len(t, w.brokers.arrived, 1)
+			require.Equal(t, c.want, w.brokers.arrived[0].Placement.Partition(key, partitions))
+		})
+	}
 }
 
 func TestReplaySendsEachRecordOnceDespiteShortOutages(t *testing.T) {
