@@ -30,6 +30,58 @@ func TestOnlyCommittedMergesCountAfterCrash(t *testing.T) {
 	})
 }
 
+// One process after another resumes a replay, so that each way to end follows each other one. Only a stop proves that the
+// journal is complete, and only until the next process may send.
+func TestRecoveryDescribesTheLastProcessThatMayHaveSent(t *testing.T) {
+	type process struct {
+		reconciles bool
+		inDoubt    []deadletter.Log
+		stops      bool // otherwise it crashes
+	}
+	logs := []deadletter.Log{ordersLog}
+	processes := []process{
+		{},
+		{reconciles: true},
+		{reconciles: true, stops: true},
+		{reconciles: true, inDoubt: logs},
+		{reconciles: true, inDoubt: logs, stops: true},
+	}
+	var history []process
+	for _, first := range processes {
+		for _, second := range processes {
+			history = append(history, first, second)
+		}
+	}
+	history = append(history, process{}) // It sees what the last one left.
+
+	each(t, func(t *testing.T, d testDB) {
+		s := d.open(t)
+		ctx := t.Context()
+		orders(t, s, 1)
+		_, err := s.Begin(ctx, "r", deadletter.Request{}, 3)
+		require.NoError(t, err)
+		want := deadletter.Recovery{Crashed: true}
+		for i, p := range history {
+			d.pass(time.Minute)
+			want.Age += time.Minute
+			resumed, err := s.Resume(ctx, "r")
+			require.NoError(t, err)
+			got, err := s.Recovery(ctx, "r")
+			require.NoError(t, err)
+			require.Equal(t, want, got, "after %+v", history[max(i-2, 0):i])
+			if p.reconciles {
+				require.NoError(t, s.Reconciled(ctx, "r", resumed.Resumes, "", p.inDoubt))
+				want = deadletter.Recovery{Crashed: true, InDoubt: p.inDoubt}
+			}
+			if p.stops {
+				_, err := s.EndOwned(ctx, "r", resumed.Resumes, deadletter.ReplayStopped, "")
+				require.NoError(t, err)
+				want.Crashed = false
+			}
+		}
+	})
+}
+
 func TestOnlyDeadLettersInDoubtNeedAgain(t *testing.T) {
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
