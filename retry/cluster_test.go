@@ -17,8 +17,9 @@ import (
 // cluster is a fake Kafka with logs, group commits and topics that can reject records. It fails the
 // test if a commit covers an incomplete record.
 type cluster struct {
-	t      *testing.T
-	asleep atomic.Int64 // ns that the machine was suspended for
+	t         *testing.T
+	fakeClock bool         // times are exact, so each handler call is checked against the lease
+	asleep    atomic.Int64 // ns that the machine was suspended for
 
 	mu         sync.Mutex // guards the fields below
 	logs       map[topicPartition][]delay.Record
@@ -31,6 +32,7 @@ type cluster struct {
 	slow       time.Duration                  // how long an acknowledgement takes
 	deaf       error                          // the error for all commits; nil stores them
 	mute       bool                           // commits are stored, but their responses are lost
+	late       time.Duration                  // how long the response to a plain commit takes
 	stored     int                            // number of stored commits
 	short      bool                           // commits with metadata are rejected
 	frozen     time.Duration                  // how long Send blocks the partition's goroutine
@@ -144,7 +146,27 @@ func (k *cluster) store(generation int, c Commit, with ...delay.Outgoing) error 
 // process is one consumer's connection to the fake cluster. It has no effect once it is dead.
 type process struct {
 	*cluster
-	dead bool // guarded by the cluster's mutex
+	// The cluster's mutex guards the fields below.
+	dead  bool
+	heard time.Time // when the coordinator last confirmed that the process is a member
+}
+
+// commitLocked stores a commit of this process.
+func (x *process) commitLocked(generation int, c Commit, with ...delay.Outgoing) error {
+	err := x.store(generation, c, with...)
+	if err == nil {
+		x.heard = time.Now()
+	}
+	return err
+}
+
+// checkLease fails the test if a handler starts when the group may have given the partition to another member.
+func (x *process) checkLease(rec *delay.Record) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if silence := time.Since(x.heard); x.fakeClock && silence > testLease {
+		x.t.Errorf("%s/%d/%d was handled %v after the coordinator last heard from the consumer", rec.Topic, rec.Partition, rec.Offset, silence)
+	}
 }
 
 var errCut = errors.New("the process is dead")
@@ -284,7 +306,7 @@ func (x *process) Transact(ctx context.Context, records []delay.Outgoing, s Sess
 	if refused := x.refusedLocked(records); refused != nil {
 		return refused
 	}
-	if err := x.store(x.generation, c, records...); err != nil {
+	if err := x.commitLocked(x.generation, c, records...); err != nil {
 		return err
 	}
 	for _, rec := range records {
@@ -325,9 +347,13 @@ func (s *fakeSession) Commit(commits []Commit) {
 			s.x.mu.Lock()
 			err := errCut
 			if !s.x.dead {
-				err = s.x.store(s.generation, c)
+				err = s.x.commitLocked(s.generation, c)
 			}
+			late := s.x.late
 			s.x.mu.Unlock()
+			if late > 0 {
+				<-time.After(late)
+			}
 			c.Done(err)
 		}
 	})

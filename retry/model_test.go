@@ -110,8 +110,8 @@ func requireKnown(t *testing.T, id offset.TopicID, enc offset.Encoded, end int64
 	}
 }
 
-// Consumers fail, hang, crash, stop and rebalance at random, and the fake cluster checks every commit. Every record
-// must be handled or written to a retry or dead-letter topic. With transactions, it is written at most once.
+// Consumers fail, hang, crash, stop, rebalance and lose their coordinator at random, and the fake cluster checks every commit.
+// Every record must be handled or written to a retry or dead-letter topic. With transactions, it is written at most once.
 func TestConsumerLosesNoRecordUnderRandomFaults(t *testing.T) {
 	r := newRand(t)
 	for _, exactly := range []bool{false, true} {
@@ -126,6 +126,24 @@ func TestConsumerLosesNoRecordUnderRandomFaults(t *testing.T) {
 			bubble(t, func(t *testing.T, k *cluster) { chaos(t, k, o, rand.New(rand.NewPCG(seed, seed))) })
 		}
 	}
+}
+
+// loseCoordinator delays the responses to commits, and then fails all commits for longer than the lease. Records keep arriving.
+func (k *cluster) loseCoordinator(late time.Duration) {
+	traffic := func(d time.Duration) {
+		for range d / time.Second {
+			k.append("orders", 0, "")
+			after(time.Second)
+		}
+	}
+	k.set(func(k *cluster) { k.late = late })
+	traffic(2 * time.Second)
+	k.set(func(k *cluster) {
+		k.late = 0
+		k.deaf = errors.New("the coordinator does not answer")
+	})
+	traffic(testLease + late)
+	k.set(func(k *cluster) { k.deaf = nil })
 }
 
 func chaos(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
@@ -158,7 +176,11 @@ func chaos(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 	k.append("orders", 0, "a")
 	s := k.start(o, handler)
 	s.join(0)
-	for range 30 {
+	outage := draw(30)
+	for round := range 30 {
+		if round == outage {
+			k.loseCoordinator(time.Duration(1+draw(6)) * time.Second)
+		}
 		for range draw(40) {
 			k.append("orders", 0, keys[draw(len(keys))])
 		}

@@ -42,7 +42,7 @@ func (k *cluster) rebalance(members []*service, patience time.Duration, partitio
 	generation := k.generation
 	k.mu.Unlock()
 	for i, s := range members {
-		s.c.Assign(&fakeSession{x: s.x, generation: generation}, claims[i])
+		s.assign(generation, claims[i])
 	}
 }
 
@@ -145,18 +145,19 @@ func moves(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 	}
 }
 
-// Without crashes or slow handlers, rebalances must not cause any record to be handled twice.
+// Without crashes or slow handlers, rebalances must not cause any record to be handled twice. In every other run, dead letters
+// wait for their topic and pin the committed offsets, so that only the metadata shows what another member has done.
 func TestCleanRebalancesRepeatNothing(t *testing.T) {
 	r := newRand(t)
-	for range 30 {
+	for i := range 30 {
 		o := options()
 		o.ExactlyOnce, o.Workers, o.QuickAttempts = r.IntN(2) == 0, 1+r.IntN(4), 1
 		seed := r.Uint64()
-		bubble(t, func(t *testing.T, k *cluster) { orderly(t, k, o, rand.New(rand.NewPCG(seed, seed))) })
+		bubble(t, func(t *testing.T, k *cluster) { orderly(t, k, o, i%2 == 0, rand.New(rand.NewPCG(seed, seed))) })
 	}
 }
 
-func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
+func orderly(t *testing.T, k *cluster, o ConsumerOptions, pinned bool, r *rand.Rand) {
 	const partitions = 3
 	var mu sync.Mutex // guards the variables below
 	calls := map[string]int{}
@@ -166,6 +167,9 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		return r.IntN(n)
 	}
 	handler := func(_ context.Context, rec *delay.Record) error {
+		if string(rec.Key) == "pin" {
+			return Permanent(errDown) // It is not counted, because it stays incomplete and each new owner handles it.
+		}
 		mu.Lock()
 		calls[itoa(int(rec.Partition))+"/"+itoa(int(rec.Offset))]++
 		mu.Unlock()
@@ -177,6 +181,12 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		}
 		return nil
 	}
+	if pinned {
+		k.refuse = refuseDeadLetters
+		for p := range int32(partitions) {
+			k.append("orders", p, "pin")
+		}
+	}
 	var members []*service
 	for range 20 {
 		for range draw(40) {
@@ -185,9 +195,17 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		for len(members) < 2 {
 			members = append(members, k.start(o, handler))
 		}
-		if draw(2) == 0 {
+		switch draw(5) {
+		case 0, 1:
 			k.rebalance(members, 5*time.Second, partitions, draw)
-		} else {
+		case 2:
+			// The first member misses a generation, so it still has the state of its partitions when it returns.
+			members[0].release(5 * time.Second)
+			members[0].c.Quiesce(context.Background())
+			k.rebalance(members[1:], 5*time.Second, partitions, draw)
+			after(time.Duration(1+draw(3000)) * time.Millisecond)
+			k.rebalance(members, 5*time.Second, partitions, draw)
+		default:
 			s := members[0]
 			stopped := make(chan struct{})
 			go func() {
@@ -204,11 +222,79 @@ func orderly(t *testing.T, k *cluster, o ConsumerOptions, r *rand.Rand) {
 		}
 		after(time.Duration(draw(3000)) * time.Millisecond)
 	}
+	k.set(func(k *cluster) { k.refuse = nil })
 	after(10 * time.Minute)
 	for _, s := range members {
 		s.stop()
 	}
 	for at, n := range calls {
 		require.Equal(t, 1, n, at)
+	}
+	for p := range int32(partitions) {
+		require.Len(t, k.logs[topicPartition{"orders", p}], int(k.committed("orders", p)))
+	}
+}
+
+func refuseDeadLetters(rec delay.Outgoing) error {
+	if rec.Topic == "orders-dlq" {
+		return errors.New("no such topic")
+	}
+	return nil
+}
+
+// A pending record keeps the committed offset at 0 while the partition goes to a second member and returns.
+func TestPartitionThatReturnsAtSameOffsetRepeatsOnlyPendingRecord(t *testing.T) {
+	for name, tt := range map[string]struct {
+		revoked    bool  // the first member learns that it has lost the partition
+		commitErr  error // what the first member's commits get
+		maxCrashes int   // changes how a commit names its writer
+	}{
+		"revoked":                             {revoked: true},
+		"missed a generation":                 {},
+		"missed a generation, with no commit": {commitErr: errDown},
+		"missed a generation, MaxCrashes":     {maxCrashes: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, k *cluster) {
+				k.refuse = refuseDeadLetters
+				o := options()
+				o.MaxCrashes = tt.maxCrashes
+				handler := failing("pin", Permanent(errDown))
+				first, second := k.start(o, handler), k.start(o, handler)
+				defer first.stop()
+				defer second.stop()
+				if tt.maxCrashes > 0 {
+					second.c.nonce = first.c.nonce ^ 1 // A mark has only 16 bits of the nonce, which could be equal by chance.
+				}
+				k.append("orders", 0, "pin", "a")
+				second.join(0)
+				after(2 * time.Second)
+				second.release(time.Second)
+				second.join()
+
+				k.set(func(k *cluster) { k.deaf = tt.commitErr })
+				first.join(0)
+				after(2 * time.Second)
+				first.release(time.Second)
+				first.c.Quiesce(context.Background())
+				if tt.revoked {
+					first.join()
+				}
+				k.set(func(k *cluster) { k.deaf = nil })
+
+				second.join(0)
+				k.append("orders", 0, "b", "c")
+				after(2 * time.Second)
+				require.Contains(t, second.called(), "orders/0/3")
+				// The first member gets the last periodic commit, which has the crash mark of MaxCrashes.
+				second.join()
+				require.Zero(t, k.committed("orders", 0))
+
+				first.join(0)
+				k.append("orders", 0, "d")
+				after(2 * time.Second)
+				require.Equal(t, []string{"orders/0/0", "orders/0/0", "orders/0/4"}, first.called())
+			})
+		})
 	}
 }

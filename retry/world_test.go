@@ -18,6 +18,8 @@ import (
 	"delay-scheduler/offset"
 )
 
+const testLease = 7 * time.Second
+
 // service is the test fixture: a Consumer and a log of its handler calls.
 type service struct {
 	t       *testing.T
@@ -45,7 +47,7 @@ func (k *cluster) startLogging(o ConsumerOptions, h Handler, log *zap.Logger) *s
 	s := &service{t: k.t, x: &process{cluster: k}, handler: h}
 	start := time.Now()
 	boot := func() time.Duration { return time.Since(start) + time.Duration(k.asleep.Load()) }
-	c, err := NewConsumer(o, Parts{Log: s.x, Outlet: s.x, Transactor: s.x, Lease: 7 * time.Second, Boot: boot}, s.handle, log, nil)
+	c, err := NewConsumer(o, Parts{Log: s.x, Outlet: s.x, Transactor: s.x, Lease: testLease, Boot: boot}, s.handle, log, nil)
 	require.NoError(k.t, err)
 	c.calls = new(callLock) // Each service stands for a process.
 	s.c = c
@@ -53,6 +55,7 @@ func (k *cluster) startLogging(o ConsumerOptions, h Handler, log *zap.Logger) *s
 }
 
 func (s *service) handle(ctx context.Context, rec *delay.Record) error {
+	s.x.checkLease(rec)
 	s.mu.Lock()
 	s.calls = append(s.calls, fmt.Sprintf("%s/%d/%d", rec.Topic, rec.Partition, rec.Offset))
 	s.mu.Unlock()
@@ -81,7 +84,7 @@ func (s *service) join(partitions ...int32) {
 	s.c.Quiesce(context.Background())
 	s.x.mu.Lock()
 	s.x.generation++
-	session := &fakeSession{x: s.x, generation: s.x.generation}
+	generation := s.x.generation
 	var claims []Claim
 	for _, topic := range s.c.opts.Reads() {
 		for _, p := range partitions {
@@ -97,7 +100,14 @@ func (s *service) join(partitions ...int32) {
 		}
 	}
 	s.x.mu.Unlock()
-	s.c.Assign(session, claims)
+	s.assign(generation, claims)
+}
+
+func (s *service) assign(generation int, claims []Claim) {
+	s.x.mu.Lock()
+	s.x.heard = time.Now()
+	s.x.mu.Unlock()
+	s.c.Assign(&fakeSession{x: s.x, generation: generation}, claims)
 }
 
 // release calls Consumer.Release, as the start of a rebalance does.
@@ -126,7 +136,11 @@ func (s *service) kill() {
 // bubble runs a test on a fake clock.
 func bubble(t *testing.T, test func(t *testing.T, k *cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newCluster(t)) })
+	synctest.Test(t, func(t *testing.T) {
+		k := newCluster(t)
+		k.fakeClock = true
+		test(t, k)
+	})
 }
 
 // after advances the fake clock by d, and lets all goroutines run until they block.
