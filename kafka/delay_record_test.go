@@ -30,6 +30,31 @@ func TestDelayRecordsShareNoMemoryWithTheirInput(t *testing.T) {
 	require.Equal(t, build([]byte("text")), got)
 }
 
+// A null key has no fixed partition and a null value is a tombstone, so neither may be confused with an empty one.
+func TestDelayRecordsKeepNullAndEmptyApart(t *testing.T) {
+	must := func(rec delay.Outgoing, err error) delay.Outgoing {
+		require.NoError(t, err)
+		return rec
+	}
+	for _, b := range [][]byte{nil, {}} {
+		own := delay.Header{Key: []byte("own"), Value: b}
+		d := Delayed{Key: b, Value: b, Headers: []delay.Header{own}}
+		for _, rec := range []delay.Outgoing{must(d.RecordAfter("orders", 0)), must(d.RecordAt("orders", time.Now()))} {
+			require.Equal(t, b, rec.Key)
+			require.Equal(t, b, rec.Value)
+			require.Equal(t, own, rec.Headers[0])
+		}
+		schedule := Schedule{Name: "daily", Cron: "@daily", Value: b, Headers: d.Headers}
+		put := must(schedule.Record("reports"))
+		require.Equal(t, []byte{}, put.Value)
+		require.Equal(t, own, put.Headers[0])
+		require.Nil(t, must(schedule.DeleteRecord("reports")).Value)
+	}
+	named := Delayed{Key: []byte{}, Name: "close"}
+	require.Equal(t, []byte{}, must(named.RecordAfter("orders", 0)).Key)
+	require.Equal(t, []byte{}, must(named.CancelRecord("orders")).Key)
+}
+
 func TestDelayRecordsRefuseBadInput(t *testing.T) {
 	errorOf := func(_ delay.Outgoing, err error) error { return err }
 	for want, err := range map[string]error{
