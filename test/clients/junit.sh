@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compiles JUnit tests against a starter and the JUnit extension, and runs them several times in one JVM:
 #   junit.sh boot3|boot4 RUNS [SOURCE...]
-# Without a source, it takes the configuration and the Java section of docs/guides/testing.md as printed. maven.sh must have run.
+# Without a source, it takes the configuration and the Java files of examples/shop. maven.sh must have run.
 # The tests find the scheduler as a user's do. Testcontainers is on the class path only if DELAY_SCHEDULER_IMAGE is set.
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
@@ -14,14 +14,8 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 if [ $# -eq 0 ]; then
 	cd "$dir" # The test names its configuration by a relative path.
-	# Each Java block is a file, which its first line names.
-	awk -v dir="$dir" '
-		/^## / { section = $0 }
-		section == "## Your configuration" && $0 == "```yaml" { file = dir "/scheduler.yaml"; next }
-		/^```/ { file = ""; first = section == "## Java" && $0 == "```java"; next }
-		first { file = dir "/" $2; first = 0 }
-		file { print > file }' "$root/docs/guides/testing.md"
-	set -- "$dir"/*.java
+	cp "$root/examples/shop/scheduler.yaml" .
+	set -- "$root"/examples/shop/*.java
 fi
 
 version=$(sed -n "s|.*<$boot.version>\(.*\)</.*|\1|p" "$java/pom.xml")

@@ -31,7 +31,7 @@ func TestJUnitExtension(t *testing.T) {
 	}
 }
 
-// runJUnit requires that every run passes all tests, and that no scheduler's directory remains. Without sources, it runs the guide.
+// runJUnit requires that every run passes all tests, and that no scheduler's directory remains. Without sources, it runs examples/shop.
 func runJUnit(t *testing.T, starter string, runs, tests int, sources ...string) {
 	t.Helper()
 	temporary := t.TempDir()

@@ -5,26 +5,12 @@ package clients
 import (
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/testing/testproc"
 )
-
-// pythonGuideTest returns the one Python block of the section "Python" in "Test your service".
-func pythonGuideTest(t *testing.T) string {
-	t.Helper()
-	guide, err := os.ReadFile(root + "/docs/guides/testing.md")
-	require.NoError(t, err)
-	_, section, found := strings.Cut(string(guide), "\n## Python\n")
-	require.True(t, found, "the guide has no section for Python")
-	section, _, _ = strings.Cut(section, "\n## ")
-	code := fenced.FindAllStringSubmatch(section, -1)
-	require.Len(t, code, 1)
-	return code[0][2]
-}
 
 // pytest runs pytest in dir with the scheduler's binary, and returns its output. The run must pass and leave no data.
 func pytest(t *testing.T, dir string, args ...string) string {
@@ -45,7 +31,7 @@ func pytest(t *testing.T, dir string, args ...string) string {
 func TestPythonGuideTestPassesTwentyTimesInARow(t *testing.T) {
 	t.Parallel()
 	const runs, tests = 20, 4
-	code := pythonGuideTest(t)
+	code := example(t, "python", "shop/test_shop.py").text
 	require.NotContains(t, code, "sleep")
 	dir := t.TempDir()
 	write(t, dir, "scheduler.yaml", guideConfig(t))

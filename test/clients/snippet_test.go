@@ -29,9 +29,19 @@ const (
 // snippet is one fenced block of a document.
 type snippet struct{ file, language, text string }
 
-// whole reports whether the snippet is a complete program. A Go snippet may be a fragment.
+// whole reports whether the snippet is a complete program. A Go or JavaScript snippet may be a fragment.
 func (s snippet) whole() bool {
-	return s.language != "go" || strings.HasPrefix(s.text, "package main\n")
+	start := map[string]string{"go": "package main\n", "js": "import "}
+	return strings.HasPrefix(s.text, start[s.language])
+}
+
+// example returns a file of examples/.
+func example(t *testing.T, language, name string) snippet {
+	t.Helper()
+	file := root + "/examples/" + name
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	return snippet{file, language, string(text)}
 }
 
 // runnable maps a code block's language to the command that runs it. Other languages are not run.
@@ -95,12 +105,12 @@ func blocks(t *testing.T, file string) (all []snippet) {
 	return all
 }
 
-// programs returns the runnable code blocks of the README and the producers' guide, and the Python guide's producers.
+// programs returns the runnable code blocks of the README and the producers' guide, and the producers among the example files.
 func programs(t *testing.T) (all []snippet) {
 	t.Helper()
 	for file, want := range map[string][]string{
 		readme:    {"sh"},
-		producers: {"sh", "go", "js"},
+		producers: {"sh"},
 	} {
 		var languages []string
 		for _, b := range blocks(t, file) {
@@ -110,7 +120,9 @@ func programs(t *testing.T) (all []snippet) {
 		}
 		require.Equal(t, want, languages, "the programs in %s", file)
 	}
-	return append(all, pythonExample(t, "orders.py"), pythonExample(t, "reports.py"))
+	return append(all,
+		example(t, "go", "franz-go/orders.go"), example(t, "js", "node/orders.mjs"),
+		pythonExample(t, "orders.py"), pythonExample(t, "reports.py"))
 }
 
 // smallestConfig returns one scheduler.yaml for all the examples' topics.

@@ -14,20 +14,26 @@ import (
 	"delay-scheduler/internal/testing/testproc"
 )
 
-// guideConfig returns the scheduler.yaml of "Test your service", which is that page's first block.
+// guideConfig returns the scheduler.yaml of "Test your service".
 func guideConfig(t *testing.T) string {
 	t.Helper()
-	first := blocks(t, root+"/docs/guides/testing.md")[0]
-	require.Equal(t, "yaml", first.language)
-	return first.text
+	return example(t, "yaml", "shop/scheduler.yaml").text
+}
+
+func TestShopExamplePassesInPlace(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-v")
+	cmd.Dir = path(t, root+"/examples/shop")
+	cmd.Env = append(os.Environ(), "DELAY_SCHEDULER_IMAGE=", "DELAY_SCHEDULER_BINARY="+testproc.Scheduler(t))
+	output, err := cmd.CombinedOutput()
+
+	require.NoError(t, err, "%s", output)
+	require.Equal(t, 4, strings.Count(string(output), "--- PASS"), "%s", output)
 }
 
 func TestTestingGuideGoTestPassesTwentyTimes(t *testing.T) {
-	printed := map[string][]string{}
-	for _, b := range blocks(t, root+"/docs/guides/testing.md") {
-		printed[b.language] = append(printed[b.language], b.text)
-	}
-	test, service, commands := printed["go"][0], printed["go"][1], printed["sh"][0]
+	test := example(t, "go", "shop/shop_test.go").text
+	service := example(t, "go", "shop/shop.go").text
+	commands := printedIn(t, root+"/docs/guides/testing.md", "sh", "go mod init")
 	require.NotContains(t, test+service, "Sleep")
 	dir := filepath.Join(t.TempDir(), "shop")
 	require.NoError(t, os.Mkdir(dir, 0o755))

@@ -25,8 +25,8 @@ import (
 // modulePrefix and a directory make up a package's import path, in every module of the repository.
 const modulePrefix = "delay-scheduler/"
 
-// privateDir matches the directories that users cannot import, and our own tests.
-var privateDir = regexp.MustCompile(`(^test|(^|/)(internal|testdata|node_modules|[._][^/]+))(/|$)`)
+// privateDir matches the directories that users cannot import, and our own tests and examples.
+var privateDir = regexp.MustCompile(`(^test|^examples|(^|/)(internal|testdata|node_modules|[._][^/]+))(/|$)`)
 
 // publicNames returns a source tree's public packages, and every name that their users can write, on any platform.
 func publicNames(t *testing.T, root string, dependencies types.Importer) map[string]bool {

@@ -42,7 +42,7 @@ func newProject(t *testing.T) project {
 	require.NoError(t, os.Mkdir(p.dir, 0o755))
 	require.NoError(t, os.Symlink(os.Getenv("CLONE"), filepath.Join(p.dir, "../delay-scheduler")))
 	// Only its owner can read the file, and the image has another user.
-	p.write("scheduler.yaml", guideBlocks(t, "Your configuration", "yaml")[0])
+	p.copyExample("scheduler.yaml")
 	return p
 }
 
@@ -51,6 +51,14 @@ func (p project) write(name, text string) {
 	file := filepath.Join(p.dir, name)
 	require.NoError(p.t, os.MkdirAll(filepath.Dir(file), 0o755))
 	require.NoError(p.t, os.WriteFile(file, []byte(text), 0o600))
+}
+
+// copyExample copies a file of examples/shop into the project.
+func (p project) copyExample(name string) {
+	p.t.Helper()
+	text, err := os.ReadFile("../../examples/shop/" + name)
+	require.NoError(p.t, err)
+	p.write(name, string(text))
 }
 
 // try runs a script with the image, and without a binary to fall back on.
@@ -101,9 +109,8 @@ func (p project) requireMissingImageError(script string) {
 func TestGoKitRunsTheGuidesTestInAContainer(t *testing.T) {
 	image := kitImage(t)
 	p := newProject(t)
-	sources := guideBlocks(t, "Go", "go")
-	p.write("shop_test.go", sources[0])
-	p.write("shop.go", sources[1])
+	p.copyExample("shop_test.go")
+	p.copyExample("shop.go")
 	require.Contains(t, p.fail(image, guideBlocks(t, "Go", "sh")[0]), "needs Testcontainers")
 
 	p.write("container_test.go", guideBlocks(t, "In a container", "go")[0])
@@ -120,7 +127,7 @@ func TestPythonKitRunsTheGuidesTestInAContainer(t *testing.T) {
 	python, err := filepath.Abs("../../.cache/clients/venv/bin/python")
 	require.NoError(t, err)
 	p := newProject(t)
-	p.write("test_shop.py", guideBlocks(t, "Python", "python")[0])
+	p.copyExample("test_shop.py")
 	pytest := fmt.Sprintf("PYTHONPATH=../delay-scheduler/clients/python/src %q -B -m pytest -q --tb=short", python)
 
 	require.Contains(t, p.pass(image, pytest), "4 passed")

@@ -38,6 +38,11 @@ func TestEveryTestFileIsInATier(t *testing.T) {
 		if !hasTests || slices.Contains(generators, name) {
 			continue
 		}
+		if name == "examples/shop/shop_test.go" { // It needs the binary, so another test runs it.
+			name = "test/clients/testing_go_test.go"
+			text = repo.text[name]
+			require.Contains(t, text, "/examples/shop")
+		}
 		dir := path.Dir(name)
 		var needs []string
 		if tag := buildTag.FindStringSubmatch(text); tag != nil && !slices.Contains([]string{"linux", "unix"}, tag[1]) {
