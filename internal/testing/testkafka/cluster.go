@@ -43,7 +43,14 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 			t.Errorf("stop the broker: %v", err)
 		}
 	})
-	return &Cluster{t: t, server: server, addrs: server.Addrs(), version: server.Version()}
+	return newCluster(t, server, server.Addrs(), server.Version())
+}
+
+func newCluster(t testing.TB, server *Server, addrs []string, version string) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, server: server, addrs: addrs, version: version}
+	c.requireVersion()
+	return c
 }
 
 // Addrs returns the addresses for clients. With WithProxy they are those of the proxies.

@@ -127,8 +127,10 @@ func buildDistribution(version, dir string) (d *distribution, err error) {
 	if d, err = openDistribution(version, tmp); err != nil {
 		return nil, err
 	}
-	if err := d.formatTemplate(); err != nil {
-		return nil, err
+	if !usesZooKeeper(version) {
+		if err := d.formatTemplate(); err != nil {
+			return nil, err
+		}
 	}
 	if err := d.archiveClasses(); err != nil {
 		return nil, err

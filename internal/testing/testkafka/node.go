@@ -20,6 +20,7 @@ type node struct {
 	id                           int32
 	client, internal, controller string            // host:port
 	others                       map[string]string // host:port of each listener that WithListener added, by name
+	zooKeeper                    string            // host:port, or empty with KRaft
 	dir                          string
 	proxy                        *Proxy            // nil without WithProxy
 	process                      *testproc.Process // nil before the first start
@@ -68,7 +69,7 @@ func (n *node) dataDir() string        { return filepath.Join(n.dir, "data") }
 func (n *node) propertiesFile() string { return filepath.Join(n.dir, "server.properties") }
 func (n *node) outputFile() string     { return filepath.Join(n.dir, "output") }
 
-// prepare writes the node's server.properties and creates its formatted data directory.
+// prepare writes the node's server.properties and, with KRaft, creates its formatted data directory.
 func (n *node) prepare(d *distribution, s settings, secrets *secrets, clusterID string, all []*node) error {
 	properties, err := n.properties(s, secrets, all)
 	if err != nil {
@@ -76,6 +77,9 @@ func (n *node) prepare(d *distribution, s settings, secrets *secrets, clusterID 
 	}
 	if err := os.WriteFile(n.propertiesFile(), []byte(properties), 0o644); err != nil {
 		return fmt.Errorf("write the properties of node %d: %w", n.id, err)
+	}
+	if n.zooKeeper != "" {
+		return nil
 	}
 	return d.formatData(n.dataDir(), n.id, clusterID)
 }
@@ -146,16 +150,13 @@ func (n *node) close() {
 }
 
 // tail returns the last lines of the node's output, over all its starts.
-func (n *node) tail(lines int) string {
-	output, err := os.ReadFile(n.outputFile())
+func (n *node) tail(lines int) string { return tailFile(n.outputFile(), lines) }
+
+func tailFile(path string, lines int) string {
+	output, err := os.ReadFile(path)
 	if err != nil {
 		return err.Error()
 	}
 	all := strings.Split(string(bytes.TrimSpace(output)), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
-}
-
-// addressTaken reports whether the node failed to start because another process took its port first.
-func (n *node) addressTaken() bool {
-	return strings.Contains(n.tail(200), "Address already in use")
 }

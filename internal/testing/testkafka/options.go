@@ -18,6 +18,9 @@ const (
 	EnvBrokers = "TEST_KAFKA_BROKERS"
 	// EnvBrokersVersion names the variable with the Kafka version of the broker in EnvBrokers.
 	EnvBrokersVersion = "TEST_KAFKA_VERSION"
+	// EnvRequiredVersion names the variable with the only version of Apache Kafka that tests accept. If it is set, a test
+	// that gets another version or no broker fails, and is not skipped.
+	EnvRequiredVersion = "TEST_KAFKA_REQUIRED_VERSION"
 	// EnvOnlyReal names a variable that, if set, skips the tests on the embedded broker. Use it when testing another Kafka version.
 	EnvOnlyReal = "TEST_KAFKA_ONLY_REAL"
 	// EnvOnlyShared names a variable that, if set, skips the tests that start an Apache Kafka of their own.
@@ -81,7 +84,8 @@ func WithProxyFrom(node int32) Option {
 	}
 }
 
-// WithVersion selects the version of Apache Kafka to start, overriding KAFKA_VERSION.
+// WithVersion selects the version of Apache Kafka to start, overriding KAFKA_VERSION. A version before 3.3 runs with
+// ZooKeeper, as one node without security that cannot be restarted.
 func WithVersion(version string) Option { return func(s *settings) { s.version = version } }
 
 // WithHeap sets each node's JVM heap, in MB.
@@ -106,6 +110,9 @@ func newSettings(opts []Option) (settings, error) {
 	}
 	if s.brokers < 1 || s.brokers > 3 {
 		return s, fmt.Errorf("start %d brokers: want 1 to 3", s.brokers)
+	}
+	if usesZooKeeper(s.version) && (s.brokers > 1 || s.secured) {
+		return s, fmt.Errorf("start Kafka %s with ZooKeeper: want one broker without security, or version 3.3 or later", s.version)
 	}
 	return s, nil
 }

@@ -10,11 +10,20 @@ import (
 
 func serverProperties(s settings, n *node, all []*node) string {
 	properties := baseProperties(len(all))
-	maps.Copy(properties, addressProperties(n, all))
+	maps.Copy(properties, addressProperties(n))
+	if n.zooKeeper == "" {
+		maps.Copy(properties, kraftProperties(n, all))
+	} else {
+		maps.Copy(properties, zooKeeperProperties(n))
+	}
 	if len(all) > 1 {
 		maps.Copy(properties, failoverProperties())
 	}
 	maps.Copy(properties, s.properties)
+	return formatProperties(properties)
+}
+
+func formatProperties(properties map[string]string) string {
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		fmt.Fprintf(&b, "%s=%s\n", key, properties[key])
@@ -22,27 +31,43 @@ func serverProperties(s settings, n *node, all []*node) string {
 	return b.String()
 }
 
-func addressProperties(n *node, all []*node) map[string]string {
-	var voters []string
-	for _, voter := range all {
-		voters = append(voters, fmt.Sprintf("%d@%s", voter.id, voter.controller))
-	}
+func addressProperties(n *node) map[string]string {
 	var others strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(n.others)) {
 		others.WriteString("," + name + "://" + n.others[name])
 	}
-	listeners := fmt.Sprintf("CLIENT://%s,INTERNAL://%s,CONTROLLER://%s%s", n.client, n.internal, n.controller, others.String())
-	advertised := fmt.Sprintf("CLIENT://%s,INTERNAL://%s%s", n.addr(), n.internal, others.String())
+	listeners := fmt.Sprintf("CLIENT://%s,INTERNAL://%s", n.client, n.internal)
+	if n.zooKeeper == "" {
+		listeners += ",CONTROLLER://" + n.controller
+	}
+	advertised := fmt.Sprintf("CLIENT://%s,INTERNAL://%s", n.addr(), n.internal)
 	return map[string]string{
-		"process.roles":                  "broker,controller",
-		"node.id":                        strconv.Itoa(int(n.id)),
-		"controller.quorum.voters":       strings.Join(voters, ","),
-		"listeners":                      listeners,
-		"advertised.listeners":           advertised,
+		"listeners":                      listeners + others.String(),
+		"advertised.listeners":           advertised + others.String(),
 		"listener.security.protocol.map": "CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"inter.broker.listener.name":     "INTERNAL",
-		"controller.listener.names":      "CONTROLLER",
 		"log.dirs":                       n.dataDir(),
+	}
+}
+
+func kraftProperties(n *node, all []*node) map[string]string {
+	var voters []string
+	for _, voter := range all {
+		voters = append(voters, fmt.Sprintf("%d@%s", voter.id, voter.controller))
+	}
+	return map[string]string{
+		"process.roles":             "broker,controller",
+		"node.id":                   strconv.Itoa(int(n.id)),
+		"controller.quorum.voters":  strings.Join(voters, ","),
+		"controller.listener.names": "CONTROLLER",
+	}
+}
+
+func zooKeeperProperties(n *node) map[string]string {
+	return map[string]string{
+		"broker.id":                    strconv.Itoa(int(n.id)),
+		"zookeeper.connect":            n.zooKeeper,
+		"zookeeper.session.timeout.ms": strconv.FormatInt(startTimeout.Milliseconds(), 10),
 	}
 }
 

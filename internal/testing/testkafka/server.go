@@ -15,6 +15,7 @@ type Server struct {
 	distribution *distribution
 	settings     settings
 	nodes        []*node
+	zooKeeper    *zooKeeper // nil with KRaft
 	workdir      *workdir
 	secrets      *secrets // nil: nothing is secured
 	closeOnce    sync.Once
@@ -68,10 +69,18 @@ func newServer(d *distribution, s settings) (*Server, error) {
 			return nil, errors.Join(err, server.Close())
 		}
 	}
+	if usesZooKeeper(s.version) {
+		if server.zooKeeper, err = newZooKeeper(dir.path); err != nil {
+			return nil, errors.Join(err, server.Close())
+		}
+	}
 	for id := range s.brokers {
 		n, err := newNode(int32(id), dir.path, s)
 		if err != nil {
 			return nil, errors.Join(err, server.Close())
+		}
+		if server.zooKeeper != nil {
+			n.zooKeeper = server.zooKeeper.addr
 		}
 		server.nodes = append(server.nodes, n)
 	}
@@ -85,13 +94,18 @@ func newServer(d *distribution, s settings) (*Server, error) {
 }
 
 func (s *Server) startAll(start func(*node) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	if s.zooKeeper != nil {
+		if err := s.zooKeeper.start(ctx, s.distribution, s.settings); err != nil {
+			return err
+		}
+	}
 	for _, n := range s.nodes {
 		if err := start(n); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
 	if err := s.ready(ctx, s.nodes...); err != nil {
 		return err
 	}
@@ -159,16 +173,22 @@ func (s *Server) Close() error {
 		for _, n := range s.nodes {
 			n.close()
 		}
+		if s.zooKeeper != nil {
+			s.zooKeeper.close()
+		}
 		err = s.workdir.remove()
 	})
 	return err
 }
 
-// Output returns the last lines of each node's output.
+// Output returns the last lines of each node's output, and of ZooKeeper's.
 func (s *Server) Output(lines int) string {
 	var b strings.Builder
 	for _, n := range s.nodes {
 		fmt.Fprintf(&b, "--- node %d, the last %d lines:\n%s\n", n.id, lines, n.tail(lines))
+	}
+	if s.zooKeeper != nil {
+		fmt.Fprintf(&b, "--- ZooKeeper, the last %d lines:\n%s\n", lines, tailFile(s.zooKeeper.outputFile(), lines))
 	}
 	return b.String()
 }
@@ -183,13 +203,9 @@ func (s *Server) InternalAddrs() []string {
 	return addrs
 }
 
+// addressTaken reports whether the start failed because another process took a port first.
 func (s *Server) addressTaken() bool {
-	for _, n := range s.nodes {
-		if n.addressTaken() {
-			return true
-		}
-	}
-	return false
+	return strings.Contains(s.Output(200), "Address already in use")
 }
 
 func (s *Server) runningNodes() int {
@@ -217,6 +233,10 @@ func (s *Server) Restart(node int) error { return s.restart(s.nodes[node]) }
 // restart kills the nodes, starts them on their old data and ports, and waits until they serve. It starts all
 // before it waits, because a lost quorum needs several nodes to return.
 func (s *Server) restart(nodes ...*node) error {
+	if s.zooKeeper != nil {
+		// The killed broker's session would keep its id taken.
+		return fmt.Errorf("restart Kafka %s: not supported with ZooKeeper, use 3.3 or later", s.settings.version)
+	}
 	for _, n := range nodes {
 		n.kill()
 		if err := n.start(s.distribution, s.settings); err != nil {

@@ -22,7 +22,7 @@ var shared struct {
 func Shared(t testing.TB) *Cluster {
 	t.Helper()
 	if brokers := os.Getenv(EnvBrokers); brokers != "" {
-		return &Cluster{t: t, addrs: strings.Split(brokers, ","), version: os.Getenv(EnvBrokersVersion)}
+		return newCluster(t, nil, strings.Split(brokers, ","), os.Getenv(EnvBrokersVersion))
 	}
 	server, err := startShared()
 	if err != nil {
@@ -33,7 +33,7 @@ func Shared(t testing.TB) *Cluster {
 			t.Log(server.Output(30))
 		}
 	})
-	return &Cluster{t: t, server: server, addrs: server.Addrs(), version: server.Version()}
+	return newCluster(t, server, server.Addrs(), server.Version())
 }
 
 func startShared() (*Server, error) {
