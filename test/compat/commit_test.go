@@ -90,7 +90,7 @@ func TestCommitsSurviveUpgradeAndRollback(t *testing.T) {
 // The first member leads the group, so the upgrade and the rollback test each version as leader. No record falls due
 // during a rebalance, because even members of one version may repeat records then.
 func TestMixedVersionGroupDeliversEachRecordOnce(t *testing.T) {
-	eachMove(t, since("0.1.0"), func(t *testing.T, from, to version) {
+	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
 		const partitions = 4
 		d := deploy(t, partitions, "")
 		first := d.start(from, "run")

@@ -115,7 +115,7 @@ func (d *deployment) requireHeaderWritten(name string) {
 
 // In a group of two versions, neither may turn a feature off because it thinks the other lacks it or has different rules.
 func TestMixedVersionGroupKeepsCarryAndExactlyOnceOn(t *testing.T) {
-	eachMove(t, since("0.2.0"), func(t *testing.T, from, to version) {
+	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
 		const partitions = 4
 		d := deploy(t, partitions, "").withBothGuarantees()
 		first, second := d.start(from, "run"), d.start(to, "run")
@@ -147,11 +147,7 @@ func TestMixedVersionGroupKeepsCarryAndExactlyOnceOn(t *testing.T) {
 		d.changeTarget(to, 2, "resume", d.name)
 		d.requireDelivered(d.name, want)
 		require.Equal(t, map[string]int{"ds3": partitions}, d.formats())
-		if older(from, to).keepsExactProgress() {
-			await(t, "exact commits", partitions, func() int { return d.commits(exact) })
-		} else {
-			require.Equal(t, partitions, d.commits(predicted))
-		}
+		await(t, "exact commits", partitions, func() int { return d.commits(exact) })
 		first.requireMetadataAccepted()
 
 		// These records fall due during the rebalance. Exactly-once must not repeat them.

@@ -57,6 +57,11 @@ func only(name string) releaseFilter { return func(v version) bool { return v.ra
 
 func lastRelease(v version) bool { return v.rank == len(testproc.Releases)-1 }
 
+// lastReleaseAnd adds to the last release an older one, for which the product has code of its own.
+func lastReleaseAnd(name string) releaseFilter {
+	return func(v version) bool { return lastRelease(v) || only(name)(v) }
+}
+
 // needReleases returns the releases that a test is about. It skips the test if TEST_RELEASES leaves them all out.
 func needReleases(t *testing.T, about releaseFilter) (found []version) {
 	t.Helper()
@@ -99,7 +104,7 @@ func eachMove(t *testing.T, about releaseFilter, test func(t *testing.T, from, t
 	eachRelease(t, about, func(t *testing.T, release version) { bothWays(t, release, test) })
 }
 
-// eachSupportedMove is like eachMove, but tests a rollback only to the last release. Use it for new tests.
+// eachSupportedMove is like eachMove, but tests a rollback only to the last release. Use it for new tests of stored data.
 func eachSupportedMove(t *testing.T, about releaseFilter, test func(t *testing.T, from, to version)) {
 	eachRelease(t, about, func(t *testing.T, release version) {
 		t.Run("upgrade", func(t *testing.T) { t.Parallel(); test(t, release, current) })

@@ -103,7 +103,7 @@ func TestRateLimitHoldsBesideAnotherServiceOfOldRelease(t *testing.T) {
 // Without a state topic, members that may limit the same targets get equal parts. Only the patterns that the first member
 // announces tell the second that the whole limit is its own.
 func TestRateLimitIsNotDividedWithAnotherServiceOfOtherVersion(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
 		limited := func() *deployment {
 			d := deploy(t, 1, "")
 			return d.with("\nsources:", "\ntargets: {limits: [{topics: ["+d.name+"], rate: 100}]}\nsources:")

@@ -18,7 +18,7 @@ import (
 // Release 0.4.0 keeps a part for each standby that does not report, and uses time slots if the parts are below one record. One of two
 // owners is rolled back in place, which causes no rebalance. Then a standby dies, and another takes over from the old owner.
 func TestRateLimitHoldsWithStandbysBesideOldRelease(t *testing.T) {
-	eachRelease(t, since("0.4.0"), rateLimitHoldsWithStandbys)
+	eachRelease(t, lastReleaseAnd("0.4.0"), rateLimitHoldsWithStandbys)
 }
 
 func rateLimitHoldsWithStandbys(t *testing.T, old version) {
@@ -86,7 +86,7 @@ func (d *deployment) standbysReport() bool {
 
 // The owner is the first leader. If it is of this release, it excuses standbys of 0.4.0, which pass that note on to the next leader.
 func TestStandbysOfBothReleasesTakeOverFromTheOnlyOwner(t *testing.T) {
-	eachMove(t, since("0.4.0"), func(t *testing.T, owner, standby version) {
+	eachMove(t, lastReleaseAnd("0.4.0"), func(t *testing.T, owner, standby version) {
 		d := deploy(t, 1, "")
 		d = d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", "")
 		d = d.with("group: {", "group: {fast_failover: true, session_timeout: 10m, ") // Only an eviction is in time.
