@@ -112,6 +112,12 @@ func TestRateLimitIsNotDividedWithAnotherServiceOfOtherVersion(t *testing.T) {
 		limited().inGroup(d, "other").start(from, "run")
 		s := d.inGroup(d, "own").start(to, "run")
 		d.requireDelivered(d.name, d.produce(d.delayed(0, "limited", 0)))
+		// The metric shows a share only while the member sends, so the backlog outlasts the wait.
+		var backlog []*kgo.Record
+		for range 300 * 100 {
+			backlog = append(backlog, d.delayed(0, "", 0))
+		}
+		d.produce(backlog...)
 		await(t, "the whole limit", true, func() bool {
 			return strings.Contains(s.get("/metrics"), fmt.Sprintf("rate_share{limit=\"0\",topics=%q} 100\n", d.name))
 		})
