@@ -12,11 +12,10 @@ import org.springframework.kafka.support.KafkaUtils;
 final class BatchCall {
     private final List<ConsumerRecord<Object, Object>> chosen;
     private final List<Delivery> deliveries;
+    private final EndedTransactions transactions = new EndedTransactions();
     private List<ConsumerRecord<Object, Object>> live;
     private List<ConsumerRecord<Object, Object>> given;
     private List<Header> errorHeaders;
-    private boolean sawCommit;
-    private boolean sawRollback;
 
     BatchCall(List<ConsumerRecord<Object, Object>> chosen) {
         this.chosen = chosen;
@@ -77,17 +76,8 @@ final class BatchCall {
         return null;
     }
 
-    void transactionEnded(boolean committed) {
-        if (committed) {
-            sawCommit = true;
-        } else {
-            sawRollback = true;
-        }
-    }
-
-    /** Says whether a transaction was seen to commit in this call, and none to roll back. Any of them may hold the records' work. */
-    boolean onlyCommitted() {
-        return sawCommit && !sawRollback;
+    EndedTransactions transactions() {
+        return transactions;
     }
 
     private static Header errorHeader(ConsumerRecord<?, ?> record) {

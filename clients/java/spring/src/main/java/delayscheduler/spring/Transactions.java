@@ -40,11 +40,11 @@ final class Transactions implements TransactionExecutionListener {
 
     /**
      * The stack trace reveals a transaction that the listener began itself. A transaction that the error has left counts as rolled
-     * back unless the call saw only commits, as under noRollbackFor: a repeat is better than a loss.
+     * back unless it was seen to commit, as under noRollbackFor: a repeat is better than a loss.
      */
     static boolean rolledBack(BatchCall call, BatchListenerFailedException error, boolean enclosed) {
         boolean thrownInside = Arrays.stream(error.getStackTrace()).anyMatch(frame -> frame.getClassName().startsWith(SPRING_TX));
-        return (enclosed || thrownInside) && !call.onlyCommitted();
+        return (enclosed || thrownInside) && !call.transactions().committedDespite(error);
     }
 
     @Override
@@ -60,7 +60,7 @@ final class Transactions implements TransactionExecutionListener {
     private static void ended(boolean committed) {
         BatchCall call = Polled.batchCallOfThread();
         if (call != null) {
-            call.transactionEnded(committed);
+            call.transactions().add(committed);
         }
     }
 }
