@@ -1,9 +1,13 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
@@ -16,9 +20,33 @@ const (
 	paceInterval = 200 * time.Millisecond
 	// batchesPerPage is how many batches of dead letters one query reads from the replay journal.
 	batchesPerPage = 2
-	// maxLoaders is how many partitions a replay reads at once. Reading ahead avoids a pause in sending between partitions.
+	// maxLoaders is how many small partitions a replay reads at once. Reading ahead avoids a pause in sending between partitions.
 	maxLoaders = 3
 )
+
+// load passes a topic's batches to the sender. A full batch takes about 60 MiB, so partitions are read at once only if their dead
+// letters fit in one batch together.
+func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBatch) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(maxLoaders)
+	if j.check != nil {
+		work.SetLimit(1) // The precheck is not safe for concurrent use.
+	}
+	batch := int64(j.opts.Batch)
+	readAhead := semaphore.NewWeighted(batch)
+	for _, s := range t.shares {
+		letters := min(s.Waiting, batch)
+		if err := readAhead.Acquire(ctx, letters); err != nil {
+			return cmp.Or(work.Wait(), context.Cause(ctx))
+		}
+		l := loader{replayJob: j, batches: to, log: s.Log, next: &replayBatch{log: s.Log}}
+		work.Go(func() error {
+			defer readAhead.Release(letters)
+			return l.run(ctx)
+		})
+	}
+	return work.Wait()
+}
 
 // loader fetches the dead letters that a replay has yet to send from one partition, and groups them into batches.
 type loader struct {
