@@ -22,13 +22,14 @@ type replayBatch struct {
 	edits   []EditedRecord // the edits that the user's precheck command made to these records
 }
 
-// batchLetter is what a batch keeps of a dead letter besides its outgoing record.
+// batchLetter is what a batch keeps of a dead letter besides its outgoing record. It omits the list of headers, which takes about as
+// much memory as a small record.
 type batchLetter struct {
 	offset    int64
 	id        identity
-	headers   []delay.Header
-	dueAtOnce bool // see delay.Replay.DueAtOnce
-	retried   bool // see wasRetried
+	name      []byte // the header dlq-name
+	timerID   string // see ReplayerOptions.timerID
+	dueAtOnce bool   // see delay.Replay.DueAtOnce
 }
 
 func (b *replayBatch) add(out delay.Outgoing, letter batchLetter, size int) {
@@ -78,14 +79,14 @@ func (b *replayBatch) renewDue(now time.Time) {
 
 // arrange merges identical records, and restores the original order within each key. The batch must not be cut afterwards,
 // because a checkpoint counts every dead letter below it as sent.
-func (b *replayBatch) arrange(o *ReplayerOptions) {
+func (b *replayBatch) arrange() {
 	a := arrange(len(b.letters), func(i int) identity { return b.letters[i].id }, func(i, j int) int {
 		x := &b.letters[i]
 		y := &b.letters[j]
 		// A replay removes the name and the delay-id, which may be all that tells two timers apart.
 		return cmp.Or(delay.CompareReplays(&b.records[i], &b.records[j]),
-			bytes.Compare(delay.Find(x.headers, delay.HeaderDLQName), delay.Find(y.headers, delay.HeaderDLQName)),
-			cmp.Compare(o.timerID(b.records[i].Key, x), o.timerID(b.records[j].Key, y)))
+			bytes.Compare(x.name, y.name),
+			cmp.Compare(x.timerID, y.timerID))
 	})
 	if a.order == nil {
 		return

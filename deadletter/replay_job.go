@@ -342,6 +342,19 @@ func (j *replayJob) replaced(ctx context.Context, err error) error {
 	return err
 }
 
+func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBatch) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(maxLoaders)
+	if j.check != nil {
+		work.SetLimit(1) // The precheck is not safe for concurrent use.
+	}
+	for _, s := range t.shares {
+		l := loader{replayJob: j, batches: to, log: s.Log, next: &replayBatch{log: s.Log}}
+		work.Go(func() error { return l.run(ctx) })
+	}
+	return work.Wait()
+}
+
 func (j *replayJob) recordSkips(ctx context.Context, log Log, skips []Skip) error {
 	if len(skips) == 0 {
 		return nil

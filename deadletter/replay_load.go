@@ -1,13 +1,10 @@
 package deadletter
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
@@ -20,33 +17,9 @@ const (
 	paceInterval = 200 * time.Millisecond
 	// batchesPerPage is how many batches of dead letters one query reads from the replay journal.
 	batchesPerPage = 2
-	// maxLoaders is how many small partitions a replay reads at once. Reading ahead avoids a pause in sending between partitions.
+	// maxLoaders is how many partitions a replay reads at once. Reading ahead avoids a pause in sending between partitions.
 	maxLoaders = 3
 )
-
-// load passes a topic's batches to the sender. A full batch takes about 60 MiB, so partitions are read at once only if their dead
-// letters fit in one batch together.
-func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBatch) error {
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(maxLoaders)
-	if j.check != nil {
-		work.SetLimit(1) // The precheck is not safe for concurrent use.
-	}
-	batch := int64(j.opts.Batch)
-	readAhead := semaphore.NewWeighted(batch)
-	for _, s := range t.shares {
-		letters := min(s.Waiting, batch)
-		if err := readAhead.Acquire(ctx, letters); err != nil {
-			return cmp.Or(work.Wait(), context.Cause(ctx))
-		}
-		l := loader{replayJob: j, batches: to, log: s.Log, next: &replayBatch{log: s.Log}}
-		work.Go(func() error {
-			defer readAhead.Release(letters)
-			return l.run(ctx)
-		})
-	}
-	return work.Wait()
-}
 
 // loader fetches the dead letters that a replay has yet to send from one partition, and groups them into batches.
 type loader struct {
@@ -144,13 +117,20 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		return nil
 	}
 	out.Placement = l.place(rec, to)
+	out.Headers = slices.Clone(out.Headers) // Over half of their capacity is unused, and the batch keeps them until it is sent.
 	b := l.next
 	if b.records == nil { // Growing the batch step by step would allocate several times its size.
 		b.records = make([]delay.Outgoing, 0, l.lastLen)
 		b.letters = make([]batchLetter, 0, l.lastLen)
 	}
 	failure := Incident{Key: rec.Key, Reason: l.letter.Reason(), Born: l.letter.Origin(), Previous: l.letter.Previous(), Route: route, TargetGroup: l.letter.FailedGroup()}
-	letter := batchLetter{offset: rec.Offset, id: l.opts.identify(&failure, to), headers: rec.Headers, dueAtOnce: dueAtOnce, retried: wasRetried(&failure)}
+	letter := batchLetter{
+		offset:    rec.Offset,
+		id:        l.opts.identify(&failure, to),
+		name:      delay.Find(rec.Headers, delay.HeaderDLQName),
+		timerID:   l.opts.timerID(rec, &failure),
+		dueAtOnce: dueAtOnce,
+	}
 	// Count the dead letter's size, which a plan knows too. Its memory stays in use until the record is sent.
 	b.add(out, letter, sizeOf(rec.Key, rec.Value, rec.Headers))
 	if l.opts.batchFull(l.req.Rate, len(b.records), b.bytes) {

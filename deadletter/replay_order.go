@@ -58,19 +58,19 @@ func (o *ReplayerOptions) identify(i *Incident, to string) identity {
 
 // timerID returns the delivery id of a record that a consumer may have got from a delay source, or else "". Repeated retries of
 // one record have different ids. Without proof of a retry the id counts, because merging two timers would lose one.
-func (o *ReplayerOptions) timerID(key []byte, l *batchLetter) string {
-	source, _, found := bytes.Cut(delay.Find(l.headers, delay.HeaderDelayID), []byte("/"))
+func (o *ReplayerOptions) timerID(rec *delay.Record, failure *Incident) string {
+	source, _, found := bytes.Cut(delay.Find(rec.Headers, delay.HeaderDelayID), []byte("/"))
 	if !found {
 		return ""
 	}
 	retry, known := o.sourceKind(string(source))
 	if !known {
-		retry = l.retried
+		retry = wasRetried(failure)
 	}
 	if retry {
 		return ""
 	}
-	return delay.DeliveryID(&delay.Record{Key: key, Headers: l.headers})
+	return delay.DeliveryID(rec)
 }
 
 // wasRetried reports whether a record used up its retries outside its original topic. A consumer that retries in place

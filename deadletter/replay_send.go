@@ -67,7 +67,7 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 	began := time.Now()
 	b.renewDue(s.opts.Now())
 	recordMerges := s.mergeRecorder(b)
-	b.arrange(&s.opts)
+	b.arrange()
 	if err := recordMerges(ctx); err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ dlq:
   postgresSecret: ""
   # More than one needs PostgreSQL.
   replicas: 1
-  # The service needs 176 MiB. The rest is for commands run with kubectl exec.
+  # The service needs 220 MiB. The rest is for its replays, and for commands run with kubectl exec.
   resources:
     requests: {cpu: 50m, memory: 384Mi}
     limits: {memory: 384Mi}

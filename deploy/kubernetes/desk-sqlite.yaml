@@ -62,7 +62,7 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
-          # The service needs 176 MiB. The rest is for commands run with kubectl exec.
+          # The service needs 220 MiB. The rest is for its replays, and for commands run with kubectl exec.
           resources:
             limits:
               memory: 384Mi

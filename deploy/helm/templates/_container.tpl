@@ -112,7 +112,7 @@
   # Sized for memory.budget as in docs/operate/memory.md. Do not set GOMEMLIMIT: the process computes
   # its own. Set no CPU limit, because throttling makes records late.
   {{- else if eq .role "dlq" }}
-  # The service needs 176 MiB. The rest is for commands run with kubectl exec.
+  # The service needs 220 MiB. The rest is for its replays, and for commands run with kubectl exec.
   {{- end }}
   {{- $resources := (get $v .role | default $v).resources }}
   {{- if $cache }}
