@@ -76,12 +76,14 @@ func (m *migration) follow(guide map[string][]string) {
 	m.pay(1, "rollout-too:2")
 	m.awaitCharges(6)
 	m.stop(old)
+	m.awaitMembers(1) // A rebalance restarts the quick retries, so a payment that fails twice would never reach the retry topic.
 	m.pay(0, "after:2")
 	m.awaitCharges(7)
 
 	newListener, _, _ := strings.Cut(guide["java"][1], "@RetryableTopic")
 	last := m.deploy(newListener + receiptsListener)
 	m.stop(both)
+	m.awaitMembers(1)
 	require.Eventually(t, func() bool {
 		return len(testkafka.Committed(t, m.broker, "receipts", "payments")) == 2 &&
 			len(testkafka.Committed(t, m.broker, "receipts-retry", "payments-retry")) == 1
