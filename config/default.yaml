@@ -345,7 +345,7 @@ schedules:
   # the runs of orders-schedule go to the source orders-delay. A schedule topic is never a source.
   topics: []
   # max_count limits the schedules in each partition of a schedule topic. A further schedule is
-  # dead-lettered and has no runs. Each takes about 200 bytes of memory besides its record.
+  # dead-lettered and has no runs. Each takes about 300 bytes of memory besides its record.
   # Range: 1 to 100000000.
   max_count: 100000
   # max_bytes limits the keys, values and headers of the schedules in each partition. They stay in
