@@ -54,15 +54,21 @@ func TestNewMembersReuseTransactionalIDsOfDepartedMembers(t *testing.T) {
 	t.Parallel()
 	b := testkafka.Fake(t)
 	w := newWorld(t, b, 2)
+	const idsOfTwoMembers = 2*produce.PoolSize + 1
+	admin := testkafka.Admin(t, b)
 	last := w.join()
 	for range 2 {
 		next := w.join()
+		w.eventually(func() bool { // The older member may still be taking its ids.
+			ids, err := admin.ListTransactions(t.Context(), nil, nil)
+			return err == nil && len(ids) >= idsOfTwoMembers
+		})
 		last.stop()
 		last = next
 	}
-	ids, err := testkafka.Admin(t, b).ListTransactions(t.Context(), nil, nil)
+	ids, err := admin.ListTransactions(t.Context(), nil, nil)
 	require.NoError(t, err)
-	require.Len(t, ids, 2*produce.PoolSize+1)
+	require.Len(t, ids, idsOfTwoMembers)
 }
 
 func TestMemberRecoversFromFencedTxnIDsWithoutRebalance(t *testing.T) {
