@@ -19,11 +19,16 @@ func TestF159CheckNotesConsumerWhosePatternMatchesDelayTopic(t *testing.T) {
 	w.createWith("schedule", 1, spec.TopicSettings())
 	w.start(w.settings)
 	w.start(w.settings) // a standby
-	join := func(group string, options ...kgo.Opt) *kgo.Client {
+	// The broker resolves a pattern in the background, so a first assignment may be empty.
+	join := func(group, awaited string, options ...kgo.Opt) *kgo.Client {
 		assigned, done := context.WithTimeout(t.Context(), waitTimeout)
 		defer done()
-		client := testkafka.Client(t, w.broker, append(options, kgo.ConsumerGroup(w.topic(group)),
-			kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { done() }))...)
+		onAssigned := kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+			if len(partitions[w.topic(awaited)]) > 0 {
+				done()
+			}
+		})
+		client := testkafka.Client(t, w.broker, append(options, kgo.ConsumerGroup(w.topic(group)), onAssigned)...)
 		<-assigned.Done()
 		require.ErrorIs(t, assigned.Err(), context.Canceled)
 		return client
@@ -42,10 +47,10 @@ func TestF159CheckNotesConsumerWhosePatternMatchesDelayTopic(t *testing.T) {
 		}
 		return found
 	}
-	join("billing", kgo.ConsumeTopics(w.topic("a")))
+	join("billing", "a", kgo.ConsumeTopics(w.topic("a")))
 	require.Empty(t, notes())
 
-	regional := join("regional", kgo.ConsumeRegex(), kgo.ConsumeTopics("^"+w.name+".*"))
+	regional := join("regional", "delay", kgo.ConsumeRegex(), kgo.ConsumeTopics("^"+w.name+".*"))
 
 	found := notes()
 	require.Len(t, found, 1)
@@ -58,7 +63,7 @@ func TestF159CheckNotesConsumerWhosePatternMatchesDelayTopic(t *testing.T) {
 
 	// Such a group is described in another way. Brokers before Kafka 4.0 lack its protocol, and the client then uses the old one.
 	kip848 := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true) //nolint:staticcheck // franz-go's key
-	join("kip848", kgo.ConsumeRegex(), kgo.ConsumeTopics("^"+w.name+".*"), kgo.WithContext(kip848))
+	join("kip848", "delay", kgo.ConsumeRegex(), kgo.ConsumeTopics("^"+w.name+".*"), kgo.WithContext(kip848))
 	require.Len(t, notes(), 1)
 }
 
