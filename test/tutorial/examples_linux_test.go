@@ -23,7 +23,6 @@ import (
 func TestDLQHelpExamplesRun(t *testing.T) {
 	t.Parallel()
 	f := newIncident(t)
-	f.do("scheduler dlq groups -c scheduler.yaml", "185 dead letters open in 3 groups")
 	f.interrupt("scheduler") // Stop the scheduler, so that its store can be copied.
 	f.write("worth-it", `#!/bin/sh
 while read -r record; do
@@ -59,7 +58,7 @@ func (f *follower) halfReplayed() (group, replay string) {
 	require.NoError(f.t, err)
 	group = regexp.MustCompile(`(?m)^[0-9a-f]{8}\b`).FindString(said)
 	said, err = f.run(f.dir, "scheduler dlq replay "+group+` -c scheduler.yaml --since 30m --max 100 --rate 20 --yes &
-until scheduler dlq list --state replayed -c scheduler.yaml | grep payments-dlq; do :; done
+until scheduler dlq list --state replayed -c scheduler.yaml | grep payments-dlq; do kill -0 $! || exit; done
 kill $!
 wait $! || true`)
 	require.NoError(f.t, err)

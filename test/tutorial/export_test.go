@@ -201,6 +201,7 @@ func (s *secured) runbook(t *testing.T) {
 	f := s.follower(t, beyondTutorial...)
 	f.writeDeadLetters()
 	f.open("dlq", "bin/scheduler dlq run -c scheduler.yaml")
+	f.awaitStored()
 	f.serve(t)
 	f.follow("docs/guides/dlq-service.md")
 	require.NotRegexp(t, denied, f.terminals["dlq"].Output())

@@ -35,7 +35,7 @@ func TestRunbookRunsAsPrinted(t *testing.T) {
 	f.interrupt("scheduler")
 }
 
-// newIncident returns a follower whose broker has dead letters, and starts the DLQ service.
+// newIncident returns a follower whose broker has dead letters, and whose DLQ service has stored them.
 func newIncident(t *testing.T) *follower {
 	t.Helper()
 	f := newFollower(t, testkafka.Start(t))
@@ -50,7 +50,14 @@ dead_letters:
 `)
 	f.incident()
 	f.open("scheduler", "scheduler dlq run -c scheduler.yaml")
+	f.awaitStored()
 	return f
+}
+
+// awaitStored waits until the DLQ service has stored the incident. Before the store exists, a scan would give the same count.
+func (f *follower) awaitStored() {
+	f.t.Helper()
+	f.do("scheduler dlq groups -c scheduler.yaml --scan=false", "185 dead letters open in 3 groups")
 }
 
 // install builds the scheduler and adds it to the follower's PATH.
@@ -88,6 +95,7 @@ func (f *follower) writeDeadLetters() {
 		dead = append(dead, payment(i, died, "MAX_RETRY_EXCEEDED", "attempt 6 is above max_attempts 5", 6,
 			"java.net.SocketTimeoutException", fmt.Sprintf("no answer from 10.3.1.%d:443 after 3000 ms", 4+i%3)))
 	}
+	withCustomer(dead[unanswered-10]) // The runbook does not print this one, and halfReplayed does not reach it.
 	for i := range 3 {
 		dead = append(dead, payment(unanswered+i, now.Add(-20*time.Minute), "NON_RETRYABLE", "", 1,
 			"com.example.billing.CardDeclined", fmt.Sprintf("card of account %d was reported stolen", 5100+i)))
@@ -117,6 +125,12 @@ func payment(n int, died time.Time, reason, detail string, failures int, class, 
 			"original-topic", "payments", "original-partition", "0", "original-offset", strconv.Itoa(n),
 			"dlq-reason", reason, "dlq-detail", detail, "dlq-time", ms(died)),
 	}
+}
+
+// withCustomer adds the fields and the header that the help's examples select by.
+func withCustomer(rec *kgo.Record) {
+	rec.Value = append([]byte(`{"customer":{"id":"c9"},"channel":"sms",`), rec.Value[1:]...)
+	rec.Headers = append(rec.Headers, headers("tenant", "acme")...)
 }
 
 // headers builds record headers from name and value pairs. It leaves out empty values.
