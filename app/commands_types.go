@@ -8,8 +8,7 @@ import (
 )
 
 // This file declares the exported options and results of the commands. Each type has the fields of its namesake in
-// internal/admin, which documents them. The types are not aliases, because apidiff reports a type that moves to another
-// package as an incompatible change.
+// internal/admin, which documents them.
 
 type (
 	// CancelledBy describes the later record that cancelled or replaced a record written by Send.

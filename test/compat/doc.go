@@ -11,7 +11,6 @@
 //
 // TestOperationsEndAsInLastRelease runs ordinary operations through the last release and this checkout, and compares the
 // targets, the dead letters and the commands' answers. An intended change needs an entry in differences, with its reason.
-// Likewise, a public Go name that the last release lacks needs an entry in newNames.
 //
 // TestAPI* compare the public interfaces, and TestUpgrade* is one rolling upgrade. CI selects them by these prefixes, so
 // give other tests other names. With TEST_RELEASES=last, only the last release is built and tested:

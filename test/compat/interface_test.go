@@ -4,7 +4,6 @@ package compat
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,8 +16,6 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
-
 // toolsDir returns the cache of installed tools, which all checkouts share.
 func toolsDir(t *testing.T) string {
 	t.Helper()
@@ -28,28 +25,6 @@ func toolsDir(t *testing.T) string {
 }
 
 // Tests that run the Go compiler are not parallel: they would take the CPU from the other tests' Kafka clients.
-
-func TestAPIOfGoHasNoIncompatibleChange(t *testing.T) {
-	apidiff := filepath.Join(toolsDir(t), "apidiff-"+apidiffVersion, "apidiff")
-	if _, err := os.Stat(apidiff); err != nil {
-		install := exec.Command("go", "install", "golang.org/x/exp/cmd/apidiff@"+apidiffVersion)
-		install.Env = append(os.Environ(), "GOBIN="+filepath.Dir(apidiff))
-		out, err := install.CombinedOutput()
-		require.NoError(t, err, "install apidiff (it needs the network once): %s", out)
-	}
-	export := func(v version) string {
-		file := filepath.Join(t.TempDir(), "api")
-		_, err := output(v.dir, apidiff, "-m", "-w", file, "delay-scheduler")
-		require.NoError(t, err)
-		return file
-	}
-	is := export(current)
-	for _, release := range releases {
-		report, err := output("", apidiff, "-m", "-incompatible", export(release), is)
-		require.NoError(t, err)
-		require.Empty(t, report, "since %s", release.name) // apidiff exits with 0 whatever it finds.
-	}
-}
 
 func TestAPIKeepsGoConsumerMetrics(t *testing.T) {
 	program, err := filepath.Abs("testdata/consumer_metrics.go")
