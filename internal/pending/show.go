@@ -157,6 +157,8 @@ type status struct {
 	endedBy delay.Position
 	detail  string
 	inDoubt bool // the record was cancelled or replaced, but may have been sent or still be sent
+	// heldBefore is true if the record was cancelled or replaced in a hold. It is not sent again, but may have been before.
+	heldBefore bool
 }
 
 // statusOf returns the state of the record at an offset. w must have been set to keep cancelled and replaced records
@@ -210,7 +212,11 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 	case unread && !e.is(done) && (!e.is(unknown) || s.notDue(e, now)):
 		st.inDoubt = true
 		st.detail += ", which no commit confirms yet: it is still sent if it is due before a scheduler reads that record"
-	case e.is(held | unsent), s.notDue(e, now), e.is(named) && by.appendTime && !e.is(mayEndEarly) && by.timestamp < e.due-appendMargin.Milliseconds():
+	case s.notDue(e, now), e.is(named) && by.appendTime && !e.is(mayEndEarly) && by.timestamp < e.due-appendMargin.Milliseconds():
+	case e.is(held):
+		st.heldBefore = true
+		st.detail += ", but it was held, so it may have been delivered before"
+	case e.is(unsent):
 	case p.receiptSaysCancelled(by):
 	case e.is(unknown):
 		st.detail = fmt.Sprintf("either %s, or it was sent: %v", st.detail, p.unreadable)

@@ -53,6 +53,8 @@ type delivery struct {
 	hidden  string // why the search could not cover the time of sending
 	read    string // otherwise, what was read
 	expired string // set if the target has deleted records whose timestamps do not say when they were written
+	// holdsOlder is true if the target has a record from before the time of sending. Otherwise it may have been recreated since.
+	holdsOlder bool
 }
 
 // mayBeInTarget reports whether a record is worth a search.
@@ -122,11 +124,12 @@ func (d *delivery) withMiss(e Event) Event {
 	return e
 }
 
-// cancelExplainsMiss reports whether a record was cancelled or replaced before its due time, and the target agrees.
+// cancelExplainsMiss reports whether a record was cancelled or replaced before its due time, and the target proves
+// that it never arrived.
 // A record without a name is still sent if it is read before its cancel. So it must also be complete, and the target must be
 // unable to have expired it.
 func (r *keyRecord) cancelExplainsMiss() bool {
-	if r.status.endedBy.IsZero() || !r.delivery.missed() {
+	if r.status.endedBy.IsZero() || !r.delivery.missed() || !r.delivery.holdsOlder {
 		return false
 	}
 	timely := r.ender.written < r.entry.due && !r.entry.is(expiresEarly)

@@ -151,12 +151,12 @@ func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Targ
 // whose effect depended on the setting names at that time.
 func (r *keyRecord) cancelledInTime() bool {
 	collides := r.ender.otherKey && !r.ender.control
-	return !r.status.endedBy.IsZero() && !r.status.inDoubt && !collides
+	return !r.status.endedBy.IsZero() && !r.status.inDoubt && !r.status.heldBefore && !collides
 }
 
 // unprovenOutcome returns the outcome of a record that does not wait, and that no other topic has.
 func (k *keySearch) unprovenOutcome(r *keyRecord) Event {
-	inDoubt := r.status.state == StateUnknown || r.status.inDoubt
+	inDoubt := r.status.state == StateUnknown || r.status.inDoubt || r.status.heldBefore
 	switch {
 	case r.entry.is(dropped):
 		return r.outcome(EventDropped, r.status.detail+"; it may have been sent before")

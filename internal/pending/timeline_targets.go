@@ -258,6 +258,23 @@ func (s *targetSearch) judgeMiss(ctx context.Context, d *delivery) {
 	if d.log.cleanup == "" {
 		d.read += ", but not its cleanup.policy"
 	}
+	d.holdsOlder = s.holdsOlder(ctx, d)
+	if !d.holdsOlder {
+		d.read += "; it holds no older record that rules out its recreation"
+	}
+}
+
+// holdsOlder reports whether a record's target still has one that was written before it can have been sent.
+func (s *targetSearch) holdsOlder(ctx context.Context, d *delivery) bool {
+	if d.sourceTimestamp && !d.log.appendTime { // The scheduler itself writes old timestamps there.
+		return false
+	}
+	for i, start := range s.startsAt(ctx, d.log, d.possible) {
+		if start > d.log.partitions[i].bounds.Start {
+			return true
+		}
+	}
+	return false
 }
 
 // whyHidden returns why the search may have missed a record that this configuration sent, or "".

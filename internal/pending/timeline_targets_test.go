@@ -153,6 +153,7 @@ func TestHistoryFindsCopyAndRecordThatIsRefusedToday(t *testing.T) {
 
 func TestTargetSettlesCancelsWithProducerTimestamps(t *testing.T) {
 	f := newTargetFixture(t)
+	f.fillTarget(1, time.Hour)
 	records := spaced(f.timer("close", 5*time.Minute), f.timer("close", 5*time.Minute), f.record("k", "", delay.HeaderDelayCancel, "close"))
 	f.produce(records...)
 	f.completeBelow(3)
@@ -182,10 +183,12 @@ func TestMissSettlesOnlyTimelyCancel(t *testing.T) {
 			f := newTargetFixture(t)
 			f.produce(spaced(f.timer(c.name, c.after), f.controlOf(0))...)
 			f.completeBelow(2)
+			f.fillTarget(1, time.Hour)
 			h := f.expect(HistoryQuery{}, "scheduled "+c.kind, "")
 			require.Equal(t, c.kind, h.Summary)
 			require.Equal(t, c.kind == "cancelled", strings.Contains(h.Events[1].Detail, "this rests on the search"), h.Events[1].Detail)
 			f.expireBeforeOlder()
+			testkafka.DeleteRecords(t, f.b, "orders", 2)
 			h, err := f.History(t.Context(), HistoryQuery{Filter: Filter{Key: []byte("k")}}, f.lookups, nil)
 			require.NoError(t, err)
 			require.Regexp(t, c.afterExpiry, h.Summary)
@@ -193,8 +196,43 @@ func TestMissSettlesOnlyTimelyCancel(t *testing.T) {
 	}
 }
 
+func TestMissInTargetWithoutOlderRecordProvesNoCancel(t *testing.T) {
+	for name, prepare := range map[string]func(*historyFixture){
+		"empty":         func(*historyFixture) {},
+		"newer records": func(f *historyFixture) { f.fillTarget(1, 0) },
+		"older records that may be new, with their source's timestamps": func(f *historyFixture) {
+			f.sources.Of(f.topic).Rules.SourceTimestamp = true
+			f.fillTarget(1, time.Hour)
+		},
+	} {
+		for _, timer := range []string{"", "close"} {
+			t.Run(name+"/"+timer, func(t *testing.T) {
+				t.Parallel()
+				f := newTargetFixture(t)
+				f.produce(spaced(f.timer(timer, 5*time.Minute), f.controlOf(0))...)
+				f.completeBelow(2)
+				prepare(f)
+				require.Equal(t, "unknown", f.expect(HistoryQuery{}, "scheduled unknown", "").Summary)
+			})
+		}
+	}
+}
+
+func TestCancelOfHeldRecordDoesNotProveThatItWasNeverSent(t *testing.T) {
+	f := newTargetFixture(t)
+	f.produce(spaced(f.timer("", 0), f.controlOf(0))...)
+	tracker := f.tracker(1)
+	tracker.SetHold(&offset.Hold{Below: 1, Due: time.Now().UnixMilli()})
+	f.commit(tracker)
+
+	h := f.expect(HistoryQuery{}, "scheduled unknown", "")
+
+	require.Contains(t, h.Events[1].Detail, "it may have been delivered before")
+}
+
 func TestTimelyCancelOfUnnamedRecordNeedsCommitAndMiss(t *testing.T) {
 	f := newTargetFixture(t)
+	f.fillTarget(1, time.Hour)
 	records := spaced(f.timer("", 5*time.Minute), f.controlOf(0))
 	f.produce(records...)
 	f.completeBelow(0)

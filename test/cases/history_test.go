@@ -42,7 +42,11 @@ func TestHistoryOfEachKeyAgreesWithAllTopics(t *testing.T) {
 		testEnv: newTestEnv(t, testkafka.Need(t)), random: rand.New(rand.NewPCG(testseed.Get(t), 0)),
 		consumed: map[string]bool{}, soon: map[string]bool{},
 	}
-	for _, suffix := range []string{"a", "delay", "retry", "dlq"} {
+	// A miss proves a cancel only in a target that holds an older record.
+	h.createWith("a", 3, map[string]string{"message.timestamp.type": "CreateTime", "retention.ms": "-1"})
+	h.produce(&kgo.Record{Topic: h.topic("a"), Value: []byte("0"), Timestamp: time.Now().Add(-24 * time.Hour)})
+	testkafka.SetTopicConfig(t, h.broker, h.topic("a"), "message.timestamp.type", "LogAppendTime")
+	for _, suffix := range []string{"delay", "retry", "dlq"} {
 		h.createWith(suffix, 3, map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "-1"})
 	}
 	h.createWith("old", 1, map[string]string{"retention.ms": "36000000"})
