@@ -16,7 +16,7 @@ const (
 	attemptsUnset = math.MinInt
 )
 
-// Default returns the configuration that an empty file gives.
+// Default returns the configuration that Load gives for an empty file.
 func Default() *Config {
 	c := &Config{
 		Kafka: defaultKafka(),

@@ -22,7 +22,7 @@ func (c *Config) NamesUnset(source int) bool {
 	return !chosen && c.Sources[source].Names != "key"
 }
 
-// namesWarnings warns if every source overrides the top-level names, as those of "scheduler config default" do.
+// namesWarnings warns if every source overrides the top-level names.
 func (c *Config) namesWarnings() []string {
 	if c.NameScope == "" || slices.ContainsFunc(c.Sources, func(s Source) bool { return s.Names == c.NameScope }) {
 		return nil

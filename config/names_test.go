@@ -28,6 +28,6 @@ func TestTopLevelNamesAppliesToSourcesWithoutTheirOwn(t *testing.T) {
 	require.False(t, c.NamesUnset(0))
 	require.Empty(t, c.Warnings())
 	require.Equal(t, "key", load(t, "").Sources[0].Names)
-	require.Contains(t, load(t, DefaultYAML()).Warnings()[0], "names (key) has no effect")
+	require.Contains(t, load(t, "sources: [{topics: [a-delay], names: partition}]").Warnings()[0], "names (key) has no effect")
 	require.Contains(t, refused(t, sources, map[string]string{"names": "order"})[0], "partition")
 }
