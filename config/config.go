@@ -13,8 +13,9 @@ type Config struct {
 	// Sources lists the delay and retry topics to read. The first matching source applies. A topic
 	// matched only by a pattern is skipped until one of its records shows that it is meant for the
 	// scheduler (docs/reference/protocol.md). Dead-letter topics (*-dlq or any dead_letter_topic)
-	// and internal topics (__*) are never sources. Setting the list replaces both default sources,
-	// *-delay and *-retry.
+	// and internal topics (__*) are never sources. Without any, scheduler run refuses to start, and
+	// other commands look at *-delay and *-retry. A flag or SCHEDULER_SOURCES sets the whole list,
+	// written as in the file.
 	Sources []Source `mapstructure:"sources"`
 	// NameScope is the scope of a delay-name in every source that does not set its own names. Prefer key.
 	// Empty means partition, and scheduler check then prints a note.

@@ -13,6 +13,7 @@ import (
 
 // decoder parses raw values from the file, environment and flags into a Config that holds the defaults.
 type decoder struct {
+	choice             choice
 	problems, warnings problems
 	expansions         []expansion
 	given              map[string]bool   // paths of the values and lists that were set
@@ -63,17 +64,13 @@ func (d *decoder) value(v any, to reflect.Value, f field, path string) {
 // list decodes a YAML list, or a comma-separated one from the environment or a flag.
 func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 	items, ok := v.([]any)
-	if !ok && f.typ == limitsType {
-		if items, ok = d.inlineLimits(fmt.Sprint(v), f, path); !ok {
-			return
-		}
-	}
 	if _, objects := objectsOf(f.typ); objects {
 		if !ok {
-			d.problems.add(path, fmt.Sprint(v), "a list of objects can be set in the file only")
-			return
+			items, ok = d.inlineObjects(fmt.Sprint(v), f, path)
 		}
-		d.objects(items, to, path)
+		if ok {
+			d.objects(items, to, path)
+		}
 		return
 	}
 	if !ok {

@@ -85,5 +85,5 @@ func (f *DevFile) Load(overrides map[string]string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeFile(f.doc, values, overrides, func(string) string { return "" })
+	return choice{}.decodeFile(f.doc, values, overrides, func(string) string { return "" })
 }

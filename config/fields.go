@@ -82,7 +82,7 @@ func keys(t reflect.Type, path string) []string {
 }
 
 // settable returns the configuration keys that environment variables and flags can name. For a list of objects, such
-// as sources, it returns only the list's own key, so that an attempt to set the list can be reported as an error.
+// as sources, it returns only the list's own key.
 func settable(t reflect.Type, path string) []string {
 	var all []string
 	for _, f := range fieldsOf(t) {

@@ -74,8 +74,8 @@ func (c comments) defaultYAML() string {
 	var w writer
 	told := map[string]bool{}
 	w.WriteString("# Every key, with its description and default value. Omitted keys use the default,\n" +
-		"# so keep only the keys that you change. kafka.brokers alone is enough.\n" +
-		"# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources\n" +
+		"# so keep only the keys that you change. Only sources is required.\n" +
+		"# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys\n" +
 		"# can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.\n\n")
 	w.comment = func(section reflect.Type, f field) string {
 		key := section.Name() + "." + f.name
@@ -92,8 +92,19 @@ func (c comments) defaultYAML() string {
 		}
 		return text
 	}
-	w.section(valueOf(Default()), "")
-	return spaced(w.String())
+	defaults := Default()
+	defaults.Sources[0].Topics = []string{"orders-delay"}
+	defaults.Sources[1].Topics = []string{"orders-retry"}
+	w.section(valueOf(defaults), "")
+	return spaced(sourcesAsExample(w.String()))
+}
+
+// sourcesAsExample turns the sources into a comment, so that the file describes their keys and chooses no topic.
+func sourcesAsExample(text string) string {
+	return regexp.MustCompile(`(?m)^sources:\n(  .*\n)+`).ReplaceAllStringFunc(text, func(list string) string {
+		example := regexp.MustCompile(`(?m)^  `).ReplaceAllString(strings.TrimPrefix(list, "sources:\n"), "  # ")
+		return "sources:\n  # # An example for the topic orders, with every default. To use it, remove the first # of each line.\n" + example
+	})
 }
 
 // spaced inserts an empty line before the description of each top-level key.

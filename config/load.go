@@ -14,13 +14,22 @@ import (
 
 const (
 	envPrefix = "SCHEDULER"
+	// topicVariable has the topics for LoadChosen. The CLI reads it.
+	topicVariable = envPrefix + "_TOPIC"
 	// maxFile limits the size of the configuration file, far above any real one.
 	maxFile = 4 * mib
 )
 
 // Load reads and validates a configuration. From highest precedence to lowest, the inputs are overrides (key to value, as
 // from flags), the environment, the file at path if given, and the defaults. The error joins a *FieldError for each problem.
+//
+// If sources is empty, the result has the patterns *-delay and *-retry, so that Layout and the commands find topics by their
+// conventional names. A scheduler must not run on those: see LoadChosen.
 func Load(path string, overrides map[string]string) (*Config, error) {
+	return choice{}.load(path, overrides)
+}
+
+func (ch choice) load(path string, overrides map[string]string) (*Config, error) {
 	var text []byte
 	if path != "" {
 		var err error
@@ -28,7 +37,7 @@ func Load(path string, overrides map[string]string) (*Config, error) {
 			return nil, err
 		}
 	}
-	return build(path, text, overrides)
+	return ch.build(path, text, overrides)
 }
 
 // Overridden returns the defaults with overrides applied. Unlike Load, it ignores the SCHEDULER_* environment variables.
@@ -61,7 +70,7 @@ func override(file map[string]any, overrides map[string]string) (map[string]any,
 	return v.AllSettings(), nil
 }
 
-func build(path string, text []byte, overrides map[string]string) (*Config, error) {
+func (ch choice) build(path string, text []byte, overrides map[string]string) (*Config, error) {
 	doc, err := parseFile(path, text)
 	if err != nil {
 		return nil, err
@@ -70,7 +79,7 @@ func build(path string, text []byte, overrides map[string]string) (*Config, erro
 	if err != nil {
 		return nil, err
 	}
-	c, err := decodeFile(doc, values, overrides, os.Getenv)
+	c, err := ch.decodeFile(doc, values, overrides, os.Getenv)
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +97,13 @@ func parseFile(path string, text []byte) (*document, error) {
 }
 
 // decodeFile decodes the values that were merged from doc, overrides and getenv. Each problem says which of them is its origin.
-func decodeFile(doc *document, values map[string]any, overrides map[string]string, getenv func(string) string) (*Config, error) {
-	d := &decoder{}
+func (ch choice) decodeFile(doc *document, values map[string]any, overrides map[string]string, getenv func(string) string) (*Config, error) {
+	d := &decoder{choice: ch}
 	c, found := d.decode(values, slices.Concat(doc.problems, unknownOverrides(overrides)))
 	if len(found) > 0 && len(doc.problems) == 0 {
 		// The errors may come from a "retry:" key without a value, which release 0.1.0 ignored. Decode again without such
 		// keys, so that files written for 0.1.0 still load.
-		earlier := &decoder{ignoreBare: true}
+		earlier := &decoder{choice: ch, ignoreBare: true}
 		if old, wrong := earlier.decode(values, unknownOverrides(overrides)); len(wrong) == 0 {
 			d = earlier
 			c = old
@@ -118,9 +127,10 @@ func decodeFile(doc *document, values map[string]any, overrides map[string]strin
 
 // decode builds and validates a Config from raw values. It returns the problems found earlier (known), followed by new ones.
 func (d *decoder) decode(values map[string]any, known problems) (*Config, problems) {
-	c := Default()
+	c := d.choice.defaults()
 	d.given = map[string]bool{}
 	d.section(values, valueOf(c), "")
+	assumed := d.choice.fillSources(c, &d.problems)
 	c.fill()
 	c.inheritNames(d.given)
 	usable := d.readProperties(c)
@@ -139,6 +149,11 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	}
 	for _, x := range d.expansions {
 		x.conceal(found)
+	}
+	// The other settings were checked against the patterns. Otherwise an error such as "add that topic to sources" would
+	// come first, and lead an existing installation to read fewer topics than before.
+	if assumed && d.choice.only {
+		c.Sources = nil
 	}
 	return c, found
 }
@@ -264,10 +279,10 @@ func unknownOverrides(overrides map[string]string) problems {
 }
 
 // unknownEnvironment returns warnings about SCHEDULER_* variables that match no configuration key. They are not
-// errors, because they may be meant for another program. It skips SCHEDULER_OPERATOR and SCHEDULER_CONFIG, which
-// the CLI reads, and the variables that Kubernetes sets for a Service, such as SCHEDULER_PORT.
+// errors, because they may be meant for another program. It skips SCHEDULER_OPERATOR, SCHEDULER_CONFIG and
+// SCHEDULER_TOPIC, which the CLI reads, and the variables that Kubernetes sets for a Service, such as SCHEDULER_PORT.
 func unknownEnvironment(environment []string) []string {
-	known := settable(configType, "")
+	known := append(settable(configType, ""), "topic")
 	var w []string
 	for _, variable := range environment {
 		name, _, _ := strings.Cut(variable, "=")

@@ -191,7 +191,7 @@ func TestConfigErrorSaysWhereValueWasSet(t *testing.T) {
 	t.Setenv("SCHEDULER_FORWARD_LINGER", "quick")
 	t.Setenv("SCHEDULER_SOURCES", "orders-delay")
 	require.Equal(t, []string{
-		`sources is "orders-delay" (SCHEDULER_SOURCES): a list of objects can be set in the file only`,
+		`sources is "orders-delay" (SCHEDULER_SOURCES): want a list as in the file, such as [{topics: [orders-delay]}]`,
 		`forward.linger is "quick" (SCHEDULER_FORWARD_LINGER): want a duration with a unit, such as 500ms, 30s, 5m, 1h or 90d`,
 		`log.level is "loud" (flag): want debug, info, warn or error`,
 		`clock.on_jump is "run" (scheduler.yaml:2): want hold or send`,

@@ -46,11 +46,15 @@ func (d *decoder) rate(v any, section reflect.Value, f field, path string) {
 	}
 }
 
-// inlineLimits parses targets.limits from a flag or an environment variable, which holds the list as YAML.
-func (d *decoder) inlineLimits(text string, f field, path string) ([]any, bool) {
+// inlineObjects parses sources or targets.limits from a flag or an environment variable, which holds the list as YAML.
+func (d *decoder) inlineObjects(text string, f field, path string) ([]any, bool) {
 	root, err := parseYAML([]byte(text))
 	if err != nil || root == nil || len(root.Content) == 0 && root.Value != "" {
-		d.problems.add(path, text, "want a list as in the file, such as [{topics: [sms], rate: 30/m}]")
+		example := "[{topics: [orders-delay]}]"
+		if f.typ == limitsType {
+			example = "[{topics: [sms], rate: 30/m}]"
+		}
+		d.problems.add(path, text, "want a list as in the file, such as "+example)
 		return nil, false
 	}
 	doc := &document{lines: map[string]int{}, written: map[string]bool{}}

@@ -28,7 +28,6 @@ func TestInvalidSettingErrorShowsItsPathValueAndFix(t *testing.T) {
 		"group: {session_timeout: 1d}":                                      `group.session_timeout is "1d" (scheduler.yaml:1): want 1s to 30m`,
 		"group: {rebalance_drain: 60s}":                                     `group.rebalance_drain is "1m" (scheduler.yaml:1): want less than group.rebalance_timeout (1m)`,
 		"group: {rebalance_drain: -1s}":                                     `group.rebalance_drain is "-1s" (scheduler.yaml:1): want 0s to 1h`,
-		"sources: []":                                                       `sources is "[]" (scheduler.yaml:1): want at least one source`,
 		"sources: [{}]":                                                     `sources[0].topics is "[]" (scheduler.yaml:1): want at least one name or pattern`,
 		"sources: [{topics: ['a b']}]":                                      `sources[0].topics[0] is "a b" (scheduler.yaml:1): want a legal topic name, in which * stands for any number of characters and ? for one`,
 		"sources: [{topics: [a, 'x-dlq']}]":                                 `sources[0].topics[1] is "x-dlq" (scheduler.yaml:1): a dead-letter topic (*-dlq) is never a source`,

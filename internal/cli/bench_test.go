@@ -25,7 +25,7 @@ func TestBenchMeasuresRunningScheduler(t *testing.T) {
 	listen, err := port.Free()
 	require.NoError(t, err)
 	url := "http://" + listen
-	start(t, "run", "--brokers", brokers, "--http-listen", listen, "--set", "kafka.metadata_refresh=1s")
+	start(t, "run", wildcardSources, "--brokers", brokers, "--http-listen", listen, "--set", "kafka.metadata_refresh=1s")
 	require.Eventually(t, func() bool { return scheduler(t, "health", "--url", url).Code == command.ExitOK }, testTimeout, 50*time.Millisecond)
 	require.Eventually(t, func() bool { return strings.Contains(topicNames(t, brokers), "-status") }, testTimeout, 50*time.Millisecond)
 	chart := filepath.Join(t.TempDir(), "late.svg")

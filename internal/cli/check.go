@@ -2,6 +2,7 @@ package cli
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,15 +52,23 @@ The exit code is 1 if a check fails, or if --timeout passes. The finding "unfini
 what is not checked.`,
 		Example: `  scheduler check -c scheduler.yaml
   scheduler check -c scheduler.yaml --strict -o json
-  scheduler check --brokers kafka-1:9092 --all`,
+  scheduler check --brokers kafka-1:9092 --topic orders --all`,
 		Args: command.Args(cobra.NoArgs),
 	}
-	s := command.ClusterFlags(c, command.GroupFlag)
+	s := command.ClusterFlags(c, command.GroupFlag).TopicFlag()
 	c.Flags().BoolVar(&strict, "strict", false, "exit with 1 on warnings too")
 	c.Flags().BoolVar(&all, "all", false, "list passed checks too, and each subject in its own row")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "time limit for the checks")
 	command.OutputFlag(c, &output)
-	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+	c.RunE = func(*cobra.Command, []string) error {
+		cfg, err := s.LoadChosen()
+		if err != nil {
+			return err
+		}
+		unchosen := len(cfg.Sources) == 0
+		if unchosen {
+			cfg.Sources = config.Default().Sources
+		}
 		ctx, cancel := command.Context(c, timeout)
 		defer cancel()
 		findings, err := admin.Check(ctx, cfg)
@@ -67,6 +76,9 @@ what is not checked.`,
 			return err
 		}
 		findings = inspect.WithSchemaRegistry(ctx, cfg, findings)
+		if unchosen {
+			findings = withFinding(findings, noSourcesFinding(cfg, s.File))
+		}
 		if output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), findings)
 		} else {
@@ -79,6 +91,27 @@ what is not checked.`,
 			return command.ErrReported
 		}
 		return err
-	})
+	}
 	return c
+}
+
+// withFinding puts f first among the findings of its severity.
+func withFinding(sorted []preflight.Finding, f preflight.Finding) []preflight.Finding {
+	rank := func(f preflight.Finding) int { return slices.Index(preflight.Severities(), f.Severity) }
+	at, _ := slices.BinarySearchFunc(sorted, f, func(a, b preflight.Finding) int { return rank(a) - rank(b) })
+	return slices.Insert(sorted, at, f)
+}
+
+// noSourcesFinding says that "run" refuses the configuration. Without a file it only warns, because the caller may be
+// asking about the cluster alone.
+func noSourcesFinding(cfg *config.Config, file string) preflight.Finding {
+	f := preflight.Finding{
+		ID: "no_sources", Severity: preflight.Fail, Subject: "sources",
+		Found: command.NoSources + `: "scheduler run" refuses this configuration. The other checks assume *-delay and *-retry`,
+		Do:    strings.Join(strings.Fields(strings.Join(command.SourcesAdvice(cfg), " ")), " "),
+	}
+	if file == "" {
+		f.Severity = preflight.Warn
+	}
+	return f
 }

@@ -45,16 +45,20 @@ are valid but probably unintended give a warning or a note, and exit code 0. No 
 		Example: "  scheduler config validate -c scheduler.yaml",
 		Args:    command.Args(cobra.NoArgs),
 	}
-	s := command.ConfigFlags(c)
-	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+	s := command.ConfigFlags(c).TopicFlag()
+	c.RunE = func(*cobra.Command, []string) error {
+		cfg, err := s.LoadToRun()
+		if err != nil {
+			return err
+		}
 		name := cmp.Or(s.File, "the configuration without a file")
 		command.Warn(c, cfg.Warnings()...)
 		for _, note := range admin.SourceKindNotes(cfg, nil) {
 			fmt.Fprintf(c.ErrOrStderr(), "note: %s: %s; %s\n", note.Subject, note.Found, note.Do)
 		}
-		_, err := fmt.Fprintf(c.OutOrStdout(), "%s is valid\n", name)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid\n", name)
 		return err
-	})
+	}
 	return c
 }
 
@@ -68,11 +72,15 @@ redacted, so the output cannot replace the file.`,
   SCHEDULER_GROUP_ID=other scheduler config show`,
 		Args: command.Args(cobra.NoArgs),
 	}
-	s := command.ConfigFlags(c)
-	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+	s := command.ConfigFlags(c).TopicFlag()
+	c.RunE = func(*cobra.Command, []string) error {
+		cfg, err := s.LoadChosen()
+		if err != nil {
+			return err
+		}
 		command.Warn(c, cfg.LoadWarnings()...)
-		_, err := fmt.Fprint(c.OutOrStdout(), cfg.Show())
+		_, err = fmt.Fprint(c.OutOrStdout(), cfg.Show())
 		return err
-	})
+	}
 	return c
 }

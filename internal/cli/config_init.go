@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,9 +36,9 @@ No broker is contacted. To change a running scheduler, edit its file: it must ke
 	command.NotEmpty(c, "group-id")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		o := configinit.Options{
-			Brokers:        distinctItems(*brokers),
-			Topics:         distinctItems(*topics...),
-			ConsumerGroups: distinctItems(*groups...),
+			Brokers:        command.DistinctItems(*brokers),
+			Topics:         command.DistinctItems(*topics...),
+			ConsumerGroups: command.DistinctItems(*groups...),
 			GroupID:        *groupID,
 		}
 		text, err := configinit.File(o)
@@ -56,19 +54,6 @@ No broker is contacted. To change a running scheduler, edit its file: it must ke
 		return nil
 	}
 	return c
-}
-
-// distinctItems splits comma-separated lists. It keeps an empty item, so that an unset shell variable is reported.
-func distinctItems(lists ...string) (items []string) {
-	for _, list := range lists {
-		for item := range strings.SplitSeq(list, ",") {
-			item = strings.TrimSpace(item)
-			if !slices.Contains(items, item) {
-				items = append(items, item)
-			}
-		}
-	}
-	return items
 }
 
 func isRegularFile(w io.Writer) bool {

@@ -84,9 +84,9 @@ func FuzzConfigInitKeepsValuesOrRefusesThem(f *testing.F) {
 			return
 		}
 		c := loadWithoutWarnings(t, r.Stdout)
-		require.Subset(t, c.Targets.Allow, distinctItems(topic))
+		require.Subset(t, c.Targets.Allow, command.DistinctItems(topic))
 		require.Equal(t, id, c.Group.ID)
-		require.Equal(t, distinctItems(broker), c.Kafka.Brokers)
+		require.Equal(t, command.DistinctItems(broker), c.Kafka.Brokers)
 	})
 }
 

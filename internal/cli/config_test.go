@@ -48,7 +48,7 @@ func TestValidateListsEveryError(t *testing.T) {
 func TestDefaultConfigurationIsValid(t *testing.T) {
 	path := testcli.File(t, "scheduler.yaml", testcli.RequireOK(t, scheduler(t, "config", "default")).Stdout)
 
-	r := testcli.RequireOK(t, scheduler(t, "config", "validate", "-c", path))
+	r := testcli.RequireOK(t, scheduler(t, "config", "validate", "-c", path, wildcardSources))
 
 	require.Contains(t, r.Stdout, "is valid")
 	require.Empty(t, r.Stderr)

@@ -88,7 +88,7 @@ func TestCommandsSayWhatTheACLsHide(t *testing.T) {
 	}
 
 	// Only a member's subscription shows that the pattern *-delay has another topic.
-	start(t, as("all", "http: {listen: '127.0.0.1:0'}", "run")...)
+	start(t, append(as("all", "http: {listen: '127.0.0.1:0'}", "run"), wildcardSources)...)
 	for _, line := range []string{"pending list -o json", "stages -o json"} {
 		args := as("some", "", line)
 		require.Eventually(t, func() bool {

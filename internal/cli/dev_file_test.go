@@ -20,7 +20,7 @@ func TestDevRefusesAFileThatItCannotRunAsWritten(t *testing.T) {
 	for want, flags := range map[string][]string{
 		"it is empty":          {"-c", ""},
 		"no such file":         {"-c", file + ".missing"},
-		"wrong.yaml:1":         {"-c", testcli.File(t, "wrong.yaml", "sources: []")},
+		"wrong.yaml:1":         {"-c", testcli.File(t, "wrong.yaml", "sources: [{}]")},
 		"--sample has its own": {"-c", file, "--sample"},
 		"set carry in":         {"-c", file, "--carry"},
 		"set retry.steps in":   {"-c", file, "--retry-steps", "1s"},
@@ -34,7 +34,7 @@ func TestDevRefusesAFileThatItCannotRunAsWritten(t *testing.T) {
 }
 
 func TestDevIgnoresTheFileOfTheEnvironment(t *testing.T) {
-	file := testcli.File(t, "dev-config.yaml", "sources: []")
+	file := testcli.File(t, "dev-config.yaml", "sources: [{}]")
 	require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(file), "test-clock"), []byte("unreadable"), 0o600))
 	t.Setenv("SCHEDULER_CONFIG", file)
 

@@ -180,7 +180,7 @@ func TestPortInUseErrorNamesSettingToChange(t *testing.T) {
 	require.Contains(t, r.Stderr, address)
 	require.Contains(t, r.Stderr, "--http 127.0.0.1:0")
 
-	r = scheduler(t, "run", "--brokers", brokers, "--http-listen", address)
+	r = scheduler(t, "run", "--topic", "orders", "--brokers", brokers, "--http-listen", address)
 	require.Equal(t, command.ExitFailure, r.Code)
 	require.Contains(t, r.Stderr, address)
 	require.Contains(t, r.Stderr, "http.listen")

@@ -80,7 +80,7 @@ func TestTimeFlagWithoutZonePrintsNoteThatLocalZoneIsUsed(t *testing.T) {
 func TestCommandsWarnOnceThatConfigFileIsEmpty(t *testing.T) {
 	t.Parallel()
 	empty := testcli.File(t, "scheduler.yaml", "")
-	for _, args := range []string{"config validate", "config show", "explain -o JSON --topic a-delay --header target-topic=a --header delay-ms=1"} {
+	for _, args := range []string{"config validate --topic a", "config show", "explain -o JSON --topic a-delay --header target-topic=a --header delay-ms=1"} {
 		r := testcli.RequireOK(t, scheduler(t, append(strings.Fields(args), "-c", empty)...))
 		require.Equal(t, 1, strings.Count(r.Stderr, "it is empty or sets no key"), args)
 		require.NotContains(t, r.Stdout, "sets no key")

@@ -36,7 +36,7 @@ func installUnreadable(t *testing.T) string {
 }
 
 func TestCommandsUseSystemConfigFileByDefault(t *testing.T) {
-	path := install(t, "{kafka: {brokers: ['"+broker(t, "orders-delay")+"']}, group: {id: installed}}")
+	path := install(t, "{kafka: {brokers: ['"+broker(t, "orders-delay")+"']}, group: {id: installed}, sources: [{topics: ['*-delay']}, {topics: ['*-retry'], retry: {}}]}")
 	require.Equal(t, path+" is valid\n", scheduler(t, "config", "validate").Stdout)
 	r := scheduler(t, "pending", "stats", "-o", "json")
 	require.Zero(t, r.Code, r.Stderr)
@@ -110,5 +110,5 @@ func TestBrokerOrURLFlagSkipsSystemConfigFile(t *testing.T) {
 	}
 
 	t.Setenv("SCHEDULER_KAFKA_BROKERS", brokers)
-	start(t, "run", "--http-listen", "127.0.0.1:0", "--group-id", "other").await(`"http":"`)
+	start(t, "run", "--http-listen", "127.0.0.1:0", "--group-id", "other", "--topic", "orders").await(`"http":"`)
 }

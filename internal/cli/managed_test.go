@@ -30,7 +30,7 @@ func eachManaged(t *testing.T, service func() *testkafka.Service, settings strin
 		s := service()
 		b.(interface{ Proxy(int32) *testkafka.Proxy }).Proxy(0).Play(s)
 		text := fmt.Sprintf("kafka: {brokers: [%q]}\nhttp: {listen: '127.0.0.1:0'}\ngroup: {derive_instance_id: false}\n"+
-			"targets: {allow: [orders]}\nschedules: {topics: [orders-schedule]}\n", b.Addrs()[0])
+			"targets: {allow: [orders]}\nschedules: {topics: [orders-schedule]}\nsources: [{topics: ['*-delay']}, {topics: ['*-retry'], retry: {}}]\n", b.Addrs()[0])
 		test(&managed{T: t, broker: b, config: "--config=" + testcli.File(t, "scheduler.yaml", text+settings)}, s)
 		require.Empty(t, s.Violations())
 	}, testkafka.WithProxy())

@@ -27,8 +27,8 @@ func newRoot(version string, stdin io.Reader, stdout, stderr io.Writer) *cobra.C
 		Short: "Delay and retry Kafka records, and manage dead letters",
 		Long: `Delay and retry Kafka records, and manage dead letters.
 
-Write a record to a *-delay topic with the headers target-topic and delay-ms, or a failed record to
-a *-retry topic. The scheduler delivers it when it is due: never early, and at least once. After a
+Write a record to orders-delay with the headers target-topic and delay-ms, or a failed record to
+orders-retry. The scheduler delivers it when it is due: never early, and at least once. After a
 crash it resends records sent since the last commit, with the same delay-id header. Pending records
 are stored only in Kafka and can be lost if Kafka deletes or loses them; see "scheduler check".
 

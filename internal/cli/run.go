@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/app"
-	"delay-scheduler/config"
 	"delay-scheduler/internal/base/maxprocs"
 	"delay-scheduler/internal/cli/command"
 )
@@ -23,16 +22,25 @@ reachable, the scheduler keeps retrying and /readyz reports the reason.
 SIGHUP reloads nothing: changed settings need a restart. It stops the scheduler only if standard
 error is a terminal.
 
+The configuration must have sources. Without a file, --topic orders gives those of "config init":
+orders-delay and orders-retry, in the group orders-scheduler. Several topics need --group-id.
+SCHEDULER_TOPIC=orders does the same for every command, so that they all mean the same group.
+
 Settings apply in this order of precedence: flags, environment (SCHEDULER_KAFKA_BROKERS=a:9092),
 file, defaults. "scheduler config default" lists all keys.`,
 		Example: `  scheduler run -c scheduler.yaml
+  scheduler run --brokers kafka-1:9092 --topic orders
   scheduler run -c scheduler.yaml --brokers kafka-1:9092,kafka-2:9092 --group-id orders-scheduler
   scheduler run -c scheduler.yaml --log-level debug --set forward.linger=20ms`,
 		Args: command.Args(cobra.NoArgs),
 	}
 	command.MachineClockOnly(c)
-	s := command.ConfigFlags(c)
-	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
+	s := command.ConfigFlags(c).TopicFlag()
+	c.RunE = func(*cobra.Command, []string) error {
+		cfg, err := s.LoadToRun()
+		if err != nil {
+			return err
+		}
 		if !cfg.DeadLetters.Enabled { // maxprocs.Adapt may leave only one processor, on which the DLQ store's queries would delay records.
 			var adapting sync.WaitGroup
 			defer adapting.Wait()
@@ -41,6 +49,6 @@ file, defaults. "scheduler config default" lists all keys.`,
 			adapting.Go(func() { maxprocs.Adapt(ctx) })
 		}
 		return command.Serve(c, cfg, version, app.New)
-	})
+	}
 	return c
 }

@@ -119,7 +119,7 @@ func TestUnreachableBrokerErrorNamesAddress(t *testing.T) {
 	}
 
 	// Unlike the commands above, "scheduler run" does not exit: it keeps retrying and logs the error.
-	service := start(t, "run", "--brokers", nobody, "--http-listen", "127.0.0.1:0", "--log-format", "console")
+	service := start(t, "run", "--topic", "orders", "--brokers", nobody, "--http-listen", "127.0.0.1:0", "--log-format", "console")
 	service.await("kafka.brokers")
 	require.Equal(t, command.ExitOK, service.stop())
 }

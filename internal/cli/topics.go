@@ -72,7 +72,7 @@ func (f *topicsFlags) add(c *cobra.Command) {
 func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.TopicPlan, error) {
 	ctx, cancel := context.WithTimeout(ctx, topicsTimeout)
 	defer cancel()
-	cfg, err := f.config.Load()
+	cfg, err := f.config.LoadForTopics(f.topics)
 	if err != nil {
 		return nil, preflight.TopicPlan{}, err
 	}
@@ -133,6 +133,7 @@ func newTopicsPlan() *cobra.Command {
 Their names come from the configuration: by default orders-delay, orders-retry and orders-dlq, or the
 topics of the sources that have it as business_topic. The group's progress and status topics are
 included, unless they are turned off. So is orders-schedule, if schedules.topics matches it.
+With one topic and no file or sources, the group is that of "run --topic": orders-scheduler.
 Existing topics are compared with the plan. Nothing is changed, and drift still gives exit code 0.
 
 --consumer-group adds a redelivery topic (orders-billing-redelivery) for each business topic that has

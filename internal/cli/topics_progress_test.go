@@ -39,7 +39,7 @@ func TestTopicsCreateSucceedsIfOptionalProgressTopicIsDenied(t *testing.T) {
 			return resp, nil, req.(*kmsg.CreateTopicsRequest).Topics[0].Topic == progressTopic
 		})
 		brokers, required := "--brokers="+fake.Addrs()[0], "--set=progress.enabled=true"
-		create := []string{"topics", "create", brokers, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
+		create := []string{"topics", "create", brokers, wildcardSources, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
 		r := testcli.RequireOK(t, scheduler(t, create...))
 		require.Contains(t, r.Stdout, "left out "+progressTopic)
 		require.Contains(t, r.Stdout, "all required topics exist")
@@ -52,7 +52,7 @@ func TestTopicsCreateSucceedsIfOptionalProgressTopicIsDenied(t *testing.T) {
 func TestTopicsCommandCreatesAndFixesProgressTopic(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t, "small")
-	create := []string{"topics", "create", brokers, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
+	create := []string{"topics", "create", brokers, wildcardSources, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
 	require.NotContains(t, testcli.RequireOK(t, scheduler(t, append(create, "--set=progress.enabled=false")...)).Stdout, progressTopic)
 	require.Contains(t, progressFinding(t, brokers).Found, "a member creates it")
 	require.Contains(t, progressFinding(t, brokers, "--set=group.create_topics=false").Found, "does not exist, and", "the first check created nothing")

@@ -28,7 +28,7 @@ func scheduleFindings(t *testing.T, brokers, subject string) string {
 func TestTopicsCommandCreatesTopicForRecurringSchedules(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t)
-	create := []string{"topics", "create", brokers, "--topic=orders", "--partitions=3", "--replication=1", "--yes"}
+	create := []string{"topics", "create", brokers, wildcardSources, "--topic=orders", "--partitions=3", "--replication=1", "--yes"}
 	require.NotContains(t, testcli.RequireOK(t, scheduler(t, create...)).Stdout, "orders-schedule")
 	require.Contains(t, scheduleFindings(t, brokers, "schedules.topics[0]"), "warn: no topic matches")
 

@@ -44,7 +44,7 @@ func TestUsageErrorNamesTheFlag(t *testing.T) {
 		"topics plan orders":                           `unexpected argument "orders": pass it with a flag, such as --topic `,
 		"pending list order-1":                         "such as --key or --source or --target ",
 		"run scheduler.yaml":                           "such as -c ",
-		"run now":                                      `unexpected argument "now" (see`,
+		"health now":                                   `unexpected argument "now" (see`,
 		"topics plan --topics orders":                  "did you mean --topic?",
 		"pending list --topic orders":                  "did you mean --source or --target?",
 		"run --group g":                                "did you mean --group-id?",

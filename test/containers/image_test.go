@@ -193,8 +193,7 @@ func withoutFile(t *testing.T, w *world) {
 }
 
 func variablesOnly(t *testing.T, w *world) {
-	// Use an unreachable broker address: on the shared broker, the default sources would match other tests' topics.
-	m := newMachine(t, "--network", "none", "--env", "SCHEDULER_KAFKA_BROKERS=127.0.0.1:1", w.scheduler, "run")
+	m := newMachine(t, "--network", "none", "--env", "SCHEDULER_KAFKA_BROKERS=127.0.0.1:1", "--env", "SCHEDULER_TOPIC=orders", w.scheduler, "run")
 	await(t, timeout, "health to name the broker", func(ctx context.Context) error {
 		out, err := osexec.CommandContext(ctx, "docker", "exec", m.id, "scheduler", "health").CombinedOutput()
 		if bytes.HasPrefix(out, []byte("not ready")) && bytes.Contains(out, []byte("127.0.0.1:1")) {

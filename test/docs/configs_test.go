@@ -14,9 +14,9 @@ const defaultGroup = "delay-scheduler"
 
 var (
 	yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
-	// runCommand matches a printed command that starts a scheduler, and withFile one that gives it a file.
+	// runCommand matches a printed command that starts a scheduler, and withFile one that gives it a file or a topic.
 	runCommand = regexp.MustCompile(`(?m)^ *((bin/)?scheduler run|docker run .* delay-scheduler( run\b|$)|helm (install|upgrade --install)).*$`)
-	withFile   = regexp.MustCompile(`\.yaml\b`)
+	withFile   = regexp.MustCompile(`\.yaml\b|--topic `)
 )
 
 // exampleConfig has the checked keys of a scheduler.yaml, or of the Helm values or ConfigMap that contain one.
@@ -54,7 +54,7 @@ func (c exampleConfig) complete() bool {
 func (c exampleConfig) requireNamesByKey(t *testing.T) {
 	t.Helper()
 	if c.complete() {
-		require.NotEmpty(t, c.Sources, "list the sources: the default ones lack names: key")
+		require.NotEmpty(t, c.Sources, "list the sources, which run requires")
 	}
 	for _, s := range c.Sources {
 		if s.Retry == nil && s.Ladder == nil {
@@ -115,7 +115,7 @@ func TestPrintedCommandsStartSchedulerWithFile(t *testing.T) {
 		}
 		for _, command := range runCommand.FindAllString(strings.ReplaceAll(text, "\\\n", " "), -1) {
 			commands++
-			require.Regexp(t, withFile, command, "%s: without a file, it reads every team's topics", name)
+			require.Regexp(t, withFile, command, "%s: without sources, it does not start", name)
 		}
 	}
 	require.GreaterOrEqual(t, commands, 5, "the pattern no longer finds the commands")

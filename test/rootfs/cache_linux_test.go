@@ -28,7 +28,7 @@ func TestPayloadCacheNeedsOnlyItsDirectory(t *testing.T) {
 			b.CreateTopic("orders-delay", 1, nil)
 			listen, err := port.Free()
 			require.NoError(t, err)
-			p := testproc.Run(t, r.command(t, "run", "--brokers", b.Addrs()[0], "--set", "http.listen="+listen,
+			p := testproc.Run(t, r.command(t, "run", "--topic", "orders", "--brokers", b.Addrs()[0], "--set", "http.listen="+listen,
 				"--set", "memory.budget=8MiB", "--set", "memory.max_in_flight=2MiB", "--set", "memory.cache_dir="+dir))
 			require.NoError(t, p.AwaitReady(t.Context(), listen, testkafka.Timeout))
 

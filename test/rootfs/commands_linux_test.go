@@ -77,7 +77,7 @@ func TestSchedulerJoinsAsStaticMemberWithoutConfiguredInstanceID(t *testing.T) {
 	listen, err := port.Free()
 	require.NoError(t, err)
 
-	p := testproc.Run(t, r.command(t, "run", "--brokers", b.Addrs()[0], "--set", "http.listen="+listen, "--set", "group.id=g"))
+	p := testproc.Run(t, r.command(t, "run", "--topic", "orders", "--brokers", b.Addrs()[0], "--set", "http.listen="+listen, "--set", "group.id=g"))
 
 	require.NoError(t, p.AwaitReady(t.Context(), listen, testkafka.Timeout))
 	groups, err := testkafka.Admin(t, b).DescribeGroups(t.Context(), "g")

@@ -183,6 +183,9 @@ func (d denials) pause(t *testing.T, console browser) {
 
 func (d denials) configure(t *testing.T, who, more string) {
 	text := fmt.Sprintf(deniedConfig, d.broker.Addrs()[0], who, password, consoleToken, d.dir) + more
+	if !strings.Contains(more, "sources:") {
+		text += "\nsources: [{topics: ['*-delay']}, {topics: ['*-retry'], retry: {}}]\n"
+	}
 	require.NoError(t, os.WriteFile(filepath.Join(d.dir, who+".yaml"), []byte(text), 0o600))
 }
 

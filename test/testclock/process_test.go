@@ -82,7 +82,7 @@ func TestOnlyDevWithTheFlagHasATestClock(t *testing.T) {
 	require.Contains(t, out, "unknown flag")
 
 	address := freeAddress(t)
-	service := testproc.Run(t, exec.Command(testproc.Scheduler(t), "run", "--brokers", d.Brokers, "--set", "http.listen="+address, "--set", "group.id=other"))
+	service := testproc.Run(t, exec.Command(testproc.Scheduler(t), "run", "--topic", "orders", "--brokers", d.Brokers, "--set", "http.listen="+address, "--set", "group.id=other"))
 	other := &dev{t: t, HTTP: "http://" + address}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

@@ -1,6 +1,6 @@
 // Package configinit writes the first configuration file of a service, for "scheduler config init". It has no state.
 //
-// The defaults must stay as released, and read every team's delay and retry topics. This file reads only the service's own.
+// config.LoadChosen gives the same topics and group to a service without a file.
 package configinit
 
 import (
@@ -150,16 +150,24 @@ func (o Options) checkGroupID() error {
 	return nil
 }
 
-func (o Options) checkTopic(topic string) error {
+// CheckTopic returns an error unless topic can be a business topic. The error names origin, a flag or a variable.
+func CheckTopic(origin, topic string) error {
 	business, _ := delay.Locate(topic)
 	business = strings.TrimSuffix(business, delay.DeadLetterTopic(""))
 	switch {
 	case !delay.ValidTopic(topic), strings.HasPrefix(topic, "__"):
-		return fmt.Errorf("--topic is %q, must be one topic's name: at most 249 letters, digits, dots, _ and -, without __ in front", topic)
+		return fmt.Errorf("%s is %q, must be one topic's name: at most 249 letters, digits, dots, _ and -, without __ in front", origin, topic)
 	case business != topic:
-		return fmt.Errorf("--topic is %q, which is a delay, retry or dead-letter topic: name the one that your consumers read, such as %q", topic, business)
+		return fmt.Errorf("%s is %q, which is a delay, retry or dead-letter topic: name the one that your consumers read, such as %q", origin, topic, business)
 	case !delay.ValidGlob(delay.RedeliveryTopic(topic, "*")):
-		return fmt.Errorf("--topic is %q, which is too long to derive topic names from: write the file yourself, with sources[].business_topic", topic)
+		return fmt.Errorf("%s is %q, which is too long to derive topic names from: write the file yourself, with sources[].business_topic", origin, topic)
+	}
+	return nil
+}
+
+func (o Options) checkTopic(topic string) error {
+	if err := CheckTopic("--topic", topic); err != nil {
+		return err
 	}
 	for _, group := range o.ConsumerGroups {
 		redelivery := preflight.Redelivery{Group: group, Topic: delay.RedeliveryTopic(topic, group)}

@@ -16,7 +16,8 @@ type Config struct {
 
 	command   *cobra.Command
 	overrides func() (map[string]string, error)
-	warns     bool // Load prints the configuration's warnings; false if the command prints them itself
+	topics    []string // the values of TopicFlag
+	warns     bool     // Load prints the configuration's warnings; false if the command prints them itself
 }
 
 func fileFlag(c *cobra.Command) *Config {
@@ -74,8 +75,20 @@ func KeyFlags(c *cobra.Command, flags ...KeyFlag) *Config {
 	return s
 }
 
-// Load reads the configuration. It lists every problem in one usage error.
+// Load reads the configuration. It lists every problem in one usage error. If nothing chooses sources, the result has
+// patterns for all delay and retry topics.
 func (s *Config) Load() (*config.Config, error) {
+	topics, err := s.chosenTopics()
+	if err != nil {
+		return nil, err
+	}
+	if len(topics) > 0 {
+		return s.loadChosen(topics)
+	}
+	return s.load(config.Load)
+}
+
+func (s *Config) load(read func(path string, overrides map[string]string) (*config.Config, error)) (*config.Config, error) {
 	overrides, err := s.overrides()
 	if err != nil {
 		return nil, Usage(err)
@@ -83,7 +96,7 @@ func (s *Config) Load() (*config.Config, error) {
 	if err := s.findFile(overrides); err != nil {
 		return nil, err
 	}
-	cfg, err := config.Load(s.File, overrides)
+	cfg, err := read(s.File, overrides)
 	if err != nil {
 		return nil, UsageList("configuration", "configuration: ", err)
 	}

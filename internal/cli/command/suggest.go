@@ -123,6 +123,9 @@ func suggestSelection(c *cobra.Command, err error) error {
 	if !partial || len(flags) == 0 {
 		return err
 	}
+	if _, noFilter := c.Flags().Lookup(strings.TrimPrefix(flags[0], "--")).Annotations[choosesSources]; noFilter {
+		return err
+	}
 	return fmt.Errorf("%w, or select only the other topics with %s", err, flags[0])
 }
 
