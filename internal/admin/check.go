@@ -27,6 +27,7 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 		return findings, nil
 	}
 	findings = append(findings, nearNameNotes(ctx, c, facts.Patterns)...)
+	findings = append(findings, forgottenNotes(ctx, c)...)
 	findings = append(findings, checkStoreRetention(ctx, c, facts.DeadLetters)...)
 	findings = append(findings, replayNotes(ctx, c, facts.Brokers)...)
 	if facts.Schedules != nil {

@@ -69,7 +69,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 			return admin.WithIncidents(ctx, s.config, server, use)
 		}}
 		t, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Timeline, error) {
-			return s.History(ctx, q, lookups, tell)
+			return s.history(ctx, q, lookups, tell)
 		})
 		if err != nil {
 			return err
@@ -78,7 +78,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 			return safejson.Encode(c.OutOrStdout(), t)
 		}
 		return printTimeline(c.OutOrStdout(), t)
-	})
+	}).TopicFlag()
 	return c
 }
 

@@ -44,7 +44,7 @@ type session struct {
 }
 
 // withSession adds the connection flags to c, and sets c.RunE to open a session and pass it to the run callback.
-func withSession(c *cobra.Command, run func(s *session, args []string) error) {
+func withSession(c *cobra.Command, run func(s *session, args []string) error) *command.Config {
 	flags := command.ClusterFlags(c, command.GroupFlag)
 	c.RunE = flags.RunE(func(cfg *config.Config, args []string) error {
 		service, err := pending.New(cfg, pending.Options{})
@@ -58,6 +58,7 @@ func withSession(c *cobra.Command, run func(s *session, args []string) error) {
 		}
 		return err
 	})
+	return flags
 }
 
 // call runs one request to the pending service and shows its progress. It catches signals only during the request, so
