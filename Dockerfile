@@ -50,5 +50,5 @@ HEALTHCHECK --interval=10s --timeout=6s --start-period=30s --retries=3 \
 
 ENTRYPOINT ["/usr/local/bin/scheduler"]
 # Other commands find this file by themselves. Here it is named, so that a missing one is an error.
-# Without a file: `docker run IMAGE run`, and every key by environment (SCHEDULER_KAFKA_BROKERS).
+# Without a file: `docker run IMAGE run --topic orders`, and every key by environment (SCHEDULER_KAFKA_BROKERS).
 CMD ["run", "-c", "/etc/delay-scheduler/scheduler.yaml"]

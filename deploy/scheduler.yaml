@@ -12,8 +12,8 @@ group:
 
 sources:
   # With names: key, a cancel or replacement reaches only its own key's record (docs/guides/producers.md#names).
-  - {topics: ["*-delay"], names: key}
-  - {topics: ["*-retry"], retry: {}}
+  - {topics: [orders-delay], names: key}
+  - {topics: [orders-retry], retry: {}}
 
 targets:
   # Producers choose the target in a header, so list the targets that they may use.

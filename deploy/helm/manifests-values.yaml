@@ -1,8 +1,8 @@
 # The values of the plain manifests in deploy/kubernetes.
 config:
   sources:
-    - {topics: ["*-delay"], names: key}
-    - {topics: ["*-retry"], retry: {}}
+    - {topics: [orders-delay], names: key}
+    - {topics: [orders-retry], retry: {}}
   targets:
     allow: [orders, orders-*-redelivery]
 topics:

@@ -1,9 +1,17 @@
 #!/usr/bin/env bash
-# Generates the plain manifests from the chart, into deploy/kubernetes or the given directory.
+# Generates the plain manifests from the chart, into deploy/kubernetes or the given directory. Without a directory,
+# it also updates the chart's copy of its defaults.
 set -euo pipefail
 chart=$(dirname "$0")
 out=${1:-$chart/../kubernetes}
 helm=$("$chart/../../test/deploy/helm.sh")
+
+if [ $# -eq 0 ]; then
+	{
+		echo '# Generated from values.yaml by manifests.sh, for templates/_defaults.tpl.'
+		grep -vE '^ *(#|$)' "$chart/values.yaml"
+	} >"$chart/defaults.yaml"
+fi
 
 # render FILE [FLAG...]
 render() {

@@ -1,3 +1,5 @@
+# A key without a value keeps its default. Inside `config`, `resources` and `podSecurityContext`, it removes that key.
+
 # No image is published. Build one and push it to your registry (docs/start/install.md).
 image:
   repository: registry.example.com/delay-scheduler
@@ -24,11 +26,10 @@ config:
   # progress: {enabled: true}
   # No duplicates for read_committed consumers (docs/guides/exactly-once.md):
   # delivery: exactly-once
-  # names: key scopes a delay-name to its record's key, and is recommended (docs/guides/producers.md#names). carry allows
-  # delays longer than the topic's retention (docs/guides/producers.md#long-delays). The list replaces the default sources.
+  # Required: the delay and retry topics of this installation.
   # sources:
-  #   - {topics: ["*-delay"], names: key, carry: true}
-  #   - {topics: ["*-retry"], retry: {}}
+  #   - {topics: [orders-delay]}
+  #   - {topics: [orders-retry], retry: {}}
   # Users that a proxy such as oauth2-proxy has logged in, and their roles (docs/operate/security.md):
   # access:
   #   proxies: [10.42.0.0/16]

@@ -28,10 +28,10 @@ data:
     sources:
     - names: key
       topics:
-      - '*-delay'
+      - orders-delay
     - retry: {}
       topics:
-      - '*-retry'
+      - orders-retry
     targets:
       allow:
       - orders

@@ -7,10 +7,10 @@ kafka:
 # group:
 #   id: orders-scheduler
 
-# With names: key, a cancel or replacement reaches only its own key's record.
+# Required: the delay and retry topics of this installation.
 # sources:
-#   - {topics: ["*-delay"], names: key}
-#   - {topics: ["*-retry"], retry: {}}
+#   - {topics: [orders-delay]}
+#   - {topics: [orders-retry], retry: {}}
 
 # Producers choose the target in a header, so list the targets that they may use.
 # targets:

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -30,8 +31,14 @@ var findHelm = sync.OnceValues(func() ([]byte, error) {
 	return cmd.Output()
 })
 
-// helm returns the standard output, or the standard error if the command failed.
+// helm runs a command with the sources that the chart requires. Its own values override them.
 func helm(t *testing.T, args ...string) (out string, ok bool) {
+	t.Helper()
+	return plainHelm(t, slices.Insert(args, 1, "-f", "testdata/values/sources.yaml")...)
+}
+
+// plainHelm returns the standard output, or the standard error if the command failed.
+func plainHelm(t *testing.T, args ...string) (out string, ok bool) {
 	t.Helper()
 	path, err := findHelm()
 	require.NoError(t, err, "install helm")

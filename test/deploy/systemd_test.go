@@ -18,7 +18,7 @@ func TestSystemdStopTimeoutAndDataDirFitPackagedConfig(t *testing.T) {
 	require.Contains(t, text, packaged)
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte(strings.Repeat("t", 64)), 0o600))
-	e := load(t, strings.Replace(text, packaged, "token_file: "+token+"\n", 1), nil)
+	e := load(t, strings.Replace(text, packaged, "token_file: "+token+"\n", 1), []string{"SCHEDULER_TOPIC=orders"})
 
 	timeout, err := time.ParseDuration(regexp.MustCompile(`(?m)^TimeoutStopSec=(.*)$`).FindStringSubmatch(unit)[1])
 	require.NoError(t, err)

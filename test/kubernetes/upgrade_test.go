@@ -16,7 +16,8 @@ func TestReleasedChartUpgradesAndRollsBack(t *testing.T) {
 	commit := testproc.Releases[len(testproc.Releases)-1].Commit
 	out, err := exec.Command("bash", "-o", "pipefail", "-c", `git -C ../.. archive "$0:deploy/helm" | tar -x -C "$1"`, commit, released).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	n.must("", "helm", "install", release, released, "--set", "replicas=0,dlq.enabled=true,dlq.replicas=0,networkPolicy.enabled=true")
+	n.must("", "helm", "install", release, released, "--set", "replicas=0,dlq.enabled=true,dlq.replicas=0,networkPolicy.enabled=true",
+		"--set-json", `config.sources=[{"topics": ["*-delay"]}, {"topics": ["*-retry"], "retry": {}}]`)
 	state := func() string {
 		return n.kubectl("get", "services,ingresses,networkpolicies,deployments,statefulsets", "-o", "name") +
 			n.kubectl("get", "secret", release+"-token", "-o", "jsonpath={.data.token}")

@@ -59,6 +59,21 @@ prometheus.io/scheme: {{ include "delay-scheduler.scheme" . }}
 {{- end -}}
 {{- end }}
 
+{{/* Stops an installation or an upgrade whose pods would refuse to start. */}}
+{{- define "delay-scheduler.requireSources" -}}
+{{- $chosen := include "delay-scheduler.setting" (list . "sources") -}}
+{{- range .Values.extraEnv -}}
+{{- if and (has .name (list "SCHEDULER_SOURCES" "SCHEDULER_TOPIC")) (or .value .valueFrom) }}{{ $chosen = .name }}{{ end -}}
+{{- end -}}
+{{- if not $chosen -}}
+{{- fail `config.sources is not set, and a scheduler reads only the topics that you choose.
+For an existing release, keep its config.group.id, and put this line under config, in this order:
+  sources: [{topics: ["*-delay"]}, {topics: ["*-retry"], retry: {}}]
+For a new one, set a config.group.id of its own, and name its topics:
+  sources: [{topics: [orders-delay]}, {topics: [orders-retry], retry: {}}]` -}}
+{{- end -}}
+{{- end }}
+
 {{/* Rejects values that Kubernetes would accept and that would not work. */}}
 {{- define "delay-scheduler.validate" -}}
 {{- $v := .Values -}}
@@ -74,6 +89,7 @@ prometheus.io/scheme: {{ include "delay-scheduler.scheme" . }}
   "dead_letters.store_file" "the URL comes from a Secret: set dlq.postgresSecret instead" -}}
 {{- if include "delay-scheduler.setting" (list $ $key) }}{{ fail (printf "config.%s is set, but %s" $key $fix) }}{{ end -}}
 {{- end -}}
+{{- include "delay-scheduler.requireSources" . -}}
 {{- if ($v.ingress).enabled }}{{ include "delay-scheduler.validateIngress" . }}{{ end -}}
 {{- if and $v.autoscaling.enabled (ne $v.kind "Deployment") -}}
 {{- fail "autoscaling.enabled needs kind Deployment: the partitions of a removed static member stay unread" -}}

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- include "delay-scheduler.validate" . -}}
 {{- $name := include "delay-scheduler.name" . -}}
 {{- $config := deepCopy (.Values.config | default dict) -}}

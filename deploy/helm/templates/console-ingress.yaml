@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if (.Values.ingress).enabled -}}
 {{- $ingress := .Values.ingress -}}
 {{- $name := include "delay-scheduler.consoleService" . -}}

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- $name := include "delay-scheduler.name" . -}}
 {{- $workload := include "delay-scheduler.consoleWorkload" . -}}
 {{- $peers := .Values.networkPolicy.console | default list -}}

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- $service := .Values.service | default dict -}}
 # The console's address. It selects the DLQ service's pods, whose console also has the dead letters, or
 # else the schedulers. Every pod shows the whole group.

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if eq .Values.kind "Deployment" -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Standalone schedulers. A container that restarts in its pod gets its partitions back at once

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.dlq.enabled -}}
 {{- $name := printf "%s-desk" (include "delay-scheduler.name" .) -}}
 # The addresses of the DLQ service's ready pods, and the StatefulSet's governing service.

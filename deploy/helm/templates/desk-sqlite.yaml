@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if and .Values.dlq.enabled (not .Values.dlq.postgresSecret) -}}
 {{- $name := printf "%s-desk" (include "delay-scheduler.name" .) -}}
 # The DLQ service as one pod, with SQLite on a volume. Use desk.yaml instead for scheduled replays,

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if and .Values.dlq.enabled .Values.dlq.postgresSecret -}}
 {{- $name := printf "%s-desk" (include "delay-scheduler.name" .) -}}
 # The standalone DLQ service, with PostgreSQL (docs/guides/dlq-service.md). You do not need it if the

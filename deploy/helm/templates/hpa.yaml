@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.autoscaling.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Scales the Deployment on index memory. Consumer lag and overdue records are poor signals

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.networkPolicy.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
 {{- $egress := .Values.networkPolicy.egress | default list -}}

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.podDisruptionBudget.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Evict one pod at a time, because each eviction causes a rebalance.

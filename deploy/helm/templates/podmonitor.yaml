@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.metrics.podMonitor.enabled -}}
 {{- $name := include "delay-scheduler.name" . -}}
 apiVersion: monitoring.coreos.com/v1

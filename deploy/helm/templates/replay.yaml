@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.replay.enabled -}}
 {{- $name := printf "%s-replay" (include "delay-scheduler.name" .) -}}
 # Replays dead letters on a schedule (docs/guides/dlq-service.md#scheduled-replays). It needs the store of desk.yaml. The

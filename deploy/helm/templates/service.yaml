@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Used for scraping /metrics and as the StatefulSet's governing service. It is headless because
 # metrics are per pod.

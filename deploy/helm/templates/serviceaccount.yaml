@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if .Values.serviceAccount.create -}}
 {{- $name := include "delay-scheduler.serviceAccount" . -}}
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if eq .Values.kind "StatefulSet" -}}
 {{- $name := include "delay-scheduler.name" . -}}
 # Standalone schedulers as static group members, which restart without a rebalance

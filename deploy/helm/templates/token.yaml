@@ -1,3 +1,4 @@
+{{- include "delay-scheduler.defaults" . -}}
 {{- if not .Values.token.existingSecret -}}
 {{- $name := include "delay-scheduler.tokenSecret" . -}}
 {{- $installed := lookup "v1" "Secret" .Release.Namespace $name -}}

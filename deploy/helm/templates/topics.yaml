@@ -1,5 +1,5 @@
-{{- /* The parentheses are for "helm upgrade --reuse-values" from a chart without this value. */ -}}
-{{- if (.Values.topics).create -}}
+{{- include "delay-scheduler.defaults" . -}}
+{{- if .Values.topics.create -}}
 {{- $name := printf "%s-topics" (include "delay-scheduler.name" .) -}}
 {{- $pod := include "delay-scheduler.pod" (dict "root" . "name" $name "role" "topics") -}}
 {{- /* Not a hook, which would run before the ConfigMap, the ServiceAccount and the NetworkPolicy exist. */ -}}

@@ -1,0 +1,2 @@
+config:
+  sources: [{topics: [orders-delay]}, {topics: [orders-retry], retry: {}}]
