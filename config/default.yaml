@@ -1,6 +1,6 @@
 # Every key, with its description and default value. Omitted keys use the default,
-# so keep only the keys that you change. kafka.brokers alone is enough.
-# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys except sources
+# so keep only the keys that you change. Only sources is required.
+# Durations: 30s, 5m, 1h, 7d. Sizes: 256MiB, 1GB. Variables: ${NAME}. All keys
 # can also be set in the environment: SCHEDULER_KAFKA_BROKERS=a:9092,b:9092.
 
 # kafka configures the connection to the cluster.
@@ -174,140 +174,142 @@ group:
 # sources lists the delay and retry topics to read. The first matching source applies. A topic
 # matched only by a pattern is skipped until one of its records shows that it is meant for the
 # scheduler (docs/reference/protocol.md). Dead-letter topics (*-dlq or any dead_letter_topic)
-# and internal topics (__*) are never sources. Setting the list replaces both default sources,
-# *-delay and *-retry.
+# and internal topics (__*) are never sources. Without any, scheduler run refuses to start, and
+# other commands look at *-delay and *-retry. A flag or SCHEDULER_SOURCES sets the whole list,
+# written as in the file.
 sources:
-    # topics lists the source's topic names or patterns.
-  - topics: ["*-delay"]
-    # business_topic is the topic that consumers read and that this source's topics belong to, such
-    # as brew.payments.v1. Commands find the source by it, and a retry that names no original
-    # topic returns to it. If it is set, topics must list names, not patterns. Empty means each
-    # topic's name without -delay, -retry or an ending such as .retry.30s.
-    business_topic: ""
-    # ladder gives each of topics a fixed delay, in order, such as [30s, 5m, 1h]. Consumers write
-    # the n-th failure to the n-th topic. It makes this a retry source that allows one attempt
-    # for each topic, and needs business_topic (docs/guides/retries.md).
-    # Range: 1ms to 36500d.
-    ladder: []
-    # delay applies to records without a delay or due-time header, as on a fixed-delay topic
-    # such as payments.retry.30s. If it is empty, a retry source uses its policy, and any other
-    # source dead-letters such records as malformed.
-    # Range: 1ms to 36500d.
-    delay: ""
-    # base selects the time that delays count from: the record's timestamp or its origin-time
-    # header.
-    # One of: timestamp, origin-time.
-    base: timestamp
-    # integers selects how a number in a header is read if it is not text: as 4 or 8 bytes,
-    # big-endian (Java, Go) or little-endian (.NET's BitConverter). With text, such a header is
-    # malformed. Text is always accepted (docs/reference/protocol.md).
-    # One of: big-endian, little-endian, text.
-    integers: big-endian
-    # targets replaces the global targets.allow and targets.deny for this source, unless both lists here are empty.
-    # The lists also apply to derived targets, such as a redelivery topic.
-    targets:
-      # allow lists permitted topic names or patterns. Empty permits all that are not denied.
-      allow: []
-      # deny lists forbidden topic names or patterns, and overrides allow. Internal topics (__*)
-      # are always forbidden.
-      deny: []
-    # max_delay limits the time from a record's base time to its due time. A record above it is
-    # dead-lettered at once. Without carry, the topic's retention must be longer. Longer delays need
-    # more memory.
-    # Range: 1s to 36500d.
-    max_delay: 90d
-    # carry lets delays outlive the topic's retention.ms. A pending record is appended to its
-    # partition again each time half of the retention has passed. It needs Write and
-    # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/producers.md#long-delays).
-    carry: false
-    # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
-    # key. With partition, the name alone must match within the partition; a match between different keys is reported as the
-    # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
-    # A source that omits it takes the top-level names, if that is set.
-    # One of: partition, key.
-    names: partition
-    # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
-    # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
-    # Range: 1s to 36500d.
-    max_lateness: ""
-    # dead_letter_topic receives this source's dead letters and must exist. The DLQ service and the
-    # dlq commands read it too. Empty means the business topic's name plus -dlq.
-    dead_letter_topic: ""
-    # dialect adds another framework's headers to dead letters, so that existing tools can read them. With dotted or
-    # spring, retries also get that framework's attempt counter. The headers of all these frameworks are read whatever
-    # the setting (docs/guides/dialects.md).
-    # One of: dotted, spring, spring-cloud-stream, connect, smallrye.
-    dialect: ""
-  - topics: ["*-retry"]
-    business_topic: ""
-    ladder: []
-    delay: ""
-    base: timestamp
-    integers: big-endian
-    targets:
-      allow: []
-      deny: []
-    max_delay: 90d
-    carry: false
-    names: partition
-    max_lateness: ""
-    dead_letter_topic: ""
-    dialect: ""
-    # retry makes this a retry source, even when it is empty ({}). Its policy schedules records that have no due time.
-    # If the source also sets delay, retries wait for that delay and the policy only limits the attempts.
-    retry:
-      # accept_bare accepts records without any known scheduling or failure header, from consumers
-      # that republish a failed record unchanged. Only the retry-attempt header counts their
-      # attempts, so a consumer that drops headers can retry forever.
-      accept_bare: false
-      # steps lists the intervals before successive retries, such as [30s, 5m, 1h]. The last one
-      # repeats. If set, it replaces initial, multiplier and max_interval.
-      # Range: 0s to 36500d.
-      steps: []
-      # initial is the interval before the first retry.
-      # Range: 1ms to 36500d.
-      initial: 1s
-      # multiplier is the factor by which each interval grows. 1 keeps the interval constant.
-      # Range: 1 to 1000.
-      multiplier: 2
-      # max_interval caps the interval before jitter is added. With 0s, only max_delay applies.
-      # Range: 0s to 36500d.
-      max_interval: 5m
-      # jitter is the largest fraction of an interval that is added to it, to spread out records
-      # that failed together. 0 adds nothing; 1 waits between one and two intervals. The amount is
-      # derived from the record's identity, so a restart does not change it.
-      # Range: 0 to 1.
-      jitter: 1
-      # max_attempts is the number of retries. The next failure is dead-lettered. With steps or a
-      # ladder, the default is their length.
-      # Range: 0 to 2147483647.
-      max_attempts: 5
-      # max_age dead-letters a record that fails again more than this long after its first failure.
-      # 0s means no limit.
-      # Range: 0s to 36500d.
-      max_age: 0s
-      # outage configures a circuit breaker for each target, for outages of a service that the consumer calls. While it is open,
-      # retries wait, except for a few trials that do not count as attempts. It is off unless share is set (docs/guides/retries.md).
-      outage:
-        # share is the fraction of a target's retries that must fail again to open the circuit
-        # breaker, such as 0.5. Keep it well above the normal fraction. 0 disables the breaker.
-        # Range: 0 to 1.
-        share: 0
-        # samples is the minimum number of failed retries before the breaker opens. A higher value
-        # causes fewer false alarms, but detects an outage later: with little traffic, records may use
-        # up their attempts first.
-        # Range: 1 to 1000000.
-        samples: 10
-        # window is how long the breaker waits for a retry to fail before counting it as a success. Set it above the
-        # consumer's total timeout for the service that it calls. An open breaker sends five trials at a time, at intervals
-        # that grow from one window to five. A lower value detects the start and end of an outage sooner.
-        # Range: 1s to 1h.
-        window: 1m
-        # catch_up limits the time taken to send a retry backlog after an outage or scheduler downtime. The backlog is
-        # spread evenly over half the time it waited, up to this limit. A higher value puts less load on the service that
-        # the consumer calls. 0s sends the backlog at once.
-        # Range: 0s to 1d.
-        catch_up: 30m
+  # # An example for the topic orders, with every default. To use it, remove the first # of each line.
+  #   # topics lists the source's topic names or patterns.
+  # - topics: [orders-delay]
+  #   # business_topic is the topic that consumers read and that this source's topics belong to, such
+  #   # as brew.payments.v1. Commands find the source by it, and a retry that names no original
+  #   # topic returns to it. If it is set, topics must list names, not patterns. Empty means each
+  #   # topic's name without -delay, -retry or an ending such as .retry.30s.
+  #   business_topic: ""
+  #   # ladder gives each of topics a fixed delay, in order, such as [30s, 5m, 1h]. Consumers write
+  #   # the n-th failure to the n-th topic. It makes this a retry source that allows one attempt
+  #   # for each topic, and needs business_topic (docs/guides/retries.md).
+  #   # Range: 1ms to 36500d.
+  #   ladder: []
+  #   # delay applies to records without a delay or due-time header, as on a fixed-delay topic
+  #   # such as payments.retry.30s. If it is empty, a retry source uses its policy, and any other
+  #   # source dead-letters such records as malformed.
+  #   # Range: 1ms to 36500d.
+  #   delay: ""
+  #   # base selects the time that delays count from: the record's timestamp or its origin-time
+  #   # header.
+  #   # One of: timestamp, origin-time.
+  #   base: timestamp
+  #   # integers selects how a number in a header is read if it is not text: as 4 or 8 bytes,
+  #   # big-endian (Java, Go) or little-endian (.NET's BitConverter). With text, such a header is
+  #   # malformed. Text is always accepted (docs/reference/protocol.md).
+  #   # One of: big-endian, little-endian, text.
+  #   integers: big-endian
+  #   # targets replaces the global targets.allow and targets.deny for this source, unless both lists here are empty.
+  #   # The lists also apply to derived targets, such as a redelivery topic.
+  #   targets:
+  #     # allow lists permitted topic names or patterns. Empty permits all that are not denied.
+  #     allow: []
+  #     # deny lists forbidden topic names or patterns, and overrides allow. Internal topics (__*)
+  #     # are always forbidden.
+  #     deny: []
+  #   # max_delay limits the time from a record's base time to its due time. A record above it is
+  #   # dead-lettered at once. Without carry, the topic's retention must be longer. Longer delays need
+  #   # more memory.
+  #   # Range: 1s to 36500d.
+  #   max_delay: 90d
+  #   # carry lets delays outlive the topic's retention.ms. A pending record is appended to its
+  #   # partition again each time half of the retention has passed. It needs Write and
+  #   # DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/producers.md#long-delays).
+  #   carry: false
+  #   # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
+  #   # key. With partition, the name alone must match within the partition; a match between different keys is reported as the
+  #   # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
+  #   # A source that omits it takes the top-level names, if that is set.
+  #   # One of: partition, key.
+  #   names: partition
+  #   # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
+  #   # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
+  #   # Range: 1s to 36500d.
+  #   max_lateness: ""
+  #   # dead_letter_topic receives this source's dead letters and must exist. The DLQ service and the
+  #   # dlq commands read it too. Empty means the business topic's name plus -dlq.
+  #   dead_letter_topic: ""
+  #   # dialect adds another framework's headers to dead letters, so that existing tools can read them. With dotted or
+  #   # spring, retries also get that framework's attempt counter. The headers of all these frameworks are read whatever
+  #   # the setting (docs/guides/dialects.md).
+  #   # One of: dotted, spring, spring-cloud-stream, connect, smallrye.
+  #   dialect: ""
+  # - topics: [orders-retry]
+  #   business_topic: ""
+  #   ladder: []
+  #   delay: ""
+  #   base: timestamp
+  #   integers: big-endian
+  #   targets:
+  #     allow: []
+  #     deny: []
+  #   max_delay: 90d
+  #   carry: false
+  #   names: partition
+  #   max_lateness: ""
+  #   dead_letter_topic: ""
+  #   dialect: ""
+  #   # retry makes this a retry source, even when it is empty ({}). Its policy schedules records that have no due time.
+  #   # If the source also sets delay, retries wait for that delay and the policy only limits the attempts.
+  #   retry:
+  #     # accept_bare accepts records without any known scheduling or failure header, from consumers
+  #     # that republish a failed record unchanged. Only the retry-attempt header counts their
+  #     # attempts, so a consumer that drops headers can retry forever.
+  #     accept_bare: false
+  #     # steps lists the intervals before successive retries, such as [30s, 5m, 1h]. The last one
+  #     # repeats. If set, it replaces initial, multiplier and max_interval.
+  #     # Range: 0s to 36500d.
+  #     steps: []
+  #     # initial is the interval before the first retry.
+  #     # Range: 1ms to 36500d.
+  #     initial: 1s
+  #     # multiplier is the factor by which each interval grows. 1 keeps the interval constant.
+  #     # Range: 1 to 1000.
+  #     multiplier: 2
+  #     # max_interval caps the interval before jitter is added. With 0s, only max_delay applies.
+  #     # Range: 0s to 36500d.
+  #     max_interval: 5m
+  #     # jitter is the largest fraction of an interval that is added to it, to spread out records
+  #     # that failed together. 0 adds nothing; 1 waits between one and two intervals. The amount is
+  #     # derived from the record's identity, so a restart does not change it.
+  #     # Range: 0 to 1.
+  #     jitter: 1
+  #     # max_attempts is the number of retries. The next failure is dead-lettered. With steps or a
+  #     # ladder, the default is their length.
+  #     # Range: 0 to 2147483647.
+  #     max_attempts: 5
+  #     # max_age dead-letters a record that fails again more than this long after its first failure.
+  #     # 0s means no limit.
+  #     # Range: 0s to 36500d.
+  #     max_age: 0s
+  #     # outage configures a circuit breaker for each target, for outages of a service that the consumer calls. While it is open,
+  #     # retries wait, except for a few trials that do not count as attempts. It is off unless share is set (docs/guides/retries.md).
+  #     outage:
+  #       # share is the fraction of a target's retries that must fail again to open the circuit
+  #       # breaker, such as 0.5. Keep it well above the normal fraction. 0 disables the breaker.
+  #       # Range: 0 to 1.
+  #       share: 0
+  #       # samples is the minimum number of failed retries before the breaker opens. A higher value
+  #       # causes fewer false alarms, but detects an outage later: with little traffic, records may use
+  #       # up their attempts first.
+  #       # Range: 1 to 1000000.
+  #       samples: 10
+  #       # window is how long the breaker waits for a retry to fail before counting it as a success. Set it above the
+  #       # consumer's total timeout for the service that it calls. An open breaker sends five trials at a time, at intervals
+  #       # that grow from one window to five. A lower value detects the start and end of an outage sooner.
+  #       # Range: 1s to 1h.
+  #       window: 1m
+  #       # catch_up limits the time taken to send a retry backlog after an outage or scheduler downtime. The backlog is
+  #       # spread evenly over half the time it waited, up to this limit. A higher value puts less load on the service that
+  #       # the consumer calls. 0s sends the backlog at once.
+  #       # Range: 0s to 1d.
+  #       catch_up: 30m
 
 # names is the scope of a delay-name in every source that does not set its own names. Prefer key.
 # Empty means partition, and scheduler check then prints a note.
