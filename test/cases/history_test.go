@@ -169,11 +169,13 @@ type historyEvent struct {
 func (h *historyRun) history(key string) (events []historyEvent, out []byte) {
 	var history struct {
 		Events []historyEvent
-		Gaps   []any
+		Gaps   []struct{ Kind, Detail string }
 	}
 	out = h.command("history", "--key", key, "-o", "json")
 	require.NoError(h.t, json.Unmarshal(out, &history))
-	require.Empty(h.t, history.Gaps)
+	for _, gap := range history.Gaps {
+		require.Equal(h.t, "forgotten", gap.Kind, gap.Detail) // Other tests leave such topics on the broker.
+	}
 	return history.Events, out
 }
 
