@@ -48,6 +48,8 @@ type Cron struct {
 	// fixed is set if the expression names fixed times of day: its second, minute and hour fields have no wildcard, range or step.
 	// Such an expression fires only once at a time that daylight saving repeats.
 	fixed bool
+	// hourly is set if the expression fires in every hour of the day.
+	hourly bool
 	// mayBeQuartz is set if the expression has Quartz's form. It does not affect the times.
 	mayBeQuartz bool
 }
@@ -79,7 +81,9 @@ func Parse(expr, zone string) (*Cron, error) {
 		return nil, fmt.Errorf("cron expression %q never fires: its months have no such day", expr)
 	}
 	fixed := !strings.ContainsAny(strings.Join(clock, ""), "*?-/")
-	return &Cron{wall: wall, zone: location, fixed: fixed, mayBeQuartz: fieldsOf(fields).mayBeQuartz()}, nil
+	s, ok := wall.(*cron.SpecSchedule)
+	hourly := ok && isAll(hour, values(hour, s.Hour))
+	return &Cron{wall: wall, zone: location, fixed: fixed, hourly: hourly, mayBeQuartz: fieldsOf(fields).mayBeQuartz()}, nil
 }
 
 // split returns the five or six fields of an expression.
@@ -132,8 +136,8 @@ func Zone(name string) (*time.Location, error) {
 
 // Next returns the first run after the given time. Both are in epoch milliseconds.
 //
-// A wall-clock time that daylight saving skips runs at the moment when the clocks change. A time that occurs twice runs only
-// the first time if the expression names fixed times of day, and otherwise both times.
+// A wall-clock time that daylight saving skips runs at the moment when the clocks change, if at all (see runsAtJump). A time that
+// occurs twice runs only the first time if the expression names fixed times of day, and otherwise both times.
 func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
 	// Each iteration searches one period with a constant UTC offset, starting one second after last.
 	last := time.UnixMilli(afterMillis).Unix()
@@ -142,21 +146,45 @@ func (c *Cron) Next(afterMillis int64) (millis int64, ok bool) {
 		if c.fixed {
 			from = max(from, c.latestWallBefore(current))
 		}
-		next := c.wall.Next(time.Unix(from, 0).UTC())
-		if next.IsZero() {
+		wall := c.nextWall(from)
+		if wall == farFuture {
 			return 0, false
 		}
-		wall := next.Unix()
 		if at := wall - current.offset; at < current.end {
 			return at * 1000, true
 		}
 		following := c.periodAt(current.end)
-		if wall < current.end+following.offset { // the clocks jump forward over this wall-clock time
+		if c.runsAtJump(wall, current, following) {
 			return current.end * 1000, true
 		}
 		last = current.end - 1
 		current = following
 	}
+}
+
+// runsAtJump reports whether the clocks jump forward over a run, at the wall-clock time wall or later, that is made up for when they
+// jump. A recurring time is not if the expression fires at the same instant by the new clocks: 02:09 in winter is 03:09 in summer.
+func (c *Cron) runsAtJump(wall int64, before, after period) bool {
+	if c.hourly {
+		return false
+	}
+	for wall < before.end+after.offset {
+		sameInstant := wall + after.offset - before.offset
+		if c.fixed || c.nextWall(sameInstant-1) != sameInstant {
+			return true
+		}
+		wall = c.nextWall(wall)
+	}
+	return false
+}
+
+// nextWall returns the first wall-clock time of the expression after the given one, or farFuture.
+func (c *Cron) nextWall(after int64) int64 {
+	next := c.wall.Next(time.Unix(after, 0).UTC())
+	if next.IsZero() {
+		return farFuture
+	}
+	return next.Unix()
 }
 
 // period is a range of epoch seconds, [start, end), in which a zone's UTC offset is constant.

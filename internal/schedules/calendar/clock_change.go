@@ -3,8 +3,6 @@ package calendar
 import (
 	"fmt"
 	"time"
-
-	cron "github.com/netresearch/go-cron"
 )
 
 // clockChangeYears is how far ahead ClockChange looks. In that time, each date falls on a Sunday.
@@ -13,9 +11,7 @@ const clockChangeYears = 12
 // ClockChange describes the first run after a time whose local time daylight saving skips or repeats, or returns "". Cron
 // dialects disagree on such a run. An expression that fires in every hour follows elapsed time, in every dialect but Quartz.
 func (c *Cron) ClockChange(after time.Time) string {
-	s, ok := c.wall.(*cron.SpecSchedule)
-	hourly := ok && isAll(hour, values(hour, s.Hour))
-	if hourly && !c.mayBeQuartz {
+	if c.hourly && !c.mayBeQuartz {
 		return ""
 	}
 	upTo := after.AddDate(clockChangeYears, 0, 0)
@@ -26,10 +22,12 @@ func (c *Cron) ClockChange(after time.Time) string {
 		wall := c.wall.Next(time.Unix(from-1, 0).UTC())
 		local := wall.Format("Mon 2006-01-02 15:04")
 		switch {
-		case wall.IsZero(), wall.Unix() >= below, hourly && following.offset > current.offset:
+		case wall.IsZero(), wall.Unix() >= below, c.hourly && following.offset > current.offset:
 			current = following
-		case following.offset > current.offset:
+		case c.runsAtJump(wall.Unix(), current, following):
 			return fmt.Sprintf("daylight saving skips %s, so that run is at %s", local, time.Unix(current.end, 0).In(c.zone).Format("15:04 MST"))
+		case following.offset > current.offset:
+			return fmt.Sprintf("daylight saving skips %s, so that run is left out", local)
 		case c.fixed:
 			return fmt.Sprintf("daylight saving repeats %s, and it runs only the first time", local)
 		default:

@@ -146,6 +146,7 @@ func TestRunThatDaylightSavingAffectsIsDescribed(t *testing.T) {
 		"0 0 * * * ?":      "daylight saving repeats Sun 2027-10-31 02:00, and it runs both times",
 		"30 2 * * MON-FRI": "",
 		"0 * * * *":        "",
+		"9 0-6 * * *":      "daylight saving skips Sun 2027-03-28 02:09, so that run is left out",
 	} {
 		c, err := calendar.Parse(expr, "Europe/Berlin")
 		require.NoError(t, err)

@@ -33,6 +33,8 @@ func rules() []rule {
 		{"*/20 * * * *", false, func(w time.Time) bool { return w.Minute()%20 == 0 }},
 		{"45 * * * *", false, func(w time.Time) bool { return w.Minute() == 45 }},
 		{"10 0-3 * * *", false, func(w time.Time) bool { return w.Minute() == 10 && w.Hour() <= 3 }},
+		{"15,45 * * * *", false, func(w time.Time) bool { return w.Minute() == 15 || w.Minute() == 45 }},
+		{"10 0-2 * * *", false, func(w time.Time) bool { return w.Minute() == 10 && w.Hour() <= 2 }},
 		{"0 */2 * * *", false, func(w time.Time) bool { return w.Minute() == 0 && w.Hour()%2 == 0 }},
 		{"15,50 1,2 * * *", true, func(w time.Time) bool {
 			return (w.Minute() == 15 || w.Minute() == 50) && (w.Hour() == 1 || w.Hour() == 2)
@@ -55,10 +57,14 @@ func rules() []rule {
 func oracle(r rule, walls []time.Time) []bool {
 	runs := make([]bool, len(walls))
 	latest := walls[0]
+	hourly := strings.Fields(r.expr)[1] == "*"
 	for i, wall := range walls {
 		runs[i] = r.matches(wall) && (!r.fixed || wall.After(latest))
 		for skipped := latest.Add(time.Minute); skipped.Before(wall); skipped = skipped.Add(time.Minute) {
-			runs[i] = runs[i] || r.matches(skipped)
+			// What the clock shows when it would have shown skipped.
+			shown := skipped.Add(wall.Sub(latest) - time.Minute)
+			runsAnyway := hourly || !r.fixed && r.matches(shown)
+			runs[i] = runs[i] || r.matches(skipped) && !runsAnyway
 		}
 		if wall.After(latest) {
 			latest = wall
