@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/http/httpapi"
+	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/kafka"
 )
 
@@ -33,6 +34,9 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	if err := s.checkUnchanged(ctx, p); err != nil {
 		return err
 	}
+	if err := p.checkFirstRuns(wall.Now()); err != nil {
+		return err
+	}
 	var err error
 	switch p.request.Action {
 	case Trigger:
@@ -48,9 +52,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	}
 	p.Written = err == nil
-	now := wall.Now() // The user may have taken long to confirm.
-	p.countRemaining(now.UnixMilli())
-	p.reviewPassedStarts(now)
+	p.countRemaining(wall.Now().UnixMilli()) // The user may have taken long to confirm.
 	return err
 }
 
@@ -65,16 +67,25 @@ func (s *Service) checkUnchanged(ctx context.Context, p *Plan) error {
 		index := int32(i)
 		bases := map[string]*delay.Record{}
 		changed := map[string]bool{}
+		followers := map[string]follower{}
 		for _, w := range p.writes {
 			if w.partition == index {
 				bases[string(w.record.Key)] = w.base
 			}
 		}
 		err := s.read(ctx, p.Topic, index, part.end, bounds[index].Stable, func(rec *delay.Record) {
-			if base, planned := bases[string(rec.Key)]; planned && differences(base, rec) != nil {
-				changed[string(rec.Key)] = true
-			} else {
-				delete(changed, string(rec.Key))
+			name := string(rec.Key)
+			base, planned := bases[name]
+			if !planned {
+				return
+			}
+			if _, known := followers[name]; !known {
+				followers[name] = p.topic.follow(name, base)
+			}
+			followers[name].apply(rec)
+			delete(changed, name)
+			if differences(base, followers[name].record()) != nil {
+				changed[name] = true
 			}
 		})
 		if err != nil {
@@ -104,24 +115,29 @@ func (s *Service) rewrite(ctx context.Context, p *Plan, w write) error {
 	action := p.request.Action
 	own := recordOf(w.record)
 	from := p.topic.partitions[w.partition].end
+	others := p.topic.follow(string(own.Key), w.base)
 	for restores := range maxRestores {
 		offset, err := s.write(ctx, p.Topic, w)
-		last := w.base
+		overtaken := false // Readers ignore a restored record if another came just before it.
 		if err == nil {
 			err = s.read(ctx, p.Topic, w.partition, from, offset, func(rec *delay.Record) {
-				// Ignore a record equal to ours: it is another operator's identical pause or resume, not a change to restore.
-				if string(rec.Key) == string(own.Key) && differences(own, rec) != nil {
-					last = clone(rec)
+				switch {
+				case string(rec.Key) != string(own.Key):
+				case differences(own, rec) == nil: // It is another operator's identical pause or resume, not a change to restore.
+					overtaken = restores > 0
+				default:
+					others.apply(rec)
 				}
 			})
 		}
+		last := others.record()
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s the schedule: %w: check it with scheduler schedules show, because a simultaneous change may be undone", action, err)
-		case differences(w.base, last) != nil:
+		case overtaken || differences(w.base, last) != nil:
 			from = offset + 1
 			w.base = last
-			w.record = delay.Outgoing{Key: last.Key, Value: last.Value, Headers: last.Headers}
+			w.record = spec.Restore(last, p.topic.id, offset)
 		case restores > 0:
 			return conflictf("someone else changed or deleted the schedule at the same moment: that was restored, and the %s is not in effect: check the schedule and try again", action)
 		default:

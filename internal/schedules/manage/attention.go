@@ -8,7 +8,8 @@ import (
 	"delay-scheduler/config"
 )
 
-// Invalid in Query.States selects the schedules that have no runs because they are invalid or over a limit.
+// Invalid in Query.States selects the schedules that have no runs because they are invalid or over a limit, and those with a
+// refused change.
 const Invalid = "invalid"
 
 // ListOnce connects, returns the schedules that match q, and disconnects.
@@ -25,6 +26,9 @@ func ListOnce(ctx context.Context, c *config.Config, q Query) (*Listing, error) 
 func (s Schedule) Complaint() string {
 	if s.Problem != "" {
 		return "the schedule " + s.Name + " has no runs: " + s.Problem
+	}
+	if s.RefusedChange != nil {
+		return "the schedule " + s.Name + " keeps its last valid version, because " + s.RefusedChange.String()
 	}
 	return "the schedule " + s.Name + " runs " + s.Words + ", but its " + s.Warning
 }

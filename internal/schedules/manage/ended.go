@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/schedules/spec"
 )
 
 func (v *version) hasEnded(now int64) bool { return v.state(now) == "ended" }
@@ -72,7 +73,7 @@ func (s *Service) findRenewed(ctx context.Context, p *Plan) (renewed []write, _ 
 				latest[name] = clone(rec)
 				delete(overwritten, name)
 			} else if last := latest[name]; last != nil && last.Value != nil {
-				overwritten[name] = last
+				overwritten[name] = recordOf(spec.Restore(last, p.topic.id, rec.Offset))
 			}
 		})
 		if err != nil {

@@ -55,11 +55,29 @@ type Schedule struct {
 	Skipped  int64       `json:"skipped"` // runs skipped during the last spec.MaxDowntimes scheduler outages
 	// LastRunUnknown is true if LastRun is not set, but the schedule may have run.
 	LastRunUnknown bool `json:"last_run_unknown,omitempty"`
+	// RefusedChange is set if the last change was invalid. The other fields then describe the last valid version, which goes on.
+	RefusedChange *RefusedChange `json:"refused_change,omitempty"`
 
 	// Value, Headers and Changes are set only by Show. dead_letters.mask is applied to the value and headers.
 	Value   *deadletter.Shown  `json:"value,omitempty"`
 	Headers []deadletter.Shown `json:"headers,omitempty"`
 	Changes []audit.Entry      `json:"changes,omitempty"`
+}
+
+// RefusedChange is an invalid change of a schedule.
+type RefusedChange struct {
+	At      time.Time `json:"at"`
+	Problem string    `json:"problem"`
+}
+
+// String implements fmt.Stringer.
+func (r *RefusedChange) String() string {
+	return "its change of " + r.At.Format(runLayout) + " was refused: " + r.Problem
+}
+
+// refusedChange returns the refused change that came after v, or nil.
+func (t *topic) refusedChange(v *version) *spec.RefusedChange {
+	return t.partitions[v.partition].ledger.RefusedChange(v.Name)
 }
 
 // When returns the cron expression with its zone, or the interval, as text for the user.
@@ -84,14 +102,23 @@ type Query struct {
 
 // Listing is one page of schedules, by topic and name.
 type Listing struct {
-	Schedules []Schedule     `json:"schedules"`
-	Matched   int            `json:"matched"`
-	States    map[string]int `json:"states"`            // the number of schedules in each state, ignoring Query.States
-	Suspect   int            `json:"suspect,omitempty"` // the number of suspect schedules, likewise
-	Next      string         `json:"next,omitempty"`
-	Warnings  []string       `json:"warnings,omitempty"`
+	Schedules      []Schedule     `json:"schedules"`
+	Matched        int            `json:"matched"`
+	States         map[string]int `json:"states"`                    // the number of schedules in each state, ignoring Query.States
+	Suspect        int            `json:"suspect,omitempty"`         // the number of suspect schedules, likewise
+	RefusedChanges int            `json:"refused_changes,omitempty"` // the number of schedules with a refused change, likewise
+	Next           string         `json:"next,omitempty"`
+	Warnings       []string       `json:"warnings,omitempty"`
 
 	NearLimit []figures.Schedules `json:"-"` // for scheduler check
+}
+
+// Count returns how many schedules a state selects in Query.States.
+func (l *Listing) Count(state string) int {
+	if state == Invalid {
+		return l.States[state] + l.RefusedChanges
+	}
+	return l.States[state]
 }
 
 // List returns the schedules that match q, each with its next run.
@@ -119,7 +146,6 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 			return nil, err
 		}
 		now := wall.Now().UnixMilli()
-		s.warnOfEndedPauses(t, now)
 		l.Warnings = append(l.Warnings, t.warnings...)
 		l.NearLimit = append(l.NearLimit, t.nearLimit(now)...)
 		for _, row := range s.sorted(t, text) {
@@ -133,6 +159,10 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 			if found[0].timing.Suspect() {
 				l.Suspect++
 				selected = selected || slices.Contains(states, Suspect)
+			}
+			if t.refusedChange(found[0]) != nil {
+				l.RefusedChanges++
+				selected = selected || slices.Contains(states, Invalid)
 			}
 			if !selected {
 				continue
@@ -264,12 +294,16 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	for _, other := range found[1:] {
 		d.AlsoIn = append(d.AlsoIn, other.partition)
 	}
-	last, skipped := v.history(t.partitions[v.partition].progress, now, s.limits.MaxMissed)
+	part := t.partitions[v.partition]
+	last, skipped := v.history(part.progress, now, s.limits.MaxMissed)
 	d.LastRun = at(last)
-	d.LastRunUnknown = last == 0 && v.mayHaveUnknownRuns(t.partitions[v.partition].progress)
+	d.LastRunUnknown = last == 0 && v.mayHaveUnknownRuns(part.progress)
 	d.Skipped = skipped
 	if v.problem != nil {
-		d.Problem = v.explainProblem()
+		d.Problem = explainProblem(v.problem.Error(), v.Cron, v.Zone)
+	}
+	if r := t.refusedChange(v); r != nil {
+		d.RefusedChange = &RefusedChange{At: safejson.Time(r.At).In(zone), Problem: explainProblem(r.Problem, r.Cron, r.Zone)}
 	}
 	if cron := v.timing.Cron(); cron != nil {
 		d.Words = cron.Words()
@@ -277,7 +311,10 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	if doubt := v.timing.Doubt(); doubt != nil {
 		d.Warning = doubt.Text
 	}
-	next := now
+	if runs > 0 && !t.stopped && v.first.isWaiting(part, now) {
+		d.NextRuns = append(d.NextRuns, at(v.first.at))
+	}
+	next := max(now, v.from)
 	more := v.timing != nil && !t.stopped
 	for more && len(d.NextRuns) < runs {
 		if next, more = v.timing.Next(next); more {
@@ -302,6 +339,7 @@ func (v *version) history(progress *spec.Progress, until int64, maxMissed int) (
 	if progress == nil {
 		return 0, 0
 	}
+	last, skipped = v.first.history(progress, maxMissed)
 	p := *progress
 	p.Downtimes = slices.Clone(p.Downtimes)
 	for _, period := range slices.Backward(v.periods) {

@@ -47,6 +47,8 @@ type version struct {
 	record    *delay.Record // the whole record; nil unless the caller of load asked for it
 	// forgotten is true if the schedule may have had timing settings before those in periods.
 	forgotten bool
+	first     *firstRun
+	from      int64 // spec.Outcome.From
 }
 
 // period is one of a schedule's timing settings, with the time at which it took effect.
@@ -56,17 +58,18 @@ type period struct {
 }
 
 type partition struct {
+	index    int32
 	versions map[string]*version
-	quota    spec.Quota
-	pauses   spec.Pauses
-	records  int64 // the number applied
+	ledger   *spec.Ledger
+	whole    func(name string) bool // whether to keep a schedule's whole record
+	records  int64                  // the number applied
 	end      int64
 	progress *spec.Progress // up to which time the partition's runs are written; nil if no schedule runner has started
 }
 
 // topic is the state of a schedule topic.
 type topic struct {
-	name       string
+	name, id   string
 	partitions []*partition
 	maxRecord  int  // 0 if unknown
 	stopped    bool // a wrong topic setting or a missing source prevents all runs
@@ -79,28 +82,24 @@ func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(nam
 	if err != nil {
 		return nil, err
 	}
-	t := &topic{name: info.Name}
-	parser := &spec.Parser{}
+	t := &topic{name: info.Name, id: info.ID.String()}
 	omitted := 0
 	for i := range int32(len(bounds)) {
-		t.partitions = append(t.partitions, &partition{versions: map[string]*version{}, end: bounds[i].Stable})
+		t.partitions = append(t.partitions, &partition{index: i, versions: map[string]*version{}, whole: whole, end: bounds[i].Stable})
 	}
 	s.readSettings(ctx, t)
-	s.readProgress(ctx, t, info.ID.String())
+	s.readProgress(ctx, t)
 	for i := range int32(len(bounds)) {
 		p := t.partitions[i]
-		p.quota = spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.Progress{}).Refusals)
-		p.quota.Truncate(p.end)
+		quota := spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.Progress{}).Refusals)
+		quota.Truncate(p.end)
+		p.ledger = spec.NewLedger(t.id, quota)
+		p.ledger.Mask = s.mask.Refusal
 		err := s.read(ctx, t.name, i, bounds[i].Start, p.end, func(rec *delay.Record) {
-			name := string(rec.Key)
-			v := p.apply(parser, i, rec)
+			v, _ := p.apply(rec)
 			s.maskProblem(v, rec)
-			switch {
-			case v == nil:
-			case whole(name):
-				v.record = clone(rec)
-			case v.problem != nil && len(p.versions) > s.limits.MaxCount+minInvalid: // max_count ignores invalid schedules, so limit them here.
-				delete(p.versions, name)
+			if v != nil && v.problem != nil && !whole(v.Name) && len(p.versions) > s.limits.MaxCount+minInvalid {
+				delete(p.versions, v.Name) // max_count ignores invalid schedules, so limit them here.
 				omitted++
 			}
 		})
@@ -125,45 +124,58 @@ func (s *Service) maskProblem(v *version, rec *delay.Record) {
 	}
 }
 
-// apply updates the partition's schedules with the next record of its log, as the runner does. It returns nil for
-// a deletion.
-func (p *partition) apply(parser *spec.Parser, index int32, rec *delay.Record) *version {
+// apply updates the partition's schedules with the next record of its log, as the runner does. It returns the new version, which is
+// nil for a deletion or an ignored record, and why the record is refused.
+func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	compacted := rec.Offset > p.records
 	p.records++
-	if len(rec.Key) == 0 { // A record without a key names no schedule. The runner dead-letters it.
-		return nil
+	name := string(rec.Key)
+	if name == "" { // A record without a key names no schedule. The runner dead-letters it.
+		return nil, nil
 	}
-	old := cmp.Or(p.versions[string(rec.Key)], &version{})
-	if old.timing != nil {
-		p.quota.Release(old.size)
+	old := cmp.Or(p.versions[name], &version{})
+	var repairFrom int64
+	if p.progress != nil {
+		repairFrom = p.progress.Offsets.Repair
+	}
+	o := p.ledger.Apply(rec, spec.InForce{Timing: old.timing, Size: old.size}, repairFrom)
+	if o.Refusal != nil {
+		problem = errors.New(o.Refusal.Detail)
+	}
+	if o.Ignored {
+		return nil, problem
 	}
 	if rec.Value == nil {
-		delete(p.versions, string(rec.Key))
-		p.pauses.Apply(rec, nil)
-		return nil
+		delete(p.versions, name)
+		return nil, nil
 	}
-	v := &version{partition: index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods}
-	v.Definition, v.timing, v.problem = parser.Parse(rec)
-	v.size = v.Size()
-	if v.problem == nil {
-		v.problem = p.quota.Admit(rec.Offset, v.size)
+	v := &version{
+		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From,
+		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first,
+	}
+	if p.whole(name) {
+		inForce := *rec
+		if o.KeptPause {
+			inForce.Headers = p.ledger.Repair(name, &o.Definition).Headers
+		}
+		v.record = clone(&inForce)
 	}
 	v.Value = nil
 	v.Headers = nil
-	if v.problem != nil {
-		v.timing = nil
+	if o.First != 0 && o.First <= rec.Timestamp {
+		unsure := compacted && wall.Since(time.UnixMilli(rec.Timestamp)) > spec.CompactionLag
+		v.first = &firstRun{timing: o.Timing, at: o.First, written: rec.Timestamp, offset: rec.Offset, unsure: unsure}
 	}
-	p.pauses.Apply(rec, v.timing)
 	v.forgotten = old.forgotten
 	if old.periods == nil {
 		v.forgotten = compacted
 	}
 	if !v.timing.Equal(old.timing) {
 		v.forgotten = v.forgotten || len(v.periods) > maxPeriods
-		v.periods = append(v.periods[max(0, len(v.periods)-maxPeriods):], period{v.timing, rec.Timestamp})
+		v.periods = append(v.periods[max(0, len(v.periods)-maxPeriods):], period{v.timing, max(rec.Timestamp, o.From)})
 	}
-	p.versions[v.Name] = v
-	return v
+	p.versions[name] = v
+	return v, problem
 }
 
 // read calls the function each for every record in [from, below). A record is valid only during that call.
@@ -226,12 +238,15 @@ func (s *Service) readSettings(ctx context.Context, t *topic) {
 	}
 }
 
-func (s *Service) readProgress(ctx context.Context, t *topic, id string) {
+func (s *Service) readProgress(ctx context.Context, t *topic) {
 	commits, err := s.admin.LastCommitted(ctx, s.config.ScheduleGroup(), t.name)
 	oldest := wall.Now().UnixMilli()
 	for i, p := range t.partitions {
 		if err == nil {
-			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, id)
+			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, t.id)
+		}
+		if p.progress != nil {
+			p.progress.Offsets = p.progress.OffsetsOr(commits[t.name][int32(i)].Offset).Below(p.end)
 		}
 		if p.progress != nil && p.progress.Gap != nil && wall.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
 			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())

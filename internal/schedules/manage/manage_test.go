@@ -217,13 +217,13 @@ func TestScheduleListIsPagedFilteredAndMasked(t *testing.T) {
 
 func TestPausedScheduleShowsItsLastRunBeforeThePause(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
-	p := &partition{versions: map[string]*version{}, quota: spec.NewQuota(1, 100, spec.Refusals{})}
+	p := &partition{versions: map[string]*version{}, ledger: spec.NewLedger("", spec.NewQuota(1, 100, spec.Refusals{})), whole: func(string) bool { return false }}
 	d := spec.Definition{Name: "a", Target: "orders", Every: time.Hour}
 	var v *version
 	for _, at := range []int64{hour / 2, 6*hour + 1} {
 		rec := recordOf(d.Record(testTopic))
 		rec.Timestamp, d.Paused = at, true
-		v = p.apply(&spec.Parser{}, 0, rec)
+		v, _ = p.apply(rec)
 	}
 	last, skipped := v.history(&spec.Progress{Time: 20 * hour, Downtimes: []spec.Downtime{{From: hour, To: 4 * hour}, {From: 10 * hour, To: 15 * hour}}}, 20*hour, 10)
 	require.Equal(t, []int64{6 * hour, 2}, []int64{last, skipped})

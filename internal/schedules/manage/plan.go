@@ -34,6 +34,9 @@ const (
 	DeleteEnded = "delete ended"
 )
 
+// create is the Change.Action of a Set for a new schedule.
+const create = "create"
+
 // Request asks to set, pause, resume, trigger or delete schedules.
 type Request struct {
 	Action, Topic string
@@ -55,7 +58,8 @@ type Change struct {
 	// Remaining is set if the change comes too late for runs that jitter has delayed.
 	Remaining *Remaining `json:"remaining,omitempty"`
 
-	replaced []*version
+	replaced            []*version
+	keepsProducersPause bool
 }
 
 // Plan lists the changes of a Request. Service.Apply makes them.
@@ -73,8 +77,6 @@ type Plan struct {
 	parser  spec.Parser
 	warned  int                            // the number of warnings about single schedules
 	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
-
-	futureStarts []futureStart
 }
 
 // write is a record that Apply appends to the schedule topic.
@@ -176,7 +178,7 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 		}
 		err := p.reviewForm(p.request.Forms[i], d)
 		if err == nil {
-			err = s.planSet(p, d)
+			err = s.planSet(p, p.request.Forms[i], d)
 		}
 		if s.sources.IsSource(source) {
 			if why := s.sources.Of(source).Rules.Refuses(d.Target); why != "" {
@@ -192,11 +194,11 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 
 // planSet plans to create or change a schedule. An existing schedule stays in its partition. A new one goes to the partition
 // that the Java client's partitioner chooses for its name.
-func (s *Service) planSet(p *Plan, d *spec.Definition) error {
+func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 	out := d.Record(p.Topic)
 	found := p.topic.find(d.Name)
 	old := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}
-	change := Change{Action: "create"}
+	change := Change{Action: create}
 	if found != nil {
 		old = found[0]
 		change = Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
@@ -204,10 +206,19 @@ func (s *Service) planSet(p *Plan, d *spec.Definition) error {
 			p.remove(other)
 			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
 		}
-		if change.Fields == nil && old.problem == nil {
+		ledger := p.topic.partitions[old.partition].ledger
+		producersPause := d.Paused && old.Paused && !ledger.PausedByOperator(d.Name)
+		if producersPause && f.Paused != nil {
+			change.Fields = append(change.Fields, "takes over the producer's pause")
+		}
+		if p.topic.refusedChange(old) != nil {
+			change.Fields = append(change.Fields, "clears the refused change")
+		}
+		if change.Fields == nil && old.problem == nil && !ledger.NeedsRepair(d.Name) {
 			p.Unchanged++
 			return nil
 		}
+		change.keepsProducersPause = producersPause && f.Paused == nil
 	}
 	return s.planVersion(p, change, old, out)
 }
@@ -217,24 +228,33 @@ func (s *Service) planSet(p *Plan, d *spec.Definition) error {
 func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
 	size := recordOverhead + len(out.Key) + len(out.Value)
 	out = p.sign(out, old.record)
+	if change.keepsProducersPause {
+		out = spec.KeepProducersPause(out)
+	}
 	for _, h := range out.Headers {
 		size += len(h.Key) + len(h.Value) + 8
 	}
 	if limit := p.topic.maxRecord; limit > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
 	}
-	rec := recordOf(out)
-	rec.Timestamp = p.now
-	rec.Offset = p.topic.partitions[old.partition].end
-	v := p.topic.partitions[old.partition].apply(&p.parser, old.partition, rec)
-	if v.problem != nil {
-		return v.problem
+	v, problem := p.simulate(old.partition, out)
+	if problem != nil {
+		return problem
 	}
 	v.forgotten = v.forgotten && old.record != nil // A new schedule has had no run.
 	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
 	p.Changes = append(p.Changes, change)
 	p.writes = append(p.writes, write{old.partition, out, old.record})
 	return nil
+}
+
+// simulate applies a record to the loaded topic, as if it had been written.
+func (p *Plan) simulate(partition int32, out delay.Outgoing) (*version, error) {
+	part := p.topic.partitions[partition]
+	rec := recordOf(out)
+	rec.Timestamp = p.now
+	rec.Offset = part.end
+	return part.apply(rec)
 }
 
 func (s *Service) planDelete(p *Plan, found []*version) {
@@ -246,7 +266,7 @@ func (s *Service) planDelete(p *Plan, found []*version) {
 
 func (p *Plan) remove(v *version) {
 	out := audit.Write(spec.Tombstone(p.Topic, v.Name), p.entry(Delete))
-	p.topic.partitions[v.partition].apply(&p.parser, v.partition, recordOf(out))
+	_, _ = p.simulate(v.partition, out) // A deletion is never refused.
 	p.writes = append(p.writes, write{v.partition, out, v.record})
 }
 
@@ -270,18 +290,17 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 		if action == Trigger {
 			return s.planTrigger(p, &d, found)
 		}
-		if d.Paused == (action == Pause) {
+		// A producer's pause is written again as the operator's. So is one that the runner has not repaired.
+		ledger := p.topic.partitions[v.partition].ledger
+		kept := ledger.PausedByOperator(v.Name) && !ledger.NeedsRepair(v.Name)
+		if action == Pause && kept || action == Resume && !d.Paused {
 			p.Unchanged++
 			continue
 		}
-		d.Paused = !d.Paused
+		d.Paused = action == Pause
 		if err := s.planVersion(p, Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
 			return invalidf("cannot %s the schedule: %w", action, err)
 		}
-	}
-	if action == Pause {
-		p.warn(p.request.Name, "an application that writes this schedule again, as at its start, ends the pause. "+
-			"To keep all delayed records from its target instead, run scheduler targets pause "+found[0].Target)
 	}
 	return nil
 }

@@ -62,6 +62,9 @@ func (v *version) remaining(progress *spec.Progress, now int64) (runs, lastDue i
 	if progress == nil {
 		return 0, 0
 	}
+	if r := v.first; r != nil {
+		runs, lastDue = r.timing.Delayed(v.Name, r.at-1, r.at, now)
+	}
 	until := now + spec.Notice.Milliseconds()
 	for _, period := range slices.Backward(v.periods) {
 		if period.timing != nil {

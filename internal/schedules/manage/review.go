@@ -47,12 +47,13 @@ func (p *Plan) reviewForm(f *Form, d *spec.Definition) error {
 	if text := calendar.ReviewZone(d.Zone); text != "" && d.Zone != stored.Zone {
 		p.warn(f.Name, text)
 	}
-	if d.Start != stored.Start {
-		p.reviewNewStart(f.Name, time.UnixMilli(d.Start))
+	after := p.now
+	if first := timing.FirstRunNear(p.now); first != 0 && stored.timing == nil {
+		after = first - 1
 	}
 	if text := p.reviewEnd(f, d, timing); text != "" {
 		p.warn(f.Name, text)
-	} else if next, _ := timing.Next(p.now); d.End != 0 && d.End != stored.End && next > d.End {
+	} else if next, _ := timing.Next(after); d.End != 0 && d.End != stored.End && next > d.End {
 		p.warn(f.Name, "it has no run between now and its end")
 	}
 	return nil
@@ -92,19 +93,18 @@ func (p *Plan) reviewEnd(f *Form, d *spec.Definition, timing *spec.Timing) strin
 		day, run.In(zone).Format(runLayout), wholeDay)
 }
 
-// explainProblem says why a stored schedule is invalid. If its cron expression or zone is the cause, it says what to write.
-// The parser's own errors cannot, because dead letters are grouped by their text.
-func (v *version) explainProblem() string {
-	text := v.problem.Error()
-	typed := &Form{Cron: v.Cron, Zone: v.Zone}
+// explainProblem says why a stored record with this cron expression and zone is invalid. If one of the two is the cause, it says what
+// to write. The parser's own text cannot, because dead letters are grouped by it.
+func explainProblem(text, storedCron, storedZone string) string {
+	typed := &Form{Cron: storedCron, Zone: storedZone}
 	cron, zone, err := typed.translated()
 	switch {
-	case !strings.HasPrefix(text, "cron expression") && !strings.HasPrefix(text, "time zone"):
+	case !strings.HasPrefix(text, "cron expression") && !strings.HasPrefix(text, "time zone"), storedCron+storedZone == "":
 		return text
 	case err != nil:
 		return err.Error()
-	case zone != v.Zone:
-		return fmt.Sprintf("time zone %q is not an IANA name: write %s", v.Zone, zone)
+	case zone != storedZone:
+		return fmt.Sprintf("time zone %q is not an IANA name: write %s", storedZone, zone)
 	}
-	return fmt.Sprintf("cron expression %q is in another dialect: write %q", v.Cron, cron)
+	return fmt.Sprintf("cron expression %q is in another dialect: write %q", storedCron, cron)
 }

@@ -111,21 +111,24 @@ func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *o
 
 // gatherRuns finds out when a run was last due, and when one was last written.
 func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
-	h, err := p.readHistory(ctx, now)
-	for ; err != nil; h, err = p.readHistory(ctx, now) { // No run can be written without this log in any case.
-		p.status.fail(fmt.Errorf("read the schedules: %w", err))
-		if !wait.Sleep(ctx, recheckAfter) {
-			return
-		}
+	var h *history
+	read := p.insist(ctx, func() (err error) {
+		h, err = p.readHistory(ctx, now)
+		return err
+	})
+	if !read {
+		return
 	}
 	if len(h.versions) == 0 {
 		e.complete = true
 		return
 	}
 	e.lastDue = h.lastDue
+	var runningSince int64
 	if e.lastDue > 0 {
+		runningSince = p.findRunningSince(ctx)
 		e.aged = now-h.since > p.findKeptFor(ctx).Milliseconds()
-		e.owedFrom = max(p.findRunningSince(ctx), h.since)
+		e.owedFrom = max(runningSince, h.since)
 	}
 	s := runSearch{clients: p.clients, source: p.source, history: h, since: h.since}
 	if e.other != nil {
@@ -142,6 +145,44 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 		return err
 	})
 	e.lastRun = s.lastRun
+
+	firstRunsFrom := now
+	if e.neverRan() {
+		firstRunsFrom = cmp.Or(runningSince, now) - spec.FirstRunAge.Milliseconds()
+	}
+	p.insist(ctx, func() (err error) {
+		e.offsets, err = p.findOffsets(ctx, firstRunsFrom, e.writtenUpTo()-spec.Notice.Milliseconds())
+		return err
+	})
+}
+
+// insist repeats a read of the schedule topic, without which no run can be written in any case. It returns false if ctx ends first.
+func (p *partition) insist(ctx context.Context, read func() error) bool {
+	for err := read(); err != nil; err = read() {
+		p.status.fail(fmt.Errorf("read the schedules: %w", err))
+		if !wait.Sleep(ctx, recheckAfter) {
+			return false
+		}
+	}
+	return true
+}
+
+// findOffsets returns the offsets with which first runs and repairs begin at the records that were appended at the given times.
+func (p *partition) findOffsets(ctx context.Context, firstRunsFrom, repairsFrom int64) (o spec.Offsets, _ error) {
+	bounds, err := p.admin.Bounds(ctx, p.topic)
+	if err != nil {
+		return o, err
+	}
+	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
+		if rec.Timestamp < firstRunsFrom {
+			o.First = rec.Offset + 1
+		}
+		if rec.Timestamp < repairsFrom {
+			o.Repair = rec.Offset + 1
+		}
+	})
+	o.Began = o.First
+	return o, err
 }
 
 // findKeptFor returns how long the brokers keep commits.
@@ -199,6 +240,9 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 		v := version{from: rec.Timestamp}
 		if _, timing, err := parser.Parse(rec); err == nil && rec.Value != nil {
 			v.timing = timing
+			if first := timing.FirstRunNear(rec.Timestamp); !known && first <= now {
+				h.lastDue = max(h.lastDue, first)
+			}
 		}
 		h.versions[hash] = v
 	})

@@ -38,7 +38,8 @@ func TestSameSchedulesRunAfterCompactionAndRestartAtTheLimit(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		table := newTable(limits, "source", spec.Progress{TopicID: "id", Time: epoch})
 		var log []delay.Record
-		for offset := range int64(120) {
+		for step := range int64(120) {
+			offset := 2 * step
 			d := spec.Definition{Name: strconv.Itoa(rng.IntN(8)), Target: "t", Every: time.Second, Value: make([]byte, rng.IntN(800))}
 			out := d.Record("")
 			if rng.IntN(5) == 0 {
@@ -46,6 +47,10 @@ func TestSameSchedulesRunAfterCompactionAndRestartAtTheLimit(t *testing.T) {
 			}
 			log = append(log, delay.Record{Offset: offset, Key: out.Key, Value: out.Value, Headers: out.Headers})
 			_ = table.apply(&log[len(log)-1], epoch)
+			for _, repair := range table.repairs() {
+				log = append(log, delay.Record{Offset: offset + 1, Key: repair.Key, Value: repair.Value, Headers: repair.Headers})
+				require.Nil(t, table.apply(&log[len(log)-1], epoch))
+			}
 			if rng.IntN(8) > 0 {
 				continue
 			}

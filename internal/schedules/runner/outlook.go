@@ -104,6 +104,7 @@ func (p *partition) outlook() figures.Outlook {
 
 // countRuns returns the number of unwritten runs that are scheduled up to until, or limit+1 if there are more than limit.
 func (t *table) countRuns(until int64, limit int) (n int) {
+	n = min(len(t.firstRuns), limit+1)
 	var segments []segment
 	for _, e := range t.queue {
 		segments = t.segments(segments[:0], e)

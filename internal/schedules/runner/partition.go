@@ -53,6 +53,7 @@ type partition struct {
 
 	table     *table // nil until the first load
 	letters   letters
+	repairer  repairer
 	position  int64 // the next offset to read
 	reached   offset.Position
 	committed int64
@@ -67,6 +68,7 @@ func (p *partition) continues(c scheduler.Claim) bool {
 
 // run reads the partition's schedules and writes their runs, until stop is closed or the consumer group's generation ends.
 func (p *partition) run(ctx context.Context, c scheduler.Claim) {
+	defer p.stopRepairs()
 	err := p.start(ctx, c)
 	for err == nil {
 		p.stream = p.fetcher.Resume(p.topic, p.id, p.topicID, p.position, p.reached)
@@ -85,6 +87,7 @@ func (p *partition) run(ctx context.Context, c scheduler.Claim) {
 
 func (p *partition) reset(progress spec.Progress, lettersFrom int64) {
 	p.table = newTable(p.limits, p.source, progress)
+	p.table.ledger.Mask = p.mask.Refusal
 	p.letters = letters{from: lettersFrom, overflow: noOverflow}
 	p.position = 0
 	p.reached = offset.Position{}
@@ -130,6 +133,9 @@ func (p *partition) loop(ctx context.Context) error {
 			if ahead := p.table.next() - lead - p.now(); ahead < left.Milliseconds() {
 				left = max(time.Duration(max(ahead, 0))*time.Millisecond, minRound-time.Since(began))
 			}
+			if p.wantsRepair() {
+				left = min(left, minRound-time.Since(began))
+			}
 			read, err := p.read(ctx, wait.Reset(timer, max(left, time.Millisecond)))
 			if err != nil {
 				return err
@@ -146,6 +152,7 @@ func (p *partition) round(ctx context.Context) error {
 	if p.clock.needsCheck() || p.isDowntime() {
 		p.checkClock(ctx)
 	}
+	p.collectRepairs()
 	now := p.now()
 	end, err := p.logEnd(ctx)
 	if err != nil {
@@ -158,6 +165,7 @@ func (p *partition) round(ctx context.Context) error {
 			return err
 		}
 	}
+	p.startRepairs(ctx)
 	if err := p.advance(ctx, now, farFuture); err != nil {
 		return err
 	}
@@ -176,7 +184,7 @@ func (p *partition) round(ctx context.Context) error {
 		s.busySince = time.Time{}
 		s.err = nil
 		s.next = p.table.next()
-		s.notes = p.notes(now)
+		s.notes = p.notes()
 	})
 	return nil
 }
@@ -187,10 +195,11 @@ func (p *partition) isDowntime() bool {
 	return p.table.isDowntime(now)
 }
 
-// truncate forgets which records from the offset end on were refused or dead-lettered.
+// truncate forgets which records from the offset end on were refused, dead-lettered or otherwise finished.
 func (p *partition) truncate(end int64) {
 	p.letters.from = min(p.letters.from, end)
-	p.table.quota.Truncate(end)
+	p.table.ledger.Quota.Truncate(end)
+	p.table.progress.Offsets = p.table.progress.Offsets.Below(end)
 }
 
 func (p *partition) logEnd(ctx context.Context) (int64, error) {
@@ -258,10 +267,9 @@ func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
 		if why := p.table.apply(rec, from); why != nil && !p.letters.written(rec.Offset, why) {
 			p.metrics.invalid.Inc()
 			masked := delay.Refusal{Reason: why.Reason, Detail: p.mask.Refusal(rec, why)}
-			p.log.Warn("a schedule is invalid and has no runs", zap.Int64("offset", rec.Offset), zap.Error(masked))
+			p.log.Warn("a schedule is invalid, so its last valid version goes on, if it has one", zap.Int64("offset", rec.Offset), zap.Error(masked))
 			p.letters.add(rec, letter{why: *why, offset: rec.Offset})
 		}
-		p.observePause(rec)
 	}
 	p.position = b.Next
 	p.reached = b.Reached

@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/ownership"
@@ -38,6 +39,8 @@ type clients struct {
 	watcher  *kafka.Admin // for the periodic checks, which runs must not wait for
 	fetcher  *kafka.Fetcher
 	producer forward.Producer
+	// appendTo writes repairs to a schedule topic. Unlike producer, it chooses the partition.
+	appendTo func(ctx context.Context, topic string, partition int32, records []delay.Outgoing) error
 	metrics  *metrics
 	started  time.Time
 
@@ -75,6 +78,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	log = log.Named("schedules")
 	r := &Runner{sources: sources, log: log, clients: clients{
 		config: c, limits: c.ScheduleLimits(), clock: &clock{local: now, ask: brokerTime(cluster)}, metrics: newMetrics(), started: time.Now(),
+		appendTo: appender(cluster),
 	}}
 	var err error
 	if r.admin, err = kafka.NewAdmin(cluster); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,10 +18,12 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/config"
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/schedules/spec"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -37,6 +40,8 @@ type fixture struct {
 	runner *Runner
 	skew   time.Duration // how far the clocks of the next runner and of its brokers are ahead
 	fast   time.Duration // how far the next runner's clock is ahead of its brokers'
+
+	denyRepairs atomic.Bool
 }
 
 func eachDelivery(t *testing.T, test func(*fixture)) {
@@ -67,6 +72,13 @@ func (f *fixture) start() (stop func()) {
 	f.runner.clock.ask = func(ctx context.Context, topic string, partition int32) (time.Time, error) {
 		at, err := ask(ctx, topic, partition)
 		return at.Add(skew), err
+	}
+	appendTo := f.runner.appendTo
+	f.runner.appendTo = func(ctx context.Context, topic string, partition int32, records []delay.Outgoing) error {
+		if f.denyRepairs.Load() {
+			return kafka.ErrForbidden
+		}
+		return appendTo(ctx, topic, partition, records)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)

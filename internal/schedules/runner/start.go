@@ -17,11 +17,12 @@ type evidence struct {
 	other   *otherCommit   // the furthest commit of another scheduler group, or nil
 
 	// The remaining fields are set only if own is nil.
-	lastDue  int64 // the latest time up to now at which a schedule had a run, or 0
-	lastRun  int64 // the scheduled time of the latest run that was found in the source, or 0
-	complete bool  // the source cannot have had a later run: it was searched, and nothing of that period is deleted
-	aged     bool  // the schedules are older than offsets.retention.minutes, so a commit may have expired before any run
-	owedFrom int64 // since when the group has been running and the partition has had schedules, or 0
+	lastDue  int64        // the latest time up to now at which a schedule had a run, or 0
+	lastRun  int64        // the scheduled time of the latest run that was found in the source, or 0
+	complete bool         // the source cannot have had a later run: it was searched, and nothing of that period is deleted
+	aged     bool         // the schedules are older than offsets.retention.minutes, so a commit may have expired before any run
+	owedFrom int64        // since when the group has been running and the partition has had schedules, or 0
+	offsets  spec.Offsets // the records that an earlier runner may have finished with
 }
 
 // writtenUpTo returns the latest time up to which runs are known to be written, or 0.
@@ -30,6 +31,11 @@ func (e *evidence) writtenUpTo() int64 {
 		return e.lastRun
 	}
 	return max(e.lastRun, e.other.Time)
+}
+
+// neverRan reports whether it is certain that the partition has had no run.
+func (e *evidence) neverRan() bool {
+	return e.writtenUpTo() == 0 && e.complete && !e.foreign && !e.aged
 }
 
 // otherIsCurrent reports whether no run was written after the other group's commit.
@@ -85,7 +91,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 	}
 	action := decideStart(e)
 	// The last runs may have been written ahead of their time.
-	fresh := spec.Progress{TopicID: p.topicID.String(), Began: now, Time: min(max(now, e.writtenUpTo()), now+lead)}
+	fresh := spec.Progress{TopicID: p.topicID.String(), Began: now, Time: min(max(now, e.writtenUpTo()), now+lead), Offsets: &e.offsets}
 	switch action {
 	case resumeOwn:
 		p.resume(e.own, c.Committed)
@@ -116,6 +122,7 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 
 func (p *partition) resume(progress *spec.Progress, committed int64) {
 	p.committed = committed
+	progress.Offsets = progress.OffsetsOr(committed)
 	p.reset(*progress, committed)
-	p.letters.refusedBefore = new(p.table.quota.Refusals())
+	p.letters.refusedBefore = new(p.table.ledger.Quota.Refusals())
 }

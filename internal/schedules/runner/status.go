@@ -25,11 +25,12 @@ const (
 	ReasonInvalid   = "schedule_invalid"
 	ReasonSuspect   = "schedule_suspect"
 	ReasonClock     = "schedule_clock"
+	ReasonRepair    = "schedule_repair"
 )
 
 // DegradedReasons lists every reason for which the runner can report the process as degraded.
 func DegradedReasons() []string {
-	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters, ReasonGap, ReasonInvalid, ReasonSuspect, ReasonClock}
+	return []string{ReasonRunner, ReasonTopic, ReasonLimit, ReasonDuplicate, ReasonLetters, ReasonGap, ReasonInvalid, ReasonSuspect, ReasonClock, ReasonRepair}
 }
 
 // stalledAfter is how long a partition may fail to read its log and write its due runs before the process reports
@@ -56,6 +57,9 @@ type state struct {
 	notes     figures.Schedules
 	gap       *spec.Gap
 	next      int64 // the scheduled time of the earliest run that may be unwritten; 0 if unknown
+
+	unrepaired int   // how many schedules need a repair
+	repairErr  error // why the last write of repairs failed
 }
 
 // status shares a partition's state between goroutines.
@@ -123,14 +127,17 @@ func (r *Runner) Troubles() []scheduler.Trouble {
 		add(s.leftTo != "", scheduler.DegradedOtherGroup, p.topic, starts.WhyLeft(s.leftTo)+": "+starts.LeftAdvice)
 		add(s.settings != "", ReasonTopic, p.topic, s.settings)
 		add(s.letters != "", ReasonLetters, subject, s.letters)
+		add(s.repairErr != nil, ReasonRepair, subject, s.describeRepairs())
 		if s.gap != nil {
 			add(r.now()-s.gap.To < gapReported.Milliseconds(), ReasonGap, subject, s.gap.Describe())
 		}
 		add(s.counts.overLimit > 0, ReasonLimit, subject,
 			fmt.Sprintf("%d schedules are over schedules.max_count or schedules.max_bytes, and have no runs", s.counts.overLimit))
-		// A status report must have no record data, so these two name no schedule.
+		// A status report must have no record data, so these name no schedule.
 		invalid := s.counts.invalid - s.counts.overLimit
 		add(invalid > 0, ReasonInvalid, subject, human.Plural(invalid, "schedule is", "schedules are")+" invalid")
+		add(s.counts.refusedChanges > 0, ReasonInvalid, subject,
+			human.Plural(s.counts.refusedChanges, "change was", "changes were")+" refused, and the last valid version goes on")
 		add(s.counts.suspect > 0, ReasonSuspect, subject, human.Plural(s.counts.suspect, "schedule is", "schedules are")+" suspect")
 		add(s.twice > 0, ReasonDuplicate, p.topic,
 			fmt.Sprintf("%d names are in more than one partition, so they run twice or their deletion has no effect", s.twice))

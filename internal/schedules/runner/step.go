@@ -27,6 +27,7 @@ const (
 type step struct {
 	until    int64
 	missed   bool
+	first    bool // the step writes one batch of table.firstRuns instead, and leaves progress.Time as it is
 	earliest int64
 	due      []hashed
 	counter  spec.Counter
@@ -51,6 +52,10 @@ type batch struct {
 func (t *table) begin(now, limit int64) bool {
 	p := &t.progress
 	s := &step{earliest: t.next()}
+	if len(t.firstRuns) > 0 {
+		t.step = &step{first: true, until: now, missed: t.isDowntime(now), earliest: s.earliest}
+		return true
+	}
 	switch {
 	case p.Step != nil && limit < p.Step.Until:
 		return false
@@ -89,8 +94,15 @@ func (t *table) isDowntime(now int64) bool {
 // take returns the next batch of runs in the current step, and advances t.progress as if they were written.
 func (t *table) take(maxRuns int) batch {
 	s := t.step
+	if s.first {
+		return t.takeFirstRuns(maxRuns)
+	}
 	p := &t.progress
 	b := batch{runs: make([]delay.Outgoing, 0, min(len(s.due), maxRuns))}
+	if s.missed {
+		b.skipped = t.skippedFirstRuns
+		t.skippedFirstRuns = 0
+	}
 	var hash uint64
 	for len(s.due) > 0 && (len(b.runs) < maxRuns && b.bytes < batchBytes || s.due[0].hash == hash) {
 		e := s.due[0].entry
@@ -114,7 +126,11 @@ func (t *table) take(maxRuns int) batch {
 		p.Time = s.until
 		p.Step = nil
 		t.step = nil
+		offsets := *p.Offsets
+		offsets.Repair = max(offsets.Repair, t.ledger.RepairFrom(t.position, p.Time))
+		p.Offsets = &offsets
 	}
+	t.commitFirstRuns()
 	return b
 }
 
@@ -171,9 +187,11 @@ func (t *table) skippedBefore(v *version, at int64) (n int64) {
 }
 
 func (t *table) add(b *batch, name string, v *version, nominal, skipped int64) {
-	rec := v.body.Record()
-	d := spec.Definition{Name: name, Target: string(rec.Key), Value: rec.Value, Headers: rec.Headers}
-	due := v.timing.Due(name, nominal)
+	t.addDue(b, name, v, nominal, v.timing.Due(name, nominal), skipped)
+}
+
+func (t *table) addDue(b *batch, name string, v *version, nominal, due, skipped int64) {
+	d := v.definition(name)
 	run := d.Run(t.source, nominal, due, skipped)
 	run.Tag = &ticket{offset: v.offset, due: due}
 	b.runs = append(b.runs, run)

@@ -26,6 +26,17 @@ type version struct {
 	offset int64
 }
 
+// definition returns the version, which must be valid, as it was parsed. It shares memory with v.
+func (v *version) definition(name string) spec.Definition {
+	rec := v.body.Record()
+	d := v.timing.Definition()
+	d.Name = name
+	d.Target = string(rec.Key)
+	d.Value = rec.Value
+	d.Headers = rec.Headers
+	return d
+}
+
 // segment is a version of a schedule together with the time at which the next version replaces it. The version applies to
 // runs scheduled up to and including until.
 type segment struct {
@@ -58,9 +69,8 @@ type table struct {
 	limits   config.Schedules
 	source   string
 	progress spec.Progress
-	parser   spec.Parser
-	quota    spec.Quota
-	pauses   spec.Pauses
+	ledger   *spec.Ledger
+	position int64 // the offset after the last record applied
 	// skippedTo is the time to which a test clock was last moved. The time before it was not downtime.
 	skippedTo int64
 
@@ -68,7 +78,10 @@ type table struct {
 	queue   queue
 	// replaced has, for each schedule, the outdated versions that still have a run to write, oldest first.
 	replaced      map[*entry][]segment
-	replacedBytes int64
+	replacedBytes int64      // includes firstRuns
+	firstRuns     []firstRun // in the order of their records
+	// skippedFirstRuns counts those that schedule-missed has left out, until the downtime's step reports them.
+	skippedFirstRuns int64
 	// refused has the name hashes of up to MaxCount schedules that do not run. The value is true if the schedule is over
 	// schedules.max_count or max_bytes, and false if it is invalid.
 	refused map[uint64]bool
@@ -76,13 +89,15 @@ type table struct {
 	step    *step // the set of runs that is being written, or nil
 }
 
-// counts has the number of schedules in each state. invalid includes overLimit. A suspect schedule is also valid or paused.
-type counts struct{ valid, paused, invalid, overLimit, suspect int }
+// counts has the number of schedules in each state. invalid includes overLimit. A schedule that is suspect, or whose last change
+// was refused, is also valid or paused.
+type counts struct{ valid, paused, invalid, overLimit, suspect, refusedChanges int }
 
 func newTable(limits config.Schedules, source string, progress spec.Progress) *table {
+	progress.Offsets = progress.OffsetsOr(0)
 	return &table{
 		limits: limits, source: source, progress: progress,
-		quota:   spec.NewQuota(limits.MaxCount, int64(limits.MaxBytes), progress.Refusals),
+		ledger:  spec.NewLedger(progress.TopicID, spec.NewQuota(limits.MaxCount, int64(limits.MaxBytes), progress.Refusals)),
 		entries: map[string]*entry{}, replaced: map[*entry][]segment{}, refused: map[uint64]bool{},
 	}
 }
@@ -90,7 +105,7 @@ func newTable(limits config.Schedules, source string, progress spec.Progress) *t
 // checkpoint returns the progress to commit.
 func (t *table) checkpoint() *spec.Progress {
 	p := t.progress
-	p.Refusals = t.quota.Refusals()
+	p.Refusals = t.ledger.Quota.Refusals()
 	return &p
 }
 
@@ -101,18 +116,28 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	if e == nil {
 		e = &entry{name: string(rec.Key), index: -1}
 	}
-	if e.timing != nil {
-		t.quota.Release(int(e.size))
-		t.count(e.timing, -1)
+	o := t.ledger.Apply(rec, spec.InForce{Timing: e.timing, Size: int(e.size)}, t.progress.Offsets.Repair)
+	t.position = rec.Offset + 1
+	t.counts.refusedChanges = t.ledger.RefusedChanges()
+	if o.Ignored {
+		return o.Refusal
 	}
-	v := version{from: max(from, e.from), offset: rec.Offset}
-	why := t.admit(rec, e, &v)
+	t.recount(e, &o)
+	v := version{timing: o.Timing, from: max(from, e.from, min(o.From, from+spec.Notice.Milliseconds())), offset: rec.Offset}
+	if d := &o.Definition; o.Timing != nil {
+		e.size = int32(d.Size())
+		v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
+	}
+	if o.First != 0 {
+		t.oweFirstRun(e.name, v, o.First, from)
+	}
 	v.since = v.from
 	if e.timing.Equal(v.timing) {
 		v.since = e.since
 		if bytes.Equal(e.body, v.body) {
 			e.offset = v.offset
-			return why
+			e.timing = v.timing // for a repair, which writes the settings as they were last stated
+			return o.Refusal
 		}
 	}
 	if old := (segment{e.version, v.from}); old.first(t.progress.Time) != farFuture {
@@ -122,39 +147,27 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	e.version = v
 	t.entries[e.name] = e
 	t.requeue(e, t.progress.Time)
-	return why
+	return o.Refusal
 }
 
-// admit parses a schedule record into v, checks the count and size limits, and updates t.counts. It returns why
-// the schedule is refused, or nil.
-func (t *table) admit(rec *delay.Record, e *entry, v *version) *delay.Refusal {
+// recount updates t.counts for a record that replaces e's version.
+func (t *table) recount(e *entry, o *spec.Outcome) {
+	if e.timing != nil {
+		t.count(e.timing, -1)
+	}
+	if o.Timing != nil {
+		t.count(o.Timing, 1)
+	}
 	hash := spec.Hash(e.name)
 	if overLimit, was := t.refused[hash]; was {
 		delete(t.refused, hash)
 		t.countRefused(overLimit, -1)
 	}
-	if rec.Value == nil && len(rec.Key) > 0 {
-		return nil
+	if o.Refusal != nil && e.name != "" && len(t.refused) < t.limits.MaxCount {
+		overLimit := o.Refusal.Reason == delay.ReasonScheduleLimit
+		t.refused[hash] = overLimit
+		t.countRefused(overLimit, 1)
 	}
-	d, timing, err := t.parser.Parse(rec)
-	valid := err == nil
-	reason := delay.ReasonMalformedHeader
-	if valid {
-		err = t.quota.Admit(rec.Offset, d.Size())
-		reason = delay.ReasonScheduleLimit
-	}
-	if err != nil {
-		if len(rec.Key) > 0 && len(t.refused) < t.limits.MaxCount {
-			t.refused[hash] = valid
-			t.countRefused(valid, 1)
-		}
-		return &delay.Refusal{Reason: reason, Detail: err.Error()}
-	}
-	v.timing = timing
-	e.size = int32(d.Size())
-	v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
-	t.count(timing, 1)
-	return nil
 }
 
 func (t *table) count(timing *spec.Timing, n int) {
@@ -212,13 +225,17 @@ func (t *table) segments(dst []segment, e *entry) []segment {
 // next returns the scheduled time of the earliest unwritten run, or farFuture. While t.step is set, the result is only
 // a lower bound.
 func (t *table) next() int64 {
-	switch {
-	case t.step != nil:
+	if t.step != nil {
 		return t.step.earliest
-	case len(t.queue) == 0:
-		return farFuture
 	}
-	return t.queue[0].next
+	next := int64(farFuture)
+	if len(t.queue) > 0 {
+		next = t.queue[0].next
+	}
+	if len(t.firstRuns) > 0 {
+		next = min(next, t.firstRuns[0].written)
+	}
+	return next
 }
 
 // queue is a heap of the entries that have a next run, the earliest first.

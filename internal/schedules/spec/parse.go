@@ -185,7 +185,7 @@ func (p *Parser) timing(d *Definition) (*Timing, error) {
 	}
 	t := Timing{
 		every: d.Every.Milliseconds(), start: d.Start, end: cmp.Or(d.End, lastTime), jitter: d.Jitter.Milliseconds(),
-		missed: cmp.Or(d.Missed, MissedLatest), paused: d.Paused,
+		missed: cmp.Or(d.Missed, MissedLatest), paused: d.Paused, stated: stated{d.Zone, d.Missed},
 	}
 	if d.Cron != "" {
 		t.cron = cron

@@ -36,8 +36,38 @@ type Progress struct {
 	Gap *Gap `json:"gap,omitempty"`
 	// Refusals lists the schedule records that were over a limit.
 	Refusals Refusals `json:"refused,omitzero"`
+	// Offsets is nil in a commit of release 1.0.0, which drops it. Copies of a Progress share it, so replace it to change it.
+	Offsets *Offsets `json:"offsets,omitempty"`
 
 	counter *Counter // a cache for History, shared by copies of this Progress
+}
+
+// Offsets says which records of the partition a runner has finished with.
+type Offsets struct {
+	// The new schedules among the records in [Began, First) have had their first run (Outcome.First). Earlier ones never get it.
+	Began, First int64
+	// Repair is the first record that may need a repair; see Ledger.Apply.
+	Repair int64
+}
+
+// MarshalJSON writes an array, which fits the lowest commit.metadata_limit.
+func (o *Offsets) MarshalJSON() ([]byte, error) {
+	return json.Marshal([]int64{o.Began, o.First, o.Repair})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *Offsets) UnmarshalJSON(text []byte) error {
+	return json.Unmarshal(text, &[...]*int64{&o.Began, &o.First, &o.Repair})
+}
+
+// Below returns o for a log that ends at the offset end. New records reuse the offsets of a truncated log.
+func (o *Offsets) Below(end int64) *Offsets {
+	return &Offsets{Began: min(o.Began, end), First: min(o.First, end), Repair: min(o.Repair, end)}
+}
+
+// OffsetsOr returns p.Offsets. If the commit has none, everything below its offset is finished.
+func (p *Progress) OffsetsOr(committed int64) *Offsets {
+	return cmp.Or(p.Offsets, &Offsets{Began: committed, First: committed, Repair: committed})
 }
 
 // Step records how far a runner has got with writing the runs in the period (Progress.Time, Until]. They are written for every

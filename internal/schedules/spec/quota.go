@@ -101,6 +101,12 @@ func (q *Quota) Release(size int) {
 	q.bytes -= int64(size)
 }
 
+// keep undoes Release, for a schedule whose change was refused.
+func (q *Quota) keep(size int) {
+	q.count++
+	q.bytes += int64(size)
+}
+
 // Truncate forgets the refusals from the offset end on, because new records reuse the offsets of a truncated log.
 func (q *Quota) Truncate(end int64) {
 	ranges := q.refusals.Ranges

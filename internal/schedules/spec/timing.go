@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"time"
+
 	"delay-scheduler/internal/schedules/calendar"
 )
 
@@ -11,6 +13,13 @@ type Timing struct {
 	start, end, jitter int64
 	missed             Missed
 	paused             bool
+	stated             stated
+}
+
+// stated has the settings as the record gave them, where that makes no difference to the runs.
+type stated struct {
+	zone   string
+	missed Missed
 }
 
 type expression struct {
@@ -47,12 +56,28 @@ func (t *Timing) Paused() bool { return t.paused }
 // Missed returns the schedule's policy for downtime.
 func (t *Timing) Missed() Missed { return t.missed }
 
+// Definition returns the settings from which t was made.
+func (t *Timing) Definition() Definition {
+	d := Definition{
+		Zone: t.stated.zone, Every: time.Duration(t.every) * time.Millisecond, Start: t.start, Missed: t.stated.missed,
+		Jitter: time.Duration(t.jitter) * time.Millisecond, Paused: t.paused,
+	}
+	if t.cron != nil {
+		d.Cron = t.cron.text[0]
+	}
+	if t.end != lastTime {
+		d.End = t.end
+	}
+	return d
+}
+
 // Equal reports whether two timings have the same settings. Either may be nil.
 func (t *Timing) Equal(o *Timing) bool {
 	if t == o || t == nil || o == nil {
 		return t == o
 	}
 	a := *t
+	a.stated = o.stated
 	if a.cron != nil && o.cron != nil && a.cron.text == o.cron.text {
 		a.cron = o.cron
 	}

@@ -1,0 +1,106 @@
+package spec
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+)
+
+// maxProblem limits the texts of a RefusedChange, in bytes.
+const maxProblem = 400
+
+var notePrefix = []byte(`{"schedule":`)
+
+// note is what a record says about itself. It is stored as a delay-change header that is no audit.Entry: release 1.0.0 ignores
+// that, and would copy any other header to the runs.
+type note struct {
+	Repair  *repair        `json:"repair,omitempty"`
+	Refused *RefusedChange `json:"refused,omitempty"`
+	// ProducersPause is set on an operator's edit of a schedule that its producer has paused, and may still resume.
+	ProducersPause bool `json:"producers_pause,omitempty"`
+}
+
+// repair marks a record that states a schedule as it was after an offset. Kafka has no conditional write, so readers check that no
+// other change came in between.
+type repair struct {
+	TopicID string `json:"topic_id"` // a mirror has other offsets
+	After   int64  `json:"after"`
+}
+
+// RefusedChange describes an invalid change of a schedule whose last valid version goes on.
+type RefusedChange struct {
+	At      int64  `json:"at"`
+	Problem string `json:"problem"`
+	// Cron and Zone are those of the change, unless they are masked or long.
+	Cron string `json:"cron,omitempty"`
+	Zone string `json:"zone,omitempty"`
+}
+
+type encodedNote struct {
+	Note note `json:"schedule"`
+}
+
+func isNote(h delay.Header) bool {
+	return string(h.Key) == delay.HeaderDelayChange && bytes.HasPrefix(h.Value, notePrefix)
+}
+
+// readNote returns the zero note if there is no valid one.
+func readNote(headers []delay.Header) note {
+	i := slices.IndexFunc(headers, isNote)
+	if i < 0 {
+		return note{}
+	}
+	var e encodedNote
+	if json.Unmarshal(headers[i].Value, &e) != nil {
+		return note{}
+	}
+	if r := e.Note.Refused; r != nil {
+		*r = RefusedChange{At: r.At, Problem: clip(r.Problem), Cron: clip(r.Cron), Zone: clip(r.Zone)}
+	}
+	return e.Note
+}
+
+func withNote(out delay.Outgoing, n note) delay.Outgoing {
+	text, _ := json.Marshal(encodedNote{n}) // Marshalling strings and numbers cannot fail.
+	others := slices.DeleteFunc(slices.Clone(out.Headers), isNote)
+	out.Headers = slices.Insert(others, 0, delay.Header{Key: []byte(delay.HeaderDelayChange), Value: text})
+	return out
+}
+
+// basis returns the offset of the change that the record at offset stands for.
+func (n note) basis(topicID string, offset int64) int64 {
+	if n.Repair == nil || n.Repair.TopicID != topicID {
+		return offset
+	}
+	return min(n.Repair.After, offset)
+}
+
+// Restore returns rec as a record that undoes the one at the offset after, unless another change follows that one first.
+func Restore(rec *delay.Record, topicID string, after int64) delay.Outgoing {
+	n := readNote(rec.Headers)
+	n.Repair = &repair{TopicID: topicID, After: after}
+	return withNote(delay.Outgoing{Key: rec.Key, Value: rec.Value, Headers: rec.Headers}, n)
+}
+
+// KeepProducersPause returns an operator's paused record with a note that the pause is the producer's.
+func KeepProducersPause(out delay.Outgoing) delay.Outgoing {
+	return withNote(out, note{ProducersPause: true})
+}
+
+// operatorChanges returns the audit trail of a record that the commands, the API or the console wrote, and nil for a producer's.
+func operatorChanges(headers []delay.Header) []audit.Entry {
+	changes := audit.Of(headers)
+	if len(changes) == 0 || !slices.Contains([]string{"set", "pause", "resume"}, changes[len(changes)-1].Action) {
+		return nil // A producer may have copied the headers of a triggered run.
+	}
+	return changes
+}
+
+// clip returns a copy of text with at most maxProblem bytes.
+func clip(text string) string {
+	return strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxProblem)], ""))
+}
