@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,13 @@ func lastRun(s *manage.Schedule) string {
 	return runTime(s.LastRun)
 }
 
+func refusedNote(s *manage.Schedule) string {
+	if s.RefusedChange == nil {
+		return ""
+	}
+	return "this is the last valid version; " + s.RefusedChange.String()
+}
+
 func duplicateNote(s *manage.Schedule) string {
 	if s.AlsoIn == nil {
 		return ""
@@ -52,7 +60,7 @@ func printSchedules(w io.Writer, list *manage.Listing) error {
 		}
 		rows = append(rows, []string{s.Topic, s.Name, s.State, s.When(), cmp.Or(s.Target, "-"), cmp.Or(lastRun(&s), "-"), next, human.Count(s.Skipped)})
 		var note []string
-		for _, text := range []string{s.Problem, s.Warning, duplicateNote(&s)} {
+		for _, text := range []string{s.Problem, refusedNote(&s), s.Warning, duplicateNote(&s)} {
 			if text != "" {
 				note = append(note, text)
 			}
@@ -72,6 +80,7 @@ func printSchedule(w io.Writer, s *manage.Schedule) error {
 		{"warning", duplicateNote(s)},
 		{"state", s.State},
 		{"problem", s.Problem},
+		{"problem", refusedNote(s)},
 		{"warning", s.Warning},
 		{"when", s.When()},
 		{"in words", s.Words},
@@ -142,6 +151,9 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 		fmt.Fprintln(w, "the run was written")
 	default:
 		fmt.Fprintf(w, "written; it applies to every run that is scheduled %v or more from now\n", spec.Notice)
+		if slices.ContainsFunc(p.Changes, manage.Change.RunsAtOnce) {
+			fmt.Fprintln(w, "a new schedule's first run that has passed is sent now")
+		}
 		if remaining := p.Remaining(); remaining != nil {
 			fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", remaining)
 		}

@@ -75,8 +75,9 @@ func TestF86StatusAndCheckNameInvalidAndSuspectSchedules(t *testing.T) {
 		headers := []kgo.RecordHeader{{Key: "target-topic", Value: []byte("orders")}, {Key: "schedule-cron", Value: []byte(cron)}, {Key: "schedule-zone", Value: []byte(zone)}}
 		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders-schedule", Key: []byte(name), Value: []byte{}, Headers: headers}).FirstErr())
 	}
-	produce("report", "@daily", "Europe/Berlin")
 	produce("report", "@daily", "Europe/Munich")
+	produce("backup", "0 23 * * *", "UTC")
+	produce("backup", "0 24 * * *", "UTC")
 	produce("invoices", "0 12 * * ? *", "UTC")
 
 	var status testcli.Result
@@ -88,6 +89,7 @@ func TestF86StatusAndCheckNameInvalidAndSuspectSchedules(t *testing.T) {
 	for _, out := range []string{status.Stdout, scheduler(t, "check", "-c", file).Stdout} {
 		text := strings.Join(strings.Fields(out), " ")
 		require.Contains(t, text, `the schedule report has no runs: time zone "Europe/Munich" is unknown`)
+		require.Regexp(t, `the schedule backup keeps its last valid version, because its change of .* was refused: cron expression "0 24 \* \* \*"`, text)
 		require.Contains(t, text, "the schedule invoices runs at minute 12 of every hour")
 		require.Contains(t, text, `write "0 12 * * *"`)
 	}

@@ -55,28 +55,6 @@ func (w *scheduleEnv) awaitNote(note string, want bool) {
 	}, waitTimeout, 500*time.Millisecond, "%q is not %v in %v", note, want, lazy(func() any { return said }))
 }
 
-func TestF116EndOfPauseByRegistrationIsReported(t *testing.T) {
-	const note = "producer has ended an operator's pause"
-	w := newScheduleEnv(t)
-	w.createWith("schedule", 1, spec.TopicSettings())
-	w.register("report", text("schedule-every", "1h"))
-	p := w.start(w.settings)
-	require.Contains(t, w.says("schedules pause report --yes"), "scheduler targets pause "+w.topic("a"))
-
-	w.register("report", text("schedule-every", "1h"))
-	w.awaitNote(note, true)
-	require.Regexp(t, "ended the pause of the schedule report .* report active", w.says("schedules list"))
-	p.stop()
-	log, err := os.ReadFile(p.log)
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(log), note))
-
-	w.start(w.settings)
-	w.awaitNote(note, true)
-	require.Contains(t, w.says("schedules pause report --yes"), "written;")
-	w.awaitNote(note, false)
-}
-
 func TestEndedSchedulesAreNotedNearLimitAndDeleted(t *testing.T) {
 	const note = "80% of schedules.max_count and 0% of schedules.max_bytes; ended schedules: 3"
 	w := newScheduleEnv(t)

@@ -23,7 +23,7 @@ func TestSchedulesAreManagedInTheConsole(t *testing.T) {
 	b.see("Next runs", "02:30:00")
 	b.audit("schedule")
 	b.follow(link("^Pause$"))
-	b.see("Pause the target instead")
+	b.see("even if an application writes it again")
 	b.fill(field("^Reason$"), "year end")
 	b.audit("schedule-pause")
 	b.follow(button("^Pause schedule$"))

@@ -94,7 +94,7 @@ func (p pages) detail(r *web.Request) (web.Response, error) {
 
 // actions has the texts that the pages show for each action on a schedule.
 var actions = map[string]struct{ Verb, Effect, Done string }{
-	manage.Pause:   {"Pause", "It has no runs until somebody resumes it, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
+	manage.Pause:   {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
 	manage.Resume:  {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
 	manage.Trigger: {"Trigger", "One extra run is sent now. The regular runs do not change.", " has one extra run."},
 	manage.Delete:  {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},

@@ -81,3 +81,15 @@ func TestFirstRunPrecedesTheFirstStartAndSurvivesALostCommit(t *testing.T) {
 		require.Equal(f, "tick", string(f.await("-delay", keyIs("tick"))[1].Key))
 	})
 }
+
+func TestFirstRunWithinAHalfWrittenStepIsSentOnce(t *testing.T) {
+	for _, done := range []uint64{spec.Hash("a") - 1, spec.Hash("a")} {
+		progress := spec.Progress{Time: epoch, Step: &spec.Step{Until: epoch + lead, Hash: done}}
+		table := tableOf(modelLimits, progress, logOf(tick("a", monthlyFrom(epoch+1000))))
+		runs := 0
+		for table.step != nil || table.begin(epoch, farFuture) {
+			runs += len(table.take(batchRuns).runs)
+		}
+		require.Equal(t, 1, runs)
+	}
+}
