@@ -94,6 +94,7 @@ func (p *DelayProducer) Cancel(ctx context.Context, target string, d Delayed) er
 }
 
 // PutSchedule creates, changes or resumes a schedule. Writing it again unchanged neither adds nor loses a run.
+// It does not end an operator's pause.
 // It logs a warning if the cron expression may not mean what its author expects.
 func (p *DelayProducer) PutSchedule(ctx context.Context, target string, s Schedule) error {
 	rec, timing, err := s.compile(target)

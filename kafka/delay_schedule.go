@@ -21,8 +21,8 @@ type Schedule struct {
 	Every time.Duration
 	// Zone is an IANA name. Default: UTC.
 	Zone string
-	// Start and End limit the runs, and are both inclusive. A run is sure to be sent only if the schedule is written 2 s
-	// before it, so a Start of now skips the first run. Choose a later Start, or send that run yourself.
+	// Start and End limit the runs, and are both inclusive. A new schedule gets its first run once, even if that is up to
+	// 60 s old.
 	Start, End time.Time
 	// Missed says which runs are sent after a downtime: latest (the default), all or none.
 	Missed string
@@ -49,7 +49,7 @@ func (s Schedule) DeleteRecord(target string) (delay.Outgoing, error) {
 	return spec.Tombstone(s.source(target), s.Name), nil
 }
 
-// compile builds the record and reads it as the scheduler will, because an invalid version would stop a running schedule.
+// compile builds the record and reads it as the scheduler will, so that the caller learns of a mistake.
 func (s Schedule) compile(target string) (delay.Outgoing, *spec.Timing, error) {
 	h := s.headers(target)
 	value := append([]byte{}, s.Value...) // A null value would delete the schedule.

@@ -93,7 +93,7 @@ class AsyncDelayProducer:
         await self._write(drafts.cancel(topic, key, name, source))
 
     async def put_schedule(self, schedule: Schedule) -> None:
-        """Create, change or resume a schedule. Writing it again unchanged neither adds nor loses a run."""
+        """Create, change or resume a schedule. A repeat adds and loses no run, and an operator's pause stays."""
         await self._write(drafts.put_schedule(schedule))
 
     async def pause_schedule(self, schedule: Schedule) -> None:

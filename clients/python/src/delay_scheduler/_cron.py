@@ -5,7 +5,7 @@ import re
 _NAMES = ("SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN")
 _BOUNDS = ((0, 59), (0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 _STEP = re.compile(r"(?:\*|([0-9]{1,2}))(?:-([0-9]{1,2}))?/([0-9]{1,6})")
-_STOPS = ", so the scheduler dead-letters it and the schedule has no runs: "
+_STOPS = ", so the scheduler dead-letters it: "
 
 
 def cron_warning(cron: str) -> str | None:

@@ -100,7 +100,7 @@ class DelayProducer:
         self._write(drafts.cancel(topic, key, name, source), on_delivery)
 
     def put_schedule(self, schedule: Schedule) -> None:
-        """Create, change or resume a schedule. Writing it again unchanged neither adds nor loses a run."""
+        """Create, change or resume a schedule. A repeat adds and loses no run, and an operator's pause stays."""
         self._write(drafts.put_schedule(schedule))
 
     def pause_schedule(self, schedule: Schedule) -> None:

@@ -26,10 +26,7 @@ class Schedule:
     zone: str | None = None
     """An IANA name. The default is UTC."""
     start: datetime | None = None
-    """Allows no run before this time. A run is sure to be sent only if the schedule is written 2 s before it.
-
-    So a start of now skips the first run. Choose a later start, or send that run yourself.
-    """
+    """Allows no run before this time. A new schedule gets its first run once, even if that is up to 60 s old."""
     end: datetime | None = None
     missed: Literal["latest", "all", "none"] | None = None
     """Which runs to send after downtime. The default is latest."""
@@ -41,7 +38,7 @@ class Schedule:
 
 
 def schedule_headers(s: Schedule) -> list[Header]:
-    """Return the schedule-* headers. An invalid version would stop a running schedule, so mistakes raise here."""
+    """Return the schedule-* headers. Mistakes raise here, where the caller sees them."""
     if (s.cron is None) == (s.every is None):
         raise ValueError(f"the schedule {s.name!r} needs either cron or every: set exactly one")
     if s.cron is not None:

@@ -15,7 +15,7 @@ final class CronWarnings {
     private static final int WEEKDAY = 5;
     private static final int FIELDS = 6;
     private static final int[] LAST_VALUES = {59, 59, 23, 31, 12, 7};
-    private static final String STOPS = ", so the scheduler dead-letters it and the schedule has no runs: ";
+    private static final String STOPS = ", so the scheduler dead-letters it: ";
 
     private static final List<String> NAMES = List.of("SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN");
     private static final Pattern WEEKDAY_NUMBER = Pattern.compile("(?<![#/0-9])[0-7]");

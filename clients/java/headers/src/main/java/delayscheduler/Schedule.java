@@ -85,10 +85,7 @@ public final class Schedule<V> {
         return with(Option.ZONE, "UTC");
     }
 
-    /**
-     * Allows no run before this time. A run is sure to be sent only if the schedule is written 2 s before it, so a start of now
-     * skips the first run. Choose a later start, or send that run yourself.
-     */
+    /** Allows no run before this time. A new schedule gets its first run once, even if that is up to 60 s old. */
     public Schedule<V> start(Instant time) {
         return with(Option.START, Checks.millis("start", time));
     }
@@ -108,7 +105,7 @@ public final class Schedule<V> {
         return with(Option.JITTER, Checks.millis("jitter", jitter) + "ms");
     }
 
-    /** Stops the runs, and none counts as missed. To resume, write the schedule without this. */
+    /** Stops the runs, and none counts as missed. To resume, write the schedule without this. That ends no operator's pause. */
     public Schedule<V> paused() {
         return with(Option.PAUSED, true);
     }

@@ -87,7 +87,7 @@ public final class DelayTemplate implements ApplicationContextAware, DisposableB
         return write(delayed.causedBy(Polled.cause()).toRecord(keys, values));
     }
 
-    /** Creates, changes or resumes a schedule. Writing the same schedule again neither adds nor loses a run. */
+    /** Creates or changes a schedule, and ends its pause unless an operator set it. Writing it again neither adds nor loses a run. */
     public RecordMetadata schedule(Schedule<?> schedule) {
         return await(write(schedule.toRecord(values)));
     }
