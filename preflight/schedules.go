@@ -130,7 +130,7 @@ func (s *ScheduleAccess) operatorRules() []AccessRule {
 func (s *ScheduleAccess) topicRules() (rules []AccessRule) {
 	for _, t := range s.Topics {
 		rules = append(rules, AccessRule{t, "Read", "schedules are read"}, AccessRule{t, "DescribeConfigs", "a schedule topic's settings are checked"},
-			AccessRule{t, "Write", "schedules are changed by command, in the API and in the console"})
+			AccessRule{t, "Write", "operators change schedules, and members write a pause or the last valid version again"})
 	}
 	return rules
 }

@@ -529,7 +529,7 @@ paths:
       parameters:
         - {name: topic, in: query, description: One schedule topic, schema: {$ref: "#/components/schemas/Topic"}}
         - {name: text, in: query, description: Case-insensitive part of the name, schema: {type: string}}
-        - {name: states, in: query, description: "active, paused, ended or invalid; or suspect, for those whose cron expression may be misread", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
+        - {name: states, in: query, description: "active, paused, ended or invalid, which includes those with a refused change; or suspect, for those whose cron expression may be misread", schema: {type: array, items: {$ref: "#/components/schemas/StateList"}}}
         - {name: most, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: after, in: query, description: next of the previous page, schema: {type: string}}
       responses:
@@ -1503,6 +1503,14 @@ components:
         last_run_unknown: {type: boolean, description: "There is no last_run, but compaction or a lost commit may hide one"}
         next_runs: {type: array, items: {type: string, format: date-time}, description: "Without jitter, in the schedule's zone. A listing has one, other answers five"}
         skipped: {type: integer, description: "Runs that the latest 16 downtimes left out"}
+        refused_change:
+          type: object
+          description: "The last change was invalid. The other fields describe the last valid version, which goes on"
+          additionalProperties: false
+          required: [at, problem]
+          properties:
+            at: {type: string, format: date-time}
+            problem: {type: string}
         value: {$ref: "#/components/schemas/Shown"}
         headers: {type: array, items: {$ref: "#/components/schemas/Shown"}}
         changes: {$ref: "#/components/schemas/OperatorChanges"}
@@ -1515,6 +1523,7 @@ components:
         matched: {type: integer}
         states: {type: object, additionalProperties: {type: integer}, description: "Counts by state, whatever the parameter states is"}
         suspect: {type: integer, description: "The number of suspect schedules, likewise"}
+        refused_changes: {type: integer, description: "The number of schedules whose last change was refused, likewise"}
         next: {type: string}
         warnings: {type: array, items: {type: string}}
     ScheduleDetail:

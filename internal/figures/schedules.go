@@ -12,8 +12,7 @@ type Schedules struct {
 	// CountPercent and BytesPercent are the use of schedules.max_count and schedules.max_bytes.
 	CountPercent int `json:"count_percent"`
 	BytesPercent int `json:"bytes_percent"`
-	Ended        int `json:"ended"`        // schedules that have no run left
-	PausesEnded  int `json:"pauses_ended"` // operators' pauses that a producer has ended lately
+	Ended        int `json:"ended"` // schedules that have no run left
 }
 
 // NearLimit reports whether the partition will soon refuse new schedules.

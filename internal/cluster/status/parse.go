@@ -75,7 +75,7 @@ func parseBody(h *head, total figures.Period, line []byte) (*Report, error) {
 		v.require(o.Share >= 0 && o.Share <= 1)
 	}
 	for _, s := range r.Schedules {
-		for _, n := range []int{int(s.Partition), s.CountPercent, s.BytesPercent, s.Ended, s.PausesEnded} {
+		for _, n := range []int{int(s.Partition), s.CountPercent, s.BytesPercent, s.Ended} {
 			v.count(n)
 		}
 	}

@@ -212,12 +212,16 @@ var explanations = map[string]explanation{
 		"See what the targets got in the period that the detail names. Send a run that is still needed with `scheduler schedules trigger`. This clears after an hour.", toChecks,
 	},
 	"schedule_invalid": {
-		Warn, "Schedules are invalid and have no runs",
+		Warn, "Schedules or their latest changes are invalid",
 		"Write a valid version of each, or delete it. `scheduler schedules list --state invalid` gives the reasons.", toInvalid,
 	},
 	"schedule_limit": {
 		Bad, "Schedules are over a limit and have no runs",
 		"Raise `schedules.max_count` or `schedules.max_bytes` and restart. Or delete schedules, and write the refused ones again.", toChecks,
+	},
+	"schedule_repair": {
+		Warn, "A schedule's pause or last valid version cannot be written again",
+		"Grant Write on the schedule topic, or fix what the detail says. Both stay in force meanwhile, but compaction can remove them after 7 days.", toChecks,
 	},
 	"schedule_runner": {
 		Bad, "The runs of schedules are not being written",
