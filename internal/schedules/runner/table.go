@@ -124,7 +124,8 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	}
 	t.recount(e, &o)
 	v := version{timing: o.Timing, from: max(from, e.from, min(o.From, from+spec.Notice.Milliseconds())), offset: rec.Offset}
-	if d := &o.Definition; o.Timing != nil {
+	if o.Timing != nil {
+		d := &o.Definition
 		e.size = int32(d.Size())
 		v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
 	}
