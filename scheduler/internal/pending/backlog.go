@@ -42,6 +42,7 @@ type backlog struct {
 
 	largest, unsendable int64       // in bytes, at the last call of measure
 	mayEvictDue         func() bool // see Store.mayEvictDue
+	sendsWhileReading   bool        // see Store.SendWhileReading
 
 	allRefetching *atomic.Int64 // due records of all partitions that wait for a refetch
 	counted       int64         // this store's part of allRefetching
@@ -50,6 +51,7 @@ type backlog struct {
 	active     []*Lane // the lanes that have queued records
 	refetching refetchSet
 	unplaced   []bucket.Entry // returned or refetched records; requeue inserts them with one sort per lane
+	late       []bucket.Entry // records that precede others of their strict lanes; placeLate inserts them
 }
 
 func newBacklog(cfg Config, mem *memory, created func(*Lane)) backlog {
@@ -163,7 +165,7 @@ func (b *backlog) add(l *Lane, e bucket.Entry) {
 	switch {
 	case l.evicted.blocks():
 		l.evicted.tail = append(l.evicted.tail, e)
-	case len(b.refetching.ties) > 0 && b.refetching.addIfTied(e):
+	case len(b.refetching.ties) > 0 && b.refetching.addIfTied(l, e):
 		return
 	default:
 		l.ready.push(e)
@@ -214,6 +216,7 @@ func (b *backlog) resolve(l *Lane, offset int64, m delay.Message) {
 	}
 	sendable := b.refetching.resolve(l, offset, m)
 	*to = append(*to, sendable...)
+	l.strict.widen(len(sendable))
 	clear(sendable) // They share an array with the records that still wait, which would keep their payloads in memory.
 }
 
@@ -248,18 +251,23 @@ func (b *backlog) requeue() {
 }
 
 func (b *backlog) insertAll(entries []bucket.Entry) {
-	byLane := map[uint32][]bucket.Entry{}
-	for _, e := range entries {
-		byLane[e.Lane] = append(byLane[e.Lane], e)
-	}
-	for id, entries := range byLane {
+	for id, entries := range byLane(entries) {
 		b.insert(b.lanes.byID[id], entries)
 	}
+}
+
+func byLane(entries []bucket.Entry) map[uint32][]bucket.Entry {
+	lanes := map[uint32][]bucket.Entry{}
+	for _, e := range entries {
+		lanes[e.Lane] = append(lanes[e.Lane], e)
+	}
+	return lanes
 }
 
 // insert adds records with payloads to a lane, in its sending order. It overwrites entries.
 func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	b.activate(l)
+	l.strict.observe(entries)
 	q := &l.evicted
 	ties := b.refetching.ties
 	if !q.blocks() && len(ties) == 0 {
@@ -279,7 +287,7 @@ func (b *backlog) insert(l *Lane, entries []bucket.Entry) {
 	ready := l.readyUpTo(entries)
 	front := entries[:0]
 	for _, e := range entries {
-		at := tie{e.Due, l.id}
+		at := l.tieOf(e.Due)
 		i, _ := slices.BinarySearchFunc(ties[at], e, compare)
 		// If an earlier record's payload was evicted, evict this entry's too, so that the entry queues behind that record. But do
 		// not evict it if a record with the same due time and a higher offset would then be sent first.

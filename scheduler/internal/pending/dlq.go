@@ -48,7 +48,7 @@ func (s *Store) RetryRejected() {
 	for _, k := range q.keys[:n] {
 		l := s.Lane(k.lane)
 		l.due++
-		b.refetching.add(l, k.entry(k.offset), false)
+		b.refetching.addTo(k.tie, l, k.entry(k.offset), false) // It was overtaken already, and must not block a strict lane.
 	}
 	q.keys = dropFirst(q.keys, n)
 	q.retryAt = b.boot + dlqInterval

@@ -17,11 +17,11 @@
 // # Order
 //
 // A lane sends its ready records first, then the refetching ones, then the evicted ones. Among
-// records with the same due time, offsets ascend along these states.
+// records with the same due time, offsets ascend along these states. In a strict lane, due times do too (strict.go).
 //
 // The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
-// see the type pauses. A lane sorts what has left the index by due time, or an overdue backlog beyond memory by offset
-// (order_decision.go).
+// see the type pauses. A lane sorts what has left the index by due time. Without Config.DueOrder, it may sort an overdue backlog
+// beyond memory by offset (order_decision.go).
 //
 // # Memory
 //
@@ -56,7 +56,7 @@
 //   - A refetched record waits for the earlier ones that either pass still lacks.
 //   - A working target's due payloads stay in memory if Kafka may have deleted their records (mayEvictDue).
 //   - A refusing lane drops a payload that it has borrowed only after offering it (evictRefused).
-//   - The first waiting record of a due time can always get memory, even from a record behind it.
+//   - The first waiting record of a tie can always get memory, even from a record behind it.
 //   - Whatever grows with the records is charged, including maps and unused capacity, and has a limit for the whole process.
 //   - No lane that waits for its target stops the reader, the index or the refetches of another lane.
 //

@@ -89,7 +89,8 @@ func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited
 		return true
 	}
 	first := v.due.refetching.isFirst(w)
-	if first && v.due.lend(l, w.Offset, bytes) {
+	mayBorrow := first || v.due.refetching.missing[w.Offset].strict
+	if mayBorrow && v.due.lend(l, w.Offset, bytes) {
 		return true
 	}
 	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first, v.due.boot); charged || !first {

@@ -40,6 +40,7 @@ type Lane struct {
 	Partitioner delay.Partitioner
 
 	order   sendOrder
+	strict  strictOrder
 	overdue laneOverdue
 	ready   readyQueue
 	evicted evictedQueue

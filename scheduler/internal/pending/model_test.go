@@ -38,6 +38,7 @@ type model struct {
 	order     []int64
 	evictions counter
 
+	overtakes      bool // records may await the DLQ, and be overtaken meanwhile
 	priorityPasses bool // one runs in the middle of each main pass
 	deadlinesFrom  int  // some records from this offset on have a distant deadline, which ends log order; 0: none
 }
@@ -70,6 +71,9 @@ func (m *model) allowLogOrder(assignedAt int64) {
 	require.NotNil(m.t, m.Offsets().Journal())
 	m.Offsets().UseExact()
 }
+
+// keepDueOrder makes the lanes strict. Call it before the first add.
+func (m *model) keepDueOrder() { m.cfg.DueOrder = true }
 
 func (m *model) add(target string, due int64, size int) {
 	at := len(m.records)
@@ -110,6 +114,7 @@ type faults struct {
 	outcome delay.Outcome
 	refuse  bool
 	parts   []delay.Part
+	behind  bool // the reader is behind, for all targets
 }
 
 func (m *model) turn(f faults, refetch int) {
@@ -131,6 +136,7 @@ func (m *model) step(f faults, refetch int) {
 	m.YieldMemory()
 	m.pass(refetch)
 	m.Requeue()
+	m.SendWhileReading(f.behind)
 	m.ChooseOrder(true)
 	m.RetryRejected()
 	m.Pop(m.now)
@@ -160,6 +166,9 @@ func (m *model) check() {
 	}
 	for _, tied := range m.due.refetching.ties {
 		entries = append(entries, tied...)
+	}
+	for _, l := range m.due.lanes.byName {
+		m.checkStrict(l)
 	}
 	missing := 0
 	for _, l := range m.due.refetching.lanes {
@@ -208,8 +217,12 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 				m.allowLogOrder(1000 * (8 + r.Int64N(8)))
 				m.deadlinesFrom = r.IntN(6000)
 			}
+			if seed%5 < 2 {
+				m.keepDueOrder()
+			}
 			outcomes := []delay.Outcome{delay.Sent, delay.Sent, delay.Returned}
 			ordered := seed%4 != 0
+			m.overtakes = !ordered
 			if !ordered { // Other records overtake one that awaits the DLQ.
 				outcomes = append(outcomes, delay.AwaitingDLQ, delay.DeadLettered)
 			}
@@ -221,6 +234,7 @@ func TestRecordsCompleteOnceAndEqualDueTimesKeepOffsetOrder(t *testing.T) {
 				m.add("little", 1000*(1+r.Int64N(15)), r.IntN(2000))
 				m.RefundPrepaid()
 				f := faults{outcome: outcomes[r.IntN(len(outcomes))], refuse: r.IntN(3) == 0}
+				f.behind = seed%10 == 0 && f.refuse
 				if r.IntN(2) == 0 {
 					f.parts = []delay.Part{{Index: r.Int32N(3), Of: 3}}
 				}

@@ -16,6 +16,24 @@ func (s *Store) HasDue() bool {
 	return ok && due <= s.now
 }
 
+// OverdueSince returns the due time, in epoch ms, of the oldest record in the index that is due before a time, or else that time.
+// It leaves out dead letters and paused targets. With those in the index, the result can be too early.
+func (s *Store) OverdueSince(before int64) int64 {
+	first, ok := s.index.NextDue()
+	if !ok || first >= before {
+		return before
+	}
+	for _, l := range s.due.lanes.byID {
+		if l == nil || l.DLQ || !l.mayHaveIndexed(before) {
+			continue
+		}
+		if l.Paused == nil || !l.Paused() {
+			before = max(l.indexedFrom, first)
+		}
+	}
+	return before
+}
+
 // NextWork returns when the store next has work to do, in epoch ms. A change to the store, or another partition's request for
 // memory, can create work sooner. lead is how long before their due time payloads are prefetched.
 func (s *Store) NextWork(lead time.Duration) int64 {

@@ -12,6 +12,7 @@ const (
 // laneFacts is what decideOrder knows of a lane.
 type laneFacts struct {
 	inLogOrder  bool // it has switched already
+	dueOrder    bool // its source promises due order
 	deadLetters bool // these are in log order anyway
 	isolated    bool // it gets its records from the target's main lane
 	cached      bool // the payload cache reads by due time
@@ -34,7 +35,7 @@ type backlogFacts struct {
 // decideOrder is the only place that decides on log order. It is chosen if it saves reads, and nothing depends on due order.
 func decideOrder(lane laneFacts, all backlogFacts) orderVerdict {
 	switch {
-	case lane.canExpire, lane.hasBreaker:
+	case lane.dueOrder, lane.canExpire, lane.hasBreaker:
 		return dueOrderForGood
 	case lane.deadLetters, lane.isolated, lane.cached:
 		return dueOrderForGood

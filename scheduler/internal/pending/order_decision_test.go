@@ -12,6 +12,7 @@ func TestEachFactChangesTheOrder(t *testing.T) {
 		before, after orderVerdict // the lane has switched
 	}{
 		"nothing":            {func(*laneFacts, *backlogFacts) {}, logOrder, logOrder},
+		"overdue_order: due": {func(l *laneFacts, _ *backlogFacts) { l.dueOrder = true }, dueOrderForGood, dueOrderForGood},
 		"deadline":           {func(l *laneFacts, _ *backlogFacts) { l.canExpire = true }, dueOrderForGood, dueOrderForGood},
 		"circuit breaker":    {func(l *laneFacts, _ *backlogFacts) { l.hasBreaker = true }, dueOrderForGood, dueOrderForGood},
 		"dead letters":       {func(l *laneFacts, _ *backlogFacts) { l.deadLetters = true }, dueOrderForGood, dueOrderForGood},

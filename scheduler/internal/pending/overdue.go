@@ -8,8 +8,8 @@ import (
 )
 
 // A lane's overdue backlog is its records that were due before the partition was assigned. If their due times are scattered,
-// refetching them in due order reads the whole log for each memory-full. So a backlog that does not fit is sent in log order.
-// It leaves the index at once, and waits in the lane's evictedQueue. The records keep their due times.
+// refetching them in due order reads the whole log for each memory-full. So without Config.DueOrder, a backlog that does not fit is
+// sent in log order. It leaves the index at once, and waits in the lane's evictedQueue. The records keep their due times.
 
 // laneOverdue is a lane's overdue backlog.
 type laneOverdue struct {
@@ -109,6 +109,7 @@ func (s *Store) judgeLane(l *Lane) { s.applyOrder(l, decideOrder(s.laneFacts(l),
 func (s *Store) laneFacts(l *Lane) laneFacts {
 	return laneFacts{
 		inLogOrder:  l.usesLogOrder(),
+		dueOrder:    s.cfg.DueOrder,
 		deadLetters: l.DLQ,
 		isolated:    l.Isolated(),
 		cached:      s.cfg.Cache != nil,

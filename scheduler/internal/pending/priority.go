@@ -71,9 +71,9 @@ func (b *backlog) lendable(l *Lane) int64 {
 	return b.mem.loans.available(l.dueBytes())
 }
 
-// lend charges a payload that does not fit in the budget, if its lane has priority, and reports whether it did.
+// lend charges an awaited payload that does not fit in the budget, if its lane has priority for it, and reports whether it did.
 func (b *backlog) lend(l *Lane, offset, bytes int64) bool {
-	if !b.hasPriority(l) {
+	if b.priorityCount(l) <= b.refetching.position(offset) {
 		return false
 	}
 	if bytes > b.lendable(l) && !b.displace(l, bytes) {

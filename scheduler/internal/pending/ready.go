@@ -40,6 +40,21 @@ func (q *readyQueue) insert(entries []bucket.Entry, order sendOrder) {
 	slices.SortFunc(q.front, order.compare)
 }
 
+// merge adds entries in due order to a queue in that order. Unlike insert, it visits only the records that are due after them.
+func (q *readyQueue) merge(entries []bucket.Entry) {
+	n := 0
+	if len(q.front) > 0 {
+		n = countBefore(entries, q.front[len(q.front)-1].Key())
+	}
+	q.front = mergeInto(q.front, 0, entries[:n])
+	q.rest = mergeInto(q.rest, q.head, entries[n:])
+}
+
+// countBefore returns how many records of a queue in due order precede k.
+func (q *readyQueue) countBefore(k bucket.Key) int {
+	return countBefore(q.front, k) + countBefore(q.rest[q.head:], k)
+}
+
 func (q *readyQueue) peek(n int) []bucket.Entry {
 	if len(q.front) > 0 {
 		return q.front[:min(n, len(q.front))]

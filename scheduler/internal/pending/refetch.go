@@ -123,14 +123,14 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	if slot := l.evicted.prefetched.find(w.Offset); slot != nil && !awaited {
 		return s.due.fillPrefetched(l, slot, bucket.Key{Due: w.Due, Offset: w.Offset}, m)
 	}
-	if !s.evictor.chargeRefetched(l, w, bytes, awaited) {
+	if !s.chargeRefetched(l, w, bytes, awaited) {
 		s.due.flushRefetched() // Sending the refetched records frees memory.
 		if !awaited && s.postponePrefetch(w) {
 			return Skipped
 		}
 		// The payload does not fit in memory. Return NoMemory, which makes the refetch wait, only if waiting delays no other due
 		// record.
-		if awaited && s.due.refetching.isFirst(w) ||
+		if awaited && s.due.refetching.isFirst(w) || s.awaitsSends(l, w.Offset) ||
 			!awaited && w.Due-s.now >= time.Second.Milliseconds() && s.Refetching() == 0 {
 			return NoMemory
 		}
@@ -149,7 +149,7 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 func (s *Store) Deleted(offset int64) {
 	if r, ok := s.due.refetching.missing[offset]; ok {
 		s.due.resolve(s.Lane(r.lane), offset, nil)
-		s.complete(r.entry(offset), Lost)
+		s.complete(bucket.Entry{Due: r.due, Offset: offset, Lane: r.lane}, Lost)
 		delete(s.deleted, offset)
 	} else if offset >= s.logStart && s.offsets.IsPending(offset) {
 		s.deleted[offset] = struct{}{}

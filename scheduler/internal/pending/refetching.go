@@ -2,6 +2,7 @@ package pending
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"delay-scheduler/bucket"
@@ -14,21 +15,31 @@ const (
 	maxRefetchingBytes = 160
 )
 
-// tie identifies the records of a lane that have the same due time. These "tied" records are sent in offset order.
+// tie identifies records of a lane that may not overtake each other: those with the same due time, or all of a strict lane.
 type tie struct {
 	due  int64
 	lane uint32
+}
+
+// anyDue is the due time in the tie of a strict lane.
+const anyDue = math.MinInt64
+
+func (l *Lane) tieOf(due int64) tie {
+	if l.strict.on {
+		return tie{anyDue, l.id}
+	}
+	return tie{due, l.id}
 }
 
 func (t tie) entry(offset int64) bucket.Entry {
 	return bucket.Entry{Due: t.due, Offset: offset, Lane: t.lane}
 }
 
-// refetchSet holds due records that wait for their payloads to be refetched. Later records of the same lane and due time wait here
-// too, to keep offset order. Records with other due times do not wait, and may overtake.
+// refetchSet holds due records that wait for their payloads to be refetched. Later records of the same tie wait here too.
+// Others do not wait, and may overtake.
 type refetchSet struct {
 	missing map[int64]missingPayload // by offset
-	ties    map[tie][]bucket.Entry   // records of one lane and due time, in offset order; the first of each slice lacks its payload
+	ties    map[tie][]bucket.Entry   // in sending order; the first of each slice lacks its payload
 	lanes   []*Lane                  // the lanes that have records in missing
 	evicted int                      // how many records in missing came from a lane's evictedQueue, in sending order
 	removed int                      // how many records have left the maps since those were made
@@ -55,17 +66,29 @@ func (r *refetchSet) bytes() int64 {
 }
 
 type missingPayload struct {
-	tie
-
+	due     int64
+	lane    uint32
 	evicted bool
+	strict  bool // it waits in the tie of its whole lane
 }
 
-// unordered counts the refetching records that will be sent as their payloads arrive, in log order instead of due order.
+func (m missingPayload) tie() tie {
+	if m.strict {
+		return tie{anyDue, m.lane}
+	}
+	return tie{m.due, m.lane}
+}
+
+// unordered counts the refetching records that have not come through an evictedQueue. Unless their lanes are strict, they are sent
+// as their payloads arrive, in log order instead of due order.
 func (r *refetchSet) unordered() int { return len(r.missing) - r.evicted }
 
 func (r *refetchSet) add(l *Lane, e bucket.Entry, evicted bool) {
-	at := tie{e.Due, e.Lane}
-	r.addMissing(l, e.Offset, missingPayload{at, evicted})
+	r.addTo(l.tieOf(e.Due), l, e, evicted)
+}
+
+func (r *refetchSet) addTo(at tie, l *Lane, e bucket.Entry, evicted bool) {
+	r.addMissing(l, e.Offset, missingPayload{due: e.Due, lane: l.id, evicted: evicted, strict: at.due == anyDue})
 	r.ties[at] = append(r.ties[at], e)
 }
 
@@ -99,10 +122,9 @@ func (r *refetchSet) missingOf(lanes []*Lane) map[uint32][]bucket.Wanted {
 	return byLane
 }
 
-// addIfTied queues a record if an earlier one of the same lane and due time waits for its payload, and reports
-// whether it did.
-func (r *refetchSet) addIfTied(e bucket.Entry) bool {
-	at := tie{e.Due, e.Lane}
+// addIfTied queues a record if an earlier one of the same tie waits for its payload, and reports whether it did.
+func (r *refetchSet) addIfTied(l *Lane, e bucket.Entry) bool {
+	at := l.tieOf(e.Due)
 	tied, ok := r.ties[at]
 	if ok {
 		r.ties[at] = append(tied, e)
@@ -110,11 +132,19 @@ func (r *refetchSet) addIfTied(e bucket.Entry) bool {
 	return ok
 }
 
-// isFirst reports whether a record is the first waiting one of its lane and due time, and so can be sent once it has its
-// payload.
+// isFirst reports whether a record is the first waiting one of its tie, and so can be sent once it has its payload.
 func (r *refetchSet) isFirst(w bucket.Wanted) bool {
-	tied := r.ties[tie{w.Due, w.Lane}]
-	return len(tied) > 0 && tied[0].Offset == w.Offset
+	m, ok := r.missing[w.Offset]
+	return ok && r.ties[m.tie()][0].Offset == w.Offset
+}
+
+// position returns how many records of its tie precede a record that waits for its payload.
+func (r *refetchSet) position(offset int64) int {
+	m := r.missing[offset]
+	if m.strict {
+		return countBefore(r.ties[m.tie()], bucket.Key{Due: m.due, Offset: offset})
+	}
+	return slices.IndexFunc(r.ties[m.tie()], func(e bucket.Entry) bool { return e.Offset == offset })
 }
 
 func (r *refetchSet) forget(l *Lane, offset int64) {
@@ -137,10 +167,10 @@ func (r *refetchSet) forget(l *Lane, offset int64) {
 // resolve gives a waiting record its refetched payload m, or removes the record if m is nil. It removes and returns the records
 // that can now be sent.
 func (r *refetchSet) resolve(l *Lane, offset int64, m delay.Message) []bucket.Entry {
-	at := r.missing[offset].tie
+	at := r.missing[offset].tie()
+	i := r.position(offset)
 	r.forget(l, offset)
 	tied := r.ties[at]
-	i := slices.IndexFunc(tied, func(e bucket.Entry) bool { return e.Offset == offset })
 	tied[i].Message = m
 	if m == nil {
 		tied = slices.Delete(tied, i, i+1)
@@ -160,7 +190,7 @@ func (r *refetchSet) dropPayload(lanes *laneTable, offset int64) (bucket.Entry, 
 		for i, e := range tied {
 			if e.Offset == offset {
 				tied[i].Message = nil
-				r.addMissing(lanes.byID[at.lane], offset, missingPayload{tie: at})
+				r.addMissing(lanes.byID[at.lane], offset, missingPayload{due: e.Due, lane: at.lane, strict: at.due == anyDue})
 				return e, true
 			}
 		}
@@ -168,10 +198,10 @@ func (r *refetchSet) dropPayload(lanes *laneTable, offset int64) (bucket.Entry, 
 	return bucket.Entry{}, false
 }
 
-// removeFrom removes a lane's records that are due at or after a time, and calls removed for each.
+// removeFrom removes a lane's ties from a due time on, and calls removed for each record. That of a strict lane is always removed.
 func (r *refetchSet) removeFrom(l *Lane, due int64, removed func(*bucket.Entry)) {
 	for at, tied := range r.ties {
-		if at.lane != l.id || at.due < due {
+		if at.lane != l.id || at.due < due && at.due != anyDue {
 			continue
 		}
 		for i := range tied {

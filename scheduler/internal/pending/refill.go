@@ -57,6 +57,7 @@ func (b *backlog) request(l *Lane, keys []bucket.Key) {
 func (b *backlog) refillCount(l *Lane, lanes int) int {
 	n := min(b.capacity-len(b.refetching.missing), max(b.capacity/lanes, 1)-l.evicted.requested,
 		max(int(b.mem.capacity())/lanes, b.scale.Of(minPrefetch)))
+	n = min(n, l.strict.room(l.missing))
 	n = max(n, b.priorityRefill(l))
 	if l.evicted.requested == 0 { // Even if other lanes fill the refetchSet.
 		n = max(n, 1)

@@ -118,8 +118,11 @@ func (r *router) isolate(l *Lane, next []bucket.Entry, parts []delay.Part) int {
 		return len(moved)
 	}
 	for _, e := range moved {
-		r.due.add(r.due.lanes.byID[e.Lane], e)
+		if to := r.due.lanes.byID[e.Lane]; !r.due.setAsideIfLate(to, e) {
+			r.due.add(to, e)
+		}
 	}
+	r.due.placeLate()
 	return len(moved)
 }
 

@@ -58,7 +58,7 @@ func (s *Store) Stats() Stats {
 		if !slices.ContainsFunc(tied, s.isPending) { // A refetch may wait long for memory before it discards them.
 			continue
 		}
-		st.OldestRefetching = min(st.OldestRefetching, at.due)
+		st.OldestRefetching = min(st.OldestRefetching, tied[0].Due)
 		st.addOverdue(len(tied), st.OldestRefetching)
 	}
 	if due, ok := s.index.NextDue(); ok {

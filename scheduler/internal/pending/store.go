@@ -41,6 +41,8 @@ type Config struct {
 	DLQ        string
 	AssignedAt int64 // when the partition was assigned, in epoch ms
 	Precision  int64 // send times are rounded up to a multiple of this, in ms; 0 means 1
+	// DueOrder makes the lanes of targets strict: no record overtakes one that is due earlier. It rules out log order.
+	DueOrder bool
 	// LimitsLateness is true if records expire when they are too late.
 	LimitsLateness bool
 	// NewLane is called for each new lane, to configure it. It may set the lane's Admission, Excuser and Partitioner fields.
@@ -99,6 +101,7 @@ func New(cfg Config, offsets *offset.Tracker) *Store {
 func (s *Store) configure(l *Lane) {
 	s.cfg.NewLane(l)
 	l.overdue.before = s.cfg.AssignedAt
+	s.beginOrder(l)
 	s.judgeLane(l)
 }
 
@@ -249,6 +252,7 @@ func (s *Store) popChunk(until int64, limit int) int {
 		s.offsets.Due(e.Offset, l.trackedDue(e.Due), l.hash)
 		if l.due == 0 {
 			l.delivery.resume(s.due.boot)
+			s.beginOrder(l)
 		}
 		l.due++
 		if s.discardDue(e) {
@@ -257,18 +261,26 @@ func (s *Store) popChunk(until int64, limit int) int {
 		if l.Admission != nil {
 			l.Admission.Arrived(time.Duration(s.now-e.Due) * time.Millisecond)
 		}
-		if len(e.Message) > 0 {
-			s.due.add(l, e)
-		} else if _, deleted := s.deleted[e.Offset]; deleted || e.Offset < s.logStart {
+		switch {
+		case len(e.Message) == 0 && s.isDeleted(e.Offset):
 			delete(s.deleted, e.Offset)
 			s.complete(e, Lost)
-		} else {
+		case s.due.setAsideIfLate(l, e):
+		case len(e.Message) > 0:
+			s.due.add(l, e)
+		default:
 			s.due.addWithoutPayload(l, e)
 		}
 	}
+	s.due.placeLate()
 	s.pauses.endPostponing()
 	clear(popped)
 	return len(popped)
+}
+
+func (s *Store) isDeleted(offset int64) bool {
+	_, deleted := s.deleted[offset]
+	return deleted || offset < s.logStart
 }
 
 // Lane returns the lane of a pending entry.
