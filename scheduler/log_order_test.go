@@ -271,7 +271,7 @@ func TestLogOrderIsLoggedOnceForAllPartitions(t *testing.T) {
 	require.Equal(t, maxLoggedOrders+1, logs.Len())
 }
 
-func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
+func TestOverdueBacklogSurvivesRandomFaults(t *testing.T) {
 	slow(t)
 	for seed := range testseed.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -307,6 +307,10 @@ func TestBacklogInLogOrderSurvivesRandomFaults(t *testing.T) {
 				w.after(5 * time.Minute)
 				w.once(scatteredRecords - len(cancelled) + later)
 				w.requireTiesInOrder()
+				if w.source.DueOrder {
+					backlog := slices.DeleteFunc(w.out.all(), func(s sent) bool { return s.offset >= scatteredRecords })
+					w.requireAscending(backlog, func(s sent) string { return s.target })
+				}
 				require.False(t, slices.ContainsFunc(w.out.offsets(), func(o int64) bool { return slices.Contains(cancelled, int(o)) }))
 			})
 		})

@@ -12,10 +12,15 @@ import (
 )
 
 // drawThresholds is for models of correctness. Tests of cost and isolation need production's thresholds, and so do the seeds
-// that are kept for a fault that they found.
+// that are kept for a fault that they found. It also draws sources[].overdue_order.
 func (w *harness) drawThresholds(seed uint64) {
 	w.scale = pending.Scale(testscale.Draw(w.t, seed))
+	w.source.DueOrder = drawsDueOrder(seed)
+	w.t.Logf("due order %t", w.source.DueOrder)
 }
+
+// drawsDueOrder is independent of what the models draw by a seed's other remainders.
+func drawsDueOrder(seed uint64) bool { return seed%5 < 3 }
 
 // drawSettings also draws max_lateness, for models that call latenessFault. Most seeds get none, because it rules out log order.
 func (w *harness) drawSettings(seed uint64) {

@@ -47,6 +47,7 @@ type neighbour struct {
 	TimersFirst         bool // the timers are written before the backlog, and lose their payloads to it
 	Exact, Cache, Named bool
 	NamedBacklog        bool
+	DueOrder            bool
 }
 
 func logUniform(r *rand.Rand, from, to float64) float64 { return from * math.Pow(to/from, r.Float64()) }
@@ -172,7 +173,7 @@ func (m *isolationRun) begin() {
 	var err error
 	m.s, err = New(m.cache.addTo(Options{
 		CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute,
-		Source: func(string) Source { return Source{Rules: m.rules} }, ExactProgress: m.progress.allowed,
+		Source: func(string) Source { return Source{Rules: m.rules, DueOrder: m.DueOrder} }, ExactProgress: m.progress.allowed,
 	}), Parts{Log: m.logs, Recaller: m.recaller, Outlet: forwarderOutlet{f}, Progress: m.progress, Budget: m.budget, Clock: clock, Limiter: m.paused}, zap.NewNop(), nil)
 	require.NoError(m.t, err)
 	m.s.Assign(m, m.claims())
@@ -348,7 +349,9 @@ func TestTargetWithLittleDueIsOnTime(t *testing.T) {
 	for seed := range testseed.Range(t, *isolationSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
-			withNeighbour(t, drawNeighbour(r), func(t *testing.T, m *isolationRun) {
+			n := drawNeighbour(r)
+			n.DueOrder = drawsDueOrder(seed)
+			withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
 				m.deliver(r)
 				require.LessOrEqual(t, m.worstLateness(), isolatedWithin)
 			})

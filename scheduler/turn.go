@@ -70,7 +70,8 @@ func (p *partition) read(now instant) {
 	}
 	p.progress.observe(p.store.Offsets())
 	p.store.ChooseOrder(p.sender.limits.knowsPauses())
-	p.store.SetSending(p.progress.maySend())
+	p.intake.order.advance(p.store, p.reader, p.committer.lease.holds(now.boot), now)
+	p.store.SetSending(p.readEnough())
 	p.store.LimitRefetching(p.progress.maxRefetching())
 	p.readAhead(now)
 }
@@ -92,6 +93,7 @@ func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
 		moreDue = p.sendDue(now)
 	}
 	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
+	wakeAt = min(wakeAt, p.intake.order.wakeAt())
 	p.store.Sweep(p.refetchers.main.reading())
 	p.refetchers.plan(p.store, p.mayRefetch(), now.boot)
 	return moreDue, wakeAt
@@ -101,7 +103,7 @@ func (p *partition) maySend(boot time.Duration) bool {
 	switch {
 	case !p.intake.start.done(), p.drains.resetting():
 		return false
-	case !p.committer.lease.holds(boot), !p.progress.maySend():
+	case !p.committer.lease.holds(boot), !p.readEnough():
 		return false
 	case p.carrier.blocksSending(p.judged(), boot):
 		return false
@@ -109,6 +111,11 @@ func (p *partition) maySend(boot time.Duration) bool {
 		return p.port.InFlight() == p.port.Held() && p.committer.settled()
 	}
 	return p.phase == running
+}
+
+// readEnough reports whether neither the commit's format nor due order makes sending wait for the reader.
+func (p *partition) readEnough() bool {
+	return p.progress.maySend() && !p.intake.order.blocksSending()
 }
 
 func (p *partition) sendDue(now instant) (moreDue bool) {
@@ -127,7 +134,7 @@ func (p *partition) sendDue(now instant) (moreDue bool) {
 
 func (p *partition) mayRefetch() bool {
 	logIsOpen := p.reader.active() && p.phase != gone
-	return logIsOpen && p.progress.maySend()
+	return logIsOpen && p.readEnough()
 }
 
 // cannotCommit blocks carrying briefly in every rebuild and rebalance, so it does not count as a failure.
