@@ -39,6 +39,7 @@ type intake struct {
 
 	candidate candidate
 	rebuild   rebuild
+	order     *orderWait      // nil: overdue records leave as they are read
 	retries   *retries        // nil: not a retry source
 	retried   figures.Retries // the counts of the current batch
 	risk      retentionRisk
@@ -50,6 +51,7 @@ func newIntake(sc *scope, start start, r *reader, c *canceller, s *Scheduler, ad
 		scope: sc, reader: r, canceller: c, advanced: advanced, warnings: &s.warnings, exact: s.opts.exactProgress, start: start,
 		candidate: candidate{undecided: sc.source.Candidate && start.commit.Missing(), from: -1},
 		rebuild:   newRebuild(sc, &s.rebuilds),
+		order:     newOrderWait(sc),
 		retries:   newRetries(sc.metrics, sc.claim.Topic, sc.source),
 		retried:   figures.Retries{Business: sc.source.Rules.Business(sc.claim.Topic)},
 		producers: newProducerFaults(sc),
@@ -71,6 +73,7 @@ func (in *intake) reset() {
 // accept stores a fetched batch for advance to process, or reports that the log was truncated.
 func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 	in.reader.observe(b, store.Offsets().Next())
+	in.order.observeBatch(store, b, in.rebuild.target < 0)
 	if b.Err == nil {
 		store.SetLogStart(b.LogStart)
 		store.Offsets().ObserveLog(b.LogStart, b.LogEnd)
@@ -233,6 +236,9 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if !added {
 		in.metrics.skipped.Inc()
 		return false
+	}
+	if ref == nil {
+		in.order.observeRecord(store, &req, now, boot)
 	}
 	in.markRefusal(offsets, rec, &req, ref, deferred)
 	in.observePending(rec, &req, ref, effect.Copy, due, now, boot)

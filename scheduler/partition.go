@@ -95,7 +95,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(), AssignedAt: sc.clock.Now().UnixMilli(),
-		LimitsLateness: src.Rules.MaxLateness != 0, Scale: sc.scale,
+		DueOrder: src.DueOrder, LimitsLateness: src.Rules.MaxLateness != 0, Scale: sc.scale,
 		NewLane: p.sender.configure, Completed: p.completed, Reordered: s.orderLog.report,
 		Evictions: s.metrics.evicted, Log: sc.log,
 	}, p.newTracker(start.from))

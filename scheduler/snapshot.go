@@ -59,6 +59,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	p.progress.describe(st)
 	p.carrier.describe(st, boot)
 	p.reader.describe(st)
+	in.order.describe(st, p.store, stats.Overdue, now)
 	p.awaited.describe(st, boot)
 	p.barrier.describe(st, boot)
 	p.canceller.collisions.describe(st, boot)

@@ -28,6 +28,8 @@ type Source struct {
 	// NamesPerKey makes a cancel or replacement match only records with the same key, not all in the partition with that delay-name.
 	// A change applies only to records that no owner of the partition has read yet.
 	NamesPerKey bool
+	// DueOrder makes a target's overdue records leave in order of due time. Sending then waits while a backlog is read.
+	DueOrder bool
 	// Mask hides the values of sensitive headers where a refusal is logged or shown. It may be nil.
 	Mask interface {
 		Refusal(rec *delay.Record, ref *delay.Refusal) string
