@@ -78,6 +78,7 @@ func (c *Config) fill() {
 	c.Schedules = c.Schedules.WithDefaults()
 	for i := range c.Sources {
 		c.Sources[i].fillLadder()
+		c.Sources[i].OverdueOrder = c.Sources[i].overdueOrder()
 		if r := c.Sources[i].Retry; r != nil {
 			r.MaxAttempts = r.Attempts()
 		}

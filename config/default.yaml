@@ -232,6 +232,11 @@ sources:
   #   # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
   #   # Range: 1s to 36500d.
   #   max_lateness: ""
+  #   # overdue_order is the order in which overdue records leave, as after an outage. With due, those of a source partition and
+  #   # a target leave by due time, so sending waits until the backlog is read. With log, they leave as they are read, which is
+  #   # sooner and reads less. Empty means due, or log for a retry source (docs/start/guarantees.md#ordering).
+  #   # One of: due, log.
+  #   overdue_order: due
   #   # dead_letter_topic receives this source's dead letters and must exist. The DLQ service and the
   #   # dlq commands read it too. Empty means the business topic's name plus -dlq.
   #   dead_letter_topic: ""
@@ -253,6 +258,7 @@ sources:
   #   carry: false
   #   names: partition
   #   max_lateness: ""
+  #   overdue_order: log
   #   dead_letter_topic: ""
   #   dialect: ""
   #   # retry makes this a retry source, even when it is empty ({}). Its policy schedules records that have no due time.

@@ -12,7 +12,7 @@ var devKeys = map[string][]string{
 	"kafka": {"max_decompressed_batch"},
 	"sources[]": {
 		"topics", "business_topic", "ladder", "delay", "base", "integers", "targets", "max_delay", "carry", "names",
-		"max_lateness", "dead_letter_topic", "dialect", "retry",
+		"max_lateness", "overdue_order", "dead_letter_topic", "dialect", "retry",
 	},
 	"sources[].targets":      {"allow", "deny"},
 	"sources[].retry":        {"accept_bare", "steps", "initial", "multiplier", "max_interval", "jitter", "max_attempts", "max_age", "outage"},

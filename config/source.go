@@ -63,6 +63,11 @@ type Source struct {
 	// waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
 	// Default: empty.
 	MaxLateness time.Duration `mapstructure:"max_lateness" range:"1s..36500d" optional:"true"`
+	// OverdueOrder is the order in which overdue records leave, as after an outage. With due, those of a source partition and
+	// a target leave by due time, so sending waits until the backlog is read. With log, they leave as they are read, which is
+	// sooner and reads less. Empty means due, or log for a retry source (docs/start/guarantees.md#ordering).
+	// Default: empty.
+	OverdueOrder string `mapstructure:"overdue_order" oneof:"due log" optional:"true"`
 	// DeadLetterTopic receives this source's dead letters and must exist. The DLQ service and the
 	// dlq commands read it too. Empty means the business topic's name plus -dlq.
 	// Default: empty.

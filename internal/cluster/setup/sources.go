@@ -26,6 +26,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 	for i := range c.Sources {
 		src := &c.Sources[i]
 		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key", Mask: mask}
+		source.DueOrder = src.KeepsDueOrder()
 		var policy retry.Policy
 		if src.Retry != nil {
 			p, err := newPolicy(src.Retry)

@@ -79,7 +79,7 @@ func lateness(v *status.View) (problems []Problem) {
 	}
 	list(Problem{
 		Severity: Warn, Title: title, Link: toPartitions,
-		Remedy: "This rebuild follows a start or a rebalance. Until it ends, the counts are incomplete. Do not restart: it would begin again.",
+		Remedy: "This rebuild follows a start or a rebalance. Until it ends, the counts are incomplete, and overdue records may wait. Do not restart: it would begin again.",
 	}, t.Rebuilding > 0, func(m *status.Member) bool { return m.Totals.Rebuilding > 0 })
 
 	list(Problem{
