@@ -50,6 +50,7 @@ func (b *bench) catchUp(ctx context.Context) {
 func (b *bench) catchUpOnce(ctx context.Context, name string, n int, s settings) catchUpRun {
 	f := b.fixture(ctx)
 	defer f.close()
+	s.logOrder = true
 	f.start(ctx, s).stop() // Run once to commit offsets; without any, overdue records would wait for an operator.
 	b.fill(ctx, f.source, n, recipe{target: f.target, due: dueWithin(time.Now().Add(-overdueSpan), overdueSpan), size: func(int) int { return backlogValue }}.make)
 	began := time.Now()

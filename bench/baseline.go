@@ -54,17 +54,29 @@ func inPairs[R any](s builds, measure func(b *bench, name string) R) (earlier, c
 	return runs[0], runs[1]
 }
 
-func (b *bench) baselineBurst(ctx context.Context) {
-	s := b.withHalfLead().builds(ctx)
-	earlier, current := inPairs(s, func(b *bench, name string) burstRun { return b.burstAlone(ctx, "burst-"+name, burstKind{}) })
-	s.compare(goal{atLeast: true}, "baseline burst: throughput", perSecond, per(current, burstRun.rate), per(earlier, burstRun.rate))
-	reportFaults(b.report, "baseline burst", slices.Concat(earlier, current)...)
+func (b *bench) baselineBurst(ctx context.Context) { b.compareBursts(ctx, "baseline burst", false) }
+
+func (b *bench) baselineNamedBurst(ctx context.Context) {
+	b.compareBursts(ctx, "baseline named burst", true)
 }
 
-func (b *bench) baselineSteady(ctx context.Context) {
+func (b *bench) compareBursts(ctx context.Context, row string, named bool) {
+	s := b.withHalfLead().builds(ctx)
+	earlier, current := inPairs(s, func(b *bench, name string) burstRun { return b.burstAlone(ctx, "burst-"+name, burstKind{named: named}) })
+	s.compare(goal{atLeast: true}, row+": throughput", perSecond, per(current, burstRun.rate), per(earlier, burstRun.rate))
+	reportFaults(b.report, row, slices.Concat(earlier, current)...)
+}
+
+func (b *bench) baselineSteady(ctx context.Context) { b.compareSteady(ctx, "baseline", false) }
+
+func (b *bench) baselineNamedSteady(ctx context.Context) {
+	b.compareSteady(ctx, "baseline named", true)
+}
+
+func (b *bench) compareSteady(ctx context.Context, row string, named bool) {
 	s := b.windowed(b.o.window / 2).builds(ctx)
-	earlier, current := inPairs(s, func(b *bench, name string) windowRun { return b.forwardSteadily(ctx, b.o.rate, "steady-"+name) })
-	name := "baseline " + short(b.o.rate) + "/s"
+	earlier, current := inPairs(s, func(b *bench, name string) windowRun { return b.forwardSteadily(ctx, b.o.rate, "steady-"+name, named) })
+	name := row + " " + short(b.o.rate) + "/s"
 	s.compare(goal{}, name+": p50 lateness", milliseconds, per(current, p50Of), per(earlier, p50Of))
 	s.compare(goal{}, name+": CPU per record", microseconds, per(current, cpuOf), per(earlier, cpuOf))
 	b.report.add(meanRatioFigure(name+": p99 lateness / earlier build", milliseconds, per(current, p99Of), per(earlier, p99Of)))

@@ -62,12 +62,14 @@ func (b *bench) fullRateWindow() period { return periodOf(time.Now().Add(b.o.mos
 
 func (b *bench) steadyPairs(ctx context.Context, rate, pairs int) {
 	forwarded, plain := alternate(pairs,
-		func(n int) windowRun { return b.forwardSteadily(ctx, rate, fmt.Sprintf("steady-%d-%d", rate, n)) },
+		func(n int) windowRun {
+			return b.forwardSteadily(ctx, rate, fmt.Sprintf("steady-%d-%d", rate, n), false)
+		},
 		func(int) windowRun { return b.appendSteadily(ctx, rate) })
 	b.reportSteady(rate, forwarded, plain)
 }
 
-func (b *bench) forwardSteadily(ctx context.Context, rate int, name string) windowRun {
+func (b *bench) forwardSteadily(ctx context.Context, rate int, name string, named bool) windowRun {
 	b.say("%s: %d/s for %v", name, rate, b.o.window)
 	f := b.fixture(ctx)
 	defer f.close()
@@ -75,7 +77,7 @@ func (b *bench) forwardSteadily(ctx context.Context, rate int, name string) wind
 	var cpu time.Duration
 	r := b.observe(ctx, f.target, rate, b.fullRateWindow(), func(ctx context.Context) steadyRun {
 		before := p.usage()
-		r := b.sendSteadily(ctx, p, name, rate, recipe{target: f.target, due: b.randomDue}.make)
+		r := b.sendSteadily(ctx, p, name, rate, recipe{target: f.target, due: b.randomDue, named: named}.make)
 		cpu = p.usage().cpu - before.cpu
 		return r
 	})

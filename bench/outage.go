@@ -16,7 +16,7 @@ const (
 )
 
 var (
-	backlogNames = []string{"outage", "first-start", "large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target"}
+	backlogNames = []string{"outage", "outage-due-order", "first-start", "large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target"}
 
 	goalBacklogCost = goal{must: 1.2, aim: 1}
 
@@ -43,18 +43,24 @@ func (b *bench) backlogBuilds(ctx context.Context) builds {
 }
 
 func (b *bench) outage(ctx context.Context) {
-	b.compareSmallBacklog(ctx, "outage", false)
+	b.compareSmallBacklog(ctx, "outage", smallBacklog, false)
+}
+
+func (b *bench) outageInDueOrder(ctx context.Context) {
+	w := smallBacklog
+	w.dueOrder = true
+	b.compareSmallBacklog(ctx, "outage in due order", w, false)
 }
 
 func (b *bench) firstStart(ctx context.Context) {
-	b.compareSmallBacklog(ctx, "first start", true)
+	b.compareSmallBacklog(ctx, "first start", smallBacklog, true)
 }
 
 // compareSmallBacklog compares how two builds send an overdue backlog that they can read faster than send.
-func (b *bench) compareSmallBacklog(ctx context.Context, name string, firstStart bool) {
+func (b *bench) compareSmallBacklog(ctx context.Context, name string, w readsRow, firstStart bool) {
 	outer := &fixture{b: b}
 	defer outer.close()
-	w := smallBacklog.scaled(b.o.readsScale, b.o.readsTime)
+	w = w.scaled(b.o.readsScale, b.o.readsTime)
 	b, brokers := outer.distantCluster(w.roundTrip)
 	s := b.backlogBuilds(ctx)
 	earlier, current := inPairs(s, func(b *bench, run string) backlogRun {
@@ -68,8 +74,12 @@ func (b *bench) compareSmallBacklog(ctx context.Context, name string, firstStart
 		began := time.Now()
 		return f.finishBacklog(ctx, f.startForReads(ctx, w, brokers), run, began, w.records, size)
 	})
-	s.limit(name+": time", seconds, current, earlier, func(r backlogRun) float64 { return r.seconds })
-	s.limit(name+": CPU time", seconds, current, earlier, func(r backlogRun) float64 { return r.cpu })
+	compare := s.limit
+	if w.dueOrder { // The earlier build may send in log order, which costs less.
+		compare = s.show
+	}
+	compare(name+": time", seconds, current, earlier, func(r backlogRun) float64 { return r.seconds })
+	compare(name+": CPU time", seconds, current, earlier, func(r backlogRun) float64 { return r.cpu })
 	again := func(r backlogRun) float64 { return r.again }
 	b.report.add(quotientFigure(name+": bytes refetched / delivered", median(per(current, again))).
 		detail("earlier build: %.2f", median(per(earlier, again))))
@@ -143,8 +153,16 @@ func (f *fixture) awaitAllTargets(ctx context.Context, n int) {
 
 // limit adds a report row that limits a cost of the current build, relative to the earlier one.
 func (s builds) limit(name string, u unit, current, earlier []backlogRun, cost func(backlogRun) float64) {
-	f := meanRatioFigure(name+" / earlier build", u, per(current, cost), per(earlier, cost))
-	s[1].report.judge(goalBacklogCost, s.namingEarlier(f))
+	s[1].report.judge(goalBacklogCost, s.costFigure(name, u, current, earlier, cost))
+}
+
+// show is like limit, without a requirement.
+func (s builds) show(name string, u unit, current, earlier []backlogRun, cost func(backlogRun) float64) {
+	s[1].report.add(s.costFigure(name, u, current, earlier, cost))
+}
+
+func (s builds) costFigure(name string, u unit, current, earlier []backlogRun, cost func(backlogRun) float64) figure {
+	return s.namingEarlier(meanRatioFigure(name+" / earlier build", u, per(current, cost), per(earlier, cost)))
 }
 
 func (b *bench) reportBacklogRuns(name string, current, earlier []backlogRun) {

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -57,6 +59,7 @@ type settings struct {
 	defaultGroup bool // leave group.instance_id unset
 	exactlyOnce  bool
 	carry        bool
+	logOrder     bool // sources[].overdue_order is log
 }
 
 // process is a scheduler under measurement. It is a static group member unless its settings say
@@ -76,6 +79,7 @@ func (f *fixture) process(s settings) *process {
 	b := f.b
 	p := &process{settings: s, source: f.source, brokers: b.cluster.brokers, exact: b.exact}
 	p.Scheduler = proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, p.instanceID()), Detach: true}
+	p.logOrder = s.logOrder && knowsKey(b.o.bin, "overdue_order") // Builds without the key always use log order.
 	if s.ca != "" {
 		p.brokers = b.cluster.server.ListenerAddrs(tlsListener)
 	}
@@ -83,6 +87,11 @@ func (f *fixture) process(s settings) *process {
 	p.configure()
 	f.onClose(p.stop)
 	return p
+}
+
+// knowsKey reports whether a scheduler binary has a configuration key.
+func knowsKey(binary, key string) bool {
+	return bytes.Contains(must(exec.Command(binary, "config", "default").Output()), []byte(key+":"))
 }
 
 // start starts a scheduler on the fixture's source, and waits until it has all partitions.
@@ -121,6 +130,9 @@ func (p *process) usualConfig() string {
 	}
 	if p.carry {
 		source += "\n    carry: true"
+	}
+	if p.logOrder {
+		source += "\n    overdue_order: log"
 	}
 	if p.defaultGroup {
 		instance = ""

@@ -120,6 +120,7 @@ func (f *fixture) distantCluster(roundTrip time.Duration) (_ *bench, delayed []s
 func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []string) *process {
 	s := settings{budget: fmt.Sprintf("%dKiB", w.budget>>10), clientID: f.source, partitions: w.partitions}
 	s.inFlight = min(w.budget/4, load.InFlight) // as in the sidecar example, or the default
+	s.logOrder = w.overdue && !w.dueOrder
 	if w.cache {
 		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
 		s.cacheSize = w.cacheSize()

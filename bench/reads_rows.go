@@ -36,6 +36,7 @@ type readsRow struct {
 	p99    float64 // lateness in ms
 
 	overdue    bool // the scheduler starts when all records are due
+	dueOrder   bool // an overdue row keeps the default of sources[].overdue_order, instead of log
 	named      bool // nothing can be sent before the log is read to its end
 	compressed bool // the batches compress to about a tenth
 	ordered    bool // the records are due in log order, not at random
