@@ -23,6 +23,11 @@ func afterOutage(t *testing.T, partitions int) *verifier {
 	return l
 }
 
+// inOrder returns the configuration of a delay source with the given overdue_order.
+func (l *verifier) inOrder(order string) string {
+	return fmt.Sprintf("sources: [{topics: [%s], overdue_order: %s}]", l.topic("delay"), order)
+}
+
 // overdue returns a record that fell due within a minute before ago.
 func (l *verifier) overdue(target string, ago time.Duration, size int) *kgo.Record {
 	r := l.old(target, ago+l.upTo(time.Minute), 0)
@@ -32,11 +37,15 @@ func (l *verifier) overdue(target string, ago time.Duration, size int) *kgo.Reco
 
 func TestCodesLateInLimitedBacklogDoNotExpire(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ partitions, records, size, rate, codes int }{
-		{partitions: 1, records: 24_000, size: 1000, rate: 400, codes: 200},
-		{partitions: 12, records: 1200, size: 20_000, rate: 20, codes: 60},
+	for _, c := range []struct {
+		order                                  string
+		partitions, records, size, rate, codes int
+	}{
+		{order: "log", partitions: 1, records: 24_000, size: 1000, rate: 400, codes: 200},
+		{order: "log", partitions: 12, records: 1200, size: 20_000, rate: 20, codes: 60},
+		{order: "due", partitions: 12, records: 1200, size: 20_000, rate: 20, codes: 60},
 	} {
-		t.Run(fmt.Sprint(c.size, " B"), func(t *testing.T) {
+		t.Run(fmt.Sprint(c.size, " B in ", c.order, " order"), func(t *testing.T) {
 			l := afterOutage(t, c.partitions)
 			l.stream(c.records+c.codes, func(i int) *kgo.Record {
 				r := l.overdue("a", 0, c.size)
@@ -48,7 +57,7 @@ func TestCodesLateInLimitedBacklogDoNotExpire(t *testing.T) {
 				return l.ask(r, "a", 0)
 			})
 			began := time.Now()
-			p := l.member(memory(8, 2), fmt.Sprintf("targets: {limits: [{topics: [%s], rate: %d}]}", l.topic("a"), c.rate))
+			p := l.member(l.inOrder(c.order), memory(8, 2), fmt.Sprintf("targets: {limits: [{topics: [%s], rate: %d}]}", l.topic("a"), c.rate))
 			require.Eventually(t, func() bool {
 				l.mu.Lock()
 				defer l.mu.Unlock()
@@ -67,6 +76,12 @@ func TestCodesLateInLimitedBacklogDoNotExpire(t *testing.T) {
 
 func TestOldestOverdueFollowsCancelsInBacklogBeyondMemory(t *testing.T) {
 	t.Parallel()
+	for _, order := range []string{"log", "due"} {
+		t.Run(order, func(t *testing.T) { checkOldestOverdueFollowsCancels(t, order) })
+	}
+}
+
+func checkOldestOverdueFollowsCancels(t *testing.T, order string) {
 	const records = 24_000
 	l := afterOutage(t, 1)
 	l.stream(records, func(i int) *kgo.Record {
@@ -75,7 +90,7 @@ func TestOldestOverdueFollowsCancelsInBacklogBeyondMemory(t *testing.T) {
 		}
 		return l.overdue("missing", 0, 1000)
 	})
-	p := l.member(memory(8, 2))
+	p := l.member(l.inOrder(order), memory(8, 2))
 	l.settle(1, records, p)
 	oldest := func() time.Duration {
 		series := fmt.Sprintf("delay_scheduler_oldest_overdue_seconds{partition=\"0\",topic=%q}", l.topic("delay"))

@@ -49,7 +49,7 @@ const (
 	// Half of these delays exceed the retention.
 	carryArgs = "-n 500000 -rate 2400 -delay 60s -retention 30s -kill 27 -term 10 -freeze 6 -restart 14 -cut 14"
 	// With these arguments most records complete out of due order, and the rules change while records are pending.
-	// Only retries expire: a source with max_lateness would dead-letter the backlog, and never sends in log order.
+	// Only retries expire: a source with max_lateness would dead-letter the backlog.
 	workloadArgs = "-n 150000 -rate 2000 -delay 25s -lagging 30 -skewed 0.3 -backlog 100000 -roll 3 -term 6 " +
 		"-retry-lateness 20s -pending-cancels 6 -varied -replay"
 	// With this memory budget most payloads are dropped from memory, and must be refetched from Kafka.
