@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// In due order, each memory-full of a scattered backlog takes one read of the log. A pass that brings much less would thrash.
+// The cost table is for log order. In due order, each memory-full of a scattered backlog takes one read of the log.
+// A pass that brings much less would thrash.
 func TestBacklogInDueOrderFillsMemoryWithEachPass(t *testing.T) {
 	slow(t)
 	for _, c := range []costCase{
