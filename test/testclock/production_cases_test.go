@@ -102,6 +102,12 @@ var sourceCases = []sourceCase{
 		records:  []string{"@-delay a target-topic=@ delay-ms=0", "@-delay b target-topic=@ deliver-at=" + longAgo},
 		want:     []string{"a @", "b @-dlq dlq-reason=EXPIRED"},
 	},
+	{ // It decides only the order after an outage, so a wrong value shows in the comparison of the configurations.
+		settings: "overdue_order",
+		source:   "topics: [@-retry], overdue_order: due, retry: {initial: 100ms, jitter: 0}",
+		records:  []string{"@-retry a retry-count=1"},
+		want:     []string{"a @ waited=100ms"},
+	},
 	{
 		settings: "dead_letter_topic",
 		source:   "topics: [@-delay], dead_letter_topic: @.dead",
