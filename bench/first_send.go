@@ -31,10 +31,12 @@ func (b *bench) compareFirstSend(ctx context.Context, n int) {
 	}}.make)
 	first.stopOncePending(ctx, n)
 
+	var mustArrive int // the probes that were due before the last round of restarts
 	for _, c := range []struct {
 		after    string
 		downtime time.Duration
 	}{{"a deployment", 0}, {"an outage", b.o.idle}} {
+		mustArrive = int(time.Since(began) / probeInterval)
 		earlier, current := inPairs(s, func(build *bench, run string) float64 {
 			sleep(ctx, c.downtime)
 			took := f.timeFirstSend(ctx, build.o.bin, n)
@@ -45,8 +47,12 @@ func (b *bench) compareFirstSend(ctx context.Context, n int) {
 		b.report.add(s.namingEarlier(medianFigure(name, seconds, current).detail("earlier build: %.2f s", median(earlier))))
 	}
 	delivered := b.cluster.read(ctx, f.target)
-	found := delivered.faults(probes)
-	found.missing = 0 // The last probes are not due yet.
+	found := faults{early: delivered.faults(probes).early}
+	for number, copies := range delivered.copies(probes) {
+		if copies > 1 || copies == 0 && number < mustArrive {
+			found.missing++
+		}
+	}
 	reportFaults(b.report, "first send, "+short(n)+" pending", found)
 }
 
