@@ -54,7 +54,7 @@ func TestFailingTargetsDoNotDelayRefetch(t *testing.T) {
 // refetched one at a time, for healthy targets too, even after the failure ended.
 func TestFailingTargetLeavesMemoryForOtherTargets(t *testing.T) {
 	slow(t)
-	withHarness(t, func(t *testing.T, w *harness) {
+	withEachOrder(t, func(t *testing.T, w *harness) {
 		w.predictionOnly() // Only predicted progress needs more memory when records fall due.
 		w.limit = small
 		w.addSkewedLoad(2000, 20, 20*time.Second)

@@ -32,6 +32,19 @@ func withDueOrder(t *testing.T, f func(t *testing.T, w *harness)) {
 	}
 }
 
+// withEachOrder is like withHarness, for each value of sources[].overdue_order.
+func withEachOrder(t *testing.T, f func(t *testing.T, w *harness)) {
+	t.Helper()
+	for _, order := range []string{"due", "log"} {
+		t.Run(order, func(t *testing.T) {
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.source.DueOrder = order == "due"
+				f(t, w)
+			})
+		})
+	}
+}
+
 func (w *harness) startInDueOrder(exactlyOnce bool) {
 	w.in2003()
 	w.source.DueOrder = true

@@ -14,7 +14,7 @@ import (
 //   - A record that is overdue when it is read leaves the index after records that are due later. It is sorted in among them.
 //
 // Both may drop due payloads. A lane that must keep those, because Kafka may have deleted their records, gives up the order until
-// it has nothing due.
+// it has nothing due. So does one whose tie does not fit beside a full index, because each pass would bring only a few records.
 
 // windowGrowth is by how much a limited window grows for each record that got its payload.
 const windowGrowth = 0.25
@@ -66,8 +66,9 @@ func (s *Store) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited b
 	if !s.due.refetching.missing[w.Offset].strict || s.awaitsSends(l, w.Offset) {
 		return false
 	}
-	if s.mayEvictDue() {
-		s.due.narrow(l, w.Offset, max(bytes, s.mem.account.Used()/evictDivisor))
+	if s.mayEvictDue() && s.mem.indexFits() {
+		payloads := s.mem.account.Used() - s.mem.index
+		s.due.narrow(l, w.Offset, max(bytes, payloads/evictDivisor))
 	} else {
 		s.due.giveUpOrder(l)
 	}
