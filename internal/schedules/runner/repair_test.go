@@ -111,7 +111,7 @@ func TestFailingRepairsAreRepeatedOneAtATime(t *testing.T) {
 				p.collectRepairs()
 				p.startRepairs(t.Context())
 				require.Zero(t, time.Since(began), "a round does not wait")
-				time.Sleep(time.Second)
+				<-time.After(time.Second)
 				synctest.Wait()
 			}
 		}
