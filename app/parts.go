@@ -128,7 +128,8 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		CacheDir: c.Memory.CacheDir, CacheSize: cacheSize, CacheMemory: cacheMemory,
-		Source: p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
+		SearchSoon: func() { p.monitors.SearchSoon() },
+		Source:     p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
 		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, listings, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{
@@ -154,7 +155,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.monitors = monitor.New(monitor.Options{
 		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c),
-		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking, Targets: p.activeTargets,
+		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking, Targets: p.activeTargets, Appender: appender,
 	}, log, reg)
 	err = p.addSchedules(c, cluster, clock, closers, log, reg)
 	if test != nil && p.schedules != nil {
@@ -185,11 +186,8 @@ func (p *parts) scheduleTroubles() []scheduler.Trouble {
 	return p.schedules.Troubles()
 }
 
-// newAppender returns the producer that writes copies of pending records for carry, or nil if no source enables carry.
+// newAppender returns the producer that writes copies of pending records for carry.
 func newAppender(c *config.Config, cluster kafka.Options, closers *lifecycle.Closers, log *zap.Logger) (scheduler.Appender, error) {
-	if !c.Carries() {
-		return nil, nil
-	}
 	copies, err := kafka.NewAppender(kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}, log)
 	if err != nil {
 		return nil, err

@@ -1,25 +1,28 @@
 package preflight
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlanTopicsWarnsThatAddingPartitionsMakesCancelsMiss(t *testing.T) {
-	r := request()
-	p, err := PlanTopics(r)
-	require.NoError(t, err)
-	r.Existing, r.Partitions = made(p), 2*r.Partitions
-	p, err = PlanTopics(r)
-	require.NoError(t, err)
-	var warned []string
-	for _, topic := range p.Topics {
-		require.Len(t, topic.Drift, 1, topic.Name)
-		if strings.Contains(topic.Drift[0].Do, "cancels miss") {
-			warned = append(warned, topic.Name)
+func TestMisplacedKeysWarnOnlyIfCancelsCannotBeRepaired(t *testing.T) {
+	for _, tc := range []struct {
+		operation, timestamp, fix string
+	}{
+		{opWrite, "LogAppendTime", ""},
+		{"READ", "LogAppendTime", "grant the scheduler WRITE"},
+		{opWrite, "CreateTime", "set message.timestamp.type=LogAppendTime"},
+	} {
+		var j judge
+		j.placement(&Source{Misplaced: "the topic grew to 6 partitions", Topic: Topic{
+			Name: "a-delay", Rights: Rights{Known: true, Operations: []string{tc.operation}}, Configs: map[string]string{keyTimestamp: tc.timestamp},
+		}})
+		if tc.fix == "" {
+			require.Empty(t, j.findings)
+			continue
 		}
+		require.Len(t, j.findings, 1)
+		require.Contains(t, j.findings[0].Do, tc.fix)
 	}
-	require.Equal(t, []string{"orders-delay", "orders-retry"}, warned)
 }

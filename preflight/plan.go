@@ -316,9 +316,6 @@ func layoutDrift(t PlannedTopic, is ExistingTopic) (drift []Drift) {
 		d.Do = "the partition count cannot be reduced: plan with --partitions " + d.Is
 		if is.Partitions < t.Partitions {
 			d.Do = fmt.Sprintf("raise it with kafka-topics.sh --alter --topic %s --partitions %s; keys move to other partitions", t.Name, d.Want)
-			if t.Role == "delay" || t.Role == "retry" {
-				d.Do += ", so cancels miss the named records that are pending: follow docs/guides/producers.md#add-partitions"
-			}
 		}
 		drift = append(drift, d)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -44,9 +45,18 @@ type barrier struct {
 	cleared int64 // records with a delay-name may be sent if due by this time; epoch ms
 	turn    readState
 	scan    scan
+	repair  repair
+	search  searchWait
 
 	blocked      int64         // the highest offset that had to wait in the last loop iteration; -1: none
 	blockedSince time.Duration // boot time since which records have waited; never: none waits
+}
+
+// repair has the named records that this process is cancelling by position. They count as due when the control record was
+// written, so they wait for a later high watermark.
+type repair struct {
+	offsets map[int64]struct{}
+	due     int64 // epoch ms; math.MaxInt64 during the write
 }
 
 type readState struct {
@@ -73,7 +83,7 @@ func (b *barrier) reset() {
 	b.scan.reset(0)
 	*b = barrier{
 		scope: b.scope, request: b.request, answers: make(chan watermark, 1), askedAt: -barrierRefresh,
-		cleared: noTime, scan: b.scan, blocked: -1, blockedSince: never,
+		cleared: noTime, scan: b.scan, repair: b.repair, search: b.search, blocked: -1, blockedSince: never,
 	}
 }
 
@@ -139,6 +149,9 @@ func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now in
 	b.cleared = min(b.cleared, now)
 	s.cleared = min(s.cleared, now)
 	b.target.at = min(b.target.at, now)
+	if b.cleared >= b.repair.due {
+		b.repair = repair{}
+	}
 	uncovered := b.blocked >= s.below
 	b.blocked = -1
 	if b.waiting && b.clear(uncovered) {
@@ -184,14 +197,37 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 			read = max(read, b.scan.next)
 			cleared = max(cleared, b.scan.cleared)
 		}
-		if read < b.turn.floor || e.Due > cleared && e.Message.Named() {
-			if e.Due <= b.turn.at { // Due is later only after the clock has stepped back; no high watermark could then unblock the record.
+		due := e.Due
+		if _, repaired := b.repair.offsets[e.Offset]; repaired {
+			due = max(due, b.repair.due)
+		}
+		if read < b.turn.floor || due > cleared && e.Message.Named() {
+			if due <= b.turn.at { // It is later during a repair, or after the clock has stepped back. No high watermark could then unblock the record.
 				b.blocked = max(b.blocked, e.Offset)
 			}
 			return batch[:i]
 		}
 	}
 	return batch
+}
+
+// beginRepair blocks the named records at offsets, for which a control record is about to be written.
+func (b *barrier) beginRepair(store *pending.Store, offsets []int64) {
+	blocked := map[int64]struct{}{}
+	for at := range b.repair.offsets {
+		if store.Offsets().IsPending(at) {
+			blocked[at] = struct{}{}
+		}
+	}
+	for _, at := range offsets {
+		blocked[at] = struct{}{}
+	}
+	b.repair = repair{offsets: blocked, due: math.MaxInt64}
+}
+
+// repairWritten notes that the write has ended. Even a failed one may be in the log.
+func (b *barrier) repairWritten() {
+	b.repair.due = b.clock.Now().UnixMilli() + 1 // A high watermark of this millisecond may be older than the write.
 }
 
 // ask requests the high watermark if a due record waits at the barrier, and returns when to call ask again. Call it after sending.

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/decide"
 	"delay-scheduler/offset"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -24,6 +25,7 @@ type canceller struct {
 	port       Port
 	copies     *copies
 	collisions collisions
+	survey     *survey
 	commitSoon func()
 
 	// repeating is true while the partition is read again after an assignment or reset. Cancel metrics are then off: most of the
@@ -42,6 +44,7 @@ func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 		scope: sc, port: port, copies: &copies{scope: sc, port: port}, commitSoon: commitSoon, repeating: sc.claim.Committed >= 0, receiptAt: sc.clock.Boot(),
 		byName: m.cancelled.WithLabelValues(topic, "name"), byReplacement: m.cancelled.WithLabelValues(topic, "replacement"),
 		collisions: collisions{scope: sc, counter: m.collisions.WithLabelValues(topic)},
+		survey:     &survey{scope: sc, assignedAt: sc.clock.Now().UnixMilli()},
 		byPosition: m.cancelled.WithLabelValues(topic, "position"),
 		unmatched:  m.unmatched.WithLabelValues(topic), late: m.lateCancels.WithLabelValues(topic),
 	}
@@ -60,7 +63,7 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 		c.countEnded(c.byReplacement, store.Name(name, rec.Offset), name, rec.Offset)
 	case delay.Cancels:
 		matched := c.countEnded(c.byName, store.CancelName(name, rec.Offset), name, rec.Offset)
-		c.count(c.unmatched, !matched && rec.Offset >= c.scannedBelow)
+		c.count(c.unmatched, !matched && rec.Offset >= c.scannedBelow && !decide.IsSearchRequest(rec))
 		return true
 	case delay.Controls:
 		offsets, valid := c.controlled(rec)

@@ -43,6 +43,7 @@ type harness struct {
 	precision         time.Duration
 	lookups           []evidence.Lookup
 	limiter           Limiter
+	searchSoon        func()
 	upgraded          func() (all, known bool)
 	metadataLimit     int // 0: 4096
 	exactlyOnce       bool
@@ -115,7 +116,8 @@ func (w *harness) start() {
 	w.reportRetention(w.retention)
 	w.s, err = New(w.cache.addTo(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
-		Precision: w.precision, Lookups: w.lookups, scale: w.scale,
+		SearchSoon: w.searchSoon,
+		Precision:  w.precision, Lookups: w.lookups, scale: w.scale,
 		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), EvictedAfter: w.evictedAfter, ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {

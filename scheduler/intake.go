@@ -66,6 +66,7 @@ func (in *intake) reset() {
 		in.start.stage = reading
 	}
 	in.risk.reset()
+	in.canceller.survey.reset()
 	in.rebuild.release()
 	in.rebuild = newRebuild(in.scope, in.rebuild.load)
 }
@@ -197,6 +198,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 	}
 	in.checkUnordered(store.Offsets(), rec)
 	effect := in.effectOf(store.Offsets(), rec, false)
+	in.canceller.survey.add(store, rec, effect)
 	in.lifecycle = in.lifecycle || effect.Extended
 	if effect.Copy {
 		copies := in.canceller.copies
@@ -292,6 +294,7 @@ func (in *intake) observePending(rec *delay.Record, req *delay.Request, ref *del
 	if !in.source.Carry {
 		in.risk.add(rec.Offset, rec.Timestamp, due, now)
 	}
+	in.canceller.survey.addPending(req, now)
 	if in.retries != nil {
 		in.addRetry(rec, req, ref, isCopy, now)
 	}

@@ -24,6 +24,8 @@ type Options struct {
 	// Retention returns a topic's retention.ms, or 0 if it is unlimited or unknown. Every loop
 	// calls it a few times a second, so it must not block. It may be nil.
 	Retention func(topic string) time.Duration
+	// SearchSoon is called when due named records begin to wait for NameSurvey.Searched. It must not block. If it is nil, none waits.
+	SearchSoon func()
 	// Upgraded reports whether every group member can read the newest commit format (ds3), and whether that is known yet.
 	// Every commit calls it, so it must not block. Nil means that all members can.
 	Upgraded func() (all, known bool)

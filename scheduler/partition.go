@@ -89,6 +89,8 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.canceller = newCanceller(sc, port, p.committer.markUrgent)
 	p.canceller.copies.takeBack = p.takeBack
 	p.canceller.copies.doubt = &p.committer.doubt
+	p.canceller.survey.wake = p.sleeper.signal
+	p.barrier.search = searchWait{scope: sc, survey: p.canceller.survey, request: s.opts.SearchSoon}
 	p.carrier = newCarrier(sc, s, p.canceller.copies, p.sleeper.signal)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)

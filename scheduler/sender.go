@@ -120,7 +120,8 @@ func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot t
 		maxInFlight := limits.inFlight + s.port.Held()
 		for l.Ready() > 0 && l.InFlight() < maxInFlight {
 			batch := store.Next(l, min(chunk, maxInFlight-l.InFlight()), s.port.Apart)
-			if len(batch) == 0 {
+			movedAside := store.SetNamedAside(l, batch, s.barrier.search.setsAside())
+			if len(batch) == 0 || movedAside {
 				continue
 			}
 			if !s.sendFirst(store, l, batch, now, boot) {
@@ -144,6 +145,7 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 		}
 		return false
 	}
+	batch = s.barrier.search.cut(store, l, batch)
 	batch = s.committer.cutInDoubt(batch)
 	if len(batch) == 0 {
 		return false

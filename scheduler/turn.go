@@ -89,11 +89,13 @@ func (p *partition) readAhead(now instant) {
 // send sends the due records, and requests what the next ones need: a high watermark for the read barrier, and their payloads.
 // moreDue is true if more can be sent without waiting.
 func (p *partition) send(now instant) (moreDue bool, wakeAt time.Duration) {
+	p.barrier.search.advance(p.store, now)
 	if p.maySend(now.boot) {
 		moreDue = p.sendDue(now)
 	}
 	wakeAt = p.barrier.ask(p.reader.halted(), now.boot)
 	wakeAt = min(wakeAt, p.intake.order.wakeAt())
+	wakeAt = min(wakeAt, p.awaitSearch())
 	p.store.Sweep(p.refetchers.main.reading())
 	p.refetchers.plan(p.store, p.mayRefetch(), now.boot)
 	return moreDue, wakeAt

@@ -141,10 +141,11 @@ groups:
           description: A pause was forgotten, or the rate is too low. Run scheduler targets list.
           runbook_url: docs/alerts.md#delayschedulerlimitedtoolong
 
-      # With a wrong partitioner and two partitions, half of the cancels miss; with more partitions, more do.
+      # With a wrong partitioner, half of the cancels or more miss. Their repairs count as cancels by position.
       - alert: DelaySchedulerCancelsUnmatched
         expr: >-
-          sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m]))
+          (sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m]))
+          - sum by (job, topic) (increase(delay_scheduler_cancelled_records_total{by="position"}[15m])))
           / (sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m]))
           + sum by (job, topic) (increase(delay_scheduler_cancelled_records_total{by="name"}[15m]))) > 0.3
           and sum by (job, topic) (increase(delay_scheduler_unmatched_cancels_total[15m])) > 10

@@ -175,6 +175,12 @@ tests:
       - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="mails-delay",by="name"}', values: '0+90x60'}
       - {series: 'delay_scheduler_unmatched_cancels_total{job="ds",instance="a",topic="quiet-delay"}', values: '0+0.5x60'}
       - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="quiet-delay",by="name"}', values: '0x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="orders-delay",by="position"}', values: '0x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="mails-delay",by="position"}', values: '0x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="a",topic="quiet-delay",by="position"}', values: '0x60'}
+      - {series: 'delay_scheduler_unmatched_cancels_total{job="ds",instance="a",topic="repaired-delay"}', values: '0+30x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="b",topic="repaired-delay",by="name"}', values: '0+10x60'}
+      - {series: 'delay_scheduler_cancelled_records_total{job="ds",instance="b",topic="repaired-delay",by="position"}', values: '0+29x60'}
     alert_rule_test:
       - alertname: DelaySchedulerCancelsUnmatched
         eval_time: 25m

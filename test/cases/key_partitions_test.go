@@ -84,7 +84,7 @@ func TestSendCommandWritesCancelToRecordsPartition(t *testing.T) {
 	t.Parallel()
 	const key, partitions = "order-1", 4
 	w := newTestEnv(t, testkafka.Need(t))
-	w.createWith("delay", partitions, testkafka.LogAppendTime())
+	w.createWith("delay", partitions, nil) // Without the brokers' timestamps, no cancel is repaired.
 	w.create("a", "dlq")
 	kcat, java := partitionBy(delay.CRC32, key, partitions), partitionBy(delay.Murmur2, key, partitions)
 	require.NotEqual(t, kcat, java)
@@ -131,72 +131,4 @@ func TestSendCommandWritesCancelToRecordsPartition(t *testing.T) {
 	w.cli(append(send, "--cancel", key)...)
 	awaitGroup(t, []*process{p}, partitions, 1)
 	awaitMissed(t, []*process{p}, "")
-}
-
-// rollout is a producer at one step of "Add partitions" in docs/guides/producers.md. It holds partition counts.
-type rollout struct {
-	records int32
-	cancels []int32
-}
-
-// write returns the records that cancel a key's record, or replace it. The first list must be acknowledged before the second.
-func (r rollout) write(w *testEnv, key string, cancel bool) (first, second []*kgo.Record) {
-	own := partitionBy(delay.Murmur2, key, r.records)
-	for _, count := range r.cancels {
-		if p := partitionBy(delay.Murmur2, key, count); p != own {
-			first = append(first, w.cancelIn(p, key))
-		}
-	}
-	if cancel {
-		return first, []*kgo.Record{w.cancelIn(own, key)}
-	}
-	return first, []*kgo.Record{w.namedIn(own, key, "close")}
-}
-
-func TestAddingPartitionsAsDocumentedMissesNoCancel(t *testing.T) {
-	t.Parallel()
-	const names = 1000
-	w := newTestEnv(t, testkafka.Need(t))
-	w.createWith("delay", 4, testkafka.LogAppendTime())
-	w.create("a", "dlq")
-	members := []*process{w.startUnready(w.static("a")), w.startUnready(w.static("b"))}
-	write := func(cancel bool, producer func(i int) rollout) {
-		var first, second []*kgo.Record
-		for i := range names {
-			a, b := producer(i).write(w, "order-"+strconv.Itoa(i), cancel)
-			first, second = append(first, a...), append(second, b...)
-		}
-		testkafka.ProduceTo(t, w.broker, first...)
-		testkafka.ProduceTo(t, w.broker, second...)
-	}
-	// During a rolling release, a key's records come from both versions in any order.
-	mixed := func(a, b rollout, bit int) func(int) rollout {
-		return func(i int) rollout { return []rollout{a, b}[i>>bit&1] }
-	}
-	pinned, both, moved, unaware := rollout{4, nil}, rollout{4, []int32{4, 6}}, rollout{6, []int32{4, 6}}, rollout{6, nil}
-
-	write(false, mixed(pinned, pinned, 0))
-	awaitGroup(t, members, 4, names)
-	w.broker.AddPartitions(w.topic("delay"), 6)
-	require.Equal(t, "warn", w.check()["key_partitions"])
-	write(false, mixed(pinned, both, 0))
-	write(false, mixed(both, moved, 1))
-	awaitGroup(t, members, 6, names)
-	write(true, mixed(both, moved, 2))
-	awaitGroup(t, members, 6, 0)
-	awaitMissed(t, members, "")
-
-	// Without those steps, cancels miss. The new partitions get only cancels, and need not be on their records' member.
-	write(false, mixed(pinned, pinned, 0))
-	awaitGroup(t, members, 6, names)
-	write(true, mixed(unaware, unaware, 0))
-	for _, p := range members {
-		if slices.ContainsFunc(p.status().Partitions, func(s partitionStatus) bool { return s.Partition < 4 }) {
-			awaitMissed(t, []*process{p}, "the topic grew to 6 partitions")
-		}
-	}
-	write(true, mixed(moved, moved, 0))
-	awaitGroup(t, members, 6, 0)
-	awaitMissed(t, members, "")
-	require.Zero(t, w.ends("a")[0], "a record was delivered")
 }

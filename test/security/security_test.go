@@ -52,6 +52,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("the steps of the security page deliver a record", func(t *testing.T) { followsThePage(t, b) })
 	t.Run("a measurement needs what the page says", func(t *testing.T) { measures(t, b) })
 	t.Run("a missing permission is said and can be granted", func(t *testing.T) { permissions(t, b) })
+	t.Run("a stray cancel is repaired only with Write on the source", func(t *testing.T) { strayCancel(t, b) })
 	t.Run("a pause is confirmed only with access to the state topic", func(t *testing.T) { pauseAccess(t, b) })
 	t.Run("the printed access suffices for the progress topic", func(t *testing.T) { progressAccess(t, b) })
 	t.Run("the printed access suffices for schedules", func(t *testing.T) { scheduleAccess(t, b) })

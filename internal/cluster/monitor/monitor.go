@@ -1,5 +1,6 @@
 // Package monitor polls the cluster beside a running scheduler, and reports the problems that make the process
-// degraded. Each monitor has its own goroutine and state. Delivery never waits for a monitor's requests.
+// degraded. Each monitor has its own goroutine and state. Delivery waits for none, except that named records wait for the search for
+// missed cancels after an interruption.
 package monitor
 
 import (
@@ -12,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/cluster/stage"
@@ -46,7 +48,7 @@ type Scheduler interface {
 	Partitions() []scheduler.PartitionStatus
 	EachPartition(yield func(scheduler.PartitionStatus) bool) // cheaper than Partitions, for frequent polls
 	Decide(topic string, partition int32, d offset.Decision) bool
-	Holders(ctx context.Context, topic string, partition int32, names []scheduler.KeyedName) []int64
+	namedRecords
 }
 
 // Options are the inputs of the monitors.
@@ -55,6 +57,7 @@ type Options struct {
 	Sources    *setup.Sources
 	Retention  *RetentionCache
 	Scheduler  Scheduler
+	Appender   scheduler.Appender
 	Membership func() kafka.Status
 	Members    *Members
 	AnyPaused  func() bool
@@ -97,7 +100,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 		},
 		retention: &retentionMonitor{config: c, sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
 		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
-		missed:    &missedMonitor{partitions: o.Scheduler.EachPartition, holders: o.Scheduler.Holders, source: o.Sources.Of, log: log.Named("cancels")},
+		missed:    newMissedMonitor(o.Scheduler, o.Appender, o.Sources.Of, log.Named("cancels")),
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, o.Targets, log),
 	}
 	s.unread = &redeliveryMonitor{topics: s.Stages.Redeliveries, interval: min(redeliveryInterval, s.preflight.retryInterval), log: log.Named("redelivery")}
@@ -131,6 +134,9 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 	}
 	running.Wait()
 }
+
+// SearchSoon implements scheduler.Options.SearchSoon.
+func (s *Set) SearchSoon() { wait.Signal(s.missed.wake) }
 
 // Check returns the result of the latest preflight check of the cluster.
 func (s *Set) Check() Check { return s.preflight.report() }

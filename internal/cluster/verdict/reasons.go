@@ -143,8 +143,8 @@ var explanations = map[string]explanation{
 			"The breaker suits only a topic with one provider: if endpoints differ by customer, replace `retry.outage` with long `retry.steps` or a retry delay.", toTargets,
 	},
 	"missed_cancel": {
-		Bad, "Cancels or replacements go to other partitions than their records, which stay pending",
-		"Give all producers one partitioner. If partitions were added, cancel in each key's old partition too. Then repeat the missed cancels; `scheduler send --cancel` finds the partition.", toPartitions,
+		Bad, "Cancels or replacements go to other partitions than their records, and cannot be repaired",
+		"Remove the obstacle that the detail names, or give all producers one partitioner. Repeat the cancels that stay missed; `scheduler send --cancel` finds the partition.", toPartitions,
 	},
 	"name_collision": {
 		Bad, "Records were replaced or cancelled by records with the same name and another key",

@@ -67,6 +67,7 @@ type laneName struct {
 	Part     delay.Part
 	released bool // an operator has released these held records; commits track them separately
 	expired  bool // this DLQ lane is for valid records that cannot be sent before their deadline
+	aside    bool // the lane has named records that the target's other records may pass; see Store.SetNamedAside
 }
 
 // Isolated reports whether the lane is for a single failing partition of its target.

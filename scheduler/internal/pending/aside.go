@@ -1,0 +1,56 @@
+package pending
+
+import (
+	"slices"
+
+	"delay-scheduler/bucket"
+)
+
+// SetNamedAside moves the named records among next, the result of Store.Next, to a lane of their own, so that the target's other
+// records can pass them. It reports whether it moved any. Unless begin is true, it moves them only while earlier ones still wait in
+// that lane. Without exact progress it moves none, because commits then rely on due order.
+func (s *Store) SetNamedAside(l *Lane, next []bucket.Entry, begin bool) (moved bool) {
+	if !s.HasNames() || s.offsets.Ordered() || l.aside || l.DLQ || l.Isolated() {
+		return false
+	}
+	name := l.laneName
+	name.aside = true
+	if earlier := s.due.lanes.byName[name]; !begin && (earlier == nil || earlier.Waiting() == 0) {
+		return false
+	}
+	var named []bucket.Entry
+	for i, e := range slices.Backward(next) {
+		if e.Message.Named() {
+			named = append(named, e)
+		} else {
+			next[i+len(named)] = e
+		}
+	}
+	if len(named) == 0 {
+		return false
+	}
+	to := s.due.lanes.get(name)
+	to.overdue = laneOverdue{}
+	for i := range named {
+		e := &named[i]
+		l.removePending(e.Due)
+		l.due--
+		to.addPending(len(e.Message))
+		to.due++
+		e.Lane = to.id
+	}
+	slices.Reverse(named)
+	requeued := len(l.ready.front) > 0 // Such records may be due before those that were moved earlier.
+	l.ready.drop(len(named))
+	l.refusedSince = 0
+	l.probedAt = 0
+	s.due.lanes.removeIfEmpty(l)
+	if requeued {
+		s.due.insert(to, named)
+		return true
+	}
+	for _, e := range named {
+		s.due.add(to, e)
+	}
+	return true
+}
