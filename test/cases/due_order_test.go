@@ -65,7 +65,7 @@ func (l *verifier) requireRemindersFirst(c timers, p *process) {
 	require.Zero(l.t, overtaken, "records that followed one that was due later")
 }
 
-func TestF178OverdueTimersLeaveInDueOrderAfterOutage(t *testing.T) {
+func TestOverdueTimersLeaveInDueOrderAfterOutage(t *testing.T) {
 	t.Parallel()
 	for name, c := range timerSizes {
 		t.Run(name, func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestF178OverdueTimersLeaveInDueOrderAfterOutage(t *testing.T) {
 	}
 }
 
-func TestF178OverdueTimersLeaveInDueOrderAfterPause(t *testing.T) {
+func TestOverdueTimersLeaveInDueOrderAfterPause(t *testing.T) {
 	t.Parallel()
 	for name, c := range timerSizes {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestF178OverdueTimersLeaveInDueOrderAfterPause(t *testing.T) {
 	}
 }
 
-func TestF178OverdueTimersLeaveInDueOrderAfterFreeze(t *testing.T) {
+func TestOverdueTimersLeaveInDueOrderAfterFreeze(t *testing.T) {
 	t.Parallel()
 	c := timerSizes["beyond memory"]
 	l := afterOutage(t, 1)

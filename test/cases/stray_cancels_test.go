@@ -95,7 +95,7 @@ func (s *strayShop) requireDelivered(partitions, from, below int, value string) 
 	require.False(s.t, slices.ContainsFunc(s.members, func(p *process) bool { return p.degraded("missed_cancel") }))
 }
 
-func TestF203CancelsWithAnotherPartitionerAreRepaired(t *testing.T) {
+func TestCancelsWithAnotherPartitionerAreRepaired(t *testing.T) {
 	t.Parallel()
 	const partitions, paid, orders = 6, 100, 110
 	eachStrayShop(t, partitions, func(t *testing.T, s *strayShop) {
@@ -119,7 +119,7 @@ func TestF203CancelsWithAnotherPartitionerAreRepaired(t *testing.T) {
 	})
 }
 
-func TestF203ReplacementsAfterAddingPartitionsAreRepaired(t *testing.T) {
+func TestReplacementsAfterAddingPartitionsAreRepaired(t *testing.T) {
 	t.Parallel()
 	const before, after, orders = 3, 8, 90
 	eachStrayShop(t, before, func(t *testing.T, s *strayShop) {
@@ -133,7 +133,7 @@ func TestF203ReplacementsAfterAddingPartitionsAreRepaired(t *testing.T) {
 	})
 }
 
-func TestF203CancelsDuringAnOutageAreRepairedBeforeSending(t *testing.T) {
+func TestCancelsDuringAnOutageAreRepairedBeforeSending(t *testing.T) {
 	t.Parallel()
 	const partitions, paid, orders, wait = 6, 30, 40, 3 * time.Second
 	eachStrayShop(t, partitions, func(t *testing.T, s *strayShop) {
@@ -152,7 +152,7 @@ func TestF203CancelsDuringAnOutageAreRepairedBeforeSending(t *testing.T) {
 	})
 }
 
-func TestF203SingleStrayCancelInBusyTopicIsRepaired(t *testing.T) {
+func TestSingleStrayCancelInBusyTopicIsRepaired(t *testing.T) {
 	t.Parallel()
 	const partitions, orders = 6, 60
 	eachStrayShop(t, partitions, func(t *testing.T, s *strayShop) {
@@ -184,7 +184,7 @@ func TestF203SingleStrayCancelInBusyTopicIsRepaired(t *testing.T) {
 	})
 }
 
-func TestF203CarriedTimersAreRepaired(t *testing.T) {
+func TestCarriedTimersAreRepaired(t *testing.T) {
 	t.Parallel()
 	const partitions, paid, orders = 3, 50, 60
 	eachStrayShop(t, partitions, func(t *testing.T, s *strayShop) {
