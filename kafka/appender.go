@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -16,11 +17,13 @@ import (
 // Appender writes copies of pending records back to their source partitions, so that a record can be delayed for longer than
 // its topic's retention (the "carry" feature). It has a producer of its own, so that copies never delay records that are due.
 type Appender struct {
-	producer *produce.Producer
-	log      *zap.Logger
+	options ProducerOptions
+	log     *zap.Logger
 
-	mu   sync.Mutex
-	last map[appendTarget]*appendCall // each partition's latest Append, kept while it is unfinished or if it failed
+	mu       sync.Mutex
+	producer *produce.Producer // nil before the first Append
+	closed   bool
+	last     map[appendTarget]*appendCall // each partition's latest Append, kept while it is unfinished or if it failed
 }
 
 var _ scheduler.Appender = (*Appender)(nil)
@@ -42,14 +45,22 @@ type appendCall struct {
 	failure *forward.Error // the first error that is not a record's own fault, such as an outage
 }
 
-// NewAppender returns an appender. It succeeds even if the cluster is down.
+// NewAppender returns an appender. It connects at the first Append, because most processes never make one.
 func NewAppender(o ProducerOptions, log *zap.Logger) (*Appender, error) {
-	a := &Appender{log: log.Named("appender"), last: map[appendTarget]*appendCall{}}
-	var err error
-	if a.producer, err = produce.NewTracking(o.forProducer(), a.sink); err != nil {
-		return nil, err
+	return &Appender{options: o, log: log.Named("appender"), last: map[appendTarget]*appendCall{}}, nil
+}
+
+// open returns the producer, which the first call creates.
+func (a *Appender) open() (_ *produce.Producer, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.closed:
+		return nil, errors.New("the appender is closed")
+	case a.producer == nil:
+		a.producer, err = produce.NewTracking(a.options.forProducer(), a.sink)
 	}
-	return a, nil
+	return a.producer, err
 }
 
 // Append writes records to one partition, waits for the outcome, and returns the offset after the last written record.
@@ -59,13 +70,17 @@ func (a *Appender) Append(ctx context.Context, topic string, partition int32, re
 	if len(records) == 0 {
 		return 0, nil
 	}
+	producer, err := a.open()
+	if err != nil {
+		return 0, fmt.Errorf("write copies to %s/%d: %w", topic, partition, err)
+	}
 	call := &appendCall{appendTarget: appendTarget{topic, partition}, done: make(chan struct{}), waiting: len(records)}
 	afterFailure, err := a.begin(ctx, call)
 	if err != nil {
 		return 0, call.timedOut(err)
 	}
 	if afterFailure {
-		_ = a.producer.Resolve(ctx, topic) // After a failure the producer rejects new records until Resolve.
+		_ = producer.Resolve(ctx, topic) // After a failure the producer rejects new records until Resolve.
 	}
 	tagged := make([]delay.Outgoing, len(records))
 	results := make([]produce.Result, len(records))
@@ -75,7 +90,7 @@ func (a *Appender) Append(ctx context.Context, topic string, partition int32, re
 		r.Tag = &results[i]
 		tagged[i] = r
 	}
-	a.producer.Produce(topic, tagged)
+	producer.Produce(topic, tagged)
 	select {
 	case <-call.done:
 	case <-ctx.Done():
@@ -166,9 +181,16 @@ func (c *appendCall) wrap(err error, fix string) error {
 // Close stops at once and fails waiting Append calls. Copies that were not written are left to the partition's next owner.
 // Close is idempotent.
 func (a *Appender) Close() {
+	a.mu.Lock()
+	a.closed = true
+	producer := a.producer
+	a.mu.Unlock()
+	if producer == nil {
+		return
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := a.producer.Close(ctx); err != nil {
+	if err := producer.Close(ctx); err != nil {
 		a.log.Debug("closed with unacknowledged copies", zap.Error(err))
 	}
 }
