@@ -160,7 +160,7 @@ func (c *canceller) control(store *pending.Store, control int64, listed []int64,
 		case isPending && !moved[at]:
 			cancelled++
 		// Kafka has deleted the record, and it may have been sent, so do not confirm the cancel. Later copies of it are rejected.
-		case deleted && c.source.Carry:
+		case deleted && (c.source.Carry || c.source.CarryAuto && offsets.HasCopies()):
 			outcomes[i] = offset.InFlight
 		case outcomes[i] == offset.Cancelled:
 			outcomes[i] = offset.NotPending

@@ -43,6 +43,7 @@ type intake struct {
 	retries   *retries        // nil: not a retry source
 	retried   figures.Retries // the counts of the current batch
 	risk      retentionRisk
+	auto      *autoCarry // nil unless the source has CarryAuto
 	producers producerFaults
 }
 
@@ -67,6 +68,7 @@ func (in *intake) reset() {
 	}
 	in.risk.reset()
 	in.canceller.survey.reset()
+	in.auto.reset()
 	in.rebuild.release()
 	in.rebuild = newRebuild(in.scope, in.rebuild.load)
 }
@@ -231,6 +233,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	injectHeaderFault(rec)
 	fate := in.applyHold(offsets, decide.Record{Record: rec, Request: &req, Refusal: ref}, effect.Copy, now)
 	if fate == offset.Kept || fate == offset.Dropped {
+		in.auto.add(rec, 0)
 		return in.keepOrDrop(offsets, rec.Offset, fate)
 	}
 	due := indexedDue(rec, &req, ref, fate)
@@ -242,6 +245,7 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if ref == nil {
 		in.order.observeRecord(store, &req, now, boot)
 	}
+	in.auto.add(rec, due)
 	in.markRefusal(offsets, rec, &req, ref, deferred)
 	in.observePending(rec, &req, ref, effect.Copy, due, now, boot)
 	return true

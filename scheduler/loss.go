@@ -109,5 +109,5 @@ func (l loss) describe() string {
 	if l.unread > 0 {
 		what = append(what, fmt.Sprintf("%d offsets were deleted before they were read, and any pending records among them are lost", l.unread))
 	}
-	return strings.Join(what, "; ") + ": the cause is retention, truncation or deletion; sources[].carry: true prevents losses to retention.ms"
+	return strings.Join(what, "; ") + ": the cause is retention, truncation or deletion; sources[].carry prevents losses to retention.ms while a scheduler runs and may write to the topic"
 }

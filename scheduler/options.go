@@ -26,6 +26,9 @@ type Options struct {
 	Retention func(topic string) time.Duration
 	// SearchSoon is called when due named records begin to wait for NameSurvey.Searched. It must not block. If it is nil, none waits.
 	SearchSoon func()
+	// Protected reports whether a topic's Source.CarryAuto is known to work, so that no record counts as at risk. It is called like
+	// Retention, and may be nil.
+	Protected func(topic string) bool
 	// Upgraded reports whether every group member can read the newest commit format (ds3), and whether that is known yet.
 	// Every commit calls it, so it must not block. Nil means that all members can.
 	Upgraded func() (all, known bool)
@@ -82,6 +85,8 @@ func (o Options) retention(topic string) time.Duration {
 	}
 	return o.Retention(topic)
 }
+
+func (o Options) protected(topic string) bool { return o.Protected != nil && o.Protected(topic) }
 
 func (o Options) exactProgress() (use, known bool) {
 	if o.ExactProgress == nil {

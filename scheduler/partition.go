@@ -93,6 +93,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.barrier.search = searchWait{scope: sc, survey: p.canceller.survey, request: s.opts.SearchSoon}
 	p.carrier = newCarrier(sc, s, p.canceller.copies, p.sleeper.signal)
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
+	p.intake.auto = p.carrier.chooser()
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
 	p.store = pending.New(pending.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
@@ -106,7 +107,8 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 
 func (p *partition) newTracker(start int64) *offset.Tracker {
 	t := offset.New(offset.Options{TopicID: p.claim.TopicID, Start: start, Nonce: p.s.nonce, Fingerprint: p.source.Fingerprint, MaxDelay: p.source.Rules.MaxDelay.Milliseconds()})
-	if p.source.Carry {
+	hadVerdicts := offset.Version(p.committer.previous().metadata) >= 3
+	if p.source.Carry || p.source.CarryAuto && hadVerdicts {
 		t.ExpectCopies()
 	}
 	return t

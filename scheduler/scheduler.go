@@ -31,7 +31,7 @@ type Parts struct {
 	Clock    *Clock
 	Witness  Witness  // nil: the brokers cannot be asked for their time
 	Limiter  Limiter  // nil: no target is paused or limited
-	Appender Appender // nil: no source has Carry
+	Appender Appender // nil: no source has Carry or CarryAuto
 	// Progress reads and writes the progress topic. It is needed to load existing commits even if Options.ExactProgress is nil.
 	Progress offset.ProgressLog
 }

@@ -70,7 +70,7 @@ func (p *partition) describe(now int64, boot time.Duration) *PartitionStatus {
 	in.producers.describe(st, boot)
 	in.retries.describe(st, now)
 	var retention time.Duration
-	if of := p.s.opts.Retention; of != nil {
+	if of := p.s.opts.Retention; of != nil && !p.s.opts.protected(st.Topic) {
 		retention = of(st.Topic)
 	}
 	in.risk.describe(st, p.store, retention, now, boot)

@@ -25,6 +25,8 @@ type Source struct {
 	Candidate bool
 	// Carry re-appends pending records to their partition before retention deletes them.
 	Carry bool
+	// CarryAuto does so only for records that would not leave in time. Carry overrides it.
+	CarryAuto bool
 	// NamesPerKey makes a cancel or replacement match only records with the same key, not all in the partition with that delay-name.
 	// A change applies only to records that no owner of the partition has read yet.
 	NamesPerKey bool

@@ -96,6 +96,7 @@ type PartitionStatus struct {
 	deletedFor        time.Duration
 	idle              bool
 	retention         time.Duration // the retention that AtRisk was computed with
+	protected         bool          // so was this result of Options.Protected
 }
 
 // Held describes the records that wait for an operator's decision (Scheduler.Decide).
@@ -106,9 +107,9 @@ type Held struct {
 	Due     int64 `json:"due_ms"` // records due by then are held, in epoch ms; math.MaxInt64: all
 }
 
-// outdated reports whether the topic's retention has changed since the snapshot was made. It is false for a nil snapshot.
-func (st *PartitionStatus) outdated(retention time.Duration) bool {
-	return st != nil && st.retention != retention
+// outdated reports whether the topic's retention or protection has changed since the snapshot was made. It is false for a nil snapshot.
+func (st *PartitionStatus) outdated(retention time.Duration, protected bool) bool {
+	return st != nil && (st.retention != retention || st.protected != protected)
 }
 
 // failingFor returns the time since the earliest first failure of a pending retry, or 0 if there is none.

@@ -149,19 +149,25 @@ func (p *partition) carry(now instant) (wakeAt time.Duration) {
 		return never
 	}
 	p.canceller.copies.forgetInFlight() // The records just sent have made the cached list of in-flight offsets out of date.
+	p.carrier.followRetention()
+	judgedAll := p.intake.rebuild.judged(p.store.Offsets())
+	if judgedAll {
+		p.carrier.plan(p.store, p.reader.halted(), now.ms)
+	}
 	blocked := ""
 	switch {
+	case p.carrier.hasNothingChosen():
 	case p.s.parts.Appender == nil:
 		blocked = "the scheduler has no Appender"
 	case p.format() == offset.DS1:
 		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.mayCommitCopies(now.boot):
 		blocked = cannotCommit
-	case !p.intake.rebuild.judged(p.store.Offsets()): // Copy nothing yet: the unread part of the log may already have copies of the pending records.
+	case !judgedAll: // Copy nothing yet: the unread part of the log may already have copies of the pending records.
 		return never
 	case p.intake.candidate.undecided: // Nothing is pending, and a placeholder commit would never have room for copies.
 		return never
-	case offset.Version(p.committer.previous().metadata) < 3:
+	case p.carrier.awaitsVerdicts(p.committer.previous(), now.ms):
 		blocked = "no commit has room for copies yet: check the commit errors, or raise commit.metadata_limit"
 		if !p.committer.inFlight && !p.progress.keepsCommit() {
 			p.committer.markDirty()
@@ -212,9 +218,11 @@ func (p *partition) publishStatus(now instant) {
 		p.store.Announce(p.port.Expect)
 	}
 	retention := p.s.opts.retention(p.claim.Topic) // Read before describe: a change during that call then triggers a new status.
+	protected := p.s.opts.protected(p.claim.Topic)
 	st := p.describe(now.ms, now.boot)
 	st.idle = p.idle
 	st.retention = retention
+	st.protected = protected
 	p.status.latest.Store(st)
 }
 

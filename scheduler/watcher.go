@@ -43,18 +43,20 @@ func (w *watcher) poll() time.Duration {
 	var renewer *partition // the idle partition with the oldest commit, which will renew the lease
 	var topic string
 	var retention time.Duration
+	var protected bool
 	earliest := never
 	for _, p := range s.all() {
 		if p.claim.Topic != topic {
 			topic = p.claim.Topic
 			retention = s.opts.retention(p.claim.Topic)
+			protected = s.opts.protected(p.claim.Topic)
 		}
 		switch alarm := p.sleeper.alarm.Load(); {
 		case alarm == nil:
 			if changed { // The partition is awake, but may be about to sleep without having seen the changed conditions.
 				p.sleeper.signal()
 			}
-		case wakeAll, wall.UnixMilli() >= alarm.wall, boot >= alarm.boot, p.status.latest.Load().outdated(retention):
+		case wakeAll, wall.UnixMilli() >= alarm.wall, boot >= alarm.boot, p.status.latest.Load().outdated(retention, protected):
 			p.sleeper.signal()
 		case alarm.boot < earliest:
 			renewer = p
