@@ -134,7 +134,7 @@ func (p *partition) mustRead(boot time.Duration) bool {
 	case p.intake.rebuild.done: // A slowed reader could fall ever further behind new timers and cancels.
 	case p.phase != running, !p.maySend(boot):
 	case p.barrier.blocked >= 0, p.barrier.waiting:
-	case p.carrier != nil: // Kafka may delete an unread record before it is carried.
+	case p.carrier.hurriesReader(p.store.Offsets()):
 	default:
 		return false
 	}

@@ -154,7 +154,7 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 			var read int64 // A single run may write to the cache and never read it.
 			withHarness(t, func(_ *testing.T, w *harness) {
 				w.drawSettings(seed)
-				m := newWriteModel(w, seed, seed%2 == 0, seed%4 < 2)
+				m := newWriteModel(w, seed, seed%2 == 0, drawCarry(seed, seed%4 < 2))
 				m.sparse = 2
 				w.limit = small / 4
 				if w.cache.disk == nil {

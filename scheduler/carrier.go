@@ -47,7 +47,7 @@ const (
 //
 // Copying happens in rounds. A round begins when the oldest pending record's age is half the retention. It goes in offset order, as
 // Kafka's deletion does, and stops at the first record younger than 7/16 of the retention. Records that Kafka has already deleted
-// are copied from memory.
+// are copied from memory. Under Source.CarryAuto, a round has only the records that autoCarry chooses.
 type carrier struct {
 	*scope
 	cursor
@@ -56,6 +56,9 @@ type carrier struct {
 	copies  *copies
 	results chan appended
 	wake    func() // wakes the loop; safe on any goroutine
+
+	auto    *autoCarry // nil: every old pending record is copied
+	request verdictRequest
 
 	retention int64 // ms; 0: unlimited or unknown
 	roundAt   int64 // when the next round of carrying is due, in epoch ms
@@ -81,6 +84,8 @@ type carrier struct {
 
 // round is one run of the carrier, which copies in offset order all pending records that are near their retention limit.
 type round struct {
+	only *selection
+
 	next, end int64 // the offsets in [next, end) are still to be copied
 	againAt   int64 // when the next round is due, in epoch ms
 	young     bool  // the round ended at a record too young to need carrying
@@ -95,13 +100,31 @@ type appended struct {
 }
 
 func newCarrier(sc *scope, s *Scheduler, c *copies, wake func()) *carrier {
-	if !sc.source.Carry {
+	created := &carrier{scope: sc, s: s, copies: c, wake: wake, results: make(chan appended, 1), blockedSince: never}
+	switch {
+	case sc.source.Carry:
+		for _, counter := range s.metrics.carryCounters() {
+			counter.WithLabelValues(sc.claim.Topic)
+		}
+	case sc.source.CarryAuto:
+		created.auto = &autoCarry{}
+	default:
 		return nil
 	}
-	for _, counter := range s.metrics.carryCounters() {
-		counter.WithLabelValues(sc.claim.Topic)
+	return created
+}
+
+// chooser returns what must learn of each record that is read, or nil.
+func (c *carrier) chooser() *autoCarry {
+	if c == nil {
+		return nil
 	}
-	return &carrier{scope: sc, s: s, copies: c, wake: wake, results: make(chan appended, 1), blockedSince: never}
+	return c.auto
+}
+
+// hurriesReader reports whether Kafka may delete an unread record before it is carried, unless reading goes at full speed.
+func (c *carrier) hurriesReader(offsets *offset.Tracker) bool {
+	return c != nil && (c.auto == nil || c.auto.isLate(offsets, c.clock.Now().UnixMilli()))
 }
 
 func (c *carrier) channels() (<-chan Batch, <-chan appended) {
@@ -146,8 +169,37 @@ func (c *carrier) reset() {
 		c.roundAt = 0
 		c.readTo = 0
 		c.writing = false
+		c.request = verdictRequest{}
 		c.results = make(chan appended, 1)
 	}
+}
+
+// followRetention starts afresh if the topic's retention has changed, or has become known.
+func (c *carrier) followRetention() {
+	if retention := c.s.opts.retention(c.claim.Topic).Milliseconds(); retention != c.retention {
+		c.reset()
+		c.retention = retention
+		c.auto.setRetention(retention)
+	}
+}
+
+// plan begins a round under Source.CarryAuto, if it is time to look and a record needs a copy.
+func (c *carrier) plan(store *pending.Store, readerHalted bool, now int64) {
+	if c.auto == nil || c.round != nil || c.nextWork(store) > now {
+		return
+	}
+	only, againAt := c.auto.choose(store, c.copies.listInFlight(), now)
+	switch {
+	case readerHalted && c.auto.hidesOldRecords(now):
+		only = nil
+	case len(only.spans) == 0:
+		c.roundAt = againAt
+		c.err = nil
+		c.failing = false
+		c.rescuing = false
+		return
+	}
+	c.round = &round{only: only, end: store.Offsets().Next(), againAt: againAt}
 }
 
 // nextWork returns the time, in epoch ms, before which there is nothing to carry.
@@ -163,13 +215,12 @@ func (c *carrier) nextWork(store *pending.Store) int64 {
 	return c.roundAt
 }
 
+// hasNothingChosen reports whether a source with CarryAuto has no round.
+func (c *carrier) hasNothingChosen() bool { return c.auto != nil && c.round == nil }
+
 // advance does the next step of copying old pending records, and returns the boot time at which to call it again. blocked, if not
 // empty, says why no copies may be written now. judged is the offset up to which written copies were read back.
 func (c *carrier) advance(store *pending.Store, blocked string, judged int64, limit int, now int64, boot time.Duration) time.Duration {
-	if retention := c.s.opts.retention(c.claim.Topic).Milliseconds(); retention != c.retention {
-		c.reset()
-		c.retention = retention
-	}
 	at := c.nextWork(store)
 	if at == math.MaxInt64 {
 		c.err = nil
@@ -188,9 +239,14 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 	switch waiting := c.writing || judged < c.readTo; {
 	case at > now:
 		return boot + time.Duration(min(at-now, maxSleep.Milliseconds()))*time.Millisecond
+	case c.hasNothingChosen(): // The rebuild has not ended yet.
+		return never
 	case blocked != "":
 		c.failing = c.failing || blocked != cannotCommit
 		c.endPass()
+		if c.auto != nil && !c.writing && now >= c.round.againAt { // Choose again: the records may have left meanwhile.
+			c.round = nil
+		}
 		return never
 	case (c.stream != nil || c.asked && waiting) && boot-c.movedAt >= carryTimeout:
 		c.endPass()
@@ -198,6 +254,9 @@ func (c *carrier) advance(store *pending.Store, blocked string, judged int64, li
 	case waiting:
 		return never
 	case boot < c.notBefore:
+	case c.stream == nil && !c.round.isOver() && c.needsRequest(now):
+		c.endPass()
+		c.writeRequest(now)
 	case c.stream == nil:
 		c.beginPass(store, now, boot)
 	case c.busy:
@@ -217,7 +276,7 @@ func (c *carrier) endRound(now int64) {
 		c.err = nil
 		c.rescuing = false
 	}
-	if !c.round.young {
+	if !c.round.young && c.auto == nil {
 		c.round.againAt = now
 	}
 	// Start the next round of copying at once. The new copies may have freed index space, so that more old records can be read.
@@ -226,11 +285,14 @@ func (c *carrier) endRound(now int64) {
 		c.round = nil
 		return
 	}
-	c.roundAt = max(c.round.againAt, now+c.gap())
+	c.roundAt = max(c.round.againAt, now+carryGap(c.retention))
 	c.round = nil
 }
 
-func (c *carrier) gap() int64 { return max(min(c.retention/64, time.Minute.Milliseconds()), 1) }
+// carryGap returns the least time between two rounds, in ms.
+func carryGap(retention int64) int64 { return max(min(retention/64, time.Minute.Milliseconds()), 1) }
+
+func (r *round) isOver() bool { return r != nil && r.next >= r.end }
 
 func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot time.Duration) {
 	offsets := store.Offsets()
@@ -302,6 +364,8 @@ func (c *carrier) copyOf(offsets *offset.Tracker, rec *delay.Record, cautious bo
 	switch {
 	case offsets.IsKept(rec.Offset):
 		write = delay.HeldCopyOf
+	case !c.round.only.has(rec, &req, ref):
+		return delay.Outgoing{}, false
 	case now < half && (ref != nil || req.Due <= half),
 		!late && (cautious && dueSoon || c.copies.isInFlight(rec.Offset)),
 		late && !c.copies.free(rec.Offset): // Take the record back: failing transactions could keep it in flight.
@@ -340,6 +404,11 @@ func (c *carrier) finish(a appended) {
 	c.writing = false
 	c.failing = a.err != nil
 	c.readTo = a.end
+	wasRequest := c.request.writing
+	if wasRequest {
+		c.request.writing = false
+		c.request.end = a.end
+	}
 	if a.err == nil {
 		return
 	}
@@ -350,7 +419,7 @@ func (c *carrier) finish(a appended) {
 	c.err = a.err
 	c.round.refused = true
 	c.round.againAt = 0
-	if !errors.Is(a.err, ErrCopyRefused) {
+	if wasRequest || !errors.Is(a.err, ErrCopyRefused) {
 		c.endPass()
 		c.round.next = c.round.end
 	}

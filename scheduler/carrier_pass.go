@@ -14,10 +14,11 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 	}
 	r := c.round
 	r.next = max(r.next, offsets.Low())
-	if r.next >= r.end {
+	if r.isOver() {
 		c.endRound(now)
 		return
 	}
+	offsets.ExpectCopies() // Even if Kafka deletes the request for verdicts.
 	if !c.asked {
 		c.asked = true
 		c.s.carrying.request(c)
@@ -63,22 +64,28 @@ func (s oneBatch) Batches() <-chan Batch { return s }
 func (oneBatch) Close() {}
 
 func (c *carrier) readLog(store *pending.Store) bool {
-	var wanted []int64
-	for at := range store.Offsets().PendingIn(c.round.next, c.round.end) {
-		if !c.knownPending(store.Offsets(), at) {
-			continue
-		}
-		wanted = append(wanted, at)
-		if len(wanted) == carryPass {
-			break
-		}
-	}
+	wanted := c.nextOffsets(store.Offsets())
 	if len(wanted) == 0 {
 		return false
 	}
 	c.passEnd = wanted[len(wanted)-1] + 1
 	c.stream = c.s.parts.Recaller.Recall(c.claim.Topic, c.claim.Partition, c.claim.TopicID, ranges(wanted, nil, store.RecordBytes()))
 	return true
+}
+
+// nextOffsets returns the offsets for the round's next pass over the log.
+func (c *carrier) nextOffsets(offsets *offset.Tracker) (wanted []int64) {
+	for _, sp := range c.round.only.within(c.round.next, c.round.end) {
+		for at := range offsets.PendingIn(sp.from, sp.to) {
+			if c.knownPending(offsets, at) {
+				wanted = append(wanted, at)
+			}
+			if len(wanted) == carryPass {
+				return wanted
+			}
+		}
+	}
+	return wanted
 }
 
 // knownPending reports whether a record is certainly still pending. Under exactly-once, it returns false if a change of the

@@ -185,6 +185,9 @@ func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict o
 func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name) (offset.Verdict, decide.Original) {
 	free := c.free(cp.Of)
 	offsets := store.Offsets()
+	if c.source.CarryAuto && rec.Offset >= offsets.Judged() { // If the commit was lost, the request before this copy may be gone too.
+		offsets.ExpectCopies()
+	}
 	original := decide.Original{Pending: offsets.IsPending(cp.Of), Held: offsets.IsKept(cp.Of), InFlight: !free}
 	verdict := c.Verdict(offsets, rec, cp, original, func() (delay.Request, *delay.Refusal) { return c.source.Judge(c.parser, rec) })
 	if verdict == offset.OriginalUnknown && name.Name != nil {
@@ -246,15 +249,23 @@ func (p *partition) takeBack() {
 }
 
 func (c *copies) isInFlight(at int64) bool {
+	if _, ok := c.port.(InFlightLister); !ok {
+		return c.port.InFlight() > 0
+	}
+	_, found := slices.BinarySearch(c.listInFlight(), at)
+	return found
+}
+
+// listInFlight returns the ascending offsets of the records in flight, if the port can list them.
+func (c *copies) listInFlight() []int64 {
 	port, ok := c.port.(InFlightLister)
 	if !ok || c.port.InFlight() == 0 {
-		return c.port.InFlight() > 0
+		return nil
 	}
 	if !c.listed {
 		port.EachInFlight(func(at int64) { c.inFlight = append(c.inFlight, at) })
 		slices.Sort(c.inFlight)
 		c.listed = true
 	}
-	_, found := slices.BinarySearch(c.inFlight, at)
-	return found
+	return c.inFlight
 }

@@ -52,10 +52,13 @@ func TestExpiredCommitsSurviveRandomFaults(t *testing.T) {
 	for i, seed := range append(drawn, copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withProgress(t, true, func(_ *testing.T, w *harness) {
+				carry := drawCarry(seed, seed%8 < 4)
 				if i < len(drawn) {
 					w.drawSettings(seed)
+				} else {
+					carry = min(carry, carryAll)
 				}
-				m := newWriteModel(w, seed, seed%4 >= 2, seed%8 < 4)
+				m := newWriteModel(w, seed, seed%4 >= 2, carry)
 				m.losesCommits = true
 				m.onlyExpiry = true
 				m.run()

@@ -129,7 +129,10 @@ func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 	const passesOtherGroupsSegments = 10186
 	drawn := writeSeeds(t)
 	for i, seed := range append(drawn, passesOtherGroupsSegments) {
-		exactlyOnce, carry := seed%4 >= 2, seed%8 < 4
+		exactlyOnce, carry := seed%4 >= 2, drawCarry(seed, seed%8 < 4)
+		if i >= len(drawn) {
+			carry = min(carry, carryAll)
+		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withHarness(t, func(_ *testing.T, w *harness) {
 				if i < len(drawn) {

@@ -51,6 +51,9 @@ func (m *writeModel) backlogDelaysCarrying() bool {
 	committed, _, _ := m.group.committed()
 	records, _, _, _ := m.topic.from(max(committed, 0))
 	limit := modelRetention/2 + roughFor
+	if m.source.CarryAuto {
+		limit += autoCarriesLater
+	}
 	return len(records) > 0 && nowMilli()-records[0].Timestamp > limit.Milliseconds()
 }
 
@@ -97,7 +100,7 @@ func TestChangedRulesSurviveRandomFaults(t *testing.T) {
 			t.Run(fmt.Sprint("seed ", seed, " exactly-once ", exactlyOnce), func(t *testing.T) {
 				withProgress(t, true, func(t *testing.T, w *harness) {
 					w.drawSettings(seed)
-					m := newWriteModel(w, seed, exactlyOnce, seed%3 < 2)
+					m := newWriteModel(w, seed, exactlyOnce, drawCarry(seed, seed%3 < 2))
 					m.exact = true
 					m.toggles = false
 					m.ruleChanges.right = w.rules

@@ -43,6 +43,8 @@ const (
 	// With time-based retention, faults that stop carrying may begin only in the first 10 s of every 40 s. Carrying then stops for
 	// less than half of the retention, even if a restart follows.
 	roughFor, roughEvery = 10 * time.Second, 40 * time.Second
+	// autoCarriesLater is how much later than under Carry a record may get its copy under CarryAuto.
+	autoCarriesLater = modelRetention / 16 * 7
 )
 
 // jittered is a retry policy whose interval depends on the record's identity alone.
@@ -425,7 +427,7 @@ func (m *writeModel) pass(d time.Duration) {
 		m.source.Fingerprint = uint64(uint32(info.Fingerprint))
 		m.start()
 	}
-	if at, _, _ := m.group.committed(); m.source.Carry && !m.byAge && at > m.topic.logStart() && m.r.IntN(4) == 0 {
+	if at, _, _ := m.group.committed(); m.carries() && !m.byAge && at > m.topic.logStart() && m.r.IntN(4) == 0 {
 		m.topic.cut(at)
 	}
 }
@@ -441,7 +443,25 @@ func (m *writeModel) since(h *Held) int64 {
 	return m.unheldTruncationAt + 1
 }
 
-func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel {
+type carryMode uint8
+
+const (
+	carryOff carryMode = iota
+	carryAll
+	carryAuto
+)
+
+// drawCarry gives half of the seeds that carry the mode auto. It uses a generator of its own, so a seed's other draws stay.
+func drawCarry(seed uint64, carries bool) carryMode {
+	if !carries {
+		return carryOff
+	}
+	return []carryMode{carryAll, carryAuto}[rand.New(rand.NewPCG(seed, 25)).IntN(2)]
+}
+
+func (m *writeModel) carries() bool { return m.source.Carry || m.source.CarryAuto }
+
+func newWriteModel(w *harness, seed uint64, exactlyOnce bool, carry carryMode) *writeModel {
 	w.in2003()
 	w.maybeFaultyCache(seed)
 	r := rand.New(rand.NewPCG(seed, 24))
@@ -465,11 +485,17 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce, carry bool) *writeModel
 	if r.IntN(5) == 0 {
 		w.rules.Retry, w.policy, w.attempts = true, jittered{}, 3
 	}
-	if carry {
+	if carry != carryOff {
 		w.source.Carry, w.retention = true, modelRetention
 		if m.byAge = r.IntN(4) > 0; m.byAge {
 			w.carrying(modelRetention)
 		}
+	}
+	if carry == carryAuto {
+		w.source.Carry, w.source.CarryAuto = false, true
+	}
+	if carry == carryAuto && m.byAge { // The topic keeps records that much longer than it says, so that they must survive the same faults.
+		w.topic.change(func() { w.topic.retention += autoCarriesLater })
 	}
 	m.injectLookupFaults(seed)
 	w.t.Logf("metadata limit %d, budget %d, batch %d, retries %t, switches modes %t, deletes by age %t, gaps %t, traffic 1/%d",
@@ -498,7 +524,7 @@ func (m *writeModel) inherit() {
 func (m *writeModel) run() {
 	defer m.stopZombies()
 	m.calm()
-	if m.source.Carry {
+	if m.carries() {
 		m.inherit()
 	}
 	m.start()
@@ -517,7 +543,7 @@ func (m *writeModel) run() {
 	}
 	m.ending(false)
 	m.verify()
-	require.Equal(m.t, m.source.Carry, m.topic.appended().copies > 0)
+	require.Equal(m.t, m.carries(), m.topic.appended().copies > 0)
 	require.Zero(m.t, m.s.parts.Budget.Used())
 	m.nothingLeft()
 }
@@ -526,9 +552,13 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 	t.Parallel()
 	var runs, changed int
 	for _, c := range []struct {
-		name               string
-		exactlyOnce, carry bool
-	}{{"exactly-once", true, false}, {"carry", false, true}, {"both", true, true}, {"neither", false, false}} {
+		name        string
+		exactlyOnce bool
+		carry       carryMode
+	}{
+		{"exactly-once", true, carryOff}, {"carry", false, carryAll}, {"both", true, carryAll}, {"neither", false, carryOff},
+		{"auto", false, carryAuto}, {"auto and exactly-once", true, carryAuto},
+	} {
 		for _, seed := range writeSeeds(t) {
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
 				withHarness(t, func(_ *testing.T, w *harness) {
@@ -560,7 +590,7 @@ func TestOverdueBacklogDrainsExactlyOnce(t *testing.T) {
 
 func drainBacklog(w *harness, seed uint64, cause string) {
 	w.drawThresholds(seed)
-	m := newWriteModel(w, seed, true, false)
+	m := newWriteModel(w, seed, true, carryOff)
 	w.rules.Retry, w.policy, m.switches, w.out.batchSize = false, nil, false, max(w.out.batchSize, 256)
 	w.exactlyOnce = cause != "at-least-once predecessor"
 	m.calm()
