@@ -26,6 +26,8 @@ func (d *decoder) section(values map[string]any, to reflect.Value, path string) 
 	for _, f := range fieldsOf(to.Type()) {
 		if v, ok := values[f.name]; ok && f.rate != "" {
 			d.rate(v, to, f, joinPath(path, f.name))
+		} else if ok && f.auto != "" {
+			d.boolOrAuto(v, to, f, joinPath(path, f.name))
 		} else if ok {
 			d.value(v, to.Field(f.index), f, joinPath(path, f.name))
 		}

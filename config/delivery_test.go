@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestExactlyOnceAndCarryAreOptIn(t *testing.T) {
+func TestExactlyOnceAndCarryingEveryRecordAreOptIn(t *testing.T) {
 	require.False(t, Default().ExactlyOnce())
 	require.False(t, Default().Carries())
 
@@ -16,6 +16,26 @@ func TestExactlyOnceAndCarryAreOptIn(t *testing.T) {
 	require.True(t, c.Carries())
 	require.Equal(t, Transaction{Interval: 50 * time.Millisecond, Timeout: 30 * time.Second}, c.Transaction)
 	require.Equal(t, "pay-forward-", c.TransactionalIDPrefix())
+}
+
+func TestCarryIsAutoUnlessItIsABoolean(t *testing.T) {
+	t.Setenv("CARRY_OFF", "0")
+	t.Setenv("CARRY_ON", "TRUE")
+	t.Setenv("CARRY_AUTO", "auto")
+	for want, keys := range map[string][]string{
+		"auto":  {"", "carry: ", "carry: auto", "carry: Auto", "carry: '${CARRY_AUTO}'"},
+		"true":  {"carry: true", "carry: 'true'", "carry: yes", "carry: 1", "carry: '${CARRY_ON}'"},
+		"false": {"carry: false", "carry: False", "carry: off", "carry: '${CARRY_OFF}'"},
+	} {
+		for _, key := range keys {
+			c := load(t, "sources:\n  - topics: [a]\n    "+key)
+			require.Equal(t, want == "true", c.Sources[0].Carry, key)
+			require.Equal(t, want == "auto", c.Sources[0].CarryAuto, key)
+			require.Contains(t, c.Show(), "carry: "+want+"\n", key)
+			require.Equal(t, c.Sources, load(t, c.Show()).Sources, key)
+		}
+	}
+	require.True(t, load(t, "sources: [{topics: [a], carry: auto}]\ncommit: {format: ds1}").Sources[0].CarryAuto)
 }
 
 func TestOnlyExactlyOnceNeedsTransactionSettings(t *testing.T) {
@@ -30,6 +50,7 @@ func TestOnlyExactlyOnceNeedsTransactionSettings(t *testing.T) {
 func TestInvalidExactlyOnceAndCarrySettingsAreRefused(t *testing.T) {
 	const once = "\ndelivery: exactly-once"
 	for text, want := range map[string]string{
+		"sources: [{topics: [a], carry: always}]":                              `sources[0].carry is "always" (scheduler.yaml:1): want auto, true or false`,
 		"delivery: at-most-once":                                               `delivery is "at-most-once" (scheduler.yaml:1): want at-least-once or exactly-once, or an empty value`,
 		"transaction: {timeout: 2h}":                                           `transaction.timeout is "2h" (scheduler.yaml:1): want 1s to 1h`,
 		"transaction: {timeout: 0s}" + once:                                    `transaction.timeout is "0s" (scheduler.yaml:1): want 1s to 1h, or an empty value`,

@@ -94,9 +94,9 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, []Source{
 		{
 			Topics: []string{"a-delay", "b*"}, Delay: 30 * time.Second, Base: "origin-time", Integers: "big-endian", Names: "partition", MaxDelay: 365 * day, DeadLetterTopic: "dead", Dialect: "spring-cloud-stream",
-			Targets: TargetRules{Allow: []string{"x*"}, Deny: []string{"xy"}}, OverdueOrder: "due",
+			Targets: TargetRules{Allow: []string{"x*"}, Deny: []string{"xy"}}, OverdueOrder: "due", CarryAuto: true,
 		},
-		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "big-endian", Names: "partition", MaxDelay: 90 * day, OverdueOrder: "log", Retry: &Retry{
+		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "big-endian", Names: "partition", MaxDelay: 90 * day, OverdueOrder: "log", CarryAuto: true, Retry: &Retry{
 			AcceptBare: true, Initial: 2 * time.Second, Multiplier: 1.5, MaxInterval: 10 * time.Minute, MaxAttempts: 7, MaxAge: 36 * time.Hour,
 			Outage: Outage{Share: 0.4, Samples: 7, Window: 30 * time.Second, CatchUp: time.Hour},
 		}},

@@ -28,7 +28,7 @@ type writer struct {
 
 func (w *writer) section(v reflect.Value, indent string) {
 	for _, f := range fieldsOf(v.Type()) {
-		value := v.Field(f.index)
+		value := f.valueIn(v)
 		if f.rate == rateOfLimit {
 			if limit := v.Interface().(TargetLimit); limit.Per != 0 {
 				value = reflect.ValueOf(limit.rate())

@@ -44,15 +44,16 @@ type Source struct {
 	// The lists also apply to derived targets, such as a redelivery topic.
 	Targets TargetRules `mapstructure:"targets"`
 	// MaxDelay limits the time from a record's base time to its due time. A record above it is
-	// dead-lettered at once. Without carry, the topic's retention must be longer. Longer delays need
-	// more memory.
+	// dead-lettered at once. Longer delays need more memory.
 	// Default: 90d.
 	MaxDelay time.Duration `mapstructure:"max_delay" range:"1s..36500d"`
-	// Carry lets delays outlive the topic's retention.ms. A pending record is appended to its
-	// partition again each time half of the retention has passed. It needs Write and
-	// DescribeConfigs on the topic, and does not protect against retention.bytes (docs/guides/producers.md#long-delays).
-	// Default: false.
-	Carry bool `mapstructure:"carry"`
+	// Carry appends a pending record to its partition again after half of the topic's retention.ms, so that Kafka does not
+	// delete it. With auto, that is done only if the record would not leave in time; with true, always. It needs Write
+	// and DescribeConfigs on the topic (docs/guides/producers.md#long-delays).
+	// Default: auto.
+	Carry bool `mapstructure:"carry" oneof:"auto true false" auto:"CarryAuto"`
+	// CarryAuto is true for carry: auto. Carry overrides it.
+	CarryAuto bool
 	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
 	// key. With partition, the name alone must match within the partition; a match between different keys is reported as the
 	// degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).

@@ -27,6 +27,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 		src := &c.Sources[i]
 		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key", Mask: mask}
 		source.DueOrder = src.KeepsDueOrder()
+		source.CarryAuto = CarriesAuto(c, src)
 		var policy retry.Policy
 		if src.Retry != nil {
 			p, err := newPolicy(src.Retry)
