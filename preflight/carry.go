@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"delay-scheduler/internal/decide"
 )
 
 const (
@@ -60,11 +62,54 @@ func CarryBehind(p Pending, retention time.Duration, now time.Time) string {
 	return fmt.Sprintf("carrying is behind: the oldest pending record (offset %d) may be deleted %s (%s is %s)", p.Offset, when, keyRetention, Long(retention))
 }
 
+// AutoCarryBehind is CarryBehind for carry: auto, which leaves a record that is due in time alone until it is overdue. It warns of
+// such a record halfway between its due time and its deletion.
+func AutoCarryBehind(p Pending, retention time.Duration, now time.Time) string {
+	longest := decide.LongestUncarried(retention)
+	wait := longest
+	if !p.Due.IsZero() {
+		wait = max(p.Due.Sub(p.Timestamp), 0)
+	}
+	if wait <= longest && Margin(p.Timestamp, retention, now) >= (retention-wait)/2 {
+		return ""
+	}
+	return CarryBehind(p, retention, now)
+}
+
+// AutoCarryWorks reports whether carry: auto is known to protect a topic whose retention can be read, given the scheduler's rights
+// on it and commit.metadata_limit. If not, the warnings are those of a source without carry.
+func AutoCarryWorks(r Rights, metadataLimit int) bool {
+	return r.Has(opWrite) && !tooSmallForCarry(metadataLimit)
+}
+
+func tooSmallForCarry(metadataLimit int) bool {
+	return metadataLimit > 0 && metadataLimit < leastCarryLimit
+}
+
+func (j *judge) protects(s *Source) bool {
+	return s.CarryAuto && AutoCarryWorks(s.Rights, j.Settings.MetadataLimit)
+}
+
+// toCarry returns the advice that has the records of an unprotected source carried.
+func (j *judge) toCarry(s *Source) string {
+	switch {
+	case !s.CarryAuto:
+		return "set " + s.Path + ".carry: true"
+	case tooSmallForCarry(j.Settings.MetadataLimit):
+		return fmt.Sprintf("raise commit.metadata_limit to %d for carry", leastCarryLimit)
+	}
+	return "grant " + opWrite + " on it for carry (scheduler topics acls)"
+}
+
 // carryBehind adds a failure for each partition whose oldest pending record should already have been
 // appended again to outlive the retention. It reports whether it added any.
 func (j *judge) carryBehind(s *Source, kept time.Duration) (failed bool) {
+	behind := AutoCarryBehind
+	if s.Carry {
+		behind = CarryBehind
+	}
 	for _, p := range s.Pending {
-		if why := CarryBehind(p, kept, j.Now); why != "" {
+		if why := behind(p, kept, j.Now); why != "" {
 			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why,
 				j.raiseRetention(s)+", at once; then start the scheduler, or see why it reports the degraded reason carry")
 			failed = true
@@ -78,7 +123,7 @@ func (j *judge) carryBehind(s *Source, kept time.Duration) (failed bool) {
 func (j *judge) carryLimit() {
 	limit := j.Settings.MetadataLimit
 	carries := slices.ContainsFunc(j.Sources, func(s Source) bool { return s.Carry })
-	if carries && limit > 0 && limit < leastCarryLimit {
+	if carries && tooSmallForCarry(limit) {
 		j.add(IDCarry, Fail, "commit.metadata_limit",
 			fmt.Sprintf("the limit is %d, too small to store which carried copies count: carrying can stop, and Kafka then deletes pending records", limit),
 			fmt.Sprintf("raise commit.metadata_limit to at least %d; the default is 4096", leastCarryLimit))

@@ -176,6 +176,7 @@ type Source struct {
 	Path       string // the matching entry of the configuration, such as sources[0]
 	MaxDelay   time.Duration
 	Carry      bool
+	CarryAuto  bool
 	DeadLetter string
 	Pending    []Pending
 	PendingErr string

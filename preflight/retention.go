@@ -56,7 +56,7 @@ func (j *judge) raiseRetention(s *Source) string {
 		longest = max(longest, r.delay())
 	}
 	want := wantedRetention(longest)
-	if s.Carry {
+	if s.Carry || j.protects(s) {
 		want = max(day, 2*kept)
 	}
 	// Round up to whole days, so that the advised value does not change each time the check runs.

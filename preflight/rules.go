@@ -69,7 +69,7 @@ type AccessRequest struct {
 	// Status is the name of the status topic, or empty to add no ACLs for it. CreateStatus adds the Create ACL on that topic.
 	Status       string
 	CreateStatus bool
-	// Carried lists the source topics with carry: true, to which the scheduler appends old pending records again.
+	// Carried lists the source topics with carry: auto or true, to which the scheduler appends old pending records again.
 	Carried []Resource
 	// Transactions is the prefix of the transactional ids, or empty under at-least-once delivery.
 	Transactions string

@@ -122,9 +122,11 @@ func (j *judge) retention(s *Source) {
 		j.add(IDRetention, Pass, s.Name, "records are kept without a time limit", "")
 	case s.Carry:
 		j.carried(s, kept)
+	case kept < s.MaxDelay && j.protects(s):
+		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s, and carried if they wait longer", Long(kept)), "")
 	case kept < s.MaxDelay:
 		j.add(IDRetention, Warn, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s (%s.max_delay): a record deleted before it is due is lost at the next restart", Long(kept), Long(s.MaxDelay), s.Path),
-			j.raiseRetention(s)+fmt.Sprintf(", set %s.carry: true, or lower %[1]s.max_delay", s.Path))
+			j.raiseRetention(s)+fmt.Sprintf(", %s, or lower %s.max_delay", j.toCarry(s), s.Path))
 	default:
 		j.add(IDRetention, Pass, s.Name, fmt.Sprintf("records are kept for %s and may be delayed by %s", Long(kept), Long(s.MaxDelay)), "")
 	}
@@ -165,7 +167,7 @@ func (j *judge) pending(s *Source) {
 	switch unread := slices.IndexFunc(s.Risks, func(r Risk) bool { return r.Err != "" }); {
 	case s.PendingErr != "":
 		j.add(IDPending, Unknown, s.Name, "the age of the oldest pending record is unknown: "+s.PendingErr, "")
-	case unread >= 0 && !s.Carry:
+	case unread >= 0 && !s.Carry && !j.protects(s):
 		r := s.Risks[unread]
 		j.add(IDPending, Unknown, s.Name, fmt.Sprintf("not all pending records of partition %d were compared with %s: %s", r.Partition, keyRetention, r.Err),
 			"run scheduler check with a longer --timeout, or see at_risk in /v1/status of a running scheduler")
@@ -180,7 +182,7 @@ func (j *judge) pending(s *Source) {
 
 // endangered adds a failure for each partition whose pending records Kafka may delete too soon. It reports whether it added any.
 func (j *judge) endangered(s *Source, kept time.Duration) (failed bool) {
-	if s.Carry {
+	if s.Carry || j.protects(s) {
 		return j.carryBehind(s, kept)
 	}
 	risks := map[int32]Risk{}
@@ -189,7 +191,7 @@ func (j *judge) endangered(s *Source, kept time.Duration) (failed bool) {
 	}
 	for _, p := range s.Pending {
 		if why := risks[p.Partition].Describe(&p, kept, j.Now); why != "" {
-			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, j.raiseRetention(s)+", at once, or set "+s.Path+".carry: true")
+			j.add(IDPending, Fail, fmt.Sprintf("%s/%d", s.Name, p.Partition), why, j.raiseRetention(s)+", at once, or "+j.toCarry(s))
 			failed = true
 		}
 	}

@@ -138,7 +138,8 @@ func (a *accessList) addNamed(name string, o AccessOptions) error {
 func (a *accessList) addSource(name string) {
 	res, _ := preflight.TopicResource(name)
 	dead, _ := preflight.TopicResource(a.sources.Of(name).Rules.DeadLetter(name))
-	a.addRead(res, a.sources.Of(name).Carry)
+	src := a.sources.Of(name)
+	a.addRead(res, src.Carry || src.CarryAuto)
 	a.request.DeadLetters = append(a.request.DeadLetters, dead)
 }
 
@@ -199,7 +200,7 @@ func (a *accessList) addConfigured(ctx context.Context) error {
 
 // addPrefix adds the ACL resources for a source pattern such as orders-*, including its dead-letter topics.
 func (a *accessList) addPrefix(res preflight.Resource, src *config.Source) {
-	a.addRead(res, src.Carry)
+	a.addRead(res, src.Carry || setup.CarriesAuto(a.config, src))
 	dead := res
 	if src.DeadLetterTopic != "" {
 		dead, _ = preflight.TopicResource(src.DeadLetterTopic)

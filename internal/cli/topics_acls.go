@@ -34,7 +34,7 @@ run. Without --topic they cover all configured sources and targets.allow. The cl
 only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.
 
 The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids and
-DescribeConfigs on the written topics. carry adds Write and DescribeConfigs on its sources.
+DescribeConfigs on the written topics. Sources need Write and DescribeConfigs unless carry is false.
 The progress topic needs Create only with group.create_topics. Its other ACLs are printed even if it
 is turned off, because members use it as long as a commit refers to it. The status topic needs the
 same ACLs, unless status.enabled is false. schedules.topics adds the schedule topics, their consumer

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,12 +31,12 @@ func newTopicsRetention() *cobra.Command {
 		Long: `Show a source's retention.ms, the age of its oldest pending record, and the lowest retention that is
 safe now. With --to, change the retention. Use the configuration of the running scheduler.
 
-Kafka deletes old records as soon as retention.ms is lowered, even pending ones. A source with carry
+Kafka deletes old records as soon as retention.ms is lowered, even pending ones. A source with carry: true
 is therefore lowered in steps: the command sets the lowest safe value, waits until the scheduler has
 carried the older records, and repeats. It then sets segment.ms to match. If the scheduler does not
 follow a step within half of --margin, or you interrupt the command, it restores the retention.
 
-Without carry, the retention must cover max_delay and every pending record, plus --margin.
+Otherwise the retention must cover max_delay and every pending record, plus --margin.
 Nothing is lowered while the pending records or the group's members cannot be read.`,
 		Example: `  scheduler topics retention -c scheduler.yaml --topic orders-delay
   scheduler topics retention -c scheduler.yaml --topic orders-delay --to 1d`,
@@ -44,7 +45,7 @@ Nothing is lowered while the pending records or the group's members cannot be re
 	s := command.ClusterFlags(c, command.GroupIDFlag)
 	c.Flags().StringVar(&f.topic, "topic", "", "source topic, such as orders-delay")
 	c.Flags().StringVar(&f.to, "to", "", "retention to set, such as 1d")
-	c.Flags().StringVar(&f.margin, "margin", "", "least time for which Kafka must still keep each pending record (default: 1h with carry, 7d without)")
+	c.Flags().StringVar(&f.margin, "margin", "", "least time for which Kafka must still keep each pending record (default: 1h with carry: true, otherwise 7d)")
 	command.YesFlag(c, &f.yes)
 	command.DryRunFlag(c, &f.dryRun)
 	command.OutputFlag(c, &f.output)
@@ -144,7 +145,11 @@ func (f *retentionFlags) change(ctx context.Context, c *cobra.Command, topic ret
 func printRetentionFacts(w io.Writer, topic string, f retention.Facts, margin time.Duration) {
 	line := func(name, value string) { fmt.Fprintf(w, "%-23s%s\n", name, terminal.Escape(value)) }
 	exact := func(d time.Duration) string { return fmt.Sprintf("%d (%s)", d.Milliseconds(), retention.Text(d)) }
-	line("source", fmt.Sprintf("%s (carry: %t)", topic, f.Carry))
+	carry := strconv.FormatBool(f.Carry)
+	if f.CarryAuto {
+		carry = "auto"
+	}
+	line("source", fmt.Sprintf("%s (carry: %s)", topic, carry))
 	line("retention.ms", exact(f.Retention))
 	if f.Unsafe != "" {
 		line("lowest safe now", "unknown")

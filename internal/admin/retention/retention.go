@@ -41,6 +41,7 @@ func DefaultMargin(carry bool) time.Duration {
 // Facts describe a source topic's retention and its pending records at one moment.
 type Facts struct {
 	Carry     bool
+	CarryAuto bool // it counts as no carry: auto leaves old records in place, so no step would make a lower retention safe
 	Retention time.Duration
 	Segment   time.Duration // segment.ms, or 0 if not reported
 	Age       time.Duration // the age of the oldest pending record, or 0 if there is none

@@ -40,7 +40,7 @@ type retentionMonitor struct {
 	sources    *setup.Sources
 	partitions iter.Seq[scheduler.PartitionStatus]
 	cache      *RetentionCache
-	carries    bool // at least one source has carry enabled
+	carries    bool // at least one source has carry: true
 	log        *zap.Logger
 
 	mu     sync.Mutex // guards oldest
@@ -58,13 +58,9 @@ type oldestRecord struct {
 }
 
 func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
-	interval := retentionInterval
-	if m.carries {
-		interval = time.Second
-	}
 	var all time.Time // when all topics were last polled
 	polled := map[string]time.Time{}
-	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = interval {
+	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = m.pollInterval() {
 		now := time.Now()
 		if now.Sub(all) >= retentionInterval {
 			all = now
@@ -73,7 +69,8 @@ func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 		limited, cancel := wait.WithTimeout(ctx, retentionTimeout)
 		m.poll(limited, admin, func(topic string) bool {
 			retention := m.cache.Of(topic)
-			due := all.Equal(now) || m.carried(topic) && retention > 0 && now.Sub(polled[topic]) >= retention/carryPolls
+			carried := m.carried(topic) || m.cache.Protected(topic)
+			due := all.Equal(now) || carried && retention > 0 && now.Sub(polled[topic]) >= retention/carryPolls
 			if due {
 				polled[topic] = now
 			}
@@ -81,6 +78,20 @@ func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 		})
 		cancel()
 	}
+}
+
+// pollInterval returns how soon a topic's next poll may be due.
+func (m *retentionMonitor) pollInterval() time.Duration {
+	if m.carries {
+		return time.Second
+	}
+	interval := retentionInterval
+	for st := range m.partitions {
+		if retention := m.cache.Of(st.Topic); retention > 0 && m.cache.Protected(st.Topic) {
+			interval = min(interval, max(retention/carryPolls, time.Second))
+		}
+	}
+	return interval
 }
 
 // poll fetches the oldest pending record of each assigned partition. A partition keeps its previous result if
@@ -201,20 +212,39 @@ func (m *retentionMonitor) risk(st *scheduler.PartitionStatus, carry bool, reten
 	oldest := m.oldestOf(st)
 	var why, fix string
 	switch {
-	case !carry:
+	case !carry && !m.cache.Protected(st.Topic):
 		why = preflight.Risk{Records: st.AtRisk, DelayMillis: st.AtRiskDelay}.Describe(oldest, retention, now)
 		fix = ", or set sources[].carry: true"
+		if m.sources.Of(st.Topic).CarryAuto {
+			fix = ", or see in scheduler check what carry lacks"
+		}
 	case st.Pending > 0 && st.Watermark < st.LogStart && !st.Rebuilding:
 		why = fmt.Sprintf("Kafka deleted offsets %d to %d before their pending records were carried, so those are at best in memory", st.Watermark, st.LogStart-1)
 		fix = " to protect the others"
-	case oldest != nil:
-		why = preflight.CarryBehind(*oldest, retention, now)
+	default:
+		why = m.carryBehind(st, retention, now)
 		fix = ", and look for the degraded reasons carry, rules_changed, held and hanging_transaction"
 	}
 	if why == "" {
 		return ""
 	}
 	return why + ": raise retention.ms of the topic" + fix
+}
+
+// carryBehind returns a warning if a partition's oldest pending record should have been carried by now, or else "".
+func (m *retentionMonitor) carryBehind(st *scheduler.PartitionStatus, retention time.Duration, now time.Time) string {
+	oldest := m.oldestOf(st)
+	switch {
+	case oldest == nil:
+		return ""
+	case m.carried(st.Topic):
+		return preflight.CarryBehind(*oldest, retention, now)
+	case !m.cache.Protected(st.Topic):
+		return ""
+	case oldest.Offset < st.Watermark && st.Held == nil: // It has left, and under auto the next ones may be as old and in time.
+		return ""
+	}
+	return preflight.AutoCarryBehind(*oldest, retention, now)
 }
 
 var marginDesc = prometheus.NewDesc("delay_scheduler_retention_margin_seconds",
@@ -241,8 +271,7 @@ func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		partition := strconv.Itoa(int(st.Partition))
-		carry := m.carried(st.Topic)
-		if carry {
+		if m.carried(st.Topic) {
 			st.AtRisk = 0
 		}
 		ch <- prometheus.MustNewConstMetric(atRiskDesc, prometheus.GaugeValue, float64(st.AtRisk), st.Topic, partition)
@@ -251,7 +280,7 @@ func (m *retentionMonitor) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		ch <- prometheus.MustNewConstMetric(marginDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)
-		if oldest := m.oldestOf(&st); carry && oldest != nil && preflight.CarryBehind(*oldest, m.cache.Of(st.Topic), now) != "" {
+		if m.carryBehind(&st, m.cache.Of(st.Topic), now) != "" {
 			ch <- prometheus.MustNewConstMetric(uncarriedDesc, prometheus.GaugeValue, margin.Seconds(), st.Topic, partition)
 		}
 	}

@@ -12,12 +12,13 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cluster/inspect"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/kafka"
 	"delay-scheduler/preflight"
 )
 
 // RetentionCache caches each source topic's retention.ms, so that a partition loop never waits for a broker to
-// get it.
+// get it. It also knows which topics carry: auto protects.
 type RetentionCache struct {
 	missed chan struct{} // signaled when a new topic is looked up
 
@@ -27,6 +28,7 @@ type RetentionCache struct {
 
 type cachedRetention struct {
 	retention time.Duration
+	protected bool // carry: auto is known to work for the topic
 	used      time.Time
 	known     bool      // retention has been read at least once
 	since     time.Time // the time of the last successful read; before that, when the topic was first looked up
@@ -68,6 +70,14 @@ func (r *RetentionCache) Of(topic string) time.Duration {
 	return entry.retention
 }
 
+// Protected reports whether carry: auto is known to keep a topic's pending records from its retention.
+func (r *RetentionCache) Protected(topic string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	entry := r.topics[topic]
+	return entry != nil && entry.protected
+}
+
 // unreadable returns a warning if a topic's retention.ms has been unreadable for too long, or else "". Carry needs the value to
 // copy pending records before Kafka deletes them.
 func (r *RetentionCache) unreadable(topic string, now time.Time) string {
@@ -93,6 +103,7 @@ func (r *RetentionCache) run(ctx context.Context, admin *kafka.Admin, c *config.
 	r.follow(ctx, c, func(topics []string) (map[string]map[string]string, map[string]string) {
 		limited, cancel := wait.WithTimeout(ctx, retentionTimeout)
 		defer cancel()
+		r.readRights(limited, admin, c, topics) // First, or a protected topic would be reported in between.
 		settings, failed := inspect.TopicConfigs(limited, admin, topics)
 		for topic, why := range failed {
 			log.Debug("retention.ms cannot be read: keeping the last value", zap.String("topic", topic), zap.String("error", why))
@@ -101,8 +112,29 @@ func (r *RetentionCache) run(ctx context.Context, admin *kafka.Admin, c *config.
 	})
 }
 
-// follow refreshes all cached topics at an interval and after a cache miss. It refreshes sources with carry
-// more often.
+// readRights finds out which of the topics carry: auto protects. A topic that cannot be described keeps its last result.
+func (r *RetentionCache) readRights(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) {
+	auto := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !carriesAuto(c, topic) })
+	states, err := admin.DescribeTopics(ctx, auto...)
+	if err != nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for topic, state := range states {
+		if entry := r.topics[topic]; entry != nil && state.Err == nil {
+			entry.protected = preflight.AutoCarryWorks(preflight.Rights{Operations: state.Operations}, c.Commit.MetadataLimit)
+		}
+	}
+}
+
+func carriesAuto(c *config.Config, topic string) bool {
+	src, ok := c.SourceFor(topic)
+	return ok && setup.CarriesAuto(c, src)
+}
+
+// follow refreshes all cached topics at an interval and after a cache miss. It refreshes sources with carry: true
+// more often, and retries a first read for those with auto.
 func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func(topics []string) (settings map[string]map[string]string, failed map[string]string)) {
 	uncarried := func(topic string) bool {
 		src, ok := c.SourceFor(topic)
@@ -111,6 +143,7 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 	tick := time.NewTicker(min(retentionInterval, max(c.Kafka.MetadataRefresh, time.Second)))
 	defer tick.Stop()
 	var carried <-chan time.Time
+	var unknown []string
 	for retry := carryRetry; ; {
 		var topics []string
 		select {
@@ -122,12 +155,16 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 			topics = r.inUse()
 			retry = carryRetry
 		case <-carried:
-			topics = slices.DeleteFunc(r.inUse(), uncarried)
+			topics = slices.DeleteFunc(r.inUse(), func(topic string) bool { return uncarried(topic) && !slices.Contains(unknown, topic) })
 		}
 		settings, failed := read(topics)
-		unknown := r.store(topics, settings, failed)
+		// A source with auto may lack DescribeConfigs for good, so it gets only the quick retries.
+		unknown = slices.DeleteFunc(r.store(topics, settings, failed), func(topic string) bool {
+			retried := carriesAuto(c, topic) && retry < carryRefresh
+			return uncarried(topic) && !retried
+		})
 		switch {
-		case len(slices.DeleteFunc(unknown, uncarried)) > 0:
+		case len(unknown) > 0:
 			carried = time.After(retry)
 			retry = min(2*retry, carryRefresh)
 		case c.Carries():

@@ -104,10 +104,29 @@ func TestRetentionWarnsOnlyIfCarryFallsBehind(t *testing.T) {
 	})
 }
 
+func TestProtectedSourceIsWarnedOfOnlyIfAnOverdueRecordStays(t *testing.T) {
+	const day = 24 * time.Hour
+	sources, err := setup.NewSources(config.Default())
+	require.NoError(t, err)
+	written := time.Now()
+	m := &retentionMonitor{sources: sources, cache: NewRetentionCache()}
+	m.cache.topics["a-delay"] = &cachedRetention{retention: 16 * day, protected: true}
+	m.oldest = map[topicPartition]oldestRecord{{"a-delay", 0}: {record: preflight.Pending{Timestamp: written, Due: written.Add(14 * day)}}}
+	st := &scheduler.PartitionStatus{Topic: "a-delay"}
+	require.Empty(t, m.risk(st, false, 16*day, written.Add(14*day+time.Hour)))
+	require.Contains(t, m.risk(st, false, 16*day, written.Add(15*day+time.Hour)), "carrying is behind")
+	st.Watermark = 1
+	require.Empty(t, m.risk(st, false, 16*day, written.Add(16*day)), "the record has left since the last poll")
+}
+
 func TestCancelledOldestRecordIsNotAtRiskUntilNextPoll(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	now := time.Now()
 	m := &retentionMonitor{oldest: map[topicPartition]oldestRecord{{"a-delay", 0}: {record: preflight.Pending{Timestamp: now, Due: now.Add(8 * week)}}}}
+	m.cache = NewRetentionCache()
+	var err error
+	m.sources, err = setup.NewSources(config.Default())
+	require.NoError(t, err)
 	st := &scheduler.PartitionStatus{Topic: "a-delay"}
 	require.Contains(t, m.risk(st, false, week, now), "may be deleted")
 	st.Watermark = 1
