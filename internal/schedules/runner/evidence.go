@@ -335,8 +335,13 @@ func (s *runSearch) searchBack(ctx context.Context, id int32, from, below int64)
 	var found int64
 	for size := int64(searchWindow); from < below && found <= s.known; size *= 2 {
 		window := scheduler.Range{From: max(below-size, from), Below: below}
-		err := s.readRange(ctx, s.source, id, window, isUnreadable, func(rec *delay.Record) { found = max(found, s.history.timeOfRun(rec)) })
-		s.lastRun = max(s.lastRun, found)
+		err := s.readRange(ctx, s.source, id, window, isUnreadable, func(rec *delay.Record) {
+			at := s.history.timeOfRun(rec)
+			s.lastRun = max(s.lastRun, at)
+			if delay.Find(rec.Headers, delay.HeaderDelayCarry) == nil { // The copy of an old run lies after later runs.
+				found = max(found, at)
+			}
+		})
 		if err != nil {
 			return err
 		}
