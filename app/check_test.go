@@ -239,7 +239,9 @@ func TestTooShortRetentionDegradesHealth(t *testing.T) {
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay", Partition: 0, Headers: []kgo.RecordHeader{
 		{Key: "target-topic", Value: []byte("a")}, {Key: "delay-ms", Value: []byte("86400000")},
 	}})
-	r := run(t, testConfig(t, b.Addrs()...))
+	c := testConfig(t, b.Addrs()...)
+	c.Sources[0].CarryAuto = false
+	r := run(t, c)
 	r.awaitReady()
 	var detail string
 	require.Eventually(t, func() bool {

@@ -129,7 +129,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		CacheDir: c.Memory.CacheDir, CacheSize: cacheSize, CacheMemory: cacheMemory,
 		SearchSoon: func() { p.monitors.SearchSoon() },
-		Source:     p.sources.Of, Retention: retention.Of, Upgraded: p.members.Upgraded,
+		Source:     p.sources.Of, Retention: retention.Of, Protected: retention.Protected, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
 		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, listings, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{

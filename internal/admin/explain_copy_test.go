@@ -67,15 +67,16 @@ func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {
 
 func TestSendWarnsIfDelayExceedsRetentionWithoutCarry(t *testing.T) {
 	c, _ := shortRetention(t)
-	for _, carry := range []bool{false, true} {
-		setCarry(c, carry)
+	for _, carry := range []string{"false", "true", "auto"} {
+		setCarry(c, carry == "true")
+		c.Sources[0].CarryAuto = carry == "auto"
 		var warning string
 		_, err := Send(t.Context(), c, SendOptions{
 			Topic: "a-delay", Count: 1, Warn: func(text string) { warning = text },
 			Record: delay.Outgoing{Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")},
 		})
 		require.NoError(t, err)
-		if carry {
+		if carry != "false" {
 			require.Empty(t, warning)
 		} else {
 			require.Contains(t, warning, "set sources[].carry: true")

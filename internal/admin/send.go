@@ -207,7 +207,11 @@ func newSender(c *config.Config, o SendOptions) (*sender, error) {
 func (s *sender) warnOfRetention(ctx context.Context, c *config.Config) {
 	now := wall.Now().UnixMilli()
 	e, err := s.explain.explain(s.record(0, -1, now))
-	if s.o.Warn == nil || err != nil || e.Due == nil || s.explain.sources.Of(s.o.Topic).Carry {
+	if s.o.Warn == nil || err != nil || e.Due == nil {
+		return
+	}
+	// A principal that can send the record and read the retention has all that carry needs.
+	if source := s.explain.sources.Of(s.o.Topic); source.Carry || source.CarryAuto {
 		return
 	}
 	admin, err := setup.Admin(c)

@@ -114,10 +114,11 @@ func TestACLsExpandSuffixWildcardToExistingTopics(t *testing.T) {
 	}
 	// The topic b-dlq needs no ACL of its own, because the ACL for the prefix "b-" covers it.
 	require.Equal(t, []string{"Read " + c.Group.ID + " literal", "Read a-delay literal", "Read b-retry literal", "Write a literal", "Write b- prefixed", "Write a-dlq literal"}, said[:6])
+	require.Equal(t, []string{"Write a-delay literal", "DescribeConfigs a-delay literal", "DescribeConfigs b-retry literal"}, said[6:9], "for carry")
 	own := " " + c.ProgressTopic() + " literal"
-	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[6:10])
+	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[9:13])
 	own = " " + c.StatusTopic() + " literal"
-	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[10:])
+	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[13:])
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "run this again for new ones")
 
@@ -138,6 +139,7 @@ func TestSourceWithCarryNeedsShorterRetentionAndMoreACLs(t *testing.T) {
 	require.Equal(t, "8380800000", plan.Topics[2].Configs["retention.ms"], "97 days for orders-retry")
 
 	c.Sources[0].Topics, c.Sources[1].Topics, c.Targets.Allow = []string{"later-*"}, []string{"b-retry"}, []string{"b"}
+	c.Sources[1].CarryAuto = false
 	rules, _, err := Access(t.Context(), c, AccessOptions{})
 	require.NoError(t, err)
 	var said []string

@@ -86,7 +86,7 @@ func newDev(version string) *cobra.Command {
 	command.NotEmpty(c, "config")
 	c.Flags().StringVar(&o.Data, "data", "", "data directory (default: under your home directory; in the image, /var/lib/delay-scheduler/dev)")
 	c.Flags().BoolVar(&o.Sample, "sample", false, "generate sample traffic with delays, cancels, retries and dead letters")
-	c.Flags().BoolVar(&o.Carry, "carry", false, "set carry in every source; it acts on the topics that set retention.ms")
+	c.Flags().BoolVar(&o.Carry, "carry", false, "set carry: true in every source; it acts on the topics that set retention.ms")
 	c.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:9092", "broker listen address; port 0 picks a free port")
 	c.Flags().StringVar(&o.HTTP, "http", "127.0.0.1:8080", "listen address for the console, health, metrics and status; port 0 picks a free port")
 	c.Flags().StringArrayVar(&o.Topics, "topic", nil, "additional topic to create (repeatable)")

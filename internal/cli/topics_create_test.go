@@ -39,7 +39,7 @@ func TestTopicsCreateAcceptsWhatCheckAccepts(t *testing.T) {
 		b.CreateTopic(name, 2, nil)
 		b.CreateTopic(name+"-delay", 1, nil)
 		b.CreateTopic(name+"-dlq", 1, nil)
-		file := settingsFile(t, strings.ReplaceAll("{group: {id: X}, sources: [{topics: [X-delay]}], targets: {allow: [X]}}", "X", name))
+		file := settingsFile(t, strings.ReplaceAll("{group: {id: X}, sources: [{topics: [X-delay], carry: false}], targets: {allow: [X]}}", "X", name))
 		run := func(args ...string) testcli.Result {
 			return scheduler(t, append(args, "-c", file, "--brokers", b.Addrs()[0])...)
 		}

@@ -86,8 +86,9 @@ func TestExportGrantsEachACLOnlyToRolesThatNeedIt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ flags, acl, who string }{
 		{"", "Write topic orders-delay", "scheduler dlq operator application"},
-		{"--changes=false", "Write topic orders-delay", "dlq operator application"},
-		{"--changes=false --set dead_letters.enabled=true", "Write topic orders-delay", "scheduler dlq operator application"},
+		{"--changes=false", "Write topic orders-delay", "scheduler dlq operator application"},
+		{"--changes=false --set commit.format=ds1", "Write topic orders-delay", "dlq operator application"}, // It turns carry off.
+		{"--changes=false --set commit.format=ds1 --set dead_letters.enabled=true", "Write topic orders-delay", "scheduler dlq operator application"},
 		{"--changes=false --checks=false", "Read group g-accepted", "operator"},
 		{"--changes=false --checks=false", "Describe group g-accepted", "scheduler dlq"},
 		{"", "Read group g", "scheduler"},
@@ -194,7 +195,7 @@ func TestExportRejectsBadInputAndPrintsNothing(t *testing.T) {
 
 func TestChangesFlagAddsACLsOfConsole(t *testing.T) {
 	t.Parallel()
-	const flags = "--principal User:a --topic orders "
+	const flags = "--principal User:a --topic orders --set commit.format=ds1 " // Without carry, which also writes to the sources.
 	without := testcli.RequireOK(t, topicsCommand(t, namedSources, "acls", flags)).Stdout
 	with := testcli.RequireOK(t, topicsCommand(t, namedSources, "acls", flags+"--changes")).Stdout
 	for _, acl := range []string{"Write --topic orders-delay ", "Write --topic orders-retry ", "Write --topic __g-targets ", "Read --group g-accepted "} {

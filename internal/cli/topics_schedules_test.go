@@ -55,7 +55,8 @@ func TestPrintedACLsIncludeThoseForRecurringSchedules(t *testing.T) {
 		return testcli.RequireOK(t, scheduler(t, slices.Concat([]string{"topics", "acls", "--principal=User:a", "--topic=orders"}, args)...)).Stdout
 	}
 	require.NotContains(t, acls(), "orders-schedule")
-	member := acls(withSchedules, "--set=delivery=exactly-once")
+	uncarried := settingsFile(t, `sources: [{topics: ["*-delay"], carry: false}, {topics: ["*-retry"], retry: {}, carry: false}]`)
+	member := acls(withSchedules, "--set=delivery=exactly-once", "-c", uncarried)
 	for _, want := range []string{"Read --topic orders-schedule", "DescribeConfigs --topic orders-schedule", "Write --topic orders-delay", "Read --group delay-scheduler-schedules"} {
 		require.Contains(t, member, want)
 	}

@@ -120,6 +120,11 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders --resource-pattern-type literal
 # refused records are written
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-dlq --resource-pattern-type literal
+# carry reads retention.ms and appends pending records to their source again
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-delay --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic orders-delay --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-retry --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic orders-retry --resource-pattern-type literal
 # the progress topic stores which records are complete, so that a restart repeats none
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __delay-scheduler-progress --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __delay-scheduler-progress --resource-pattern-type literal
@@ -131,7 +136,7 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-status --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-status --resource-pattern-type literal
 `, r.Stdout)
-	require.Len(t, rules, 14)
+	require.Len(t, rules, 18)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
 	require.Contains(t, r.Stdout, rules[5].Command)
 }

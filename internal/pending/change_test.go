@@ -127,9 +127,15 @@ func TestReschedulingByReplacementNeedsDelayNameAndDistantDueTime(t *testing.T) 
 	})
 }
 
+func TestRescheduleAcceptsTimeBeyondRetentionByDefault(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), map[string]string{"retention.ms": "7200000"})
+	f.produce(f.delayed("a", "a", time.Hour))
+	require.Equal(t, map[int64]Outcome{0: Rescheduled}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(3 * time.Hour)}))
+}
+
 func TestRescheduleRefusesTimeBeyondRetention(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
-		f := newFixture(t, b, map[string]string{"retention.ms": "7200000"})
+		f := newSourceFixture(t, b, map[string]string{"retention.ms": "7200000"}, "carry: false")
 		f.produce(f.delayed("a", "a", time.Hour))
 
 		require.Equal(t, map[int64]Outcome{0: Refused}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(3 * time.Hour)}))

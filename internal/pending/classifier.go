@@ -152,6 +152,9 @@ func (c *classifier) baseEntry(rec *delay.Record, effect *effect) entry {
 	}
 	if effect.rescheduled {
 		e.flags |= rescheduled
+		if cp, err := delay.ReadCopy(rec); err == nil && !cp.ChangesDue(rec) {
+			e.flags |= carriedSince
+		}
 		if c.p.isUnjudged(rec.Offset, *effect) {
 			e.flags |= otherDue
 		}

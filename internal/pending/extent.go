@@ -88,7 +88,8 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 			sc.wants = func(e entry, _ string) bool {
 				// Leave out a record that was rescheduled after the preview, because the operator has not seen its new copy. Keep one
 				// that the scheduler only copied forward (carry), if its first offset is in the previewed range.
-				return e.place() < r.below || sc.p.source.Carry && e.first < r.below
+				mayBeCarried := sc.p.source.Carry || e.is(carriedSince)
+				return e.place() < r.below || mayBeCarried && e.first < r.below
 			}
 		} else {
 			sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below })

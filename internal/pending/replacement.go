@@ -50,7 +50,8 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
 			return "with the new time, the record would be dead-lettered: " + c.p.source.MaskedDetail(&rec, ref)
 		}
-		if c.retention > 0 && !c.p.source.Carry && req.Due-timestamp >= c.retention {
+		carried := c.p.source.Carry || c.p.source.CarryAuto
+		if c.retention > 0 && !carried && req.Due-timestamp >= c.retention {
 			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, raise retention.ms (%d) of %s, or set sources[].carry: true", c.retention, c.p.topic)
 		}
 		if req.Expires > 0 && req.Expires <= out.Timestamp {

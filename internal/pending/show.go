@@ -109,7 +109,7 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 		d.Detail = status.detail
 		d.Content = &Content{}
 		if delay.IsVerdictRequest(rec) {
-			d.Detail = "a reschedule or release wrote it to ask the scheduler for a commit; it is never forwarded"
+			d.Detail = "carry, a reschedule or a release wrote it to ask the scheduler for a commit; it is never forwarded"
 		}
 		d.Content.Key, d.Content.Value, d.Content.Headers = s.viewer().Show(ctx, rec)
 		d.Changes = audit.Of(rec.Headers)

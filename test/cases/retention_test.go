@@ -17,10 +17,10 @@ import (
 )
 
 // check runs `scheduler check` and returns the worst severity of each kind of finding.
-func (w *testEnv) check() map[string]string {
+func (w *testEnv) check(extra ...string) map[string]string {
 	w.t.Helper()
 	file := filepath.Join(w.t.TempDir(), "scheduler.yaml")
-	require.NoError(w.t, os.WriteFile(file, []byte(w.config("127.0.0.1:0", nil)), 0o600))
+	require.NoError(w.t, os.WriteFile(file, []byte(w.config("127.0.0.1:0", extra)), 0o600))
 	out, err := exec.CommandContext(w.t.Context(), binary(w.t), "check", "-o", "json", "-c", file).Output()
 	var findings []struct{ ID, Severity string }
 	require.NoError(w.t, json.Unmarshal(out, &findings), "%s, %v", out, err)
@@ -50,24 +50,25 @@ func TestF29RetentionShorterThanDelayDegradesHealth(t *testing.T) {
 	configs["retention.ms"], configs["segment.ms"] = "7200000", "600000"
 	w.createWith("delay", 1, configs)
 	w.create("a", "dlq")
-	require.Equal(t, "warn", w.check()["retention"])
-	p := w.start()
+	uncarried := fmt.Sprintf("sources: [{topics: [%s], carry: false}]", w.topic("delay"))
+	require.Equal(t, "warn", w.check(uncarried)["retention"])
+	p := w.start(uncarried)
 	require.Eventually(t, func() bool { return strings.Contains(p.logText(t), "records are kept for 2h and may be delayed by") }, waitTimeout, 50*time.Millisecond, "the start says nothing")
 	w.produce(w.later("a", (6 * time.Hour).Milliseconds()))
 	w.arrived("delay", 1, waitTimeout)
 	p.stop()
-	p = w.start()
+	p = w.start(uncarried)
 	require.Eventually(t, func() bool { return p.degraded("retention") }, 90*time.Second, 100*time.Millisecond, "nobody says that the record will be deleted")
 	require.Eventually(t, func() bool { return p.margin() > 0 }, 90*time.Second, 100*time.Millisecond, "no retention margin")
 	require.InDelta(t, 7200, p.margin(), 120)
-	require.Equal(t, "fail", w.check()["retention_pending"])
+	require.Equal(t, "fail", w.check(uncarried)["retention_pending"])
 
 	admin := testkafka.Admin(t, w.broker)
 	always := "-1"
 	_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &always}}, w.topic("delay"))
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		now := w.check()
+		now := w.check(uncarried)
 		return now["retention"] == "pass" && now["retention_pending"] != "fail"
 	}, waitTimeout, 500*time.Millisecond, "retention.ms=-1 does not pass")
 }

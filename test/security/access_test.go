@@ -114,6 +114,10 @@ func (l *least) arrivedEverywhere() {
 // stalls and `scheduler check` reports it.
 func printedAccess(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
+	require.Len(t, l.granted, 10)
+	l.granted = slices.DeleteFunc(l.granted, func(a testkafka.Access) bool { // autoCarryAccess checks those for carry.
+		return (a.Topic == l.source() || a.Topic == l.name+"-retry") && a.Operation != kadm.OpRead
+	})
 	require.Len(t, l.granted, 6)
 	b.Grant(l.granted...)
 	l.round()

@@ -190,6 +190,9 @@ func TestEverySourceSettingIsComparedWithProduction(t *testing.T) {
 func flatten(values map[string]any, prefix string, section reflect.Value) {
 	for field, value := range section.Fields() {
 		key := prefix + field.Tag.Get("mapstructure")
+		if key == prefix { // It is a part of another key's value.
+			continue
+		}
 		if inner := reflect.Indirect(value); inner.Kind() == reflect.Struct {
 			flatten(values, key+".", inner)
 		} else {

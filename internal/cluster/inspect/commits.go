@@ -82,7 +82,8 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
 	r := c.set.Readings(source.NamesPerKey, c.end)
 	perKey, changedAt := r.Scope()
-	return r.PinnedEnd() > c.start && (perKey || changedAt > c.start || changedAt > 0 && source.Carry)
+	carried := source.Carry || source.CarryAuto && c.set.Judged() > 0
+	return r.PinnedEnd() > c.start && (perKey || changedAt > c.start || changedAt > 0 && carried)
 }
 
 // load reads the progress records that a commit refers to, as a restarted scheduler would.

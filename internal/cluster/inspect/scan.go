@@ -59,12 +59,15 @@ func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, reten
 	// A record's delay can exceed retention.ms only if max_delay does or did, or if delays may count from the origin-time header.
 	defers := slices.ContainsFunc(g.commits[s.Name], func(c ownCommit) bool { return c.defers })
 	mayExceed := retention < s.MaxDelay || defers || source.Rules.OriginTime
-	risky := limited && !s.Carry && mayExceed
+	protected := s.CarryAuto && preflight.AutoCarryWorks(s.Rights, g.config.Commit.MetadataLimit)
+	risky := limited && !s.Carry && !protected && mayExceed
 	// Also scan the source if Kafka will soon delete its oldest pending record. Only a scan can show whether a later record has
 	// cancelled that one, which makes the deletion harmless.
 	endangered := preflight.Endangered
 	if s.Carry {
 		endangered = preflight.CarryBehind
+	} else if protected {
+		endangered = preflight.AutoCarryBehind
 	}
 	old := limited && slices.ContainsFunc(s.Pending, func(p preflight.Pending) bool { return endangered(p, retention, g.facts.Now) != "" })
 	return risky || old || g.facts.Group.OldMembers() != nil

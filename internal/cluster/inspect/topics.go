@@ -114,7 +114,7 @@ func (g *gatherer) matches(name string) string {
 func (g *gatherer) source(t preflight.Topic) preflight.Source {
 	src, _ := g.config.SourceFor(t.Name)
 	rules := g.sources.Of(t.Name)
-	s := preflight.Source{Topic: t, MaxDelay: src.MaxDelay, Carry: rules.Carry, DeadLetter: rules.Rules.DeadLetter(t.Name)}
+	s := preflight.Source{Topic: t, MaxDelay: src.MaxDelay, Carry: rules.Carry, CarryAuto: rules.CarryAuto, DeadLetter: rules.Rules.DeadLetter(t.Name)}
 	s.Path = SourcePath(g.config, src)
 	s.NoID = t.Err == "" && !t.Missing && g.states[t.Name].ID == offset.TopicID{}
 	s.PendingErr = errOutOfTime.Error()

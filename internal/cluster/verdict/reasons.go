@@ -87,7 +87,7 @@ var explanations = map[string]explanation{
 	},
 	"gone_records": {
 		Bad, "Kafka deleted pending records, so they cannot be sent",
-		"Raise the source's `retention.ms` above `max_delay` or set `sources[].carry: true`, and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
+		"Raise the source's `retention.ms` above `max_delay` or let `sources[].carry` work (see `scheduler check`), and unset `retention.bytes`. Have the producers send the records again; the log has their offsets.", toChecks,
 	},
 	"hanging_transaction": {
 		Bad, "An open transaction blocks all later records of a source",
@@ -185,7 +185,7 @@ var explanations = map[string]explanation{
 	},
 	"retention": {
 		Bad, "Kafka may delete pending records before they are sent",
-		"Raise the topic's `retention.ms` now. For delays that are longer than the retention, set `sources[].carry: true`.", toPartitions,
+		"Raise the topic's `retention.ms` now. Then see in `scheduler check` why the records are not carried.", toPartitions,
 	},
 	"rules_changed": {
 		Bad, "A partition sends nothing, because changed settings hide which records were sent",

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/base/cached"
 	"delay-scheduler/internal/cluster/inspect"
 	"delay-scheduler/internal/cluster/monitor"
+	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/console/scope"
 	"delay-scheduler/internal/console/web"
 )
@@ -59,16 +60,17 @@ func Routes(p Process, group scope.Source, c *config.Config) []web.Route {
 
 type page struct {
 	State
-	Scope      *scope.Scope
-	Self       string // the name of this process
-	Current    bool   // State.Assignment has loaded without an error
-	Stable     bool   // the group is not rebalancing, so the partitions' owners are known
-	Members    []member
-	Partitions partitionList
-	Holds      holds
-	Checks     checks
-	Delivery   string
-	Carried    []string // the source topics and patterns that have the setting "carry" turned on
+	Scope       *scope.Scope
+	Self        string // the name of this process
+	Current     bool   // State.Assignment has loaded without an error
+	Stable      bool   // the group is not rebalancing, so the partitions' owners are known
+	Members     []member
+	Partitions  partitionList
+	Holds       holds
+	Checks      checks
+	Delivery    string
+	Carried     []string // the source topics and patterns that have the setting "carry" set to true
+	CarriesAuto bool
 }
 
 func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.Response, error) {
@@ -82,6 +84,7 @@ func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.
 		if c.Sources[i].Carry {
 			data.Carried = append(data.Carried, c.Sources[i].Topics...)
 		}
+		data.CarriesAuto = data.CarriesAuto || setup.CarriesAuto(c, &c.Sources[i])
 	}
 	if kafka := data.Scope.Kafka; kafka.Lost {
 		data.Assignment = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(kafka.Why, "no broker answers")), At: time.Now()}
