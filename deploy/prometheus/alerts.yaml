@@ -181,7 +181,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Kafka may delete {{ $value | humanize }} pending records of {{ $labels.topic }} before they are due"
-          description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
+          description: Their delay is longer than retention.ms of the topic. Raise it now, or see in scheduler check why they are not carried.
           runbook_url: docs/alerts.md#delayschedulerretentionrisk
 
       - alert: DelaySchedulerCarryFailing
@@ -190,7 +190,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot carry pending records"
-          description: Kafka may delete them within half of retention.ms. /readyz gives the cause.
+          description: Kafka may delete them in half of retention.ms or less. /readyz gives the cause.
           runbook_url: docs/alerts.md#delayschedulercarryfailing
 
       - alert: DelaySchedulerProgressFailing

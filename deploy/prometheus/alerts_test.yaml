@@ -99,7 +99,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay}
             exp_annotations:
               summary: Kafka may delete 5 pending records of orders-delay before they are due
-              description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
+              description: Their delay is longer than retention.ms of the topic. Raise it now, or see in scheduler check why they are not carried.
               runbook_url: docs/alerts.md#delayschedulerretentionrisk
     promql_expr_test:
       - expr: 'count by (alertname, topic) (ALERTS{alertstate="firing"})'
@@ -381,7 +381,7 @@ tests:
           - exp_labels: {severity: critical, job: ds, topic: orders-delay}
             exp_annotations:
               summary: Kafka may delete 2 pending records of orders-delay before they are due
-              description: Their delay is longer than retention.ms of the topic. Raise it now, or set sources[].carry to true.
+              description: Their delay is longer than retention.ms of the topic. Raise it now, or see in scheduler check why they are not carried.
               runbook_url: docs/alerts.md#delayschedulerretentionrisk
       - alertname: DelaySchedulerRetentionRisk
         eval_time: 11m
