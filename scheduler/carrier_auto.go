@@ -130,7 +130,8 @@ func (a *autoCarry) oldSpans(offsets *offset.Tracker, now int64) (old []int) {
 func (a *autoCarry) chooseLong(store *pending.Store, old []int, chosen []bool) {
 	limit := decide.LongestUncarried(a.retention)
 	searched := make([]bool, len(chosen))
-	var first, last int64 = math.MaxInt64, 0
+	first := int64(math.MaxInt64)
+	var last int64
 	for _, i := range old {
 		s := &a.ages.spans[i]
 		tooWide := s.newest-s.oldest > 2*a.retention/spansPerRetention // As after the retention was lowered.
