@@ -49,12 +49,14 @@ func TestAutoCarryLeavesRecordsAloneThatLeaveInTime(t *testing.T) {
 			w.add("", 9*sixteenth)
 			w.add("", 15*sixteenth)
 			w.add("", time.Second)
-			w.after(sixteenth)
+			w.after(sixteenth - time.Second)
 			switch i {
 			case 3:
 				w.cancel("long", cancelled)
 			case 17:
-				w.crashAndRestart(sixteenth / 2)
+				w.crash()
+				w.after(sixteenth / 2) // Some of the oldest records become overdue.
+				w.start()
 			}
 			require.Less(t, w.commitVersion(), 3)
 			require.Empty(t, w.s.Troubles())
@@ -148,7 +150,7 @@ func TestAutoCarryCopiesOverdueRecordsThatWait(t *testing.T) {
 					w.after(5 * time.Second)
 					w.requireCopied(first, true)
 					w.after(20 * sixteenth)
-					w.crashAndRestart(20 * sixteenth / 4)
+					w.crashAndRestart(sixteenth)
 					limits.set("a", Limit{})
 					w.allWell()
 					w.finish(sixteenth)
@@ -290,8 +292,10 @@ func TestLateAutoCopyIsNotSentAfterAnOwnerWithoutCarry(t *testing.T) {
 		w.crashAndRestart(time.Second)
 		w.after(sixteenth)
 		require.Len(t, w.out.all(), 1)
-		w.crashAndRestart(3 * sixteenth)
+		w.crash()
+		w.after(3 * sixteenth)
 		w.requireCopied(0, true)
+		w.start()
 		w.finish(sixteenth)
 	})
 }
