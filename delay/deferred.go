@@ -21,6 +21,7 @@ func (p *Parser) Lenient() *Parser {
 		p.lenient = NewParser(p.topic, &rules)
 	}
 	p.lenient.nullsFrom = p.nullsFrom
+	p.lenient.strictFrom = p.strictFrom
 	return p.lenient
 }
 

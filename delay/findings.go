@@ -29,6 +29,7 @@ func (p *Parser) Released() *Parser {
 		p.released = NewParser(p.topic, p.rules)
 		p.released.numbers.released = true
 		p.released.nullsFrom = allOffsets
+		p.released.strictFrom = allOffsets
 	}
 	return p.released
 }

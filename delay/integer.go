@@ -15,15 +15,19 @@ const (
 	BigEndian Integers = iota
 	LittleEndian
 	TextOnly
+	// AutoOrder is BigEndian, but a delay that may as well be little-endian is refused. See Parser.Ambiguous.
+	AutoOrder
 	// eitherOrder guesses the byte order of each value. It is used for dead letters, where the configured order is unknown.
 	eitherOrder
 )
 
-// IntegersNamed returns the encoding for a value of the integers setting. The default is BigEndian.
+// IntegersNamed returns the encoding for a value of the integers setting. Any other name gives BigEndian.
 func IntegersNamed(name string) Integers {
 	switch name {
 	case "little-endian":
 		return LittleEndian
+	case "auto":
+		return AutoOrder
 	case "text":
 		return TextOnly
 	}
@@ -105,7 +109,8 @@ func startsLow(v []byte) bool {
 // returns the little-endian value. The guess is wrong for about one in 2,000 arbitrary 4-byte delays.
 func (n *numbers) swapped(v []byte) (little int64, ok bool) {
 	big, isBinary := BigEndian.read(v)
-	if !isBinary || n.order != BigEndian || n.released {
+	readsBig := n.order == BigEndian || n.order == AutoOrder
+	if !isBinary || !readsBig || n.released {
 		return 0, false
 	}
 	little, _ = LittleEndian.read(v)

@@ -107,6 +107,7 @@ type Parser struct {
 	released      *Parser
 	lenient       *Parser
 	nullsFrom     int64 // null headers count as absent from this offset on; see KeepNullsBelow
+	strictFrom    int64 // an ambiguous delay is refused from this offset on; see StrictFrom
 	// untrusted is set if the current record's delay-carry header may be forged, because it says that the original is newer than
 	// this copy. max_delay is then also measured from copiedAt, the current record's own timestamp.
 	untrusted bool
@@ -144,6 +145,10 @@ func (p *Parser) Parse(rec *Record) (q Request, ref *Refusal) {
 	}
 	if ref != nil {
 		p.addHint(ref, rec, &f)
+	} else if p.numbers.binary {
+		if ref := p.checkByteOrder(rec); ref != nil {
+			return Request{Named: q.Named}, ref
+		}
 	}
 	return q, ref
 }

@@ -79,7 +79,7 @@ func parse(metadata string) (*Set, []layout, error) {
 	s.Fingerprint = r.uint64()
 	s.Nonce = r.uint64()
 	s.readings = readingsOfNonce(s.Nonce)
-	s.Offset = r.offset()
+	s.readOffset(&r)
 	n := r.count(holdCount + maxSegments)
 	if n >= holdCount {
 		s.Hold = r.hold(s.Offset)

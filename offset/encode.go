@@ -141,7 +141,7 @@ func (p *setPlan) fit() {
 // size returns an upper bound on the commit's size in bytes if it describes only the offsets below cut. The result
 // never shrinks as cut grows.
 func (p *setPlan) size(cut int64) int64 {
-	n := headerBytes + varintLen(uint64(p.set.Offset)) + 1 + int64(len(p.controls)) + sumBytes
+	n := headerBytes + int64(len(p.set.appendOffset(nil))) + 1 + int64(len(p.controls)) + sumBytes
 	if p.set.Hold != nil {
 		n += holdBytes
 	}
@@ -164,7 +164,7 @@ func (p *setPlan) append(dst []byte) []byte {
 	dst = append(dst, s.TopicID[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.Fingerprint)
 	dst = binary.LittleEndian.AppendUint64(dst, s.storedNonce())
-	dst = binary.AppendUvarint(dst, uint64(s.Offset))
+	dst = s.appendOffset(dst)
 	n := 0
 	for n < len(p.segments) && p.segments[n].from < p.cut {
 		n++

@@ -118,6 +118,7 @@ func (enc *predictionEncoder) current(horizon Key) segment {
 	offsets = enc.prediction.early.offsets(offsets[:0], enc.low)
 	seg.done = enc.sorter.spans(offsets)
 	enc.sorter.release(offsets)
+	enc.readings.ambiguous.listIn(&seg)
 	return seg
 }
 

@@ -18,6 +18,7 @@ func (t *Tracker) Ordered() bool { return t.prediction.enabled }
 func (t *Tracker) UseExact() {
 	if t.exact == nil {
 		t.exact = exactFrom(&t.prediction, &t.window)
+		t.exact.markUnpredicted(t.readings.ambiguous.end - 1)
 	}
 	t.restored.original = nil
 	t.prediction.disable()

@@ -9,9 +9,9 @@ import (
 // in the whole partition. If group members disagree about the setting, each move of the partition between them is a change.
 const maxScopeChanges = 16
 
-// Readings holds two settings for interpreting a partition's headers, by range of offsets. One is the "scope" of
-// a delay-name: whether it matches only records with the same key, or the whole partition. The other is whether
-// a null header counts as absent.
+// Readings holds three settings for interpreting a partition's headers, by range of offsets. One is the "scope" of
+// a delay-name: whether it matches only records with the same key, or the whole partition. The others are whether
+// a null header counts as absent, and whether a delay of ambiguous byte order is refused.
 //
 // After a restart each record must be interpreted as it was the first time. Otherwise cancelled records could be sent and
 // pending ones skipped. So a changed setting applies only from some offset on, and commits store that offset.
@@ -27,6 +27,8 @@ type Readings struct {
 	nullsFrom int64 // null headers are absent from this offset on; below it they are empty, as in release 0.2.0
 	nullsEnd  int64 // the offset after the last record that had a null header which counted as absent
 	nullsTime int64 // the latest timestamp of a record whose null header counted as absent
+
+	strict strictness
 }
 
 // writerKind says which kind of release wrote the commit that a Readings was restored from.
@@ -40,11 +42,12 @@ const (
 
 // Readings returns the header-parsing settings that a new owner would use after restoring s. perKey is that owner's
 // configuration: whether a delay-name matches only within one record key. logEnd is the log's end offset. s may be nil.
+// The owner's StrictFrom then depends on other evidence; see WithStrictFrom.
 func (s *Set) Readings(perKey bool, logEnd int64) Readings {
 	if s == nil {
 		return Readings{}.with(perKey, 0, 0, logEnd)
 	}
-	return s.storedReadings().with(perKey, s.Offset, s.Reached(), logEnd)
+	return s.storedReadings().with(perKey, s.Offset, s.Reached(), logEnd).WithStrictFrom(max(logEnd, s.Reached()))
 }
 
 func (s *Set) storedReadings() Readings {
@@ -65,7 +68,7 @@ func (s *Set) storedReadings() Readings {
 func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	switch r.writer {
 	case noWriter:
-		return Readings{writer: currentWriter, perKey: perKey}
+		return Readings{writer: currentWriter, perKey: perKey, strict: r.strict}
 	case oldWriter: // The old release may have applied any cancel in the log, so perKey applies only from the log's end on.
 		r.writer = currentWriter
 		r.pinnedEnd = logEnd
@@ -119,6 +122,7 @@ func (r Readings) below(end int64) Readings {
 	r.pinnedEnd = min(r.pinnedEnd, end)
 	r.nullsFrom = min(r.nullsFrom, end)
 	r.nullsEnd = min(r.nullsEnd, end)
+	r.strict.from = min(r.strict.from, end)
 	return r
 }
 
@@ -160,12 +164,21 @@ type readings struct {
 	reached  int64   // how far the restored commit's writer had read
 	restored listing // the offsets that the restored commit listed for older releases; needed until their records are reread
 	assumed  []int64 // offsets below nullsEnd that count as done because they are in an open transaction; only in EncodeWhole
+
+	ambiguous ambiguousRecords
 }
 
-func (r *readings) restore(primary *Set, others int) {
+// restore takes the settings from primary, the committed set, which may be nil. all has every restored set.
+func (r *readings) restore(primary *Set, all []*Set) {
 	if primary != nil {
 		*r = readings{Readings: primary.storedReadings(), reached: primary.Reached(), restored: primary.listing}
-		r.restored.partial = r.restored.partial || others > 0
+		r.restored.partial = r.restored.partial || len(all) > 1
+		return
+	}
+	for _, s := range all { // A set would count a record that it had accepted as complete, if that were refused now.
+		if s.readings.strict.from > r.strict.from {
+			r.strict = s.readings.strict
+		}
 	}
 }
 

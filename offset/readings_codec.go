@@ -12,7 +12,10 @@ import (
 //
 //	readingsVersion 1, flags 1, pinned end uvarint, nulls from uvarint, nulls end uvarint, nulls time varint,
 //	number of changes uvarint, and each: its distance from the one before uvarint,
-//	if flagged: the real hold
+//	if flagged: the real hold; strict from uvarint
+//
+// The segment is also written whenever "strict from" is above 0, because copies and histories need that offset after the watermark
+// has passed it. If it is 0, the varint of the commit's own offset has a needless byte instead. Release 1.0.0 ignores both.
 //
 // An older release may copy that segment into its own commits. Their nonce lacks readingsTag, which shows
 // that the segment is outdated.
@@ -25,6 +28,7 @@ const (
 const (
 	readingsHolds = 1 << iota // the commit's Hold is meant only for older releases; see rollback_nulls.go
 	readingsRealHold
+	readingsStrict
 )
 
 // storedNonce returns the nonce, the number by which a writer recognises its own commits. Once the header-parsing settings are
@@ -52,9 +56,12 @@ func readingsOfNonce(nonce uint64) Readings {
 // watermark depends on them. rollback, if not nil, makes older releases keep records waiting for an operator. It is stored as
 // the commit's Hold, and the real s.Hold moves into the extra segment.
 func (s *Set) withReadings(rollback *Hold) *Set {
-	r := &s.readings
+	r := s.readings
 	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {
-		return s
+		if r.strict.from == 0 {
+			return s
+		}
+		r = Readings{strict: r.strict}
 	}
 	b := []byte{readingsVersion, 0}
 	for _, offset := range [...]int64{r.pinnedEnd, r.nullsFrom, r.nullsEnd} {
@@ -74,6 +81,10 @@ func (s *Set) withReadings(rollback *Hold) *Set {
 			b[1] |= readingsRealHold
 			b = s.Hold.append(b, s.Offset)
 		}
+	}
+	if r.strict.from > 0 {
+		b[1] |= readingsStrict
+		b = binary.AppendUvarint(b, uint64(r.strict.from))
 	}
 	first := span{s.Offset, s.Offset + 1}
 	seg := segment{from: first.from, to: first.to, horizon: noKey, pending: []span{first}, lanes: lanesOf(b, s.Offset)}
@@ -113,5 +124,26 @@ func (s *Set) readReadings(seg *segment) bool {
 			s.Hold = r.hold(s.Offset)
 		}
 	}
+	if flags&readingsStrict != 0 {
+		into.strict = strictness{known: true, from: r.offset()}
+	}
 	return !r.bad
+}
+
+// appendOffset appends the set's watermark, with a needless byte if ambiguous delays are refused in the whole log.
+func (s *Set) appendOffset(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(s.Offset))
+	if s.readings.strict != (strictness{known: true}) {
+		return dst
+	}
+	dst[len(dst)-1] |= continuationBit
+	return append(dst, 0)
+}
+
+// readOffset reads what appendOffset has written.
+func (s *Set) readOffset(r *reader) {
+	size := len(r.rest)
+	s.Offset = r.offset()
+	isPadded := int64(size-len(r.rest)) > varintLen(uint64(s.Offset))
+	s.readings.strict.known = isPadded && s.readings.Known()
 }

@@ -30,7 +30,7 @@ func (t *Tracker) Restore(primary *Set, also ...*Set) {
 	sets := slices.DeleteFunc(append([]*Set{primary}, also...), func(s *Set) bool {
 		return s == nil || !s.usableWith(primary, t.encoder.id)
 	})
-	t.readings.restore(primary, len(sets)-1)
+	t.readings.restore(primary, sets)
 	t.copies.restore(primary, t.start)
 	t.restored.merging = primary != nil && primary.merging
 	if slices.ContainsFunc(sets, func(s *Set) bool { return s.sameRules(t.rules.fingerprint ^ extendedMark) }) {

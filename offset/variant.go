@@ -9,6 +9,9 @@ import (
 // MaxVariant is the highest variant of commit metadata.
 const MaxVariant = 4
 
+// continuationBit is set in every byte of a varint but the last.
+const continuationBit = 0x80
+
 // Variant returns one of several spellings of commit metadata, which every release decodes to the same Set. Variant 0 is the one
 // that Encode writes. Metadata that this package did not write is returned unchanged.
 //
@@ -25,10 +28,9 @@ func Variant(metadata string, n int) string {
 	if r.bad {
 		return metadata
 	}
-	const more = 0x80 // the varint's continuation bit
 	varied := append(slices.Clone(head), byte(count))
 	for range min(n, MaxVariant) {
-		varied[len(varied)-1] |= more
+		varied[len(varied)-1] |= continuationBit
 		varied = append(varied, 0)
 	}
 	varied = append(varied, r.rest...)

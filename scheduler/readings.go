@@ -24,6 +24,19 @@ func (sc *scope) useReadings(offsets *offset.Tracker, logEnd int64) {
 	}
 }
 
+// beginStrict refuses delays of ambiguous byte order from an offset on, unless an earlier owner has chosen that offset. The settings
+// little-endian and text keep it too, so that their records do not become big-endian after a change to auto.
+func (in *intake) beginStrict(offsets *offset.Tracker, from int64) {
+	if in.source.Rules.Integers == delay.BigEndian {
+		offsets.EndStrict()
+		return
+	}
+	if offsets.BeginStrict(from) {
+		in.advanced()
+	}
+	in.parser.StrictFrom(offsets.Readings().StrictFrom())
+}
+
 // effectOf returns whether a record cancels or replaces earlier records. If a header has a null value, it also tells the offset
 // tracker whether that header counted as absent, so that later owners read the record the same way.
 func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool) delay.Effect {
