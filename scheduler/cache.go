@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -54,6 +55,7 @@ type cacheSource struct {
 // read implements diskcache.Source. Its due times only sort the cache, so one that differs from the loop's causes only misses.
 func (c cacheSource) read(ctx context.Context, offsets []int64, recordBytes int64, each func(*delay.Record, int64) bool) error {
 	parser := delay.NewParser(c.claim.Topic, c.source.Rules)
+	parser.StrictFrom(math.MaxInt64) // The loop has accepted these records.
 	log := cursor{stream: c.from.Recall(c.claim.Topic, c.claim.Partition, c.claim.TopicID, ranges(offsets, nil, recordBytes))}
 	defer log.close()
 	for {

@@ -83,6 +83,9 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 		if !store.Offsets().Readings().Known() {
 			in.useReadings(store.Offsets(), b.LogEnd)
 		}
+		if in.start.stage != deciding {
+			in.beginStrict(store.Offsets(), b.LogEnd)
+		}
 		in.rebuild.estimate(store.Offsets(), b)
 		if in.candidate.undecided && !in.examine(b) {
 			b.GiveBack()
@@ -235,6 +238,9 @@ func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Ef
 	if fate == offset.Kept || fate == offset.Dropped {
 		in.auto.add(rec, 0)
 		return in.keepOrDrop(offsets, rec.Offset, fate)
+	}
+	if ref != nil && fate == offset.Free && in.parser.Ambiguous(rec) {
+		offsets.MarkAmbiguous(rec.Offset)
 	}
 	due := indexedDue(rec, &req, ref, fate)
 	added := store.Add(rec, &req, ref, due, fate == offset.Released)

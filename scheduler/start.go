@@ -133,6 +133,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time)
 	}
 	d := evidence.Decide(facts)
 	in.start.elsewhere = d.Elsewhere
+	in.beginStrict(offsets, d.StrictFrom)
 	if d.ReadFirst {
 		in.start.stage = reading
 		in.start.readTo = b.LogEnd

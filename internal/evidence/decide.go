@@ -33,6 +33,8 @@ type Decision struct {
 	OtherGroup string
 	// Elsewhere is set only for our own commit. Otherwise the hold covers every overdue record.
 	Elsewhere Elsewhere
+	// StrictFrom is the offset from which a delay of ambiguous byte order is refused, unless our own commit has one.
+	StrictFrom int64
 }
 
 // SentAnyway tells the operator what follows from SendAndWarn.
@@ -75,7 +77,7 @@ func Decide(f Facts) Decision {
 			return r.decide(s)
 		}
 	}
-	return Decision{}
+	return Decision{StrictFrom: s.strictFrom(Send)}
 }
 
 // appliesTo leaves out a hold of the overdue records if there are none to read. Records written later were not sent before.
@@ -88,7 +90,7 @@ func (r row) appliesTo(s *situation) bool {
 }
 
 func (r row) decide(s *situation) Decision {
-	d := Decision{Action: r.action}
+	d := Decision{Action: r.action, StrictFrom: s.strictFrom(r.action)}
 	if s.commit == Own {
 		d.Elsewhere = s.elsewhere()
 	}

@@ -75,7 +75,7 @@ func TestDecide(t *testing.T) {
 func TestNothingIsHeldWithoutRecordsToRead(t *testing.T) {
 	f := complete(Facts{Committed: 100, Traces: checkpoint(10)})
 	f.FirstWritten = time.Time{}
-	require.Equal(t, Decision{}, Decide(f))
+	require.Equal(t, Decision{StrictFrom: 100}, Decide(f))
 }
 
 func TestFindGap(t *testing.T) {

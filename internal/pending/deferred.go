@@ -20,3 +20,6 @@ func (p *Partition) judgeUnlisted(parser *delay.Parser, rec *delay.Record) sourc
 
 // Defers implements sourcelog.Progress for the entry's own record, which the classifier has looked up in the commit.
 func (e entry) Defers(*delay.Record, *delay.Request) bool { return e.is(deferred) }
+
+// AcceptsAmbiguous implements sourcelog.Progress. The partition's parser already knows what was accepted.
+func (entry) AcceptsAmbiguous(*delay.Record) bool { return false }

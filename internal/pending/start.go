@@ -30,6 +30,7 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 		return nil
 	}
 	p.decision = evidence.Decide(facts)
+	p.reader.Readings = p.reader.Readings.WithStrictFrom(p.decision.StrictFrom)
 	switch p.decision.Action {
 	case evidence.Hold:
 		if err := p.holdOnProof(ctx, log); err != nil {

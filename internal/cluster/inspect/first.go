@@ -17,7 +17,7 @@ import (
 func EachOldest(ctx context.Context, admin *kafka.Admin, sources *setup.Sources, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
 	var refused []delay.Position
 	why = admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
-		if ref := judgeOne(&rec, sources.Of(rec.Topic), sourcelog.Unlisted{}).Refusal; ref == nil || !ref.Reason.Deferrable() {
+		if !needsProgress(&rec, sources.Of(rec.Topic)) {
 			yield(rec)
 			return
 		}
@@ -32,6 +32,13 @@ func EachOldest(ctx context.Context, admin *kafka.Admin, sources *setup.Sources,
 		yield(rec)
 	}
 	return why
+}
+
+// needsProgress reports whether only the commit can tell if a record is refused.
+func needsProgress(rec *delay.Record, source scheduler.Source) bool {
+	parser := delay.NewParser(rec.Topic, source.Rules)
+	ref := sourcelog.Judge(source, parser, rec, sourcelog.Unlisted{}).Refusal
+	return parser.Ambiguous(rec) || ref != nil && ref.Reason.Deferrable()
 }
 
 // Pending computes a record's due time and target as the scheduler does. It leaves both unset for a record that does not wait,

@@ -25,6 +25,15 @@ type LazyProgress struct {
 
 // Defers implements sourcelog.Progress. It is false after an error.
 func (l *LazyProgress) Defers(rec *delay.Record, req *delay.Request) bool {
+	return l.commitOf(rec).Defers(rec, req)
+}
+
+// AcceptsAmbiguous implements sourcelog.Progress. It is false after an error.
+func (l *LazyProgress) AcceptsAmbiguous(rec *delay.Record) bool {
+	return l.commitOf(rec).AcceptsAmbiguous(rec)
+}
+
+func (l *LazyProgress) commitOf(rec *delay.Record) *sourcelog.Rebuild {
 	l.once.Do(func() {
 		set, err := l.load()
 		if err != nil {
@@ -34,7 +43,7 @@ func (l *LazyProgress) Defers(rec *delay.Record, req *delay.Request) bool {
 			l.commit.TopicID = set.TopicID
 		}
 	})
-	return l.commit.Defers(rec, req)
+	return &l.commit
 }
 
 // Err returns why the progress was needed and could not be read.

@@ -42,6 +42,7 @@ type Reader struct {
 func (r Reader) NewParser(topic string, rules *delay.Rules) *delay.Parser {
 	p := delay.NewParser(topic, rules)
 	p.KeepNullsBelow(r.Readings.NullsFrom())
+	p.StrictFrom(r.Readings.StrictFrom())
 	return p
 }
 

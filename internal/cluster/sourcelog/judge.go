@@ -1,6 +1,8 @@
 package sourcelog
 
 import (
+	"math"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/decide"
 	"delay-scheduler/scheduler"
@@ -10,6 +12,8 @@ import (
 type Progress interface {
 	// Defers reports whether the record stays pending until the due time in req.
 	Defers(rec *delay.Record, req *delay.Request) bool
+	// AcceptsAmbiguous reports whether the record was accepted before delays of ambiguous byte order were refused.
+	AcceptsAmbiguous(rec *delay.Record) bool
 }
 
 // Unlisted is the Progress of a record that no commit lists as pending, such as one that is not written yet.
@@ -17,6 +21,15 @@ type Unlisted struct{}
 
 // Defers implements Progress.
 func (Unlisted) Defers(*delay.Record, *delay.Request) bool { return false }
+
+// AcceptsAmbiguous implements Progress.
+func (Unlisted) AcceptsAmbiguous(*delay.Record) bool { return false }
+
+// AcceptsAmbiguous implements Progress.
+func (r *Rebuild) AcceptsAmbiguous(rec *delay.Record) bool {
+	logEnd := rec.Offset + 1 // A later end gives the same answer.
+	return delay.FirstOffset(rec) < r.Set.Readings(false, logEnd).StrictFrom()
+}
 
 // Defers implements Progress.
 func (r *Rebuild) Defers(rec *delay.Record, req *delay.Request) bool {
@@ -38,6 +51,10 @@ type Outcome struct {
 // Judge returns what the scheduler does with a record. All code outside the partition loop must ask here, because the rules alone
 // do not say whether a refused record stays pending.
 func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, progress Progress) Outcome {
+	if parser.Ambiguous(rec) && progress.AcceptsAmbiguous(rec) {
+		previous := parser.StrictFrom(math.MaxInt64)
+		defer parser.StrictFrom(previous)
+	}
 	req, ref := source.Judge(parser, rec)
 	if ref == nil || !ref.Reason.Deferrable() {
 		return Outcome{Request: req, Refusal: ref}
