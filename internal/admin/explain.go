@@ -154,7 +154,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	first := e.setPosition(rec, x.topicID)
 	e.setEffect(rec, x.topicID)
 	if e.Name != "" && rules.NamesPerKey {
-		e.Notes = append(e.Notes, "the name reaches only a record with the same key, because sources[].names is key")
+		e.Notes = append(e.Notes, "the name reaches only a record with the same key")
 	}
 	if delay.HasNull(rec.Headers) {
 		e.Notes = append(e.Notes, "its null headers count as absent, unless release 0.2.0 or older has read the record")
@@ -196,8 +196,8 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	if req.Excused > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("%d of the attempts before this one do not count, because the target had an outage", req.Excused))
 	}
-	if jittered(src, first) {
-		e.Notes = append(e.Notes, "retry jitter depends on the record's partition and offset, which are not known yet: the due time may differ slightly")
+	if note := jitterRange(rules, first, &req, found); note != "" {
+		e.Notes = append(e.Notes, note)
 	}
 	return e, nil
 }
@@ -319,23 +319,6 @@ func baseFrom(src *config.Source, rec *delay.Record, found delay.Findings) strin
 		return "the broker's append time"
 	}
 	return "the record's timestamp, as the producer set it"
-}
-
-// jittered reports whether the exact due time of rec is unknown because of retry jitter. Jitter is computed from the
-// record's offset, so it is unknown for a record that has not been written to Kafka yet.
-func jittered(src *config.Source, rec *delay.Record) bool {
-	if src.Retry == nil || src.Retry.Jitter == 0 || src.Delay > 0 || len(src.Ladder) > 0 || rec.Offset >= 0 {
-		return false
-	}
-	for _, name := range []string{
-		delay.HeaderNextRetryTime, delay.HeaderDeliverAt, delay.HeaderDelayMS,
-		delay.HeaderOriginalOffset, delay.HeaderInitialOffset,
-	} {
-		if hasHeader(rec, name) {
-			return false
-		}
-	}
-	return true
 }
 
 func hasHeader(rec *delay.Record, name string) bool {
