@@ -1,7 +1,6 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,7 +113,6 @@ func (o DevOptions) Config() (*config.Config, error) {
 		s := &c.Sources[i]
 		if builtIn {
 			s.Carry = o.Carry
-			s.Names = cmp.Or(c.NameScope, "key")
 		}
 		if s.Retry != nil {
 			o.configureRetry(s.Retry)
@@ -141,6 +139,7 @@ func (o DevOptions) configureRetry(r *config.Retry) {
 	}
 	if len(o.RetrySteps) > 0 {
 		r.Steps = o.RetrySteps
+		r.Jitter = min(r.Jitter, config.StepsJitter)
 		r.MaxAttempts = len(o.RetrySteps)
 	}
 }

@@ -17,8 +17,7 @@ type Config struct {
 	// other commands look at *-delay and *-retry. A flag or SCHEDULER_SOURCES sets the whole list,
 	// written as in the file.
 	Sources []Source `mapstructure:"sources"`
-	// NameScope is the scope of a delay-name in every source that does not set its own names. Prefer key.
-	// Empty means partition, and scheduler check then prints a note.
+	// NameScope is the scope of a delay-name in every source that does not set its own names. Empty means key.
 	// Default: empty.
 	NameScope string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// Targets restricts the topics that records may be sent to, and how fast. A source can
@@ -66,8 +65,7 @@ type Config struct {
 	// Shutdown configures the graceful stop.
 	Shutdown Shutdown `mapstructure:"shutdown"`
 
-	warnings       []string // warnings that Load found; Warnings adds its own
-	chosePartition []int    // the indexes of the sources that set "names: partition" themselves
+	warnings []string // warnings that Load found; Warnings adds its own
 }
 
 // Group configures consumer group membership.

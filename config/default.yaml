@@ -202,9 +202,10 @@ sources:
   #   base: timestamp
   #   # integers selects how a number in a header is read if it is not text: as 4 or 8 bytes,
   #   # big-endian (Java, Go) or little-endian (.NET's BitConverter). With text, such a header is
-  #   # malformed. Text is always accepted (docs/reference/protocol.md).
-  #   # One of: big-endian, little-endian, text.
-  #   integers: big-endian
+  #   # malformed. auto is big-endian, but dead-letters a delay that may as well be little-endian. Text is always accepted
+  #   # (docs/reference/protocol.md).
+  #   # One of: auto, big-endian, little-endian, text.
+  #   integers: auto
   #   # targets replaces the global targets.allow and targets.deny for this source, unless both lists here are empty.
   #   # The lists also apply to derived targets, such as a redelivery topic.
   #   targets:
@@ -224,10 +225,10 @@ sources:
   #   carry: auto
   #   # names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
   #   # key. With partition, the name alone must match within the partition; a match between different keys is reported as the
-  #   # degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
+  #   # degraded reason name_collision. A change applies to the records that are not read yet (docs/guides/producers.md#names).
   #   # A source that omits it takes the top-level names, if that is set.
   #   # One of: partition, key.
-  #   names: partition
+  #   names: key
   #   # max_lateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
   #   # waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
   #   # Range: 1s to 36500d.
@@ -250,13 +251,13 @@ sources:
   #   ladder: []
   #   delay: ""
   #   base: timestamp
-  #   integers: big-endian
+  #   integers: auto
   #   targets:
   #     allow: []
   #     deny: []
   #   max_delay: 90d
   #   carry: auto
-  #   names: partition
+  #   names: key
   #   max_lateness: ""
   #   overdue_order: log
   #   dead_letter_topic: ""
@@ -283,9 +284,10 @@ sources:
   #     max_interval: 5m
   #     # jitter is the largest fraction of an interval that is added to it, to spread out records
   #     # that failed together. 0 adds nothing; 1 waits between one and two intervals. The amount is
-  #     # derived from the record's identity, so a restart does not change it.
+  #     # derived from the record's identity, so a restart does not change it. With steps, the
+  #     # default is 0.1. A source's delay or ladder gets no jitter.
   #     # Range: 0 to 1.
-  #     jitter: 1
+  #     jitter: null  # 1, or 0.1 with steps
   #     # max_attempts is the number of retries. The next failure is dead-lettered. With steps or a
   #     # ladder, the default is their length.
   #     # Range: 0 to 2147483647.
@@ -317,8 +319,7 @@ sources:
   #       # Range: 0s to 1d.
   #       catch_up: 30m
 
-# names is the scope of a delay-name in every source that does not set its own names. Prefer key.
-# Empty means partition, and scheduler check then prints a note.
+# names is the scope of a delay-name in every source that does not set its own names. Empty means key.
 # One of: partition, key.
 names: ""
 

@@ -96,7 +96,9 @@ func (c comments) defaultYAML() string {
 	defaults.Sources[0].Topics = []string{"orders-delay"}
 	defaults.Sources[1].Topics = []string{"orders-retry"}
 	w.section(valueOf(defaults), "")
-	return spaced(sourcesAsExample(w.String()))
+	// A copy of the file must not fix the jitter, whose default changes with steps.
+	text := strings.Replace(w.String(), " jitter: 1\n", " jitter: null  # 1, or 0.1 with steps\n", 1)
+	return spaced(sourcesAsExample(text))
 }
 
 // sourcesAsExample turns the sources into a comment, so that the file describes their keys and chooses no topic.

@@ -133,6 +133,7 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 	assumed := d.choice.fillSources(c, &d.problems)
 	c.fill()
 	c.inheritNames(d.given)
+	c.fillJitter(d.given)
 	usable := d.readProperties(c)
 	found := slices.Concat(known, d.problems)
 	c.Kafka.readBrokers(&found, d.given["kafka.tls.enabled"])

@@ -51,7 +51,7 @@ func TestEmptyConfigGivesDefaults(t *testing.T) {
 }
 
 func TestDefaultYAMLMatchesDefaults(t *testing.T) {
-	require.Equal(t, Default(), loadPrinted(t, DefaultYAML()))
+	require.Equal(t, Default(), load(t, DefaultYAML()))
 }
 
 func TestPrintedConfigLoadsAsSameConfig(t *testing.T) {
@@ -62,8 +62,8 @@ sources:
   - {topics: ["*"], delay: 1d, targets: {allow: [a, "b*"]}}
   - {topics: [x.retry], max_delay: 36h, dead_letter_topic: x-dlq, retry: {steps: [30s, 1h30m], jitter: 0.25, max_age: 1d}}
 `[1:])
-	require.Equal(t, c, loadPrinted(t, c.Show()), c.Show())
-	require.Equal(t, Default(), loadPrinted(t, Default().Show()))
+	require.Equal(t, c, load(t, c.Show()), c.Show())
+	require.Equal(t, Default(), load(t, Default().Show()))
 }
 
 func TestLoadCopiesEveryYAMLSettingIntoConfigStruct(t *testing.T) {
@@ -93,10 +93,10 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, Group{ID: "g", InstanceID: "i-0", SessionTimeout: 45 * time.Second, RebalanceTimeout: 2 * time.Minute, RebalanceDrain: 500 * time.Millisecond}, c.Group)
 	require.Equal(t, []Source{
 		{
-			Topics: []string{"a-delay", "b*"}, Delay: 30 * time.Second, Base: "origin-time", Integers: "big-endian", Names: "partition", MaxDelay: 365 * day, DeadLetterTopic: "dead", Dialect: "spring-cloud-stream",
+			Topics: []string{"a-delay", "b*"}, Delay: 30 * time.Second, Base: "origin-time", Integers: "auto", Names: "key", MaxDelay: 365 * day, DeadLetterTopic: "dead", Dialect: "spring-cloud-stream",
 			Targets: TargetRules{Allow: []string{"x*"}, Deny: []string{"xy"}}, OverdueOrder: "due", CarryAuto: true,
 		},
-		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "big-endian", Names: "partition", MaxDelay: 90 * day, OverdueOrder: "log", CarryAuto: true, Retry: &Retry{
+		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "auto", Names: "key", MaxDelay: 90 * day, OverdueOrder: "log", CarryAuto: true, Retry: &Retry{
 			AcceptBare: true, Initial: 2 * time.Second, Multiplier: 1.5, MaxInterval: 10 * time.Minute, MaxAttempts: 7, MaxAge: 36 * time.Hour,
 			Outage: Outage{Share: 0.4, Samples: 7, Window: 30 * time.Second, CatchUp: time.Hour},
 		}},

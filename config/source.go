@@ -37,9 +37,10 @@ type Source struct {
 	Base string `mapstructure:"base" oneof:"timestamp origin-time"`
 	// Integers selects how a number in a header is read if it is not text: as 4 or 8 bytes,
 	// big-endian (Java, Go) or little-endian (.NET's BitConverter). With text, such a header is
-	// malformed. Text is always accepted (docs/reference/protocol.md).
-	// Default: big-endian.
-	Integers string `mapstructure:"integers" oneof:"big-endian little-endian text" optional:"true"`
+	// malformed. auto is big-endian, but dead-letters a delay that may as well be little-endian. Text is always accepted
+	// (docs/reference/protocol.md).
+	// Default: auto.
+	Integers string `mapstructure:"integers" oneof:"auto big-endian little-endian text" optional:"true"`
 	// Targets replaces the global targets.allow and targets.deny for this source, unless both lists here are empty.
 	// The lists also apply to derived targets, such as a redelivery topic.
 	Targets TargetRules `mapstructure:"targets"`
@@ -56,9 +57,9 @@ type Source struct {
 	CarryAuto bool
 	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
 	// key. With partition, the name alone must match within the partition; a match between different keys is reported as the
-	// degraded reason name_collision. Prefer key. A change applies to the records that are not read yet (docs/guides/producers.md#names).
+	// degraded reason name_collision. A change applies to the records that are not read yet (docs/guides/producers.md#names).
 	// A source that omits it takes the top-level names, if that is set.
-	// Default: partition.
+	// Default: key.
 	Names string `mapstructure:"names" oneof:"partition key" optional:"true"`
 	// MaxLateness is how long after its due time a record may still be sent. Then it is dead-lettered as EXPIRED. Time spent
 	// waiting for a paused or rate-limited target counts. Empty means no limit (docs/guides/producers.md#expiry).
@@ -105,7 +106,8 @@ type Retry struct {
 	MaxInterval time.Duration `mapstructure:"max_interval" range:"0s..36500d"`
 	// Jitter is the largest fraction of an interval that is added to it, to spread out records
 	// that failed together. 0 adds nothing; 1 waits between one and two intervals. The amount is
-	// derived from the record's identity, so a restart does not change it.
+	// derived from the record's identity, so a restart does not change it. With steps, the
+	// default is 0.1. A source's delay or ladder gets no jitter.
 	// Default: 1.
 	Jitter float64 `mapstructure:"jitter" range:"0..1"`
 	// MaxAttempts is the number of retries. The next failure is dead-lettered. With steps or a

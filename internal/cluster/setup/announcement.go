@@ -120,10 +120,10 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].business_topic", s.BusinessTopic)
 		add("sources[].ladder", s.LadderDelays())
 		add("sources[].base", s.Base)
-		add("sources[].integers", cmp.Or(s.Integers, "big-endian"))
+		add("sources[].integers", cmp.Or(s.Integers, "auto"))
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].carry", s.Carry) // auto counts as false: members with either can share a group.
-		add("sources[].names", cmp.Or(s.Names, "partition"))
+		add("sources[].names", cmp.Or(s.Names, "key"))
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)
 		add("sources[].dialect", s.Dialect)

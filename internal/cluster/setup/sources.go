@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 
@@ -25,7 +26,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 	mask := deadletter.NewMask(c.DeadLetters.Mask)
 	for i := range c.Sources {
 		src := &c.Sources[i]
-		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names == "key", Mask: mask}
+		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names != "partition", Mask: mask}
 		source.DueOrder = src.KeepsDueOrder()
 		source.CarryAuto = CarriesAuto(c, src)
 		var policy retry.Policy
@@ -78,7 +79,7 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 		AllowSources: s.config.Targets.AllowSources, MaxHops: s.config.Targets.MaxHops,
 		IsSource: s.IsSource, Retry: src.Retry != nil, AcceptBare: src.Retry != nil && src.Retry.AcceptBare,
 		DeadLetterTopic: src.DeadLetterTopic, KeepSchedulingHeaders: s.config.Forward.KeepSchedulingHeaders,
-		Dialect: dialect, Integers: delay.IntegersNamed(src.Integers), SourceTimestamp: s.config.Forward.Timestamp == "source",
+		Dialect: dialect, Integers: delay.IntegersNamed(cmp.Or(src.Integers, "auto")), SourceTimestamp: s.config.Forward.Timestamp == "source",
 		Partitioner: delay.PartitionerNamed(s.config.Forward.Partitioner),
 	}
 }
@@ -108,7 +109,7 @@ func (s *Sources) Of(topic string) scheduler.Source {
 		source.Candidate = !s.config.Names(topic)
 		return source
 	}
-	return scheduler.Source{Rules: &delay.Rules{}}
+	return scheduler.Source{Rules: &delay.Rules{}, NamesPerKey: s.config.NameScope != "partition"}
 }
 
 // fingerprint hashes a source's settings, so that a commit can record which configuration it was written under.
@@ -121,7 +122,8 @@ func fingerprint(c *config.Config, src *config.Source, policy retry.Policy) uint
 	if src.BusinessTopic != "" { // Hash this only if it is set, so that older commits' fingerprints stay valid.
 		fmt.Fprintf(dues, "|%q|%v", src.BusinessTopic, src.LadderDelays())
 	}
-	if order := delay.IntegersNamed(src.Integers); order != delay.BigEndian { // Hash only a non-default value, so that older fingerprints stay valid.
+	// auto hashes like big-endian, so that older fingerprints stay valid. Commits say from which offset it refuses more.
+	if order := delay.IntegersNamed(src.Integers); order == delay.LittleEndian || order == delay.TextOnly {
 		fmt.Fprintf(dues, "|integers %d", order)
 	}
 	fmt.Fprintf(refusals, "%v|%+v|%v|%v|%v", src.MaxDelay, comparedTargets(c, src),
