@@ -60,7 +60,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 }
 
 func (o *Options) settings(string) string {
-	const sources = "sources: [{topics: [" + source + "], names: key}]\n"
+	const sources = "sources: [{topics: [" + source + "]}]\n"
 	if o.ExactlyOnce {
 		return sources + "delivery: exactly-once\n"
 	}

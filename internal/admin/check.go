@@ -22,7 +22,7 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	findings := slices.Concat(preflight.Judge(facts), SourceKindNotes(c, facts.Sources), namesNotes(c), delayReaderNotes(delayReaders))
+	findings := slices.Concat(preflight.Judge(facts), SourceKindNotes(c, facts.Sources), delayReaderNotes(delayReaders))
 	if facts.Unreachable != "" {
 		return findings, nil
 	}

@@ -15,7 +15,6 @@ import (
 // The ids of the notes about sources.
 const (
 	idDelayReader = "delay_topic_reader"
-	idNames       = "names"
 	idSourceKind  = "source_kind"
 	idSourceName  = "source_name"
 )
@@ -25,18 +24,6 @@ func newNote(id, subject, found, do string) preflight.Finding {
 }
 
 func pathOfSource(i int) string { return fmt.Sprintf("sources[%d]", i) }
-
-// namesNotes returns a note for each source of delays whose scope of names nobody has chosen.
-func namesNotes(c *config.Config) (notes []preflight.Finding) {
-	for i := range c.Sources {
-		if c.NamesUnset(i) && c.Sources[i].Retry == nil {
-			notes = append(notes, newNote(idNames, pathOfSource(i),
-				"names is not set: records with the same delay-name replace each other, even if their keys differ",
-				"set names: key (or SCHEDULER_NAMES=key), or names: partition if that is intended"))
-		}
-	}
-	return notes
-}
 
 // delayReaderNotes returns a note for each other consumer group on a source of delays. It is no warning, because the group may
 // only archive or monitor the topic.
@@ -72,7 +59,7 @@ func SourceKindNotes(c *config.Config, existing []preflight.Source) (notes []pre
 		case s.Retry != nil && delays != "":
 			notes = append(notes, newNote(idSourceKind, path,
 				delays+" is in a source with retry: its records count as retries",
-				fmt.Sprintf("give it its own source: {topics: [%q], names: key}", delays)))
+				fmt.Sprintf("give it its own source: {topics: [%q]}", delays)))
 		}
 	}
 	return notes

@@ -142,16 +142,13 @@ func chooseRoute(h *pending.Holders, home int32, effect delay.Effect, force bool
 		}
 	}
 	other := slices.IndexFunc(h.Others, inHome)
-	if other < 0 && effect.Kind == delay.Cancels { // The search only assumed that another key's record replaced the one to cancel, which may still be pending.
-		other = slices.IndexFunc(h.Others, func(h pending.Holder) bool { return h.ScopeAssumed })
-	}
 	switch {
 	case len(h.Own) > 0:
 	case other >= 0 && effect.Kind == delay.Replaces:
-		r.warning = fmt.Sprintf("unless the source has names: key, this replaces %s, which has the same name but another key", h.Others[other].Position)
+		r.warning = fmt.Sprintf("with names: partition, this replaces %s, which has the same name but another key", h.Others[other].Position)
 	case other >= 0 && !force:
 		return r, fmt.Errorf("the name \"%s\" belongs to %s, which has another key. Nothing was written: check --key, "+
-			"pass the scheduler's file with -c if the source has names: key, or pass --force to write to the key's murmur2 partition anyway",
+			"or pass --force to write to the key's murmur2 partition anyway",
 			notation.FormatKey(effect.Name), h.Others[other].Position)
 	case !h.Hidden.IsZero():
 		return blindRoute(home, effect, fmt.Errorf("an open transaction hides the records from %s on; try again when it has ended", h.Hidden)), nil

@@ -80,6 +80,7 @@ func TestSendCancelReachesRecordInAnyPartition(t *testing.T) {
 
 func TestSendRefusesToCancelRecordOfOtherKey(t *testing.T) {
 	s := newNamedSource(t)
+	s.sources = "sources: [{topics: [timers], names: partition}]"
 	elsewhere := (homeOfK + 1) % 4
 	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "replaces k"), s.record(homeOfK, "other"))
 	written, err := s.send(delay.HeaderDelayCancel, Routing{})
@@ -95,10 +96,6 @@ func TestKeyScopedCancelIsSentToPartitionHoldingThatRecordKey(t *testing.T) {
 	s := newNamedSource(t)
 	elsewhere := (homeOfK + 1) % 4
 	testkafka.ProduceTo(t, s, s.record(elsewhere, "k"), s.record(elsewhere, "beside k"))
-	_, err := s.send(delay.HeaderDelayCancel, Routing{})
-	require.ErrorContains(t, err, "with -c", "neither a commit nor the configuration gives the scope")
-
-	s.sources = "sources: [{topics: [timers], names: key}]"
 	testkafka.ProduceTo(t, s, s.record(homeOfK, "other"))
 	s.requireSent(delay.HeaderDelayCancel, Routing{}, "", elsewhere)
 	s.requireSent(delay.HeaderDelayCancel, Routing{}, "no record with this key", homeOfK)

@@ -53,7 +53,7 @@ func TestPendingListAndStatsNeedNoScheduler(t *testing.T) {
 	run := pendingOn(t, brokers)
 	here, there := delayed("k", "", 3*time.Hour), delayed("k", "", 4*time.Hour)
 	there.Partition = 1
-	produceTo(t, brokers, here, there, delayed("replaced", "n", time.Hour), delayed("first", "n", 2*time.Hour))
+	produceTo(t, brokers, here, there, delayed("first", "n", time.Hour), delayed("first", "n", 2*time.Hour))
 	list := func(args ...string) pending.Listing {
 		return testcli.Parse[pending.Listing](t, testcli.RequireOK(t, run(append([]string{"list", "-o", "json"}, args...)...)))
 	}

@@ -15,14 +15,10 @@ import (
 
 func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-func TestCheckNotesUnsetNames(t *testing.T) {
+func TestCheckHasNoNoteAboutNames(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t, "orders-delay", "orders-dlq")
-	out := testcli.RequireOK(t, scheduler(t, "check", brokers)).Stdout
-	require.Contains(t, unwrapped(out), "FOUND note names sources[0] names is not set")
-	for _, scope := range []string{"key", "partition"} {
-		require.NotContains(t, testcli.RequireOK(t, scheduler(t, "check", brokers, "--set=names="+scope)).Stdout, "\nnote ")
-	}
+	require.NotContains(t, testcli.RequireOK(t, scheduler(t, "check", brokers)).Stdout, "\nnote ")
 }
 
 func TestDelayAndRetryTopicsInOneSourceGetANote(t *testing.T) {

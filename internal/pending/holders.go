@@ -32,9 +32,6 @@ type Holder struct {
 	Position delay.Position
 	// SafeUntil is the local time until which no scheduler can send the record. It is zero if the due time is unknown.
 	SafeUntil time.Time
-	// ScopeAssumed is true if no commit says whether names are per key or per partition, and the search assumed per partition.
-	// If they are per key, earlier records with this name and another key were not replaced, and are still pending.
-	ScopeAssumed bool
 }
 
 // Holders finds the pending records with a delay-name. It reads every partition of the topic, because their producer may
@@ -54,7 +51,7 @@ func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, o
 				return err
 			}
 			return sc.p.fetch(ctx, log, slices.Sorted(maps.Keys(hit)), func(rec *delay.Record) bool {
-				holder := Holder{Position: sc.p.position(rec.Offset), ScopeAssumed: sc.p.commit.Offset < 0 && !sc.p.source.NamesPerKey}
+				holder := Holder{Position: sc.p.position(rec.Offset)}
 				if e := hit[rec.Offset]; !e.is(refused | otherRules) {
 					holder.SafeUntil = time.UnixMilli(e.due).Add(-s.config.Clock.MaxSkew)
 				}

@@ -69,7 +69,7 @@ func (f *fixture) delayed(name, value string, after time.Duration, headers ...st
 }
 
 func (f *fixture) cancelOf(name string) *kgo.Record {
-	return f.record("other-key", "", delay.HeaderDelayCancel, name)
+	return f.record("key-"+name, "", delay.HeaderDelayCancel, name)
 }
 
 func (f *fixture) controlOf(offsets ...int64) *kgo.Record {

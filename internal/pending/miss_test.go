@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
 )
@@ -27,16 +26,12 @@ func (f *fixture) commitOffset(at int64) {
 	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]kafka.Committed{f.topic: {1: {Offset: at}}}))
 }
 
-func (f *fixture) cancelWithKey(name string) *kgo.Record {
-	return f.record("key-"+name, "", delay.HeaderDelayCancel, name)
-}
-
 func TestEmptySearchResultSaysWhyNothingMatched(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(
-		f.delayed("sent", "", 0), f.delayed("late", "", 0), f.cancelWithKey("late"), f.delayed("cancelled", "", time.Hour), f.cancelWithKey("cancelled"),
-		f.delayed("replaced", "", time.Hour), f.delayed("replaced", "", 2*time.Hour), f.cancelWithKey("stray"),
+		f.delayed("sent", "", 0), f.delayed("late", "", 0), f.cancelOf("late"), f.delayed("cancelled", "", time.Hour), f.cancelOf("cancelled"),
+		f.delayed("replaced", "", time.Hour), f.delayed("replaced", "", 2*time.Hour), f.cancelOf("stray"),
 	)
 	f.commitOffset(5)
 	id, err := ParseID(f.show(5).DelayID)
@@ -110,7 +105,7 @@ func TestEachListPageHasTotalNumberOfMatchingRecords(t *testing.T) {
 	for i := range 40 {
 		f.produce(f.delayed(strings.Repeat("n", i+1), "", time.Hour+time.Duration(i)*time.Minute))
 	}
-	f.produce(f.cancelWithKey("n"))
+	f.produce(f.cancelOf("n"))
 	first, err := f.List(t.Context(), Query{Limit: 2, Count: true}, nil)
 	require.NoError(t, err)
 	second, err := f.List(t.Context(), Query{Limit: 2, Count: true, Cursor: first.Next}, nil)

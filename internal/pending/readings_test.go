@@ -34,7 +34,7 @@ func TestRescheduleIgnoresCancelOfSameNameUnderOtherRecordKey(t *testing.T) {
 }
 
 func TestExistingDelayNamesStayPerRecordKeyAfterConfigChange(t *testing.T) {
-	f := newFixture(t, testkafka.Fake(t), nil)
+	f := newSourceFixture(t, testkafka.Fake(t), nil, "names: partition")
 	f.produce(f.reminder("ann"), f.reminder("bob"), f.reminder("replaced"), f.reminder("stranger"))
 	tracker := f.tracker(1)
 	tracker.ScopeNames(true, -1)
