@@ -11,8 +11,7 @@ group:
   session_timeout: 30s
 
 sources:
-  # With names: key, a cancel or replacement reaches only its own key's record (docs/guides/producers.md#names).
-  - {topics: [orders-delay], names: key}
+  - {topics: [orders-delay]}
   - {topics: [orders-retry], retry: {}}
 
 targets:

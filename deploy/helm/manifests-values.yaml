@@ -1,7 +1,7 @@
 # The values of the plain manifests in deploy/kubernetes.
 config:
   sources:
-    - {topics: [orders-delay], names: key}
+    - {topics: [orders-delay]}
     - {topics: [orders-retry], retry: {}}
   targets:
     allow: [orders, orders-*-redelivery]

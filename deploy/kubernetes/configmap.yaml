@@ -26,8 +26,7 @@ data:
     shutdown:
       drain_timeout: 20s
     sources:
-    - names: key
-      topics:
+    - topics:
       - orders-delay
     - retry: {}
       topics:

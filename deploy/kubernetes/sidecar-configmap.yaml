@@ -19,7 +19,6 @@ data:
       id: orders-delay-scheduler  # keep it, as a new id can send records again
     sources:  # a topic that two scheduler groups read is delivered twice
       - topics: [orders-delay]
-        names: key  # a cancel or replacement reaches only its own key's record
       - topics: [orders-retry]
         retry: {}  # five retries within about a minute; or {steps: [30s, 5m, 1h]}
     targets:  # records for any other topic are dead-lettered

@@ -5,9 +5,9 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: delay-scheduler-topics-74bb4395
+  name: delay-scheduler-topics-bccc56ea
   labels:
-    app.kubernetes.io/name: delay-scheduler-topics-74bb4395
+    app.kubernetes.io/name: delay-scheduler-topics-bccc56ea
 spec:
   # About 20 minutes of attempts, for brokers that are installed at the same time.
   backoffLimit: 8

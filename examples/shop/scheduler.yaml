@@ -4,9 +4,7 @@ group:
   id: shop-scheduler
 sources:
   - topics: [orders-delay, reports-delay]
-    names: key
   - topics: [orders-retry, payments-retry]
-    names: key
     retry: {steps: [30s, 5m, 1h]}
 schedules:
   topics: [reports-schedule]
