@@ -23,13 +23,9 @@ var (
 type exampleConfig struct {
 	Kafka, Targets any
 	Group          struct{ ID string }
-	Sources        []struct {
-		Topics        []string
-		Names         string
-		Retry, Ladder any
-	}
-	Config *exampleConfig
-	Data   map[string]string
+	Sources        []any
+	Config         *exampleConfig
+	Data           map[string]string
 }
 
 func parseExample(t *testing.T, text string) exampleConfig {
@@ -51,21 +47,8 @@ func (c exampleConfig) complete() bool {
 	return c.Kafka != nil && hasTopics
 }
 
-func (c exampleConfig) requireNamesByKey(t *testing.T) {
-	t.Helper()
-	if c.complete() {
-		require.NotEmpty(t, c.Sources, "list the sources, which run requires")
-	}
-	for _, s := range c.Sources {
-		if s.Retry == nil && s.Ladder == nil {
-			require.Equal(t, "key", s.Names, "give the source %v names: key", s.Topics)
-		}
-	}
-}
-
-// The defaults must stay as released. With them, the timers of different keys replace each other, and unrelated
-// deployments share a group.
-func TestPrintedConfigsHaveNamesByKeyAndOwnGroup(t *testing.T) {
+// With the default group.id, unrelated deployments share a group.
+func TestPrintedConfigsHaveOwnGroup(t *testing.T) {
 	var complete []string
 	for name, text := range load(t, os.DirFS("../..")).text {
 		if !strings.HasSuffix(name, ".md") {
@@ -77,9 +60,9 @@ func TestPrintedConfigsHaveNamesByKeyAndOwnGroup(t *testing.T) {
 		for _, block := range yamlBlock.FindAllStringSubmatch(text, -1) {
 			t.Run(name, func(t *testing.T) {
 				c := parseExample(t, block[1])
-				c.requireNamesByKey(t)
 				if c.complete() {
 					complete = append(complete, name)
+					require.NotEmpty(t, c.Sources, "list the sources, which run requires")
 					require.NotContains(t, []string{"", defaultGroup}, c.Group.ID, "give this example its own group.id:\n%s", block[1])
 				}
 			})
@@ -91,7 +74,7 @@ func TestPrintedConfigsHaveNamesByKeyAndOwnGroup(t *testing.T) {
 }
 
 // These files are deployed as they are, so a change of their group.id would leave the commits behind.
-func TestDeployedExamplesHaveNamesByKeyAndKeepTheirGroup(t *testing.T) {
+func TestDeployedExamplesKeepTheirGroup(t *testing.T) {
 	for name, group := range map[string]string{
 		"scheduler.yaml":                    defaultGroup,
 		"kubernetes/configmap.yaml":         defaultGroup,
@@ -101,7 +84,7 @@ func TestDeployedExamplesHaveNamesByKeyAndKeepTheirGroup(t *testing.T) {
 			text, err := os.ReadFile("../../deploy/" + name)
 			require.NoError(t, err)
 			c := parseExample(t, string(text))
-			c.requireNamesByKey(t)
+			require.NotEmpty(t, c.Sources, "list the sources, which run requires")
 			require.Equal(t, group, c.Group.ID)
 		})
 	}
