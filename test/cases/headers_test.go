@@ -16,7 +16,7 @@ func TestHeadersAreLittleEndianOnlyIfConfigured(t *testing.T) {
 	w := newTestEnv(t, testkafka.Need(t))
 	w.create("dotnet-delay", "delay", "retry", "a", "dlq")
 	p := w.start("sources:\n  - {topics: [" + w.topic("dotnet-delay") + "], integers: little-endian}\n" +
-		"  - {topics: [" + w.topic("delay") + "]}\n  - {topics: [" + w.topic("retry") + "], retry: {}}")
+		"  - {topics: [" + w.topic("delay") + "], integers: big-endian}\n  - {topics: [" + w.topic("retry") + "], retry: {}}")
 	w.produce(
 		w.record("dotnet-delay", "a", text("delay-ms", "\xf4\x01\x00\x00")), // 500 ms
 		w.record("delay", "a", text("delay-ms", "\x00\x5c\x26\x05")),        // 24 hours

@@ -102,7 +102,7 @@ func TestSendCommandWritesCancelToRecordsPartition(t *testing.T) {
 	require.ElementsMatch(t, []string{in(kcat, 1), place(stranger)}, w.pendingPositions())
 	require.Contains(t, w.cli(append(send, "--cancel", key)...), "cancel written to "+in(kcat, 2))
 
-	out, err := w.scheduler(append(send, "--cancel", key)...).CombinedOutput()
+	out, err := w.scheduler(append(send, "--cancel", key, "--set", "names=partition")...).CombinedOutput()
 	require.Error(t, err, "the cancel would end the other key's record")
 	require.Contains(t, string(out), place(stranger)+", which has another key")
 	require.Equal(t, []string{place(stranger)}, w.pendingPositions())

@@ -147,7 +147,7 @@ func (w *secretEnv) plant() {
 	}
 	w.produce(records...)
 
-	settings := []string{w.config, fmt.Sprintf("schedules: {topics: [%s]}", w.topic("schedule"))}
+	settings := []string{w.config, "names: partition", fmt.Sprintf("schedules: {topics: [%s]}", w.topic("schedule"))}
 	w.file = filepath.Join(w.t.TempDir(), "scheduler.yaml")
 	require.NoError(w.t, os.WriteFile(w.file, []byte(w.testEnv.config("127.0.0.1:0", settings)), 0o600))
 	w.process = w.start(settings...)

@@ -46,7 +46,7 @@ func TestStatusTopicReportsEveryGroupMember(t *testing.T) {
 	await("no topic", func() bool { return strings.Contains(v.Local, "scheduler topics create") && !v.Complete() })
 
 	member := func(name string) *process {
-		return w.startUnready(fmt.Sprintf("group: {id: %s, instance_id: %s, session_timeout: 10m}", w.name, name))
+		return w.startUnready(fmt.Sprintf("group: {id: %s, instance_id: %s, session_timeout: 10m}", w.name, name), "names: partition")
 	}
 	one, two := member("one"), member("two")
 	await("both members", func() bool { return v.Complete() && len(v.Members) == 2 && v.Members[0].Assigned == partitions/2 })

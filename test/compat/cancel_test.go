@@ -51,13 +51,14 @@ func TestRollbackAfterCancelsResendsNothing(t *testing.T) {
 		soon := named(d.delayed(0, name, time.Duration(i*37%300)*time.Millisecond), name)
 		// Version 0.1.0 ignores cancels, so the records to be cancelled must not fall due during the test.
 		victim := named(d.delayed(0, "victim", time.Hour), name)
+		victim.Key = soon.Key
 		switch i % 3 {
 		case 0:
 			records, want = append(records, soon), append(want, name)
 		case 1:
 			records, want = append(records, victim, soon), append(want, name)
 		case 2:
-			records = append(records, victim, d.record("-delay", 0, "cancel", "delay-cancel", name))
+			records = append(records, victim, d.record("-delay", 0, name, "delay-cancel", name))
 		}
 	}
 	d.produce(records...)

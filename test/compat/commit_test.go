@@ -37,12 +37,16 @@ func (d *deployment) requireSameAnswer(release version, args ...string) []string
 // predictionFields matches the JSON fields of predicted progress, which the current version omits for exact progress.
 var predictionFields = regexp.MustCompile(`^(len\()?\[\d+\]\.(encoding|lanes|pending_exceptions)\b`)
 
+// readingsLane matches the dummy lane that stores offset.Readings. Releases before 0.3.0 count its segment as predicted progress.
+var readingsLane = regexp.MustCompile(`\.lane = "c081`)
+
 // requireSameCommit requires that both versions decode the delay topic's commits alike.
 func (d *deployment) requireSameCommit(release version) []string {
 	d.t.Helper()
 	args := []string{"offsets", "show", "--topic", d.name + "-delay"}
 	was := d.answer(release, args...)
-	if d.commits(exact) > 0 {
+	showsReadings := !release.since("0.3.0") && slices.ContainsFunc(was, readingsLane.MatchString)
+	if d.commits(exact) > 0 || showsReadings {
 		was = slices.DeleteFunc(was, predictionFields.MatchString)
 	}
 	requireKept(d.t, was, d.answer(current, args...))

@@ -52,7 +52,7 @@ func moveProgress(d *deployment, from, to version) {
 // One ds3 commit has a verdict on a copy, a pointer to progress records, a change of the name scope and an expired range.
 func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "").with("\nsources:", smallCommits)
+		d := deploy(t, 1, "").with("\nsources:", smallCommits).with("-delay]}", "-delay], names: partition}")
 		reminders := d.name + "-reminders"
 		d.broker.CreateTopic(reminders, 1, nil)
 		d.cli(from, "targets", "pause", reminders)
@@ -66,7 +66,7 @@ func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 		await(t, "offsets read", namesFrom, s.position)
 		s.stop()
 
-		d = d.with("-delay]}", "-delay], names: key}")
+		d = d.with("names: partition", "names: key")
 		s = d.start(from, "run")
 		s.awaitProgress("exact")
 		remind("ann")

@@ -82,14 +82,14 @@ var sourceCases = []sourceCase{
 	},
 	{
 		settings: "names",
-		source:   "topics: [@-delay], names: key",
+		source:   "topics: [@-delay], names: partition", // Only the last order of each partition is closed.
 		records:  orders(0, "@-delay %s target-topic=@ delay-ms=1000 delay-name=close"),
-		want:     orders(0, "%s @"),
+		want:     orders(100-partitions, "%s @"),
 	},
-	{ // By default, only the last order of each partition is closed.
+	{
 		source:  "topics: [@-delay]",
 		records: orders(0, "@-delay %s target-topic=@ delay-ms=1000 delay-name=close"),
-		want:    orders(100-partitions, "%s @"),
+		want:    orders(0, "%s @"),
 	},
 	{ // The file has no schedules.topics. A run would arrive before the delayed record.
 		source:  "topics: [@-delay]",
