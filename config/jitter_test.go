@@ -1,6 +1,7 @@
 package config
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -25,6 +26,8 @@ func TestJitterIsATenthWithStepsUnlessSet(t *testing.T) {
 }
 
 func TestStepsInACopyOfTheDefaultFileGetTheirJitter(t *testing.T) {
-	c := load(t, strings.Replace(DefaultYAML(), "steps: []", "steps: [1d]", 1))
+	example := regexp.MustCompile(`(?m)^sources:\n(  .*\n)+`).FindString(DefaultYAML())
+	uncommented := strings.ReplaceAll(example, "\n  # ", "\n  ")
+	c := load(t, strings.Replace(uncommented, "steps: []", "steps: [1d]", 1))
 	require.InDelta(t, 0.1, c.Sources[len(c.Sources)-1].Retry.Jitter, 0)
 }
