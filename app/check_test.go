@@ -240,7 +240,7 @@ func TestTooShortRetentionDegradesHealth(t *testing.T) {
 		{Key: "target-topic", Value: []byte("a")}, {Key: "delay-ms", Value: []byte("86400000")},
 	}})
 	c := testConfig(t, b.Addrs()...)
-	c.Sources[0].CarryAuto = false
+	c.Sources[0].Carry = "false"
 	r := run(t, c)
 	r.awaitReady()
 	var detail string

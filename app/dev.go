@@ -111,8 +111,8 @@ func (o DevOptions) Config() (*config.Config, error) {
 	}
 	for i := range c.Sources {
 		s := &c.Sources[i]
-		if builtIn {
-			s.Carry = o.Carry
+		if builtIn && o.Carry {
+			s.Carry = "true"
 		}
 		if s.Retry != nil {
 			o.configureRetry(s.Retry)

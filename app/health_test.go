@@ -43,7 +43,7 @@ func TestDeletingTopicsWithNothingPendingIsOnlyANote(t *testing.T) {
 			testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 				base, c := planned(t, b, time.Hour)
 				c.Delivery = delivery
-				c.Sources[0].Carry = true
+				c.Sources[0].Carry = "true"
 				c.Sources[1].Topics = []string{base + "*-retry"}
 				r := run(t, c)
 				produceDelayed(t, b, base+"-delay", base, "1")

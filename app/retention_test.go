@@ -19,7 +19,7 @@ func TestDelayBeyondRetentionWarnsInSendCheckAndHealth(t *testing.T) {
 		c := testConfig(t, b.Addrs()...)
 		c.Sources = c.Sources[:1]
 		c.Sources[0].Topics = []string{topic}
-		c.Sources[0].CarryAuto = false
+		c.Sources[0].Carry = "false"
 		send := func(ms string) (warning string) {
 			o := SendOptions{Topic: topic, Count: 1, Warn: func(text string) { warning = text }}
 			o.Record.Headers = []delay.Header{{Key: []byte("target-topic"), Value: []byte("a")}, {Key: []byte("delay-ms"), Value: []byte(ms)}}

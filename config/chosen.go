@@ -73,7 +73,6 @@ func sourcesOf(topics []string) []Source {
 	}
 	sources := Default().Sources
 	sources[0].Topics = delays
-	sources[0].Names = "key"
 	sources[1].Topics = retries
 	return sources
 }

@@ -26,8 +26,6 @@ func (d *decoder) section(values map[string]any, to reflect.Value, path string) 
 	for _, f := range fieldsOf(to.Type()) {
 		if v, ok := values[f.name]; ok && f.rate != "" {
 			d.rate(v, to, f, joinPath(path, f.name))
-		} else if ok && f.auto != "" {
-			d.boolOrAuto(v, to, f, joinPath(path, f.name))
 		} else if ok {
 			d.value(v, to.Field(f.index), f, joinPath(path, f.name))
 		}
@@ -185,7 +183,7 @@ func parseBasic(s string, kind reflect.Kind, f field) (any, error) {
 		}
 		return v, nil
 	}
-	if f.oneOf == "true false" { // a boolean that may be unset
+	if f.isBoolean() {
 		if b, err := parseBasic(s, reflect.Bool, f); err == nil {
 			return fmt.Sprint(b), nil
 		}

@@ -51,7 +51,7 @@ func Default() *Config {
 }
 
 func defaultSource() Source {
-	return Source{Base: "timestamp", Integers: "auto", Names: "key", MaxDelay: 90 * day, CarryAuto: true}
+	return Source{Base: "timestamp", Integers: "auto", Names: "key", MaxDelay: 90 * day, Carry: "auto"}
 }
 
 // defaultObject returns the defaults of an entry in a list of objects of type t.

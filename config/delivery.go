@@ -32,14 +32,17 @@ func (c *Config) ExactlyOnce() bool { return c.Delivery == "exactly-once" }
 // prefixed ACL covers them.
 func (c *Config) TransactionalIDPrefix() string { return c.Group.ID + "-forward-" }
 
+// CarriesAll reports whether the source sets carry: true.
+func (s *Source) CarriesAll() bool { return s.Carry == "true" }
+
 // Carries reports whether any source sets carry: true.
 func (c *Config) Carries() bool {
-	return slices.ContainsFunc(c.Sources, func(s Source) bool { return s.Carry })
+	return slices.ContainsFunc(c.Sources, func(s Source) bool { return s.CarriesAll() })
 }
 
 func (c *Config) checkDelivery(p *problems) {
 	for i := range c.Sources {
-		if c.Sources[i].Carry && c.Commit.Format == "ds1" {
+		if c.Sources[i].CarriesAll() && c.Commit.Format == "ds1" {
 			p.add(indexed("sources", i)+".carry", "true", "want false while commit.format is ds1, which cannot record copies: set commit.format to auto")
 		}
 	}

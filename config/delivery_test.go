@@ -29,13 +29,12 @@ func TestCarryIsAutoUnlessItIsABoolean(t *testing.T) {
 	} {
 		for _, key := range keys {
 			c := load(t, "sources:\n  - topics: [a]\n    "+key)
-			require.Equal(t, want == "true", c.Sources[0].Carry, key)
-			require.Equal(t, want == "auto", c.Sources[0].CarryAuto, key)
+			require.Equal(t, want, c.Sources[0].Carry, key)
 			require.Contains(t, c.Show(), "carry: "+want+"\n", key)
 			require.Equal(t, c.Sources, load(t, c.Show()).Sources, key)
 		}
 	}
-	require.True(t, load(t, "sources: [{topics: [a], carry: auto}]\ncommit: {format: ds1}").Sources[0].CarryAuto)
+	require.Equal(t, "auto", load(t, "sources: [{topics: [a], carry: auto}]\ncommit: {format: ds1}").Sources[0].Carry)
 }
 
 func TestOnlyExactlyOnceNeedsTransactionSettings(t *testing.T) {

@@ -17,8 +17,10 @@ type field struct {
 	oneOf    string // the oneof tag: the allowed values
 	optional bool   // the value may be left empty
 	rate     string // the rate tag, which lets an int be written like 30/m: rateOfLimit or ratePerMinute
-	auto     string // the auto tag, which lets a bool be auto: the name of the field that is true then
 }
+
+// isBoolean reports whether a string key is a boolean with a third value: auto, or unset.
+func (f field) isBoolean() bool { return strings.HasSuffix(f.oneOf, "true false") }
 
 // fieldsOf returns the configuration keys of a struct, in order. It skips fields without a mapstructure tag.
 func fieldsOf(t reflect.Type) []field {
@@ -29,7 +31,6 @@ func fieldsOf(t reflect.Type) []field {
 			fields = append(fields, field{
 				name: name, index: i, typ: f.Type,
 				limits: f.Tag.Get("range"), oneOf: f.Tag.Get("oneof"), optional: f.Tag.Get("optional") != "", rate: f.Tag.Get("rate"),
-				auto: f.Tag.Get("auto"),
 			})
 		}
 	}

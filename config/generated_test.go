@@ -177,7 +177,7 @@ func (c comments) docSection(b *strings.Builder, section reflect.Type, f field, 
 		if nested {
 			to = &inner // nested sections follow the section's own keys
 		}
-		c.docSection(to, t, g, g.valueIn(v), joinPath(path, g.name))
+		c.docSection(to, t, g, v.Field(g.index), joinPath(path, g.name))
 	}
 	b.WriteString(inner.String())
 }
@@ -282,7 +282,7 @@ func TestConfigFieldCommentsStateRealDefaults(t *testing.T) {
 			if _, ok := objectsOf(f.typ); ok {
 				continue
 			}
-			require.Equal(t, claimedDefault(f.valueIn(v), f), claimed, name)
+			require.Equal(t, claimedDefault(v.Field(f.index), f), claimed, name)
 		}
 	}
 }

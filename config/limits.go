@@ -44,7 +44,7 @@ func (p *problems) checkItems(list reflect.Value, f field, path string) {
 
 func (p *problems) checkValue(v reflect.Value, f field, path string) {
 	switch {
-	case f.optional && v.IsZero(), f.auto != "":
+	case f.optional && v.IsZero():
 	case f.oneOf != "":
 		if !slices.Contains(strings.Fields(f.oneOf), v.String()) {
 			p.add(path, v.String(), "want "+wantOneOf(f))

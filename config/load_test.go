@@ -94,9 +94,9 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, []Source{
 		{
 			Topics: []string{"a-delay", "b*"}, Delay: 30 * time.Second, Base: "origin-time", Integers: "auto", Names: "key", MaxDelay: 365 * day, DeadLetterTopic: "dead", Dialect: "spring-cloud-stream",
-			Targets: TargetRules{Allow: []string{"x*"}, Deny: []string{"xy"}}, OverdueOrder: "due", CarryAuto: true,
+			Targets: TargetRules{Allow: []string{"x*"}, Deny: []string{"xy"}}, OverdueOrder: "due", Carry: "auto",
 		},
-		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "auto", Names: "key", MaxDelay: 90 * day, OverdueOrder: "log", CarryAuto: true, Retry: &Retry{
+		{Topics: []string{"*-retry"}, Base: "timestamp", Integers: "auto", Names: "key", MaxDelay: 90 * day, OverdueOrder: "log", Carry: "auto", Retry: &Retry{
 			AcceptBare: true, Initial: 2 * time.Second, Multiplier: 1.5, MaxInterval: 10 * time.Minute, MaxAttempts: 7, MaxAge: 36 * time.Hour,
 			Outage: Outage{Share: 0.4, Samples: 7, Window: 30 * time.Second, CatchUp: time.Hour},
 		}},

@@ -28,7 +28,7 @@ type writer struct {
 
 func (w *writer) section(v reflect.Value, indent string) {
 	for _, f := range fieldsOf(v.Type()) {
-		value := f.valueIn(v)
+		value := v.Field(f.index)
 		if f.rate == rateOfLimit {
 			if limit := v.Interface().(TargetLimit); limit.Per != 0 {
 				value = reflect.ValueOf(limit.rate())
@@ -98,7 +98,7 @@ func scalar(v reflect.Value, f field) string {
 		return `""`
 	}
 	s := format(v)
-	if v.Kind() == reflect.String {
+	if v.Kind() == reflect.String && !f.isBoolean() {
 		return yamltext.Quote(escapeReferences(s))
 	}
 	return s

@@ -52,9 +52,7 @@ type Source struct {
 	// delete it. With auto, that is done only if the record would not leave in time; with true, always. It needs Write
 	// and DescribeConfigs on the topic (docs/guides/producers.md#long-delays).
 	// Default: auto.
-	Carry bool `mapstructure:"carry" oneof:"auto true false" auto:"CarryAuto"`
-	// CarryAuto is true for carry: auto. Carry overrides it.
-	CarryAuto bool
+	Carry string `mapstructure:"carry" oneof:"auto true false"`
 	// Names is the scope of a delay-name. With key, a record replaces or cancels only a record with the same name and the same
 	// key. With partition, the name alone must match within the partition; a match between different keys is reported as the
 	// degraded reason name_collision. A change applies to the records that are not read yet (docs/guides/producers.md#names).

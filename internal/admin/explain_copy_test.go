@@ -21,15 +21,15 @@ func shortRetention(t *testing.T) (*config.Config, testkafka.Broker) {
 	return c, b
 }
 
-func setCarry(c *config.Config, on bool) {
+func setCarry(c *config.Config, value string) {
 	for i := range c.Sources {
-		c.Sources[i].Carry = on
+		c.Sources[i].Carry = value
 	}
 }
 
 func TestExplainFindsCarriedCopyOfDeletedRecord(t *testing.T) {
 	c, b := shortRetention(t)
-	setCarry(c, true)
+	setCarry(c, "true")
 	first := delay.Record{Timestamp: time.Now().Add(-time.Minute).UnixMilli(), Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")}
 	copied := &kgo.Record{Topic: "a-delay"}
 	for _, h := range delay.CopyOf(&first, [16]byte{}).Headers {
@@ -50,7 +50,7 @@ func TestExplainFindsCarriedCopyOfDeletedRecord(t *testing.T) {
 
 func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {
 	c, b := shortRetention(t)
-	setCarry(c, true) // Without carry or a commit that mentions copies, no copy of a deleted record is looked for.
+	setCarry(c, "true") // Without carry or a commit that mentions copies, no copy of a deleted record is looked for.
 	first := delay.Record{Timestamp: time.Now().Add(-time.Minute).UnixMilli(), Headers: headers(delay.HeaderTargetTopic, "a", delay.HeaderDelayMS, "7200000")}
 	due := first.Timestamp + 600_000
 	copied := &kgo.Record{Topic: "a-delay"}
@@ -68,8 +68,7 @@ func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {
 func TestSendWarnsIfDelayExceedsRetentionWithoutCarry(t *testing.T) {
 	c, _ := shortRetention(t)
 	for _, carry := range []string{"false", "true", "auto"} {
-		setCarry(c, carry == "true")
-		c.Sources[0].CarryAuto = carry == "auto"
+		setCarry(c, carry)
 		var warning string
 		_, err := Send(t.Context(), c, SendOptions{
 			Topic: "a-delay", Count: 1, Warn: func(text string) { warning = text },

@@ -103,7 +103,7 @@ func applySourceSettings(c *config.Config, sources *setup.Sources, r *preflight.
 	var longest time.Duration
 	for _, name := range r.Sources() {
 		src, _ := c.SourceFor(name)
-		if src.Carry {
+		if src.CarriesAll() {
 			r.Carried = append(r.Carried, name)
 		} else {
 			longest = max(longest, src.MaxDelay)

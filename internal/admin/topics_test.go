@@ -132,14 +132,14 @@ func TestACLsExpandSuffixWildcardToExistingTopics(t *testing.T) {
 
 func TestSourceWithCarryNeedsShorterRetentionAndMoreACLs(t *testing.T) {
 	c := testConfig(t, testkafka.Fake(t).Addrs()...)
-	c.Sources[0].Carry = true
+	c.Sources[0].Carry = "true"
 	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: "orders", Partitions: 1, Replication: 1})
 	require.NoError(t, err)
 	require.Equal(t, "1209600000", plan.Topics[1].Configs["retention.ms"], "14 days for orders-delay")
 	require.Equal(t, "8380800000", plan.Topics[2].Configs["retention.ms"], "97 days for orders-retry")
 
 	c.Sources[0].Topics, c.Sources[1].Topics, c.Targets.Allow = []string{"later-*"}, []string{"b-retry"}, []string{"b"}
-	c.Sources[1].CarryAuto = false
+	c.Sources[1].Carry = "false"
 	rules, _, err := Access(t.Context(), c, AccessOptions{})
 	require.NoError(t, err)
 	var said []string

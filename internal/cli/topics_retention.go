@@ -62,7 +62,7 @@ func (f *retentionFlags) parse(cfg *config.Config) (to, margin time.Duration, er
 	if to, err = positiveDuration("--to", f.to, 0); err != nil {
 		return 0, 0, err
 	}
-	margin, err = positiveDuration("--margin", f.margin, retention.DefaultMargin(src.Carry))
+	margin, err = positiveDuration("--margin", f.margin, retention.DefaultMargin(src.CarriesAll()))
 	return to, margin, err
 }
 

@@ -83,7 +83,7 @@ func newCarrying(t *testing.T, b *testkafka.Cluster) (w *world, c *config.Config
 	b.CreateTopic(w.target(), 1, nil)
 	b.CreateTopic(w.name+"-dlq", 1, nil)
 	c = w.settings(logins)
-	c.Delivery, c.Sources[0].Carry, c.Targets.Allow = "exactly-once", true, []string{w.target()}
+	c.Delivery, c.Sources[0].Carry, c.Targets.Allow = "exactly-once", "true", []string{w.target()}
 	rules, notes, err := app.Access(t.Context(), c, app.AccessOptions{})
 	require.NoError(t, err)
 	require.Empty(t, notes)

@@ -40,7 +40,7 @@ func (t Topic) Facts(ctx context.Context) (Facts, error) {
 		return Facts{}, err
 	}
 	src, _ := t.Config.SourceFor(t.Name)
-	f := Facts{Carry: src.Carry, CarryAuto: setup.CarriesAuto(t.Config, src)}
+	f := Facts{Carry: src.CarriesAll(), CarryAuto: setup.CarriesAuto(t.Config, src)}
 	var ok bool
 	if f.Retention, ok = duration(configs[t.Name]["retention.ms"]); !ok {
 		return Facts{}, fmt.Errorf("the broker does not report retention.ms of %s, so any value might lower it", t.Name)

@@ -172,7 +172,7 @@ func TestCheckReportsUnknownIfReadingPendingRecordsTimesOut(t *testing.T) {
 	b.CreateTopic("a-delay", 1, map[string]string{"retention.ms": "86400000"})
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay"})
 	g := &gatherer{config: settings(t, b.Addrs()...)}
-	g.config.Sources[0].CarryAuto = false
+	g.config.Sources[0].Carry = "false"
 	err := g.collect(t.Context(), false)
 	require.NoError(t, err)
 

@@ -90,7 +90,7 @@ func TestLowerMaxDelayHidesNoPendingRecordFromRetentionCheck(t *testing.T) {
 	h := newHistory(t, testkafka.Fake(t), tomorrow, "5184000000")
 	h.commitListed()
 	h.config.Sources[0].MaxDelay = 48 * time.Hour
-	h.config.Sources[0].CarryAuto = false
+	h.config.Sources[0].Carry = "false"
 	require.Contains(t, about(findingsOf(t, h.config), preflight.IDPending, h.topic+"/0").Found, "1 pending record is at risk")
 }
 

@@ -20,7 +20,7 @@ func TestCancelledRecordsAreNotReportedAtRiskFromRetention(t *testing.T) {
 		c := settings(t, b.Addrs()...)
 		c.Sources = c.Sources[:1]
 		c.Sources[0].Topics = []string{topic}
-		c.Sources[0].CarryAuto = false
+		c.Sources[0].Carry = "false"
 		send := func(value []byte, headers ...string) int64 {
 			r := &kgo.Record{Topic: topic, Key: []byte("k"), Value: value, Timestamp: time.Now()}
 			for i := 0; i < len(headers); i += 2 {

@@ -47,7 +47,7 @@ func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafka.Admin) {
 	b.CreateTopic(s.partition.Topic, 1, map[string]string{"retention.ms": "3600000"})
 	c := config.Default()
 	c.Kafka.Brokers, c.Kafka.MetadataRefresh = b.Addrs(), time.Second
-	c.Sources[0].CarryAuto = false
+	c.Sources[0].Carry = "false"
 	sources, err := setup.NewSources(c)
 	require.NoError(t, err)
 	admin, err := setup.Admin(c)

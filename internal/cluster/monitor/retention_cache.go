@@ -138,7 +138,7 @@ func carriesAuto(c *config.Config, topic string) bool {
 func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func(topics []string) (settings map[string]map[string]string, failed map[string]string)) {
 	uncarried := func(topic string) bool {
 		src, ok := c.SourceFor(topic)
-		return !ok || !src.Carry
+		return !ok || !src.CarriesAll()
 	}
 	tick := time.NewTicker(min(retentionInterval, max(c.Kafka.MetadataRefresh, time.Second)))
 	defer tick.Stop()

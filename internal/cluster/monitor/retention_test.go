@@ -27,7 +27,7 @@ import (
 func carrying(t *testing.T, st scheduler.PartitionStatus) (*retentionMonitor, *atomic.Value) {
 	t.Helper()
 	c := config.Default()
-	c.Sources[0].Carry = true
+	c.Sources[0].Carry = "true"
 	sources, err := setup.NewSources(c)
 	require.NoError(t, err)
 	st.Topic = "a-delay"

@@ -122,7 +122,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].base", s.Base)
 		add("sources[].integers", cmp.Or(s.Integers, "auto"))
 		add("sources[].max_delay", s.MaxDelay)
-		add("sources[].carry", s.Carry) // auto counts as false: members with either can share a group.
+		add("sources[].carry", s.CarriesAll()) // auto counts as false: members with either can share a group.
 		add("sources[].names", cmp.Or(s.Names, "key"))
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)

@@ -57,7 +57,7 @@ func TestChangingASettingChangesOnlyThatSettingsHash(t *testing.T) {
 		"sources[].max_delay":    func(c *config.Config) { c.Sources[1].MaxDelay = time.Hour },
 		"sources[].retry":        func(c *config.Config) { c.Sources[1].Retry.MaxAttempts = 77 },
 		"sources[].max_lateness": func(c *config.Config) { c.Sources[0].MaxLateness = time.Hour },
-		"sources[].carry":        func(c *config.Config) { c.Sources[0].Carry = true },
+		"sources[].carry":        func(c *config.Config) { c.Sources[0].Carry = "true" },
 		"delivery":               func(c *config.Config) { c.Delivery = "exactly-once" },
 		"targets.limits":         func(c *config.Config) { c.Targets.Limits = []config.TargetLimit{{Topics: []string{"a"}, Rate: 5}} },
 		"targets.state_topic":    func(c *config.Config) { c.Targets.StateTopic = "__pauses" },
@@ -96,7 +96,7 @@ func TestConfigHashIgnoresCarryAndDeliveryMode(t *testing.T) {
 	c := config.Default()
 	before, err := NewSources(c)
 	require.NoError(t, err)
-	c.Delivery, c.Sources[0].Carry = "exactly-once", true
+	c.Delivery, c.Sources[0].Carry = "exactly-once", "true"
 	after, err := NewSources(c)
 	require.NoError(t, err)
 	for topic, carry := range map[string]bool{"a-delay": true, "a-retry": false} {

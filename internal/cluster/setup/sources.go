@@ -26,7 +26,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 	mask := deadletter.NewMask(c.DeadLetters.Mask)
 	for i := range c.Sources {
 		src := &c.Sources[i]
-		source := scheduler.Source{Rules: s.rules(src), Carry: src.Carry, NamesPerKey: src.Names != "partition", Mask: mask}
+		source := scheduler.Source{Rules: s.rules(src), Carry: src.CarriesAll(), NamesPerKey: src.Names != "partition", Mask: mask}
 		source.DueOrder = src.KeepsDueOrder()
 		source.CarryAuto = CarriesAuto(c, src)
 		var policy retry.Policy

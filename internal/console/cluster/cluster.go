@@ -81,7 +81,7 @@ func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.
 	data := page{State: p.Cluster(r.Context()), Scope: scope.Of(r, group)}
 	data.Delivery = c.Delivery
 	for i := range c.Sources {
-		if c.Sources[i].Carry {
+		if c.Sources[i].CarriesAll() {
 			data.Carried = append(data.Carried, c.Sources[i].Topics...)
 		}
 		data.CarriesAuto = data.CarriesAuto || setup.CarriesAuto(c, &c.Sources[i])

@@ -233,7 +233,7 @@ func TestClusterPageShowsDeliveryModeAndCarry(t *testing.T) {
 	c.Commit.Format = "ds1"
 	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "must cover its longest delay")
 	c.Commit.Format = "auto"
-	c.Delivery, c.Sources[0].Carry = "exactly-once", true
+	c.Delivery, c.Sources[0].Carry = "exactly-once", "true"
 	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
 }
 
