@@ -120,7 +120,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].business_topic", s.BusinessTopic)
 		add("sources[].ladder", s.LadderDelays())
 		add("sources[].base", s.Base)
-		add("sources[].integers", cmp.Or(s.Integers, "auto"))
+		add("sources[].integers", byteOrder(s))
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].carry", s.CarriesAll()) // auto counts as false: members with either can share a group.
 		add("sources[].names", cmp.Or(s.Names, "key"))
@@ -157,4 +157,12 @@ func AnnouncedRules(pairs map[string]string) map[string]string {
 		}
 	}
 	return rules
+}
+
+// byteOrder counts auto as big-endian. Members with either can share a group, because commits say which records were refused.
+func byteOrder(s *config.Source) string {
+	if s.Integers == "" || s.Integers == "auto" {
+		return "big-endian"
+	}
+	return s.Integers
 }

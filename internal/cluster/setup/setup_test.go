@@ -111,3 +111,11 @@ func TestMemberWithoutCommitFormatV3SupportIsNotUpgraded(t *testing.T) {
 	delete(pairs, "can.ds3")
 	require.False(t, Upgraded(pairs))
 }
+
+// Otherwise every rolling upgrade from 1.0.0 would report a mismatch.
+func TestAutoIsAnnouncedLikeTheValueThatItCanShareAGroupWith(t *testing.T) {
+	other := config.Default()
+	other.Sources[0].Integers = "big-endian"
+	other.Sources[0].Carry = "false"
+	require.Equal(t, Announcement(other), Announcement(config.Default()))
+}
