@@ -3,6 +3,7 @@ package spec
 import (
 	"iter"
 	"maps"
+	"slices"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
@@ -75,7 +76,7 @@ func (l *Ledger) Watch(name string) { l.marks[Hash(name)] = mark{} }
 func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome {
 	hash := Hash(string(rec.Key))
 	was, marked := l.marks[hash]
-	note := readNote(rec.Headers)
+	note := readNote(rec)
 	is := mark{basis: note.basis(l.topicID, rec.Offset)}
 	if is.basis < was.basis {
 		l.needRepair(rec)
@@ -86,7 +87,8 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 	}
 	o := l.admit(rec)
 	changes := operatorChanges(rec.Headers)
-	byProducer := changes == nil && note.Repair == nil
+	copied := changes != nil && slices.Contains(was.pause, changes[len(changes)-1]) // An operator would have added an entry.
+	byProducer := (changes == nil || copied) && note.Repair == nil
 	stops := o.Refusal != nil && old.Timing != nil
 	repairable := rec.Offset >= repairFrom
 	switch {

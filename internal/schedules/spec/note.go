@@ -3,6 +3,7 @@ package spec
 import (
 	"bytes"
 	"encoding/json"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -22,6 +23,8 @@ type note struct {
 	Refused *RefusedChange `json:"refused,omitempty"`
 	// ProducersPause is set on an operator's edit of a schedule that its producer has paused, and may still resume.
 	ProducersPause bool `json:"producers_pause,omitempty"`
+	// Sum is the checksum of the record, so that a note which a producer has copied to another record says nothing.
+	Sum uint32 `json:"sum"`
 }
 
 // repair marks a record that states a schedule as it was after an offset. Kafka has no conditional write, so readers check that no
@@ -49,13 +52,13 @@ func isNote(h delay.Header) bool {
 }
 
 // readNote returns the zero note if there is no valid one.
-func readNote(headers []delay.Header) note {
-	i := slices.IndexFunc(headers, isNote)
+func readNote(rec *delay.Record) note {
+	i := slices.IndexFunc(rec.Headers, isNote)
 	if i < 0 {
 		return note{}
 	}
 	var e encodedNote
-	if json.Unmarshal(headers[i].Value, &e) != nil {
+	if json.Unmarshal(rec.Headers[i].Value, &e) != nil || e.Note.Sum != checksum(rec.Key, rec.Value, rec.Headers) {
 		return note{}
 	}
 	if r := e.Note.Refused; r != nil {
@@ -64,7 +67,28 @@ func readNote(headers []delay.Header) note {
 	return e.Note
 }
 
+// checksum covers all of a record but its delay-change headers.
+func checksum(key, value []byte, headers []delay.Header) uint32 {
+	var sum uint32
+	add := func(b []byte) {
+		sum = crc32.Update(sum, crc32.IEEETable, b)
+		sum = crc32.Update(sum, crc32.IEEETable, []byte{0})
+	}
+	add(key)
+	if value != nil {
+		add(value)
+	}
+	for _, h := range headers {
+		if string(h.Key) != delay.HeaderDelayChange {
+			add(h.Key)
+			add(h.Value)
+		}
+	}
+	return sum
+}
+
 func withNote(out delay.Outgoing, n note) delay.Outgoing {
+	n.Sum = checksum(out.Key, out.Value, out.Headers)
 	text, _ := json.Marshal(encodedNote{n}) // Marshalling strings and numbers cannot fail.
 	others := slices.DeleteFunc(slices.Clone(out.Headers), isNote)
 	out.Headers = slices.Insert(others, 0, delay.Header{Key: []byte(delay.HeaderDelayChange), Value: text})
@@ -81,7 +105,7 @@ func (n note) basis(topicID string, offset int64) int64 {
 
 // Restore returns rec as a record that undoes the one at the offset after, unless another change follows that one first.
 func Restore(rec *delay.Record, topicID string, after int64) delay.Outgoing {
-	n := readNote(rec.Headers)
+	n := readNote(rec)
 	n.Repair = &repair{TopicID: topicID, After: after}
 	return withNote(delay.Outgoing{Key: rec.Key, Value: rec.Value, Headers: rec.Headers}, n)
 }
