@@ -56,7 +56,27 @@ func (p *partition) gather(ctx context.Context, c scheduler.Claim, now int64) (*
 		e.other = p.findOtherCommit(ctx, now)
 		p.gatherRuns(ctx, e, now)
 	}
+	if own != nil {
+		p.completeOffsets(ctx, own, c.Committed)
+	}
+	if e.other != nil {
+		p.completeOffsets(ctx, e.other.Progress, e.other.offset)
+	}
 	return e, context.Cause(ctx)
+}
+
+// completeOffsets gives Offsets to a commit of release 1.0.0. Its offset stays at a record whose dead letter waits, but it has acted
+// on every record that is older than its time.
+func (p *partition) completeOffsets(ctx context.Context, progress *spec.Progress, committed int64) {
+	if progress.Offsets != nil {
+		return
+	}
+	readBefore := progress.Time - spec.Notice.Milliseconds()
+	p.insist(ctx, func() error {
+		offsets, err := p.findOffsets(ctx, committed, readBefore, readBefore)
+		progress.Offsets = &offsets
+		return err
+	})
 }
 
 // lookUp repeats attempt until it has an answer or is given up. Meanwhile the status says what the runs wait for.
@@ -151,7 +171,7 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 		firstRunsFrom = cmp.Or(runningSince, now) - spec.FirstRunAge.Milliseconds()
 	}
 	p.insist(ctx, func() (err error) {
-		e.offsets, err = p.findOffsets(ctx, firstRunsFrom, e.writtenUpTo()-spec.Notice.Milliseconds())
+		e.offsets, err = p.findOffsets(ctx, 0, firstRunsFrom, e.writtenUpTo()-spec.Notice.Milliseconds())
 		return err
 	})
 }
@@ -168,12 +188,15 @@ func (p *partition) insist(ctx context.Context, read func() error) bool {
 }
 
 // findOffsets returns the offsets with which first runs and repairs begin at the records that were appended at the given times.
-func (p *partition) findOffsets(ctx context.Context, firstRunsFrom, repairsFrom int64) (o spec.Offsets, _ error) {
+// None is below the offset from.
+func (p *partition) findOffsets(ctx context.Context, from, firstRunsFrom, repairsFrom int64) (spec.Offsets, error) {
+	o := spec.Offsets{First: from, Repair: from}
 	bounds, err := p.admin.Bounds(ctx, p.topic)
 	if err != nil {
 		return o, err
 	}
-	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
+	rest := scheduler.Range{From: max(from, bounds[p.id].Start), Below: bounds[p.id].Stable}
+	err = p.readRange(ctx, p.topic, p.id, rest, anyError, func(rec *delay.Record) {
 		if rec.Timestamp < firstRunsFrom {
 			o.First = rec.Offset + 1
 		}

@@ -8,6 +8,7 @@ type firstRun struct {
 	version
 	name        string
 	at, written int64
+	afterGap    bool // compaction may have removed an earlier record
 }
 
 // oweFirstRun takes the first run of a new schedule, whose record was appended at the time written.
@@ -20,7 +21,7 @@ func (t *table) oweFirstRun(name string, v version, at, written int64) {
 	if v.offset < p.Offsets.First || at > max(v.from, passed) {
 		return
 	}
-	t.firstRuns = append(t.firstRuns, firstRun{version: v, name: name, at: at, written: written})
+	t.firstRuns = append(t.firstRuns, firstRun{version: v, name: name, at: at, written: written, afterGap: t.gaps})
 	t.replacedBytes += int64(len(name)+len(v.body)) + segmentBytes
 }
 
@@ -32,7 +33,9 @@ func (t *table) takeFirstRuns(maxRuns int) (b batch) {
 		t.firstRuns = t.firstRuns[1:]
 		t.replacedBytes -= int64(len(r.name)+len(r.body)) + segmentBytes
 		duringDowntime := t.step.missed && r.written > t.progress.Time && r.written <= t.step.until
-		if duringDowntime && r.timing.SkipsFirstRun(max(r.at, r.written), t.step.until, t.limits.MaxMissed) {
+		missed := duringDowntime && r.timing.SkipsFirstRun(max(r.at, r.written), t.step.until, t.limits.MaxMissed)
+		mayBeRewrite := r.afterGap && t.step.until-r.written > spec.CompactionLag.Milliseconds()
+		if missed || mayBeRewrite {
 			t.skippedFirstRuns++
 			continue
 		}

@@ -6,9 +6,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/offset"
 )
 
 const month = 30 * 24 * time.Hour
@@ -41,6 +44,8 @@ func TestFirstRun(t *testing.T) {
 		"cron without a start":     {log: []delay.Outgoing{cron(-epoch)}},
 		"replicas":                 {log: []delay.Outgoing{from(-5), from(-5), from(-3), from(900)}, want: []int64{-5}},
 		"replicas ahead":           {log: []delay.Outgoing{from(900), from(300), from(1200)}, want: []int64{900}},
+		"rewritten with a change":  {log: []delay.Outgoing{from(-5), with(20, 2*month, "")}, want: []int64{-5}},
+		"changed before the run":   {log: []delay.Outgoing{from(900), with(-5, month, "all")}, want: []int64{900}},
 		"after an invalid record":  {log: []delay.Outgoing{tick("a", invalid), from(-5)}, want: []int64{-5}},
 		"deleted, and the same":    {log: []delay.Outgoing{from(-9), deletion, from(-9)}, want: []int64{-9}},
 		"deleted, and a new one":   {log: []delay.Outgoing{from(-9), deletion, from(-5)}, want: []int64{-9, -5}},
@@ -92,4 +97,41 @@ func TestFirstRunWithinAHalfWrittenStepIsSentOnce(t *testing.T) {
 		}
 		require.Equal(t, 1, runs)
 	}
+}
+
+func TestRewriteThatCompactionMayHaveLeftAloneGetsNoFirstRun(t *testing.T) {
+	lag := spec.CompactionLag.Milliseconds()
+	for _, tt := range []struct{ offset, downtime, runs int64 }{{1, lag + 1, 0}, {1, lag - 1, 1}, {0, lag + 1, 1}} {
+		log := logOf(tick("a", monthlyFrom(epoch-5)))
+		log[0].Offset = tt.offset
+		table := tableOf(modelLimits, spec.Progress{Time: epoch - 1000, Offsets: &spec.Offsets{First: tt.offset}}, log)
+		var runs, skipped int64
+		for table.step != nil || table.begin(epoch+tt.downtime, farFuture) {
+			b := table.take(batchRuns)
+			runs += int64(len(b.runs))
+			skipped += b.skipped
+		}
+		require.Equal(t, tt.runs, runs, "%+v", tt)
+		require.Equal(t, 1-tt.runs, skipped, "%+v", tt)
+	}
+}
+
+// The offset of release 1.0.0's commit stays at an invalid record for as long as its dead letter cannot be written.
+func TestRecordsThatAnOlderReleaseHasReadAboveItsCommitAreFinished(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		topic := f.name + "-schedule"
+		f.broker.CreateTopic(topic, 1, spec.TopicSettings())
+		f.broker.CreateTopic(f.name+"-delay", 1, nil)
+		f.append(0, tick("never", invalid), tick("stopped", nil), tick("stopped", invalid), tick("invoice", monthlyFrom(time.Now().UnixMilli()-5000)))
+		topics, err := testkafka.Admin(f, f.broker).ListTopics(f.Context(), topic)
+		require.NoError(f, err)
+		progress := spec.Progress{TopicID: offset.TopicID(topics[topic].ID).String(), Time: time.Now().UnixMilli() + spec.Notice.Milliseconds() + 1}
+		f.setCommit(progress.Encode())
+
+		f.start()
+		f.set(0, "tick", "", "1s")
+		for _, r := range f.await("-delay", func(r *kgo.Record) bool { return scheduleTime(r) > progress.Time+2000 }) {
+			require.Equal(f, "tick", string(r.Key))
+		}
+	})
 }

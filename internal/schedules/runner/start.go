@@ -122,7 +122,6 @@ func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
 
 func (p *partition) resume(progress *spec.Progress, committed int64) {
 	p.committed = committed
-	progress.Offsets = progress.OffsetsOr(committed)
 	p.reset(*progress, committed)
 	p.letters.refusedBefore = new(p.table.ledger.Quota.Refusals())
 }

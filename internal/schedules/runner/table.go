@@ -71,6 +71,7 @@ type table struct {
 	progress spec.Progress
 	ledger   *spec.Ledger
 	position int64 // the offset after the last record applied
+	gaps     bool  // compaction may have removed a record below position
 	// skippedTo is the time to which a test clock was last moved. The time before it was not downtime.
 	skippedTo int64
 
@@ -80,7 +81,7 @@ type table struct {
 	replaced      map[*entry][]segment
 	replacedBytes int64      // includes firstRuns
 	firstRuns     []firstRun // in the order of their records
-	// skippedFirstRuns counts those that schedule-missed has left out, until the downtime's step reports them.
+	// skippedFirstRuns counts those that a downtime has left out, until the downtime's step reports them.
 	skippedFirstRuns int64
 	// refused has the name hashes of up to MaxCount schedules that do not run. The value is true if the schedule is over
 	// schedules.max_count or max_bytes, and false if it is invalid.
@@ -117,6 +118,7 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 		e = &entry{name: string(rec.Key), index: -1}
 	}
 	o := t.ledger.Apply(rec, spec.InForce{Timing: e.timing, Size: int(e.size)}, t.progress.Offsets.Repair)
+	t.gaps = t.gaps || rec.Offset > t.position
 	t.position = rec.Offset + 1
 	t.counts.refusedChanges = t.ledger.RefusedChanges()
 	if o.Ignored {

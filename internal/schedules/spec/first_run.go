@@ -47,7 +47,7 @@ func (r *recentRuns) begin(hash uint64, old, next *Timing, written int64) (first
 	switch {
 	case old == nil && first > max(r.last[hash], r.floor):
 		return first, 0
-	case old != nil && first != 0 && next.movesStartOf(old):
+	case old != nil && first != 0 && next.start != old.start:
 		// A replica has written the schedule with its own "now", by a clock that may be a little ahead. That neither adds a run, nor
 		// cancels the one that the first replica asked for.
 		return 0, max(next.start, old.FirstRunNear(written))
@@ -66,14 +66,6 @@ func (t *Timing) FirstRunNear(written int64) int64 {
 		return 0
 	}
 	return at
-}
-
-// movesStartOf reports whether t has another start than old, and differs in nothing else but its end.
-func (t *Timing) movesStartOf(old *Timing) bool {
-	moved := *old
-	moved.start = t.start
-	moved.end = t.end
-	return t.start != old.start && t.Equal(&moved)
 }
 
 // SkipsFirstRun reports whether schedule-missed leaves out the first run of a schedule that was written during a downtime, which
