@@ -35,11 +35,13 @@ type searchWait struct {
 	requested bool
 	began     instant
 	now       instant
+	inOrder   bool // commits rely on due order, so unnamed records cannot pass
 }
 
 // advance ends the wait if its search has ended or its time is up. Call it before sending.
 func (w *searchWait) advance(store *pending.Store, now instant) {
 	w.now = now
+	w.inOrder = store.Offsets().Ordered()
 	if !w.waiting && !store.HasNames() {
 		return
 	}
@@ -56,10 +58,24 @@ func (w *searchWait) advance(store *pending.Store, now instant) {
 	}
 }
 
-// endsAt returns the boot time at which the wait ends at the latest. It leaves half of the time before an expiry for sending.
+// endsAt returns the boot time at which the wait ends at the latest.
 func (w *searchWait) endsAt() time.Duration {
-	half := (w.survey.nextExpiry(w.began.ms) - w.began.ms) / 2
-	return w.began.boot + time.Duration(min(half, maxSearchWait.Milliseconds()))*time.Millisecond
+	expiry := w.survey.nextNamedExpiry(w.began.ms)
+	if w.inOrder {
+		expiry = min(expiry, w.survey.nextUnnamedExpiry(w.began.ms))
+	}
+	return w.after(maxSearchWait, expiry)
+}
+
+// setsAsideAt returns the boot time from which unnamed records pass the waiting ones.
+func (w *searchWait) setsAsideAt() time.Duration {
+	return w.after(setAsideAfter, w.survey.nextUnnamedExpiry(w.began.ms))
+}
+
+// after returns the boot time at which the wait has lasted longest, or half of the time until an expiry. The rest is for sending.
+func (w *searchWait) after(longest time.Duration, expiry int64) time.Duration {
+	half := (expiry - w.began.ms) / 2
+	return w.began.boot + time.Duration(min(half, longest.Milliseconds()))*time.Millisecond
 }
 
 // cut returns the part of a lane's batch before the first record that must wait.
@@ -102,7 +118,7 @@ func (w *searchWait) wasInterrupted(e *bucket.Entry) bool {
 }
 
 // setsAside reports whether named records must make way for the unnamed ones behind them.
-func (w *searchWait) setsAside() bool { return w.waiting && w.now.boot >= w.began.boot+setAsideAfter }
+func (w *searchWait) setsAside() bool { return w.waiting && w.now.boot >= w.setsAsideAt() }
 
 // publish updates the survey, requests the search for a wait that has begun, and returns when to call advance again.
 func (w *searchWait) publish(store *pending.Store, rebuilt bool) (wakeAt time.Duration) {
@@ -117,7 +133,7 @@ func (w *searchWait) publish(store *pending.Store, rebuilt bool) (wakeAt time.Du
 	if w.setsAside() {
 		return w.endsAt()
 	}
-	return min(w.endsAt(), w.began.boot+setAsideAfter)
+	return min(w.endsAt(), w.setsAsideAt())
 }
 
 // awaitSearch returns when the wait for a search needs the next turn.

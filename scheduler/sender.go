@@ -145,6 +145,7 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 		}
 		return false
 	}
+	batch = store.CutAside(l, batch)
 	batch = s.barrier.search.cut(store, l, batch)
 	batch = s.committer.cutInDoubt(batch)
 	if len(batch) == 0 {

@@ -62,15 +62,26 @@ type survey struct {
 
 // namedSpan summarises the named records in a range of offsets.
 type namedSpan struct {
-	placements              decide.Placements
-	firstExpiry, lastExpiry int64 // of those that had not expired when they were read, in epoch ms; 0: none
+	placements     decide.Placements
+	named, unnamed expiries // unnamed records may queue behind a named one that waits
 }
 
-func (n *namedSpan) addExpiry(at int64) {
-	if n.firstExpiry == 0 || at < n.firstExpiry {
-		n.firstExpiry = at
+// expiries are the first and the last of the records that had not expired when they were read, in epoch ms; 0: none.
+type expiries struct{ first, last int64 }
+
+func (e *expiries) add(at int64) {
+	if e.first == 0 || at < e.first {
+		e.first = at
 	}
-	n.lastExpiry = max(n.lastExpiry, at)
+	e.last = max(e.last, at)
+}
+
+// next returns a time, not before now, until which none of the records expires unless it has already.
+func (e *expiries) next(now int64) int64 {
+	if e.last <= now {
+		return math.MaxInt64
+	}
+	return max(e.first, now)
 }
 
 // add notes a record that is about to take effect.
@@ -96,33 +107,31 @@ func (s *survey) add(store *pending.Store, rec *delay.Record, e delay.Effect) {
 
 // addPending notes the expiry of a new pending record.
 func (s *survey) addPending(req *delay.Request, now int64) {
-	if !req.Named {
-		return
-	}
-	if at := s.source.Rules.Deadline(req.Due, req.Expires); now < at && at < math.MaxInt64 {
-		s.newer.addExpiry(at)
+	switch at := s.source.Rules.Deadline(req.Due, req.Expires); {
+	case at <= now, at == math.MaxInt64:
+	case req.Named:
+		s.newer.named.add(at)
+	default:
+		s.newer.unnamed.add(at)
 	}
 }
 
-// nextExpiry returns a time, not before now, until which no pending named record expires unless it has already.
-func (s *survey) nextExpiry(now int64) int64 {
-	next := int64(math.MaxInt64)
-	for _, n := range [...]*namedSpan{&s.older, &s.newer} {
-		if n.lastExpiry > now {
-			next = min(next, max(n.firstExpiry, now))
-		}
-	}
-	return next
+func (s *survey) nextNamedExpiry(now int64) int64 {
+	return min(s.older.named.next(now), s.newer.named.next(now))
+}
+
+func (s *survey) nextUnnamedExpiry(now int64) int64 {
+	return min(s.older.unnamed.next(now), s.newer.unnamed.next(now))
 }
 
 // publish makes the loop's state visible to the search. Call it once per loop iteration.
 func (s *survey) publish(store *pending.Store, rebuilt, waiting bool) {
 	offsets := store.Offsets()
-	switch {
-	case !store.HasNames():
-		s.older = namedSpan{}
-		s.newer = namedSpan{}
-	case offsets.Low() >= s.split:
+	if !store.HasNames() {
+		s.older = namedSpan{unnamed: s.older.unnamed}
+		s.newer = namedSpan{unnamed: s.newer.unnamed}
+	}
+	if offsets.Low() >= s.split {
 		s.older = s.newer
 		s.newer = namedSpan{}
 		s.split = offsets.Next()

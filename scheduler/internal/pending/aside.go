@@ -50,7 +50,49 @@ func (s *Store) SetNamedAside(l *Lane, next []bucket.Entry, begin bool) (moved b
 		return true
 	}
 	for _, e := range named {
-		s.due.add(to, e)
+		if !s.due.setAsideIfLate(to, e) {
+			s.due.add(to, e)
+		}
 	}
+	s.due.placeLate()
 	return true
+}
+
+// CutAside returns the part of next, the result of Store.Next, that may be sent. Records that were set aside do not overtake those
+// in the strict lane that they came from.
+func (s *Store) CutAside(l *Lane, next []bucket.Entry) []bucket.Entry {
+	if !l.aside {
+		return next
+	}
+	name := l.laneName
+	name.aside = false
+	from := s.due.lanes.byName[name]
+	if from == nil || !from.strict.on {
+		return next
+	}
+	n := countBefore(next, s.due.firstWaiting(from))
+	if n == 0 {
+		l.Sent(0, s.due.boot) // Its payloads may be dropped to make room for the earlier records.
+	}
+	return next[:n]
+}
+
+// firstWaiting returns the first of a strict lane's due records that are not in flight, or bucket.Endless.
+func (b *backlog) firstWaiting(l *Lane) bucket.Key {
+	q := &l.evicted
+	tied := b.refetching.ties[l.tieOf(anyDue)]
+	switch {
+	case l.Ready() > 0:
+		return l.ready.peek(1)[0].Key()
+	case len(q.refetched) > 0:
+		first := slices.MinFunc(q.refetched, l.order.compare)
+		return first.Key()
+	case len(tied) > 0:
+		return tied[0].Key()
+	case q.keys.Len() > 0:
+		return q.keys.first()
+	case len(q.tail) > 0:
+		return q.tail[0].Key()
+	}
+	return bucket.Endless
 }

@@ -131,8 +131,8 @@ func (b *backlog) giveUpOrder(l *Lane) {
 	b.activate(l)
 }
 
-// setAsideIfLate takes a due record that precedes others of its strict lane, and reports whether it did. Call it for the records
-// of each lane in due order, and then placeLate.
+// setAsideIfLate takes a due record that precedes others of its strict lane, and reports whether it did. Call placeLate after
+// a series of calls.
 func (b *backlog) setAsideIfLate(l *Lane, e bucket.Entry) bool {
 	switch {
 	case !l.strict.on:
@@ -159,6 +159,7 @@ func (b *backlog) placeLate() {
 	}
 	b.requeue()
 	for id, entries := range byLane(b.late) {
+		slices.SortFunc(entries, sendOrder{}.compare) // They may come from a lane that has given up its order.
 		b.sortIn(b.lanes.byID[id], entries)
 	}
 	b.late = nil
