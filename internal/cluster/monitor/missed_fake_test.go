@@ -41,6 +41,7 @@ type fakeSource struct {
 	calls, records, controls int
 	asked                    []int32 // the partition of each search request
 	largestLookup            int
+	searches                 int // the calls of Searched
 }
 
 func withWritableSource(t *testing.T, partitions int, test func(*testing.T, *fakeSource, func() string)) {
@@ -147,6 +148,7 @@ func (f *fakeSource) SurveyNames(yield func(scheduler.NameSurvey) bool) {
 		}
 		s.Searched = func() {
 			f.do(func() {
+				f.searches++
 				if f.waiting {
 					f.waiting, f.leftAtEnd = false, len(f.pending)
 				}

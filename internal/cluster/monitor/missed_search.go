@@ -192,12 +192,16 @@ func (m *missedMonitor) follow(ctx context.Context, t *watchedTopic, bounds map[
 		return
 	}
 	for _, p := range t.own {
-		// A cancel by position misses a record that is copied meanwhile, so waiting records stay until the repairs have had effect.
-		unrepaired := p.Waiting && p.openBytes() > 0
-		if !p.unsearched.Any && !unrepaired {
+		if !p.unsearched.Any && !slices.ContainsFunc(p.suspects, p.awaitsRepair) {
 			p.release()
 		}
 	}
+}
+
+// awaitsRepair reports whether a suspect keeps the search from ending. Records that do not wait yet would not once it has ended.
+// A cancel by position misses a record that is copied meanwhile, so waiting records stay until the repair has had effect.
+func (p *ownPartition) awaitsRepair(s *suspect) bool {
+	return s.proof != seemsOlder && (p.Waiting || s.written.IsZero())
 }
 
 // rewind moves the search back to the time of the oldest record that it has not covered. It reports whether that has succeeded.
