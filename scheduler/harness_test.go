@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/evidence"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -44,6 +45,7 @@ type harness struct {
 	lookups           []evidence.Lookup
 	limiter           Limiter
 	searchSoon        func()
+	searchTakes       time.Duration // if not 0, the harness itself searches
 	upgraded          func() (all, known bool)
 	metadataLimit     int // 0: 4096
 	exactlyOnce       bool
@@ -114,6 +116,10 @@ func (w *harness) start() {
 		interval, w.out.batchSize = transactionInterval, cmp.Or(w.out.batchSize, 4096)
 	})
 	w.reportRetention(w.retention)
+	searches := make(chan struct{}, 1)
+	if w.searchTakes > 0 {
+		w.searchSoon = func() { wait.Signal(searches) }
+	}
 	w.s, err = New(w.cache.addTo(Options{
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
 		SearchSoon: w.searchSoon,
@@ -131,6 +137,9 @@ func (w *harness) start() {
 		Appender: w.logs(), Progress: w.progress,
 	}, cmp.Or(w.logger, zap.NewNop()), w.reg)
 	require.NoError(w.t, err)
+	if w.searchTakes > 0 {
+		go answerSearches(w.s, searches, w.searchTakes)
+	}
 	w.s.Quiesce(w.t.Context())
 	w.s.Assign(w.group.next(), []Claim{w.group.claim()})
 	synctest.Wait()

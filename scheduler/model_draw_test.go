@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/testing/testscale"
 	"delay-scheduler/scheduler/internal/pending"
 )
@@ -21,6 +22,32 @@ func (w *harness) drawThresholds(seed uint64) {
 
 // drawsDueOrder is independent of what the models draw by a seed's other remainders.
 func drawsDueOrder(seed uint64) bool { return seed%5 < 3 }
+
+// drawSearch makes named records wait for a search after an interruption. Some searches outlast the wait.
+func (w *harness) drawSearch(seed uint64) {
+	w.searchTakes = [7]time.Duration{300 * time.Millisecond, 3 * time.Second, 0, 8 * time.Second, time.Minute, 2 * time.Second}[seed%7]
+	w.t.Logf("a search takes %v", w.searchTakes)
+}
+
+// answerSearches answers a scheduler's requests for a search, until it stops. It finds nothing.
+func answerSearches(s *Scheduler, requests <-chan struct{}, takes time.Duration) {
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-requests:
+		}
+		surveys := slices.Collect(s.SurveyNames)
+		if !wait.Sleep(s.ctx, takes) {
+			return
+		}
+		for _, survey := range surveys {
+			if survey.Ready {
+				survey.Searched()
+			}
+		}
+	}
+}
 
 // drawSettings also draws max_lateness, for models that call latenessFault. Most seeds get none, because it rules out log order.
 func (w *harness) drawSettings(seed uint64) {

@@ -306,6 +306,7 @@ func TestTimelyCancelWinsUnderRandomFaults(t *testing.T) {
 				w.in2003()
 				w.maybeFaultyCache(seed)
 				w.drawSettings(seed)
+				w.drawSearch(seed)
 				w.topic.keys, w.limit = 20, []int64{small / 2, small, 2 * small, 64 << 20}[r.IntN(4)]
 				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(300), m.millis(100), time.Millisecond+m.millis(300)
 				m.starts = append(m.starts, m.now())

@@ -563,6 +563,7 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {
 				withHarness(t, func(_ *testing.T, w *harness) {
 					w.drawSettings(seed)
+					w.drawSearch(seed)
 					m := newWriteModel(w, seed, c.exactlyOnce, c.carry)
 					m.run()
 					runs, changed = runs+1, changed+m.changed
