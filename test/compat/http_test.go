@@ -38,6 +38,7 @@ func startExercise(t *testing.T, v, release version) exercised {
 	t.Cleanup(webhook.Close)
 	d := deploy(t, 1, "enabled: true\n  alerts: {webhook: "+webhook.URL+"}")
 	d.broker.CreateTopic(d.name+"-billing-redelivery", 1, nil)
+	d = d.with("\nhttp:", "\n  - {topics: ['"+d.name+"-none*-retry']}\nhttp:") // A source without retry, so that check has a note.
 	if release.since("0.2.0") {
 		d = d.withBothGuarantees().with("\nsources:", "\ntargets: {limits: [{topics: ["+d.name+"], rate: 1000}]}\nsources:")
 		d.halfRetained(1)

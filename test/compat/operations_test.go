@@ -157,6 +157,9 @@ func postponeBeforeRollout(d *deployment, tr *transcript) {
 
 // The records are backdated, and a pause keeps the timer pending until its cancel is read.
 func cancelBeforeDueTime(d *deployment, tr *transcript) {
+	older := d.record("", 0, "older") // It proves that the target was not recreated.
+	older.Timestamp = time.Now().Add(-time.Hour)
+	d.produce(older)
 	d.cli(tr.version, "targets", "pause", d.name)
 	timer := d.delayed(0, "cancelled", 5*time.Minute)
 	timer.Timestamp = time.Now().Add(-10 * time.Minute)

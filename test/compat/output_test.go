@@ -70,6 +70,9 @@ func compareCommands(t *testing.T, release version, was, is exercised) {
 	}
 }
 
+// retiredFields are JSON fields that no manual has shown, and that stored data does not need.
+var retiredFields = []string{"pauses_ended"}
+
 // Many fields appear only in states that no test here produces, so their names are compared in the source.
 func TestAPIKeepsJSONFields(t *testing.T) {
 	t.Parallel()
@@ -87,7 +90,7 @@ func TestAPIKeepsJSONFields(t *testing.T) {
 		}))
 		return all
 	}
-	is := names(current)
+	is := append(names(current), retiredFields...)
 	for _, release := range releases {
 		t.Run(release.name, func(t *testing.T) { requireKept(t, names(release), is) })
 	}

@@ -5,7 +5,9 @@ package compat
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -69,11 +71,23 @@ func (d devWithClock) serve(v version, flags ...string) *server {
 	return s
 }
 
+// newSettings matches what a rollback removes from a file.
+var newSettings = regexp.MustCompile(`(?m)^ +(overdue_order: .*|carry: auto|integers: auto)\n`)
+
+// shareFile makes the file that dev has written readable for a release's commands.
+func (d devWithClock) shareFile() {
+	d.t.Helper()
+	text, err := os.ReadFile(d.config)
+	require.NoError(d.t, err)
+	require.NoError(d.t, os.WriteFile(d.config, newSettings.ReplaceAll(text, nil), 0o600))
+}
+
 // The commands take the clock and the token from the data directory, so each is of the version that is not running.
 func TestTestClockSurvivesUpgradeAndRollback(t *testing.T) {
 	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		d := newDevWithClock(t)
 		s := d.serve(from)
+		d.shareFile()
 		d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
 		d.cli(to, "dev", "advance", "2h")
 		d.cli(to, "send", "--topic", "orders-delay", "--target", d.name, "--delay", "2h", "third")
@@ -81,6 +95,7 @@ func TestTestClockSurvivesUpgradeAndRollback(t *testing.T) {
 		s.stop()
 
 		s = d.serve(to)
+		d.shareFile()
 		require.Subset(t, d.answer(from, "dev", "advance", "1h"), []string{".offset_ms = 1.08e+07", ".sent[0].count = 1"})
 		d.requireDelivered(d.name, []string{"first", "second"})
 		d.cli(from, "dev", "advance", "1h")
