@@ -123,7 +123,8 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].integers", byteOrder(s))
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].carry", s.CarriesAll()) // auto counts as false: members with either can share a group.
-		add("sources[].names", cmp.Or(s.Names, "key"))
+		// 1.0.0 has another default, so its key sources[].names would differ for the same file. Commits say where the scope changes.
+		add("names", cmp.Or(s.Names, "key"))
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)
 		add("sources[].dialect", s.Dialect)

@@ -119,3 +119,11 @@ func TestAutoIsAnnouncedLikeTheValueThatItCanShareAGroupWith(t *testing.T) {
 	other.Sources[0].Carry = "false"
 	require.Equal(t, Announcement(other), Announcement(config.Default()))
 }
+
+func TestNamesAreComparedOnlyWithMembersThatHaveTheSameDefault(t *testing.T) {
+	c := config.Default()
+	byKey := AnnouncedRules(Announcement(c))
+	require.NotContains(t, byKey, "sources[].names", "1.0.0 announces partition there for every source that does not set names")
+	c.Sources[1].Names = "partition"
+	require.NotEqual(t, byKey, AnnouncedRules(Announcement(c)))
+}
