@@ -119,3 +119,18 @@ func TestCommandsWithoutFileAgreeOnTheGroup(t *testing.T) {
 	require.Empty(t, listed.Stderr)
 	require.Contains(t, testcli.RequireOK(t, scheduler(t, "topics", "acls", "--principal=User:a")).Stdout, "--group orders-scheduler")
 }
+
+func TestACLsWithoutFileAreForTheGroupThatRuns(t *testing.T) {
+	t.Parallel()
+	for flag, group := range map[string]string{
+		"--checks":        "orders-scheduler",
+		"--group-id=ours": "ours",
+		wildcardSources:   "delay-scheduler",
+	} {
+		for _, args := range [][]string{{"topics", "acls"}, {"topics", "export", "--partitions=1"}} {
+			acls := testcli.RequireOK(t, scheduler(t, append(args, "--principal=User:a", "--topic=orders", flag)...)).Stdout
+			require.Regexp(t, "--group[ =]"+group+`\s`, acls, flag)
+			require.Contains(t, acls, "__"+group+"-progress", flag)
+		}
+	}
+}

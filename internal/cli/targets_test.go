@@ -42,11 +42,11 @@ func TestACLsCoverTopicThatStoresPausesOnlyIfNeeded(t *testing.T) {
 	acls := func(flags ...string) string {
 		return testcli.RequireOK(t, scheduler(t, append([]string{"topics", "acls", "--principal", "User:u", "--topic", "orders"}, flags...)...)).Stdout
 	}
-	require.NotContains(t, acls(), "__delay-scheduler-targets")
-	require.Contains(t, acls("--pause"), "Read --topic __delay-scheduler-targets")
-	require.Contains(t, acls("--set", "dead_letters.enabled=true"), "Write --topic __delay-scheduler-targets")
+	require.NotContains(t, acls(), "__orders-scheduler-targets")
+	require.Contains(t, acls("--pause"), "Read --topic __orders-scheduler-targets")
+	require.Contains(t, acls("--set", "dead_letters.enabled=true"), "Write --topic __orders-scheduler-targets")
 	operator := acls("--operator")
-	for _, rule := range []string{"Describe --group delay-scheduler", "Write --topic orders-delay", "Create --topic __delay-scheduler-targets"} {
+	for _, rule := range []string{"Describe --group orders-scheduler", "Write --topic orders-delay", "Create --topic __orders-scheduler-targets"} {
 		require.Contains(t, operator, rule)
 	}
 	require.NotContains(t, operator, "Write --topic orders ")

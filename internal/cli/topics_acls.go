@@ -83,7 +83,7 @@ func (f *aclFlags) rules(c *cobra.Command) (cfg *config.Config, rules []prefligh
 	if o.Operator && o.Changes {
 		return nil, nil, nil, command.Usagef("--changes applies to the scheduler's ACLs: run the command once with it and once with --operator")
 	}
-	if cfg, err = f.config.Load(); err != nil {
+	if cfg, err = f.config.LoadForTopics(o.Topics); err != nil {
 		return nil, nil, nil, err
 	}
 	o.Groups = f.retries.groups

@@ -101,7 +101,7 @@ Roles may share a principal. The principal "none" leaves a role out.`,
 }
 
 func (f *exportFlags) run(c *cobra.Command) error {
-	cfg, err := f.config.Load()
+	cfg, err := f.config.LoadForTopics(f.options.Topics)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func TestCheckReportsMisconfiguredScheduleTopic(t *testing.T) {
 func TestPrintedACLsIncludeThoseForRecurringSchedules(t *testing.T) {
 	t.Parallel()
 	acls := func(args ...string) string {
-		return testcli.RequireOK(t, scheduler(t, slices.Concat([]string{"topics", "acls", "--principal=User:a", "--topic=orders"}, args)...)).Stdout
+		return testcli.RequireOK(t, scheduler(t, slices.Concat([]string{"topics", "acls", "--principal=User:a", "--topic=orders", "--group-id=delay-scheduler"}, args)...)).Stdout
 	}
 	require.NotContains(t, acls(), "orders-schedule")
 	uncarried := settingsFile(t, `sources: [{topics: ["*-delay"], carry: false}, {topics: ["*-retry"], retry: {}, carry: false}]`)

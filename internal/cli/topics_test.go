@@ -111,7 +111,7 @@ func TestTopicsACLsCommandPrintsKafkaACLsShellCommands(t *testing.T) {
 	rules := testcli.Parse[[]ruleOutput](t, testcli.RequireOK(t, scheduler(t, append(args, "-o", "json")...)))
 
 	require.Equal(t, `# membership and commits
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --group delay-scheduler --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --group orders-scheduler --resource-pattern-type literal
 # delayed and failed records are read
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders-delay --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders-retry --resource-pattern-type literal
@@ -126,15 +126,15 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic orders-retry --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic orders-retry --resource-pattern-type literal
 # the progress topic stores which records are complete, so that a restart repeats none
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __delay-scheduler-progress --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __delay-scheduler-progress --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-progress --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-progress --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __orders-scheduler-progress --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __orders-scheduler-progress --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __orders-scheduler-progress --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __orders-scheduler-progress --resource-pattern-type literal
 # members report their status, so that every console shows the whole group
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __delay-scheduler-status --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __delay-scheduler-status --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __delay-scheduler-status --resource-pattern-type literal
-kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __delay-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic __orders-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __orders-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __orders-scheduler-status --resource-pattern-type literal
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __orders-scheduler-status --resource-pattern-type literal
 `, r.Stdout)
 	require.Len(t, rules, 18)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
@@ -186,6 +186,6 @@ func TestTopicsPlanAndACLsUseCustomTopicNamesFromConfig(t *testing.T) {
 func TestACLsGrantWriteEvenIfProgressTopicIsDisabled(t *testing.T) {
 	t.Setenv("SCHEDULER_PROGRESS_ENABLED", "false")
 	r := testcli.RequireOK(t, scheduler(t, "topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders"))
-	require.Contains(t, r.Stdout, "--operation Write --topic __delay-scheduler-progress ")
-	require.NotContains(t, r.Stdout, "--operation Create --topic __delay-scheduler-progress")
+	require.Contains(t, r.Stdout, "--operation Write --topic __orders-scheduler-progress ")
+	require.NotContains(t, r.Stdout, "--operation Create --topic __orders-scheduler-progress")
 }
