@@ -86,14 +86,14 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// oldestQueued returns the due time of the lane's oldest record that is ready, or in log order of any that is queued.
+// oldestQueued returns the due time of the lane's oldest queued record.
 func (l *Lane) oldestQueued() (due int64, ok bool) {
-	if !l.usesLogOrder() {
-		first := l.ready.peek(1)
-		if len(first) == 0 {
-			return 0, false
-		}
-		return first[0].Due, true
+	switch {
+	case l.usesLogOrder():
+	case l.Ready() > 0:
+		return l.ready.peek(1)[0].Due, true
+	case l.evicted.keys.Len() > 0:
+		return l.evicted.keys.first().Due, true
 	}
 	due = math.MaxInt64
 	if l.evicted.keys.Len() > 0 {
