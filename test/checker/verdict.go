@@ -297,9 +297,13 @@ func (r rules) repeatable(from topicPartition, first arrived, again int64) bool 
 	return false
 }
 
+// setAsideAfter is how long named records wait for a search before unnamed ones pass them.
+const setAsideAfter = time.Second
+
 // order checks that records with the same source partition and due time reach each target partition in offset order, ignoring
 // duplicates. It skips dead letters, records without a key (each attempt may pick another partition), and records that the
-// scheduler copied within the source (the copy's offset decides their order).
+// scheduler copied within the source (the copy's offset decides their order). An unnamed record may pass a named one that has waited
+// for the search for its cancels.
 func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
 	type line struct {
 		from  topicPartition
@@ -307,20 +311,35 @@ func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
 		topic string
 		to    int32
 	}
-	type pair struct{ source, target, at int64 }
+	type pair struct {
+		source, target, at int64
+		named              bool
+	}
 	lines := map[line][]pair{}
 	for n, w := range want {
 		if c := got[n]; len(c) > 0 && w.record.Key != nil && len(w.copies) == 0 && !c[0].deadLetter() {
 			l := line{topicPartition{w.record.Topic, w.partition}, w.due, c[0].topic, c[0].partition}
-			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at})
+			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at, has(w.record, nameHeader)})
 		}
 	}
 	for l, pairs := range lines {
 		slices.SortFunc(pairs, func(a, b pair) int { return int(a.source - b.source) })
-		for i := 1; i < len(pairs); i++ {
-			if pairs[i].target < pairs[i-1].target {
+		var last, lastBinding pair // the latest arrivals so far: of all records, and of those that no record may pass
+		for _, p := range pairs {
+			before := lastBinding
+			if p.named {
+				before = last
+			}
+			if p.target < before.target {
 				v.fault(&v.Disordered, "%v, due %d: offset %d before %d in %s/%d, appended at %d and %d",
-					l.from, l.due, pairs[i].source, pairs[i-1].source, l.topic, l.to, pairs[i].at, pairs[i-1].at)
+					l.from, l.due, p.source, before.source, l.topic, l.to, p.at, before.at)
+			}
+			if p.target >= last.target {
+				last = p
+			}
+			mayHaveWaited := p.named && p.at-l.due >= setAsideAfter.Milliseconds()
+			if !mayHaveWaited && p.target >= lastBinding.target {
+				lastBinding = p
 			}
 		}
 	}

@@ -114,6 +114,27 @@ func TestCheckerDetectsOutOfOrderDelivery(t *testing.T) {
 	require.Equal(t, 2, v.Disordered, fmt.Sprint(v))
 }
 
+func TestCheckerLetsOnlyUnnamedRecordsPassNamedOnesThatWaited(t *testing.T) {
+	for _, c := range []struct {
+		named      [2]bool
+		late       int64
+		disordered int
+	}{{[2]bool{true, false}, 1000, 0}, {[2]bool{true, false}, 999, 1}, {[2]bool{true, true}, 1000, 1}, {[2]bool{false, true}, 1000, 1}} {
+		want, got := map[int]sourceRecord{}, map[int][]arrived{}
+		for n, named := range c.named {
+			w, a := good(n)
+			if named {
+				w.record.Headers = append(w.record.Headers, kgo.RecordHeader{Key: nameHeader, Value: []byte("close")})
+			}
+			a.offset, a.at = int64(10-n), w.due+c.late
+			want[n], got[n] = w, []arrived{a}
+		}
+		var v Verdict
+		v.order(want, got)
+		require.Equal(t, c.disordered, v.Disordered, c)
+	}
+}
+
 // Records without a key have no guaranteed order: after a crash, the next process may choose another partition for one.
 func TestCheckerIgnoresOrderOfKeylessRecords(t *testing.T) {
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
