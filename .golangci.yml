@@ -100,6 +100,7 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
+            - delay-scheduler/internal/decide$
         retry:
           list-mode: strict
           files:

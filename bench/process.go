@@ -91,7 +91,7 @@ func (f *fixture) process(s settings) *process {
 
 // knowsKey reports whether a scheduler binary has a configuration key.
 func knowsKey(binary, key string) bool {
-	return bytes.Contains(must(exec.Command(binary, "config", "default").Output()), []byte(key+":"))
+	return bytes.Contains(must(exec.CommandContext(context.Background(), binary, "config", "default").Output()), []byte(key+":"))
 }
 
 // start starts a scheduler on the fixture's source, and waits until it has all partitions.

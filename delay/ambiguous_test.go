@@ -56,5 +56,5 @@ func TestAmbiguousDelayIsRefusedByItsFirstOffset(t *testing.T) {
 		}
 	}
 	rec.Offset = -1
-	refuse(t, autoRules(), rec)
+	_ = refuse(t, autoRules(), rec)
 }

@@ -556,8 +556,12 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 		exactlyOnce bool
 		carry       carryMode
 	}{
-		{"exactly-once", true, carryOff}, {"carry", false, carryAll}, {"both", true, carryAll}, {"neither", false, carryOff},
-		{"auto", false, carryAuto}, {"auto and exactly-once", true, carryAuto},
+		{"exactly-once", true, carryOff},
+		{"carry", false, carryAll},
+		{"both", true, carryAll},
+		{"neither", false, carryOff},
+		{"auto", false, carryAuto},
+		{"auto and exactly-once", true, carryAuto},
 	} {
 		for _, seed := range writeSeeds(t) {
 			t.Run(fmt.Sprint(c.name, " seed ", seed), func(t *testing.T) {

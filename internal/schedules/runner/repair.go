@@ -104,7 +104,7 @@ func (p *partition) startRepairs(ctx context.Context) {
 func (p *partition) stopRepairs() {
 	if r := &p.repairer; r.result != nil {
 		r.cancel()
-		_ = <-r.result // The error is that of the cancellation.
+		<-r.result //nolint:errcheck // The error is that of the cancellation.
 		r.result = nil
 	}
 }
