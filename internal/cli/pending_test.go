@@ -152,8 +152,9 @@ func TestCancelAndReleaseCommandsTakeEffect(t *testing.T) {
 	// must wait for the scheduler to confirm the cancel in a commit.
 	produceTo(t, brokers, delayed("unnamed", "", time.Hour), delayed("near", "", 10*time.Minute), delayed("released", "n", 5*time.Hour))
 	require.Eventually(t, func() bool {
-		all := testcli.Parse[[]admin.PartitionOffsets](t, scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "orders-delay", "-o", "json"))
-		return all[0].Committed != nil
+		// While all parallel tests start, a connection can time out.
+		r := scheduler(t, "offsets", "show", "--brokers", brokers, "--topic", "orders-delay", "-o", "json")
+		return r.Code == 0 && testcli.Parse[[]admin.PartitionOffsets](t, r)[0].Committed != nil
 	}, testTimeout, 20*time.Millisecond)
 	skewed := testcli.File(t, "c.yaml", "clock: {max_skew: 30m}")
 
