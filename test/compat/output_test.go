@@ -39,6 +39,12 @@ var outputs = []struct{ since, command string }{
 	{"0.3.0", "schedules list -o json -c FILE"},
 	{"0.3.0", "schedules show report -o json -c FILE"},
 	{"0.3.0", "schedules pause report --dry-run -o json -c FILE"},
+	{"1.0.0", "schedules set other --target TOPIC --cron @daily --zone EST --dry-run -o json -c FILE"}, // The zone gets a warning.
+}
+
+// isPauseWarning matches the warning that a producer can end a pause, which no longer holds. Other changes keep the field.
+func isPauseWarning(fact string) bool {
+	return strings.HasPrefix(fact, "schedules pause ") && strings.Contains(fact, " .warnings")
 }
 
 // printed lists the JSON fields or the numbered CSV columns of a command's output.
@@ -64,7 +70,8 @@ func compareCommands(t *testing.T, release version, was, is exercised) {
 		if release.since(o.since) {
 			// A command leaves out what a slow broker does not tell it in time, and may add a warning.
 			await(t, "changed or removed since the release", "", func() string {
-				return missing(withoutDegraded(was.printed(t, release, o.command)), is.printed(t, current, o.command))
+				kept := slices.DeleteFunc(withoutDegraded(was.printed(t, release, o.command)), isPauseWarning)
+				return missing(kept, is.printed(t, current, o.command))
 			})
 		}
 	}
