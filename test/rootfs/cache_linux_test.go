@@ -52,7 +52,7 @@ func TestPayloadCacheNeedsOnlyItsDirectory(t *testing.T) {
 			if !hits {
 				require.Equal(t, 1, strings.Count(p.Output(), "the payload cache has failed"))
 				require.Eventually(t, func() bool {
-					out, _ := r.command(t, "status", "--brokers", b.Addrs()[0]).CombinedOutput() // Its exit code is the verdict.
+					out, _ := r.command(t, "status", "--topic", "orders", "--brokers", b.Addrs()[0]).CombinedOutput() // Its exit code is the verdict.
 					return strings.Contains(string(out), "A payload cache is not working")
 				}, testkafka.Timeout, 500*time.Millisecond)
 			}
