@@ -138,7 +138,7 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	if p.progress != nil {
 		repairFrom = p.progress.Offsets.Repair
 	}
-	o := p.ledger.Apply(rec, spec.InForce{Timing: old.timing, Size: old.size}, repairFrom)
+	o := p.ledger.Apply(rec, spec.InForce{Timing: old.timing, Size: old.size, Offset: old.offset}, repairFrom)
 	if o.Refusal != nil {
 		problem = errors.New(o.Refusal.Detail)
 	}

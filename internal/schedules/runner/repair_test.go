@@ -192,3 +192,14 @@ func (f *fixture) awaitEach(suffix string, done func(*kgo.Record) bool) {
 		return !again && done(r)
 	})
 }
+
+func TestLateRepairIsIgnoredAfterCompactionOfItsCause(t *testing.T) {
+	pause := logOf(byOperator(tick("a", paused), "pause"))[0]
+	log := logOf(tick("a", nil), spec.Restore(&pause, "id", 5))
+	log[0].Offset, log[1].Offset = 10, 11
+
+	table := tableOf(modelLimits, spec.Progress{TopicID: "id", Time: epoch}, log)
+
+	require.Equal(t, counts{valid: 1}, table.counts)
+	require.Len(t, table.repairs(), 1)
+}

@@ -117,7 +117,7 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 	if e == nil {
 		e = &entry{name: string(rec.Key), index: -1}
 	}
-	o := t.ledger.Apply(rec, spec.InForce{Timing: e.timing, Size: int(e.size)}, t.progress.Offsets.Repair)
+	o := t.ledger.Apply(rec, spec.InForce{Timing: e.timing, Size: int(e.size), Offset: e.offset}, t.progress.Offsets.Repair)
 	t.gaps = t.gaps || rec.Offset > t.position
 	t.position = rec.Offset + 1
 	t.counts.refusedChanges = t.ledger.RefusedChanges()

@@ -45,6 +45,7 @@ type mark struct {
 type InForce struct {
 	Timing *Timing
 	Size   int
+	Offset int64
 }
 
 // Outcome is what a record does to its schedule.
@@ -78,6 +79,10 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 	was, marked := l.marks[hash]
 	note := readNote(rec)
 	is := mark{basis: note.basis(l.topicID, rec.Offset)}
+	if !marked && old.Timing != nil && is.basis < old.Offset { // Compaction has removed the records that caused this late repair.
+		was.basis = old.Offset
+		l.setMark(hash, was)
+	}
 	if is.basis < was.basis {
 		l.needRepair(rec)
 		return Outcome{Ignored: true}
