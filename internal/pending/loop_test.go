@@ -70,7 +70,8 @@ func (m *loopModel) produceCopy() {
 	switch kind := m.r.IntN(30); {
 	case kind < 8:
 		out = delay.RescheduledCopyOf(original, modelID, m.inAWhile())
-	case kind < 11 && !m.decided: // After a decision, its fate depends on whether it is read before the last released record ends.
+	case m.decided: // The fate of the next two then depends on whether they are read before the last released record ends.
+	case kind < 11:
 		out = delay.HeldCopyOf(original, modelID)
 	case kind == 11:
 		out = delay.CopyOf(original, offset.TopicID{8})
