@@ -47,6 +47,7 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/credential/internal/
+            - delay-scheduler/internal/base/textfile$
         delay:
           list-mode: strict
           files:
@@ -255,6 +256,7 @@ linters:
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/bearer$
             - delay-scheduler/internal/base/tracelink$
+            - delay-scheduler/internal/base/textfile$
             - delay-scheduler/internal/base/yamltext$
             - delay-scheduler/config/internal/
             - github.com/spf13/viper

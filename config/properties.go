@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"delay-scheduler/config/internal/clientprops"
-	"delay-scheduler/internal/base/yamltext"
+	"delay-scheduler/internal/base/textfile"
 )
 
 const propertiesKey = "kafka.properties_file"
@@ -64,10 +64,10 @@ func (d *decoder) readProperties(c *Config) bool {
 	return len(r.Problems) == 0
 }
 
-// propertiesText returns a properties file as text. It converts UTF-16 to UTF-8 with a byte order mark.
+// propertiesText returns a properties file as text. A byte order mark stays, because it tells the parser that the file is not Latin-1.
 func propertiesText(text []byte) string {
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
-		return yamltext.FromUTF16(text)
+	if decoded := textfile.Decode(text); !bytes.Equal(decoded, text) {
+		return "\ufeff" + string(decoded)
 	}
 	return string(text)
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"sync"
+
+	"delay-scheduler/internal/base/textfile"
 )
 
 // maxFile limits the size of a credential file, far above any real one.
@@ -97,7 +99,8 @@ func readFile(path string) ([]byte, error) {
 	if len(content) > maxFile {
 		return nil, fmt.Errorf("read %s: the file is larger than 4 MiB: check the path", path)
 	}
-	return content, nil
+	// A bundle has the byte order mark of each file that it was joined from, and pem.Decode would skip that certificate.
+	return bytes.ReplaceAll(textfile.Decode(content), []byte("\ufeff-----"), []byte("-----")), nil
 }
 
 // cause strips the path from a PathError, because the caller's error message already names the file.

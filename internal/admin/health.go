@@ -12,13 +12,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"syscall"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/credential"
+	"delay-scheduler/internal/base/textfile"
 	"delay-scheduler/internal/cluster/setup"
 )
 
@@ -90,7 +90,7 @@ func (q HealthQuery) tlsConfig() (*tls.Config, error) {
 		c.RootCAs = file.Now()
 	}
 	if q.CertFile != "" && q.CAFile == "" && q.ServerName == "" {
-		own, err := os.ReadFile(q.CertFile)
+		own, err := textfile.Read(q.CertFile)
 		if err != nil {
 			return nil, fmt.Errorf("read http.tls.cert_file: %w", err)
 		}

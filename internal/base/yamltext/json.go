@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"delay-scheduler/internal/base/textfile"
 )
 
 // jsonOnly matches the parts of a JSON document that the YAML parser may refuse or change. It need not know where strings
@@ -22,7 +24,7 @@ var jsonOnly = regexp.MustCompile(strings.Join([]string{
 
 // FromJSON returns a JSON document as YAML with the same values on the same lines. Other text is returned unchanged.
 func FromJSON(text []byte) []byte {
-	document := toUTF8(text)
+	document := textfile.Decode(text)
 	if !json.Valid(document) {
 		return text
 	}
@@ -48,7 +50,7 @@ var jsonObject = regexp.MustCompile(`^\s*(/[/*]|\{\s*["/])`)
 // ExplainJSON adds to the YAML parser's error where text stops being JSON, if it begins like JSON. FromJSON leaves such a
 // file unchanged, so the parser may blame a correct escape. The JSON parser's message is left out: it quotes the file.
 func ExplainJSON(err error, text []byte) error {
-	document := toUTF8(text)
+	document := textfile.Decode(text)
 	if !jsonObject.Match(document) {
 		return err
 	}
@@ -59,6 +61,3 @@ func ExplainJSON(err error, text []byte) error {
 	line := 1 + bytes.Count(document[:syntax.Offset-1], []byte("\n"))
 	return fmt.Errorf("invalid JSON at line %d: check the commas, quotes and brackets, and remove comments (%w)", line, err)
 }
-
-// toUTF8 returns text as UTF-8 without a byte order mark.
-func toUTF8(text []byte) []byte { return []byte(strings.TrimPrefix(FromUTF16(text), "\ufeff")) }

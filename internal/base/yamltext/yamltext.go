@@ -3,14 +3,13 @@
 package yamltext
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"delay-scheduler/internal/base/textfile"
 )
 
 // maxMistakes is the most mistakes reported for one file. A file with more is probably not YAML.
@@ -35,7 +34,7 @@ var (
 
 // CodeLines returns the lines of a file without quoted text and comments.
 func CodeLines(text []byte) []string {
-	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(FromUTF16(text), "\ufeff"))
+	all := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(text)))
 	lines := strings.Split(all, "\n")
 	for i, line := range lines {
 		if utf8.ValidString(line) {
@@ -43,24 +42,6 @@ func CodeLines(text []byte) []string {
 		}
 	}
 	return lines
-}
-
-// FromUTF16 decodes UTF-16 with a byte order mark, as Windows PowerShell writes it. Other text is returned unchanged.
-func FromUTF16(text []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(text)
-	}
-	units := make([]uint16, len(text)/2)
-	for i := range units {
-		units[i] = order.Uint16(text[2*i:])
-	}
-	return string(utf16.Decode(units))
 }
 
 // SyntaxMistakes finds the usual causes of a YAML error, to give a line and a fix where the YAML parser does not.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"delay-scheduler/deadletter/api"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/base/textfile"
 	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/dlq/dlqops"
 	"delay-scheduler/kafka"
@@ -161,7 +161,7 @@ func newAlerter(c *config.Config, log *zap.Logger, reg prometheus.Registerer) (*
 		return nil, err
 	}
 	if a.TemplateFile != "" {
-		text, err := os.ReadFile(a.TemplateFile)
+		text, err := textfile.Read(a.TemplateFile)
 		if err != nil {
 			return nil, fmt.Errorf("dead_letters.alerts.template_file: %w", err)
 		}

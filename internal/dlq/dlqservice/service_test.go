@@ -3,6 +3,7 @@ package dlqservice
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -28,6 +29,15 @@ func settings(t *testing.T, brokers ...string) *config.Config {
 	c := config.Default()
 	c.Kafka.Brokers, c.Group.ID = brokers, testkafka.UniqueName(t)
 	return c
+}
+
+func TestAlertTemplateMayHaveAByteOrderMark(t *testing.T) {
+	c := config.Default()
+	c.DeadLetters.Alerts.TemplateFile = filepath.Join(t.TempDir(), "template")
+	require.NoError(t, os.WriteFile(c.DeadLetters.Alerts.TemplateFile, []byte("\ufeff{\"text\": \"failed\"}\r\n"), 0o600))
+	alerter, err := newAlerter(c, zap.NewNop(), nil)
+	require.NoError(t, err)
+	alerter.Close(t.Context())
 }
 
 func TestMissingAlertTemplateMakesDLQServiceNotReady(t *testing.T) {
