@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"unicode/utf8"
 
 	"delay-scheduler/deadletter/internal/edit"
 )
@@ -66,8 +67,10 @@ func parseEdit(text []byte) (*edit.Change, error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	// Decode would replace invalid UTF-8 silently.
-	if d.Decode(&v) != nil || !bytes.Equal(text, bytes.ToValidUTF8(text, nil)) {
+	if !utf8.Valid(text) { // Decode would replace such bytes silently.
+		return nil, errors.New("it is not UTF-8: print it in that encoding")
+	}
+	if d.Decode(&v) != nil {
 		return nil, errNoEdit
 	}
 	// A null value is refused, because it could mean either no change or a tombstone.

@@ -31,6 +31,11 @@ func TestMalformedEditFromUserScriptFailsWithoutLeakingData(t *testing.T) {
 	}
 }
 
+func TestEditInWindows1252IsRefusedWithTheCause(t *testing.T) {
+	_, err := parseAnswer([]byte("{\"edit\":{\"value\":\"M\xfcller\"}}"))
+	require.ErrorContains(t, err, "UTF-8")
+}
+
 func TestErrorOmitsRecordDataIfUserScriptEchoesItsInput(t *testing.T) {
 	for _, line := range []string{`{"position":"a/0/1","value_base64":"NDExMQ=="}`, `{'position': 'a/0/1', 'value_base64': 'NDExMQ=='}`} {
 		_, err := parseAnswer([]byte(line))

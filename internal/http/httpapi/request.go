@@ -8,8 +8,10 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/textfile"
 )
 
 // NoQuery refuses a request that has query parameters.
@@ -30,6 +32,10 @@ func ReadBody(r *http.Request, into any, required ...string) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return Invalid(fmt.Errorf("the body: %w", err))
+	}
+	body = textfile.Decode(body)
+	if !utf8.Valid(body) { // The decoder would put U+FFFD in place of each such byte.
+		return Invalid(errors.New("the body: it is not UTF-8: save or send it in that encoding"))
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
