@@ -45,6 +45,22 @@ func TestSchemasAndFailedLookupsAreCached(t *testing.T) {
 	require.Equal(t, 3, f.registry.Requests(), "the schema, its reference and the miss")
 }
 
+func TestNextRegistryIsTriedAfterATemporaryFailure(t *testing.T) {
+	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `["AVRO"]`) }))
+	t.Cleanup(healthy.Close)
+	for code, temporary := range map[int]bool{408: true, 429: true, 500: true, 502: true, 503: true, 504: true, 401: false, 404: false, 501: false} {
+		failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
+		t.Cleanup(failing.Close)
+		check := func(urls ...string) error {
+			c, err := New(Options{URLs: urls, Timeout: patient})
+			require.NoError(t, err)
+			return c.Check(t.Context())
+		}
+		require.Equal(t, temporary, check(failing.URL, healthy.URL) == nil, code)
+		require.ErrorContains(t, check(failing.URL, failing.URL), fmt.Sprint("it answered ", code))
+	}
+}
+
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -27,21 +27,35 @@ func httpClient(o Options) *http.Client {
 		}
 	}
 	return &http.Client{
-		Transport: limitedTransport{t}, Timeout: o.Timeout,
+		Transport: checkedTransport{t}, Timeout: o.Timeout,
 		// Requests and credentials go to the configured URLs only.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// limitedTransport limits the size of responses.
-type limitedTransport struct{ http.RoundTripper }
+// checkedTransport limits the size of responses. It turns a temporary failure into an error, since only then sr tries the next URL.
+type checkedTransport struct{ http.RoundTripper }
 
-func (t limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t checkedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaText) // Allow twice the limit, for JSON's escapes in the schema text.
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+	if isTemporary(resp.StatusCode) {
+		_ = resp.Body.Close() // It is not read.
+		return nil, &sr.ResponseError{Method: r.Method, StatusCode: resp.StatusCode}
+	}
+	resp.Body = http.MaxBytesReader(nil, resp.Body, 2*maxSchemaText) // Allow twice the limit, for JSON's escapes in the schema text.
+	return resp, nil
+}
+
+func isTemporary(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
+		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return false
 }
 
 // requestError explains why fetching a schema failed; the parameter "what" names the schema. The error wraps ErrUnavailable if
@@ -68,7 +82,7 @@ func describe(err error) string {
 		switch {
 		case e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden:
 			return status + "; check the credentials in schema_registry"
-		case e.StatusCode < http.StatusInternalServerError && e.StatusCode != http.StatusTooManyRequests:
+		case e.StatusCode < http.StatusInternalServerError && !isTemporary(e.StatusCode):
 			return status + "; check schema_registry.url"
 		}
 		return status
