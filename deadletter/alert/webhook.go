@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +31,7 @@ const (
 	// minPause and maxPause bound the exponential backoff between retries. Jitter shortens a pause by up to half.
 	minPause = time.Second
 	maxPause = time.Minute
-	// maxDrain is how many bytes of a response are read and discarded, so that its connection can be reused.
+	// maxDrain is how many bytes of a response are read, so that its connection can be reused.
 	maxDrain = 64 << 10
 )
 
@@ -82,9 +83,16 @@ func (w *webhook) post(ctx context.Context, id string, body []byte) attempt {
 		return attempt{err: redactURL(req.URL, err), again: true}
 	}
 	defer func() { _ = resp.Body.Close() }() // The body was only read.
-	_, _ = io.CopyN(io.Discard, resp.Body, maxDrain)
-	return classify(resp, time.Now())
+	answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxDrain))
+	a := classify(resp, time.Now())
+	if reason := strings.TrimSpace(string(answer)); a.err != nil && shortWord.MatchString(reason) && !strings.Contains(target, reason) {
+		a.err = fmt.Errorf("%w: %s", a.err, reason)
+	}
+	return a
 }
+
+// shortWord matches a reason such as Slack's channel_not_found. Other responses may quote the URL or the alert.
+var shortWord = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]{1,63}$`)
 
 func (w *webhook) sign(h http.Header, id string, body []byte, now time.Time) {
 	stamp := strconv.FormatInt(now.Unix(), 10)
@@ -114,9 +122,7 @@ func classify(resp *http.Response, now time.Time) attempt {
 		return attempt{}
 	case code < 400:
 		return attempt{err: errRedirect}
-	case code == http.StatusTooManyRequests:
-		return attempt{err: said, again: true, after: retryAfter(resp.Header.Get("Retry-After"), now)}
-	case code >= 500:
+	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code >= 500:
 		return attempt{err: said, again: true, after: retryAfter(resp.Header.Get("Retry-After"), now)}
 	}
 	return attempt{err: said}

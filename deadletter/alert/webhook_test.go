@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -68,6 +69,7 @@ func TestOnlyTransientErrorsAreRetried(t *testing.T) {
 		"400":   {func(int, *http.Request) (*http.Response, error) { return status(400), nil }, false, outcomeRefused},
 		"401":   {func(int, *http.Request) (*http.Response, error) { return status(401), nil }, false, outcomeRefused},
 		"503":   {func(int, *http.Request) (*http.Response, error) { return status(503), nil }, true, outcomeFailed},
+		"408":   {func(int, *http.Request) (*http.Response, error) { return status(408), nil }, true, outcomeFailed},
 		"429":   {func(int, *http.Request) (*http.Response, error) { return status(429), nil }, true, outcomeFailed},
 		"hangs": {hang, true, outcomeFailed},
 		"moved": {func(int, *http.Request) (*http.Response, error) {
@@ -133,6 +135,27 @@ func TestLogsOmitWebhookURLAndSecret(t *testing.T) {
 				require.NotContains(t, text, "very-secret")
 				require.NotContains(t, text, hookSecret)
 			}
+		})
+	}
+}
+
+func TestRefusalIsLoggedWithItsReasonIfThatIsOneShortWord(t *testing.T) {
+	for body, want := range map[string]string{
+		"channel_not_found":      "404 Not Found: channel_not_found",
+		"no_service\n":           "404 Not Found: no_service",
+		"<html>Not Found</html>": "404 Not Found",
+		"jane is unknown":        "404 Not Found",
+		"very-secret":            "404 Not Found",
+		"4111111111111111":       "404 Not Found",
+		strings.Repeat("a", 100): "404 Not Found",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := tell(t, func(int, *http.Request) (*http.Response, error) {
+				return &http.Response{StatusCode: http.StatusNotFound, Body: io.NopCloser(strings.NewReader(body))}, nil
+			})
+			logged := b.logs.FilterFieldKey("error").All()
+			require.Len(t, logged, 1)
+			require.Equal(t, "the webhook returned "+want, logged[0].ContextMap()["error"])
 		})
 	}
 }
