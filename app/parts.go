@@ -46,13 +46,14 @@ type parts struct {
 
 	checkpoints *progress.Checkpoints
 	admin       *kafka.Admin
+	cacheOff    string // why memory.cache_dir is not used
 }
 
 // newParts creates and connects a scheduler's components. No broker has to be reachable yet. The caller must call
 // closers.Close, even if newParts fails.
 func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (*parts, error) {
-	cacheSize, cacheMemory := setup.CacheBytes(c)
-	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget) - cacheMemory)}
+	cache := setup.PayloadCache(c, log)
+	p := &parts{budget: bucket.NewBudget(int64(c.Memory.Budget) - cache.Memory), cacheOff: cache.Off}
 	cluster := setup.Delivery(c, log)
 	clock := newClock(&c.Clock)
 	if test != nil {
@@ -127,7 +128,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	p.scheduler, err = scheduler.New(scheduler.Options{
 		CommitInterval: c.Commit.Interval, MetadataLimit: c.Commit.MetadataLimit, TransactionInterval: interval,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
-		CacheDir: c.Memory.CacheDir, CacheSize: cacheSize, CacheMemory: cacheMemory,
+		CacheDir: cache.Dir, CacheSize: cache.Size, CacheMemory: cache.Memory,
 		SearchSoon: func() { p.monitors.SearchSoon() },
 		Source:     p.sources.Of, Retention: retention.Of, Protected: retention.Protected, Upgraded: p.members.Upgraded,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -155,6 +156,7 @@ func (p *parts) describe(r *status.Report) {
 	r.Intake = p.scheduler.RecentIntake()
 	r.Misspellings = p.scheduler.Misspellings()
 	r.Cache = p.scheduler.CacheProblems()
+	r.Cache.Failure = cmp.Or(p.cacheOff, r.Cache.Failure)
 	if p.schedules != nil {
 		r.Schedules = p.schedules.Notes()
 	}

@@ -154,14 +154,14 @@ type Memory struct {
 	// higher value raises throughput. It must not exceed budget.
 	// Default: 32MiB.
 	MaxInFlight Bytes `mapstructure:"max_in_flight" range:"256KiB..1TiB"`
-	// CacheDir turns on the payload cache, in this directory on a local disk (not a tmpfs). Set it if records fall
-	// due in another order than they were written, and do not fit in budget: see docs/operate/memory.md.
-	// The cache takes an eighth of budget. Kafka stays the only storage, so the directory need not outlast the process.
+	// CacheDir is the directory of the payload cache, which spares the brokers repeated reads of a backlog beyond
+	// budget: see docs/operate/memory.md. The cache takes an eighth of budget. It is off if this is empty, a tmpfs
+	// or unusable at the start. Kafka stays the only storage, so the directory need not outlast the process.
 	// Default: empty.
 	CacheDir string `mapstructure:"cache_dir"`
 	// CacheSize limits the disk space of the payload cache. If the pending records are larger, it keeps those that
 	// are due first. It has no effect without cache_dir.
-	// Default: 1GiB.
+	// Default: 2GiB.
 	CacheSize Bytes `mapstructure:"cache_size" range:"1MiB..1TiB" optional:"true"`
 }
 

@@ -27,7 +27,7 @@ func Default() *Config {
 		Targets:        Targets{Allow: []string{"*"}, MaxHops: 10},
 		Delivery:       "at-least-once",
 		Transaction:    defaultTransaction(),
-		Memory:         Memory{Budget: 256 * mib, MaxInFlight: 32 * mib, CacheSize: gib},
+		Memory:         Memory{Budget: 256 * mib, MaxInFlight: 32 * mib, CacheSize: 2 * gib},
 		Forward:        defaultForward(),
 		Commit:         Commit{Interval: time.Second, MetadataLimit: 4096, Format: "auto"},
 		Status:         Status{Enabled: true},

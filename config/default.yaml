@@ -406,14 +406,14 @@ memory:
   # higher value raises throughput. It must not exceed budget.
   # Range: 256KiB to 1TiB.
   max_in_flight: 32MiB
-  # cache_dir turns on the payload cache, in this directory on a local disk (not a tmpfs). Set it if records fall
-  # due in another order than they were written, and do not fit in budget: see docs/operate/memory.md.
-  # The cache takes an eighth of budget. Kafka stays the only storage, so the directory need not outlast the process.
+  # cache_dir is the directory of the payload cache, which spares the brokers repeated reads of a backlog beyond
+  # budget: see docs/operate/memory.md. The cache takes an eighth of budget. It is off if this is empty, a tmpfs
+  # or unusable at the start. Kafka stays the only storage, so the directory need not outlast the process.
   cache_dir: ""
   # cache_size limits the disk space of the payload cache. If the pending records are larger, it keeps those that
   # are due first. It has no effect without cache_dir.
   # Range: 1MiB to 1TiB.
-  cache_size: 1GiB
+  cache_size: 2GiB
 
 # forward configures how due records are produced.
 forward:

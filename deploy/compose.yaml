@@ -99,14 +99,14 @@ services:
     volumes:
       - token:/run/secrets:ro
       - ./scheduler.yaml:/etc/delay-scheduler/scheduler.yaml:ro
-      # The incident store. All other state is in Kafka.
+      # The incident store and the payload cache. All other state is in Kafka.
       - incidents:/var/lib/delay-scheduler
     ports:
       - "127.0.0.1:${HTTP_PORT:-8080}:8080"
     # Must exceed shutdown.drain_timeout plus 10 s, or the process is killed while draining.
     stop_grace_period: 35s
     # See memory in scheduler.yaml.
-    mem_limit: 640m
+    mem_limit: 672m
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -22,8 +22,9 @@ targets:
 
 memory:
   # Raise mem_limit in compose.yaml along with these (docs/operate/memory.md).
-  budget: 256MiB
+  budget: 293MiB
   max_in_flight: 32MiB
+  cache_dir: /var/lib/delay-scheduler/cache
 
 dead_letters:
   # Runs the DLQ service in this process, with its SQLite file on a volume.

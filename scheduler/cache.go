@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 const (
 	minCacheBytes = 16 << 10
+	// manyRereads is how many records must be read again before a cache is advised. Fewer cost a broker little.
+	manyRereads = 20_000
 	// fillTimeout is how long the cache waits for a batch before it turns to other partitions.
 	fillTimeout = 15 * time.Second
 )
@@ -29,12 +32,23 @@ func (s *Scheduler) startCache(reg prometheus.Registerer) (err error) {
 	return err
 }
 
-// CacheProblems returns what is wrong with the payload cache. Delivery does not depend on it.
-func (s *Scheduler) CacheProblems() figures.CacheProblems {
-	if s.cache == nil {
-		return figures.CacheProblems{}
+// CheckCache returns why there can be no payload cache in a directory, or nil.
+func CheckCache(dir string) error { return diskcache.Check(dir) }
+
+// CacheProblems returns what is wrong with the payload cache, or that one is needed. Delivery does not depend on it.
+func (s *Scheduler) CacheProblems() (p figures.CacheProblems) {
+	if s.cache != nil {
+		return s.cache.Problems()
 	}
-	return s.cache.Problems()
+	var needed, read float64
+	for st := range s.EachPartition {
+		needed += float64(st.ReadBack)
+		read += float64(st.ReadBack) * st.Amplification
+	}
+	if read >= manyRereads && read >= scatteredFrom*needed {
+		p.Failure = fmt.Sprintf("it is off, and %.0f records are read again for each one needed: set memory.cache_dir to a directory on a disk", read/needed)
+	}
+	return p
 }
 
 // openCache returns a partition's part of the payload cache, or nil without a cache.

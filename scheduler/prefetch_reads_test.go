@@ -65,6 +65,18 @@ func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
 	})
 }
 
+func TestManyRereadsAskForACacheAlthoughNothingIsLate(t *testing.T) {
+	withProgress(t, true, func(t *testing.T, w *harness) {
+		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e9}
+		logs := l.logs()
+		l.start(w, logs, l.broker(logs), bucket.NewBudget(512<<10))
+		require.Zero(t, w.s.CacheProblems())
+		w.after(readsLead + l.Span + time.Second)
+		require.Empty(t, w.s.Troubles())
+		require.Contains(t, w.s.CacheProblems().Failure, "set memory.cache_dir")
+	})
+}
+
 func TestLatePayloadsDoNotAskForCacheThatIsSet(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6, Budget: 512 << 10, CacheSize: 64 << 10}

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/scheduler/internal/diskcache"
 )
 
 var (
@@ -84,6 +85,10 @@ func (l readsWorkload) start(w *harness, logs *generatedLogs, c *countingBroker,
 	if l.CacheSize > 0 {
 		o.CacheDir = w.t.TempDir()
 		o.CacheSize = l.CacheSize
+		o.openCacheFile = func(dir string) (diskcache.File, error) {
+			f, err := diskcache.OpenUnlinked(dir)
+			return unmeasuredFile{f}, err
+		}
 		o.CacheMemory = l.cacheMemory()
 	}
 	var err error
@@ -143,3 +148,8 @@ func TestCountReads(t *testing.T) {
 		require.NoError(t, os.WriteFile(*readsResultFlag, result, 0o600))
 	}
 }
+
+// unmeasuredFile keeps a result from depending on how full this machine's disk is.
+type unmeasuredFile struct{ diskcache.File }
+
+func (unmeasuredFile) Space() (usable, total int64, err error) { return 0, 0, nil }

@@ -13,8 +13,9 @@ config:
   forward:
     precision: 20ms
   memory:
-    budget: 256MiB
+    budget: 293MiB
     max_in_flight: 32MiB
+    cache_dir: /var/cache/delay-scheduler
   shutdown:
     drain_timeout: 20s
 restartOnConfigChange: true
@@ -48,8 +49,8 @@ metrics:
 kind: Deployment
 replicas: 2
 resources:
-  requests: {cpu: 100m, memory: 512Mi}
-  limits: {memory: 512Mi}
+  requests: {cpu: 100m, memory: 560Mi}
+  limits: {memory: 560Mi}
 cacheSize: ""
 terminationGracePeriodSeconds: 45
 autoscaling:

@@ -40,8 +40,10 @@ config:
     precision: 20ms
   memory:
     # Raise `resources` along with these (docs/operate/memory.md).
-    budget: 256MiB
+    budget: 293MiB
     max_in_flight: 32MiB
+    # The chart mounts an emptyDir here. "" turns the payload cache off.
+    cache_dir: /var/cache/delay-scheduler
   shutdown:
     drain_timeout: 20s
 # The pods read the configuration only at startup.
@@ -110,14 +112,10 @@ replicas: 2
 # Sized for config.memory. Do not set GOMEMLIMIT: the process computes its own. No CPU limit,
 # because throttling makes records late.
 resources:
-  requests: {cpu: 100m, memory: 512Mi}
-  limits: {memory: 512Mi}
-# Such as 4Gi: gives each scheduler a payload cache of that size in an emptyDir, and requests that much
-# ephemeral storage. For backlogs beyond config.memory.budget (docs/operate/memory.md#payload-cache).
-# This size is the only bound: the kubelet does not count the cache's unlinked file.
-# If the namespace has a LimitRange with a smaller default limit, the pod is rejected. Then set a
-# limit of cacheSize plus room for the logs:
-#   resources: {limits: {ephemeral-storage: 5Gi}}
+  requests: {cpu: 100m, memory: 560Mi}
+  limits: {memory: 560Mi}
+# The size of each scheduler's payload cache, such as 4Gi; "" for 2Gi (docs/operate/memory.md#payload-cache).
+# This is its only bound: the kubelet does not count the cache's unlinked file.
 cacheSize: ""
 # Must exceed config.shutdown.drain_timeout plus 10 s for leaving the group.
 terminationGracePeriodSeconds: 45

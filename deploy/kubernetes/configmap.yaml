@@ -21,7 +21,8 @@ data:
       brokers:
       - kafka-bootstrap.kafka.svc:9092
     memory:
-      budget: 256MiB
+      budget: 293MiB
+      cache_dir: /var/cache/delay-scheduler
       max_in_flight: 32MiB
     shutdown:
       drain_timeout: 20s

@@ -3,7 +3,6 @@
 #   scheduler config init --brokers kafka-bootstrap.kafka.svc:9092 --topic orders --group-id orders-delay-scheduler
 #
 # If you raise memory.budget, raise the container's memory limit too (docs/operate/memory.md).
-# A payload cache needs memory.cache_dir: /var/cache/delay-scheduler, and the emptyDir in sidecar.yaml.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,8 +25,9 @@ data:
     forward:
       precision: 20ms  # records are up to this much later, for less CPU time
     memory:  # for a sidecar of 192 MiB: about 3 million pending records, or 750,000 named ones
-      budget: 32MiB
+      budget: 37MiB
       max_in_flight: 8MiB
+      cache_dir: /var/tmp  # up to 2 GiB of a larger backlog, in an encrypted file that ends with the process
     dead_letters:
       topics: [orders-dlq]  # what "scheduler dlq" lists and replays
 

@@ -53,13 +53,6 @@ spec:
             # Do not set GOMEMLIMIT: the process computes its own. No CPU limit, because throttling
             # makes records late.
             limits: {memory: 192Mi}
-            # With a payload cache, request memory.cache_size, such as 4GiB:
-            #   requests: {cpu: 100m, memory: 192Mi, ephemeral-storage: 4Gi}
-            # If the namespace has a LimitRange with a smaller default limit, the pod is rejected.
-            # Then set a limit of that size plus room for the logs:
-            #   limits: {memory: 192Mi, ephemeral-storage: 5Gi}
-            # Set none otherwise: a limit on the sidecar alone becomes the whole pod's, and could
-            # evict the service.
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532
@@ -73,7 +66,7 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
             - {name: scheduler-token, mountPath: /run/secrets/http, readOnly: true}
-            # - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
+            - {name: payload-cache, mountPath: /var/tmp}
       containers:
         # Replace this with your service.
         - name: orders
@@ -92,6 +85,5 @@ spec:
         - name: scheduler-token
           secret:
             secretName: orders-delay-scheduler-token
-        # For memory.cache_dir, with the mount above. memory.cache_size is the only bound: the kubelet
-        # does not count the cache's unlinked file against a sizeLimit.
-        # - {name: payload-cache, emptyDir: {}}
+        # For memory.cache_dir. Only memory.cache_size bounds it: the kubelet does not count an unlinked file.
+        - {name: payload-cache, emptyDir: {}}

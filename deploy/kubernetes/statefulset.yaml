@@ -78,10 +78,10 @@ spec:
           # its own. Set no CPU limit, because throttling makes records late.
           resources:
             limits:
-              memory: 512Mi
+              memory: 560Mi
             requests:
               cpu: 100m
-              memory: 512Mi
+              memory: 560Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -90,6 +90,7 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
             - {name: secret-http, mountPath: /run/secrets/http, readOnly: true}
+            - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
       volumes:
         - name: config
           configMap:
@@ -98,3 +99,4 @@ spec:
           secret:
             secretName: "delay-scheduler-token"
             defaultMode: 0440
+        - {name: payload-cache, emptyDir: {}}

@@ -16,9 +16,10 @@ kafka:
 # targets:
 #   allow: ["orders"]
 
-# The payload cache, for backlogs beyond memory.budget. The unit creates this directory.
-# memory:
-#   cache_dir: /var/cache/delay-scheduler
+memory:
+  budget: 293MiB
+  # For backlogs beyond the budget. The unit creates this directory.
+  cache_dir: /var/cache/delay-scheduler
 
 http:
   # To serve other machines, use 0.0.0.0:8080 and set http.tls.

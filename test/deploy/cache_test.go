@@ -1,62 +1,61 @@
 package deploy
 
 import (
-	"os"
-	"path/filepath"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 )
 
-func TestCacheSizeGivesOnlySchedulersAnEmptyDir(t *testing.T) {
-	const dir = "/var/cache/delay-scheduler"
-	pods := render(t, "delay-scheduler", "--set", "cacheSize=4Gi,dlq.enabled=true").pods()
+const cacheDir = "/var/cache/delay-scheduler"
 
-	pod := pods["delay-scheduler"].Spec
-	c := pod.Containers[0]
-	require.Contains(t, c.Env, corev1.EnvVar{Name: "SCHEDULER_MEMORY_CACHE_DIR", Value: dir})
-	require.Contains(t, c.Env, corev1.EnvVar{Name: "SCHEDULER_MEMORY_CACHE_SIZE", Value: "4GiB"})
-	require.NotNil(t, volumeOf(t, pod, mountsOf(c)[dir]).EmptyDir)
-	require.Equal(t, "4Gi", c.Resources.Requests.StorageEphemeral().String())
+// A quota or a LimitRange could reject a request for ephemeral storage.
+func requireEmptyDir(t *testing.T, pod corev1.PodSpec, c corev1.Container, dir string) {
+	t.Helper()
+	require.Equal(t, &corev1.EmptyDirVolumeSource{}, volumeOf(t, pod, mountsOf(c)[dir]).EmptyDir)
+	require.NotContains(t, c.Resources.Requests, corev1.ResourceEphemeralStorage)
 	require.NotContains(t, c.Resources.Limits, corev1.ResourceEphemeralStorage)
-	require.Nil(t, volumeOf(t, pod, mountsOf(c)[dir]).EmptyDir.SizeLimit, "the kubelet does not count unlinked files")
-	require.Equal(t, "512Mi", c.Resources.Requests.Memory().String())
-	require.NotContains(t, mountsOf(pods[dlqPods].Spec.Containers[0]), dir)
+}
+
+func TestEveryDeploymentHasACache(t *testing.T) {
+	pods := render(t, "delay-scheduler", "--set", "dlq.enabled=true").pods()
+	pod := pods["delay-scheduler"].Spec
+	requireEmptyDir(t, pod, pod.Containers[0], cacheDir)
+	require.NotContains(t, mountsOf(pods[dlqPods].Spec.Containers[0]), cacheDir)
+
+	pod = all(t).sidecar.Spec.Template.Spec
+	sidecar, _ := schedulerOf(t, pod)
+	requireEmptyDir(t, pod, sidecar, "/var/tmp")
+
+	for path, dir := range map[string]string{
+		"deploy/kubernetes/configmap.yaml":         cacheDir,
+		"deploy/kubernetes/sidecar-configmap.yaml": "/var/tmp",
+		"deploy/systemd/scheduler.yaml":            cacheDir,
+		"deploy/scheduler.yaml":                    "/var/lib/delay-scheduler/cache",
+	} {
+		require.Regexp(t, `(?m)^ +cache_dir: `+dir+`\s`, file(t, path), path)
+	}
+	require.Contains(t, file(t, "deploy/systemd/delay-scheduler.service"), "\nCacheDirectory=delay-scheduler\n")
+}
+
+func TestCacheSizeSetsTheSize(t *testing.T) {
+	pod := render(t, "delay-scheduler", "--set", "cacheSize=4Gi").pods()["delay-scheduler"].Spec
+	require.Contains(t, pod.Containers[0].Env, corev1.EnvVar{Name: "SCHEDULER_MEMORY_CACHE_SIZE", Value: "4GiB"})
+	requireEmptyDir(t, pod, pod.Containers[0], cacheDir)
 
 	out, ok := helm(t, "template", chart, "--set", "cacheSize=4GB")
 	require.False(t, ok)
 	require.Contains(t, out, "cacheSize")
 }
 
-// storageAdvice returns the lines of YAML about ephemeral storage that a file has in comments.
-func storageAdvice(t *testing.T, path string) (lines []byte) {
-	t.Helper()
-	for _, m := range regexp.MustCompile(`# {3}(\w+: \{.*ephemeral-storage.*\n)`).FindAllStringSubmatch(file(t, path), -1) {
-		lines = append(lines, m[1]...)
-	}
-	require.NotEmpty(t, lines, path)
-	return lines
-}
-
-// A LimitRange fills in only a missing limit, and the API server rejects a request above the limit.
-func TestAdvisedStorageLimitCoversTheCache(t *testing.T) {
-	values := filepath.Join(t.TempDir(), "values.yaml")
-	require.NoError(t, os.WriteFile(values, storageAdvice(t, "deploy/helm/values.yaml"), 0o600))
-	pod := render(t, "delay-scheduler", "--set", "cacheSize=4Gi", "-f", values).pods()["delay-scheduler"].Spec
-
-	sidecar, _ := schedulerOf(t, all(t).sidecar.Spec.Template.Spec)
-	require.NotContains(t, sidecar.Resources.Limits, corev1.ResourceEphemeralStorage, "it would be the whole pod's limit")
-	var advised corev1.ResourceRequirements
-	require.NoError(t, yaml.UnmarshalStrict(storageAdvice(t, "deploy/kubernetes/sidecar.yaml"), &advised))
-	require.Equal(t, sidecar.Resources.Limits.Memory().Value(), advised.Limits.Memory().Value())
-	require.NotContains(t, file(t, "deploy/kubernetes/sidecar.yaml"), "sizeLimit:")
-
-	for _, r := range []corev1.ResourceRequirements{pod.Containers[0].Resources, advised} {
-		require.Equal(t, "4Gi", r.Requests.StorageEphemeral().String())
-		require.Greater(t, r.Limits.StorageEphemeral().Value(), r.Requests.StorageEphemeral().Value())
-		require.Contains(t, r.Limits, corev1.ResourceMemory)
+func TestChartMountsNoCacheThatIsOffOrTheUsersOwn(t *testing.T) {
+	for _, values := range []string{
+		"config.memory.cache_dir=",
+		"config.memory.cache_dir=/mnt/ssd",
+		"extraVolumes[0].name=ssd,extraVolumes[0].hostPath.path=/mnt/ssd,extraVolumeMounts[0].name=ssd,extraVolumeMounts[0].mountPath=" + cacheDir,
+	} {
+		for _, v := range render(t, "delay-scheduler", "--set", values).pods()["delay-scheduler"].Spec.Volumes {
+			require.Nil(t, v.EmptyDir, values)
+		}
 	}
 }

@@ -27,15 +27,6 @@ func TestSystemdStopTimeoutAndDataDirFitPackagedConfig(t *testing.T) {
 	require.Equal(t, "127.0.0.1:8080", e.HTTP.Listen)
 }
 
-func TestSystemdUnitCanWriteToTheDocumentedCacheDir(t *testing.T) {
-	unit := file(t, "deploy/systemd/delay-scheduler.service")
-	for _, path := range []string{"docs/operate/memory.md", "deploy/systemd/scheduler.yaml"} {
-		dir := regexp.MustCompile(`(?m)cache_dir: /var/cache/(\S+)$`).FindStringSubmatch(file(t, path))
-		require.NotNil(t, dir, path)
-		require.Contains(t, unit, "\nCacheDirectory="+dir[1]+"\n")
-	}
-}
-
 // To systemd, death by SIGHUP, SIGINT, SIGTERM or SIGPIPE is no failure.
 func TestF156SystemdRestartsAfterEveryExit(t *testing.T) {
 	require.Contains(t, file(t, "deploy/systemd/delay-scheduler.service"), "\nRestart=always\n")

@@ -48,9 +48,13 @@ func TestPayloadCacheNeedsOnlyItsDirectory(t *testing.T) {
 			metrics, err := io.ReadAll(resp.Body)
 			require.NoError(t, err)
 			hits := regexp.MustCompile(`(?m)^delay_scheduler_cache_hits_total [1-9]`).Match(metrics)
+			if !hits && strings.Contains(p.Output(), "free space on the disk") {
+				t.Skip("less than a fifth of this disk is free")
+			}
 			require.Equal(t, name == "volume", hits)
 			if !hits {
-				require.Equal(t, 1, strings.Count(p.Output(), "the payload cache has failed"))
+				require.Equal(t, 1, strings.Count(p.Output(), "the payload cache is off"))
+				require.Contains(t, string(metrics), "delay_scheduler_budget_limit_bytes 8.388608e+06", "it takes no part of the budget")
 				require.Eventually(t, func() bool {
 					out, _ := r.command(t, "status", "--topic", "orders", "--brokers", b.Addrs()[0]).CombinedOutput() // Its exit code is the verdict.
 					return strings.Contains(string(out), "A payload cache is not working")

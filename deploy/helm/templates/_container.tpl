@@ -4,7 +4,6 @@
 {{- $v := $root.Values -}}
 {{- $file := "/etc/delay-scheduler/scheduler.yaml" -}}
 {{- $image := printf "%s:%s" $v.image.repository $v.image.tag -}}
-{{- $cache := and (eq .role "scheduler") $v.cacheSize -}}
 - name: {{ .name | default "scheduler" }}
   {{- if .server }}
   image: {{ quote $image }}
@@ -76,9 +75,9 @@
     - {name: SCHEDULER_GROUP_SESSION_TIMEOUT, value: 2m}
     {{- end }}
     {{- end }}
-    {{- if $cache }}
+    {{- if and (eq .role "scheduler") $v.cacheSize }}
     - {name: SCHEDULER_MEMORY_CACHE_DIR, value: /var/cache/delay-scheduler}
-    - {name: SCHEDULER_MEMORY_CACHE_SIZE, value: {{ $cache }}B}
+    - {name: SCHEDULER_MEMORY_CACHE_SIZE, value: {{ $v.cacheSize }}B}
     {{- end }}
     {{- with $env }}
     {{- toYaml . | nindent 4 }}
@@ -114,12 +113,8 @@
   {{- else if eq .role "dlq" }}
   # The service needs 220 MiB. The rest is for its replays, and for commands run with kubectl exec.
   {{- end }}
-  {{- $resources := (get $v .role | default $v).resources }}
-  {{- if $cache }}
-  {{- $resources = merge (deepCopy ($resources | default dict)) (dict "requests" (dict "ephemeral-storage" $cache)) }}
-  {{- end }}
   resources:
-    {{- $resources | toYaml | nindent 4 }}
+    {{- (get $v .role | default $v).resources | toYaml | nindent 4 }}
   securityContext:
     allowPrivilegeEscalation: false
     readOnlyRootFilesystem: true
@@ -133,7 +128,7 @@
     {{- if .sqlite }}
     - {name: incidents, mountPath: /var/lib/delay-scheduler}
     {{- end }}
-    {{- if $cache }}
+    {{- if .cache }}
     - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
     {{- end }}
     {{- with $v.extraVolumeMounts }}

@@ -17,7 +17,10 @@
 {{- $_ := set $secrets "http-read" $v.token.readSecret }}
 {{- end }}
 {{- if $postgres }}{{ $_ := set $secrets "incidents" $v.dlq.postgresSecret }}{{ end }}
-{{- $container := dict "root" $root "role" .role "server" $server "console" (eq .name (include "delay-scheduler.consoleWorkload" $root)) "postgres" $postgres "sqlite" $sqlite "secrets" $secrets -}}
+{{- $cacheDir := "/var/cache/delay-scheduler" }}
+{{- $cache := and (eq .role "scheduler") (or $v.cacheSize (eq (include "delay-scheduler.setting" (list $root "memory.cache_dir")) $cacheDir)) }}
+{{- range $v.extraVolumeMounts }}{{ if eq (clean .mountPath) $cacheDir }}{{ $cache = false }}{{ end }}{{ end }}
+{{- $container := dict "root" $root "role" .role "server" $server "console" (eq .name (include "delay-scheduler.consoleWorkload" $root)) "postgres" $postgres "sqlite" $sqlite "secrets" $secrets "cache" $cache -}}
 {{- $annotations := dict -}}
 {{- if eq .role "dlq" }}{{ $annotations = include "delay-scheduler.scrapeAnnotations" $root | fromYaml }}{{ end -}}
 {{- if and $server $v.restartOnConfigChange }}{{ $_ := set $annotations "checksum/config" (toYaml $v.config | sha256sum) }}{{ end -}}
@@ -77,7 +80,7 @@ spec:
         secretName: {{ quote $secret }}
         defaultMode: 0440
     {{- end }}
-    {{- if and (eq .role "scheduler") $v.cacheSize }}
+    {{- if $cache }}
     - {name: payload-cache, emptyDir: {}}
     {{- end }}
     {{- with $v.extraVolumes }}

@@ -6,7 +6,7 @@ import "delay-scheduler/internal/cluster/status"
 func payloadCaches(v *status.View) []Problem {
 	failing := Problem{
 		Severity: Info, Link: toPartitions, Title: "A payload cache is not working",
-		Remedy: "Payloads are read from Kafka instead. Fix the cause, or unset `memory.cache_dir`. This note ends 10 minutes after the last failure.",
+		Remedy: "Payloads are read from Kafka instead. After a failure of its disk, this note stays for 10 minutes.",
 	}
 	short := Problem{
 		Severity: Info, Link: toPartitions, Title: "A payload cache is short of space",

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/fips140"
 	"crypto/rand"
 	"fmt"
 	"sync"
@@ -61,7 +60,7 @@ func sizesOf(cfg Config) sizes {
 type Cache struct {
 	cfg     Config
 	sizes   sizes
-	aead    cipher.AEAD // nil: the cache is off
+	aead    cipher.AEAD
 	log     *zap.Logger
 	metrics metrics
 
@@ -83,8 +82,8 @@ type Cache struct {
 	health     health
 }
 
-// New starts an empty cache. A directory that cannot be used is no error: the cache warns, and tries again when it is needed.
-// In FIPS 140-only mode it warns and stays off. reg may be nil.
+// New starts an empty cache. Call Check first. If the directory fails later, the cache warns, and tries again when it is needed.
+// reg may be nil.
 func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (_ *Cache, err error) {
 	if cfg.Open == nil {
 		cfg.Open = OpenUnlinked
@@ -98,10 +97,6 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (_ *Cache, err 
 	c.space.limit = int(cfg.Size / int64(c.sizes.page))
 	c.space.diskLimit = c.space.limit
 	c.metrics = newMetrics(c, reg)
-	if fips140.Enforced() {
-		c.log.Warn("the payload cache is off, so payloads are read from Kafka: " + offInFIPS)
-		return c, nil
-	}
 	c.aead, err = newAEAD()
 	if err != nil {
 		return nil, fmt.Errorf("make a key for the payload cache: %w; unset memory.cache_dir", err)

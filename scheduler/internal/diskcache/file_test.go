@@ -31,6 +31,7 @@ func TestFileHasNoName(t *testing.T) {
 func TestWrongDirectoryIsReportedAtTheStart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	require.ErrorContains(t, Check(file), "not a directory: set memory.cache_dir")
 	synctest.Test(t, func(t *testing.T) {
 		core, warnings := observer.New(zap.WarnLevel)
 		c, err := New(Config{Dir: file, Size: 1 << 20, Memory: 1 << 20}, zap.New(core), nil)

@@ -20,8 +20,6 @@ const (
 	writeTimeout = 10 * time.Second
 	// failureShownFor outlasts the wait between two attempts, so a lasting failure is shown without a break.
 	failureShownFor = 2 * maxBackoff
-
-	offInFIPS = "GODEBUG=fips140=only forbids its cipher; unset memory.cache_dir"
 )
 
 var errHanging = fmt.Errorf("no answer within %v", writeTimeout)
@@ -105,10 +103,7 @@ func (c *Cache) watchForHang() (done func()) {
 func (c *Cache) Problems() (p figures.CacheProblems) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case c.aead == nil:
-		p.Failure = offInFIPS
-	case c.health.hanging > 0, time.Since(c.health.failedAt) < failureShownFor:
+	if c.health.hanging > 0 || time.Since(c.health.failedAt) < failureShownFor {
 		p.Failure = c.health.failure.Error()
 	}
 	switch {

@@ -36,11 +36,8 @@ type Partition struct {
 	waitAt     time.Time          // no lookup waits for a fill earlier, because one has waited in vain
 }
 
-// Open adds a partition to the cache. It returns nil if the cache is off.
+// Open adds a partition to the cache.
 func (c *Cache) Open(source Source) *Partition {
-	if c.aead == nil {
-		return nil
-	}
 	p := &Partition{cache: c, source: source, unrequested: math.MinInt64}
 	c.opened.Add(1)
 	c.mu.Lock()

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// The cache leaves 1/reserveDivisor of the file system free for other programs, and at most maxReserve bytes.
-	reserveDivisor = 10
-	maxReserve     = 1 << 30
+	// The cache leaves 1/reserveDivisor of the file system free. The kubelet evicts pods from a nearly full disk, and does not see
+	// that the cache's unlinked file is the cause.
+	reserveDivisor = 5
 	// reclaimInterval lets freed pages collect, so that neighbours are discarded together or reused first.
 	reclaimInterval = time.Second
 	// idleInterval is how often an empty cache tries its disk, so that a fault shows before a backlog needs the cache.
@@ -29,8 +29,7 @@ func (c *Cache) measure(f File) error {
 	}
 	size := c.cfg.Size
 	if total > 0 {
-		reserve := min(total/reserveDivisor, maxReserve)
-		size = min(size, max(usable-reserve, 0))
+		size = min(size, max(usable-total/reserveDivisor, 0))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,10 +39,7 @@ func (c *Cache) measure(f File) error {
 
 // runReclaimer returns space to the file system: that of freed pages, and that which its reserve lacks.
 func (c *Cache) runReclaimer(ctx context.Context) {
-	c.reclaim(ctx) // This also makes the directory.
-	if inMemory(c.cfg.Dir) {
-		c.log.Warn("memory.cache_dir is a tmpfs, so the payload cache counts against the memory limit: use a directory on a disk")
-	}
+	c.reclaim(ctx)
 	for c.awaitReclaim(ctx) {
 		c.reclaim(ctx)
 	}

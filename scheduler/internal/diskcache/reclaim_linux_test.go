@@ -13,12 +13,13 @@ import (
 )
 
 func TestF129CacheLeavesRoomOnARealFileSystem(t *testing.T) {
-	const total, reserve = 1000 << 10, 100 << 10
+	const total, reserve = 1000 << 10, 200 << 10
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1000k"); err != nil {
 		t.Skipf("this user may not mount a file system: %v", err)
 	}
 	defer func() { require.NoError(t, syscall.Unmount(dir, syscall.MNT_DETACH)) }()
+	require.ErrorContains(t, Check(dir), "is a tmpfs") // New takes it, and it is the simplest small file system.
 	synctest.Test(t, func(t *testing.T) {
 		c, err := New(Config{Dir: dir, Size: 8 << 20, Memory: 256 << 10}, zap.NewNop(), nil)
 		require.NoError(t, err)

@@ -18,7 +18,8 @@ func (f unlinkedFile) Space() (usable, total int64, err error) {
 		return cmp.Or(syscall.Fstat(fd, &before), syscall.Fstatfs(fd, &fs), syscall.Fstat(fd, &after))
 	})
 	taken := min(before.Blocks, after.Blocks) * statBlockBytes
-	return taken + bytesOf(&fs, fs.Bavail), bytesOf(&fs, fs.Blocks), err
+	size := fs.Blocks - fs.Bfree + fs.Bavail // without the blocks that are kept for root, as in the percentage of df
+	return taken + bytesOf(&fs, fs.Bavail), bytesOf(&fs, size), err
 }
 
 // control calls the system with the file's descriptor, and again if a signal interrupts that.
