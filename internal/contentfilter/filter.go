@@ -3,11 +3,15 @@
 package contentfilter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"delay-scheduler/delay"
 )
 
 // MaxCandidates is the most records that one request of the API or the console may read for a filter.
@@ -50,10 +54,11 @@ func ByName(terms []string) (groups [][]string) {
 		if err != nil { // A header's name may have any backslash.
 			t, _ = parseHeader(text)
 		}
-		n, known := index[t.name]
+		name := t.trimmed().name
+		n, known := index[name]
 		if !known {
 			n = len(groups)
-			index[t.name] = n
+			index[name] = n
 			groups = append(groups, nil)
 		}
 		groups[n] = append(groups[n], text)
@@ -63,9 +68,29 @@ func ByName(terms []string) (groups [][]string) {
 
 // condition requires one of several values in a field or header.
 type condition struct {
-	name   string   // as it was written
-	path   []string // a header's has one element
+	name   string     // as it was written, without spaces around it
+	paths  [][]string // first the path without those spaces; a header's has one element
 	values map[string]bool
+}
+
+func (c *condition) add(t term) {
+	if !slices.ContainsFunc(c.paths, func(path []string) bool { return slices.Equal(path, t.path) }) {
+		c.paths = append(c.paths, t.path)
+	}
+	c.values[t.value] = true
+}
+
+// scalars returns what the condition's paths lead to in valid JSON.
+func (c *condition) scalars(doc []byte) [][]byte {
+	found := scalarsAt(doc, c.paths[0])
+	for _, path := range c.paths[1:] {
+		found = append(found, scalarsAt(doc, path)...)
+	}
+	return found
+}
+
+func (c *condition) namesHeader(h delay.Header) bool {
+	return slices.ContainsFunc(c.paths, func(path []string) bool { return path[0] == string(h.Key) })
 }
 
 func (f Filter) parse() (fields, headers []condition, err error) {
@@ -78,7 +103,8 @@ func parseAll(kind string, texts []string, parse func(string) (term, error)) ([]
 	var all []condition
 	var errs []error
 	for _, text := range texts {
-		t, err := parse(text)
+		written, err := parse(text)
+		t := written.trimmed()
 		if err == nil {
 			err = t.check()
 		}
@@ -86,12 +112,13 @@ func parseAll(kind string, texts []string, parse func(string) (term, error)) ([]
 			errs = append(errs, fmt.Errorf("%s %.60q %w", kind, t.name, err))
 			continue
 		}
-		n := slices.IndexFunc(all, func(c condition) bool { return slices.Equal(c.path, t.path) })
+		n := slices.IndexFunc(all, func(c condition) bool { return slices.Equal(c.paths[0], t.path) })
 		if n < 0 {
 			n = len(all)
-			all = append(all, condition{name: t.name, path: t.path, values: map[string]bool{}})
+			all = append(all, condition{name: t.name, values: map[string]bool{}})
 		}
-		all[n].values[t.value] = true
+		all[n].add(t)
+		all[n].add(written) // A record may really have the spaces.
 	}
 	return all, errors.Join(errs...)
 }
@@ -101,6 +128,16 @@ type term struct {
 	name  string
 	path  []string
 	value string
+}
+
+// trimmed returns the term without the spaces around its name and its value. A value of only spaces stays.
+func (t term) trimmed() term {
+	path := slices.Clone(t.path)
+	if last := len(path) - 1; last >= 0 {
+		path[0] = strings.TrimLeftFunc(path[0], unicode.IsSpace)
+		path[last] = strings.TrimRightFunc(path[last], unicode.IsSpace)
+	}
+	return term{name: strings.TrimSpace(t.name), path: path, value: cmp.Or(strings.TrimSpace(t.value), t.value)}
 }
 
 func (t term) check() error {

@@ -31,8 +31,15 @@ func TestInvalidFiltersAreRefusedWithoutQuotingTheValue(t *testing.T) {
 	}
 }
 
+// spellings returns the values that a written one stands for.
+func spellings(value string) map[string]bool {
+	all := map[string]bool{value: true, strings.TrimSpace(value): true}
+	delete(all, "")
+	return all
+}
+
 func FuzzParse(f *testing.F) {
-	for _, seed := range []string{"a=b", "a.b.c=d=e", `a\.b\=\\=c`, "=", `\`, "a..=", "\xff=1", "é=\x00"} {
+	for _, seed := range []string{"a=b", "a.b.c=d=e", `a\.b\=\\=c`, "=", `\`, "a..=", "\xff=1", "é=\x00", " a.b = c "} {
 		f.Add(seed)
 	}
 	escape := strings.NewReplacer(`\`, `\\`, ".", `\.`, "=", `\=`)
@@ -42,18 +49,18 @@ func FuzzParse(f *testing.F) {
 		require.Equal(t, len(headers) == 0, Filter{Headers: []string{text}}.Validate() != nil)
 		for _, c := range fields {
 			var names []string
-			for _, name := range c.path {
+			for _, name := range c.paths[len(c.paths)-1] {
 				require.NotEmpty(t, name)
 				names = append(names, escape.Replace(name))
 			}
 			value, ok := strings.CutPrefix(text, strings.Join(names, ".")+"=")
 			require.True(t, ok)
 			require.NotEmpty(t, value)
-			require.Equal(t, map[string]bool{value: true}, c.values)
+			require.Equal(t, spellings(value), c.values)
 			require.True(t, utf8.ValidString(text))
 		}
 		for _, c := range headers {
-			require.Equal(t, map[string]bool{strings.TrimPrefix(text, c.name+"="): true}, c.values)
+			require.Equal(t, spellings(strings.TrimPrefix(text, c.paths[len(c.paths)-1][0]+"=")), c.values)
 			require.NotContains(t, c.name, "=")
 		}
 	})

@@ -56,7 +56,7 @@ func New(f Filter, d Display, schemas *schemaregistry.Client) (*Matcher, error) 
 	}
 	const masked = "%s %.60q cannot be searched, because dead_letters.mask hides it: filter by something that is shown"
 	for _, c := range fields {
-		if slices.ContainsFunc(c.path, func(name string) bool { return masksField(d, name) }) {
+		if slices.ContainsFunc(c.paths[0], func(name string) bool { return masksField(d, name) }) {
 			return nil, fmt.Errorf(masked, "field", c.name)
 		}
 	}
@@ -97,7 +97,7 @@ func (m *Matcher) Match(ctx context.Context, rec *delay.Record) (Result, error) 
 
 func (m *Matcher) hasHeader(rec *delay.Record, c condition) bool {
 	for n, h := range rec.Headers {
-		if string(h.Key) != c.name {
+		if !c.namesHeader(h) {
 			continue
 		}
 		equal := c.values[string(h.Value)]
@@ -162,7 +162,7 @@ func (m *Matcher) matchFields(ctx context.Context, v *value) Result {
 func (m *Matcher) hasFields(d *schemaregistry.Decoded) bool {
 	var masked []byte
 	for _, c := range m.fields {
-		wanted := slices.DeleteFunc(scalarsAt(d.JSON, c.path), func(s []byte) bool { return !c.values[string(s)] })
+		wanted := slices.DeleteFunc(c.scalars(d.JSON), func(s []byte) bool { return !c.values[string(s)] })
 		if len(wanted) == 0 {
 			return false
 		}
@@ -175,7 +175,7 @@ func (m *Matcher) hasFields(d *schemaregistry.Decoded) bool {
 		isWanted := func(shown []byte) bool {
 			return c.values[string(shown)] && slices.ContainsFunc(wanted, func(s []byte) bool { return bytes.Equal(s, shown) })
 		}
-		if !isDocument(masked) || !slices.ContainsFunc(scalarsAt(masked, c.path), isWanted) {
+		if !isDocument(masked) || !slices.ContainsFunc(c.scalars(masked), isWanted) {
 			return false
 		}
 	}

@@ -1,6 +1,7 @@
 package contentfilter_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -263,7 +264,8 @@ func FuzzMatch(f *testing.F) {
 		if filter.Validate() != nil {
 			return
 		}
-		want := json.Valid([]byte(doc)) && reference(decode(t, doc), []string{"a", "b"}, value)
+		has := func(value string) bool { return reference(decode(t, doc), []string{"a", "b"}, value) }
+		want := json.Valid([]byte(doc)) && (has(value) || has(cmp.Or(strings.TrimSpace(value), value)))
 		require.Equal(t, want, match(t, deadletter.Viewer{}, filter, record(doc)) == Match)
 		masked := match(t, deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}, filter, record(doc))
 		require.True(t, want || masked != Match, "a mask never adds a match")
