@@ -28,6 +28,7 @@ type Filter struct {
 	Content contentfilter.Filter
 
 	search        *contentSearch // Service.snapshot sets it unless Content is empty
+	numbers       *numberKeys    // set for a history by key, and for the explanation of an empty result
 	reportsHidden bool           // the caller reports the sources that the ACLs hide, so only finding none is an error
 }
 

@@ -77,6 +77,7 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 		return nil
 	}
 	m := &Miss{Records: []Seen{}}
+	f.numbers = s.numberKeys(f.Key)
 	h := newHistory(f, s.parallel)
 	h.viewer = s.viewer()
 	snap, err := s.snapshot(ctx, &Filter{ID: f.ID})
@@ -186,6 +187,9 @@ func (m *Miss) summarize(h *history, err error) {
 		if hint := cmp.Or(notation.HexHint(f.Key), notation.HexHint(f.Name)); hint != "" {
 			add("%s", hint)
 		}
+	}
+	if hint := f.numbers.hint(); hint != "" {
+		add("%s", hint)
 	}
 	switch {
 	case err != nil:

@@ -32,11 +32,15 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 	if f.Key == nil {
 		return ""
 	}
+	ctx, cancel := context.WithTimeout(ctx, missTimeout)
+	defer cancel()
+	return strings.TrimSpace(explainKey(ctx, from, f) + " " + numberHint(ctx, from, []byte(*f.Key)))
+}
+
+func explainKey(ctx context.Context, from Searcher, f *deadletter.Filter) string {
 	var all deadletter.Listing
 	others := conditions(f)
 	if len(others) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, missTimeout)
-		defer cancel()
 		var err error
 		if all, err = from.List(ctx, deadletter.Filter{Key: f.Key, NullKey: f.NullKey}, deadletter.Order{Most: missLetters}); err != nil {
 			return fmt.Sprintf("The other filters may exclude dead letters with this key; a search for the key alone failed: %v.", err)
@@ -72,6 +76,21 @@ func keyHint(key []byte) string {
 		return "A key with a schema matches its JSON only in a scan, such as scheduler dlq list --scan."
 	}
 	return notation.HexHint(key)
+}
+
+// numberHint names the binary forms of a decimal key that dead letters have, unless the mask hides them.
+func numberHint(ctx context.Context, from Searcher, number []byte) string {
+	var hints []string
+	for _, key := range notation.NumberKeys(number) {
+		l, err := from.List(ctx, deadletter.Filter{Key: new(string(key))}, deadletter.Order{Most: missLetters})
+		if err != nil {
+			hints = append(hints, fmt.Sprintf("If keys are binary numbers, try %s; a search for that failed: %v.", notation.FormatKey(key), err))
+		}
+		if slices.ContainsFunc(l.Incidents, func(i deadletter.Incident) bool { return bytes.Equal(i.Key, key) }) {
+			hints = append(hints, notation.NumberHint(number, key))
+		}
+	}
+	return strings.Join(hints, " ")
 }
 
 // ExplainNoGroups is like ExplainMiss, for a search of the error groups in the given states (nil: all). It also says if a group
