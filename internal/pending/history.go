@@ -182,6 +182,7 @@ func (h *history) spend(bytes int) bool {
 // better match replaces those records. Only the newest maxSeen are kept.
 func (h *history) take(ctx context.Context, p *Partition, rec *delay.Record) {
 	f := h.filter
+	f.numbers.note(ctx, rec)
 	matched := f.identity()
 	decodedMatches, _ := h.viewer.MatchesKey(ctx, rec, f.Key) // The search itself has reported the keys that it cannot read.
 	if !f.hasKey(rec.Key) && !decodedMatches {

@@ -31,6 +31,7 @@ func (k *keySearch) resolve(ctx context.Context, sources, letters []*scan) (bool
 	f := &k.query.Filter
 	if f.Key != nil {
 		k.subject.Key = f.Key
+		k.subject.numbers = k.numberKeys(f.Key)
 		k.printedKey = k.printKey(ctx, cmp.Or(k.query.positioned, &delay.Record{Key: f.Key}))
 		return true, nil
 	}

@@ -175,7 +175,7 @@ func (k *keySearch) summary(t *Timeline) string {
 		}
 	}
 	if len(t.Events) == 0 && k.query.positioned == nil { // The hint has the key, which the mask may hide.
-		return join(". ", seen, notation.HexHint(k.query.Filter.Key))
+		return join(". ", seen, notation.HexHint(k.query.Filter.Key), k.subject.numbers.hint())
 	}
 	return seen
 }
@@ -267,6 +267,7 @@ func (s *scan) matches(ctx context.Context, rec *delay.Record) bool {
 	if id := s.filter.ID; id != nil {
 		return s.p.position(id.First.Offset) == id.First && s.filter.hasID(rec)
 	}
+	s.filter.numbers.note(ctx, rec)
 	return s.filter.hasKey(rec.Key) || s.hasDecodedKey(ctx, rec)
 }
 

@@ -1,0 +1,21 @@
+package letters
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/console/web"
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+func TestPagesUnderstandSpacesAndNumberKeys(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	x.produce(x.letter("\x00\x00\x00\x00\x00\x00\x12\x67", "Invalid", "no template", "tenant", "acme"))
+
+	require.Contains(t, x.Get(web.Link(recordsRoute, "header", "tenant = acme")).Text(), "1 record")
+	for _, route := range []string{recordsRoute, groupsRoute} {
+		require.Contains(t, x.Get(web.Link(route, "key", "4711")).Text(), "as a Java long: search for the key hex:0000000000001267", route)
+		require.NotContains(t, x.Get(web.Link(route, "key", "4712")).Text(), "hex:0", route)
+	}
+}
