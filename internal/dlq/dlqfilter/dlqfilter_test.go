@@ -13,7 +13,7 @@ import (
 
 func TestMissOfJSONKeySaysThatDecodingNeedsScan(t *testing.T) {
 	require.Contains(t, ExplainMiss(t.Context(), nil, &deadletter.Filter{Key: new(`{"customer":7}`)}), "--scan")
-	require.NotContains(t, ExplainMiss(t.Context(), nil, &deadletter.Filter{Key: new("7")}), "--scan")
+	require.NotContains(t, ExplainMiss(t.Context(), byKey{}, &deadletter.Filter{Key: new("7")}), "--scan")
 }
 
 // FuzzForm checks that no value is ignored, and that a value which is valid in a deadletter.Filter
