@@ -3,6 +3,7 @@ package mask
 import (
 	"encoding/base64"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -46,6 +47,10 @@ func (m *Mask) hidesField(name string) bool {
 // how many strings s is nested in.
 func (m *Mask) hiddenInBase64(s string, depth int) bool {
 	const shortest = 6 // in bytes: a schema id and one byte of data
+	// One UUID in 1,024 in upper case decodes to the start of a schema id.
+	if isUUID(s) {
+		return false
+	}
 	v := decodeBase64(s)
 	switch {
 	case len(v) < shortest:
@@ -57,6 +62,11 @@ func (m *Mask) hiddenInBase64(s string, depth int) bool {
 	}
 	return depth == maxStringDepth || len(m.rewrite(v, math.MaxInt, "", depth+1).edits) > 0
 }
+
+// uuidText needs the version and the variant of a UUID without dashes, because Base64 of mostly zeros is hexadecimal too.
+var uuidText = regexp.MustCompile(`^(?i:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{12}[1-8][\da-f]{3}[89ab][\da-f]{15})$`)
+
+func isUUID(s string) bool { return (len(s) == 32 || len(s) == 36) && uuidText.MatchString(s) }
 
 var fromURLAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
 
