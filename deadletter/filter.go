@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -58,7 +57,7 @@ func (f *Filter) withoutContent() Filter {
 	return rest
 }
 
-// Match reports whether the filter selects an incident. It ignores Filter.Payload, which MatchPayload checks. It
+// Match reports whether the filter selects an incident. It ignores Filter.Payload. It
 // returns false if DiedAgain, Snapshot or Matches is set, which need a store, or Fields or Headers, which need the record.
 func (f *Filter) Match(i *Incident) bool {
 	return f.matchTime(i.Died) && f.DiedAgain == "" && f.Snapshot == "" && f.Matches == nil && len(f.Fields)+len(f.Headers) == 0 &&
@@ -72,11 +71,6 @@ func (f *Filter) Match(i *Incident) bool {
 		anyOf(f.Topics, func(glob string) bool { return delay.MatchGlob(glob, i.Position.Topic) }) &&
 		anyOf(f.Classes, func(glob string) bool { return MatchClass(glob, i.Class) }) &&
 		(f.Text == "" || containsFold(i.Message, f.Text) || containsFold(i.Detail, f.Text))
-}
-
-// MatchPayload reports whether a record's value contains Payload.
-func (f *Filter) MatchPayload(value []byte) bool {
-	return f.Payload == "" || bytes.Contains(value, []byte(f.Payload))
 }
 
 func (f *Filter) matchTime(died time.Time) bool {

@@ -23,6 +23,8 @@ type matcher struct {
 	mask       *Mask
 	unsearched *atomic.Int64 // counts the record values that the mask kept from being searched; shared by all partitions
 	undecoded  *atomic.Int64 // counts the records that may match, but could not be read; shared by all partitions
+	searched   int64         // the records that were searched by content, until the scan takes the count
+	content    *contentfilter.Matcher
 	// These two functions may decode a record's key or value with its schema. decodedKeyMatches is nil unless the filter's key
 	// may be JSON, and matchContent unless the filter has a condition on the content.
 	decodedKeyMatches func(*delay.Record) (bool, error)
@@ -53,7 +55,8 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		return false
 	}
 	// Without a mask, search the value before the headers are read, because that is faster and most values do not match.
-	if m.mask == nil && !m.filter.MatchPayload(rec.Value) && isPlain(rec) {
+	if m.mask == nil && m.content.LacksText(rec.Value) && isPlain(rec) {
+		m.searched++
 		return false
 	}
 	m.rec = rec
@@ -93,6 +96,7 @@ func (m *matcher) useSchemas(ctx context.Context, v Viewer, content *contentfilt
 		m.decodedKeyMatches = func(rec *delay.Record) (bool, error) { return v.MatchesKey(ctx, rec, want) }
 	}
 	if content != nil {
+		m.content = content
 		m.matchContent = func(rec *delay.Record) (contentfilter.Result, error) { return content.Match(ctx, rec) }
 	}
 }
@@ -130,6 +134,8 @@ func (m *matcher) searchContent(rec *delay.Record) searchResult {
 		m.err = err
 	case result == contentfilter.Match:
 		return found
+	case result == contentfilter.NoMatch:
+		m.searched++
 	case result == contentfilter.Withheld:
 		m.unsearched.Add(1)
 	case result == contentfilter.Undecoded:

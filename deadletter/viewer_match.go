@@ -32,10 +32,15 @@ func (d maskedDisplay) MasksHeader(rec *delay.Record, n int) bool {
 	return display.MasksHeader(d.mask, rec, n)
 }
 
-func (maskedDisplay) Indented(doc []byte) string {
+func (maskedDisplay) Compact(value []byte) (shown string, ok bool) {
+	if !mask.LooksLikeJSON(value) {
+		return "", false
+	}
 	var none *mask.Mask
-	text, _, _ := none.JSON(doc, math.MaxInt, "\n")
-	return text
+	shown, _, ok = none.JSON(value, math.MaxInt, "")
+	return shown, ok
 }
+
+func (maskedDisplay) Escaped(text string) string { return display.Escape(text) }
 
 func (maskedDisplay) IsText(value []byte) bool { return mask.IsText(value) }

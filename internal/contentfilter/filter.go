@@ -1,9 +1,10 @@
 // Package contentfilter selects records by a field of their value, a header or a text, for dead letters and pending
-// records alike. It sees only what an operator may be shown. A Matcher is immutable and safe for concurrent use.
+// records alike. It sees only what an operator may be shown. A Matcher serves one search, and is safe for concurrent use.
 package contentfilter
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -71,6 +72,7 @@ type condition struct {
 	name   string     // as it was written, without spaces around it
 	paths  [][]string // first the path without those spaces; a header's has one element
 	values map[string]bool
+	survey *survey
 }
 
 func (c *condition) add(t term) {
@@ -115,10 +117,11 @@ func parseAll(kind string, texts []string, parse func(string) (term, error)) ([]
 		n := slices.IndexFunc(all, func(c condition) bool { return slices.Equal(c.paths[0], t.path) })
 		if n < 0 {
 			n = len(all)
-			all = append(all, condition{name: t.name, values: map[string]bool{}})
+			all = append(all, condition{name: t.name, values: map[string]bool{}, survey: &survey{}})
 		}
 		all[n].add(t)
 		all[n].add(written) // A record may really have the spaces.
+		all[n].add(t.unquoted())
 	}
 	return all, errors.Join(errs...)
 }
@@ -140,8 +143,24 @@ func (t term) trimmed() term {
 	return term{name: strings.TrimSpace(t.name), path: path, value: cmp.Or(strings.TrimSpace(t.value), t.value)}
 }
 
+// unquoted returns the term with its value read as a JSON string, with or without quotes, because that is how values are shown.
+func (t term) unquoted() term {
+	for _, quoted := range []string{t.value, `"` + t.value + `"`} {
+		var content string
+		err := json.Unmarshal([]byte(quoted), &content)
+		if err == nil && content != "" && !strings.ContainsRune(content, utf8.RuneError) {
+			t.value = content
+			break
+		}
+	}
+	return t
+}
+
 func (t term) check() error {
 	switch {
+	// Exclusions are not offered: two of them would select everything, and one could confirm a masked value.
+	case strings.HasSuffix(t.name, "!") && !strings.HasSuffix(t.name, `\!`):
+		return errors.New(`has !=, but a filter cannot exclude: repeat it with each value that you want. If the name ends in !, write \!=`)
 	case slices.Contains(t.path, ""):
 		return errors.New("has an empty name")
 	case t.value == "":
@@ -158,10 +177,10 @@ func parseHeader(text string) (term, error) {
 	if !ok {
 		return term{name: text}, errors.New("must be NAME=VALUE, such as tenant=acme")
 	}
-	return term{name: name, path: []string{name}, value: value}, nil
+	return term{name: name, path: []string{strings.ReplaceAll(name, `\!`, "!")}, value: value}, nil
 }
 
-// parseField splits the path at its dots. In a path, a backslash makes the next dot, = or backslash part of a name.
+// parseField splits the path at its dots. In a path, a backslash makes the next dot, =, ! or backslash part of a name.
 func parseField(text string) (term, error) {
 	var path []string
 	var name []byte
@@ -174,8 +193,8 @@ func parseField(text string) (term, error) {
 			name = nil
 		case '\\':
 			i++
-			if i == len(text) || !strings.Contains(`.=\`, text[i:i+1]) {
-				return term{name: text[:i]}, errors.New(`has a backslash that is not part of \., \= or \\`)
+			if i == len(text) || !strings.Contains(`.=!\`, text[i:i+1]) {
+				return term{name: text[:i]}, errors.New(`has a backslash that is not part of \., \=, \! or \\`)
 			}
 			name = append(name, text[i])
 		default:
@@ -183,4 +202,15 @@ func parseField(text string) (term, error) {
 		}
 	}
 	return term{name: text}, errors.New("must be PATH=VALUE, such as customer.id=c9")
+}
+
+var pathEscaper = strings.NewReplacer(`\`, `\\`, ".", `\.`, "=", `\=`, "!", `\!`)
+
+// formatPath writes a path as parseField reads it.
+func formatPath(path []string) string {
+	names := make([]string, len(path))
+	for i, name := range path {
+		names[i] = pathEscaper.Replace(name)
+	}
+	return strings.Join(names, ".")
 }

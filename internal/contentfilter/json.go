@@ -19,6 +19,39 @@ func scalarsAt(doc []byte, path []string) [][]byte {
 	return w.found
 }
 
+// These bound the work of eachScalar for one document.
+const (
+	maxVisits = 10_000
+	maxDepth  = 32
+)
+
+// eachScalar calls visit with the first scalars of a valid document, and their paths. A path is valid only during the call.
+func eachScalar(doc []byte, visit func(path []string, scalar []byte)) {
+	w := walker{doc: doc}
+	visits := 0
+	var walk func(path []string)
+	walk = func(path []string) {
+		switch c := w.peek(); {
+		case visits == maxVisits || len(path) > maxDepth:
+			w.skip()
+		case c == '[':
+			for w.at++; w.peek() != ']'; {
+				walk(path)
+			}
+			w.at++
+		case c == '{':
+			for w.at++; w.peek() != '}'; {
+				walk(append(path, string(unquote(w.scalar()))))
+			}
+			w.at++
+		default:
+			visits++
+			visit(path, unquote(w.scalar()))
+		}
+	}
+	walk(nil)
+}
+
 // walker reads valid JSON once. Decoding it with encoding/json would take several times as long as fetching the record.
 type walker struct {
 	doc   []byte

@@ -3,12 +3,13 @@ package contentfilter
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
+	"sync/atomic"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schemaregistry"
@@ -33,8 +34,10 @@ type Display interface {
 	Masked(doc []byte, bytesFields map[string][][]byte) []byte
 	// MasksHeader reports whether the mask changes the value of rec.Headers[n].
 	MasksHeader(rec *delay.Record, n int) bool
-	// Indented formats valid JSON as it is shown.
-	Indented(doc []byte) string
+	// Compact returns JSON without white space, and with its strings as they are shown. ok is false for any other value.
+	Compact(value []byte) (shown string, ok bool)
+	// Escaped returns text with its invisible characters as they are shown.
+	Escaped(text string) string
 	// IsText reports whether a value is shown as text.
 	IsText(value []byte) bool
 }
@@ -42,36 +45,69 @@ type Display interface {
 // Matcher applies a Filter to records. A nil Matcher matches all.
 type Matcher struct {
 	fields, headers []condition
-	payload         []byte
+	text            *text // nil without Filter.Payload
 	display         Display
 	schemas         *schemaregistry.Client
+	matched         atomic.Bool
 }
 
-// New compiles a filter, or returns nil if it is empty. It fails if the filter is invalid, or names a masked field or header.
-// schemas may be nil.
+// New compiles a filter, or returns nil if it is empty. It fails if the filter is invalid, or asks for what the mask hides.
+// That depends on no record, so it confirms no guess. schemas may be nil.
 func New(f Filter, d Display, schemas *schemaregistry.Client) (*Matcher, error) {
 	fields, headers, err := f.parse()
 	if err != nil || f.IsEmpty() {
 		return nil, err
 	}
-	const masked = "%s %.60q cannot be searched, because dead_letters.mask hides it: filter by something that is shown"
 	for _, c := range fields {
-		if slices.ContainsFunc(c.paths[0], func(name string) bool { return masksField(d, name) }) {
-			return nil, fmt.Errorf(masked, "field", c.name)
+		masksName := slices.ContainsFunc(c.paths[0], func(name string) bool { return masksJSON(d, map[string]int{name: 0}) })
+		if err := c.refuseMasked(d, "field", masksName, func(value string) bool { return masksJSON(d, []string{value}) }); err != nil {
+			return nil, err
 		}
 	}
 	for _, c := range headers {
-		sample := &delay.Record{Headers: []delay.Header{{Key: []byte(c.name), Value: []byte("0")}}}
-		if d.MasksHeader(sample, 0) {
-			return nil, fmt.Errorf(masked, "header", c.name)
+		masks := func(value string) bool {
+			return d.MasksHeader(&delay.Record{Headers: []delay.Header{{Key: []byte(c.paths[0][0]), Value: []byte(value)}}}, 0)
+		}
+		if err := c.refuseMasked(d, "header", masks("0"), masks); err != nil {
+			return nil, err
 		}
 	}
-	return &Matcher{fields: fields, headers: headers, payload: []byte(f.Payload), display: d, schemas: schemas}, nil
+	m := &Matcher{fields: fields, headers: headers, display: d, schemas: schemas}
+	if f.Payload != "" {
+		m.text = newText(f.Payload, d)
+	}
+	return m, nil
 }
 
-func masksField(d Display, name string) bool {
-	sample, _ := json.Marshal(map[string]int{name: 0}) // cannot fail
+func (c *condition) refuseMasked(d Display, kind string, masksName bool, masksValue func(string) bool) error {
+	const fix = "filter by something that is shown"
+	mask := "the built-in mask of credentials"
+	if hasMask(d) {
+		mask = "dead_letters.mask"
+	}
+	if masksName {
+		return fmt.Errorf("%s %.60q cannot be searched, because %s hides it: %s", kind, c.name, mask, fix)
+	}
+	for value := range c.values {
+		if masksValue(value) {
+			return fmt.Errorf("%s %.60q cannot be searched for this value, because %s hides any that looks like "+
+				"encoded data or has a secret part: %s", kind, c.name, mask, fix)
+		}
+	}
+	return nil
+}
+
+// hasMask reports whether dead_letters.mask is set. Any such mask withholds a value that is not JSON.
+func hasMask(d Display) bool { return d.Withholds([]byte("text")) }
+
+func masksJSON(d Display, v any) bool {
+	sample, _ := json.Marshal(v) // cannot fail
 	return !bytes.Equal(d.Masked(sample, nil), sample)
+}
+
+// LacksText reports whether Filter.Payload is certainly not in a JSON or text value without a schema. It is faster than Match.
+func (m *Matcher) LacksText(value []byte) bool {
+	return m != nil && m.text != nil && !m.text.mayBeIn(value)
 }
 
 // Match applies the filter to a record. It fails if the Schema Registry is unavailable or ctx ends while it is needed.
@@ -80,6 +116,7 @@ func (m *Matcher) Match(ctx context.Context, rec *delay.Record) (Result, error) 
 		return Match, nil
 	}
 	for _, c := range m.headers {
+		c.surveyHeaders(rec.Headers)
 		if !m.hasHeader(rec, c) {
 			return NoMatch, nil
 		}
@@ -92,6 +129,9 @@ func (m *Matcher) Match(ctx context.Context, rec *delay.Record) (Result, error) 
 	if err := v.failure(ctx); err != nil {
 		return NoMatch, fmt.Errorf("decode a value for a filter by content: %w", err)
 	}
+	if result == Match && !m.matched.Load() {
+		m.matched.Store(true)
+	}
 	return result, nil
 }
 
@@ -103,6 +143,9 @@ func (m *Matcher) hasHeader(rec *delay.Record, c condition) bool {
 		equal := c.values[string(h.Value)]
 		if number, ok := delay.NumberIn(h); ok { // Other frameworks write some numbers in binary, and they are shown in decimal.
 			equal = c.values[strconv.FormatInt(number, 10)]
+		} else if !equal && !m.display.IsText(h.Value) {
+			digits := hex.EncodeToString(h.Value)
+			equal = c.values[digits] || c.values["0x"+digits]
 		}
 		if equal && !m.display.MasksHeader(rec, n) {
 			return true
@@ -162,7 +205,9 @@ func (m *Matcher) matchFields(ctx context.Context, v *value) Result {
 func (m *Matcher) hasFields(d *schemaregistry.Decoded) bool {
 	var masked []byte
 	for _, c := range m.fields {
-		wanted := slices.DeleteFunc(c.scalars(d.JSON), func(s []byte) bool { return !c.values[string(s)] })
+		scalars := c.scalars(d.JSON)
+		c.surveyFields(m.display, d, scalars)
+		wanted := slices.DeleteFunc(scalars, func(s []byte) bool { return !c.values[string(s)] })
 		if len(wanted) == 0 {
 			return false
 		}
@@ -184,12 +229,12 @@ func (m *Matcher) hasFields(d *schemaregistry.Decoded) bool {
 
 // matchPayload looks for the text in a value, and in the JSON that it decodes to with its schema.
 func (m *Matcher) matchPayload(ctx context.Context, v *value) Result {
-	if len(m.payload) == 0 {
+	if m.text == nil {
 		return Match
 	}
 	raw := v.rec.Value
 	withheld := m.display.Withholds(raw)
-	if !withheld && m.contains(raw, nil) {
+	if !withheld && m.text.isIn(raw, nil) {
 		return Match
 	}
 	switch d := v.decode(ctx); {
@@ -201,21 +246,10 @@ func (m *Matcher) matchPayload(ctx context.Context, v *value) Result {
 		return Undecoded
 	case m.display.Withholds(d.JSON):
 		return Withheld
-	case m.contains(d.JSON, d.Bytes), m.containsIndented(d):
+	case m.text.isIn(d.JSON, d.Bytes):
 		return Match
 	case d.Unread != "":
 		return Undecoded
 	}
 	return NoMatch
-}
-
-// contains requires the text both before and after masking. Masking is slow, so it comes second.
-func (m *Matcher) contains(value []byte, bytesFields map[string][][]byte) bool {
-	return bytes.Contains(value, m.payload) && bytes.Contains(m.display.Masked(value, bytesFields), m.payload)
-}
-
-// containsIndented searches the JSON as users see it. They may have copied the text from there, with a space after a colon.
-func (m *Matcher) containsIndented(d *schemaregistry.Decoded) bool {
-	has := func(doc []byte) bool { return strings.Contains(m.display.Indented(doc), string(m.payload)) }
-	return bytes.Contains(m.payload, []byte(`": `)) && has(d.JSON) && has(m.display.Masked(d.JSON, d.Bytes))
 }

@@ -1,7 +1,6 @@
 package contentfilter_test
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -109,14 +108,11 @@ func TestMaskedValuesNeverMatch(t *testing.T) {
 		"authorization=opensesame", "trace=card=4242", "last-error-msg=refused opensesame", `json={"card":1}`, "long="+long, "tenant=acme")
 	check(t, v, []example{
 		{fields("id=7"), rec, Match},
-		{fields("note=card=4242"), rec, NoMatch},
 		{fields("note=***"), rec, NoMatch},
-		{fields("note=***", "note=card=4242"), rec, NoMatch},
-		{fields(`inner={"card":1}`, `inner={"card":"***"}`), rec, NoMatch},
+		{fields(`inner={"card":"***"}`), rec, NoMatch},
 		{headers("tenant=acme", "long="+long), rec, Match},
-		{headers("trace=card=4242", "trace=card=***"), rec, NoMatch},
+		{headers("trace=card=***"), rec, NoMatch},
 		{headers("last-error-msg=refused opensesame", "last-error-msg=refused ***"), rec, NoMatch},
-		{headers(`json={"card":1}`), rec, NoMatch},
 		{Filter{Payload: `"id":7`}, rec, Match},
 		{Filter{Payload: "4242"}, rec, NoMatch},
 		{Filter{Payload: "***"}, rec, NoMatch},
@@ -126,6 +122,14 @@ func TestMaskedValuesNeverMatch(t *testing.T) {
 	for _, f := range []Filter{fields("card=1"), fields("a.myCard.last4=1"), fields("data_base64=a"), headers("Authorization=a"), headers("dlq-name=a")} {
 		_, err := v.Matcher(f.Fields, f.Headers, "")
 		require.ErrorContains(t, err, "dead_letters.mask hides it", "%+v", f)
+	}
+	for _, f := range []Filter{
+		fields("note=card=4242"), fields("note=***", "note=card=4242"), fields(`inner={"card":1}`),
+		headers("trace=card=4242"), headers(`json={"card":1}`),
+	} {
+		_, err := v.Matcher(f.Fields, f.Headers, "")
+		require.ErrorContains(t, err, "cannot be searched for this value", "%+v", f)
+		require.NotContains(t, err.Error(), "4242")
 	}
 }
 
@@ -248,6 +252,11 @@ func TestMatcherAgreesWithPlainReference(t *testing.T) {
 					want = NoMatch
 				}
 			}
+			if v.Mask != nil && strings.Contains(strings.Join(f.Fields, " "), "pin=1") {
+				_, err := v.Matcher(f.Fields, nil, "")
+				require.ErrorContains(t, err, "cannot be searched for this value")
+				continue
+			}
 			require.Equal(t, want, match(t, v, f, rec), "%q in %s", f.Fields, rec.Value)
 			results[want]++
 		}
@@ -264,10 +273,15 @@ func FuzzMatch(f *testing.F) {
 		if filter.Validate() != nil {
 			return
 		}
-		has := func(value string) bool { return reference(decode(t, doc), []string{"a", "b"}, value) }
-		want := json.Valid([]byte(doc)) && (has(value) || has(cmp.Or(strings.TrimSpace(value), value)))
+		has := func(value string) bool { return value != "" && reference(decode(t, doc), []string{"a", "b"}, value) }
+		want := json.Valid([]byte(doc)) && slices.ContainsFunc(slices.Collect(maps.Keys(Spellings(value))), has)
 		require.Equal(t, want, match(t, deadletter.Viewer{}, filter, record(doc)) == Match)
-		masked := match(t, deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}, filter, record(doc))
+		v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}
+		if _, err := v.Matcher(filter.Fields, nil, ""); err != nil {
+			require.ErrorContains(t, err, "cannot be searched for this value")
+			return
+		}
+		masked := match(t, v, filter, record(doc))
 		require.True(t, want || masked != Match, "a mask never adds a match")
 	})
 }

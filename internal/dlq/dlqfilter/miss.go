@@ -37,6 +37,15 @@ func ExplainMiss(ctx context.Context, from Searcher, f *deadletter.Filter) strin
 	return strings.TrimSpace(explainKey(ctx, from, f) + " " + numberHint(ctx, from, []byte(*f.Key)))
 }
 
+// ExplainEmpty adds ExplainMiss to the Miss of an empty listing, unless a server has done so.
+func ExplainEmpty(ctx context.Context, from Searcher, f *deadletter.Filter, miss string) string {
+	byKey := ExplainMiss(ctx, from, f)
+	if strings.Contains(miss, byKey) {
+		return miss
+	}
+	return strings.TrimSpace(byKey + " " + miss)
+}
+
 func explainKey(ctx context.Context, from Searcher, f *deadletter.Filter) string {
 	var all deadletter.Listing
 	others := conditions(f)
