@@ -46,6 +46,17 @@ type contentSearch struct {
 
 	mu          sync.Mutex // guards the fields below, and the results of match
 	read, total int64      // candidates, over all calls of match
+	unreadable  int64
+}
+
+// contentReport is what a filter by content has to say besides its matches.
+type contentReport struct {
+	unreadable int64  // the candidates that could not be searched
+	miss       string // why nothing matched
+}
+
+func (s *contentSearch) outcome() contentReport {
+	return contentReport{unreadable: s.unreadable, miss: s.matcher.Miss(s.total-s.unreadable, "dead letter")}
 }
 
 // newSearch splits a filter into a search of the records and the rest, which the store applies.
@@ -62,14 +73,14 @@ func (d *storeOperations) newSearch(f Filter) (*contentSearch, Filter, error) {
 	return s, f.withoutContent(), nil
 }
 
-// matchContent sets f.Matches if f filters by content. It returns the number of candidates that could not be searched.
-func (d *storeOperations) matchContent(ctx context.Context, f *Filter) (int64, error) {
+// matchContent sets f.Matches if f filters by content.
+func (d *storeOperations) matchContent(ctx context.Context, f *Filter) (contentReport, error) {
 	if !f.HasContent() {
-		return 0, nil
+		return contentReport{}, nil
 	}
 	s, rest, err := d.newSearch(*f)
 	if err != nil {
-		return 0, err
+		return contentReport{}, err
 	}
 	var most int64
 	if s.limit > 0 {
@@ -77,25 +88,25 @@ func (d *storeOperations) matchContent(ctx context.Context, f *Filter) (int64, e
 	}
 	candidates, err := retryTimeouts(ctx, d.replayer, func() (map[Log][]int64, error) { return s.store.Candidates(ctx, rest, most) })
 	if err != nil {
-		return 0, err
+		return contentReport{}, err
 	}
-	matches, unreadable, err := s.match(ctx, candidates)
+	matches, _, err := s.match(ctx, candidates)
 	if err != nil {
-		return 0, err
+		return contentReport{}, err
 	}
 	f.Matches = matches
-	return countOffsets(unreadable), nil
+	return s.outcome(), nil
 }
 
 // matchChange is matchContent for a change. It reads only the dead letters in a state that the action changes.
-func (d *storeOperations) matchChange(ctx context.Context, c *Change) (int64, error) {
+func (d *storeOperations) matchChange(ctx context.Context, c *Change) (contentReport, error) {
 	if !c.Filter.HasContent() {
-		return 0, nil
+		return contentReport{}, nil
 	}
 	from := []State{Open}
 	switch c.Action {
 	case Ack:
-		return 0, errContentGroups
+		return contentReport{}, errContentGroups
 	case Reopen:
 		from = []State{Replayed, Resolved, Discarded}
 	}
@@ -114,7 +125,11 @@ func (d *storeOperations) list(ctx context.Context, f Filter, o Order) (Listing,
 	if err != nil {
 		return Listing{}, err
 	}
-	return s.store.ListMatching(ctx, rest, o, func(candidates map[Log][]int64) (_, _ map[Log][]int64, _ error) { return s.match(ctx, candidates) })
+	l, err := s.store.ListMatching(ctx, rest, o, func(candidates map[Log][]int64) (_, _ map[Log][]int64, _ error) { return s.match(ctx, candidates) })
+	if err == nil && o.After == "" {
+		l.Miss = s.outcome().miss
+	}
+	return l, err
 }
 
 // match returns the candidates that match, and those that could not be searched. Without an error, neither is nil.
@@ -138,6 +153,7 @@ func (s *contentSearch) match(ctx context.Context, candidates map[Log][]int64) (
 			defer s.mu.Unlock()
 			matches[log] = found
 			unreadable[log] = missed
+			s.unreadable += int64(len(missed))
 			return nil
 		})
 	}

@@ -98,12 +98,13 @@ func (d *storeOperations) Count(ctx context.Context, f Filter) (int64, error) {
 
 // Stats implements Querier.
 func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
-	unreadable, err := d.matchContent(ctx, &f)
+	content, err := d.matchContent(ctx, &f)
 	if err != nil {
 		return Stats{}, err
 	}
 	s, err := d.store.Stats(ctx, f)
-	s.Unreadable = unreadable
+	s.Unreadable = content.unreadable
+	s.Miss = content.miss
 	if err == nil && d.mask.rules().HidesClass() {
 		s.Classes = d.mask.classes(s.Classes)
 		s.Judge() // The advice names classes.
@@ -122,7 +123,7 @@ func (d *storeOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 
 // plan computes the dry run of a replay. It also sets r.Filter.Matches, and replaces r.Edit with its stored form, r.Sealed.
 func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
-	unreadable, err := d.matchContent(ctx, &r.Filter)
+	content, err := d.matchContent(ctx, &r.Filter)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -131,8 +132,11 @@ func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
 		*r = original // A failed attempt may have removed the edit.
 		return d.planOnce(ctx, r)
 	})
-	p.Unreadable = unreadable
-	p.Warnings = withUnreadable(p.Warnings, unreadable)
+	p.Unreadable = content.unreadable
+	p.Warnings = withUnreadable(p.Warnings, content.unreadable)
+	if content.miss != "" {
+		p.Warnings = append(p.Warnings, content.miss)
+	}
 	return p, err
 }
 
@@ -302,7 +306,7 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	if err := d.checkTopics(ctx, &c.Filter, false); err != nil {
 		return Changed{}, err
 	}
-	unreadable, err := d.matchChange(ctx, &c)
+	content, err := d.matchChange(ctx, &c)
 	if err != nil {
 		return Changed{}, err
 	}
@@ -317,7 +321,8 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 	if err == nil && changed == (Changed{}) && c.Action != Ack && c.Action != Reopen {
 		err = d.checkTopics(ctx, &c.Filter, true)
 	}
-	changed.Unreadable = unreadable
+	changed.Unreadable = content.unreadable
+	changed.Miss = content.miss
 	return changed, err
 }
 

@@ -39,6 +39,8 @@ type Progress struct {
 	Unsearched int64
 	// Undecoded counts the records that a search by key or content may have missed, because it could not read them as JSON or text.
 	Undecoded int64
+	// Miss says, at the end of a scan, why its filter by content matched nothing.
+	Miss string
 }
 
 // defaultScanTimeout is the default of ScanOptions.Patience. It is well above the time of a leader election.
@@ -104,12 +106,15 @@ func (s *Scanner) scan(ctx context.Context, f Filter, visit func(m *matcher) vis
 		m := newMatcher(&f, log, s.mask)
 		m.unsearched = &r.unsearched
 		m.undecoded = &r.undecoded
+		r.content.Store(content)
 		m.useSchemas(ctx, s.viewer(), content)
 		consume := visit(m)
 		return func(records []delay.Record) error {
 			if err := consume(records); err != nil {
 				return err
 			}
+			r.searched.Add(m.searched)
+			m.searched = 0
 			return m.err
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cluster/logread"
+	"delay-scheduler/internal/contentfilter"
 	"delay-scheduler/scheduler"
 )
 
@@ -174,6 +175,9 @@ type scanRun struct {
 	unsearched      atomic.Int64
 	undecoded       atomic.Int64
 	steps           atomic.Int64 // batches that made progress, in any partition
+
+	content  atomic.Pointer[contentfilter.Matcher] // nil without a filter by content
+	searched atomic.Int64                          // the records that it has rejected
 }
 
 // readAll reads the offset ranges with one goroutine for each partition, the largest partitions first.
@@ -331,6 +335,9 @@ func (r *scanRun) progress() Progress {
 	p := Progress{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load(), Undecoded: r.undecoded.Load()}
 	if r.total > 0 {
 		p.Share = float64(r.passed.Load()) / float64(r.total)
+	}
+	if p.Share >= 1 {
+		p.Miss = r.content.Load().Miss(r.searched.Load(), "dead letter")
 	}
 	return p
 }

@@ -80,8 +80,8 @@ type Listing struct {
 	Incidents []Incident `json:"incidents"`
 	// Next is the cursor of the next page; empty: this is the last.
 	Next string `json:"next,omitempty"`
-	// Miss is a message that says why a search by record key found nothing, for example because the time filter excludes
-	// that key's dead letters. Only the HTTP API and the command line set it.
+	// Miss says why a filter by content found nothing; a Scanner reports that in Progress instead. The HTTP API and the command
+	// line add why a search by record key did, for example because the time filter excludes that key's dead letters.
 	Miss string `json:"miss,omitempty"`
 	// Unreadable counts the dead letters between this page's cursor and the next that a filter by content could not search.
 	// They are not listed. A Scanner reports them in Progress instead.
@@ -113,6 +113,8 @@ type Changed struct {
 	Groups    int64 `json:"groups"`
 	// Unreadable counts the dead letters that a filter by content could not search. They were not changed.
 	Unreadable int64 `json:"unreadable,omitempty"`
+	// Miss says why a filter by content found nothing.
+	Miss string `json:"miss,omitempty"`
 }
 
 // Querier queries incidents and changes their state. A store has no records, so it rejects Filter.Payload, Fields and Headers
@@ -146,6 +148,8 @@ type Stats struct {
 	Advice    []string `json:"advice,omitempty"`
 	// Unreadable counts the dead letters that a filter by content could not search. A Scanner reports them in Progress instead.
 	Unreadable int64 `json:"unreadable,omitempty"`
+	// Miss says why a filter by content found nothing. A Scanner reports that in Progress instead.
+	Miss string `json:"miss,omitempty"`
 }
 
 // Tally is the number of incidents that share one topic, reason, error class or the like.

@@ -734,7 +734,7 @@ components:
       required: [incidents]
       properties:
         incidents: {type: array, items: {$ref: "#/components/schemas/Incident"}}
-        miss: {type: string, description: "Why a filter with a key selected nothing. The wording may change"}
+        miss: &miss {type: string, description: "Why a filter by content, or in a list by key, selected nothing. The wording may change"}
         next: {type: string, description: "Pass it as after to get the next page. Absent on the last page"}
         unreadable: &unreadable {type: integer, format: int64, description: "Records that payload or fields could not search, or that Kafka has deleted. They do not match"}
     Incident:
@@ -813,6 +813,7 @@ components:
       properties:
         count: {type: integer, format: int64}
         unreadable: *unreadable
+        miss: *miss
     Stats:
       type: object
       additionalProperties: false
@@ -828,6 +829,7 @@ components:
         temporary: {type: number, description: "The fraction of errors that look temporary, 0 to 1"}
         advice: {type: array, items: {type: string}}
         unreadable: *unreadable
+        miss: *miss
     Tally:
       type: object
       additionalProperties: false
@@ -879,6 +881,7 @@ components:
         incidents: {type: integer, format: int64}
         groups: {type: integer, format: int64}
         unreadable: *unreadable
+        miss: *miss
     Silence:
       type: object
       additionalProperties: false

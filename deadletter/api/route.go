@@ -39,6 +39,8 @@ type Count struct {
 	Count int64 `json:"count"`
 	// Unreadable counts the dead letters that a filter by content could not search.
 	Unreadable int64 `json:"unreadable,omitempty"`
+	// Miss says why a filter by content found nothing.
+	Miss string `json:"miss,omitempty"`
 }
 
 // Silence is the body of a request that suppresses the alerts of error groups until a time. A request with a zero
@@ -72,7 +74,7 @@ func (s *Server) list(r *http.Request) (any, error) {
 	}
 	listing, err := s.ops.List(r.Context(), f, o)
 	if err == nil && len(listing.Incidents) == 0 && o.After == "" {
-		listing.Miss = dlqfilter.ExplainMiss(r.Context(), s.ops, &f)
+		listing.Miss = dlqfilter.ExplainEmpty(r.Context(), s.ops, &f, listing.Miss)
 	}
 	listing.Incidents = nonNil(listing.Incidents)
 	return listing, err
@@ -101,8 +103,8 @@ func (s *Server) count(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, unreadable, err := dlqfilter.Count(r.Context(), s.ops, f)
-	return Count{Count: n, Unreadable: unreadable}, err
+	counted, err := dlqfilter.Count(r.Context(), s.ops, f)
+	return Count(counted), err
 }
 
 func (s *Server) stats(r *http.Request) (any, error) {

@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,7 @@ type backendFlags struct {
 	ingest       deadletter.IngestStatus // whether the store has caught up with the topics; not set for --scan
 	hasStore     bool                    // the configuration has a store or a server, even if --scan ignores it
 	unreadable   int64                   // the dead letters that a filter by content could not search; "with" warns of them at the end
+	miss         string                  // why a filter by content found nothing; it is printed with the warnings of a scan
 }
 
 func (d *backendFlags) add(c *cobra.Command, open Opener) {
@@ -133,6 +135,7 @@ func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
 		defer drawing.Unlock()
 		unsearched = max(unsearched, at.Unsearched) // Keep the highest count, because one dlq command may scan the topics several times.
 		undecoded = max(undecoded, at.Undecoded)
+		d.miss = cmp.Or(at.Miss, d.miss)
 		p.Show("%3.0f%%  %d records read", at.Share*100, at.Records)
 		if at.Share >= 1 {
 			p.Clear()
@@ -141,6 +144,8 @@ func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
 	return func() {
 		drawing.Lock()
 		defer drawing.Unlock()
+		note(c, d.miss)
+		d.miss = ""
 		warnUnsearched(c.ErrOrStderr(), unsearched)
 		warnUndecoded(c.ErrOrStderr(), undecoded)
 		unsearched = 0
@@ -219,6 +224,9 @@ func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Operatio
 			return err
 		}
 		d.unreadable += l.Unreadable
+		if f.HasContent() {
+			d.miss = cmp.Or(l.Miss, d.miss)
+		}
 		if err := do(l); err != nil {
 			return err
 		}

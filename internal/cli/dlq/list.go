@@ -56,8 +56,8 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 				return err
 			}
 			if len(l.Incidents) == 0 {
-				l.Miss = dlqfilter.ExplainMiss(ctx, backend, &f)
-				note(c, l.Miss)
+				l.Miss = dlqfilter.ExplainEmpty(ctx, backend, &f, d.miss)
+				d.miss = l.Miss
 			}
 			switch output {
 			case "json":

@@ -124,6 +124,7 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 			if changed.Unreadable != warned {
 				d.unreadable = changed.Unreadable
 			}
+			d.miss = changed.Miss
 			nothing := changed.Incidents == 0 && changed.Groups == 0
 			if nothing {
 				change.explainMiss(ctx, c, backend, f)
@@ -143,11 +144,11 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 
 // count returns how many of the dead letters that f selects are in a state that the action changes, and how many
 // could not be searched.
-func (change *stateChange) count(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (n, unreadable int64, err error) {
+func (change *stateChange) count(ctx context.Context, backend deadletter.Operations, f deadletter.Filter) (dlqfilter.Counted, error) {
 	asked := f.States
 	f.States = slices.DeleteFunc(slices.Clone(change.from), func(s deadletter.State) bool { return len(asked) > 0 && !slices.Contains(asked, s) })
 	if len(f.States) == 0 {
-		return 0, 0, nil
+		return dlqfilter.Counted{}, nil
 	}
 	return dlqfilter.Count(ctx, backend, f)
 }
@@ -156,8 +157,10 @@ func (change *stateChange) count(ctx context.Context, backend deadletter.Operati
 func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, output string) error {
 	noun := "dead letter"
 	field := "incidents"
-	n, unreadable, err := change.count(ctx, backend, f)
-	warnUnreadable(c.ErrOrStderr(), unreadable)
+	counted, err := change.count(ctx, backend, f)
+	n := counted.Count
+	note(c, counted.Miss)
+	warnUnreadable(c.ErrOrStderr(), counted.Unreadable)
 	if change.action == deadletter.Ack {
 		var groups []deadletter.Group
 		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
@@ -173,8 +176,11 @@ func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backen
 		return err
 	case output == "json":
 		answer := map[string]any{"dry_run": true, field: n}
-		if unreadable > 0 {
-			answer["unreadable"] = unreadable
+		if counted.Unreadable > 0 {
+			answer["unreadable"] = counted.Unreadable
+		}
+		if counted.Miss != "" {
+			answer["miss"] = counted.Miss
 		}
 		return app.EncodeJSON(c.OutOrStdout(), answer)
 	}
@@ -183,13 +189,13 @@ func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backen
 
 // confirm asks whether to go on. It returns the number of unreadable dead letters that it has warned of.
 func (change *stateChange) confirm(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter) (int64, error) {
-	n, unreadable, err := change.count(ctx, backend, f)
-	warnUnreadable(c.ErrOrStderr(), unreadable)
-	if err != nil || n == 0 {
-		return unreadable, err
+	counted, err := change.count(ctx, backend, f)
+	warnUnreadable(c.ErrOrStderr(), counted.Unreadable)
+	if err != nil || counted.Count == 0 {
+		return counted.Unreadable, err
 	}
 	verb := strings.ToUpper(string(change.action[:1])) + string(change.action[1:])
-	return unreadable, command.Confirm(c, fmt.Sprintf("%s %s (%s)?", verb, terminal.Count(int(n), "dead letter"), terminal.Escape(describeFilter(&f))))
+	return counted.Unreadable, command.Confirm(c, fmt.Sprintf("%s %s (%s)?", verb, terminal.Count(int(counted.Count), "dead letter"), terminal.Escape(describeFilter(&f))))
 }
 
 func (change *stateChange) report(c *cobra.Command, changed deadletter.Changed) error {

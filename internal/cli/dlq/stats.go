@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -49,6 +50,8 @@ out patterns, such as mostly temporary failures that longer retries would have c
 				return err
 			}
 			d.unreadable = stats.Unreadable
+			d.miss = cmp.Or(stats.Miss, d.miss)
+			stats.Miss = d.miss
 			if stats.Total == 0 {
 				explainMiss(ctx, c, backend, f)
 			}

@@ -74,6 +74,8 @@ type changePreview struct {
 	Groups     []deadletter.GroupTrend
 	Running    string // the id of a running replay, which may have selected some of the records
 	Unreadable string // the warning of dead letters that a filter by content could not search
+
+	Misses map[deadletter.State]string // why a filter by content found nothing in a state
 }
 
 func readChange(r *request) (*changePreview, error) {
@@ -103,19 +105,21 @@ func (c *changePreview) count(ctx context.Context, r *request) error {
 		return err
 	}
 	var unreadable int64
+	c.Misses = map[deadletter.State]string{}
 	for _, state := range c.records {
 		if len(c.filter.States) > 0 && !slices.Contains(c.filter.States, state) {
 			continue
 		}
 		f := c.filter
 		f.States = []deadletter.State{state}
-		n, missed, err := dlqfilter.Count(ctx, r.backend, f)
+		counted, err := dlqfilter.Count(ctx, r.backend, f)
 		if err != nil {
 			return err
 		}
-		c.Count += n
-		unreadable += missed
-		if n > 0 {
+		c.Count += counted.Count
+		unreadable += counted.Unreadable
+		c.Misses[state] = counted.Miss
+		if n := counted.Count; n > 0 {
 			c.States = append(c.States, deadletter.Tally{Name: string(state), Count: n})
 		}
 	}

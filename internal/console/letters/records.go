@@ -38,7 +38,7 @@ type recordList struct {
 	Total      int64 // -1: not counted
 	Rows       []deadletter.Incident
 	Next       string
-	Miss       string // why a search by record key found nothing
+	Miss       string // why a search by record key or content found nothing
 	Unreadable string // the warning of dead letters that a filter by content could not search
 }
 
@@ -85,7 +85,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	list.Rows = found.Incidents
 	list.Selection = encode(&f)
 	if len(list.Rows) == 0 && order.After == "" {
-		list.Miss = dlqfilter.ExplainMiss(ctx, r.backend, &f)
+		list.Miss = dlqfilter.ExplainEmpty(ctx, r.backend, &f, found.Miss)
 	}
 	list.Selection.Del("at") // Remove the filter by position: the row checkboxes are also named "at", so it would look like ticked rows.
 	if found.Next != "" {
@@ -103,12 +103,12 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 
 // count counts the matches on all pages, unless a filter by content would have to read too many records for that.
 func (l *recordList) count(ctx context.Context, r *request, f deadletter.Filter) error {
-	total, unreadable, err := dlqfilter.Count(ctx, r.backend, f)
+	counted, err := dlqfilter.Count(ctx, r.backend, f)
 	if errors.Is(err, contentfilter.ErrTooMany) {
 		return nil
 	}
-	l.Total = total
-	l.Unreadable = unreadableWarning(unreadable)
+	l.Total = counted.Count
+	l.Unreadable = unreadableWarning(counted.Unreadable)
 	return err
 }
 

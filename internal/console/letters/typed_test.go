@@ -19,3 +19,20 @@ func TestPagesUnderstandSpacesAndNumberKeys(t *testing.T) {
 		require.NotContains(t, x.Get(web.Link(route, "key", "4712")).Text(), "hex:0", route)
 	}
 }
+
+func TestPagesExplainAMissByContent(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	letter := x.letter("k", "Invalid", "no template")
+	letter.Value = []byte(`{"<b>tenant":"acme"}`)
+	x.produce(letter)
+
+	for _, link := range []string{
+		web.Link(recordsRoute, "field", "tenant=acme"), web.Link(replayRoute, "field", "tenant=acme"),
+		web.Link(changeRoute, "action", "discard", "field", "tenant=acme"),
+	} {
+		page := x.Get(link)
+		require.Contains(t, page.Text(), "Searched 1 dead letter by content", link)
+		require.Contains(t, page.HTML, "&lt;b&gt;tenant", link)
+	}
+	require.Contains(t, x.Get(web.Link(recordsRoute, "header", "tenant!=acme")).Text(), "cannot exclude")
+}

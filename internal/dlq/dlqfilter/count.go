@@ -12,12 +12,19 @@ type Counter interface {
 	Stats(ctx context.Context, f deadletter.Filter) (deadletter.Stats, error)
 }
 
-// Count returns the number of matching dead letters, and of those that a filter by content could not search.
-func Count(ctx context.Context, from Counter, f deadletter.Filter) (n, unreadable int64, err error) {
+// Counted is the number of matching dead letters. The other fields are those of a deadletter.Stats.
+type Counted struct {
+	Count      int64
+	Unreadable int64
+	Miss       string
+}
+
+// Count counts the matching dead letters.
+func Count(ctx context.Context, from Counter, f deadletter.Filter) (Counted, error) {
 	if !f.HasContent() {
-		n, err = from.Count(ctx, f)
-		return n, 0, err
+		n, err := from.Count(ctx, f)
+		return Counted{Count: n}, err
 	}
 	stats, err := from.Stats(ctx, f)
-	return stats.Total, stats.Unreadable, err
+	return Counted{Count: stats.Total, Unreadable: stats.Unreadable, Miss: stats.Miss}, err
 }
