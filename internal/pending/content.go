@@ -36,6 +36,7 @@ func (s *Service) compileContent(f *Filter) error {
 // contentCount is what one scan has searched by content. A scan may read a record several times, and counts it once.
 type contentCount struct {
 	next       int64 // the offset after the last record that was counted
+	searched   int64
 	unreadable int64
 	example    int64 // the offset of an unreadable record
 }
@@ -63,6 +64,8 @@ func (s *scan) countCandidate(at int64, result contentfilter.Result) error {
 	if result == contentfilter.Withheld || result == contentfilter.Undecoded {
 		s.content.unreadable++
 		s.content.example = at
+	} else {
+		s.content.searched++
 	}
 	search := s.filter.search
 	if search.limit > 0 && search.candidates.Add(1) > search.limit {
@@ -85,6 +88,19 @@ func (snap *snapshot) unreadable() (count int64, note string) {
 		return 0, ""
 	}
 	return count, fmt.Sprintf("the filter by content leaves out %s whose value is masked or cannot be decoded, such as %s", human.Plural(count, "record"), example)
+}
+
+// contentMiss says why a filter by content found nothing, or is empty.
+func (snap *snapshot) contentMiss() string {
+	var matcher *contentfilter.Matcher
+	var searched int64
+	for _, s := range snap.started {
+		if s.content.searched > 0 {
+			matcher = s.filter.search.matcher
+			searched += s.content.searched
+		}
+	}
+	return matcher.Miss(searched, "record")
 }
 
 // excludesByContent reports whether the filters by content leave out the record at the given offset.

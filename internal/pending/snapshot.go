@@ -204,6 +204,9 @@ func (snap *snapshot) describe() Basis {
 	if note := snap.unreadKeysNote(); note != "" {
 		b.Notes = append(b.Notes, note)
 	}
+	if note := snap.contentMiss(); note != "" {
+		b.Notes = append(b.Notes, note)
+	}
 	if _, note := snap.unreadable(); note != "" {
 		b.Notes = append(b.Notes, note)
 	}

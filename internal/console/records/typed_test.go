@@ -18,3 +18,15 @@ func TestPagesUnderstandSpacesAndNumberKeys(t *testing.T) {
 		require.NotContains(t, f.Partial(search+"4712").Text(), "hex:0")
 	}
 }
+
+func TestPagesExplainAMissByContent(t *testing.T) {
+	timer := order("k", "reminder")
+	timer.Value = []byte(`{"tenant":"acme"}`)
+	f := serve(t, timer)
+
+	for _, link := range []string{listRoute + "?", changeRoute + "?action=cancel&matching=1&"} {
+		require.Regexp(t, `Searched 1 record by content.*A similar one is "tenant"`, f.Partial(link+"field=tennant%3Dacme").Text(), link)
+		require.NotContains(t, f.Partial(link+"field=tenant%3Dacme").Text(), "by content, without", link)
+	}
+	require.Contains(t, f.Partial(listRoute+"?header=tenant!%3Dacme").Text(), "cannot exclude")
+}
