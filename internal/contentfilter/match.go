@@ -60,7 +60,7 @@ func New(f Filter, d Display, schemas *schemaregistry.Client) (*Matcher, error) 
 	}
 	for _, c := range fields {
 		masksName := slices.ContainsFunc(c.paths[0], func(name string) bool { return masksJSON(d, map[string]int{name: 0}) })
-		if err := c.refuseMasked(d, "field", masksName, func(value string) bool { return masksJSON(d, []string{value}) }); err != nil {
+		if err := c.refuseMasked("field", masksName, func(value string) bool { return masksJSON(d, []string{value}) }); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +68,7 @@ func New(f Filter, d Display, schemas *schemaregistry.Client) (*Matcher, error) 
 		masks := func(value string) bool {
 			return d.MasksHeader(&delay.Record{Headers: []delay.Header{{Key: []byte(c.paths[0][0]), Value: []byte(value)}}}, 0)
 		}
-		if err := c.refuseMasked(d, "header", masks("0"), masks); err != nil {
+		if err := c.refuseMasked("header", masks("0"), masks); err != nil {
 			return nil, err
 		}
 	}
@@ -79,26 +79,22 @@ func New(f Filter, d Display, schemas *schemaregistry.Client) (*Matcher, error) 
 	return m, nil
 }
 
-func (c *condition) refuseMasked(d Display, kind string, masksName bool, masksValue func(string) bool) error {
+func (c *condition) refuseMasked(kind string, masksName bool, masksValue func(string) bool) error {
 	const fix = "filter by something that is shown"
-	mask := "the built-in mask of credentials"
-	if hasMask(d) {
-		mask = "dead_letters.mask"
+	why := "dead_letters.mask hides it"
+	if kind == "header" {
+		why = "it is a credential or " + why
 	}
 	if masksName {
-		return fmt.Errorf("%s %.60q cannot be searched, because %s hides it: %s", kind, c.name, mask, fix)
+		return fmt.Errorf("%s %.60q cannot be searched, because %s: %s", kind, c.name, why, fix)
 	}
 	for value := range c.values {
 		if masksValue(value) {
-			return fmt.Errorf("%s %.60q cannot be searched for this value, because %s hides any that looks like "+
-				"encoded data or has a secret part: %s", kind, c.name, mask, fix)
+			return fmt.Errorf("%s %.60q cannot be searched for this value, because %s in any record: %s", kind, c.name, why, fix)
 		}
 	}
 	return nil
 }
-
-// hasMask reports whether dead_letters.mask is set. Any such mask withholds a value that is not JSON.
-func hasMask(d Display) bool { return d.Withholds([]byte("text")) }
 
 func masksJSON(d Display, v any) bool {
 	sample, _ := json.Marshal(v) // cannot fail

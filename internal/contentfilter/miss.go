@@ -31,7 +31,7 @@ func (m *Matcher) Miss(searched int64, noun string) string {
 	for _, c := range m.fields {
 		sentences = append(sentences, c.survey.explain(fmt.Sprintf(`%s has a value at the path "%.200s".`, none, c.name))...)
 	}
-	if hasMask(m.display) {
+	if m.display.Withholds([]byte("text")) { // Any mask does.
 		sentences = append(sentences, "What dead_letters.mask hides never matches.")
 	}
 	return strings.Join(sentences, " ")
