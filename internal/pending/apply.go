@@ -259,6 +259,8 @@ func (c *changer) pendingOfListed() (todo []entry) {
 			r.Outcome = NotConfirmed
 		case st.state == StateDone && !e.is(dropped|redundant):
 			r.Outcome = AlreadySent
+		case st.state == StateReplaced:
+			r.Detail += replacementWaits
 		}
 		c.record(r, false)
 	}
@@ -322,9 +324,20 @@ func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Rec
 func (c *changer) reportIfEnded(e entry) bool {
 	by, isEnded := c.w.endings[e.offset]
 	if isEnded {
-		c.report(e, NotFound, c.endedMeanwhile(by))
+		c.report(e, NotFound, c.missedDetail(by))
 	}
 	return isEnded
+}
+
+// replacementWaits keeps an operator from taking a replaced record for one that is never sent.
+const replacementWaits = "; the replacement is unchanged, and may still wait"
+
+// missedDetail explains a change that had no effect, because another record had ended its record.
+func (c *changer) missedDetail(by ending) string {
+	if by.kind == delay.Replaces {
+		return c.endedMeanwhile(by) + replacementWaits
+	}
+	return c.endedMeanwhile(by)
 }
 
 func (c *changer) endedMeanwhile(by ending) string {

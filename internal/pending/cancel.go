@@ -181,7 +181,7 @@ func (c *changer) outcome(a *cancelResult, e entry) (Outcome, string) {
 	case isEnded && by.offset < a.offset && a.byName && by.kind == delay.Replaces:
 		return NotConfirmed, c.endedMeanwhile(by) + ", and the cancel applies to that record"
 	case isEnded && by.offset < a.offset:
-		return NotFound, c.endedMeanwhile(by)
+		return NotFound, c.missedDetail(by)
 	case a.unread != nil:
 		return NotConfirmed, "the cancel is written, but the log before it cannot be read: " + a.unread.Error()
 	case e.is(held) && c.p.holdsEverything():

@@ -2,10 +2,14 @@ package pending
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"delay-scheduler/delay"
 )
@@ -74,22 +78,32 @@ func ParseExtent(text string) (*Extent, error) {
 	return x, nil
 }
 
+func (x *Extent) rangeOf(p *Partition) (offsetRange, bool) {
+	i, found := slices.BinarySearchFunc(x.ranges, offsetRange{from: p.position(0)}, compareRanges)
+	if !found {
+		return offsetRange{}, false
+	}
+	return x.ranges[i], true
+}
+
 // narrow limits the scans to records in the Extent's offset ranges. They still read to the end of the log, to see later cancels.
-func (x *Extent) narrow(scans []*scan) (kept []*scan) {
+func (x *Extent) narrow(scans []*scan, c *Change) (kept []*scan) {
+	// A record that was rescheduled since the preview is known to have been in it only if its due time played no part. It is then
+	// still cancelled, but another operator's new time is not overwritten.
+	followsReschedule := c.Action == Cancel && x.last == nil && c.Filter.DueFrom.IsZero() && c.Filter.DueBefore.IsZero()
 	for _, sc := range scans {
-		i, found := slices.BinarySearchFunc(x.ranges, offsetRange{from: sc.p.position(0)}, compareRanges)
+		r, found := x.rangeOf(sc.p)
 		if !found {
 			continue
 		}
-		r := x.ranges[i]
 		if sc.offsets == nil {
 			sc.ranks.last = x.last
 			sc.from = max(sc.from, r.from.Offset)
 			sc.wants = func(e entry, _ string) bool {
-				// Leave out a record that was rescheduled after the preview, because the operator has not seen its new copy. Keep one
-				// that the scheduler only copied forward (carry), if its first offset is in the previewed range.
-				mayBeCarried := sc.p.source.Carry || e.is(carriedSince)
-				return e.place() < r.below || mayBeCarried && e.first < r.below
+				if followsReschedule || e.is(carriedSince) {
+					return e.first < r.below
+				}
+				return e.place() < r.below
 			}
 		} else {
 			sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below })
@@ -100,4 +114,33 @@ func (x *Extent) narrow(scans []*scan) (kept []*scan) {
 		kept = append(kept, sc)
 	}
 	return kept
+}
+
+// countRescheduled counts the pending records that the narrowed scans leave out, because they were rescheduled after the preview.
+// Their due times at the preview are not known, so it applies the rest of the filter.
+func (s *Service) countRescheduled(ctx context.Context, log Log, x *Extent, narrowed []*scan) (int64, error) {
+	var scans []*scan
+	for _, selected := range narrowed {
+		r, _ := x.rangeOf(selected.p)
+		filter := *selected.filter
+		filter.DueFrom = time.Time{}
+		filter.DueBefore = time.Time{}
+		sc := &scan{viewer: selected.viewer, p: selected.p, filter: &filter, from: max(r.below, selected.from)}
+		sc.content.next = math.MaxInt64 // The limit on candidates is for the records to change.
+		sc.wants = func(e entry, target string) bool {
+			isSelected := selected.wants(e, target) && selected.filter.hasRequest(e.due, target) && selected.ranks.has(sc.p, e)
+			isCopy := e.is(rescheduled) && e.first < r.below
+			isReplacement := e.is(rewritten) && e.first >= r.below
+			return !isSelected && (isCopy || isReplacement)
+		}
+		scans = append(scans, sc)
+	}
+	var n atomic.Int64
+	err := runAll(ctx, log, scans, s.capacity, s.parallel, nil, func(ctx context.Context, sc *scan) error {
+		return sc.run(ctx, func(w *matchSet) error {
+			n.Add(int64(w.live))
+			return nil
+		})
+	})
+	return n.Load(), err
 }

@@ -102,6 +102,9 @@ type Plan struct {
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 	Unreadable  int64 `json:"unreadable,omitempty"` // see Listing.Unreadable
 	Miss        *Miss `json:"miss,omitempty"`       // why a filter with a key, a name or a delay-id matched nothing
+	// Rescheduled counts the records that still wait and are left out, because they got another due time after Change.Confirmed
+	// was previewed. It is set only if a filter has fewer matches than were confirmed.
+	Rescheduled int64 `json:"-"`
 
 	last      *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
 	expiring  int64 // how many of the matched records expire before their new due time
@@ -141,7 +144,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		return nil, err
 	}
 	if c.Confirmed != nil {
-		scans = c.Confirmed.narrow(scans)
+		scans = c.Confirmed.narrow(scans, &c)
 	}
 	group, err := s.upgradedGroup(ctx, c.Timeout)
 	if err != nil {
@@ -192,6 +195,11 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		}
 		if c.Confirmed != nil && plan.Matched > c.Confirmed.Matched { // More can match if the group's offsets were reset, for example.
 			return invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
+		}
+		if c.Confirmed != nil && plan.Matched < c.Confirmed.Matched && len(c.Positions) == 0 {
+			if plan.Rescheduled, err = s.countRescheduled(ctx, log, c.Confirmed, scans); err != nil {
+				return err
+			}
 		}
 		if c.Limit > 0 && plan.Matched > int64(c.Limit) {
 			plan.limitTo(first.matches[:c.Limit])

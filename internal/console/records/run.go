@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"delay-scheduler/internal/console/duechart"
 	"delay-scheduler/internal/console/web"
 	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/pending/pendingservice"
@@ -133,7 +134,8 @@ type resultView struct {
 	Again    string   // after an operator stopped the change, the link that previews the rest of it
 	Done     string   // "cancelled", "rescheduled" or "released"
 	Changed  int64
-	Gone     int64 // records that matched in the preview but were no longer pending, and so have no result
+	Gone     int64  // records that matched in the preview but no longer do, and so have no result
+	Waiting  string // if some were rescheduled meanwhile, the link to the search without its due times
 	Outcomes []outcome
 	Complete bool
 	Doubtful bool // at least one record has the outcome pending.NotConfirmed: it may or may not have been changed
@@ -160,6 +162,12 @@ func (v *resultView) describe(report *pendingservice.Report) {
 	v.Report = report
 	if v.Matching {
 		v.Gone = v.Confirmed - report.Matched
+	}
+	if report.Plan.Rescheduled > 0 {
+		query := with(v.Search.Query(), searchParameter, "1")
+		query.Del(duechart.FromParameter)
+		query.Del(duechart.BeforeParameter)
+		v.Waiting = web.LinkQuery(listRoute, query)
 	}
 	v.Complete = report.Complete && v.Gone == 0
 	v.Doubtful = report.Outcomes[pending.NotConfirmed] > 0
