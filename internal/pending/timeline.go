@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/human"
 )
 
 // Timeline is the history of one record key.
@@ -200,6 +201,7 @@ func summarize(events []Event) string {
 	}
 	var last Event
 	var unverified []Event
+	cancels := 0 // those since the last record was written, and with no known effect
 	counts := map[EventKind]int{}
 	open := map[delay.Position]bool{}
 	for _, e := range events {
@@ -210,6 +212,12 @@ func summarize(events []Event) string {
 		case EventReplayed, EventResolved, EventDiscarded:
 			delete(open, e.Position)
 		case EventSent, EventCancelled, EventReplaced, EventDropped, EventUnknown:
+		case EventScheduled, EventRun, EventFailed:
+			cancels = 0
+			continue
+		case EventCancel:
+			cancels++
+			continue
 		default:
 			continue
 		}
@@ -220,8 +228,8 @@ func summarize(events []Event) string {
 	}
 	counts[last.Kind]--
 	delete(open, last.Position)
-	summary := join("; ", last.outcomeText(), counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"),
-		counted(counts[EventUnknown], "earlier with an unknown outcome"))
+	summary := join("; ", last.outcomeText(), contrast(last.Kind, counts[EventSent], cancels),
+		counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"), counted(counts[EventUnknown], "earlier with an unknown outcome"))
 	if n := len(unverified); n > 0 {
 		summary += fmt.Sprintf("; %d earlier not verified", n)
 		if why := unverified[n-1].unverified; why != last.unverified {
@@ -232,6 +240,17 @@ func summarize(events []Event) string {
 		return "no scheduled record was seen"
 	}
 	return summary
+}
+
+// contrast names the sends behind a latest outcome that reads as "never sent", and the cancels that did not stop a send.
+func contrast(last EventKind, sent, cancels int) string {
+	switch {
+	case last == EventCancelled, last == EventReplaced, last == EventDropped:
+		return counted(sent, "sent earlier")
+	case last == EventSent && cancels > 0:
+		return human.Plural(cancels, "later cancel")
+	}
+	return ""
 }
 
 func (e Event) outcomeText() string {

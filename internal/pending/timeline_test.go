@@ -103,7 +103,7 @@ func TestHistoryHasEveryRecordOfKeyWithItsOutcome(t *testing.T) {
 
 	const want = "run sent scheduled dead-lettered scheduled replaced scheduled cancelled cancel scheduled carried waiting"
 	h := f.expect(HistoryQuery{}, want, "store")
-	require.Equal(t, "cancelled; 1 waiting; 1 dead-lettered earlier", h.Summary)
+	require.Equal(t, "cancelled; 1 sent earlier; 1 waiting; 1 dead-lettered earlier", h.Summary)
 	require.Equal(t, timeOfDue, h.Events[1].TimeOf)
 	require.Equal(t, "a, by a record with another key", h.Events[7].Detail)
 	require.Equal(t, WaitTime, h.Events[11].WaitsFor)
