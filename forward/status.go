@@ -37,7 +37,7 @@ func (f *Forwarder) Lanes() []LaneStatus {
 			InFlight: l.inFlight, InFlightBytes: l.used, Waiting: f.dlq.count(l.name), GivenUp: l.givenUp(),
 		}
 		s.Error, _ = f.stalled(l, at)
-		if l.err != nil {
+		if l.err != nil && !f.presumedRecovered(l, at) {
 			s.Error = l.err.Error()
 		}
 		if l.lastErr != nil {
@@ -53,6 +53,12 @@ func (f *Forwarder) Lanes() []LaneStatus {
 	}
 	slices.SortFunc(all, func(a, b LaneStatus) int { return strings.Compare(a.Target, b.Target) })
 	return all
+}
+
+// presumedRecovered reports whether a lane's error is over, although no write has confirmed that. Without a record to test the
+// target, that write may never come. Called with mu held.
+func (f *Forwarder) presumedRecovered(l *lane, at time.Duration) bool {
+	return l.state == recovering && (l.probeFailed || !f.affectsRecords(l, at))
 }
 
 // Reasons for which the forwarder reports itself degraded.
