@@ -21,10 +21,11 @@ type Forecast struct {
 	// an estimate if the field Day.Estimated is true.
 	Due int
 
-	Minute Range // 60 steps of a second
-	Hour   Range // 60 steps of a minute
-	Day    Range // 24 steps of an hour
-	Month  Range // 30 steps of a day
+	// Part of each first step has passed, so a Range needs one more step to reach the end of its period.
+	Minute Range // 61 steps of a second
+	Hour   Range // 61 steps of a minute
+	Day    Range // 25 steps of an hour
+	Month  Range // 31 steps of a day
 
 	// Targets is sorted by name. It lists at most MaxTargets, those with the largest backlogs.
 	Targets []Backlog
@@ -71,7 +72,7 @@ type Backlog struct {
 func NewForecast(now time.Time) *Forecast {
 	now = now.UTC()
 	steps := func(n int, step time.Duration) Range {
-		return Range{Start: now.Truncate(step), Step: step, Counts: make([]int, n)}
+		return Range{Start: now.Truncate(step), Step: step, Counts: make([]int, n+1)}
 	}
 	return &Forecast{
 		At:     now.Truncate(time.Second),

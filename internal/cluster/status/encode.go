@@ -164,7 +164,8 @@ func (b *body) addForecast(f *figures.Forecast, targets int) {
 	}
 	b.Forecast = &forecastBody{At: f.At, Incomplete: f.Incomplete, Pending: max(f.Pending, 0), Due: f.Due, Estimated: f.TargetsEstimated || len(f.Targets) > targets}
 	for i, r := range f.Ranges() {
-		b.Forecast.Ranges[i] = rangeBody{trimZeros(r.Counts), max(r.Later, 0), r.Estimated}
+		last := len(r.Counts) - 1
+		b.Forecast.Ranges[i] = rangeBody{trimZeros(r.Counts[:last]), r.Counts[last], r.Counts[last] + max(r.Later, 0), r.Estimated}
 	}
 	backlogs := f.Targets
 	if len(backlogs) > targets {

@@ -188,8 +188,10 @@ func (v *validator) forecast(b *forecastBody) *figures.Forecast {
 	f.TargetsEstimated = b.Estimated
 	for i, r := range f.Ranges() {
 		from := b.Ranges[i]
-		v.require(copy(r.Counts, from.Counts) == len(from.Counts))
-		r.Later = v.count(from.Later)
+		last := len(r.Counts) - 1
+		v.require(copy(r.Counts[:last], from.Counts) == len(from.Counts))
+		r.Counts[last] = from.Last
+		r.Later = v.count(from.Later - from.Last)
 		r.Estimated = from.Estimated
 		for _, n := range r.Counts {
 			v.count(n)
