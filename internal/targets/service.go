@@ -117,6 +117,12 @@ func (s *Service) markHidden(ctx context.Context, all []Target) error {
 	return err
 }
 
+// Pauses returns the stored pauses. It has none if the ACLs hide a state topic that the configuration does not name.
+func (s *Service) Pauses(ctx context.Context) (state.Pauses, error) {
+	pauses, _, err := s.readPauses(ctx)
+	return pauses, err
+}
+
 // readPauses reads the paused targets from the state topic. If the ACLs hide that topic and the configuration does not name
 // a state topic, it returns a warning instead of an error.
 func (s *Service) readPauses(ctx context.Context) (_ state.Pauses, warnings []string, _ error) {
