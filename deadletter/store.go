@@ -96,7 +96,7 @@ const (
 	Ack     Action = "ack"     // acknowledge error groups, which stops their alerts
 	Resolve Action = "resolve" // mark as handled without a replay
 	Discard Action = "discard" // mark as given up on
-	Reopen  Action = "reopen"  // set incidents and acknowledged groups back to open
+	Reopen  Action = "reopen"  // set incidents and their groups, or the named groups, back to open
 )
 
 // Change applies an Action to the incidents that a filter selects.

@@ -84,12 +84,20 @@ func moveGroups(ctx context.Context, t *txn, f deadletter.Filter, from, to deadl
 	return list, err
 }
 
-func reopen(ctx context.Context, t *txn, f deadletter.Filter, d *decision) (deadletter.Changed, []int64, error) {
-	acknowledged, err := moveGroups(ctx, t, f, deadletter.GroupAcknowledged, deadletter.GroupOpen, d)
-	if err != nil {
-		return deadletter.Changed{}, nil, err
+// reopen opens closed incidents and their error groups. Other groups stay acknowledged, unless the filter asks for them: it names
+// them, or it selects only open incidents and so can mean nothing else.
+func reopen(ctx context.Context, t *txn, f deadletter.Filter, d *decision) (changed deadletter.Changed, causes []int64, err error) {
+	var acknowledged []int64
+	namesGroups := len(f.Groups) > 0 && len(f.States) == 0
+	if namesGroups || slices.Equal(f.States, []deadletter.State{deadletter.Open}) {
+		if acknowledged, err = moveGroups(ctx, t, f, deadletter.GroupAcknowledged, deadletter.GroupOpen, d); err != nil {
+			return changed, nil, err
+		}
 	}
-	changed, causes, err := moveSelected(ctx, t, f, states[1:], deadletter.Open, d)
+	if changed, causes, err = moveSelected(ctx, t, f, states[1:], deadletter.Open, d); err != nil {
+		return changed, nil, err
+	}
+	_, err = do(ctx, t, sqlf("update cause set state = ? where id in "+ids(causes), groupCode(deadletter.GroupOpen)))
 	causes = slices.Compact(slices.Sorted(slices.Values(append(causes, acknowledged...))))
 	changed.Groups = int64(len(causes))
 	return changed, causes, err

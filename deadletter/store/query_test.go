@@ -188,7 +188,7 @@ func TestErrorGroupIsResolvedAndReopenedWithItsIncidents(t *testing.T) {
 		require.Equal(t, deadletter.GroupAcknowledged, group().State)
 		require.Equal(t, "eve", group().By)
 		require.Equal(t, "ack!", group().Note)
-		require.Equal(t, deadletter.Changed{Groups: 1}, change(deadletter.Reopen, deadletter.Filter{}))
+		require.Equal(t, deadletter.Changed{Groups: 1}, change(deadletter.Reopen, deadletter.Filter{Groups: []deadletter.GroupID{group().ID}}))
 		require.Equal(t, deadletter.GroupOpen, group().State)
 
 		require.Equal(t, deadletter.Changed{Incidents: 1, Groups: 1}, change(deadletter.Discard, one))
@@ -218,7 +218,7 @@ func TestReopenReturnsNumberOfDistinctErrorGroupsChanged(t *testing.T) {
 		change(t, s, deadletter.Resolve, atOffsets(2, 3))
 		require.Equal(t, deadletter.Changed{Groups: 2}, change(t, s, deadletter.Ack, deadletter.Filter{}))
 
-		require.Equal(t, deadletter.Changed{Incidents: 2, Groups: 3}, change(t, s, deadletter.Reopen, deadletter.Filter{}))
+		require.Equal(t, deadletter.Changed{Incidents: 2, Groups: 2}, change(t, s, deadletter.Reopen, deadletter.Filter{}))
 	})
 }
 

@@ -70,7 +70,8 @@ records stay in their topic until retention deletes them. "dlq reopen" undoes th
 	},
 	{
 		action: deadletter.Reopen, done: "reopened", short: "Reopen closed dead letters or acknowledged error groups",
-		long: `Reopen replayed, resolved or discarded dead letters, and acknowledged or resolved error groups.` + confirmHelp,
+		long: `Reopen replayed, resolved or discarded dead letters, and their error groups. Another group stays
+acknowledged, unless you name it or select it with --state open.` + confirmHelp,
 		examples: `  scheduler dlq reopen 3f2a91c0 --note "the provider has lost them"
   scheduler dlq reopen -c scheduler.yaml --replay 20260102-0304-k7xqm --yes`,
 		from: []deadletter.State{deadletter.Replayed, deadletter.Resolved, deadletter.Discarded},

@@ -186,6 +186,8 @@ func applyChange(ctx context.Context, r *request) (web.Response, error) {
 	change := deadletter.Change{Action: c.store, Filter: c.filter, By: r.Viewer.Name, Note: c.Note}
 	if c.groups != "" {
 		change.Filter.States = []deadletter.State{deadletter.Open} // Without this filter, unacknowledging an error group would reopen its closed dead letters.
+	} else if len(c.filter.States) == 0 {
+		change.Filter.States = c.records // Without this filter, a reopen would unacknowledge every ticked group.
 	}
 	changed, err := r.backend.Change(ctx, change)
 	if errors.Is(err, deadletter.ErrRunning) {
