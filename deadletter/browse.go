@@ -18,6 +18,9 @@ type Browser interface {
 	Snapshot(ctx context.Context) (string, error)
 	// Outcomes lists what the latest replays did with the dead letter at p, newest first.
 	Outcomes(ctx context.Context, p delay.Position, limit int) ([]Outcome, error)
+	// ReplaysWith returns those of the given replay ids that selected a dead letter of an error group. It looks at the first
+	// 10,000 dead letters of each replay.
+	ReplaysWith(ctx context.Context, group GroupID, replays []string) ([]string, error)
 	// Decisions lists operators' state changes and silences, newest first. An empty group means all error
 	// groups.
 	Decisions(ctx context.Context, group GroupID, offset, limit int) ([]Decision, error)
@@ -131,6 +134,11 @@ func (d *storeOperations) Outcomes(ctx context.Context, p delay.Position, limit 
 		all[n].Replay = d.maskReplay(all[n].Replay)
 	}
 	return all, err
+}
+
+// ReplaysWith implements Browser.
+func (d *storeOperations) ReplaysWith(ctx context.Context, group GroupID, replays []string) ([]string, error) {
+	return browse(d, func(b Browser) ([]string, error) { return b.ReplaysWith(ctx, group, replays) })
 }
 
 // Decisions implements Browser.

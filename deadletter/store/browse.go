@@ -153,3 +153,29 @@ func completeOutcome(ctx context.Context, t *txn, p delay.Position, o *deadlette
 	})
 	return err
 }
+
+// searchedItems bounds the work of ReplaysWith for a huge replay, because pages that refresh call it.
+const searchedItems = 10_000
+
+// ReplaysWith implements deadletter.Browser.
+func (s *Store) ReplaysWith(ctx context.Context, group deadletter.GroupID, replays []string) (found []string, err error) {
+	if len(replays) == 0 {
+		return nil, nil
+	}
+	err = s.read(ctx, "look up the replays of a group", func(t *txn) error {
+		branches, err := all(ctx, t, sqlf("select b.id from branch b join cause c on c.id = b.cause where c.code = ?", clean(string(group))), number)
+		if err != nil {
+			return err
+		}
+		q := sqlf("select r.name from replay r where r.name in (?", replays[0])
+		for _, name := range replays[1:] {
+			q.add(", ?", name)
+		}
+		// The subquery on incident is scalar, so that no planner starts from the group's incidents.
+		q.add(") and exists (select 1 from (select log, off from item where replay = r.id order by log, off limit ?) t"+
+			" where (select i.branch from incident i where i.log = t.log and i.off = t.off) in "+ids(branches)+")", searchedItems)
+		found, err = all(ctx, t, q, scanName)
+		return err
+	})
+	return found, err
+}

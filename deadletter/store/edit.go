@@ -2,12 +2,14 @@ package store
 
 import (
 	"context"
+	"database/sql"
 	"encoding/base64"
 	"encoding/json"
 	"slices"
 	"strings"
 
 	"delay-scheduler/deadletter"
+	"delay-scheduler/delay"
 )
 
 // editGuard is a shell command that always fails. A replay of an edited record stores it, followed by the edit in Base64, as
@@ -121,4 +123,56 @@ func (e *precheckEdits) add(partition int64, records []deadletter.EditedRecord) 
 			e.Records = append(e.Records, r)
 		}
 	}
+}
+
+var _ deadletter.EditHistory = (*Store)(nil)
+
+// EditedBefore implements deadletter.EditHistory.
+func (s *Store) EditedBefore(ctx context.Context, visit func(log deadletter.Log, offset int64, certain bool)) error {
+	return s.read(ctx, "look up earlier edits", func(t *txn) error {
+		// The patterns only spare the decoding of most requests.
+		names, err := all(ctx, t, sqlf(`select name from replay where request like '%# edit %' or request like '%"edits":%'`), scanName)
+		if err != nil || len(names) == 0 {
+			return err
+		}
+		logs, err := logsByID(ctx, t)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			a, err := loadReplay(ctx, t, name)
+			if err == nil {
+				err = a.visitEdited(ctx, t, logs, visit)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (a *storedReplay) visitEdited(ctx context.Context, t *txn, logs map[int64]deadletter.Log, visit func(deadletter.Log, int64, bool)) error {
+	listed := map[delay.Position]bool{}
+	var offsets []int64
+	for _, e := range a.Edits {
+		listed[e.Position] = true
+		offsets = append(offsets, e.Position.Offset)
+	}
+	hasUnlisted := a.Edited > int64(len(a.Edits))
+	q := sqlf("select log, off from item where replay = ?", a.id)
+	if !hasUnlisted {
+		q.add(" and log in (select log from share where replay = ?) and off in "+ids(offsets), a.id)
+	}
+	_, err := all(ctx, t, q, func(row *sql.Rows) (_ struct{}, err error) {
+		var id, offset int64
+		err = row.Scan(&id, &offset)
+		log := logs[id]
+		certain := listed[delay.Position{Topic: log.Topic, Partition: log.Partition, Offset: offset}]
+		if err == nil && (certain || hasUnlisted) {
+			visit(log, offset, certain)
+		}
+		return struct{}{}, err
+	})
+	return err
 }

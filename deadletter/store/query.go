@@ -71,6 +71,11 @@ func number(row *sql.Rows) (n int64, err error) {
 	return n, err
 }
 
+func scanName(row *sql.Rows) (name string, err error) {
+	err = row.Scan(&name)
+	return name, err
+}
+
 // one scans the first row of a query into dest. It returns deadletter.ErrUnknown if there is no row.
 func one(ctx context.Context, t *txn, q *query, dest ...any) error {
 	err := t.QueryRowContext(ctx, q.text.String(), q.args...).Scan(dest...)
