@@ -124,6 +124,9 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 		sent.Filter.Since = oldest.Add(-repeatWindow)
 		err = selector.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, nil, earlierReplay) })
 	}
+	if err == nil {
+		err = v.noteEarlierEdits(ctx, d.store)
+	}
 	if err != nil {
 		return fmt.Errorf("plan a replay: %w", err)
 	}
