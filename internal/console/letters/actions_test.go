@@ -49,7 +49,7 @@ func TestSubmittingReplayFormTwiceReplaysOnce(t *testing.T) {
 	one.Set("once", "not remembered")
 	again := x.Submit(preview, replayRoute, one)
 	require.Equal(t, http.StatusConflict, again.Status)
-	require.Contains(t, again.Text(), "Replay 2 dead letters?")
+	require.Contains(t, again.Text(), "Replay 1 of 2 dead letters?")
 	require.Equal(t, []string{"order-0"}, x.replayed(1))
 }
 

@@ -33,10 +33,40 @@ type groupDetail struct {
 	Replays   []replayRow
 	Decisions []deadletter.Decision
 	Records   *recordList
+	// Matches is the page's filter, to which the buttons for dead letters apply. OpenMatches and ClosedMatches are the ends of
+	// their labels, such as "12", or empty if no dead letter matches.
+	Matches                    parameters
+	OpenMatches, ClosedMatches string
 }
 
-// Closed counts the group's dead letters that are replayed, resolved or discarded.
-func (g *groupDetail) Closed() int64 { return g.Count - g.Open }
+// countMatches sets what the buttons for dead letters apply to.
+func (g *groupDetail) countMatches(ctx context.Context, r *request) (err error) {
+	f := g.Records.filter
+	g.Matches.Values = encode(&f)
+	if g.Records.Invalid != nil {
+		return nil
+	}
+	label := func(inGroup int64, states ...deadletter.State) (string, error) {
+		counted := f
+		counted.States = slices.DeleteFunc(states, func(s deadletter.State) bool { return len(f.States) > 0 && !slices.Contains(f.States, s) })
+		switch {
+		case inGroup == 0 || len(counted.States) == 0:
+			return "", nil
+		case f.Text != "" || f.HasContent(): // Such a count is too slow for every refresh. The preview has it.
+			return "matches", nil
+		}
+		n, err := r.backend.Count(ctx, counted)
+		if n == 0 {
+			return "", err
+		}
+		return web.Count(n), err
+	}
+	if g.OpenMatches, err = label(g.Open, deadletter.Open); err != nil {
+		return err
+	}
+	g.ClosedMatches, err = label(g.Count-g.Open, deadletter.Replayed, deadletter.Resolved, deadletter.Discarded)
+	return err
+}
 
 func showGroup(ctx context.Context, r *request) (web.Response, error) {
 	r.TrimKeys("key")
@@ -65,6 +95,9 @@ func showGroup(ctx context.Context, r *request) (web.Response, error) {
 	if g.Records, err = listRecords(ctx, r, p, groupRoute, g.ID); err != nil {
 		return nil, err
 	}
+	if err := g.countMatches(ctx, r); err != nil {
+		return nil, err
+	}
 	g.Chart = chartOf(p, stats.Hours, found.Start.Add(day), g.Days)
 	page := r.page(groupTemplate, "Error group "+string(g.ID), g)
 	if g.Records.Invalid != nil {
@@ -74,13 +107,30 @@ func showGroup(ctx context.Context, r *request) (web.Response, error) {
 }
 
 func historyOf(ctx context.Context, r *request, id deadletter.GroupID) ([]replayRow, []deadletter.Decision, error) {
-	replays, err := r.backend.Replays(ctx, recentReplays)
+	replays, err := replaysOf(ctx, r, id, recentReplays)
 	if err != nil {
 		return nil, nil, err
 	}
-	replays = slices.DeleteFunc(replays, func(replay deadletter.Replay) bool { return !names(&replay, id) })
 	decisions, err := r.backend.Decisions(ctx, id, 0, groupHistory)
 	return replayRows(replays[:min(len(replays), groupHistory)]), decisions, err
+}
+
+// replaysOf returns those of the latest replays that name an error group or selected one of its dead letters. An empty id means all.
+func replaysOf(ctx context.Context, r *request, id deadletter.GroupID, latest int) ([]deadletter.Replay, error) {
+	replays, err := r.backend.Replays(ctx, latest)
+	if err != nil || id == "" {
+		return replays, err
+	}
+	var unnamed []string
+	for _, replay := range replays {
+		if len(replay.Request.Filter.Groups) == 0 {
+			unnamed = append(unnamed, replay.ID)
+		}
+	}
+	selecting, err := r.backend.ReplaysWith(ctx, id, unnamed)
+	return slices.DeleteFunc(replays, func(replay deadletter.Replay) bool {
+		return !names(&replay, id) && !slices.Contains(selecting, replay.ID)
+	}), err
 }
 
 // names reports whether a replay's filter names an error group, by its id or a prefix of it.

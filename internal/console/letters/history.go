@@ -2,7 +2,6 @@ package letters
 
 import (
 	"context"
-	"slices"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/console/web"
@@ -36,11 +35,10 @@ func showHistory(ctx context.Context, r *request) (web.Response, error) {
 	if h.Group != "" {
 		limit = maxReplays
 	}
-	all, err := r.backend.Replays(ctx, limit)
+	replays, err := replaysOf(ctx, r, h.Group, limit)
 	if err != nil {
 		return nil, err
 	}
-	replays := slices.DeleteFunc(all, func(replay deadletter.Replay) bool { return h.Group != "" && !names(&replay, h.Group) })
 	replays = replays[min(replaysFrom, len(replays)):]
 	h.Replays = replayRows(replays[:min(len(replays), historySize)])
 	h.ReplayPager = p.pager(historyRoute, "replays", replaysFrom, historySize, len(h.Replays), len(replays) > historySize)

@@ -33,6 +33,7 @@ type recordList struct {
 	Terms   []term     // descriptions of the filter conditions in the field Kept
 	Clear   string     // the link that clears the filter; empty if no filter is set
 	Invalid error
+	filter  deadletter.Filter
 
 	Selection  url.Values
 	Total      int64 // -1: not counted
@@ -71,6 +72,7 @@ func listRecords(ctx context.Context, r *request, p parameters, route string, gr
 	if list.InGroup {
 		f.Groups = []deadletter.GroupID{group}
 	}
+	list.filter = f
 	if list.Invalid != nil || list.InGroup && r.Partial { // The automatic refresh of an error group's page does not reload its dead letters.
 		return list, nil
 	}

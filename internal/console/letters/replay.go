@@ -70,6 +70,15 @@ func (v *replayPreview) limits() (most int64, rate float64) {
 	return most, rate
 }
 
+// Cap returns the form's record limit if it leaves out some of the dead letters, and otherwise 0.
+func (v *replayPreview) Cap() int64 {
+	most, err := strconv.ParseInt(v.Max, 10, 64)
+	if err != nil || most >= v.Send {
+		return 0
+	}
+	return max(most, 0)
+}
+
 func (v *replayPreview) request() deadletter.Request {
 	return deadletter.Request{Filter: v.filter, To: deadletter.Target{Topic: v.To}, Force: v.Force, Note: v.Note}
 }
