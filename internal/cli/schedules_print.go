@@ -129,6 +129,9 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 		if c.Remaining != nil {
 			fmt.Fprintln(w, " ", c.Remaining)
 		}
+		if waiting := c.WaitingNote(); waiting != "" {
+			fmt.Fprintln(w, " ", waiting)
+		}
 		if i >= previewedSchedules {
 			continue
 		}
@@ -157,5 +160,8 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 		if remaining := p.Remaining(); remaining != nil {
 			fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", remaining)
 		}
+	}
+	if waiting := p.WaitingNote(); p.Written && waiting != "" {
+		fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", waiting)
 	}
 }

@@ -31,7 +31,7 @@ func editorRoutes(service Service) []web.Route {
 	set := editor{
 		service: service, route: setRoute, title: "New schedule", template: editorTemplate("set"), request: scheduleRequest,
 		fields: []string{
-			"topic", "reason", "existing", "name", "target", "cron", "every", "zone", "start", "end", "missed", "jitter", "paused",
+			"topic", "reason", "existing", "base", "name", "target", "cron", "every", "zone", "start", "end", "missed", "jitter", "paused",
 			"value", "keep_value", "withheld_value", "headers", "keep_headers", "withheld_headers",
 		},
 	}
@@ -51,6 +51,7 @@ type editorView struct {
 	Input            input
 	Preview          *preview // nil while the form is shown
 	Outcome, Problem string
+	Current          string // the schedule's version, if the form was opened on another
 }
 
 // preview is what a page shows of a plan. It does not keep the plan, which holds the whole topic, because web.Handler
@@ -102,6 +103,9 @@ func (e editor) open(r *web.Request) (web.Response, error) {
 
 func (e editor) submit(r *web.Request) (web.Response, error) {
 	in, inputErr := readInput(r.PostForm, e.fields)
+	if accepted := r.PostForm.Get("overwrite"); accepted != "" {
+		in["base"] = accepted
+	}
 	step := r.PostForm.Get("step")
 	status := http.StatusOK
 	v := editorView{Input: in, Outcome: "Nothing was written"}
@@ -139,6 +143,9 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 // failed shows the form again, with the error and what the user typed.
 func (e editor) failed(v editorView, err error) web.Page {
 	v.Problem = err.Error()
+	if outdated, ok := errors.AsType[*manage.OutdatedError](err); ok {
+		v.Current = outdated.Current
+	}
 	if problem, ok := errors.AsType[*web.Problem](explain(err)); ok {
 		return e.page(problem.Status, v)
 	}

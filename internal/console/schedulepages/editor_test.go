@@ -134,6 +134,7 @@ func TestMaskedContentIsKeptOrReplacedButNotShown(t *testing.T) {
 	stored.Every = "2h"
 	require.Empty(t, f.set(stored))
 
+	form = f.Get(setRoute + "?name=a")
 	require.Contains(t, f.send(form, "value", "new").Text(), "clear one of them")
 	require.Contains(t, f.send(form, "keep_value", "", "value", `{"card":"***"}`).Text(), "would overwrite the masked content")
 	f.confirm(f.send(form, "keep_value", "", "value", "new", "every", "2h"))

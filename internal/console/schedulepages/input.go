@@ -37,7 +37,7 @@ func inputOf(d *manage.Detail) input {
 		headers = append(headers, string(h.Key)+"="+string(h.Value))
 	}
 	in := input{
-		"existing": "1", "topic": d.Schedule.Topic, "name": f.Name, "target": f.Target, "cron": f.Cron, "every": f.Every, "zone": f.Zone,
+		"existing": "1", "base": d.Version(), "topic": d.Schedule.Topic, "name": f.Name, "target": f.Target, "cron": f.Cron, "every": f.Every, "zone": f.Zone,
 		"start": f.Start, "end": f.End, "missed": f.Missed, "jitter": f.Jitter, "value": f.Value, "headers": strings.Join(headers, "\n"),
 	}
 	for name, keep := range map[string]bool{"value": f.KeepValue, "headers": f.KeepHeaders} {
@@ -68,7 +68,7 @@ func scheduleRequest(in input) (r manage.Request, err error) {
 		f.Paused = new(true)
 	}
 	f.RawHeaders, err = readHeaders(in["headers"])
-	return manage.Request{Topic: in.trimmed("topic"), Forms: []*manage.Form{f}}, err
+	return manage.Request{Topic: in.trimmed("topic"), Forms: []*manage.Form{f}, Base: in["base"]}, err
 }
 
 func readHeaders(text string) (headers []delay.Header, _ error) {

@@ -96,7 +96,7 @@ func (p pages) detail(r *web.Request) (web.Response, error) {
 var actions = map[string]struct{ Verb, Effect, Done string }{
 	manage.Pause:   {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
 	manage.Resume:  {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
-	manage.Trigger: {"Trigger", "One extra run is sent now. The regular runs do not change.", " has one extra run."},
+	manage.Trigger: {"Trigger", "One extra run is due now. The regular runs do not change.", " has one extra run."},
 	manage.Delete:  {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},
 }
 
@@ -138,11 +138,17 @@ func (p pages) apply(r *web.Request) (web.Response, error) {
 	return web.Redirect{To: to, Notice: web.Clip(200, v.Name) + actions[v.Action].Done + remainingNotice(v.Plan)}, nil
 }
 
-// remainingNotice returns a sentence, after a space, if runs arrive despite the plan's changes.
+// remainingNotice returns a sentence, after a space, if runs wait or arrive despite the plan's changes.
 func remainingNotice(p *manage.Plan) string {
-	remaining := p.Remaining()
-	if remaining == nil {
+	var notes []string
+	if waiting := p.WaitingNote(); waiting != "" {
+		notes = append(notes, waiting)
+	}
+	if remaining := p.Remaining(); remaining != nil {
+		notes = append(notes, remaining.String())
+	}
+	if notes == nil {
 		return ""
 	}
-	return " But " + remaining.String() + "."
+	return " But " + strings.Join(notes, "; ") + "."
 }

@@ -3,6 +3,7 @@ package manage
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -20,6 +21,34 @@ const maxDraft = 64 << 10
 // Draft returns the schedule as a Form for a person to edit. Content that is masked, or that a text field would alter, is
 // left out, and KeepValue or KeepHeaders is set instead. Each of its RawHeaders can be written as one line NAME=VALUE.
 func (d *Detail) Draft() Form { return d.draft }
+
+// Version identifies the record that the Draft was made from, for Request.Base.
+func (d *Detail) Version() string { return d.version }
+
+// noVersion is the version of a schedule that does not exist.
+const noVersion = "none"
+
+// versionOf uses the record's position, because a hash of its content would let its reader guess masked values.
+func versionOf(found []*version) string {
+	if found == nil {
+		return noVersion
+	}
+	return fmt.Sprintf("%d/%d/%d", found[0].partition, found[0].offset, found[0].written)
+}
+
+// OutdatedError means that a schedule has changed since Request.Base. It wraps ErrConflict.
+type OutdatedError struct {
+	Current string // the Request.Base with which the request would overwrite that change
+}
+
+func (e *OutdatedError) Error() string {
+	if e.Current == noVersion {
+		return "the schedule no longer exists: someone has deleted it since you opened this form"
+	}
+	return "someone has changed the schedule since you opened this form, and saving could undo that"
+}
+
+func (e *OutdatedError) Unwrap() error { return ErrConflict }
 
 func (s *Service) draft(printed string, rec *delay.Record) Form {
 	d, _, _ := new(spec.Parser).Parse(rec) // Ignore the error: the draft of an invalid schedule has what could be read.

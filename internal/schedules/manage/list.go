@@ -208,7 +208,8 @@ type Detail struct {
 	Schedule Schedule `json:"schedule"`
 	Warnings []string `json:"warnings,omitempty"`
 
-	draft Form
+	draft   Form
+	version string
 }
 
 // Show returns one schedule. printed is its name as List shows it.
@@ -226,7 +227,7 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	if found == nil {
 		return nil, notFound(t, printed)
 	}
-	d := &Detail{s.describe(t, found, wall.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record)}
+	d := &Detail{s.describe(t, found, wall.Now().UnixMilli(), shownRuns), t.warnings, s.draft(printed, found[0].record), versionOf(found)}
 	rec := *found[0].record
 	d.Schedule.Changes = s.maskedChanges(audit.Of(rec.Headers))
 	rec.Headers = without(rec.Headers, delay.HeaderDelayChange)

@@ -47,6 +47,8 @@ type Request struct {
 	By, Reason        string
 	// Confirmed, if set, is the Plan.Digest of the preview that the user confirmed. Apply refuses any other plan.
 	Confirmed string
+	// Base, if set, is the Detail.Version from which the only form was filled in. Plan refuses a schedule with another version.
+	Base string
 }
 
 // Change is what happens to one schedule.
@@ -57,8 +59,11 @@ type Change struct {
 	Schedule Schedule `json:"schedule"`
 	// Remaining is set if the change comes too late for runs that jitter has delayed.
 	Remaining *Remaining `json:"remaining,omitempty"`
+	// Waiting counts the due runs that wait for a paused target, including a triggered one. The change does not stop them.
+	Waiting int64 `json:"waiting,omitempty"`
 
 	replaced            []*version
+	triggered           *version
 	keepsProducersPause bool
 }
 
@@ -104,6 +109,11 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Base != "" && len(definitions) == 1 {
+		if current := versionOf(t.find(definitions[0].Name)); current != r.Base {
+			return nil, &OutdatedError{Current: current}
+		}
+	}
 	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
 	switch r.Action {
 	case DeleteEnded:
@@ -119,6 +129,9 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 		err = s.planAction(p, t.find(parseName(r.Name)))
 	}
 	p.countRemaining(p.now)
+	if err == nil {
+		s.countWaiting(ctx, p)
+	}
 	if n := p.warned - maxProblems; n > 0 {
 		t.warnf("%d more warnings about single schedules are not listed", n)
 	}
@@ -316,7 +329,7 @@ func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) err
 		}
 		return audit.Write(d.Run(source, now, now, 0), p.entry(Trigger))
 	}
-	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns)})
+	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns), triggered: found[0]})
 	p.writes = append(p.writes, write{found[0].partition, d.Record(p.Topic), found[0].record})
 	return nil
 }

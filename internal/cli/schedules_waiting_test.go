@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/schedules/manage"
+	"delay-scheduler/internal/testing/testcli"
+)
+
+func TestTriggerAndDeleteCountRunsThatWaitForPausedTarget(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	dev(t, data)
+	run := func(args ...string) testcli.Result {
+		return testcli.RequireOK(t, scheduler(t, append(args, "-y", "-c", filepath.Join(data, "dev-config.yaml"))...))
+	}
+	run("schedules", "set", "report", "--target", "orders", "--cron", "0 0 29 2 *")
+	run("targets", "pause", "orders")
+
+	require.Contains(t, run("schedules", "trigger", "report").Stdout, "the run was written\n1 run waits for a paused target")
+	require.EqualValues(t, 1, testcli.Parse[manage.Plan](t, run("schedules", "delete", "report", "-o", "json")).Changes[0].Waiting)
+}
