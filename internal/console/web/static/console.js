@@ -141,6 +141,33 @@
     }
   });
 
+  // An element with data-limit="ID" says "5 of " while that input has a number below its data-of.
+  on("input", (e) => {
+    for (const label of all("[data-limit]").filter((l) => l.dataset.limit === e.target.id)) {
+      const n = /^\s*\+?\d+\s*$/.test(e.target.value) ? Number(e.target.value) : 0;
+      label.textContent = n > 0 && n < Number(label.dataset.of) ? `${n.toLocaleString("en")} of ` : "";
+    }
+  });
+
+  // The stylesheet hides the preview that follows a changed form with data-previewed, and so its confirmation.
+  on("input", (e) => e.target.closest("form[data-previewed]")?.classList.add("changed"));
+
+  // A form with data-keep="URL" has its input again after Back. Pages are not cached, and a browser does not repeat a post,
+  // so the history entry gets the input and the URL of the empty form.
+  const keptFields = (form) => [...form.elements].filter((f) => f.matches("input, textarea") && !["csrf", "once"].includes(f.name));
+  on("submit", (e) => {
+    if (!e.target.dataset.keep) return;
+    const kept = keptFields(e.target).map(({ name, value, checked }) => ({ name, value, checked }));
+    history.replaceState({ kept }, "", e.target.dataset.keep);
+  });
+  function restoreInput() {
+    for (const field of all("form[data-keep]").flatMap(keptFields)) {
+      const isBox = field.type === "checkbox";
+      const kept = history.state?.kept?.find((k) => k.name === field.name && (!isBox || k.value === field.value));
+      if (kept) Object.assign(field, kept);
+    }
+  }
+
   on("keydown", (e) => {
     const picker = e.key === "Escape" && e.target.closest(".picker");
     if (picker) {
@@ -184,6 +211,7 @@
   on("DOMContentLoaded", () => {
     showTimes();
     showFreshness();
+    restoreInput();
     useLoginLink();
   });
 })();
