@@ -1597,6 +1597,7 @@ components:
           properties:
             runs: {type: integer, description: "At most this many"}
             until: {type: string, format: date-time, description: "When the last is due"}
+        waiting: {type: integer, description: "Due runs that wait for a paused target, including a triggered one"}
         schedule: {$ref: "#/components/schemas/Schedule"}
     PauseRequest:
       type: object
