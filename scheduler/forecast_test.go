@@ -49,8 +49,8 @@ func TestDueTimeForecastAddsUpRecordsOfAllPartitions(t *testing.T) {
 		w.topic.add("paused", time.Second)
 		w.topic.add("a", time.Hour-time.Millisecond)
 		w.topic.add("a", time.Hour)
-		w.topic.add("b", 30*24*time.Hour-time.Millisecond)
-		w.topic.add("b", 30*24*time.Hour)
+		w.topic.add("b", 31*24*time.Hour-time.Millisecond)
+		w.topic.add("b", 31*24*time.Hour)
 		w.topic.addNamed("paid", "c", 95*time.Second)
 		w.topic.cancel("paid")
 		w.start()
@@ -68,7 +68,7 @@ func TestDueTimeForecastAddsUpRecordsOfAllPartitions(t *testing.T) {
 			{90 * time.Second, map[int]int{10: 9}, 4},
 			{time.Minute, map[int]int{0: 9, 58: 1, 59: 1}, 2},
 			{0, map[int]int{0: 10, 1: 1}, 2},
-			{0, map[int]int{0: 11, 29: 1}, 1},
+			{0, map[int]int{0: 11, 30: 1}, 1},
 		} {
 			r := f.Ranges()[i]
 			require.Equal(t, []any{midnight.Add(want.start), want.steps, want.later, false}, []any{r.Start, nonZero(*r), r.Later, r.Estimated})
