@@ -86,11 +86,13 @@ func TestHistoryOfSentRecordThatItsTargetNoLongerHas(t *testing.T) {
 			p := w.start(w.ownDeadLetters())
 			w.produce(w.order("payment", 100, text("delay-name", "close")))
 			w.arrived("a", 1, waitTimeout)
+			summary := "sent"
 			if c.lateCancel {
 				w.produce(w.cancelOf("close"))
+				summary = "sent; 1 later cancel"
 			}
 			w.awaitCommit(0, w.ends("delay")[0])
-			w.requireHistory(p, "sent")
+			w.requireHistory(p, summary)
 
 			if c.expired {
 				w.produce(&kgo.Record{Topic: w.topic("a"), Timestamp: time.Now().Add(-time.Hour)})
