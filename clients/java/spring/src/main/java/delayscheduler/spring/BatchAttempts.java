@@ -13,7 +13,6 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.springframework.core.log.LogAccessor;
 import org.springframework.kafka.listener.BatchInterceptor;
-import org.springframework.kafka.listener.BatchListenerFailedException;
 
 /**
  * Follows the calls of a batch listener, as the container's outermost interceptor and advice. After a failure, it has the container
@@ -59,9 +58,6 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         call.pass(records instanceof List<ConsumerRecord<Object, Object>> list ? list : Polled.list(records));
         Object result = invocation.proceed();
         succeed(call);
-        if (call.deliveries().stream().anyMatch(Delivery::isFailed)) {
-            throw new UnfinishedRecordsException();
-        }
         return result;
     }
 
@@ -106,20 +102,23 @@ record BatchAttempts(BatchInterceptor<Object, Object> next, Outcomes outcomes, b
         return part;
     }
 
+    /** Ends a call without an error. It throws if a record that the listener did not get must be republished. */
     private void succeed(BatchCall call) {
         end(call).stream().filter(Delivery::isOpen).forEach(outcomes::succeeded);
+        if (call.deliveries().stream().anyMatch(Delivery::isFailed)) {
+            throw new UnfinishedRecordsException();
+        }
     }
 
     private void fail(BatchCall call, Exception error) {
         List<Delivery> given = end(call);
-        BatchListenerFailedException naming = BatchCall.naming(error);
         boolean alone = given.stream().distinct().count() == 1;
-        int index = alone ? 0 : call.failedIndex(naming);
+        int index = alone ? 0 : call.failedIndex(BatchCall.naming(error));
         if (index < 0) {
             failUnnamed(given, error);
             return;
         }
-        boolean earlierAreDone = index > 0 && !Transactions.rolledBack(call, naming, transactional);
+        boolean earlierAreDone = index > 0 && !call.transactions().mayHaveUndone(index, error, transactional);
         // An interceptor may have made several records of one, which is done only if all of them are.
         Set<Delivery> undone = new HashSet<>(earlierAreDone ? given.subList(index, given.size()) : given);
         for (Delivery delivery : given.stream().distinct().filter(Delivery::isOpen).toList()) {

@@ -12,7 +12,7 @@ import org.springframework.kafka.support.KafkaUtils;
 final class BatchCall {
     private final List<ConsumerRecord<Object, Object>> chosen;
     private final List<Delivery> deliveries;
-    private final EndedTransactions transactions = new EndedTransactions();
+    private final SeenTransactions transactions = new SeenTransactions();
     private List<ConsumerRecord<Object, Object>> live;
     private List<ConsumerRecord<Object, Object>> given;
     private List<Header> errorHeaders;
@@ -76,7 +76,7 @@ final class BatchCall {
         return null;
     }
 
-    EndedTransactions transactions() {
+    SeenTransactions transactions() {
         return transactions;
     }
 

@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import org.springframework.beans.factory.BeanFactory;
-import org.springframework.kafka.listener.BatchListenerFailedException;
 import org.springframework.kafka.listener.ContainerProperties;
 import org.springframework.transaction.ConfigurableTransactionManager;
 import org.springframework.transaction.TransactionExecution;
@@ -13,10 +12,10 @@ import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 
-/** Tells whether a batch's failure has undone the records before the one that failed. */
+/** Reports the application's transactions to the call of a batch listener in which they run. */
 final class Transactions implements TransactionExecutionListener {
+    static final String SPRING_TX = "org.springframework.transaction.";
     private static final Transactions LISTENER = new Transactions();
-    private static final String SPRING_TX = "org.springframework.transaction.";
 
     private Transactions() { }
 
@@ -38,29 +37,31 @@ final class Transactions implements TransactionExecutionListener {
                 || Arrays.stream(properties.getAdviceChain()).anyMatch(TransactionInterceptor.class::isInstance);
     }
 
-    /**
-     * The stack trace reveals a transaction that the listener began itself. A transaction that the error has left counts as rolled
-     * back unless it was seen to commit, as under noRollbackFor: a repeat is better than a loss.
-     */
-    static boolean rolledBack(BatchCall call, BatchListenerFailedException error, boolean enclosed) {
-        boolean thrownInside = Arrays.stream(error.getStackTrace()).anyMatch(frame -> frame.getClassName().startsWith(SPRING_TX));
-        return (enclosed || thrownInside) && !call.transactions().committedDespite(error);
+    @Override
+    public void afterBegin(TransactionExecution transaction, Throwable failure) {
+        BatchCall call = Polled.batchCallOfThread();
+        if (call != null) {
+            call.transactions().begin(transaction);
+        }
+        if (failure != null) {
+            ended(transaction, false);
+        }
     }
 
     @Override
     public void afterCommit(TransactionExecution transaction, Throwable failure) {
-        ended(failure == null);
+        ended(transaction, failure == null);
     }
 
     @Override
     public void afterRollback(TransactionExecution transaction, Throwable failure) {
-        ended(false);
+        ended(transaction, false);
     }
 
-    private static void ended(boolean committed) {
+    private static void ended(TransactionExecution transaction, boolean committed) {
         BatchCall call = Polled.batchCallOfThread();
         if (call != null) {
-            call.transactions().add(committed);
+            call.transactions().end(transaction, committed);
         }
     }
 }

@@ -3,9 +3,7 @@ package delayscheduler.spring;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -15,7 +13,6 @@ import org.junit.jupiter.api.Test;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.support.StaticListableBeanFactory;
 import org.springframework.kafka.listener.BatchListenerFailedException;
-import org.springframework.transaction.SavepointManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
@@ -26,12 +23,9 @@ import org.springframework.transaction.interceptor.NoRollbackRuleAttribute;
 import org.springframework.transaction.interceptor.RollbackRuleAttribute;
 import org.springframework.transaction.interceptor.RuleBasedTransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
-import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
-import org.springframework.transaction.support.DefaultTransactionStatus;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.transaction.support.TransactionTemplate;
 
 /** A batch listener gets the records before the failed one again if their work is rolled back. Only committed work counts as handled. */
 class TransactionsTest extends OnMockClients {
@@ -40,7 +34,7 @@ class TransactionsTest extends OnMockClients {
     private static final TransactionDefinition REQUIRES_NEW =
             new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_REQUIRES_NEW);
 
-    private final Database database = new Database();
+    private final Database database = new Database(handled);
     private final Service service = annotatedService();
 
     @BeforeEach
@@ -144,7 +138,7 @@ class TransactionsTest extends OnMockClients {
     void rollbackCountsBeyondCallSiteLimit() throws Exception {
         enclose(KEEP_WORK);
         runBatches((records, acknowledgment, consumer) -> {
-            rollBackAtDepths(100);
+            commitAtDepths(300);
             inTransaction(() -> charge(records));
         });
         assertOthersAreChargedOnce();
@@ -180,18 +174,18 @@ class TransactionsTest extends OnMockClients {
     }
 
     @Test
-    void unrelatedRollbacksRepeatNothing() throws Exception {
+    void unrelatedRollbackRepeatsEarlierRecords() throws Exception {
         runBatches((records, acknowledgment, consumer) -> {
             for (int i = 0; i < 100; i++) {
                 rollBackUnrelated();
             }
             service.keepingWork(() -> charge(records));
         });
-        assertOthersAreChargedOnce();
+        assertEarlierAreChargedTwice();
     }
 
     @Test
-    void rollbackInCompletionCallbackRepeatsNothing() throws Exception {
+    void rollbackInCompletionCallbackRepeatsEarlierRecords() throws Exception {
         enclose(KEEP_WORK);
         runBatches((records, acknowledgment, consumer) -> {
             TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
@@ -202,11 +196,11 @@ class TransactionsTest extends OnMockClients {
             });
             charge(records);
         });
-        assertOthersAreChargedOnce();
+        assertEarlierAreChargedTwice();
     }
 
     @Test
-    void retriedTransactionThatCommitsRepeatsNothing() throws Exception {
+    void retriedTransactionRepeatsEarlierRecords() throws Exception {
         runBatches((records, acknowledgment, consumer) -> {
             for (Runnable attempt : List.<Runnable>of(TransactionsTest::refuse, () -> charge(records))) {
                 try {
@@ -216,7 +210,7 @@ class TransactionsTest extends OnMockClients {
                 }
             }
         });
-        assertOthersAreChargedOnce();
+        assertEarlierAreChargedTwice();
     }
 
     /** Charges each record in an inner transaction. Another exception rolls back that of the bad record, and the outer one commits. */
@@ -243,10 +237,10 @@ class TransactionsTest extends OnMockClients {
     }
 
     /** Each depth is another call site. */
-    private void rollBackAtDepths(int depths) {
+    private void commitAtDepths(int depths) {
         if (depths > 0) {
-            rollBackUnrelated();
-            rollBackAtDepths(depths - 1);
+            audit();
+            commitAtDepths(depths - 1);
         }
     }
 
@@ -265,7 +259,7 @@ class TransactionsTest extends OnMockClients {
     }
 
     private void inTransaction(Runnable work) {
-        new TransactionTemplate(database, REQUIRES_NEW).executeWithoutResult(status -> work.run());
+        database.inNew(work);
     }
 
     /** Commits a transaction that charges no record. */
@@ -278,13 +272,20 @@ class TransactionsTest extends OnMockClients {
             if (record.offset() == BAD) {
                 throw new BatchListenerFailedException("no answer", record);
             }
-            database.open.element().add(record.offset());
+            database.charge(record.offset());
         }
     }
 
     private void assertOthersAreChargedOnce() {
         assertEquals(List.of(BAD), written("payments-retry"));
         assertEquals(offsets(0, RECORDS).stream().filter(offset -> offset != BAD).toList(), handled);
+    }
+
+    private void assertEarlierAreChargedTwice() {
+        assertEquals(List.of(BAD), written("payments-retry"));
+        List<Long> expected = new ArrayList<>(offsets(0, (int) BAD));
+        offsets(0, RECORDS).stream().filter(offset -> offset != BAD).forEach(expected::add);
+        assertEquals(expected, handled);
     }
 
     static class Service {
@@ -301,66 +302,6 @@ class TransactionsTest extends OnMockClients {
         @Transactional(noRollbackFor = BatchListenerFailedException.class)
         public void keepingWork(Runnable work) {
             work.run();
-        }
-    }
-
-    @SuppressWarnings("serial")
-    private final class Database extends AbstractPlatformTransactionManager implements SavepointManager {
-        /** The offsets that each open transaction or savepoint has charged, innermost first. */
-        private final Deque<List<Long>> open = new ArrayDeque<>();
-
-        Database() {
-            setNestedTransactionAllowed(true);
-        }
-
-        @Override
-        protected Object doGetTransaction() {
-            return this;
-        }
-
-        @Override
-        protected boolean isExistingTransaction(Object transaction) {
-            return !open.isEmpty();
-        }
-
-        @Override
-        protected Object doSuspend(Object transaction) {
-            return transaction;
-        }
-
-        @Override
-        protected void doResume(Object transaction, Object suspended) { }
-
-        @Override
-        public Object createSavepoint() {
-            open.push(new ArrayList<>());
-            return open.size();
-        }
-
-        @Override
-        public void rollbackToSavepoint(Object savepoint) {
-            open.element().clear();
-        }
-
-        @Override
-        public void releaseSavepoint(Object savepoint) {
-            List<Long> charged = open.pop();
-            open.element().addAll(charged);
-        }
-
-        @Override
-        protected void doBegin(Object transaction, TransactionDefinition definition) {
-            open.push(new ArrayList<>());
-        }
-
-        @Override
-        protected void doCommit(DefaultTransactionStatus status) {
-            handled.addAll(open.pop());
-        }
-
-        @Override
-        protected void doRollback(DefaultTransactionStatus status) {
-            open.pop();
         }
     }
 }
