@@ -18,6 +18,9 @@ record AttemptFilter(RecordFilterStrategy<Object, Object> next, Outcomes outcome
             return false;
         }
         outcomes.discarded(call.delivery());
+        if (call.delivery().isFailed()) {
+            throw new UnfinishedRecordsException();
+        }
         return true;
     }
 

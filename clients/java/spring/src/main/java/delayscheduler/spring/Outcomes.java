@@ -1,5 +1,6 @@
 package delayscheduler.spring;
 
+import delayscheduler.Subscription;
 import org.springframework.core.log.LogAccessor;
 
 /** Decides what follows a call for one record: a commit, another attempt in place, or a write. */
@@ -35,13 +36,13 @@ record Outcomes(Classifier classifier, QuickRetry.Policy policy) {
         }
     }
 
-    /** Finishes a record that the application does not want. */
+    /** Finishes a record that the application does not want. A retry may only look like a duplicate, so it is dead-lettered. */
     void discarded(Delivery delivery) {
         if (delivery.isRedelivery()) {
-            LOG.warn("a filter or an interceptor skipped the retry " + delivery + ", which is committed. "
-                    + "If it skips duplicates, it must remember a record only after the listener has succeeded");
+            delivery.fail(new Verdict(new SkippedRetryException(), Subscription.NON_RETRYABLE));
+        } else {
+            delivery.finish();
         }
-        delivery.finish();
     }
 
     private boolean mayRepeat(Delivery delivery, int failures) {

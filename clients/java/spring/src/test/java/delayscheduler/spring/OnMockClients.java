@@ -38,10 +38,10 @@ import org.springframework.kafka.support.TopicPartitionOffset;
 abstract class OnMockClients {
     static final int RECORDS = 50;
     private static final int INTERVAL_SECONDS = 30;
-    private static final TopicPartition PARTITION = new TopicPartition("payments", 0);
 
     final List<Long> handled = new ArrayList<>();
     final Queue<RuntimeException> commitErrors = new ArrayDeque<>();
+    TopicPartition source = new TopicPartition("payments", 0);
     long seconds;
     int rejectedWrites;
     boolean retries;
@@ -88,7 +88,7 @@ abstract class OnMockClients {
         };
         Republisher republisher = new Republisher(subscription, Map::of, FailureCounters.NONE);
         new DirectFieldAccessor(republisher).setPropertyValue("producer", producer);
-        var properties = new ContainerProperties(new TopicPartitionOffset("payments", 0));
+        var properties = new ContainerProperties(new TopicPartitionOffset(source.topic(), 0));
         properties.setGroupId("billing");
         properties.setMessageListener(listener);
         var container = new KafkaMessageListenerContainer<>(factory, properties);
@@ -111,14 +111,14 @@ abstract class OnMockClients {
         @SuppressWarnings("deprecation") // Kafka 3 has no other constructor.
         CheckingConsumer() {
             super(OffsetResetStrategy.EARLIEST);
-            updateBeginningOffsets(Map.of(PARTITION, 0L));
+            updateBeginningOffsets(Map.of(source, 0L));
             schedulePollTask(this::fetch);
         }
 
         private void fetch() {
             for (Long offset : offsets(0, RECORDS)) {
                 byte[] value = offset.toString().getBytes(StandardCharsets.UTF_8);
-                var record = new ConsumerRecord<Object, Object>("payments", 0, offset, null, value);
+                var record = new ConsumerRecord<Object, Object>(source.topic(), 0, offset, null, value);
                 if (retries) {
                     record.headers().add("retry-attempt", new byte[] {'1'});
                 }
@@ -141,7 +141,7 @@ abstract class OnMockClients {
 
         @Override
         public void commitSync() {
-            commitSync(Map.of(PARTITION, new OffsetAndMetadata(position(PARTITION))), Duration.ZERO);
+            commitSync(Map.of(source, new OffsetAndMetadata(position(source))), Duration.ZERO);
         }
 
         @Override
@@ -150,7 +150,7 @@ abstract class OnMockClients {
             if (!commitErrors.isEmpty()) {
                 throw commitErrors.remove();
             }
-            long offset = offsets.isEmpty() ? 0 : offsets.get(PARTITION).offset();
+            long offset = offsets.isEmpty() ? 0 : offsets.get(source).offset();
             List<Long> skipped = new ArrayList<>(offsets(0, (int) offset));
             List.of(handled, written("payments-retry"), written("payments-dlq")).forEach(skipped::removeAll);
             if (!skipped.isEmpty()) {
