@@ -71,6 +71,8 @@ var springSetups = []springSetup{
 	{name: "tx-batch", springFail: rolledBack},
 	{name: "tx-advice", springFail: rolledBack},
 	{name: "tx-inner", springFail: rolledBack},
+	{name: "tx-wrapped", springFail: rolledBack},
+	{name: "tx-no-bean", springFail: rolledBack},
 	{name: "tx-kept"},
 	{name: "tx-each"},
 	{name: "tx-unnamed", springFail: "the batch is repeated with the changed payloads"},
@@ -226,6 +228,5 @@ func (s comparedService) checkLog(t *testing.T) {
 	output := s.Output()
 	require.Contains(t, output, "java.lang.IllegalArgumentException\n\tat compare.Payment.withFee")
 	require.NotContains(t, output, "card 4111")
-	require.Contains(t, output, "Listeners.topicAccessor: for a retry, RECEIVED_TOPIC")
-	require.NotContains(t, output, "Listeners.topicHeader: for a retry")
+	require.NotContains(t, output, "for a retry, RECEIVED_TOPIC")
 }

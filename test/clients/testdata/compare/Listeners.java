@@ -173,6 +173,7 @@ public class Listeners {
         payment.charge(setup(topic));
     }
 
+    @ScheduledRetry(quickPauseMs = 1, expectsRedeliveryTopic = true)
     @KafkaListener(id = "topic-accessor", topics = {"${p}-topic-accessor", "${p}-other"}, groupId = "${p}-topic-accessor")
     public void topicAccessor(ConsumerRecord<String, Payment> record) {
         record.value().charge(setup(topics.of(record)));
@@ -255,6 +256,29 @@ public class Listeners {
     @KafkaListener(id = "tx-each", topics = "${p}-tx-each", groupId = "${p}-tx-each", batch = "true")
     public void txEach(List<Payment> payments) {
         each(payments, payment -> transactions.executeWithoutResult(status -> payment.charge("tx-each")));
+    }
+
+    @KafkaListener(id = "tx-wrapped", topics = "${p}-tx-wrapped", groupId = "${p}-tx-wrapped", batch = "true")
+    public void txWrapped(List<Payment> payments) {
+        nameAfterRollback(transactions, payments, "tx-wrapped");
+    }
+
+    @KafkaListener(id = "tx-no-bean", topics = "${p}-tx-no-bean", groupId = "${p}-tx-no-bean", batch = "true")
+    public void txNoBean(List<Payment> payments) {
+        nameAfterRollback(new TransactionTemplate(new Ledger()), payments, "tx-no-bean");
+    }
+
+    /** Charges all payments in one transaction, and names the one that failed outside it. */
+    private static void nameAfterRollback(TransactionTemplate transaction, List<Payment> payments, String setup) {
+        List<Payment> charged = new ArrayList<>();
+        try {
+            transaction.executeWithoutResult(status -> payments.forEach(payment -> {
+                payment.charge(setup);
+                charged.add(payment);
+            }));
+        } catch (RuntimeException e) {
+            throw new BatchListenerFailedException("failed", e, charged.size());
+        }
     }
 
     /** A class-level listener that starts at the last five records. */

@@ -83,7 +83,7 @@ final class RetryRegistry extends KafkaListenerEndpointRegistry {
         ContainerProperties properties = container.getContainerProperties();
         SetupChecks.container(container, group, consumers.settings(properties.getKafkaConsumerProperties()));
         List<Method> methods = SetupChecks.methods(endpoint);
-        SetupWarnings.of(methods, topics.size(), retry, container.getCommonErrorHandler()).forEach(text -> LOG.warn(name + ": " + text));
+        SetupWarnings.of(methods, retry, container.getCommonErrorHandler()).forEach(text -> LOG.warn(name + ": " + text));
         properties.setFixTxOffsets(false); // It commits the consumer's position, which can be past a record that is not yet republished.
         if (retry.businessTopicHeader()) {
             var adapter = ListenerChain.of(properties.getMessageListener()).methodAdapter();

@@ -37,4 +37,10 @@ public @interface ScheduledRetry {
      * offset, and every ConsumerRecord, keep the real position: see {@link BusinessTopics}.
      */
     boolean businessTopicHeader() default false;
+
+    /**
+     * Confirms that the listener expects the redelivery topic as the topic of a retry. A listener of several topics needs this to take
+     * a ConsumerRecord, and either this or businessTopicHeader to read the RECEIVED_TOPIC header.
+     */
+    boolean expectsRedeliveryTopic() default false;
 }

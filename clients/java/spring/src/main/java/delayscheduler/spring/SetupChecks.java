@@ -27,7 +27,7 @@ import org.springframework.kafka.support.Acknowledgment;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.StringUtils;
 
-/** Refuses, at startup, the setups in which a failed record could be committed without being republished. */
+/** Refuses, at startup, the setups in which a failed record could be committed without being republished, or its retry be misread. */
 final class SetupChecks {
     /** Says what is wrong with a setup, and how to fix it. */
     static final class Refusal extends IllegalStateException {
@@ -60,6 +60,8 @@ final class SetupChecks {
                 "a topicPattern or topicPartitions has no redelivery topic: list the names in @KafkaListener(topics)");
         Class<?> type = AopUtils.getTargetClass(endpoint.getBean());
         methods(endpoint).forEach(method -> method(method, type));
+        refuseIf(endpoint.getTopics().size() > 1 && TopicParameters.of(methods(endpoint)).mayMislead(retry),
+                "the listener has several topics, and " + TopicParameters.CHOICES);
         if (!(factory instanceof ConcurrentKafkaListenerContainerFactory<?, ?> concurrent)) {
             throw new Refusal("the container factory is a " + factory.getClass().getName()
                     + ": use a ConcurrentKafkaListenerContainerFactory, and exclude the topics from any RetryTopicConfiguration");

@@ -141,6 +141,9 @@ class SetupTest {
         @ScheduledRetry(businessTopicHeader = true)
         void option(String value, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) { }
 
+        @ScheduledRetry(expectsRedeliveryTopic = true)
+        void expected(String value, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) { }
+
         @ScheduledRetry
         void records(List<ConsumerRecord<String, String>> records) { }
 
@@ -201,11 +204,10 @@ class SetupTest {
 
     @Test
     void uncertainSetupsGetWarnings() {
-        assertTrue(warnings("header", 1, null).contains("businessTopicHeader = true"));
-        assertTrue(warnings("records", 2, null).contains("BusinessTopics.of"));
-        assertTrue(warnings("result", 1, null).contains("declare the result's type"));
-        assertTrue(warnings("values", 1, new DefaultErrorHandler()).contains("DefaultErrorHandler does not apply"));
-        assertEquals("", warnings("option", 2, null) + warnings("records", 1, null) + warnings("values", 2, null));
+        assertTrue(warnings("header", null).contains("businessTopicHeader = true"));
+        assertTrue(warnings("result", null).contains("declare the result's type"));
+        assertTrue(warnings("values", new DefaultErrorHandler()).contains("DefaultErrorHandler does not apply"));
+        assertEquals("", warnings("option", null) + warnings("expected", null) + warnings("records", null) + warnings("values", null));
     }
 
     @Test
@@ -240,18 +242,18 @@ class SetupTest {
         assertNull(settings.get("group.id"));
     }
 
-    private static String warnings(String name, int topics, CommonErrorHandler replaced) {
+    private static String warnings(String name, CommonErrorHandler replaced) {
         Method method = ReflectionUtils.findMethod(Warned.class, name, (Class<?>[]) null);
-        return String.join("\n", SetupWarnings.of(List.of(method), topics, method.getAnnotation(ScheduledRetry.class), replaced));
+        return String.join("\n", SetupWarnings.of(List.of(method), method.getAnnotation(ScheduledRetry.class), replaced));
     }
 
-    private static void refused(Class<?> listener, String fix, Consumer<ConcurrentKafkaListenerContainerFactory<Object, Object>> change) {
+    static void refused(Class<?> listener, String fix, Consumer<ConcurrentKafkaListenerContainerFactory<Object, Object>> change) {
         Throwable error = assertThrows(RuntimeException.class, () -> start(listener, change).close());
         String message = (error instanceof ApplicationContextException ? error.getCause() : error).getMessage();
         assertTrue(message.contains(listener.getName()) && message.contains(fix), message);
     }
 
-    private static AnnotationConfigApplicationContext start(
+    static AnnotationConfigApplicationContext start(
             Class<?> listener, Consumer<ConcurrentKafkaListenerContainerFactory<Object, Object>> change) {
         var factory = new ConcurrentKafkaListenerContainerFactory<Object, Object>();
         factory.setConsumerFactory(new DefaultKafkaConsumerFactory<>(Map.of()));
