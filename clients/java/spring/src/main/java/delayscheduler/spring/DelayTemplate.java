@@ -13,6 +13,7 @@ import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.clients.producer.ProducerInterceptor;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serializer;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.context.ApplicationContext;
@@ -29,6 +30,9 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
  *
  * <p>Every topic is the target, such as "orders". A call returns once all in-sync replicas have the record, so that a listener's
  * offset is not committed earlier. It throws IllegalArgumentException before sending, or KafkaException if the write failed.
+ *
+ * <p>In a Spring transaction, a cancel or the deletion of a schedule waits for the commit, and returns metadata without an offset.
+ * The commit then throws if the write fails. A rollback drops it, and so does an acknowledged later write of that timer or schedule.
  */
 public final class DelayTemplate implements ApplicationContextAware, DisposableBean {
     private final ProducerFactory<?, ?> original;
@@ -37,6 +41,7 @@ public final class DelayTemplate implements ApplicationContextAware, DisposableB
     private final Serializer<Object> values;
     private final DefaultKafkaProducerFactory<byte[], byte[]> producers;
     private final KafkaTemplate<byte[], byte[]> template;
+    private final WaitingCancels waiting = new WaitingCancels(this::produce);
 
     /** Opens a producer of its own at the first call. It always uses acks=all, idempotence and Kafka's default partitioner. */
     public DelayTemplate(ProducerFactory<?, ?> factory) {
@@ -79,12 +84,13 @@ public final class DelayTemplate implements ApplicationContextAware, DisposableB
 
     /** Sends a record with headers, an expiry or another source. In a listener, it continues the trace of the consumed record. */
     public RecordMetadata send(Delayed<?, ?> delayed) {
-        return await(sendAsync(delayed));
+        ProducerRecord<byte[], byte[]> record = toRecord(delayed);
+        return WaitingCancels.isCancel(record) ? writeAtCommit(record) : await(write(record));
     }
 
-    /** Sends without waiting. The record may be lost unless the result completes normally. */
+    /** Sends at once, even a cancel in a transaction. The record may be lost unless the result completes normally. */
     public CompletableFuture<RecordMetadata> sendAsync(Delayed<?, ?> delayed) {
-        return write(delayed.causedBy(Polled.cause()).toRecord(keys, values));
+        return write(toRecord(delayed));
     }
 
     /** Creates or changes a schedule, and ends its pause unless an operator set it. Writing it again neither adds nor loses a run. */
@@ -99,14 +105,38 @@ public final class DelayTemplate implements ApplicationContextAware, DisposableB
 
     /** Deletes the topic's schedule with this name. */
     public RecordMetadata deleteSchedule(String topic, String name) {
-        return await(write(Schedule.delete(topic, name)));
+        return writeAtCommit(Schedule.delete(topic, name));
+    }
+
+    private ProducerRecord<byte[], byte[]> toRecord(Delayed<?, ?> delayed) {
+        return delayed.causedBy(Polled.cause()).toRecord(keys, values);
+    }
+
+    /** A timer that comes needlessly can be ignored, but one that a rolled-back transaction has cancelled is lost. */
+    private RecordMetadata writeAtCommit(ProducerRecord<byte[], byte[]> record) {
+        CancelsAtCommit transaction = CancelsAtCommit.current();
+        if (transaction == null) {
+            return await(write(record));
+        }
+        refuseKafkaTransaction(record);
+        transaction.add(waiting.add(record));
+        var partition = new TopicPartition(record.topic(), RecordMetadata.UNKNOWN_PARTITION);
+        return new RecordMetadata(partition, -1, 0, -1, record.key().length, -1);
     }
 
     private CompletableFuture<RecordMetadata> write(ProducerRecord<byte[], byte[]> record) {
+        refuseKafkaTransaction(record);
+        return waiting.sendAhead(record);
+    }
+
+    private void refuseKafkaTransaction(ProducerRecord<byte[], byte[]> record) {
         if (TransactionSynchronizationManager.hasResource(original)) {
             throw new IllegalStateException("cannot write to " + record.topic() + " in a Kafka transaction, whose rollback would not "
                     + "undo it: send the result of toRecord() with a transactional KafkaTemplate<byte[], byte[]> instead");
         }
+    }
+
+    private CompletableFuture<RecordMetadata> produce(ProducerRecord<byte[], byte[]> record) {
         return template.send(record).thenApply(SendResult::getRecordMetadata);
     }
 
