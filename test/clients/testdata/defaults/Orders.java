@@ -30,15 +30,15 @@ public class Orders {
         return args -> {
             for (String order : List.of("committed", "rolled-back", "renewed")) {
                 Schedule<String> schedule = Schedule.cron(topic, order, order, "@daily");
-                delays.replace(topic, order, "close", order, Duration.ofSeconds(1));
+                delays.replace(topic, order, "close-" + order, order, Duration.ofSeconds(1));
                 delays.schedule(schedule);
                 new TransactionTemplate(new Ledger()).executeWithoutResult(status -> {
-                    delays.cancel(topic, order, "close");
+                    delays.cancel(topic, order, "close-" + order);
                     delays.deleteSchedule(topic, order);
                     if (order.equals("rolled-back")) {
                         status.setRollbackOnly();
                     } else if (order.equals("renewed")) {
-                        delays.replace(topic, order, "close", "renewed again", Duration.ofSeconds(1));
+                        delays.replace(topic, order, "close-" + order, "renewed again", Duration.ofSeconds(1));
                         delays.schedule(schedule);
                     }
                 });
