@@ -1,11 +1,13 @@
 package kafka
 
 import (
+	"context"
 	"errors"
 	"log"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -64,11 +66,16 @@ func TestRetryConsumerWithNilLoggerWarnsThroughSlog(t *testing.T) {
 	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
 		c, err := NewRetryConsumer(RetryConsumerOptions{
 			Options:         Options{Brokers: f.broker.ListenAddrs(), Dialer: f},
-			ConsumerOptions: retry.ConsumerOptions{Group: "billing", Topics: []string{"payments", "refunds"}},
+			ConsumerOptions: retry.ConsumerOptions{Group: "billing", Topics: []string{"payments"}},
 		}, succeed, nil, nil)
 		require.NoError(t, err)
-		c.close()
-		require.Contains(t, logged(), `level=WARN msg="a retry has its redelivery topic`)
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- c.Run(ctx) }()
+		warning := regexp.MustCompile(`level=WARN .* missing=payments-retry`)
+		require.Eventually(t, func() bool { return warning.MatchString(logged()) }, time.Minute, 100*time.Millisecond)
+		stop()
+		require.NoError(t, <-done)
 	})
 }
 

@@ -46,15 +46,14 @@ func TestHandlerLearnsBusinessTopicOfRetry(t *testing.T) {
 			o := options()
 			o.Topics = []string{"orders", "refunds"}
 			o.BusinessTopicInRecord = inRecord
-			core, logs := observer.New(zap.WarnLevel)
+			o.RedeliveryTopicInRecord = !inRecord
 			var seen []string
-			s := k.startLogging(o, func(ctx context.Context, rec *delay.Record) error {
+			s := k.start(o, func(ctx context.Context, rec *delay.Record) error {
 				ctx, cancel := context.WithCancel(ctx)
 				defer cancel()
 				seen = []string{rec.Topic, BusinessTopic(ctx, rec), ReadFrom(ctx, rec)}
 				return failing("bad", errDown)(ctx, rec)
-			}, zap.New(core))
-			require.Equal(t, !inRecord, logs.FilterMessageSnippet("BusinessTopicInRecord").Len() == 1)
+			})
 			s.join(0)
 			after(10 * time.Second)
 			s.stop()

@@ -52,6 +52,7 @@ type Consumer struct {
 	nonce   uint64
 	clock   leaseClock
 	calls   *callLock
+	keys    map[string]*keyLocks // by business topic
 	wg      sync.WaitGroup
 
 	waiting   atomic.Int64 // bytes of waiting records in all partitions
@@ -90,14 +91,10 @@ func NewConsumer(o ConsumerOptions, parts Parts, h Handler, log *zap.Logger, reg
 		opts: o, parts: parts, handler: h, log: log.Named("consumer"),
 		routes: routes(&o), backoff: backoff, nonce: binary.BigEndian.Uint64(seed[:]), clock: leaseClock{start: time.Now(), boot: parts.Boot},
 		failed: make(chan error, 1), assigned: map[topicPartition]*partition{}, all: map[*partition]struct{}{},
-		calls: &processCalls,
+		calls: &processCalls, keys: newKeyLocks(o.Topics),
 	}
 	if o.BusinessTopicInRecord {
 		c.handler = withBusinessTopic(h)
-	}
-	if o.mayMisleadHandler() {
-		c.log.Warn("a retry has its redelivery topic in Record.Topic, so a handler that selects its work by that field misses it: "+
-			"set BusinessTopicInRecord, or call retry.BusinessTopic", zap.Strings("topics", o.Topics))
 	}
 	if parts.Boot != nil {
 		c.clock.startBoot = parts.Boot()

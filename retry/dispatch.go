@@ -116,11 +116,14 @@ func (p *partition) dispatch(now time.Time) {
 // any.
 func (p *partition) jobReturned(j *job, done int, failed *fault) {
 	p.settle(j, done)
-	if failed == nil {
+	switch {
+	case failed != nil:
+		p.handlerFailed(j.queue, j.tasks[done], failed)
+	case done == 0: // The job was halted while it waited for its key.
+		p.queues.putBack(j.queue)
+	default:
 		p.queues.release(j.queue)
-		return
 	}
-	p.handlerFailed(j.queue, j.tasks[done], failed)
 }
 
 // handlerFailed schedules another attempt at a queue's first record, or queues the record for a retry or dead-letter topic.

@@ -12,6 +12,7 @@
 //   - reader fetches batches, and detects log truncation and blocked fetching.
 //   - keyQueues orders the records of a partition or a key.
 //   - workerPool calls the handler. A handler that never returns is abandoned and counted.
+//   - keyLocks, which the partitions of a business topic share, keeps a key's retry from running beside its next record.
 //   - retrier decides whether a failure is retried in place, sent to a retry topic or dead-lettered.
 //   - outbox holds failed records until their topic acknowledges them. A failing topic gets one at a time.
 //   - progress tracks the completed offsets, so that a crash does not repeat those above a waiting record.

@@ -16,8 +16,15 @@ import (
 // committed. The handler must therefore deduplicate by its own business key.
 //
 // The context ends after HandlerTimeout. Each call gets its own copy of the record, which it may keep or change.
-// The Topic of a retry is the group's redelivery topic: see BusinessTopic.
+// The Topic of a retry is the group's redelivery topic, and its Timestamp is new: see BusinessTopic and OriginalTimestamp.
+//
+// A Consumer never makes two calls at once for one key of a business topic, unless it has abandoned the first as hung.
 type Handler func(ctx context.Context, rec *delay.Record) error
+
+// OriginalTimestamp returns the Timestamp that a handler's record had at its first delivery, also if it is a retry or a replay.
+func OriginalTimestamp(ctx context.Context, rec *delay.Record) int64 {
+	return delay.OriginalTimestamp(rec, ReadFrom(ctx, rec))
+}
 
 // Kind classifies a handler's error.
 type Kind uint8

@@ -95,7 +95,7 @@ func (l *keyQueues) hasNext(full bool) bool {
 	return mayStart || !l.woken.empty()
 }
 
-// putBack returns a queue that next gave out, and that no worker got.
+// putBack returns a queue that next gave out, and whose first record got no call.
 func (l *keyQueues) putBack(q *keyQueue) {
 	q.state = queueReady
 	l.woken.push(q)

@@ -41,6 +41,9 @@ type ConsumerOptions struct {
 	// BusinessTopicInRecord gives the handler a retry with the business topic in Record.Topic, in place of the
 	// redelivery topic. Partition and Offset still refer to the topic that ReadFrom returns.
 	BusinessTopicInRecord bool
+	// RedeliveryTopicInRecord confirms that the handler expects the redelivery topic in a retry's Record.Topic, and
+	// selects its work with BusinessTopic. A consumer of several topics needs this, BusinessTopicInRecord or NoRedelivery.
+	RedeliveryTopicInRecord bool
 	// Workers is how many records of a partition are handled concurrently. With 0 or 1, all records are handled
 	// in order. With more workers, order is kept only among records with the same key.
 	Workers int
@@ -137,7 +140,7 @@ func (o ConsumerOptions) WithDefaults() ConsumerOptions {
 
 // Validate returns all errors in the options, joined.
 func (o ConsumerOptions) Validate() error {
-	errs := []error{o.validateNames(), o.validateLayout(), o.validateNumbers()}
+	errs := []error{o.validateNames(), o.validateRecordTopic(), o.validateLayout(), o.validateNumbers()}
 	if o.Backoff != nil {
 		if _, err := New(*o.Backoff); err != nil {
 			errs = append(errs, err)

@@ -90,7 +90,7 @@ func newPartition(c *Consumer, claim Claim) *partition {
 	p.reader = reader{source: c.parts.Log, claim: &p.claim, progress: &p.progress, commits: &p.commits, log: log, metrics: m, reached: reached}
 	p.queues = newKeyQueues(c.opts.Workers == 1 && !c.opts.KeepOrder, &p.waiting)
 	p.workers = workerPool{
-		c: c, ctx: p.handlerCtx, box: &p.box, lease: &p.lease, log: log, seconds: m.seconds,
+		c: c, ctx: p.handlerCtx, box: &p.box, lease: &p.lease, keys: c.keys[route.business], log: log, seconds: m.seconds,
 		onReturn: p.jobReturned, jobs: make(chan *job, c.opts.Workers),
 	}
 	p.commits = committer{interval: c.opts.CommitInterval, progress: &p.progress, lease: &p.lease, log: log, limit: metadataLimit}

@@ -2,6 +2,8 @@ package retry
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"delay-scheduler/delay"
 )
@@ -37,7 +39,15 @@ func withBusinessTopic(h Handler) Handler {
 	}
 }
 
-// mayMisleadHandler reports whether a handler that selects its work by rec.Topic would not recognise a retry.
-func (o *ConsumerOptions) mayMisleadHandler() bool {
-	return len(o.Topics) > 1 && !o.NoRedelivery && !o.BusinessTopicInRecord
+// validateRecordTopic refuses options under which a handler that selects its work by rec.Topic would not recognise a retry.
+func (o ConsumerOptions) validateRecordTopic() error {
+	chosen := o.BusinessTopicInRecord || o.RedeliveryTopicInRecord
+	switch {
+	case o.BusinessTopicInRecord && o.RedeliveryTopicInRecord:
+		return errors.New("both BusinessTopicInRecord and RedeliveryTopicInRecord are set: choose one")
+	case len(o.Topics) > 1 && !o.NoRedelivery && !chosen:
+		return fmt.Errorf("a retry has its redelivery topic in Record.Topic, so a handler that tells %q apart by that field would miss it: "+
+			"set BusinessTopicInRecord, or call retry.BusinessTopic and set RedeliveryTopicInRecord", o.Topics)
+	}
+	return nil
 }

@@ -33,20 +33,21 @@ type job struct {
 
 // The values of job.at while no handler is running.
 const (
-	jobWaits     = -1 // no worker has started it yet
+	jobWaits     = -1 // it waits for a worker, or for its first record's key
 	jobReturned  = -2
 	jobAbandoned = -3
 )
 
 func (o *ConsumerOptions) abandonAfter() time.Duration { return o.HandlerTimeout + o.HandlerGrace }
 
-// workerPool runs a partition's handler calls, and abandons those that do not return. The methods work and
-// runJob run on the worker goroutines; all other methods run on the partition's goroutine.
+// workerPool runs a partition's handler calls, and abandons those that do not return. The methods work, runJob,
+// awaitKey, call and mayCall run on the worker goroutines; all other methods run on the partition's goroutine.
 type workerPool struct {
 	c       *Consumer
 	ctx     context.Context //nolint:containedctx // the parent of the handlers' contexts
 	box     *mailbox
 	lease   *lease
+	keys    *keyLocks
 	log     *zap.Logger
 	seconds prometheus.Observer
 	// onReturn receives each finished job, the number of records that succeeded, and any failure.
@@ -121,16 +122,26 @@ func (w *workerPool) work() {
 
 // runJob handles a job's records until one fails or j.halt is set. It returns false if the job was abandoned as hung.
 func (w *workerPool) runJob(j *job) bool {
-	o := &w.c.opts
+	key := w.keys.idOf(j.recs[0].Key)
+	if !w.keys.tryLock(key, j) && !w.awaitKey(key, j) {
+		w.box.post(func() { w.returned(j, 0, nil) })
+		return true
+	}
 	now := time.Now()
 	j.began.Store(int64(now.Sub(w.c.clock.start)))
 	j.at.Store(0)
 	for i, rec := range j.recs {
-		failed := handle(w.ctx, o, w.c.handler, rec, now.Add(o.HandlerTimeout))
+		failed := w.call(j, key, rec, now)
 		end := time.Now()
 		w.seconds.Observe(end.Sub(now).Seconds())
 		now = end
-		if failed != nil || i+1 == len(j.recs) || j.halt.Load() || !w.lease.valid(now) {
+		proceed := failed == nil && i+1 < len(j.recs) && w.mayCall(j, now)
+		if proceed {
+			// If the key is taken, the next job waits for it, so that this job's records can be committed meanwhile.
+			key = w.keys.idOf(j.recs[i+1].Key)
+			proceed = w.keys.tryLock(key, j)
+		}
+		if !proceed {
 			done := i
 			if failed == nil {
 				done++
@@ -144,22 +155,43 @@ func (w *workerPool) runJob(j *job) bool {
 		// Store the start time before the record's index, so that a goroutine that sees the new index also sees the new time.
 		j.began.Store(int64(now.Sub(w.c.clock.start)))
 		if !j.at.CompareAndSwap(int64(i), int64(i+1)) {
+			w.keys.unlock(key, j)
 			return false
 		}
 	}
 	return true
 }
 
+// awaitKey waits until another partition's call for the key has ended. It returns false, without the key, if the job must
+// no longer start.
+func (w *workerPool) awaitKey(key keyID, j *job) bool {
+	if w.keys.lock(key, j) && w.mayCall(j, time.Now()) {
+		return true
+	}
+	w.keys.unlock(key, j)
+	return false
+}
+
+// call calls the handler, and then frees the record's key, even if the handler ends its goroutine.
+func (w *workerPool) call(j *job, key keyID, rec *delay.Record, now time.Time) *fault {
+	defer w.keys.unlock(key, j)
+	return handle(w.ctx, &w.c.opts, w.c.handler, rec, now.Add(w.c.opts.HandlerTimeout))
+}
+
+func (w *workerPool) mayCall(j *job, now time.Time) bool { return !j.halt.Load() && w.lease.valid(now) }
+
 // halt tells the workers to start no further record of their jobs.
 func (w *workerPool) halt() {
 	for _, j := range w.running {
 		j.halt.Store(true)
+		w.keys.stopWaiting(w.keys.idOf(j.recs[0].Key), j)
 	}
 }
 
 // abandonOverdue abandons the handlers that have run too long, and returns the next deadline, or zero.
 func (w *workerPool) abandonOverdue(now time.Time) (next time.Time) {
 	for _, j := range slices.Clone(w.running) {
+		at := j.at.Load() // before began, or a call that starts in between would be charged with the wait for its key
 		until := w.c.clock.start.Add(time.Duration(j.began.Load()) + w.c.opts.abandonAfter())
 		if now.Before(until) {
 			if next.IsZero() || until.Before(next) {
@@ -167,18 +199,18 @@ func (w *workerPool) abandonOverdue(now time.Time) (next time.Time) {
 			}
 			continue
 		}
-		w.abandon(j, hangFault(w.c.opts.abandonAfter()))
+		w.abandon(j, at, hangFault(w.c.opts.abandonAfter()))
 	}
 	return next
 }
 
-// abandon gives up on a hung handler call and its worker, and fails the record with f. The goroutine cannot
-// be killed, but other records no longer wait for it.
-func (w *workerPool) abandon(j *job, f *fault) {
-	at := j.at.Load()
+// abandon gives up on the hung call for a job's record at, and on its worker, and fails the record with f. The goroutine
+// cannot be killed, but other records no longer wait for it.
+func (w *workerPool) abandon(j *job, at int64, f *fault) {
 	if at < 0 || !j.at.CompareAndSwap(at, jobAbandoned) {
-		return // the handler has just returned
+		return // the handler has not started, or has just returned
 	}
+	w.keys.unlock(w.keys.idOf(j.recs[at].Key), j)
 	w.size--
 	w.idle-- // cancel out the increment in w.returned: this worker is gone, not idle
 	w.present.Done()
@@ -191,7 +223,7 @@ func (w *workerPool) abandon(j *job, f *fault) {
 func (w *workerPool) abandonAll() {
 	for w.busy() {
 		before := len(w.running)
-		w.abandon(w.running[0], hangFault(w.c.opts.HandlerGrace))
+		w.abandon(w.running[0], w.running[0].at.Load(), hangFault(w.c.opts.HandlerGrace))
 		if len(w.running) == before {
 			return
 		}

@@ -23,6 +23,7 @@ type Shop struct {
 func New(brokers []string, o retry.ConsumerOptions) (*Shop, error) {
 	o.Group = "shop"
 	o.Topics = []string{"orders", "payments"}
+	o.BusinessTopicInRecord = true
 	cluster := kafka.Options{Brokers: brokers}
 	s := &Shop{}
 	var err error
@@ -43,8 +44,8 @@ func (s *Shop) Run(ctx context.Context) error {
 	return errors.Join(err, s.producer.Close(context.WithoutCancel(ctx)))
 }
 
-func (s *Shop) handle(ctx context.Context, rec *delay.Record) error {
-	if retry.BusinessTopic(ctx, rec) == "payments" {
+func (s *Shop) handle(_ context.Context, rec *delay.Record) error {
+	if rec.Topic == "payments" {
 		return errors.New("the payment provider is down")
 	}
 	s.closed.Store(string(rec.Key), true)
