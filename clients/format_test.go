@@ -63,13 +63,14 @@ type record struct {
 	Topic      string
 	Partition  int32
 	Offset     int64
+	Timestamp  int64
 	Key, Value data
 	Headers    headers
 	Due        int64 `json:"due_ms"`
 }
 
 func (r record) read() *delay.Record {
-	return &delay.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: now, Key: r.Key, Value: r.Value, Headers: r.Headers.list()}
+	return &delay.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: cmp.Or(r.Timestamp, now), Key: r.Key, Value: r.Value, Headers: r.Headers.list()}
 }
 
 func section[T any](t *testing.T, name string) (v T) {

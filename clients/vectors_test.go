@@ -91,7 +91,7 @@ func TestLibrariesAndGoConsumerDeriveSameTopicNames(t *testing.T) {
 		Topics, Reads, Writes []string
 	},
 	) {
-		o := retry.ConsumerOptions{Group: v.Group, Topics: v.Topics}
+		o := retry.ConsumerOptions{Group: v.Group, Topics: v.Topics, BusinessTopicInRecord: true}
 		require.NoError(t, o.Validate())
 		require.Equal(t, v.Reads, o.Reads())
 		require.Equal(t, v.Writes, o.Writes())
@@ -154,6 +154,16 @@ func TestLibrariesAndGoWriteSameDeadLetterIfValueIsOmitted(t *testing.T) {
 	each(t, "pointer", func(t *testing.T, v consumed) {
 		out := v.failure().Pointer(v.Record.read(), delay.DeadLetterTopic(v.Topic), delay.Reason(v.Reason))
 		require.Equal(t, delay.Outgoing{Topic: v.Want.Topic, Key: v.Want.Key, Headers: v.Want.Headers.list()}, out)
+	})
+}
+
+func TestLibrariesAndGoGiveHandlersSameOriginalTimestamp(t *testing.T) {
+	each(t, "original_timestamp", func(t *testing.T, v struct {
+		Record record
+		Want   int64
+	},
+	) {
+		require.Equal(t, v.Want, retry.OriginalTimestamp(t.Context(), v.Record.read()))
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // failureHeaders is the maximum number of headers that a failure adds to a record.
-const failureHeaders = 14
+const failureHeaders = 15
 
 // Failure describes a consumer's failed attempt at a record, and builds the retry or dead letter for that record.
 //
@@ -117,8 +117,7 @@ func (f *Failure) prior(rec *Record) priorFailures {
 		return m
 	}
 	m.topic = h.originalTopic
-	// A dead letter that was copied back starts anew. It does so only once, because every forwarded retry has retry-attempt.
-	m.anew = h.attempt == nil && Find(rec.Headers, HeaderDLQReason) != nil
+	m.anew = isCopiedDeadLetter(rec.Headers)
 	if !m.anew {
 		m.readAttempts(&h)
 	}
@@ -130,6 +129,11 @@ func (f *Failure) prior(rec *Record) priorFailures {
 		}
 	}
 	return m
+}
+
+// isCopiedDeadLetter matches a dead letter that was copied back. It does so only once, because every forwarded retry has retry-attempt.
+func isCopiedDeadLetter(headers []Header) bool {
+	return Find(headers, HeaderRetryAttempt) == nil && Find(headers, HeaderDLQReason) != nil
 }
 
 func (m *priorFailures) readAttempts(h *fields) {
@@ -180,6 +184,9 @@ func (m *priorFailures) appendTo(headers []Header, f *Failure, rec *Record) []He
 	headers = appendText(headers, HeaderPreviousTopic, rec.Topic)
 	first := cmp.Or(m.first, f.Since, f.At)
 	headers, _ = appendNumber(headers, nil, []byte(HeaderFirstFailureTime), first)
+	if at := OriginalTimestamp(rec, rec.Topic); at > 0 {
+		headers, _ = appendNumber(headers, nil, []byte(HeaderOriginalTimestamp), at)
+	}
 	return appendText(headers, HeaderTargetGroup, f.Group)
 }
 
@@ -231,7 +238,7 @@ func isRequest(key []byte) bool {
 func isFailure(key []byte) bool {
 	switch string(key) {
 	case HeaderRetryCount, HeaderRetryAttempt, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack,
-		HeaderPreviousTopic, HeaderFirstFailureTime, HeaderTargetGroup:
+		HeaderPreviousTopic, HeaderFirstFailureTime, HeaderOriginalTimestamp, HeaderTargetGroup:
 		return true
 	}
 	return false

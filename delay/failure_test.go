@@ -26,6 +26,7 @@ func TestFirstFailureAddsErrorAndOriginHeaders(t *testing.T) {
 	require.Equal(t, append(rec.Headers, headers(
 		"retry-count", "1", "last-error-class", "net.OpError", "last-error-msg", "connection refused",
 		"error-stack", "main.charge()", "previous-topic", "orders", "first-failure-time", strconv.FormatInt(now, 10),
+		"original-timestamp", strconv.FormatInt(rec.Timestamp, 10),
 		"target-group", "billing", "original-topic", "orders", "original-partition", "3", "original-offset", "17")...), out.Headers)
 }
 
@@ -39,7 +40,8 @@ func TestSecondFailureReplacesErrorHeaders(t *testing.T) {
 	require.Equal(t, headers(
 		"mine", "1", "original-topic", "orders", "original-partition", "1", "original-offset", "99", "mine", "2", "delay-id", "i",
 		"retry-count", "3", "last-error-class", "net.OpError", "last-error-msg", "connection refused",
-		"previous-topic", "orders-billing-redelivery", "first-failure-time", strconv.FormatInt(base, 10), "target-group", "billing"),
+		"previous-topic", "orders-billing-redelivery", "first-failure-time", strconv.FormatInt(base, 10),
+		"original-timestamp", strconv.FormatInt(base, 10), "target-group", "billing"),
 		f.Retry(rec, "orders-retry").Headers)
 }
 

@@ -37,6 +37,7 @@ const (
 	HeaderOriginalTopic     = "original-topic"
 	HeaderOriginalPartition = "original-partition"
 	HeaderOriginalOffset    = "original-offset"
+	HeaderOriginalTimestamp = "original-timestamp"
 	HeaderPreviousTopic     = "previous-topic"
 	HeaderFirstFailureTime  = "first-failure-time"
 	HeaderTargetGroup       = "target-group"

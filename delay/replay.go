@@ -57,7 +57,7 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 		headers = h.appendNativeOrigin(headers)
 	} else {
 		// The headers disagree about the original topic. Drop all failure headers, or the next failure could be misrouted.
-		headers = slices.DeleteFunc(headers, func(h Header) bool { return dialect.Lookup(h.Key) != nil })
+		headers = slices.DeleteFunc(headers, func(h Header) bool { return dialect.Lookup(h.Key) != nil || isOriginalTimestamp(h.Key) })
 	}
 	if r.dueAtOnce(rec, &h) {
 		headers = r.makeDue(rec, headers)
@@ -88,6 +88,8 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return false
 	}
 	switch string(key) {
+	case HeaderOriginalTimestamp:
+		return !h.HasForeignOrigin() // A library writes it with original-topic, so without that it is another record's.
 	case HeaderTargetTopic:
 		return r.Retry || h.neverForwarded(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:

@@ -33,6 +33,9 @@ func CompareReplays(a, b *Outgoing) int {
 // fromCompared drops the leading headers that CompareReplays ignores.
 func fromCompared(headers []Header) []Header {
 	for i := range headers {
+		if isOriginalTimestamp(headers[i].Key) {
+			continue
+		}
 		if t := dialect.Lookup(headers[i].Key); t == nil || t.Field == dialect.ReplayCount {
 			return headers[i:]
 		}

@@ -63,6 +63,7 @@ function failureHeaders({ topic: readFrom, partition, message }, error) {
     headers['original-topic'] = topic
     headers['original-partition'] = String(partition)
     headers['original-offset'] = message.offset
+    headers['original-timestamp'] = message.timestamp
   }
   headers['first-failure-time'] ??= now // a replay removes it too
   if (String(headers['original-topic']) !== topic) headers['target-topic'] = redelivery

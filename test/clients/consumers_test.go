@@ -5,6 +5,7 @@ package clients
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -114,6 +115,7 @@ func checkDead(t *testing.T, group string, payments, dead []arrival) {
 		for _, p := range payments {
 			if string(p.Key) == key {
 				require.Equal(t, p.Value, r.Value)
+				require.Equal(t, strconv.FormatInt(p.Timestamp.UnixMilli(), 10), string(value(r.Record, "original-timestamp")))
 			}
 		}
 	}

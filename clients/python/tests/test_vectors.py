@@ -131,7 +131,7 @@ def test_handled(kafka, v):
 
 def failed(v):
     r, e = v["record"], v["error"]
-    position = r["topic"], r["partition"], r["offset"]
+    position = r["topic"], r["partition"], r["offset"], r["timestamp"]
     record = Record(v["topic"], data(r["key"]), data(r["value"]), tuple(headers(r["headers"])), *position)
     delay = retry_delay(TemporaryError(retry_after=timedelta(microseconds=e.get("retry_after_us", 0))))
     return record, Failure(v["group"], VECTORS["now_ms"], e["class"], e["message"], e["stack"], v["reason"], delay)
@@ -142,6 +142,14 @@ def test_failure(v):
     record, failure = failed(v)
     out = failure.outgoing(record, v["want"]["topic"])
     assert (out.key, out.value, out.headers) == (record.key, record.value, headers(v["want"]["headers"]))
+
+
+@each("original_timestamp")
+def test_original_timestamp(v):
+    r = v["record"]
+    topic = r["topic"].removesuffix("-billing-redelivery")
+    record = Record(topic, None, None, tuple(headers(r["headers"])), r["topic"], timestamp=r["timestamp"])
+    assert record.original_timestamp == v["want"]
 
 
 @each("pointer")

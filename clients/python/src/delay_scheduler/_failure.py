@@ -9,14 +9,13 @@ from ._errors import PermanentError, TemporaryError, UndecodableError, retry_del
 from ._headers import (
     DEAD_LETTER,
     FAILURE,
-    LEAST_TIME,
     LIFECYCLE,
     ORIGIN,
     POSITION,
     SCHEDULING,
     Header,
     duration_ms,
-    find_number,
+    first_failure,
 )
 from ._record import Outgoing, Record, starts_anew
 
@@ -86,14 +85,16 @@ class Failure:
     def outgoing(self, record: Record, topic: str) -> Outgoing:
         """Return the record with its own bytes and headers. Earlier failures are replaced, so it does not grow."""
         kept = self._kept(record)
-        first = 0 if starts_anew(record) else find_number(record.headers, "first-failure-time")
+        first = 0 if starts_anew(record) else first_failure(record.headers)
+        original = record.original_timestamp
         headers = kept + _texts(
             ("retry-count", min(record.attempt + 1, 2**31 - 1)),
             ("last-error-class", cut(self.error_class, _MAX_CLASS)),
             ("last-error-msg", cut(self.message, _MAX_MESSAGE)),
             ("error-stack", cut(self.stack, _MAX_STACK)),
             ("previous-topic", record.read_from),
-            ("first-failure-time", first if LEAST_TIME <= first < 2**63 else self.at),
+            ("first-failure-time", first or self.at),
+            ("original-timestamp", original if original > 0 else ""),
             ("target-group", self.group),
         )
         if self.reason:

@@ -14,7 +14,7 @@ LIFECYCLE = frozenset(
 )
 FAILURE = frozenset(
     {"target-group", "retry-count", "retry-attempt", "first-failure-time", "previous-topic"}
-    | {"last-error-class", "last-error-msg", "error-stack"}
+    | {"last-error-class", "last-error-msg", "error-stack", "original-timestamp"}
 )
 POSITION = ("original-topic", "original-partition", "original-offset")
 ORIGIN = frozenset({*POSITION, "initial-offset"})
@@ -74,6 +74,12 @@ def find_number(headers: Sequence[Header], name: str) -> int:
     """Return a header's decimal value, or 0 if it is absent or unreadable."""
     digits = (find(headers, name) or b"").strip(b' \t\r\n"')
     return int(digits.lstrip(b"0")[:20] or b"0") if digits.isdigit() else 0
+
+
+def first_failure(headers: Sequence[Header]) -> int:
+    """Return the time of the first failure in epoch ms, or 0 if it is absent or unreadable."""
+    first = find_number(headers, "first-failure-time")
+    return first if LEAST_TIME <= first < 2**63 else 0
 
 
 def _is_dropped(name: str) -> bool:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic
 
-from ._headers import Header, find, find_number
+from ._headers import Header, find, find_number, first_failure
 
 if TYPE_CHECKING:  # typing.TypeVar has no default before Python 3.13
     from typing_extensions import TypeVar
@@ -31,7 +31,7 @@ class Record(Generic[K, V]):
     partition: int = 0
     offset: int = 0
     timestamp: int = 0
-    """Epoch milliseconds."""
+    """Epoch milliseconds. A retry or a replay has a new one: see original_timestamp."""
 
     def header(self, name: str) -> bytes | None:
         """Return the last value of a header, or None."""
@@ -54,6 +54,17 @@ class Record(Generic[K, V]):
         return f"run/{time.decode(errors='replace')}/{key.hex()}"
 
     @property
+    def original_timestamp(self) -> int:
+        """The timestamp that the record had at its first delivery, also if it is a retry or a replay.
+
+        For a retry without the header original-timestamp, it is the time of its first failure.
+        """
+        if not _has_returned(self):
+            return self.timestamp
+        original = find_number(self.headers, "original-timestamp")
+        return original if 0 < original < 2**63 else first_failure(self.headers) or self.timestamp
+
+    @property
     def inherits_failure(self) -> bool:
         """Whether the failure headers were copied from a record of another topic."""
         return self.read_from == self.topic and self.header("original-topic") not in (None, self.topic.encode())
@@ -68,9 +79,21 @@ class Record(Generic[K, V]):
 
 def starts_anew(record: Record[Any, Any]) -> bool:
     """Return whether the attempts in a record's headers do not count."""
-    # A copy starts anew only once, because every forwarded retry has retry-attempt.
-    copied_dead_letter = record.header("dlq-reason") is not None and record.header("retry-attempt") is None
-    return copied_dead_letter or record.inherits_failure
+    return _is_copied_dead_letter(record) or record.inherits_failure
+
+
+def _is_copied_dead_letter(record: Record[Any, Any]) -> bool:
+    # A copy matches only once, because every forwarded retry has retry-attempt.
+    return record.header("dlq-reason") is not None and record.header("retry-attempt") is None
+
+
+def _has_returned(record: Record[Any, Any]) -> bool:
+    """Tell a retry or a replay from a new record, which may have copied the headers of one."""
+    if record.read_from.endswith("-redelivery"):
+        return True
+    # A retry with target-group would have come through the redelivery topic.
+    routed = record.header("target-group") is not None and not _is_copied_dead_letter(record)
+    return not routed and record.header("original-topic") == record.topic.encode()
 
 
 @dataclass(frozen=True)

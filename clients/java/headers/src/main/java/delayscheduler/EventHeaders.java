@@ -21,7 +21,7 @@ public final class EventHeaders {
             "target-topic", "delay-ms", "deliver-at", "next-retry-time",
             "delay-id", "delay-due", "delay-deadline", "delay-deadline-for", "delay-hops", "retry-attempt", "retry-excused",
             "target-group", "retry-count", "first-failure-time", "original-topic", "original-partition", "original-offset",
-            "initial-offset", "previous-topic", "last-error-class", "last-error-msg", "error-stack",
+            "original-timestamp", "initial-offset", "previous-topic", "last-error-class", "last-error-msg", "error-stack",
             "dlq-reason", "dlq-detail", "dlq-time", "dlq-pointer", "dlq-name", "dlq-cancel", "dlq-expires-at", "dlq-control",
             "dlq-carry", "dlq-rescheduled", "replay-count", "replay-time", "replayed-from", "replay-edited",
             "schedule-time", "schedule-skipped",
@@ -63,6 +63,38 @@ public final class EventHeaders {
     public static Optional<Instant> deadline(Headers headers) {
         long at = number(headers, "delay-deadline");
         return at < Checks.FIRST_TIME ? Optional.empty() : Optional.of(Instant.ofEpochMilli(at));
+    }
+
+    /**
+     * Returns the timestamp that the record had at its first delivery, in epoch milliseconds. A retry or a replay has a new
+     * timestamp(). For a retry without the header original-timestamp, the result is the time of its first failure.
+     */
+    public static long originalTimestamp(ConsumerRecord<?, ?> record) {
+        if (!hasReturned(record)) {
+            return record.timestamp();
+        }
+        long original = number(record.headers(), "original-timestamp");
+        return original > 0 && original < Long.MAX_VALUE ? original : firstFailure(record.headers(), record.timestamp());
+    }
+
+    /** Tells a retry or a replay from a new record, which may have copied the headers of one. */
+    private static boolean hasReturned(ConsumerRecord<?, ?> record) {
+        if (record.topic().endsWith("-redelivery")) {
+            return true;
+        }
+        // A retry with target-group would have come through the redelivery topic.
+        boolean routed = last(record.headers(), "target-group") != null && !isCopiedDeadLetter(record.headers());
+        return !routed && record.topic().equals(text(record.headers(), "original-topic"));
+    }
+
+    /** A copy matches only until its first retry, because every forwarded retry has retry-attempt. */
+    static boolean isCopiedDeadLetter(Headers headers) {
+        return last(headers, "dlq-reason") != null && last(headers, "retry-attempt") == null;
+    }
+
+    static long firstFailure(Iterable<Header> headers, long otherwise) {
+        long first = number(headers, "first-failure-time");
+        return first < Checks.FIRST_TIME || first == Long.MAX_VALUE ? otherwise : first;
     }
 
     /**

@@ -29,7 +29,7 @@ public final class Subscription {
     /** Headers of an earlier failure, and requests that the scheduler would act on again. */
     private static final Set<String> REPLACED = Set.of(
             "retry-count", "retry-attempt", "last-error-class", "last-error-msg", "error-stack", "previous-topic",
-            "first-failure-time", "target-group", "target-topic", "delay-ms", "next-retry-time", "deliver-at",
+            "first-failure-time", "original-timestamp", "target-group", "target-topic", "delay-ms", "next-retry-time", "deliver-at",
             "delay-name", "delay-cancel", "delay-expires-at", "delay-control", "delay-carry", "delay-rescheduled", "delay-change");
     private static final Set<String> DEAD_LETTER = Set.of("dlq-reason", "dlq-detail", "dlq-time", "dlq-pointer");
     private static final Set<String> ORIGIN = Set.of("original-topic", "original-partition", "original-offset");
@@ -143,7 +143,7 @@ public final class Subscription {
         String origin = EventHeaders.text(record.headers(), "original-topic");
         // A record on the business topic that names another origin has copied these headers from another record.
         boolean inherited = record.topic().equals(business) && origin != null && !origin.equals(business);
-        boolean anew = inherited || isCopiedDeadLetter(record.headers());
+        boolean anew = inherited || EventHeaders.isCopiedDeadLetter(record.headers());
         Iterable<Header> earlier = anew ? List.of() : record.headers();
 
         Headers headers = kept(record.headers(), inherited, reason != null);
@@ -151,14 +151,16 @@ public final class Subscription {
             headers.remove("retry-excused");
         }
         long failed = Math.max(EventHeaders.number(earlier, "retry-count"), EventHeaders.number(earlier, "retry-attempt"));
-        long first = EventHeaders.number(earlier, "first-failure-time");
-        long now = failure.time().toEpochMilli();
+        long original = EventHeaders.originalTimestamp(record);
         EventHeaders.add(headers, "retry-count", Math.min(failed, Integer.MAX_VALUE - 1L) + 1);
         EventHeaders.add(headers, "last-error-class", failure.type());
         EventHeaders.add(headers, "last-error-msg", failure.message());
         EventHeaders.add(headers, "error-stack", failure.stack());
         EventHeaders.add(headers, "previous-topic", record.topic());
-        EventHeaders.add(headers, "first-failure-time", first < Checks.FIRST_TIME || first == Long.MAX_VALUE ? now : first);
+        EventHeaders.add(headers, "first-failure-time", EventHeaders.firstFailure(earlier, failure.time().toEpochMilli()));
+        if (original > 0) {
+            EventHeaders.add(headers, "original-timestamp", original);
+        }
         EventHeaders.add(headers, "target-group", group);
         if (reason != null) {
             addReason(headers, reason, failure.detail(), failure);
@@ -177,11 +179,6 @@ public final class Subscription {
         }
         String topic = named(reason == null ? retryTopic : deadLetterTopic, business);
         return new ProducerRecord<>(topic, null, record.key(), record.value(), headers);
-    }
-
-    /** A copy matches only until its first retry, because every forwarded retry has retry-attempt. */
-    private static boolean isCopiedDeadLetter(Headers headers) {
-        return EventHeaders.last(headers, "dlq-reason") != null && EventHeaders.last(headers, "retry-attempt") == null;
     }
 
     private static void addReason(Headers headers, String reason, String detail, Failure failure) {

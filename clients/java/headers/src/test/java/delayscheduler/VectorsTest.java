@@ -20,6 +20,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.logging.Logger;
@@ -31,6 +32,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.internals.BuiltInPartitioner;
 import org.apache.kafka.common.header.Headers;
 import org.apache.kafka.common.header.internals.RecordHeaders;
+import org.apache.kafka.common.record.TimestampType;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
@@ -52,7 +54,7 @@ class VectorsTest {
         vectors.fieldNames().forEachRemaining(sections::add);
         assertEquals(Set.of("about", "now_ms", "reserved", "send", "bad_send", "cancel", "bad_cancel", "new_event", "subscription",
                 "bad_subscription", "handled", "failure", "pointer", "partition", "schedule", "bad_schedule", "cron_warning",
-                "delivery_id"), Set.copyOf(sections));
+                "delivery_id", "original_timestamp"), Set.copyOf(sections));
     }
 
     @Test
@@ -169,6 +171,11 @@ class VectorsTest {
     }
 
     @TestFactory
+    Stream<DynamicTest> originalTimestamps() {
+        return each("original_timestamp", v -> assertEquals(v.get("want").asLong(), EventHeaders.originalTimestamp(consumed(v))));
+    }
+
+    @TestFactory
     Stream<DynamicTest> deliveryIds() {
         return each("delivery_id", v -> {
             ConsumerRecord<byte[], byte[]> record = consumed(v);
@@ -218,10 +225,9 @@ class VectorsTest {
 
     private static ConsumerRecord<byte[], byte[]> consumed(JsonNode vector) {
         JsonNode r = vector.get("record");
-        ConsumerRecord<byte[], byte[]> record = new ConsumerRecord<>(
-                text(r.get("topic")), r.get("partition").asInt(), r.get("offset").asLong(), bytes(r.get("key")), bytes(r.get("value")));
-        headers(r.get("headers")).forEach(record.headers()::add);
-        return record;
+        return new ConsumerRecord<>(text(r.get("topic")), r.get("partition").asInt(), r.get("offset").asLong(),
+                r.path("timestamp").asLong(), TimestampType.CREATE_TIME, -1, -1, bytes(r.get("key")), bytes(r.get("value")),
+                headers(r.get("headers")), Optional.empty());
     }
 
     private Failure failure(JsonNode vector) {
