@@ -146,10 +146,9 @@ def test_callback_of_a_failed_client_does_not_wait_for_itself(events):
 
     producer = DelayProducer({})
     producer.send_after("orders", SOON, "fatal", on_delivery=report)
-    with pytest.raises(KafkaException, match="_FATAL"):
-        producer.flush()
+    producer.flush()
     producer.send_after("orders", SOON, "next")
-    assert events == [b"fatal", b"next"]
+    assert events == [b"fatal", b"again", b"next"]
 
 
 @pytest.mark.parametrize("config", [{"transactional.id": "a"}, {"enable.gapless.guarantee": True}, {}])

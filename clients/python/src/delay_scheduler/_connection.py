@@ -7,14 +7,17 @@ here keeps it in a variable, where an exception's traceback would keep it alive.
 
 import contextlib
 import logging
+import sys
 import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import cast
 
 from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
+from ._postponed import Postponed
 from ._process import ForkGuard
 from ._record import Outgoing
 
@@ -42,6 +45,9 @@ class _Released:
     def purge(self, **_: bool) -> None:
         pass
 
+    def produce(self, *_: object, **__: object) -> None:
+        raise RuntimeError("this producer is closed: create a new one")  # by a signal handler, during the send
+
     def list_topics(self, *_: object) -> None:
         raise KafkaException(KafkaError(KafkaError._DESTROY))
 
@@ -56,13 +62,13 @@ class Connection:
     def __init__(self, kafka: Producer, *, replaceable: bool) -> None:
         self.kafka = kafka  # The application may set its own.
         self.callback_errors: list[Exception] = []  # the last one that no caller could get
+        self.postponed = Postponed()
         self._created = kafka
         self._guard: ForkGuard | None = ForkGuard(kafka)
         self._replaceable = replaceable
         self._failed = False
         self._cause: KafkaError | None = None  # None if the application's own poll has got it
         self._cause_raised = False
-        self._polling: list[int] = []  # the threads that may be in a callback
         self._end_thread: Callable[[], object] = lambda: None
         self._lock = threading.RLock()  # guards _open; reentrant for a signal handler
         self._open = True
@@ -80,7 +86,7 @@ class Connection:
         """Queue a record for sending. Return False if the queue has no room for it yet, or is closed."""
         with self._lock:
             try:
-                return self._open and self._produce(out, report)
+                return self._open and self._produce(out, partial(self.postponed.inside_poll, report))
             except KafkaException as e:
                 if e.args[0].code() == KafkaError._FATAL:
                     self._failed = True
@@ -90,10 +96,15 @@ class Connection:
         self._serve_callbacks(lambda: self.kafka.poll(timeout))
 
     def flush(self) -> None:
-        """Wait until every record is reported."""
+        """Wait until every record is reported, and the calls that callbacks have made are finished."""
         # With 0.2 s or more, confluent-kafka would go on to call callbacks while an exception is pending.
-        while self._serve_callbacks(lambda: self.kafka.flush(POLL)):
-            pass
+        while True:
+            if self._serve_callbacks(lambda: self.kafka.flush(POLL)):
+                continue
+            if self.postponed.unfinished:
+                self.poll(POLL)
+            elif not self.outstanding:
+                return
 
     def purge(self) -> None:
         """Fail the records that are not in flight. A poll reports them."""
@@ -102,7 +113,7 @@ class Connection:
     def drain(self) -> bool:
         """Wait for the reports of a failed client. Return False if some are missing."""
         # A callback would wait for its own record. The timeout covers those that the application's poll has called.
-        if threading.get_ident() in self._polling:
+        if self.postponed.polling:
             return False
         deadline = time.monotonic() + _DRAIN_TIMEOUT
         while self.outstanding:
@@ -180,10 +191,8 @@ class Connection:
         """Return the result of a poll or flush, or 1 if the client failed in it."""
         if self.failed:
             self.purge()  # A request that fails after librdkafka's own purge is queued again, and never sent.
-        thread = threading.get_ident()
-        self._polling.append(thread)
         try:
-            return call()
+            return self.postponed.inside_poll(_with_intact_errors, call)
         except KafkaException as e:
             error = e.args[0] if e.args else None  # A callback may raise one with any arguments.
             is_fatal = isinstance(error, KafkaError) and error.fatal()
@@ -194,7 +203,7 @@ class Connection:
             log.warning("the producer has failed, and the next write gets a new one: %s", e.args[0].str())
             return 1
         finally:
-            self._polling.remove(thread)
+            self.postponed.run(self._keeping_errors)
 
     @contextlib.contextmanager
     def _keeping_errors(self) -> Iterator[None]:
@@ -210,6 +219,28 @@ class Connection:
         while not stop.wait(pause):
             with self._keeping_errors():
                 self._serve_callbacks(lambda: self._created.poll(poll))
+
+
+class _PollInProgressError(Exception):
+    """Not a failure: see _with_intact_errors."""
+
+
+def _with_intact_errors(poll: Callable[[], int]) -> int:
+    """Call a poll, so that a signal handler's sys.exit() inside a callback does not become a SystemError.
+
+    confluent-kafka needs the exception's instance. Python 3.11 creates that in time only while it handles another.
+    """
+    if sys.version_info >= (3, 12):
+        return poll()
+    try:
+        raise _PollInProgressError
+    except _PollInProgressError:
+        try:
+            return poll()
+        except BaseException as error:
+            if isinstance(error.__context__, _PollInProgressError):
+                error.__context__ = None
+            raise
 
 
 def _end(thread: threading.Thread, stop: threading.Event) -> None:

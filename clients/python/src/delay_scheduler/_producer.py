@@ -13,7 +13,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from . import _drafts as drafts
 from ._calls import is_async
 from ._config import Config, for_producer
-from ._connection import POLL, OnDelivery
+from ._connection import POLL, Connection, OnDelivery
 from ._connections import Connections
 from ._drafts import Draft, RecordOptions
 from ._headers import Header
@@ -38,6 +38,9 @@ class DelayProducer:
 
     After a fatal error, the next call has a new client, unless the producer is transactional or has the application's
     own. No record is sent again.
+
+    A call from a callback, or from a signal handler that interrupts a wait, returns at once. The interrupted call
+    completes it, even if it ends with an exception such as SystemExit. The next call or flush raises its error.
     """
 
     def __init__(
@@ -113,21 +116,36 @@ class DelayProducer:
 
     def flush(self) -> None:
         """Wait until every on_delivery callback has been called."""
-        if connection := self._connections.existing():
-            connection.flush()
-            connection.raise_callback_error()
-            connection.raise_fatal_error()
+        self._outside_poll(self._flush)
 
     def close(self) -> None:
         """Flush, and disconnect from Kafka. Later sends raise RuntimeError. The end of a with block only flushes."""
-        self._connections.close()
-        self.flush()  # Only raises what the last records have caused.
+        self._outside_poll(self._close)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.flush()
+
+    def _outside_poll(self, call: Callable[[], None]) -> None:
+        connection = self._connections.existing()
+        if connection and connection.postponed.required:
+            connection.postponed.add(call)
+        else:
+            call()
+
+    def _flush(self) -> None:
+        while connection := self._connections.existing():
+            connection.flush()
+            if connection is self._connections.existing():  # A callback's send may have replaced it.
+                connection.raise_callback_error()
+                connection.raise_fatal_error()
+                return
+
+    def _close(self) -> None:
+        self._connections.close()
+        self._flush()  # Only raises what the last records have caused.
 
     def _send(self, topic: str, due: Header, key: Any, value: Any, name: str | None, options: SendOptions) -> None:
         drafts.check_options(options, SendOptions.__optional_keys__)
@@ -141,19 +159,42 @@ class DelayProducer:
         results: list[KafkaError | None] = []
         send = Send(out, on_delivery or (lambda error, _: results.append(error)))
         connection = self._connections.current()
-        connection.raise_callback_error()
-        while not send.offer(connection):
+        postponed = connection.postponed
+        if not postponed.required:
+            connection.raise_callback_error()
+            connection = self._queue(send)
+            if on_delivery:
+                connection.poll(0)
+            else:
+                self._wait(send, connection, results)
+        elif postponed.unsent or not send.offer(connection):
+
+            def send_later() -> None:
+                try:
+                    chosen = self._queue(send)
+                finally:
+                    postponed.unsent.remove(send)
+                if not on_delivery:
+                    self._wait(send, chosen, results)
+
+            postponed.unsent.add(send)
+            postponed.add(send_later)
+        elif not on_delivery:
+            postponed.add(lambda: self._wait(send, connection, results))
+
+    def _queue(self, send: Send) -> Connection:
+        """Wait for room in the queue, and return the connection that has taken the record."""
+        while not send.offer(connection := self._connections.current()):
             if not connection.failed:
                 connection.poll(POLL)
-            connection = self._connections.current()
-        if on_delivery:
-            connection.poll(0)
-            return
+        return connection
+
+    def _wait(self, send: Send, connection: Connection, results: list[KafkaError | None]) -> None:
         ask_at = monotonic() + self._missing.ask_after
         while not results:
             if monotonic() >= ask_at:
                 ask_at = math.inf
-                if self._missing.claim(out.topic):
-                    self._missing.ask(connection, out.topic)
+                if self._missing.claim(send.topic):
+                    self._missing.ask(connection, send.topic)
             connection.poll(POLL)
         send.check(results[0], connection, self._missing)
