@@ -169,7 +169,7 @@ def test_async_batches_and_deserializer(kafka):
         return int(data)
 
     async def handle(records):
-        raise BatchError({r: PermanentError() for r in records if r.value == 2})
+        raise BatchError({r: PermanentError() for r in records if r.value == 2}, rest_done=True)
 
     kafka.add(b"1", b"2", b"x")
     kafka.run_async(consumer(value_deserializer=decode), handle, size=10)

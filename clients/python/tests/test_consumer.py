@@ -108,7 +108,7 @@ def test_deserializer_errors(kafka, error, topic):
 
 def test_batch_error(kafka):
     def handle(records):
-        raise BatchError({r: PermanentError() for r in records if r.value == 2})
+        raise BatchError({r: PermanentError() for r in records if r.value == 2}, rest_done=True)
 
     kafka.add(b"1", b" 2", b"x", b"3")
     kafka.run(consumer(value_deserializer=lambda data, _: int(data)), handle, size=10)
@@ -157,7 +157,7 @@ def test_commit_passes_transaction_marker(kafka, size):
 def test_marker_behind_unacknowledged_record_stays_uncommitted(kafka, end):
     def handle(records):
         kafka.script.append(getattr(kafka, end))
-        raise BatchError({records[1]: PermanentError()})
+        raise BatchError({records[1]: PermanentError()}, rest_done=True)
 
     kafka.refuse = lambda _: KafkaError.NOT_ENOUGH_REPLICAS
     kafka.add(b"a", b"refused")
@@ -176,7 +176,7 @@ def test_end_does_not_undo_the_commit_of_later_records(kafka):
 def test_stop_republishes_waiting_record(kafka):
     def handle(records):
         kafka.stop()
-        raise BatchError({records[0]: TimeoutError()})
+        raise BatchError({records[0]: TimeoutError()}, rest_done=True)
 
     kafka.add(b"a", b"b")
     kafka.run(consumer(), handle, size=2)

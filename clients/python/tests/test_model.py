@@ -20,7 +20,8 @@ MAX_POLLS = 10_000  # An outage takes a few hundred.
 # The ways in which a handler reports {record: error}.
 REPORTS = {
     "first error": lambda failures: next(iter(failures.values())),
-    "records": BatchError,
+    "records": functools.partial(BatchError, rest_done=True),
+    "records, after a rollback": BatchError,
     "copies": lambda failures: BatchError({copy.copy(r): error for r, error in failures.items()}),
     "records and copies": lambda failures: BatchError(
         {copy.copy(r) if r.offset % 2 else r: error for r, error in failures.items()}
@@ -70,6 +71,7 @@ class Group(FakeConsumer):
 
     def handle(self, records):
         failures = {}
+        done = set()
         for record in records:
             plan = self.logs[record.partition][record.offset]
             if plan == "refused":
@@ -77,8 +79,10 @@ class Group(FakeConsumer):
             elif plan == "down" or (plan == "once" and record.value not in self.tried):
                 failures[record] = TimeoutError()
             else:
-                self.handled.add(record.value)
+                done.add(record.value)
             self.tried.add(record.value)
+        if not failures or self.report is not BatchError:
+            self.handled |= done
         if failures:
             raise self.report(failures)
 
@@ -155,9 +159,10 @@ def test_each_record_is_either_handled_or_republished_once(kafka, consume, repor
     assert sorted([*group.handled, *group.written()]) == records
 
 
+@pytest.mark.parametrize("report", ["records", "records, after a rollback"])
 @pytest.mark.parametrize("seed", range(12))
-def test_rebalance_during_outage_does_not_affect_kept_partition(kafka, consume, seed):
-    group = Group(kafka, seed, BatchError)
+def test_rebalance_during_outage_does_not_affect_kept_partition(kafka, consume, seed, report):
+    group = Group(kafka, seed, REPORTS[report])
     group.begin_outage()
     consume(group, "run_batches")
     (kept,) = set(range(PARTITIONS)) - group.moved

@@ -85,7 +85,7 @@ def test_task_group_gives_longest_delay(kafka: Kafka) -> None:
 def test_batch_error_has_delay_for_each_record(kafka: Kafka) -> None:
     def handle(records: list[Record]) -> None:
         first, _, third, fourth = records
-        raise BatchError({first: limited(1), third: limited(3), fourth: PermanentError()})
+        raise BatchError({first: limited(1), third: limited(3), fourth: PermanentError()}, rest_done=True)
 
     kafka.add(b"a", b"b", b"c", b"d")
     kafka.run(consumer(), handle, size=10)

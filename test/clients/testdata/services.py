@@ -313,7 +313,7 @@ def markers_with_max_crashes():
 
 def marker_behind_unwritten_record():
     def handle(records):
-        raise BatchError({record: PermanentError() for record in records if record.value == b"refused"})
+        raise BatchError({record: PermanentError() for record in records if record.value == b"refused"}, rest_done=True)
 
     transaction("fine", "refused").commit_transaction(PATIENCE)
     for max_crashes in (None, 2):

@@ -25,7 +25,7 @@ def handle(records):
             failures[record] = PermanentError("stolen card")
         else:
             print(f"handled {key}.", flush=True)
-    raise BatchError(failures)
+    raise BatchError(failures, rest_done=True)
 
 
 logging.basicConfig()

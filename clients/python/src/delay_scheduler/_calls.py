@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
+from ._errors import combined
+
 log = logging.getLogger("delay_scheduler")
 
 _CHECK_INTERVAL = 0.1  # seconds between checks for a stop, while a result is awaited
@@ -102,7 +104,7 @@ class Calls:
             except Exception as error:  # The other parts must end before a record is tried again.
                 errors.append(error)
         if errors:
-            raise next((e for e in errors if isinstance(e, UnusableError | UnfinishedError)), errors[0])
+            raise next((e for e in errors if isinstance(e, UnusableError | UnfinishedError)), combined(errors))
 
     def decoded(self, what: str, value: Any) -> Any:
         """Return a deserializer's result, which is a coroutine if the deserializer is async."""

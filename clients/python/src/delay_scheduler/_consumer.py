@@ -27,6 +27,7 @@ from ._config import Config, commit_interval, for_consumer, for_failures, max_po
 from ._crash_guard import CrashGuard, check_max_crashes
 from ._errors import BatchError, deserializer_reason, handler_reason, retry_delay
 from ._failure import Failure, redelivery_topic
+from ._failure_log import FailureLog
 from ._headers import check_name, duration_ms, epoch_ms
 from ._outbox import Outbox, Write
 from ._quick import QuickRetries
@@ -130,6 +131,7 @@ class RetryConsumer(Generic[K, V]):
         self._now_ms()  # A wrong result would otherwise show only at the first failure.
         self._quick = QuickRetries(quick_attempts, duration_ms("quick_pause", quick_pause) / 1000, self._now_ms)
         self._drain_timeout = duration_ms("drain_timeout", drain_timeout) / 1000
+        self._failure_log = FailureLog()
         self._stopping = False  # not an Event, whose lock a signal handler could find taken
         self._started = False
 
@@ -144,8 +146,9 @@ class RetryConsumer(Generic[K, V]):
     def run_batches(self, handler: Callable[[list[Record[K, V]]], object], *, size: int = 100) -> None:
         """Like run, with up to size records a call.
 
-        Raise BatchError to say which records failed. After any other exception, each record is tried again in a
-        batch of its own, so that one bad record does not fail the others.
+        Raise BatchError to say which records failed. The others come again, unless it has rest_done=True. After any
+        other exception, each record is tried again in a batch of its own, so that one bad record does not fail the
+        others.
         """
         self._check_blocking(handler, "records")
         self._begin(size, None)
@@ -259,6 +262,7 @@ class RetryConsumer(Generic[K, V]):
     ) -> bool:
         """Call the handler, and add its failures to failed. Return whether the records must be tried one by one."""
         errors: dict[Record[K, V], Exception] = {}
+        undone: Failure | None = None
         try:
             self._calls.call("the handler", handler, list(batch))
         except (UnfinishedError, UnusableError):
@@ -266,6 +270,7 @@ class RetryConsumer(Generic[K, V]):
         except Exception as error:
             if isinstance(error, BatchError) and error.failures.keys() <= batch.keys():
                 errors = error.failures
+                undone = self._failure_of_rest(error)
             elif len(batch) == 1:
                 errors = dict.fromkeys(batch, error)
             else:
@@ -273,10 +278,24 @@ class RetryConsumer(Generic[K, V]):
         for record, task in batch.items():
             if record in errors:
                 failed.append(self._note(task, errors[record], handler_reason(errors[record], self._permanent)))
+            elif undone:
+                task.attempts -= 1  # It stays waiting, and another record's failure costs it no attempt.
+                task.failure = undone  # for _drain
             else:
                 task.succeeded = True
                 self._quick.succeeded()
         return False
+
+    def _failure_of_rest(self, error: BatchError) -> Failure | None:
+        """Return why the records that error does not name must come again, or None if they are done."""
+        if error.rest_done:
+            return None
+        if not error.failures:
+            raise UnusableError(
+                "the handler raised a BatchError without records, so the same batch would come again for ever: "
+                "return if all records are done, or pass rest_done=True"
+            ) from error
+        return Failure.of(error, self._group, self._now_ms(), None)
 
     def _fail_batch(self, tasks: list[Task], error: Exception, failed: list[Task]) -> bool:
         """Apply an error that names no record. Return whether some records must be tried one by one."""
@@ -304,7 +323,7 @@ class RetryConsumer(Generic[K, V]):
         return self._calls.decoded(name, self._deserializers[name](data, context))
 
     def _note(self, task: Task, error: Exception, reason: str | None) -> Task:
-        log.debug("attempt %d at %s failed", task.attempts, task.position, exc_info=error)
+        self._failure_log.note(task.position, task.attempts, error)
         task.failure = Failure.of(error, self._group, self._now_ms(), reason)
         return task
 

@@ -60,11 +60,27 @@ class UndecodableError(PermanentError):
 
 
 class BatchError(Exception):
-    """Some records of a batch failed, each with its own error. All the others succeeded."""
+    """Some records of a batch failed, each with its own error.
 
-    def __init__(self, failures: Mapping[Record[Any, Any], Exception]) -> None:
+    The handler gets the others again, because an exception rolls back a transaction. With rest_done=True they count as
+    done: pass it only if their work is committed.
+    """
+
+    def __init__(self, failures: Mapping[Record[Any, Any], Exception], *, rest_done: bool = False) -> None:
         super().__init__(f"{len(failures)} records failed")
         self.failures = dict(failures)
+        self.rest_done = rest_done
+
+
+def combined(errors: list[Exception]) -> Exception:
+    """Return the error of a call whose futures have raised these. One BatchError cannot speak for the other futures."""
+    named = []
+    for error in errors:
+        if len(errors) == 1 or not isinstance(error, BatchError):
+            return error
+        named.append(error)
+    failures = {record: cause for error in named for record, cause in error.failures.items()}
+    return BatchError(failures, rest_done=all(error.rest_done for error in named))
 
 
 def stops_consumer(error: KafkaError) -> bool:
