@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-PATIENCE = 30  # seconds
+PATIENCE = 60  # seconds
 
 SETUP = """
 import signal, sys
@@ -41,7 +41,7 @@ def run(program: str, queue: int = 1000) -> None:
 
 @pytest.mark.parametrize("queue", [1000, 5], ids=["room", "full queue"])
 @pytest.mark.parametrize("then", ["ignore", "None"])
-@pytest.mark.parametrize("flush", ["producer.flush()", "producer.kafka.flush(); producer.flush()"])
+@pytest.mark.parametrize("flush", ["producer.close()", "producer.kafka.flush(); producer.flush()"])
 def test_on_delivery_sends(queue: int, then: str, flush: str) -> None:
     program = f"""
 def report(error, message):

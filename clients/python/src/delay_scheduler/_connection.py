@@ -155,12 +155,16 @@ class Connection:
         """Take no more records, wait until the others are reported, and release the client."""
         with self._lock:
             self._open = False
+        self.finish()
+        self.release()
+
+    def finish(self) -> None:
+        """Flush to the end, even if callbacks raise."""
         while True:
             with self._keeping_errors():
                 self.flush()
             if not self.outstanding:
-                break
-        self.release()
+                return
 
     def release(self) -> None:
         """Give up the client, and its outstanding records with it."""

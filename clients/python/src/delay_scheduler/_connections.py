@@ -28,6 +28,7 @@ class Connections:
         # Each process has its own lock, because another thread could hold the parent's at the fork.
         self._locks: dict[int, threading.RLock] = {}
         self._creator = os.getpid()
+        self._closing = False  # Only callbacks may still send.
         self._closed = False
         # A producer without brokers checks the settings now.
         unconnected = {key: value for key, value in config.items() if key not in _BROKERS}
@@ -71,6 +72,9 @@ class Connections:
         self._closed = True
 
     def close(self) -> None:
+        self._closing = True
+        if connection := self.existing():
+            connection.finish()
         with self._lock():
             self.refuse_calls()
         if connection := self.existing():
@@ -80,8 +84,12 @@ class Connections:
         """Return the lock that guards this process's entry."""
         return self._locks.setdefault(os.getpid(), threading.RLock())
 
+    def _in_callback(self) -> bool:
+        connection = self.existing()
+        return connection is not None and connection.postponed.required
+
     def _check_open(self) -> None:
-        if self._closed:
+        if self._closed or (self._closing and not self._in_callback()):
             raise RuntimeError("this producer is closed: create a new one")
 
     def _connect(self, old: Connection | None) -> Connection:
