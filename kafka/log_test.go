@@ -63,20 +63,18 @@ func TestDelayProducerWithNilLoggerWarnsThroughSlog(t *testing.T) {
 
 func TestRetryConsumerWithNilLoggerWarnsThroughSlog(t *testing.T) {
 	logged := captureSlog(t)
-	withDelayProducer(t, func(t *testing.T, f *delayFixture) {
-		c, err := NewRetryConsumer(RetryConsumerOptions{
-			Options:         Options{Brokers: f.broker.ListenAddrs(), Dialer: f},
-			ConsumerOptions: retry.ConsumerOptions{Group: "billing", Topics: []string{"payments"}},
-		}, succeed, nil, nil)
-		require.NoError(t, err)
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- c.Run(ctx) }()
-		warning := regexp.MustCompile(`level=WARN .* missing=payments-retry`)
-		require.Eventually(t, func() bool { return warning.MatchString(logged()) }, time.Minute, 100*time.Millisecond)
-		stop()
-		require.NoError(t, <-done)
-	})
+	c, err := NewRetryConsumer(RetryConsumerOptions{
+		Options:         Options{Brokers: testkafka.Fake(t, kfake.SeedTopics(1, "payments")).Addrs()},
+		ConsumerOptions: retry.ConsumerOptions{Group: "billing", Topics: []string{"payments"}},
+	}, succeed, nil, nil)
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- c.Run(ctx) }()
+	warning := regexp.MustCompile(`level=WARN .* missing=payments-retry`)
+	require.Eventually(t, func() bool { return warning.MatchString(logged()) }, time.Minute, 20*time.Millisecond)
+	stop()
+	require.NoError(t, <-done)
 }
 
 func TestSecurityWithNilLoggerWarnsThroughSlog(t *testing.T) {
