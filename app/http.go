@@ -90,5 +90,18 @@ func (a *App) deadLetters(w http.ResponseWriter, r *http.Request) {
 		safejson.Respond(w, http.StatusNotFound, api.Problem{Code: "path", Message: "this process does not run the DLQ service: set dead_letters.enabled, or start scheduler dlq run"})
 		return
 	}
+	if !a.guard.Enabled() && !httpapi.Local(r) {
+		safejson.Respond(w, http.StatusForbidden, notLocal(r))
+		return
+	}
 	a.dlq.ServeHTTP(w, r)
+}
+
+// notLocal explains why a server without a token refuses to show dead letters.
+func notLocal(r *http.Request) api.Problem {
+	if httpapi.Loopback(r) && !httpapi.IsLocalName(r.Host) {
+		return api.Problem{Code: "host", Message: httpapi.ErrHost.Error()}
+	}
+	return api.Problem{Code: "no_token", Message: "the server has no token, so it shows dead letters only to its own machine: " +
+		"set http.token_file there, and send the token as Authorization: Bearer TOKEN"}
 }
