@@ -77,17 +77,12 @@ func (c *Config) Unprotected() string {
 	if c.HTTP.Loopback() || c.HTTP.Guarded() || c.Access.HasRoles() {
 		return ""
 	}
-	// The text omits the keys, delay-names, headers and payloads of pending records, because without a token /v1/pending hides them
-	// from remote clients.
-	rest := "status, metrics and the targets and due times of pending records"
+	// Without a token, the APIs and the console show what is in records only to this machine.
+	const open = "status, metrics and the targets and due times of pending records"
 	if c.HTTP.PProf {
-		rest = "Go profiles (/debug/pprof), " + rest
+		return "Go profiles (/debug/pprof), " + open
 	}
-	const letters = "the payloads, keys, headers and error messages of dead letters (/v1/dead-letters)"
-	if c.DeadLetters.Enabled {
-		return letters + ", as well as " + rest
-	}
-	return rest + `; "scheduler dlq run" also serves ` + letters
+	return open
 }
 
 // exposed returns warnings about data or tokens that the HTTP server exposes to other machines.

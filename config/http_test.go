@@ -7,10 +7,8 @@ import (
 )
 
 func TestHTTPListenerWithoutAuthTokenCausesWarning(t *testing.T) {
-	const payloads = "the payloads, keys, headers and error messages of dead letters"
 	for text, want := range map[string]string{
-		"http: {listen: ':8080'}":                                  "pending records; \"scheduler dlq run\" also serves " + payloads,
-		"{http: {listen: ':8080'}, dead_letters: {enabled: true}}": "anyone can read " + payloads,
+		"{http: {listen: ':8080'}, dead_letters: {enabled: true}}": "anyone can read status, metrics and the targets and due times of pending records",
 		"http: {listen: ':8080', pprof: true}":                     "anyone can read Go profiles",
 	} {
 		warnings := load(t, text).Warnings()

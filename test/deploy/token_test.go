@@ -66,5 +66,5 @@ func TestOnlyHealthAndMetricsRoutesNeedNoToken(t *testing.T) {
 
 func TestDLQServiceLogsWarningIfNoHTTPTokenIsConfigured(t *testing.T) {
 	_, log := serve(t, nil, "dlq", "run")
-	require.Contains(t, log, "anyone can read the payloads, keys, headers and error messages of dead letters")
+	require.Contains(t, log, "anyone can read status")
 }
