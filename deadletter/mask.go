@@ -9,7 +9,7 @@ import (
 )
 
 // Mask hides the values of headers and JSON fields by name. Names are case-insensitive patterns
-// with * and ?. A nil Mask hides nothing.
+// with * and ?. Every Mask, even a nil one, also hides credentials in headers and error texts.
 type Mask mask.Mask
 
 // NewMask compiles patterns. It returns nil if there are none.
@@ -25,32 +25,29 @@ func (m *Mask) Letter(rec *delay.Record) delay.Letter {
 		shown = delay.ReadLetter(masked)
 	}
 	l.Class = shown.Class
-	l.Message = m.rules().Redact(shown.Message)
-	l.Detail = m.rules().Redact(shown.Detail)
+	secrets := m.rules().SecretsOf(rec)
+	l.Message = m.rules().RedactWith(shown.Message, secrets)
+	l.Detail = m.rules().RedactWith(shown.Detail, secrets)
 	return l
 }
 
 // Refusal returns the detail of a record's refusal, masked as it is in the record's dead letter.
 func (m *Mask) Refusal(rec *delay.Record, ref *delay.Refusal) string {
-	if m == nil {
-		return ref.Detail
-	}
 	letter := delay.Record{Headers: slices.Concat(rec.Headers, []delay.Header{
 		{Key: []byte(delay.HeaderDLQReason), Value: []byte(ref.Reason)},
 		{Key: []byte(delay.HeaderDLQDetail), Value: []byte(ref.Detail)},
 	})}
 	headers := m.rules().Errors(&letter).Headers
-	return m.rules().Redact(string(headers[len(headers)-1].Value))
+	return m.rules().RedactWith(string(headers[len(headers)-1].Value), m.rules().SecretsOf(rec))
 }
 
 // Apply hides masked values in an incident's class, message, detail and key. If that changes the error, the incident's
 // error group is recomputed.
-func (m *Mask) Apply(i *Incident) {
-	if m == nil {
-		return
-	}
+func (m *Mask) Apply(i *Incident) { m.applyWith(i, nil) }
+
+func (m *Mask) applyWith(i *Incident, s mask.Secrets) {
 	i.Key = m.rules().Key(i.Key, MaxKey)
-	i.setFailure(m.rules().Failure(i.failure()))
+	i.setFailure(m.rules().Failure(i.failure(), s))
 }
 
 func (i *Incident) failure() mask.Failure {
@@ -73,7 +70,7 @@ func (m *Mask) applyToRead(i *Incident, rec *delay.Record) {
 		i.Key = []byte(mask.Hidden)
 	}
 	m.applyHeaders(i, rec)
-	m.Apply(i)
+	m.applyWith(i, m.rules().SecretsOf(rec))
 }
 
 // applyHeaders hides what an incident's error quotes from the masked headers of its record.
@@ -96,10 +93,10 @@ func (m *Mask) applyToStored(i *Incident) {
 }
 
 // storedNote masks a note again if it was masked before it was stored, as a precheck's answer is. An operator's own
-// words stay.
+// words stay, except for credentials.
 func (m *Mask) storedNote(note string) string {
 	if !strings.Contains(note, mask.Stars) {
-		return note
+		return mask.Secrets(nil).Redact(note)
 	}
 	return m.rules().RedactStored(note)
 }
@@ -131,7 +128,7 @@ func (m *Mask) classes(tallies []Tally) []Tally {
 	}
 	counts := map[string]int64{}
 	for _, t := range tallies {
-		counts[m.rules().Failure(mask.Failure{Class: t.Name}).Class] += t.Count
+		counts[m.rules().Failure(mask.Failure{Class: t.Name}, nil).Class] += t.Count
 	}
 	return talliesOf(counts)
 }

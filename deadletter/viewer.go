@@ -22,7 +22,22 @@ type Viewer struct {
 
 // Show formats the key, value and headers of a record.
 func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, headers []Shown) {
-	k, val, fields := display.Record(v.Mask.rules(), rec)
+	return v.show(ctx, rec, v.secrets(ctx, rec))
+}
+
+// secrets returns what the error of a record must not quote, including the masked fields of a value with a schema.
+func (v Viewer) secrets(ctx context.Context, rec *delay.Record) mask.Secrets {
+	decoded := *rec
+	if v.Mask != nil {
+		if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil && d.Err == nil {
+			decoded.Value = d.JSON
+		}
+	}
+	return v.Mask.rules().SecretsOf(&decoded)
+}
+
+func (v Viewer) show(ctx context.Context, rec *delay.Record, secrets mask.Secrets) (key, value Shown, headers []Shown) {
+	k, val, fields := display.Record(v.Mask.rules(), rec, secrets)
 	headers = make([]Shown, len(fields))
 	for n, h := range fields {
 		headers[n] = shownOf(h)
@@ -140,14 +155,15 @@ func (v Viewer) decodeKey(ctx context.Context, i *Incident) {
 func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) DetailView {
 	group := i.Group
 	v.Mask.applyHeaders(&i, rec)
-	v.Mask.Apply(&i)
+	secrets := v.secrets(ctx, rec)
+	v.Mask.applyWith(&i, secrets)
 	i.Group = group
 	var hidden bool
 	if i.KeyJSON, hidden = v.Key(ctx, rec.Key, rec.Headers); hidden {
 		i.Key = []byte(mask.Hidden)
 	}
 	e := DetailView{Incident: i}
-	e.Key, e.Value, e.Headers = v.Show(ctx, rec)
+	e.Key, e.Value, e.Headers = v.show(ctx, rec, secrets)
 	return e
 }
 

@@ -4,6 +4,7 @@ package display
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"math"
 	"strconv"
 	"strings"
@@ -40,11 +41,11 @@ type Field struct {
 	Withheld          string // why the value is hidden entirely; Text is then empty
 }
 
-// Record masks and formats the key, value and headers of a record.
-func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field) {
+// Record masks and formats the key, value and headers of a record, which has the given secrets.
+func Record(m *mask.Mask, rec *delay.Record, s mask.Secrets) (key, value Field, headers []Field) {
 	budget := maxHeaders
 	for n, h := range m.Errors(rec).Headers {
-		f := header(m, h, min(maxHeader, budget))
+		f := header(m, h, s, min(maxHeader, budget))
 		if unmasked := rec.Headers[n].Value; string(unmasked) != string(h.Value) {
 			f.Size = len(unmasked)
 			f.Masked = true
@@ -57,11 +58,12 @@ func Record(m *mask.Mask, rec *delay.Record) (key, value Field, headers []Field)
 
 // MasksHeader reports whether the mask changes the value of rec.Headers[n], also where Record would truncate it.
 func MasksHeader(m *mask.Mask, rec *delay.Record, n int) bool {
-	if m == nil {
-		return false
-	}
 	h := rec.Headers[n]
-	return header(m, h, math.MaxInt).Masked || string(m.Errors(rec).Headers[n].Value) != string(h.Value)
+	var s mask.Secrets
+	if mask.IsErrorText(string(h.Key)) {
+		s = m.SecretsOf(rec)
+	}
+	return header(m, h, s, math.MaxInt).Masked || string(m.Errors(rec).Headers[n].Value) != string(h.Value)
 }
 
 // Decoded formats a key or value that was decoded to JSON with its schema. size is its size in bytes before decoding. If
@@ -73,29 +75,56 @@ func Decoded(m *mask.Mask, text []byte, size int, withhold string) Field {
 	return f
 }
 
-func header(m *mask.Mask, h delay.Header, limit int) Field {
+func header(m *mask.Mask, h delay.Header, s mask.Secrets, limit int) Field {
+	if !mask.IsErrorText(string(h.Key)) {
+		s = nil
+	}
 	f := Field{Form: Text, Size: len(h.Value)}
 	n, isNumber := delay.NumberIn(h)
 	switch {
 	case h.Value == nil:
 		f.Form = Null
-	case m.MatchesHeader(string(h.Key)):
+	case m.HidesHeader(string(h.Key)):
 		f.Masked = true
 	case isNumber:
 		f.Form = Number
 		f.Text = strconv.FormatInt(n, 10)
 	case mask.IsText(h.Value) && !mask.LooksLikeJSON(h.Value) && !looksLikeXML(h.Value):
-		text := m.Redact(string(h.Value))
+		text := m.RedactNamed(string(h.Value))
+		if !IsRecordName(string(h.Key)) {
+			text = s.Redact(text)
+		}
 		f = format(nil, []byte(text), limit, "")
 		f.Size = len(h.Value)
 		f.Masked = text != string(h.Value)
 	case IsRecordName(string(h.Key)):
 		f = format(m, h.Value, limit, m.WithholdsKey(h.Value))
 	default:
-		f = format(m, h.Value, limit, m.WithholdsHeader(h.Value))
+		f = withoutSecrets(m, format(m, h.Value, limit, m.WithholdsHeader(h.Value)), h.Value, s, limit)
 	}
 	name, _ := truncate(escapeUnprintable(string(h.Key[:min(len(h.Key), maxName)])), maxName)
 	f.Name = name
+	return f
+}
+
+// withoutSecrets hides secrets and credentials in a header that is already masked and formatted.
+func withoutSecrets(m *mask.Mask, f Field, value []byte, s mask.Secrets, limit int) Field {
+	if f.Form == Hex {
+		if s.Redact(string(value)) != string(value) {
+			return Field{Form: Hex, Size: f.Size, Masked: true, Withheld: f.Withheld}
+		}
+		return f
+	}
+	text := s.Redact(m.RedactUnnamed(f.Text))
+	if text == f.Text {
+		return f
+	}
+	if !f.Truncated && !json.Valid([]byte(text)) {
+		f.Form = Text
+	}
+	f.Masked = true
+	f.Truncated = f.Truncated || len(text) > limit
+	f.Text, _ = truncate(text, limit)
 	return f
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 func format(value []byte, names ...string) display.Field {
-	_, field, _ := display.Record(mask.New(names), &delay.Record{Value: value})
+	_, field, _ := display.Record(mask.New(names), &delay.Record{Value: value}, nil)
 	return field
 }
 
@@ -43,7 +43,7 @@ func TestValueIsShownAsJSONTextOrHex(t *testing.T) {
 func TestDelayNameHeadersAreDisplayedLikeRecordKeys(t *testing.T) {
 	name := []byte(strings.Repeat("\xff\x01", 10)) // binary and longer than a UUID, so other headers would be withheld
 	for _, header := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDLQName, delay.HeaderDLQCancel} {
-		key, _, headers := display.Record(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}})
+		key, _, headers := display.Record(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}}, nil)
 		key.Name = header
 		require.Equal(t, key, headers[0])
 	}

@@ -141,6 +141,13 @@ func (d Difference) Clip(limit int) Difference {
 // Masked returns d with sensitive values hidden. Stored differences need this again on display, because the mask may have
 // gained field names since they were stored.
 func (d Difference) Masked(m *mask.Mask) Difference {
+	if name, isHeader := strings.CutPrefix(d.Field, headerField); isHeader {
+		for _, side := range []*string{&d.Before, &d.After} {
+			if *side != "" && (mask.IsCredential(name) || mask.Secrets(nil).Redact(*side) != *side) {
+				*side = Stars
+			}
+		}
+	}
 	if m == nil {
 		return d
 	}

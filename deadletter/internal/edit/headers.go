@@ -3,13 +3,12 @@ package edit
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"delay-scheduler/deadletter/internal/mask"
+	"delay-scheduler/deadletter/internal/display"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/schemaregistry"
 )
@@ -77,14 +76,10 @@ const maxHeaderText = 1 << 10
 
 // hidesHeader reports whether the mask hides a header's value or a part of it.
 func (e Editor) hidesHeader(name string, value []byte) bool {
-	if e.Mask.Matches(name) || e.Mask.OccursIn(string(value)) || e.Mask.WithholdsHeader(value) != "" {
+	if e.Mask.OccursIn(string(value)) || e.Mask.WithholdsHeader(value) != "" {
 		return true
 	}
-	if e.Mask == nil || !mask.LooksLikeJSON(value) {
-		return false
-	}
-	_, masked, _ := e.Mask.JSON(value, math.MaxInt, "")
-	return masked
+	return display.MasksHeader(e.Mask, &delay.Record{Headers: []delay.Header{{Key: []byte(name), Value: append([]byte{}, value...)}}}, 0)
 }
 
 // editHeaders validates the header changes in c, and adds those that have an effect to the patch p. It returns the differences.

@@ -21,9 +21,13 @@ const (
 	placeholderEmail  = "<email>"
 )
 
+// Marker stands for a value that a mask has hidden. It counts as an id, as most such values did.
+const Marker = "***hidden***"
+
 // Pattern replaces the variable parts of a message with placeholders, in linear time.
 func Pattern(message string) string {
 	message = delay.WithoutHint(message) // A refusal has the same error group with and without a hint.
+	message = strings.ReplaceAll(message, Marker, "000000")
 	message = pgdetail.Replace(message, valuesPlaceholder)
 	s := lexer{text: message, end: len(message), out: make([]byte, 0, min(len(message), maxPattern)+32)}
 	s.run(len(message))

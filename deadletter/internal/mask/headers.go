@@ -2,10 +2,7 @@ package mask
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/hex"
 	"slices"
-	"strconv"
 	"strings"
 
 	"delay-scheduler/delay"
@@ -42,8 +39,11 @@ func errorPartsOf(pattern string) (parts delay.ErrorParts) {
 	return parts
 }
 
-// MatchesHeader reports whether a header is masked, under its own name or that of the header which it repeats.
-func (m *Mask) MatchesHeader(name string) bool {
+// HidesHeader reports whether a header is masked or a credential.
+func (m *Mask) HidesHeader(name string) bool { return IsCredential(name) || m.matchesHeader(name) }
+
+// matchesHeader reports whether a header is masked, under its own name or that of the header which it repeats.
+func (m *Mask) matchesHeader(name string) bool {
 	return m != nil && (m.Matches(name) || slices.ContainsFunc(copies[name], m.Matches))
 }
 
@@ -56,21 +56,23 @@ type Failure struct {
 // HidesClass reports whether the error class of every record is masked.
 func (m *Mask) HidesClass() bool { return m != nil && m.errorParts&delay.PartClass != 0 }
 
-// Failure masks an error whose record is not at hand.
-func (m *Mask) Failure(f Failure) Failure {
-	if m == nil {
-		return f
-	}
-	hidden := f.withQuoting(m.errorParts)
-	for part, text := range map[delay.ErrorParts]*string{delay.PartClass: &f.Class, delay.PartMessage: &f.Message, delay.PartDetail: &f.Detail} {
-		if hidden&part != 0 && *text != "" {
-			*text = Stars
+// Failure masks an error. s is nil if its record is not at hand.
+func (m *Mask) Failure(f Failure, s Secrets) Failure {
+	if m != nil {
+		hidden := f.withQuoting(m.errorParts)
+		for part, text := range map[delay.ErrorParts]*string{delay.PartClass: &f.Class, delay.PartMessage: &f.Message, delay.PartDetail: &f.Detail} {
+			if hidden&part != 0 && *text != "" {
+				*text = Stars
+			}
 		}
 	}
-	f.Message = m.Redact(f.Message)
-	f.Detail = m.Redact(f.Detail)
+	f.Message = m.RedactWith(f.Message, s)
+	f.Detail = m.RedactWith(f.Detail, s)
 	return f
 }
+
+// IsErrorText reports whether a header holds an error's message, stack trace or detail.
+func IsErrorText(header string) bool { return errorHeaders[header]&^delay.PartClass != 0 }
 
 // withQuoting adds to the hidden parts of an error those that quote them. A stack trace and a consumer's detail have both the
 // class and the message.
@@ -102,7 +104,7 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 	if m == nil {
 		return rec
 	}
-	hidden, secrets := m.secretsOf(rec)
+	hidden, secrets := m.maskedHeaders(rec)
 	if hidden == 0 && len(secrets) == 0 && !slices.ContainsFunc(rec.Headers, m.needsLineEnds) {
 		return rec
 	}
@@ -117,7 +119,7 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 		case hidden&part != 0:
 			h.Value = []byte(Stars)
 		case part != delay.PartClass:
-			h.Value = withoutSecrets(h.Value, secrets)
+			h.Value = []byte(secrets.hide(string(h.Value), Stars))
 		}
 		if m.needsLineEnds(*h) {
 			h.Value = []byte(m.redactLines(string(h.Value)))
@@ -133,13 +135,13 @@ func (m *Mask) needsLineEnds(h delay.Header) bool {
 	return isJoined && bytes.ContainsAny(h.Value, lineEnds) && !LooksLikeJSON(h.Value) && m.OccursIn(string(h.Value))
 }
 
-// secretsOf returns the parts of a record's error that are hidden whole, and the values of its masked headers, longest first.
-func (m *Mask) secretsOf(rec *delay.Record) (hidden delay.ErrorParts, secrets [][]byte) {
+// maskedHeaders returns the parts of a record's error that are hidden whole, and the values of its masked headers, longest first.
+func (m *Mask) maskedHeaders(rec *delay.Record) (hidden delay.ErrorParts, secrets Secrets) {
 	hidden = m.errorParts
 	for _, h := range rec.Headers {
-		if len(h.Value) > 0 && m.MatchesHeader(string(h.Key)) {
+		if len(h.Value) > 0 && m.matchesHeader(string(h.Key)) {
 			hidden |= errorHeaders[string(h.Key)]
-			secrets = append(secrets, h.Value)
+			secrets = append(secrets, string(h.Value))
 		}
 	}
 	if len(secrets) > maxSecrets {
@@ -150,49 +152,5 @@ func (m *Mask) secretsOf(rec *delay.Record) (hidden delay.ErrorParts, secrets []
 		f := Failure{Reason: l.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail}
 		hidden = f.withQuoting(hidden)
 	}
-	secrets = append(secrets, escapedForms(secrets)...)
-	slices.SortFunc(secrets, func(a, b []byte) int { return cmp.Compare(len(b), len(a)) })
-	return hidden, secrets
-}
-
-// escapedForms returns the other forms in which an error quotes those values that are not plain text: in hexadecimal, as a
-// refusal does, and with backslashes.
-func escapedForms(values [][]byte) (forms [][]byte) {
-	needsEscape := func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }
-	for _, v := range values {
-		if bytes.ContainsFunc(v, needsEscape) {
-			quoted := strconv.AppendQuote(nil, string(v))
-			forms = append(forms, hex.AppendEncode([]byte("0x"), v), quoted[1:len(quoted)-1])
-		}
-	}
-	return forms
-}
-
-func withoutSecrets(text []byte, secrets [][]byte) []byte {
-	for _, secret := range secrets {
-		if len(secret) < minSecret {
-			text = bytes.ReplaceAll(text, []byte(`"`+string(secret)+`"`), []byte(Hidden))
-		} else {
-			text = withoutSecret(text, secret)
-		}
-	}
-	return text
-}
-
-// withoutSecret also hides a long secret whose end the text has cut off.
-func withoutSecret(text, secret []byte) (masked []byte) {
-	start := secret[:min(len(secret), truncatedQuote)]
-	for {
-		at := bytes.Index(text, start)
-		if at < 0 {
-			return append(masked, text...)
-		}
-		masked = append(append(masked, text[:at]...), Stars...)
-		text = text[at:]
-		n := len(start)
-		for n < min(len(text), len(secret)) && text[n] == secret[n] {
-			n++
-		}
-		text = text[n:]
-	}
+	return hidden, secrets.complete()
 }

@@ -1,5 +1,5 @@
-// Package mask hides sensitive values by name, in JSON and in free text. A Mask is immutable and
-// safe for concurrent use.
+// Package mask hides sensitive values by name, in JSON and in free text. A built-in mask also hides credentials in
+// free text and headers. A Mask is immutable and safe for concurrent use.
 package mask
 
 import (
@@ -13,10 +13,10 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides nothing.
+// Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides only credentials.
 type Mask struct {
-	names      []string
-	within     []string         // the name patterns with * on both sides, to match a substring
+	names      globs
+	within     globs            // the name patterns with * on both sides, to match a substring
 	assignment *regexp.Regexp   // matches a masked name and the separator before its value
 	opaque     map[string]bool  // the names of one record's bytes fields that are hidden too; see ForValue
 	errorParts delay.ErrorParts // hidden in every record
@@ -27,14 +27,22 @@ func New(patterns []string) *Mask {
 	var m Mask
 	var names []string
 	for _, p := range patterns {
-		p = strings.ToLower(p)
 		if p == "" {
 			continue
 		}
-		m.names = append(m.names, p)
-		m.errorParts |= errorPartsOf(p)
-		m.within = append(m.within, "*"+strings.Trim(p, "*")+"*")
-		names = append(names, strings.NewReplacer(`\*`, `[\w.$-]*`, `\?`, `[\w.$-]`).Replace(regexp.QuoteMeta(p)))
+		spellings := []string{strings.ToLower(p)}
+		if snake, isCamel := snakeCase(p); isCamel {
+			spellings = append(spellings, snake)
+		}
+		for _, name := range spellings {
+			m.errorParts |= errorPartsOf(name)
+			m.names.add(name)
+			m.within.add("*" + strings.Trim(name, "*") + "*")
+			names = append(names, globPattern(name))
+			if strings.ContainsAny(name, "_-") {
+				names = append(names, camelPattern(strings.ReplaceAll(name, "-", "_")))
+			}
+		}
 	}
 	if len(names) == 0 {
 		return nil
@@ -47,7 +55,7 @@ func New(patterns []string) *Mask {
 }
 
 // Matches reports whether the value of a header or field is masked.
-func (m *Mask) Matches(name string) bool { return m != nil && matchAny(m.names, name) }
+func (m *Mask) Matches(name string) bool { return m != nil && m.names.match(name) }
 
 // OccursIn reports whether text contains the name of a field that must be hidden, even one that is written with \u escapes.
 func (m *Mask) OccursIn(text string) bool {
@@ -56,7 +64,7 @@ func (m *Mask) OccursIn(text string) bool {
 	}
 	// Unescape repeatedly: JSON that is nested in a JSON string is escaped once more for each level.
 	for range maxStringDepth {
-		if matchAny(m.within, text) {
+		if m.within.match(text) {
 			return true
 		}
 		plain := unescape(text)
@@ -68,9 +76,33 @@ func (m *Mask) OccursIn(text string) bool {
 	return true
 }
 
+// globs are patterns in lower case. One with several words also matches camel case: card_number matches cardNumber.
+type globs struct{ all, snake []string }
+
+func (g *globs) add(glob string) {
+	g.all = append(g.all, glob)
+	if strings.ContainsAny(glob, "_-") {
+		g.snake = append(g.snake, strings.ReplaceAll(glob, "-", "_"))
+	}
+}
+
+func (g *globs) match(text string) bool {
+	if matchAny(g.all, strings.ToLower(text)) {
+		return true
+	}
+	if len(g.snake) == 0 {
+		return false
+	}
+	snake, isCamel := snakeCase(text)
+	return isCamel && matchAny(g.snake, snake)
+}
+
 func matchAny(globs []string, text string) bool {
-	text = strings.ToLower(text)
-	return slices.ContainsFunc(globs, func(glob string) bool { return delay.MatchGlob(glob, text) })
+	return slices.ContainsFunc(globs, func(glob string) bool {
+		// Look for the pattern's first word before matching it, which is much slower.
+		word := strings.TrimLeft(glob, "*?")
+		return strings.Contains(text, word[:until(word, "*?")]) && delay.MatchGlob(glob, text)
+	})
 }
 
 var escaped = regexp.MustCompile(`\\+u[0-9a-fA-F]{4}`)
@@ -100,13 +132,25 @@ func (m *Mask) Key(key []byte, limit int) []byte {
 	return key
 }
 
-// Redact hides assigned values in free text, such as card=4242, "card": "4242" or PostgreSQL's Key (card)=(4242).
-// Redacting its result changes nothing.
-func (m *Mask) Redact(text string) string { return m.redact(text, valueScanner.replacement) }
+// Redact hides assigned values in free text, such as card=4242, "card": "4242" or PostgreSQL's Key (card)=(4242), and
+// credentials. Redacting its result changes nothing.
+func (m *Mask) Redact(text string) string { return m.RedactWith(text, nil) }
+
+// RedactWith is like Redact, but also hides the secrets of the record whose error text is.
+func (m *Mask) RedactWith(text string, s Secrets) string {
+	// The names come first. What follows could remove a name or a quote, and so expose a part of its value.
+	return s.Redact(m.RedactNamed(text))
+}
+
+// RedactNamed is like Redact, without the built-in mask.
+func (m *Mask) RedactNamed(text string) string { return m.redact(text, valueScanner.replacement) }
+
+// Redact hides the secrets and all credentials in a text to which the mask has been applied.
+func (s Secrets) Redact(text string) string { return hideCredentials(s.hide(text, Marker)) }
 
 var lineJoiner = strings.NewReplacer("\r", " ", "\n", " ")
 
-// redactLines is like Redact, for text whose lines will be joined. A value still ends where its line did.
+// redactLines hides the values of masked names in text whose lines will be joined. A value still ends where its line did.
 func (m *Mask) redactLines(text string) string {
 	return m.redact(text, func(s valueScanner, rest string) string {
 		return s.replacement(lineJoiner.Replace(rest[:min(len(rest), maxFieldStart)]))
@@ -114,10 +158,11 @@ func (m *Mask) redactLines(text string) string {
 }
 
 func (m *Mask) redact(text string, replacement func(s valueScanner, rest string) string) string {
+	text = m.RedactUnnamed(text)
 	if !m.OccursIn(text) {
 		return text
 	}
-	text = pgdetail.Replace(text, m.redactColumns)
+	text = hideQuoted(text, m.Matches)
 	var b strings.Builder
 	var enclosing string
 	for {
@@ -136,10 +181,19 @@ func (m *Mask) redact(text string, replacement func(s valueScanner, rest string)
 	return b.String()
 }
 
+// RedactUnnamed hides the values that an error may quote without a masked name anywhere. Any mask applies to them.
+func (m *Mask) RedactUnnamed(text string) string {
+	if m == nil {
+		return text
+	}
+	return hideUnnamed(pgdetail.Replace(text, m.redactColumns))
+}
+
 // redactColumns hides all values of a key if one of its columns is masked, because a value may contain the separator.
+// A failing row names no columns, so it is always hidden.
 func (m *Mask) redactColumns(columns, values string) string {
 	names := strings.FieldsFunc(columns, func(r rune) bool { return strings.ContainsRune(` ,():"'\`, r) })
-	if slices.ContainsFunc(names, m.Matches) {
+	if columns == "" || slices.ContainsFunc(names, m.Matches) {
 		return "***"
 	}
 	return values

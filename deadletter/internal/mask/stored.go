@@ -7,7 +7,7 @@ import "strings"
 // so RedactStored hides everything up to the closing bracket that is one too many.
 func (m *Mask) RedactStored(text string) string {
 	if !m.OccursIn(text) {
-		return text
+		return m.Redact(text)
 	}
 	for _, at := range m.assignment.FindAllStringIndex(text, -1) {
 		if strings.HasPrefix(text[at[1]:], Stars) {

@@ -92,9 +92,11 @@ func isDocument(v []byte) bool {
 	return false
 }
 
+const frameSize = 5
+
 // isFramed recognises the Schema Registry wire format: a zero byte and a schema id, here assumed to be below
 // 2^24.
-func isFramed(v []byte) bool { return len(v) > 5 && v[0] == 0 && v[1] == 0 }
+func isFramed(v []byte) bool { return len(v) > frameSize && v[0] == 0 && v[1] == 0 }
 
 // isCompressed recognises gzip, zstd, LZ4 and the two framings of Snappy.
 func isCompressed(v []byte) bool {
