@@ -181,7 +181,7 @@ func (m *ingestEnv) await(changed, quit chan struct{}) chan struct{} {
 	}
 }
 
-const tokenHeader = "token"
+const tokenHeader = "voucher" // not a name that the built-in mask hides
 
 func tokenOf(key string) string { return "secret" + key }
 

@@ -58,8 +58,27 @@ func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) Operations {
 
 func (d *storeOperations) viewer() Viewer { return Viewer{Mask: d.mask, Schemas: d.opts.Schemas} }
 
-// Get implements Querier. It masks the incident again, because the incident may have been stored before the mask was configured.
+// maskTimeout limits how long Get waits for a record. A page must still be shown while the brokers are down.
+const maskTimeout = 2 * time.Second
+
+// Get implements Querier. The incident may have been stored before the mask was configured, and its error may quote a masked
+// value without its name. Only the record shows that, so Get reads it if it can.
 func (d *storeOperations) Get(ctx context.Context, p delay.Position) (Incident, error) {
+	i, err := d.stored(ctx, p)
+	if err != nil || d.mask == nil || d.cluster.Topics == nil {
+		return i, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maskTimeout)
+	defer cancel()
+	shown, _ := d.ShowAll(ctx, []Incident{i}) // After a failure, it has the stored incident.
+	i.Class = shown[0].Incident.Class
+	i.Message = shown[0].Incident.Message
+	i.Detail = shown[0].Incident.Detail
+	return i, nil
+}
+
+// stored returns an incident, masked as far as that is possible without its record.
+func (d *storeOperations) stored(ctx context.Context, p delay.Position) (Incident, error) {
 	i, err := d.store.Get(ctx, p)
 	d.mask.applyToStored(&i)
 	d.viewer().decodeKey(ctx, &i)
@@ -173,16 +192,16 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 	if r.Checkpoints, err = d.replayer.readCheckpoints(ctx, p.Topics); err != nil {
 		return Replay{}, err
 	}
-	warn := func(a Replay) Replay {
+	shown := func(a Replay) Replay {
 		a.Warnings = withUnreadable(a.Warnings, p.Unreadable)
-		return a
+		return d.maskReplay(a)
 	}
 	a, err := d.replayer.Replay(ctx, r, func(a Replay) {
 		if watch != nil {
-			watch(warn(a))
+			watch(shown(a))
 		}
 	})
-	return warn(a), err
+	return shown(a), err
 }
 
 // Resume implements Operations.
@@ -230,7 +249,7 @@ const showTimeout = 15 * time.Second
 
 // Show implements Operations.
 func (d *storeOperations) Show(ctx context.Context, p delay.Position) (DetailView, error) {
-	i, err := d.Get(ctx, p)
+	i, err := d.stored(ctx, p)
 	if err != nil {
 		return DetailView{}, err
 	}
@@ -354,7 +373,7 @@ func (d *storeOperations) checkTopics(ctx context.Context, f *Filter, empty bool
 	}
 	for _, p := range f.Positions {
 		if empty && p.Offset >= 0 {
-			if _, err := d.Get(ctx, p); err != nil {
+			if _, err := d.stored(ctx, p); err != nil {
 				return err
 			}
 		}

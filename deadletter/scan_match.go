@@ -149,7 +149,11 @@ func (m *matcher) searchContent(rec *delay.Record) searchResult {
 
 // containsText searches text for Filter.Text. It masks text first, so that guessing cannot reveal masked values.
 func (m *matcher) containsText(text string) bool {
-	return strings.Contains(strings.ToLower(m.mask.rules().Redact(text)), m.text)
+	// Masking is slow, and adds nothing to find but its own marks.
+	if !strings.Contains(strings.ToLower(text), m.text) && !strings.Contains(m.text, "*") && !strings.Contains(mask.Marker, m.text) {
+		return false
+	}
+	return strings.Contains(strings.ToLower(m.mask.rules().RedactWith(text, m.mask.rules().SecretsOf(m.rec))), m.text)
 }
 
 func (m *matcher) matchesClass(class string) bool {
@@ -216,6 +220,11 @@ func newCauseCache() causeCache {
 }
 
 func (m *matcher) cause() cachedCause {
+	// The cache knows only the error, which another record with other secrets may have too.
+	if secrets := m.mask.rules().SecretsOf(m.rec); len(secrets) > 0 && secrets.OccurIn(m.causeText()) {
+		text := m.mask.rules().RedactWith(m.causeText(), secrets)
+		return cachedCause{text, m.groupOf(text)}
+	}
 	c := &m.causes
 	c.key = m.AppendCause(c.key[:0])
 	t, known := c.exact[string(c.key)]

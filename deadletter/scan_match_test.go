@@ -50,6 +50,7 @@ func TestScanFiltersPartlyDecodedRecordsLikeFullyDecodedOnes(t *testing.T) {
 			r.Offset, want.Position.Offset = n, n
 			got := by.prefilter(&r) && (!by.needsIncident || by.read() != nil)
 			require.Equal(t, f.Match(&want), got, "%+v: %+v", f, want)
+			by.rec = &r
 			by.Take(&r)
 			cause := by.cause()
 			require.Equal(t, want.Cause(), cause.text)

@@ -634,6 +634,7 @@ components:
       description: >-
         http.token of the server, or http.read_token, with which changes get 403 read_only. Too many wrong tokens get 429 attempts.
         A request needs no token if a proxy in access.proxies names its user. That name then replaces the field by.
+        A server without tokens and roles answers /v1/dead-letters only to its own machine, and others with 403 no_token.
   headers:
     DeadLettersStore:
       description: >-
@@ -785,7 +786,7 @@ components:
         form: {type: string, enum: ["null", text, json, number, hex]}
         text: {type: string}
         size: {type: integer, description: Size of the original in bytes}
-        masked: {type: boolean, description: "dead_letters.mask hides the value, or a part of it"}
+        masked: {type: boolean, description: "The value, or a part of it, is a credential or hidden by dead_letters.mask"}
         withheld:
           type: string
           description: >-
