@@ -119,6 +119,7 @@ func (f *Filter) excludesByContent(ctx context.Context, log Log, p *Partition, a
 
 // contentFields describes the filters by content for the log. Each is shortened and masked as a key is.
 func (s *Service) contentFields(f contentfilter.Filter) (fields []zap.Field) {
+	f = s.viewer().MaskFilter(f)
 	if len(f.Fields) > 0 {
 		fields = append(fields, zap.Strings("fields", s.loggedTerms(f.Fields)))
 	}

@@ -1,6 +1,7 @@
 package stage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"delay-scheduler/config"
+	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/cluster/inspect"
@@ -48,7 +50,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	if err != nil {
 		return nil, err
 	}
-	v.readRecords(ctx, admin, stages)
+	v.readRecords(ctx, admin, stages, deadletter.NewMask(c.DeadLetters.Mask))
 	return stages, nil
 }
 
@@ -120,7 +122,7 @@ func candidateGroups(ctx context.Context, admin *kafka.Admin, stages []Stage) []
 }
 
 // readRecords adds the time of each stage's oldest waiting record, and its newest error.
-func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []Stage) {
+func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []Stage, mask *deadletter.Mask) {
 	next := maps.Clone(v.next)
 	failures := map[string]map[int32]kafka.Bounds{}
 	for i := range stages {
@@ -135,7 +137,7 @@ func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []
 	maps.DeleteFunc(next, func(_ string, offsets map[int32]int64) bool { return len(offsets) == 0 })
 	oldest := map[string][]int64{}
 	why := admin.EachFirstRecord(ctx, next, func(rec delay.Record) { oldest[rec.Topic] = append(oldest[rec.Topic], rec.Timestamp) })
-	newest := newestErrors(ctx, admin, failures, why)
+	newest := newestErrors(ctx, admin, failures, why, mask)
 	for i := range stages {
 		s := &stages[i]
 		s.LastError = newest[s.Topic].summary
@@ -173,7 +175,7 @@ type stampedError struct {
 
 // newestErrors searches backwards from each partition's end for a failed record, because the last offsets may be transaction
 // markers or cancels. It adds the errors of reading to why.
-func newestErrors(ctx context.Context, admin *kafka.Admin, bounds map[string]map[int32]kafka.Bounds, why map[string]error) map[string]stampedError {
+func newestErrors(ctx context.Context, admin *kafka.Admin, bounds map[string]map[int32]kafka.Bounds, why map[string]error, mask *deadletter.Mask) map[string]stampedError {
 	newest := map[string]stampedError{}
 	left := map[string]map[int32]int64{}
 	for topic, partitions := range bounds {
@@ -195,21 +197,17 @@ func newestErrors(ctx context.Context, admin *kafka.Admin, bounds map[string]map
 			}
 			delete(left[rec.Topic], rec.Partition)
 			if rec.Timestamp >= newest[rec.Topic].timestamp {
-				newest[rec.Topic] = stampedError{errorSummary(&rec), rec.Timestamp}
+				newest[rec.Topic] = stampedError{errorSummary(&rec, mask), rec.Timestamp}
 			}
 		}))
 	}
 	return newest
 }
 
-// errorSummary returns the reason, error class and message from the headers of a retry or dead letter,
+// errorSummary returns the reason and the masked error class and message from the headers of a retry or dead letter,
 // whichever framework wrote them.
-func errorSummary(rec *delay.Record) string {
-	var e delay.Envelope
-	e.Take(rec)
-	parts := []string{string(delay.Find(rec.Headers, delay.HeaderDLQReason)), e.Class(), e.Message()}
-	if parts[1] == "" {
-		parts[1] = string(delay.Find(rec.Headers, delay.HeaderDLQDetail))
-	}
+func errorSummary(rec *delay.Record, mask *deadletter.Mask) string {
+	l := mask.Letter(rec)
+	parts := []string{string(l.Reason), cmp.Or(l.Class, l.Detail), l.Message}
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
 }

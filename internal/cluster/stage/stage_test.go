@@ -63,5 +63,5 @@ func TestCustomNamedTopicsAreListedUnderTheirBusinessTopic(t *testing.T) {
 
 func TestErrorSummaryReadsOtherFrameworksHeaders(t *testing.T) {
 	rec := delay.Record{Headers: []delay.Header{{Key: []byte("error.class"), Value: []byte("Timeout")}, {Key: []byte("error.message"), Value: []byte("no answer")}}}
-	require.Equal(t, "Timeout: no answer", errorSummary(&rec))
+	require.Equal(t, "Timeout: no answer", errorSummary(&rec, nil))
 }
