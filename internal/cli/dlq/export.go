@@ -34,8 +34,8 @@ func newExport(open Opener) *cobra.Command {
 		Long: `Export dead letters as JSON Lines or CSV, newest first.
 
 Payloads are exported only with --records. It reads each key, headers and value from the topic and
-writes them as "dlq show -o json" does. That is not a backup: dead_letters.mask hides fields and
-withholds values that it cannot be applied to, and long values are truncated. A warning counts them.
+writes them as "dlq show -o json" does. That is not a backup: credentials in headers and what
+dead_letters.mask covers are hidden, and long values are truncated. A warning counts them.
 
 ` + filterHelp,
 		Example: `  scheduler dlq export -c scheduler.yaml --since 24h --file dead.jsonl

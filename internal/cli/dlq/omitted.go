@@ -41,7 +41,7 @@ func (o *omitted) warn(w io.Writer) {
 		}
 	}
 	line(o.withheld, `with a value, key or header withheld, because dead_letters.mask cannot be applied to it (see "withheld")`)
-	line(o.masked, `with fields hidden by dead_letters.mask (see "masked")`)
+	line(o.masked, `with fields hidden as credentials or by dead_letters.mask (see "masked")`)
 	line(o.truncated, `truncated (see "cut")`)
 	line(o.unread, `with a field that could not be decoded (see "undecoded")`)
 	line(o.gone, `no longer in the topic (see "gone")`)

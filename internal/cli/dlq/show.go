@@ -30,7 +30,7 @@ func newShow(open Opener) *cobra.Command {
 		Use:   "show TOPIC/PARTITION/OFFSET",
 		Short: "Show a dead letter's error, headers and value",
 		Long: `Show a dead letter's error, origin, decoded headers and value (as text, JSON or hex). The record is
-read from its topic. Headers and JSON fields that match dead_letters.mask are always masked.
+read from its topic. Credentials in headers and errors, and what dead_letters.mask names, are hidden.
 With a mask, a value that is not a JSON object or array, as written or by its schema, is withheld.`,
 		Example: `  scheduler dlq show payments-dlq/0/42 -c scheduler.yaml
   scheduler dlq show payments-dlq/0/42 --scan --brokers kafka-1:9092 -o json`,
