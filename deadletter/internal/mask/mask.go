@@ -186,14 +186,19 @@ func (m *Mask) RedactUnnamed(text string) string {
 	if m == nil {
 		return text
 	}
-	return hideUnnamed(pgdetail.Replace(text, m.redactColumns))
+	hasRow := strings.Contains(text, "Failing row contains (")
+	return hideUnnamed(pgdetail.Replace(text, func(columns, values string) string {
+		if hasRow && columns == "" {
+			return Stars
+		}
+		return m.redactColumns(columns, values)
+	}))
 }
 
 // redactColumns hides all values of a key if one of its columns is masked, because a value may contain the separator.
-// A failing row names no columns, so it is always hidden.
 func (m *Mask) redactColumns(columns, values string) string {
 	names := strings.FieldsFunc(columns, func(r rune) bool { return strings.ContainsRune(` ,():"'\`, r) })
-	if columns == "" || slices.ContainsFunc(names, m.Matches) {
+	if slices.ContainsFunc(names, m.Matches) {
 		return "***"
 	}
 	return values
