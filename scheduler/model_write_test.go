@@ -491,6 +491,10 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce bool, carry carryMode) *
 			w.carrying(modelRetention)
 		}
 	}
+	if m.byAge && w.scale != 0 && w.limit == small/4 {
+		// Each index full of records costs a scan of the log. With slower fetches, those alone take half of this short retention.
+		w.topic.fetchTime /= 4
+	}
 	if carry == carryAuto {
 		w.source.Carry, w.source.CarryAuto = false, true
 	}
