@@ -22,7 +22,7 @@ func (s *Store) Backlog(ctx context.Context) (topics []deadletter.Backlog, err e
 		})
 		return err
 	})
-	return topics, err
+	return slices.DeleteFunc(topics, func(b deadletter.Backlog) bool { return s.hide(b.Topic) }), err
 }
 
 // groupOrders maps each sort order to its SQL. Each ends in a unique column, so that pages do not overlap.

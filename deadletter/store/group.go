@@ -100,9 +100,13 @@ var _ deadletter.AgeSource = (*Store)(nil)
 func (s *Store) OldestOpen(ctx context.Context) (time.Time, error) {
 	var died int64
 	err := s.read(ctx, "look up the oldest open incident", func(t *txn) error {
+		visible, err := causeCondition(ctx, t, deadletter.Filter{})
+		if err != nil {
+			return err
+		}
 		// The subquery reads one entry of the index incident_branch. A time of 0 is unknown.
 		return one(ctx, t, sqlf("select coalesce(min((select i.died from incident i where i.branch = b.id and i.state = ? and i.died > 0 order by i.died limit 1)), 0)"+
-			" from branch b join cause c on c.id = b.cause where c.state = ?", open, groupCode(deadletter.GroupOpen)), &died)
+			" from branch b join cause c on c.id = b.cause where c.state = ? and "+visible, open, groupCode(deadletter.GroupOpen)), &died)
 	})
 	return moment(died), err
 }

@@ -49,13 +49,17 @@ func (s *Store) Reached(ctx context.Context, log deadletter.Log) (at offset.Posi
 // ReadTopics implements deadletter.Catalog.
 func (s *Store) ReadTopics(ctx context.Context) (topics []string, err error) {
 	err = s.read(ctx, "list the topics that were read", func(t *txn) error {
-		topics, err = all(ctx, t, sqlf("select distinct topic from log"), func(row *sql.Rows) (topic string, err error) {
-			err = row.Scan(&topic)
-			return topic, err
-		})
+		topics, err = storedTopics(ctx, t)
 		return err
 	})
-	return topics, err
+	return slices.DeleteFunc(topics, s.hide), err
+}
+
+func storedTopics(ctx context.Context, t *txn) ([]string, error) {
+	return all(ctx, t, sqlf("select distinct topic from log"), func(row *sql.Rows) (topic string, err error) {
+		err = row.Scan(&topic)
+		return topic, err
+	})
 }
 
 // position returns a partition's row id and the next offset to read. For a partition that was never read, next

@@ -261,6 +261,9 @@ func sortKeyOf(ctx context.Context, t *txn, p delay.Position) (sortKey, error) {
 	if err != nil {
 		return sortKey{}, err
 	}
+	if t.hide(p.Topic) {
+		logs = nil
+	}
 	for _, log := range logs {
 		at, err := all(ctx, t, sqlf("select died, log, off from incident where log = ? and off = ?", log, p.Offset), scanSortKey)
 		if err != nil {

@@ -73,7 +73,11 @@ func scopeOf(ctx context.Context, t *txn, f *deadletter.Filter) (s scope, err er
 			s.states = append(s.states, code(state))
 		}
 	}
-	if len(f.Topics)+len(f.Reasons)+len(f.Classes)+len(f.Groups) > 0 || f.TargetGroup != "" {
+	topics, err := storedTopics(ctx, t)
+	if err != nil {
+		return scope{}, err
+	}
+	if len(f.Topics)+len(f.Reasons)+len(f.Classes)+len(f.Groups) > 0 || f.TargetGroup != "" || slices.ContainsFunc(topics, t.hide) {
 		if err := s.selectBranches(ctx, t, f); err != nil {
 			return scope{}, err
 		}
@@ -145,8 +149,12 @@ func (s *scope) selectBranches(ctx context.Context, t *txn, f *deadletter.Filter
 	known := deadletter.Filter{Topics: f.Topics, Reasons: f.Reasons, Classes: f.Classes, TargetGroup: f.TargetGroup}
 	s.branches = []branch{}
 	var some, rest int64
+	hidden := map[string]bool{}
 	for _, b := range found {
-		if known.Match(&deadletter.Incident{
+		if _, asked := hidden[b.topic]; !asked {
+			hidden[b.topic] = t.hide(b.topic)
+		}
+		if !hidden[b.topic] && known.Match(&deadletter.Incident{
 			Position: delay.Position{Topic: b.topic}, Reason: b.reason, Class: b.class, TargetGroup: b.targetGroup,
 		}) {
 			s.branches = append(s.branches, b)

@@ -27,6 +27,8 @@ type Options struct {
 	Now func() time.Time
 	// Patience is how long to wait for a lock that another process holds; 0: 30 s.
 	Patience time.Duration
+	// Hide matches the topics whose incidents are kept, but left out of queries, changes and new replays. It may be nil.
+	Hide func(topic string) bool
 }
 
 // Store implements deadletter.Store.
@@ -35,6 +37,7 @@ type Store struct {
 	engine engine
 	now    func() time.Time
 	log    *zap.Logger
+	hide   func(topic string) bool
 	// turn is a semaphore of size one that queues this process's writers. Waiting in the database would be
 	// unfair (SQLite) or cost a connection for each writer (PostgreSQL).
 	turn  chan struct{}
@@ -81,7 +84,10 @@ func Open(ctx context.Context, o Options, log *zap.Logger) (*Store, error) {
 	if o.Patience <= 0 {
 		o.Patience = 30 * time.Second
 	}
-	s := &Store{now: o.Now, log: log.Named("store"), turn: make(chan struct{}, 1)}
+	if o.Hide == nil {
+		o.Hide = func(string) bool { return false }
+	}
+	s := &Store{now: o.Now, hide: o.Hide, log: log.Named("store"), turn: make(chan struct{}, 1)}
 	var err error
 	if isPostgres(o.URL) {
 		s.engine, err = newPostgres(o, s.log)
@@ -114,6 +120,7 @@ type txn struct {
 	now    time.Time // the calendar time
 	// machineNow is the time for heartbeats, which a step of the test clock must not expire.
 	machineNow time.Time
+	hide       func(topic string) bool // see Options.Hide
 }
 
 // write runs f in a transaction that excludes all other writers. doing names the operation in errors.
@@ -143,7 +150,7 @@ func (s *Store) run(ctx context.Context, doing string, tx *sql.Tx, err error, f 
 		return s.explain(ctx, doing, err)
 	}
 	now := s.now()
-	if err := f(&txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now}); err != nil {
+	if err := f(&txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now, hide: s.hide}); err != nil {
 		_ = tx.Rollback() // Ignore this error: err says what went wrong.
 		return s.explain(ctx, doing, err)
 	}
