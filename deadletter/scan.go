@@ -17,7 +17,7 @@ import (
 type ScanOptions struct {
 	// Topics lists the topics to scan if a filter names none: names, or patterns with * and ?.
 	Topics []string
-	// Optional lists further topics that are scanned along with Topics if they exist.
+	// Optional lists further names or patterns of topics that are scanned along with Topics if they exist.
 	Optional []string
 	// Mask lists the patterns of header and field names whose values are hidden.
 	Mask []string

@@ -88,7 +88,9 @@ func (s *Scanner) topics(ctx context.Context, patterns []string) ([]string, erro
 	var topics []string
 	if len(patterns) == 0 {
 		patterns = s.opts.Topics
-		topics = slices.DeleteFunc(slices.Clone(s.opts.Optional), func(name string) bool { return !slices.Contains(all, name) })
+		for _, pattern := range s.opts.Optional {
+			topics = append(topics, matching(pattern, all)...)
+		}
 	}
 	for _, pattern := range patterns {
 		if !strings.ContainsAny(pattern, "*?") {
