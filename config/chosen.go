@@ -34,7 +34,6 @@ func (ch choice) defaults() *Config {
 		c.Group.ID = groupOfTopic(ch.topics[0])
 	}
 	c.Targets.Allow = nil
-	c.DeadLetters.Topics = nil
 	for _, topic := range ch.topics {
 		c.Targets.Allow = append(c.Targets.Allow, topic, delay.RedeliveryTopic(topic, "*"))
 		c.DeadLetters.Topics = append(c.DeadLetters.Topics, delay.DeadLetterTopic(topic))

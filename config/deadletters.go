@@ -18,8 +18,9 @@ type DeadLetters struct {
 	Enabled bool `mapstructure:"enabled"`
 	// Topics lists dead-letter topic names or patterns, including those of other frameworks
 	// (docs/guides/dialects.md). Sources and internal topics never match. Each dead_letter_topic of
-	// a source is read as well.
-	// Default: ["*-dlq"].
+	// a source is read as well. Empty means the sources' own, such as orders-dlq for orders-delay,
+	// or *-dlq without sources.
+	// Default: none.
 	Topics []string `mapstructure:"topics"`
 	// Store is the URL of a PostgreSQL database for incidents, such as
 	// postgres://user:password@db/incidents. Any number of processes can share it, also through
@@ -64,7 +65,7 @@ type DeadLetters struct {
 
 func defaultDeadLetters() DeadLetters {
 	return DeadLetters{
-		Topics: []string{"*" + deadLetterSuffix}, DataDir: "data", Retention: 194 * day, ReplayLimit: 3,
+		DataDir: "data", Retention: 194 * day, ReplayLimit: 3,
 		Alerts: defaultAlerts(),
 	}
 }
@@ -79,7 +80,65 @@ func (c *Config) IsDeadLetter(topic string) bool {
 		return false
 	}
 	return c.namesDeadLetterTopic(topic) ||
-		slices.ContainsFunc(c.DeadLetters.Topics, func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
+		slices.ContainsFunc(c.DeadLetterPatterns(), func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
+}
+
+// IsForeignDeadLetter reports whether a topic has the name of a dead-letter topic, but is left out because it belongs to no source.
+func (c *Config) IsForeignDeadLetter(topic string) bool {
+	return len(c.DeadLetters.Topics) == 0 && strings.HasSuffix(topic, deadLetterSuffix) && !c.IsDeadLetter(topic)
+}
+
+// DeadLetterPatterns returns dead_letters.topics, or what an empty list stands for. The result may have repeats.
+func (c *Config) DeadLetterPatterns() []string {
+	switch {
+	case len(c.DeadLetters.Topics) > 0:
+		return c.DeadLetters.Topics
+	case len(c.Sources) == 0:
+		return []string{delay.DeadLetterTopic("*")}
+	}
+	var all []string
+	for i := range c.Sources {
+		all = c.Sources[i].appendDeadLetters(all)
+	}
+	return all
+}
+
+// appendDeadLetters appends the conventional names. Consumers may write to those even if the source has a dead_letter_topic.
+func (s *Source) appendDeadLetters(all []string) []string {
+	if s.BusinessTopic != "" {
+		return append(all, delay.DeadLetterTopic(s.BusinessTopic))
+	}
+	for _, pattern := range s.Topics {
+		for _, business := range businessPatterns(pattern) {
+			all = append(all, delay.DeadLetterTopic(business))
+		}
+	}
+	return all
+}
+
+// businessPatterns returns patterns for the business topics of the sources that match a name or pattern. A wildcard may stand
+// for a part of a suffix: orders-* matches orders-delay, so it gives orders as well as orders-*.
+func businessPatterns(pattern string) []string {
+	business, role := delay.Locate(pattern)
+	all := []string{business}
+	if role != delay.RoleBusiness || delay.ValidTopic(pattern) {
+		return all
+	}
+	usual := delay.DefaultLayout("")
+	suffixes := slices.Concat(usual.Delay, usual.Retry, []string{delay.LadderTopic("", "1s")})
+	for i := range len(pattern) {
+		rest := pattern[i:]
+		matches := func(suffix string) bool { return delay.MatchGlob(rest, suffix) }
+		if !strings.HasPrefix(rest, delay.LadderTopic("", "")) && !slices.ContainsFunc(suffixes, matches) {
+			continue
+		}
+		business = pattern[:i]
+		if rest[0] == '*' {
+			business += "*"
+		}
+		all = append(all, business)
+	}
+	return all
 }
 
 func (c *Config) checkDeadLetters(p *problems) {
@@ -97,9 +156,6 @@ func (c *Config) checkDeadLetters(p *problems) {
 func (c *Config) checkDeadLetterTopics(p *problems) {
 	const path = "dead_letters.topics"
 	topics := c.DeadLetters.Topics
-	if len(topics) == 0 {
-		p.add(path, "[]", `want at least one name or pattern, such as ["*-dlq"]`)
-	}
 	p.checkGlobs(path, topics)
 	for i, name := range topics {
 		if strings.HasPrefix(name, internalPrefix) {

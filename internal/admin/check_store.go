@@ -19,7 +19,7 @@ func checkStoreRetention(ctx context.Context, c *config.Config, ofSources []pref
 			topics = append(topics, d.Topic)
 		}
 	}
-	if configuresDLQService(c.DeadLetters) { // Otherwise, the default pattern may match only other teams' topics.
+	if configuresDLQService(c.DeadLetters) { // Otherwise, a source's pattern may match only other teams' topics.
 		others, err := otherDeadLetterTopics(ctx, c, ofSources)
 		if err != nil {
 			others = []preflight.Topic{{Name: "dead_letters.topics", ConfigsErr: inspect.ErrText(err)}}

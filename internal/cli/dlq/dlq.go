@@ -16,8 +16,8 @@ func New(version string, open Opener) *cobra.Command {
 		Use:   "dlq",
 		Short: "Inspect, replay and close dead letters",
 		Long: `Inspect, replay and close dead letters. The commands cover every topic that matches
-dead_letters.topics (*-dlq), whichever program writes it. Dead letters with the same cause form an
-error group (GROUP). A RECORD is written TOPIC/PARTITION/OFFSET.
+dead_letters.topics (by default the sources' own), whichever program writes it. Dead letters with the
+same cause form an error group (GROUP). A RECORD is written TOPIC/PARTITION/OFFSET.
 
 By default the commands query the store that the DLQ service fills ("scheduler dlq run", or
 dead_letters.enabled). --server or dead_letters.server queries a running service over HTTP. --scan

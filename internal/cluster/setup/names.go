@@ -27,5 +27,5 @@ func SourceNames(c *config.Config) []string {
 
 // DeadLetterNames is Named for the topics that the DLQ service reads.
 func DeadLetterNames(c *config.Config) []string {
-	return Named(slices.Concat(c.DeadLetters.Topics, c.DeadLetterTopics()))
+	return Named(slices.Concat(c.DeadLetterPatterns(), c.DeadLetterTopics()))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -56,7 +57,8 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 		scan.close()
 	}
 	scanner := deadletter.NewScanner(deadletter.ScanOptions{
-		Topics: c.DeadLetters.Topics, Optional: c.DeadLetterTopics(), Mask: c.DeadLetters.Mask, Schemas: options.Schemas, Progress: progress,
+		Topics: c.DeadLetters.Topics, Optional: slices.Concat(c.DeadLetterPatterns(), c.DeadLetterTopics()),
+		Mask: c.DeadLetters.Mask, Schemas: options.Schemas, Progress: progress,
 	}, scan.fetcher, lister{metadata{scan.admin}, c})
 	return deadletter.NewScanOperations(options, scanner, cluster, log), nil
 }
@@ -120,11 +122,11 @@ func openStore(ctx context.Context, c *config.Config, log *zap.Logger) (*store.S
 		if err := os.MkdirAll(d.DataDir, 0o700); err != nil {
 			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
 		}
-		return store.Open(ctx, store.Options{URL: path}, log)
+		return store.Open(ctx, store.Options{URL: path, Hide: c.IsForeignDeadLetter}, log)
 	}
 	url, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, log)
 	if err != nil {
 		return nil, err
 	}
-	return store.Open(ctx, store.Options{URL: url(), CurrentURL: url}, log)
+	return store.Open(ctx, store.Options{URL: url(), CurrentURL: url, Hide: c.IsForeignDeadLetter}, log)
 }

@@ -23,12 +23,15 @@ func (l lister) CheckVisible(ctx context.Context, selected, listed []string) err
 		return err
 	}
 	expected := inspect.DeadLetterTopics(l.config, sources, listed)
+	wanted := selected
 	if len(selected) == 0 {
-		selected = slices.Concat(l.config.DeadLetters.Topics, l.config.DeadLetterTopics())
+		selected = slices.Concat(l.config.DeadLetterPatterns(), l.config.DeadLetterTopics())
+		// A name that is derived from a source with a dead_letter_topic needs no ACL, so only the expected names count.
+		wanted = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(selected), delay.ValidTopic))))
 	}
 	unselected := func(topic string) bool {
 		return !slices.ContainsFunc(selected, func(pattern string) bool { return delay.MatchGlob(pattern, topic) })
 	}
-	wanted := slices.Concat(selected, slices.DeleteFunc(expected, unselected))
+	wanted = slices.Concat(wanted, slices.DeleteFunc(expected, unselected))
 	return inspect.RequireVisible(ctx, l.admin, wanted, slices.DeleteFunc(slices.Clone(listed), unselected))
 }
