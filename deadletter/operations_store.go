@@ -146,6 +146,9 @@ func (d *storeOperations) plan(ctx context.Context, r *Request) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	if err := d.selectStale(ctx, r); err != nil {
+		return Plan{}, err
+	}
 	original := *r
 	p, err := retryTimeouts(ctx, d.replayer, func() (Plan, error) {
 		*r = original // A failed attempt may have removed the edit.

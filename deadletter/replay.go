@@ -48,6 +48,7 @@ type Request struct {
 	To     Target  `json:"to,omitzero"`
 	Again  bool    `json:"again,omitempty"` // include replayed, resolved and discarded incidents
 	Force  bool    `json:"force,omitempty"` // include records that have reached the replay limit
+	Stale  bool    `json:"stale,omitempty"` // select only the records that other replays skip; see StaleCounts
 	Max    int64   `json:"max,omitempty"`   // replay at most this many: oldest first, but those that a replay skipped last; 0: all
 	Rate   float64 `json:"rate,omitempty"`  // records per second; 0: no limit
 	By     string  `json:"by"`
@@ -100,6 +101,8 @@ type Replay struct {
 	Skipped   int64 `json:"skipped"`
 	Left      int64 `json:"left"`
 	DiedAgain int64 `json:"died_again"`
+	// StaleCounts is a part of Skipped.
+	StaleCounts
 	// Merged is the part of Sent that was merged into an identical dead letter, so the targets got Sent - Merged records.
 	Merged int64 `json:"merged,omitempty"`
 	// MayRepeat says why the dead letters that are left may have been sent before. Only AgainResumer then sends them.

@@ -26,6 +26,7 @@ type replayBatch struct {
 // much memory as a small record.
 type batchLetter struct {
 	offset    int64
+	until     int64 // see Target.staleness
 	id        identity
 	name      []byte // the header dlq-name
 	timerID   string // see ReplayerOptions.timerID

@@ -98,7 +98,7 @@ func TestReplayKeepsTimersInOrderOfTheirDueTimes(t *testing.T) {
 	for _, to := range []Target{{}, {Topic: "b"}, {Retry: true}, {Redelivery: "g"}} {
 		for _, reason := range []delay.Reason{delay.ReasonUnknownTopic, delay.ReasonExpired} {
 			w := replayEnvOf(timerOf(2, reason), timerOf(1, reason), timerOf(2, reason))
-			w.replay(t, Request{To: to}, 10)
+			w.replay(t, Request{To: to, Stale: reason == delay.ReasonExpired}, 10)
 			require.Equal(t, []string{"k-2", "k-1"}, w.arrivals(), "%s to %+v", reason, to)
 		}
 	}
@@ -144,7 +144,7 @@ func TestReplayMergesOnlyIdenticalDeadLetters(t *testing.T) {
 		"two timers elsewhere":   {readAt("timers/0/1"), readAt("timers/1/1"), 2},
 		"one timer twice":        {readAt("a-delay/0/1"), readAt("a-delay/0/1"), 1},
 		"a repeated retry":       {readAt("a-retry/0/1"), readAt("a-retry/0/2"), 1},
-		"another name":           {with("dlq-name", "x"), with("dlq-name", "y"), 2},
+		"another name":           {with("dlq-name", "x", "dlq-reason", "UNKNOWN_TOPIC"), with("dlq-name", "y", "dlq-reason", "UNKNOWN_TOPIC"), 2},
 		"two delivered timers":   {with("delay-id", "a-delay/0/1/5"), with("delay-id", "a-delay/0/2/5"), 2},
 		"two delivered retries":  {with("delay-id", "a-retry/0/1/5"), with("delay-id", "a-retry/0/2/5"), 1},
 		"an unknown source":      {with("delay-id", "timers/0/1/5"), with("delay-id", "timers/0/2/5"), 2},
@@ -211,7 +211,7 @@ func TestPlanWarnsOfWhatFallsShort(t *testing.T) {
 		want, at string
 	}{
 		"one transaction":    {letters: letters{second, first}, want: warnReordered, at: "0/0"},
-		"a name":             {letters: letters{first, failureOf("k", 2, "dlq-name", "n")}, want: warnNamed, at: "0/1"},
+		"a name":             {letters: letters{first, failureOf("k", 2, "dlq-name", "n")}, request: Request{Stale: true}, want: warnNamed, at: "0/1"},
 		"a rate, in order":   {letters: letters{first, second}, request: Request{Rate: 1}},
 		"a rate":             {letters: letters{second, first}, request: Request{Rate: 1}, want: warnOrderRate, at: "0/0"},
 		"a target's limit":   {letters: letters{second, first}, opts: limited, want: warnOrderRate, at: "0/0"},
@@ -223,7 +223,7 @@ func TestPlanWarnsOfWhatFallsShort(t *testing.T) {
 		"a repeat at a rate": {letters: letters{first, first}, request: Request{Rate: 1}, want: warnSplit, at: "0/1"},
 		"two groups":         {letters: letters{first, failureOf("k", 1, "target-group", "x")}, want: warnDiffering, at: "0/1"},
 		"due timers":         {letters: letters{timerOf(2, delay.ReasonUnknownTopic), timerOf(1, delay.ReasonUnknownTopic)}, request: Request{Rate: 1}},
-		"an expired timer":   {letters: letters{timerOf(1, delay.ReasonExpired)}, want: warnOwnDelay, at: "0/0"},
+		"a refused timer":    {letters: letters{timerOf(1, delay.ReasonDelayOutOfRange)}, want: warnOwnDelay, at: "0/0"},
 		"a diverted timer":   {letters: letters{timerOf(1, delay.ReasonLoop)}, request: Request{To: Target{Topic: "a"}}, want: warnEarly, at: "0/0"},
 		"a retry":            {letters: letters{first}, request: Request{To: Target{Retry: true, Delay: Span(time.Minute)}}, want: fmt.Sprintf(warnRetryDelay, "1m0s"), at: "0/0"},
 	} {

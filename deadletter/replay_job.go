@@ -108,13 +108,16 @@ func (j *replayJob) snapshot() Replay {
 	return j.status
 }
 
-func (j *replayJob) count(sent, merged, skipped int) {
+func (j *replayJob) count(sent, merged int, skips []Skip) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.status.Sent += int64(sent)
 	j.status.Merged += int64(merged)
-	j.status.Skipped += int64(skipped)
-	j.status.Left -= int64(sent + skipped)
+	j.status.Skipped += int64(len(skips))
+	j.status.Left -= int64(sent + len(skips))
+	for _, skip := range skips {
+		j.status.Count(skip.Stale, 1)
+	}
 }
 
 func (j *replayJob) reload(ctx context.Context) error {
@@ -361,7 +364,7 @@ func (j *replayJob) recordSkips(ctx context.Context, log Log, skips []Skip) erro
 	}
 	err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Skip(ctx, j.id, log, skips) })
 	if err == nil {
-		j.count(0, 0, len(skips))
+		j.count(0, 0, skips)
 	}
 	return err
 }

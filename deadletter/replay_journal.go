@@ -21,6 +21,7 @@ type Item struct {
 type Skip struct {
 	Position delay.Position
 	Why      string
+	Stale    Staleness // counted in Replay.StaleCounts
 }
 
 // Share counts the dead letters that a replay still has to send from one partition.

@@ -103,7 +103,13 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		l.skip(rec.Offset, why)
 		return nil
 	}
-	how := delay.Replay{To: to, From: positionIn(l.log, rec.Offset), At: l.opts.Now().UnixMilli(), Retry: l.req.To.Retry, Delay: time.Duration(l.req.To.Delay)}
+	now := l.opts.Now()
+	stale, until := l.req.To.staleness(rec, now)
+	if stale != 0 && !l.req.Stale {
+		l.next.skips = append(l.next.skips, staleSkip(positionIn(l.log, rec.Offset), stale))
+		return nil
+	}
+	how := delay.Replay{To: to, From: positionIn(l.log, rec.Offset), At: now.UnixMilli(), Retry: l.req.To.Retry, Delay: time.Duration(l.req.To.Delay)}
 	dueAtOnce := how.DueAtOnce(&l.letter)
 	if l.opts.SourceRules != nil && dueAtOnce {
 		how.Source = l.opts.SourceRules(to)
@@ -126,6 +132,7 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 	failure := Incident{Key: rec.Key, Reason: l.letter.Reason(), Born: l.letter.Origin(), Previous: l.letter.Previous(), Route: route, TargetGroup: l.letter.FailedGroup()}
 	letter := batchLetter{
 		offset:    rec.Offset,
+		until:     until,
 		id:        l.opts.identify(&failure, to),
 		name:      delay.Find(rec.Headers, delay.HeaderDLQName),
 		timerID:   l.opts.timerID(rec, &failure),

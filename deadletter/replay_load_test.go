@@ -19,7 +19,7 @@ func TestBatchKeepsOnlyHeadersThatItSends(t *testing.T) {
 	l := loader{replayJob: newReplayJob(p, Replay{}), log: Log{Topic: "a-dlq"}, next: &replayBatch{}}
 	var fetched []weak.Pointer[delay.Header]
 	for i := range letters {
-		rec := failureOf("k", i, "dlq-name", "close", "delay-id", "a-delay/0/1", "retry-count", "5", "dlq-time", "1700000000000")
+		rec := failureOf("k", i, "dlq-name", "close", "dlq-reason", "UNKNOWN_TOPIC", "delay-id", "a-delay/0/1", "retry-count", "5", "dlq-time", "1700000000000")
 		rec.Offset = int64(i)
 		fetched = append(fetched, weak.Make(&rec.Headers[0]))
 		require.NoError(t, l.add(t.Context(), &rec))

@@ -17,6 +17,8 @@ type Plan struct {
 	Topics  []Tally `json:"topics"`
 	Classes []Tally `json:"classes"`
 	Targets []Tally `json:"targets"`
+	// StaleCounts is the part of Total that is known to be skipped. Warnings says if some records were not read.
+	StaleCounts
 	// Limited counts the incidents that are left out because they were replayed too often (see Request.Force). Taken
 	// counts the incidents that are left out because they are already replayed, resolved or discarded (see Request.Again).
 	Limited int64 `json:"limited"`

@@ -65,7 +65,7 @@ type reviewed struct {
 	rateLimited        bool
 	merged             bool
 	unread             bool // only its incident is known
-	expired            bool // it will arrive after its deadline
+	stale              Staleness
 }
 
 func newReview(o *Options, r Request) *review {
@@ -112,6 +112,10 @@ func (v *review) describe(l *reviewed, i *Incident, rec *delay.Record, to string
 		v.inspect(l, rec)
 		return
 	}
+	if i.Reason == delay.ReasonExpired && !v.req.Stale {
+		l.stale = staleExpired
+		return
+	}
 	l.unread = true
 	if i.Reason.IsRefusal() {
 		l.naming = maybeNamed
@@ -156,16 +160,26 @@ const (
 	warnNamed      = "Records that lose their names, so that they can no longer be cancelled or replaced by name, and cancels since they were dead-lettered do not apply"
 	warnMaybeNamed = "Records that were not read for this plan, and lose their names if they have any"
 	warnExpired    = "Records that are past their deadline, and are sent all the same"
-	warnUnread     = "Records that were not read for this plan, and may be past their deadline"
+	warnUnread     = "Records that were not read for this plan, and may have expired"
 	warnMerged     = "Repeats of an original position that are merged if their value and headers are equal, and otherwise sent too"
 	warnSplit      = "Repeats of an original position that may be sent twice, because they are in different transactions"
 	warnDiffering  = "Repeats of an original position that are sent too, because their destination, group, key or replay count differs"
 	warnReplayed   = "Repeats of an original position that an earlier replay has already sent"
 )
 
+// skipped counts the stale dead letters that the replay will skip.
+func (v *review) skipped() (c StaleCounts) {
+	for n := range v.letters {
+		if l := &v.letters[n]; l.turn == thisReplay && !v.req.Stale {
+			c.Count(l.stale, 1)
+		}
+	}
+	return c
+}
+
 // warnings ends the review.
 func (v *review) warnings() (all []string) {
-	v.letters = slices.DeleteFunc(v.letters, func(l reviewed) bool { return l.timing == notSent })
+	v.letters = slices.DeleteFunc(v.letters, func(l reviewed) bool { return l.timing == notSent || l.stale != 0 && !v.req.Stale })
 	slices.SortFunc(v.letters, func(a, b reviewed) int {
 		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.log, b.log), cmp.Compare(a.offset, b.offset))
 	})
@@ -246,7 +260,7 @@ func (l *reviewed) deadlineWarning() string {
 	switch {
 	case l.unread:
 		return warnUnread
-	case l.expired:
+	case l.stale == staleExpired:
 		return warnExpired
 	}
 	return ""

@@ -35,9 +35,7 @@ func (v *review) inspect(l *reviewed, rec *delay.Record) {
 	if len(delay.Find(rec.Headers, delay.HeaderDLQName)) > 0 {
 		l.naming = named
 	}
-	if deadline, ok := delay.DeadlineOfLetter(rec); ok {
-		l.expired = v.opts.Now().Add(time.Duration(v.req.To.Delay)).After(deadline)
-	}
+	l.stale, _ = v.req.To.staleness(rec, v.opts.Now())
 }
 
 // readSample reads some of the records of a replay that has total dead letters.

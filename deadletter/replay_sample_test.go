@@ -53,14 +53,15 @@ func TestPlanWarnsOfRecordsPastTheirDeadline(t *testing.T) {
 			want = []string{warnExpired + ": 1, such as a-dlq/0/0"}
 		}
 		w := replayEnvOf(c.letter)
-		require.Equal(t, want, w.warnings(Options{}, Request{}), name)
-		require.Equal(t, want, w.sampledWarnings(t, Request{}, 1), name)
+		require.Equal(t, want, w.warnings(Options{}, Request{Stale: true}), name)
+		require.Equal(t, want, w.sampledWarnings(t, Request{Stale: true}, 1), name)
+		require.Empty(t, w.sampledWarnings(t, Request{}, 1), name)
 	}
 }
 
 func TestPlanAddsTheDelayOfAReplayBeforeItChecksTheDeadline(t *testing.T) {
 	w := replayEnvOf(codeOf(1, time.Now().Add(time.Hour)))
-	later := Request{To: Target{Retry: true, Delay: Span(2 * time.Hour)}}
+	later := Request{Stale: true, To: Target{Retry: true, Delay: Span(2 * time.Hour)}}
 	require.Contains(t, w.warnings(Options{}, later), warnExpired+": 1, such as a-dlq/0/0")
 }
 

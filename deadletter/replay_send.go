@@ -64,6 +64,9 @@ func (s *sender) pace(ctx context.Context, n int) error {
 
 // send commits a batch, skipping the records that the target rejects.
 func (s *sender) send(ctx context.Context, b *replayBatch) error {
+	if err := s.skipExpired(ctx, b); err != nil || len(b.records) == 0 {
+		return err
+	}
 	began := time.Now()
 	b.renewDue(s.opts.Now())
 	recordMerges := s.mergeRecorder(b)
@@ -83,7 +86,7 @@ func (s *sender) send(ctx context.Context, b *replayBatch) error {
 		var refused *RefusedError
 		switch {
 		case err == nil:
-			s.count(len(b.records)+b.merged(), b.merged(), 0)
+			s.count(len(b.records)+b.merged(), b.merged(), nil)
 			s.recorder.sent(b.log, b.below(), b.runs(positions, at))
 			return nil
 		case errors.As(err, &refused):

@@ -46,14 +46,15 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	return p, nil
 }
 
-// plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may select.
+// plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may send.
 func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.Record, *Incident)) (Plan, error) {
 	if r.Edit != nil {
 		return Plan{}, errEditStore
 	}
 	counts := map[Bundle]int64{}
-	var mu sync.Mutex // protects counts
-	err := d.Read(ctx, r.Filter, func(rec *delay.Record, i *Incident) error {
+	var skipped StaleCounts
+	var mu sync.Mutex // protects counts and skipped
+	err := d.readSelected(ctx, &r, func(rec *delay.Record, i *Incident, skip Staleness) {
 		b := Bundle{
 			Topic: i.Position.Topic, Class: i.Class, Born: i.Born.Topic, TargetGroup: i.TargetGroup,
 			Route: i.Route, State: Open, Limited: i.Replays >= d.opts.Limit,
@@ -61,10 +62,13 @@ func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.
 		mu.Lock()
 		defer mu.Unlock()
 		counts[b]++
-		if !b.Limited || r.Force {
+		switch {
+		case b.Limited && !r.Force:
+		case skip != 0:
+			skipped.Count(skip, 1)
+		default:
 			visit(rec, i)
 		}
-		return nil
 	})
 	if err == nil {
 		err = d.checkPatterns(ctx, r.Filter.Topics)
@@ -77,7 +81,25 @@ func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.
 		b.Count = n
 		bundles = append(bundles, b)
 	}
-	return d.opts.plan(ctx, d.cluster, r, bundles)
+	if r.Max > 0 {
+		r.Max += skipped.Stale() // See scanJournal.skipStale.
+	}
+	p, err := d.opts.plan(ctx, d.cluster, r, bundles)
+	p.StaleCounts = skipped
+	return p, err
+}
+
+// readSelected is like Scanner.Read, but applies Request.Stale. skip is not 0 for a dead letter that the replay skips as stale.
+func (d *scanOperations) readSelected(ctx context.Context, r *Request, take func(rec *delay.Record, i *Incident, skip Staleness)) error {
+	return d.Read(ctx, r.Filter, func(rec *delay.Record, i *Incident) error {
+		switch stale, _ := r.To.staleness(rec, d.opts.Now()); {
+		case !r.Stale:
+			take(rec, i, stale)
+		case stale != 0:
+			take(rec, i, 0)
+		}
+		return nil
+	})
 }
 
 // Replay implements Operations.
@@ -92,7 +114,7 @@ func (d *scanOperations) Replay(ctx context.Context, r Request, watch func(Repla
 	if err != nil {
 		return Replay{}, err
 	}
-	journal := &scanJournal{scanner: d.Scanner, producers: d.cluster.Outlets}
+	journal := &scanJournal{topics: d}
 	return NewReplayer(d.opts.ReplayerOptions, journal, d.cluster, d.log).replayAs(ctx, scanID(r), r, watch)
 }
 
@@ -110,7 +132,7 @@ func (d *scanOperations) Close() error {
 // scanID derives a replay id from the request's filter and target, so that repeating a request resumes its
 // replay.
 func scanID(r Request) string {
-	same, err := json.Marshal(Request{Filter: r.Filter, To: r.To, Force: r.Force})
+	same, err := json.Marshal(Request{Filter: r.Filter, To: r.To, Force: r.Force, Stale: r.Stale})
 	if err != nil {
 		panic(err) // Every field can be encoded.
 	}
@@ -120,8 +142,7 @@ func scanID(r Request) string {
 
 // scanJournal is the in-memory journal of one replay without a store. Begin fills it by scanning the topics.
 type scanJournal struct {
-	scanner   *Scanner
-	producers Producers
+	topics *scanOperations
 
 	mu     sync.Mutex // guards the fields below
 	status Replay
@@ -133,6 +154,7 @@ type scanItem struct {
 	offset int64
 	millis int64 // the dead-letter time in epoch ms, raised so that it never decreases within a partition
 	done   bool  // sent or skipped
+	skip   Staleness
 }
 
 var _ Journal = (*scanJournal)(nil)
@@ -141,19 +163,18 @@ var _ Journal = (*scanJournal)(nil)
 func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error) {
 	s.shares = map[Log][]scanItem{}
 	s.sent = map[Log]int{}
-	err := s.scanner.Read(ctx, r.Filter, func(_ *delay.Record, i *Incident) error {
+	err := s.topics.readSelected(ctx, &r, func(_ *delay.Record, i *Incident, skip Staleness) {
 		if i.Replays >= limit && !r.Force {
-			return nil
+			return
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		items := s.shares[i.Log()]
-		item := scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli()}
+		item := scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli(), skip: skip}
 		if n := len(items); n > 0 {
 			item.millis = max(item.millis, items[n-1].millis)
 		}
 		s.shares[i.Log()] = append(items, item)
-		return nil
 	})
 	if err == nil {
 		err = s.dropSent(ctx, id)
@@ -163,13 +184,25 @@ func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.limit(r.Max)
 	s.status = Replay{ID: id, Request: r, State: ReplayRunning, Began: wall.Now()}
+	s.skipStale()
+	s.limit(r.Max)
 	for _, items := range s.shares {
-		s.status.Selected += int64(len(items))
+		s.status.Left += int64(len(items))
 	}
-	s.status.Left = s.status.Selected
+	s.status.Selected = s.status.Left + s.status.Skipped
 	return s.status, nil
+}
+
+// skipStale skips the stale dead letters before Request.Max applies. Otherwise they could fill it at each repeat of the request.
+func (s *scanJournal) skipStale() {
+	for log, items := range s.shares {
+		for _, i := range items {
+			s.status.Count(i.skip, 1)
+		}
+		s.shares[log] = slices.DeleteFunc(items, func(i scanItem) bool { return i.skip != 0 })
+	}
+	s.status.Skipped = s.status.Stale()
 }
 
 // dropSent removes from the replay what an earlier run of the same request has sent. It also fences that run's producer.
@@ -180,7 +213,7 @@ func (s *scanJournal) dropSent(ctx context.Context, id string) error {
 			continue
 		}
 		seen[log.Topic] = true
-		checkpoints, err := checkpointsOf(ctx, s.producers, log.Topic)
+		checkpoints, err := checkpointsOf(ctx, s.topics.cluster.Outlets, log.Topic)
 		if err != nil {
 			return fmt.Errorf("read the replay checkpoints of %s: %w", log.Topic, err)
 		}
@@ -280,6 +313,7 @@ func (s *scanJournal) Skip(_ context.Context, _ string, log Log, skips []Skip) e
 		if i := &s.shares[log][s.index(log, skip.Position.Offset)]; !i.done {
 			i.done = true
 			s.status.Skipped++
+			s.status.Count(skip.Stale, 1)
 			s.status.Left--
 		}
 	}

@@ -26,6 +26,8 @@ type storedRequest struct {
 	Edits    precheckEdits `json:"edits,omitzero"`
 	Merges   merges        `json:"merges,omitzero"`
 	Recovery recovery      `json:"recovery,omitzero"`
+
+	Skipped deadletter.StaleCounts `json:"skipped,omitzero"`
 }
 
 // precheckEdits is the stored history of the records that the user's precheck command has edited during one replay.
@@ -61,6 +63,7 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 	a.merges = s.Merges
 	a.Merged = s.Merges.Sent
 	a.recovery = s.Recovery
+	a.StaleCounts = s.Skipped
 	if a.Left > 0 {
 		a.MayRepeat = s.Recovery.MayRepeat
 	}
@@ -79,7 +82,7 @@ func (a *storedReplay) decodeRequest(text []byte) error {
 }
 
 func (a *storedReplay) saveRequest(ctx context.Context, t *txn) error {
-	request, err := storedRequest{a.Request, a.Resumes, a.edits, a.merges, a.recovery}.encode()
+	request, err := storedRequest{a.Request, a.Resumes, a.edits, a.merges, a.recovery, a.StaleCounts}.encode()
 	if err == nil {
 		_, err = do(ctx, t, sqlf("update replay set request = ? where id = ?", request, a.id))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 
 	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
@@ -168,23 +169,48 @@ func (s *Store) Skip(ctx context.Context, id string, log deadletter.Log, skips [
 		if err != nil {
 			return err
 		}
-		var passed int64
+		a, err := loadReplay(ctx, t, id)
+		if err != nil {
+			return err
+		}
+		before := a.StaleCounts
+		byReason := map[deadletter.Skip][]int64{}
 		for _, skip := range skips {
-			n, err := do(ctx, t, sqlf("update item set state = ? where replay = ? and log = ? and off = ? and off >= ? and state = ?",
-				skipped, p.replay, p.log, skip.Position.Offset, p.done, taken))
-			if err != nil {
-				return err
+			reason := deadletter.Skip{Why: skip.Why, Stale: skip.Stale}
+			byReason[reason] = append(byReason[reason], skip.Position.Offset)
+		}
+		var passed int64
+		for reason, offsets := range byReason {
+			for some := range slices.Chunk(offsets, skipsAtOnce) {
+				n, err := p.skip(ctx, t, some, reason.Why)
+				if err != nil {
+					return err
+				}
+				passed += n
+				a.Count(reason.Stale, n)
 			}
-			if n == 0 {
-				continue
-			}
-			passed += n
-			if _, err := do(ctx, t, sqlf("update incident set note = ? where log = ? and off = ?", clean(skip.Why), p.log, skip.Position.Offset)); err != nil {
+		}
+		if a.StaleCounts != before {
+			if err := a.saveRequest(ctx, t); err != nil {
 				return err
 			}
 		}
 		return countItems(ctx, t, p.replay, p.log, "skipped", passed)
 	})
+}
+
+// skipsAtOnce is how many dead letters one statement skips. After an outage, most of a replay may have expired.
+const skipsAtOnce = 1000
+
+// skip marks the unsent items among the offsets as skipped, notes why on their incidents, and returns their number.
+func (p *replayShare) skip(ctx context.Context, t *txn, offsets []int64, why string) (int64, error) {
+	q := sqlf("update item set state = ? where replay = ? and log = ? and off in "+ids(offsets)+" and off >= ? and state = ? returning off",
+		skipped, p.replay, p.log, p.done, taken)
+	changed, err := all(ctx, t, q, number)
+	if err == nil {
+		_, err = do(ctx, t, sqlf("update incident set note = ? where log = ? and off in "+ids(changed), clean(why), p.log))
+	}
+	return int64(len(changed)), err
 }
 
 // Sent implements deadletter.Journal.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlanWarnsOfRecordsPastTheirDeadlineAndReplaySendsThem(t *testing.T) {
+func TestRecordsPastTheirDeadlineAreSentOnlyAsStale(t *testing.T) {
 	t.Parallel()
 	d := newDLQCLI(t)
 	d.create("pay", "pay-delay", "pay-dlq")
@@ -21,8 +21,10 @@ func TestPlanWarnsOfRecordsPastTheirDeadlineAndReplaySendsThem(t *testing.T) {
 	d.filled(2)
 
 	for _, flags := range [][]string{{"--scan"}, nil} {
-		require.Regexp(t, "^Records that are past their deadline.*: 1, such as .*/0/1$", d.paymentWarnings(flags...))
+		require.EqualValues(t, 1, d.planPayments(flags...).Expired)
+		require.Regexp(t, "^Records that are past their deadline.*: 1, such as .*/0/1$", d.paymentWarnings(append(flags, "--stale")...))
 	}
-	require.EqualValues(t, 2, d.replayPayments().Sent)
+	require.EqualValues(t, 1, d.replayPayments().Sent)
+	require.EqualValues(t, 1, d.replayPayments("--stale").Sent)
 	d.arrived("pay", 3, waitTimeout)
 }

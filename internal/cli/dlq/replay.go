@@ -32,6 +32,7 @@ type replayFlags struct {
 	rate              float64
 	limit             int
 	again, force      bool
+	stale             bool
 	dryRun, yes       bool
 	args              []string
 	warned            []string // the warnings that have been printed
@@ -59,8 +60,10 @@ Resume a crashed replay within the brokers' offsets.retention.minutes. After tha
 tells what it had sent, and --resume requires --again.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan. It warns of records
-that are reordered or out of order, as --rate can cause, are repeated, wait again, lose their names
-or are past their deadline.
+that are reordered or out of order, as --rate can cause, are repeated, wait again or lose their names.
+
+A replay skips stale records, which stay open: expired ones, and named ones that never fell due and so
+may have been cancelled or replaced since. --stale sends only those.
 
 A replay to a paused target is refused, and a pause stops one that is running. A replay shares a
 target's rate limit (targets.limits) with the schedulers.
@@ -95,8 +98,8 @@ else or does not respond for a minute, the replay stops and shows the command's 
 --scan has no replay history and may send a record twice, so it requires --again. The replay limit
 then relies on the replay-count header alone. A store does not learn of such a replay.
 
-The exit code is 0 if all selected records were sent. It is 1 if any failed, were skipped or remain,
-or if a named topic is unknown or has not been read.`,
+The exit code is 0 if all selected records were sent or have expired. It is 1 if any others failed, were
+skipped or remain, or if a named topic is unknown or has not been read.`,
 		Example: `  scheduler dlq replay 3f2a91c0 -c scheduler.yaml --dry-run
   scheduler dlq replay 3f2a91c0 --field channel=sms
   scheduler dlq replay payments-dlq/0/42 payments-dlq/0/43
@@ -125,6 +128,7 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
 	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded; with --resume, accept duplicates")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
+	fs.BoolVar(&f.stale, "stale", false, "send only the records that have expired, or may have been cancelled or replaced")
 	fs.StringVar(&f.precheck, "precheck", "", "shell command that approves, rejects or edits each record; see above")
 	fs.StringVar(&f.resume, "resume", "", "resume the replay with this ID, with its original options")
 	command.DryRunFlag(c, &f.dryRun)
@@ -182,7 +186,7 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 			return err
 		}
 		f.warnMissed()
-		if matchesNothing(&plan) {
+		if matchesNothing(&plan) && !r.Stale {
 			explainMiss(ctx, c, backend, r.Filter)
 		}
 		f.warned = plan.Warnings
@@ -217,7 +221,8 @@ func (f *replayFlags) validateResume() error {
 // request builds the replay request from the flags. Every error is a usage error.
 func (f *replayFlags) request(now time.Time) (deadletter.Request, error) {
 	r := deadletter.Request{
-		Again: f.again, Force: f.force, Max: int64(f.limit), Rate: f.rate, Precheck: f.precheck, By: f.operator.name(), Note: f.operator.note,
+		Again: f.again, Force: f.force, Stale: f.stale, Max: int64(f.limit), Rate: f.rate,
+		Precheck: f.precheck, By: f.operator.name(), Note: f.operator.note,
 	}
 	var err error
 	if r.Filter, err = f.filters.filter(f.args, f.backend.o.Scan, now); err != nil {
@@ -306,15 +311,20 @@ func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend dea
 	if f.yes {
 		return true, nil
 	}
+	sending := plan.Total - plan.Stale()
+	if sending == 0 {
+		return false, f.reportAllStale(c, r, plan)
+	}
 	fmt.Fprintln(view)
 	ask := func() error {
-		return command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(plan.Total), "dead letter")))
+		return command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(sending), "dead letter")))
 	}
 	// Replay no more than the user confirms, even if more records are dead-lettered meanwhile.
-	r.Max = plan.Total
 	if f.backend.o.Scan {
+		r.Max = sending // Stale records do not count towards a scan's limit.
 		return true, ask()
 	}
+	r.Max = plan.Total
 	return true, excludeArrivals(ctx, backend, &r.Filter, ask)
 }
 
@@ -361,7 +371,7 @@ func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backe
 		return nil
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Replay %s, started %s by %s: %s.\n%d sent, %d skipped, %d left.\n",
-		was.ID, terminal.Relative(wall.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeFilter(&was.Request.Filter)), was.Sent, was.Skipped, was.Left)
+		was.ID, terminal.Relative(wall.Until(was.Began)), terminal.Escape(was.Request.By), terminal.Escape(describeSelection(&was.Request)), was.Sent, was.Skipped, was.Left)
 	if was.MayRepeat != "" {
 		fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Escape(was.MayRepeat))
 	}

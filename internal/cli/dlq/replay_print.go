@@ -20,8 +20,9 @@ import (
 )
 
 func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) error {
+	selection := terminal.Escape(describeSelection(r))
 	if p.Total == 0 {
-		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", terminal.Escape(describeFilter(&r.Filter)))
+		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", selection)
 	} else {
 		// p.Total is capped by --limit, so sum the per-target counts to get the number of all matching dead letters.
 		total := max(p.Total, sumOf(p.Targets))
@@ -29,7 +30,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		if total > p.Total {
 			what = fmt.Sprintf("the first %d of %d dead letters", p.Total, total)
 		}
-		fmt.Fprintf(w, "To replay: %s (%s)\n\n", what, terminal.Escape(describeFilter(&r.Filter)))
+		fmt.Fprintf(w, "To replay: %s (%s)\n\n", what, selection)
 		if err := printCounts(w, []breakdown{{"to", p.Targets}, {"from", p.Topics}, {"class", p.Classes}}, total); err != nil {
 			return err
 		}
@@ -38,8 +39,9 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 	for _, warning := range p.Warnings {
 		notes = append(notes, warning+".")
 	}
-	if r.Rate > 0 && p.Total > 0 {
-		notes = append(notes, fmt.Sprintf("At %s that takes %s.", terminal.Rate(r.Rate), terminal.Duration(time.Duration(float64(p.Total)/r.Rate*float64(time.Second)))))
+	notes = append(notes, staleNotes("To skip", p.StaleCounts)...)
+	if sending := p.Total - p.Stale(); r.Rate > 0 && sending > 0 {
+		notes = append(notes, fmt.Sprintf("At %s that takes %s.", terminal.Rate(r.Rate), terminal.Duration(time.Duration(float64(sending)/r.Rate*float64(time.Second)))))
 	}
 	if p.Taken > 0 {
 		notes = append(notes, fmt.Sprintf("Excluded: %d already replayed, resolved or discarded (--again includes them).", p.Taken))
@@ -54,6 +56,42 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		fmt.Fprintln(w)
 	}
 	return terminal.Lines(w, notes...)
+}
+
+func describeSelection(r *deadletter.Request) string {
+	if r.Stale {
+		return describeFilter(&r.Filter) + ", only stale ones"
+	}
+	return describeFilter(&r.Filter)
+}
+
+func staleNotes(label string, c deadletter.StaleCounts) (notes []string) {
+	if c.Expired > 0 {
+		notes = append(notes, fmt.Sprintf("%s: %d expired (they stay open; --stale sends them).", label, c.Expired))
+	}
+	if c.Named > 0 {
+		notes = append(notes, fmt.Sprintf("%s: %d with a name, which may have been cancelled or replaced since (they stay open; --stale sends them).", label, c.Named))
+	}
+	return notes
+}
+
+// reportAllStale ends a replay that has nothing to confirm, with the result that it would have had.
+func (f *replayFlags) reportAllStale(c *cobra.Command, r *deadletter.Request, p *deadletter.Plan) error {
+	done := deadletter.Replay{Request: *r, State: deadletter.ReplayDone, Selected: p.Total, Skipped: p.Total, StaleCounts: p.StaleCounts}
+	if f.output == "json" {
+		if err := app.EncodeJSON(c.OutOrStdout(), done); err != nil {
+			return err
+		}
+	}
+	return incomplete(&done)
+}
+
+// incomplete returns command.ErrReported unless a replay has sent every record that has not expired.
+func incomplete(r *deadletter.Replay) error {
+	if r.Skipped > r.Expired || r.Left > 0 || r.State != deadletter.ReplayDone {
+		return command.ErrReported
+	}
+	return nil
 }
 
 func sumOf(tallies []deadletter.Tally) (n int64) {
@@ -124,7 +162,7 @@ func replayLine(r deadletter.Replay, done int64, in time.Duration) string {
 	return line
 }
 
-// report prints a replay's result and, if it is unfinished, how to resume it. It returns an error if any record was not sent.
+// report prints a replay's result and, if it is unfinished, how to resume it.
 func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend deadletter.Operations, r *deadletter.Replay, failure error) error {
 	refused := r.Sent == 0 || r.MayRepeat != ""
 	if errors.Is(failure, deadletter.ErrRequest) && refused {
@@ -150,10 +188,7 @@ func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend dead
 	if failure != nil {
 		return failure
 	}
-	if r.Skipped > 0 || r.Left > 0 || r.State != deadletter.ReplayDone {
-		return command.ErrReported
-	}
-	return nil
+	return incomplete(r)
 }
 
 func mergedText(r *deadletter.Replay) string {
@@ -196,7 +231,8 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend de
 		took = " in " + terminal.Duration(r.Ended.Sub(r.Began))
 	}
 	fmt.Fprintf(w, "\n%d of %s sent%s%s, %d skipped, %d left\n", r.Sent-r.Merged, terminal.Count(int(r.Selected), "dead letter"), took, mergedText(r), r.Skipped, r.Left)
-	if r.Skipped > 0 && !f.backend.o.Scan {
+	_ = terminal.Lines(w, staleNotes("Skipped", r.StaleCounts)...)
+	if r.Skipped > r.Stale() && !f.backend.o.Scan {
 		if err := f.backend.printSkipped(ctx, w, backend, r); err != nil {
 			fmt.Fprintln(w, "cannot read the reasons for skipped records:", terminal.Escape(err.Error()))
 		}

@@ -171,7 +171,7 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		{"began", terminal.Timestamp(r.Began) + ", " + terminal.Relative(r.Began.Sub(now))},
 		{"by", r.Request.By},
 		{"note", r.Request.Note},
-		{"what", describeFilter(&r.Request.Filter)},
+		{"what", describeSelection(&r.Request)},
 		{"to", targetText(r.Request.To)},
 		{"precheck", r.Request.Precheck},
 		{"edited", editedText(r)},
