@@ -914,6 +914,7 @@ components:
         to: {$ref: "#/components/schemas/Target"}
         again: {type: boolean, description: "Include replayed, resolved and discarded dead letters"}
         force: {type: boolean, description: Include dead letters that have reached the replay limit}
+        stale: {type: boolean, description: "Send only the dead letters that other replays skip as expired or named"}
         max: {type: integer, format: int64, minimum: 0, description: "Replay at most this many, oldest first, but last those that an earlier replay skipped; 0 for all"}
         rate: {type: number, minimum: 0, description: "Records per second; 0 for no limit"}
         by: {type: string, description: "The operator's name, which is stored"}
@@ -962,6 +963,8 @@ components:
         topics: *tallies
         classes: *tallies
         targets: *tallies
+        expired: {type: integer, format: int64, description: "The part of total that is known to have expired, and will be skipped"}
+        named: {type: integer, format: int64, description: "The part of total that will be skipped because it has a name and never fell due, so it may have been cancelled or replaced"}
         limited: {type: integer, format: int64, description: "Excluded by the replay limit; force includes them"}
         taken: {type: integer, format: int64, description: "Excluded as replayed, resolved or discarded; again includes them"}
         deleted: {type: integer, format: int64, description: "Excluded because Kafka has deleted them; a replay without max reports them as skipped"}
@@ -994,6 +997,8 @@ components:
         selected: {type: integer, format: int64}
         sent: {type: integer, format: int64}
         skipped: {type: integer, format: int64}
+        expired: {type: integer, format: int64, description: The part of skipped that has expired}
+        named: {type: integer, format: int64, description: "The part of skipped that has a name and never fell due"}
         left: {type: integer, format: int64}
         died_again: {type: integer, format: int64}
         merged: {type: integer, format: int64, description: "The part of sent that was merged into an identical dead letter. The targets got sent - merged records"}
