@@ -41,6 +41,7 @@ type editOptions struct {
 	NewName, NewValue string
 	To, Note          string
 	Force             bool
+	Stale             bool
 }
 
 // headerField is one header in the edit form. Text is its original value; Value and Remove are the operator's input.
@@ -130,6 +131,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 		To:       strings.TrimSpace(p.Text("to")),
 		Note:     p.Text("note"),
 		Force:    p.Text("force") == "true",
+		Stale:    p.Text("stale") == "true",
 		NewName:  strings.TrimSpace(p.Text("new_name")),
 		NewValue: p.Text("new_value"),
 	}
@@ -145,6 +147,7 @@ func postEdit(ctx context.Context, r *request) (web.Response, error) {
 	request := deadletter.Request{
 		Filter: deadletter.Filter{Positions: []delay.Position{f.At}}, To: deadletter.Target{Topic: options.To}, Force: options.Force,
 		By: r.Viewer.Name, Note: options.Note, Edit: f.read(r, p),
+		Stale: options.Stale,
 	}
 	if step != stepReview && step != stepSend {
 		return f.page(r, http.StatusOK), nil
@@ -178,6 +181,12 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 	if err == nil && plan.Limited > 0 { // The record was replayed too often. Warn first; the next submit sends it anyway.
 		request.Force = true
 		f.Force = true
+		send = false
+		plan, err = r.backend.Plan(ctx, request)
+	}
+	if err == nil && plan.Stale() > 0 { // The same for a stale record.
+		request.Stale = true
+		f.Stale = true
 		send = false
 		plan, err = r.backend.Plan(ctx, request)
 	}

@@ -32,6 +32,7 @@ type replayPreview struct {
 
 	To         string
 	Force      bool
+	Stale      bool
 	Max, Rate  string // the record limit and the rate, as the operator typed them
 	Errors     map[string]string
 	Plan       deadletter.Plan
@@ -54,6 +55,7 @@ func readReplay(r *request) (*replayPreview, error) {
 	if v.preview, err = readPreview(r, p); err != nil {
 		return v, err
 	}
+	v.Stale = p.Text("stale") == "true"
 	return v, p.End()
 }
 
@@ -80,7 +82,7 @@ func (v *replayPreview) Cap() int64 {
 }
 
 func (v *replayPreview) request() deadletter.Request {
-	return deadletter.Request{Filter: v.filter, To: deadletter.Target{Topic: v.To}, Force: v.Force, Note: v.Note}
+	return deadletter.Request{Filter: v.filter, To: deadletter.Target{Topic: v.To}, Force: v.Force, Stale: v.Stale, Note: v.Note}
 }
 
 func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
@@ -98,6 +100,7 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 		}
 	}
 	v.Unroutable = v.Plan.Total - v.Send
+	v.Send -= v.Plan.Stale()
 	return v.planLimits(ctx, r)
 }
 
