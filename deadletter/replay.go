@@ -114,8 +114,8 @@ type Replay struct {
 	// describes the first MaxEditedRecords of these records.
 	Edited int64          `json:"edited,omitempty"`
 	Edits  []EditedRecord `json:"edits,omitempty"`
-	// Warnings say why the replay is waiting, and which pauses or rate limits of its target topics it cannot obey. They are not
-	// stored, so they are set only in the process that runs the replay.
+	// Warnings say why the replay is waiting, among other things. They are not stored, so they
+	// are set only in the process that runs the replay.
 	Warnings []string `json:"warnings,omitempty"`
 	// Resumes counts how often the replay was resumed; only a SharedJournal sets it. It is a fencing token: a
 	// process that holds an older count no longer owns the replay.

@@ -24,13 +24,12 @@ type Controls interface {
 
 // TargetRules describes the pauses and rate limits of targets.
 type TargetRules interface {
-	// Paused returns a message that describes the target topic's pause, or "" if the topic is not paused.
+	// Paused returns a message that describes the target topic's pause, or "" if the topic is known not to be paused.
 	Paused(target string) string
 	// Unshared returns an error message if the target topic has a rate limit and the replay cannot obtain its part of that
 	// limit, which the schedulers divide through the state topic. Otherwise it returns "".
 	Unshared(target string) string
-	// Warnings returns messages for the user about a target topic: that a rate limit will slow the replay, or that the replay
-	// cannot obey a pause or limit.
+	// Warnings returns messages for the user about a target topic: that a rate limit will slow or stall the replay.
 	Warnings(target string) []string
 }
 

@@ -33,7 +33,7 @@ type Rules struct {
 	silent []string // the non-reporting members whose reserved shares may be why the replay gets none
 }
 
-// Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay to unlimited targets works without them.
+// Rules reads the pauses. Missing ACLs on the state topic are no error, because a replay into a source works without them.
 func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
@@ -56,8 +56,11 @@ func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || kafka.
 // a target: they then apply later, when the scheduler forwards the replayed records.
 func (c catalog) governs(topic string) bool { return !c.sources.IsSource(topic) || c.Permitted(topic) }
 
-// Paused describes a target's pause, or returns "".
+// Paused describes a target's pause, or why a pause would go unseen. Otherwise it returns "".
 func (r Rules) Paused(target string) string {
+	if r.denied && r.governs(target) {
+		return fmt.Sprintf("the replay cannot see whether %s is paused: grant READ on the topic %s (scheduler topics acls --pause)", target, r.config.StateTopic())
+	}
 	p, paused := r.pauses.Of(target)
 	if !paused || !r.governs(target) {
 		return ""
@@ -82,25 +85,20 @@ func (r Rules) Unshared(target string) string {
 		"(scheduler topics create --pause, scheduler topics acls --pause)", target, r.config.StateTopic())
 }
 
-// Warnings returns messages for the user about a replay to a target: that a rate limit slows it, or that it cannot
-// see pauses.
+// Warnings returns messages for the user about a replay to a target that a rate limit slows.
 func (r Rules) Warnings(target string) (warnings []string) {
 	if !r.governs(target) {
 		return nil
 	}
-	topic := r.config.StateTopic()
-	if r.denied {
-		warnings = append(warnings, "the replay cannot see pauses, and ignores them: grant READ and WRITE on "+topic+" (scheduler topics acls --pause)")
-	}
 	i := r.config.Targets.LimitFor(target)
 	if i < 0 {
-		return warnings
+		return nil
 	}
 	limit := r.config.Targets.Limits[i].String()
 	warnings = append(warnings, fmt.Sprintf("%s is limited to %s (targets.limits), so the replay waits to stay within that", target, limit))
 	if len(r.silent) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the replay waits for members that do not share limits (%s): "+
-			"upgrade them and grant them READ and WRITE on %s, or use scheduler dlq replay --to retry", Names(r.silent), topic))
+			"upgrade them and grant them READ and WRITE on %s, or use scheduler dlq replay --to retry", Names(r.silent), r.config.StateTopic()))
 	}
 	return warnings
 }

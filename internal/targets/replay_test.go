@@ -64,7 +64,7 @@ func TestReplayNeedsWriteACLToShareRateLimit(t *testing.T) {
 	require.Contains(t, throttle.Rules().Unshared("sms"), "READ and WRITE")
 }
 
-func TestReplayWithoutStateTopicACLsSendsOnlyToUnlimitedTargets(t *testing.T) {
+func TestReplayWithoutStateTopicACLsTakesEveryTargetAsPaused(t *testing.T) {
 	t.Parallel()
 	for _, denied := range []kmsg.Key{kmsg.Metadata, kmsg.Fetch} {
 		t.Run(denied.Name(), func(t *testing.T) {
@@ -80,7 +80,8 @@ func TestReplayWithoutStateTopicACLsSendsOnlyToUnlimitedTargets(t *testing.T) {
 			require.Equal(t, 1000, mayTake(t, throttle, "orders"))
 			require.Zero(t, mayTake(t, throttle, "sms"))
 			for _, rules := range []Rules{planned, throttle.Rules()} {
-				require.Regexp(t, "cannot see pauses.*limited to 10/s", strings.Join(rules.Warnings("sms"), " "))
+				require.Contains(t, rules.Paused("orders"), "grant READ on the topic "+s.topic.Name)
+				require.Contains(t, strings.Join(rules.Warnings("sms"), " "), "limited to 10/s")
 				require.Contains(t, rules.Unshared("sms"), "cannot share")
 				require.Empty(t, rules.Unshared("orders"))
 			}

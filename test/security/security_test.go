@@ -50,6 +50,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("the access that is printed for exactly-once and carry is sufficient and necessary", func(t *testing.T) { deliveryAccess(t, b) })
 	t.Run("carry by default warns while it lacks access, and recovers", func(t *testing.T) { autoCarryAccess(t, b) })
 	t.Run("the access that is printed for the DLQ service is sufficient", func(t *testing.T) { dlqAccess(t, b) })
+	t.Run("a replay that may not read the pauses is refused", func(t *testing.T) { replayWithoutPauses(t, b) })
 	t.Run("the steps of the security page deliver a record", func(t *testing.T) { followsThePage(t, b) })
 	t.Run("a measurement needs what the page says", func(t *testing.T) { measures(t, b) })
 	t.Run("a missing permission is said and can be granted", func(t *testing.T) { permissions(t, b) })

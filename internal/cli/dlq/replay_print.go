@@ -115,6 +115,9 @@ func planError(p *deadletter.Plan) error {
 	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.Contains(why, " cannot share with the schedulers") }) {
 		hint = "set up the state topic. With --to retry, the scheduler applies the limit"
 	}
+	if slices.ContainsFunc(p.Problems, func(why string) bool { return strings.Contains(why, " cannot see whether ") }) {
+		hint = "grant that ACL. With --to retry, the scheduler applies the pauses"
+	}
 	return fmt.Errorf("cannot start the replay:\n  %s\nChoose another destination with --to, or %s", strings.Join(p.Problems, "\n  "), hint)
 }
 

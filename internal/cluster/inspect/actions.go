@@ -84,7 +84,7 @@ func (g *gatherer) replayAccess(ctx context.Context) error {
 	for _, name := range topics {
 		g.need(topicRights(states[name]), acl.Read, acl.Topic, name, "its dead letters cannot be listed or replayed")
 	}
-	g.need(topicRights(states[c.StateTopic()]), acl.Read, acl.Topic, c.StateTopic(), "replays ignore pauses")
+	g.need(topicRights(states[c.StateTopic()]), acl.Read, acl.Topic, c.StateTopic(), "replays are refused, because they cannot see pauses")
 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
