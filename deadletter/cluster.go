@@ -50,6 +50,8 @@ type Cluster struct {
 	Checkpoints func(ctx context.Context, topic string) ([]Checkpoint, error)
 	// Partitioner returns the partitioner for a replay's target topic. The default is delay.Murmur2.
 	Partitioner func(target string) delay.Partitioner
+	// SizeLimit returns the size from which a topic may refuse a batch. An error is retriable. It may be nil.
+	SizeLimit func(ctx context.Context, topic string) (int, error)
 	// Controls makes replays obey the pauses and rate limits of their target topics. If it is nil, replays ignore both.
 	Controls Controls
 	// Close closes the connections. If it is nil, the caller must close them.

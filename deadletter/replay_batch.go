@@ -81,14 +81,7 @@ func (b *replayBatch) renewDue(now time.Time) {
 // arrange merges identical records, and restores the original order within each key. The batch must not be cut afterwards,
 // because a checkpoint counts every dead letter below it as sent.
 func (b *replayBatch) arrange() {
-	a := arrange(len(b.letters), func(i int) identity { return b.letters[i].id }, func(i, j int) int {
-		x := &b.letters[i]
-		y := &b.letters[j]
-		// A replay removes the name and the delay-id, which may be all that tells two timers apart.
-		return cmp.Or(delay.CompareReplays(&b.records[i], &b.records[j]),
-			bytes.Compare(x.name, y.name),
-			cmp.Compare(x.timerID, y.timerID))
-	})
+	a := arrange(len(b.letters), func(i int) identity { return b.letters[i].id }, b.compareContent)
 	if a.order == nil {
 		return
 	}
@@ -100,6 +93,15 @@ func (b *replayBatch) arrange() {
 		}
 	}
 	b.keep(a.order)
+}
+
+func (b *replayBatch) compareContent(i, j int) int {
+	x := &b.letters[i]
+	y := &b.letters[j]
+	// A replay removes the name and the delay-id, which may be all that tells two timers apart.
+	return cmp.Or(delay.CompareReplays(&b.records[i], &b.records[j]),
+		bytes.Compare(x.name, y.name),
+		cmp.Compare(x.timerID, y.timerID))
 }
 
 // keep leaves the records at the given indexes, in that order. It copies them, because a failed attempt's producer may still

@@ -219,7 +219,7 @@ func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 	})
 	progress := newRecorder(j)
 	work.Go(func() error {
-		s := sender{replayJob: j, producer: producer, recorder: progress}
+		s := sender{replayJob: j, producer: producer, recorder: progress, limits: sizeLimits{}}
 		return s.run(ctx, batches)
 	})
 	work.Go(func() error { return progress.run(ctx) })

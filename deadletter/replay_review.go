@@ -63,6 +63,7 @@ type reviewed struct {
 	timing             timing
 	naming             naming
 	rateLimited        bool
+	large              bool // see nearLimit
 	merged             bool
 	unread             bool // only its incident is known
 	stale              Staleness
@@ -212,10 +213,11 @@ func (v *review) note(warning string, l *reviewed) {
 }
 
 // assignTransactions divides the dead letters as the loader does. A target's rate limit can also end a transaction before
-// any record for that target.
+// any record for that target. A large record shares one only with its repeats.
 func (v *review) assignTransactions() {
 	var transaction, log int32
 	var records, bytes int
+	previous := new(reviewed)
 	for n := range v.letters {
 		l := &v.letters[n]
 		if l.turn != thisReplay {
@@ -227,9 +229,11 @@ func (v *review) assignTransactions() {
 			records = 0
 			bytes = 0
 		}
-		if l.rateLimited {
+		alone := (l.large || previous.large) && l.id != previous.id
+		if l.rateLimited || alone {
 			transaction++
 		}
+		previous = l
 		l.transaction = transaction
 		records++
 		bytes += int(l.size)

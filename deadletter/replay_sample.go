@@ -38,16 +38,21 @@ func (v *review) inspect(l *reviewed, rec *delay.Record) {
 	l.stale, _ = v.req.To.staleness(rec, v.opts.Now())
 }
 
+// reviewContext limits a lookup that a plan can do without.
+func reviewContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	timeout := sampleTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/3) // The console plans twice for a page.
+	}
+	return context.WithTimeout(ctx, timeout)
+}
+
 // readSample reads some of the records of a replay that has total dead letters.
 func (v *review) readSample(ctx context.Context, c Cluster, total int64) {
 	if v.partial {
 		v.unlisted = max(int(total)-len(indexes(len(v.letters), func(n int) bool { return v.letters[n].turn == thisReplay })), 0)
 	}
-	timeout := sampleTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(deadline)/3) // The console plans twice for a page.
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := reviewContext(ctx)
 	defer cancel()
 	for log, letters := range v.sample() {
 		if len(letters) == 0 {
@@ -62,7 +67,7 @@ func (v *review) readSample(ctx context.Context, c Cluster, total int64) {
 			v.inspect(letters[0], rec)
 			letters = letters[1:]
 		}
-		r := c.refetcher(v.logs[log], timeout)
+		r := c.refetcher(v.logs[log], sampleTimeout)
 		r.Missing = func(int64, string) { next(nil) }
 		r.Found = func(_ context.Context, rec *delay.Record) error {
 			next(rec)

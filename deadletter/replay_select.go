@@ -131,6 +131,7 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 		return fmt.Errorf("plan a replay: %w", err)
 	}
 	v.readSample(ctx, d.cluster, p.Total)
+	v.markLarge(ctx, &d.cluster)
 	p.StaleCounts = v.skipped()
 	p.Warnings = append(p.Warnings, v.warnings()...)
 	return nil

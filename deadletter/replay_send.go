@@ -17,6 +17,7 @@ type sender struct {
 	*replayJob
 	producer Producer
 	recorder *recorder
+	limits   sizeLimits
 }
 
 func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
@@ -27,25 +28,54 @@ func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
 			if !more {
 				return nil
 			}
-			if err := s.pace(ctx, len(b.records)); err != nil {
+			if err := s.sendBatch(ctx, b); err != nil {
 				return err
-			}
-			for len(b.records) > 0 {
-				n, err := s.admit(ctx, b)
-				if err == nil {
-					err = s.send(ctx, b.cut(n))
-				}
-				if s.throttle != nil {
-					s.throttle.Settle()
-				}
-				if err != nil {
-					return err
-				}
 			}
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// sendBatch sends a batch in as few transactions as the targets' size limits allow.
+func (s *sender) sendBatch(ctx context.Context, b *replayBatch) error {
+	if err := s.pace(ctx, len(b.records)); err != nil {
+		return err
+	}
+	for len(b.records) > 0 {
+		var n int
+		err := s.retry(ctx, func(error) bool { return true }, func(ctx context.Context) (err error) {
+			n, err = s.fitting(ctx, b)
+			return err
+		})
+		if err == nil {
+			err = s.sendAdmitted(ctx, b.cut(n))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendAdmitted sends a batch in as few transactions as the targets' rate limits allow.
+func (s *sender) sendAdmitted(ctx context.Context, b *replayBatch) error {
+	for len(b.records) > 0 {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		n, err := s.admit(ctx, b)
+		if err == nil {
+			err = s.send(ctx, b.cut(n))
+		}
+		if s.throttle != nil {
+			s.throttle.Settle()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *sender) pace(ctx context.Context, n int) error {

@@ -42,6 +42,7 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	}
 	v.sortByAge()
 	v.limit()
+	v.markLarge(ctx, &d.cluster)
 	p.Warnings = append(p.Warnings, v.warnings()...)
 	return p, nil
 }

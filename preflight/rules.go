@@ -125,6 +125,9 @@ func Access(r AccessRequest) []AccessRule {
 		const why = "dead letters are replayed, to the topics above"
 		add(Resource{"group", r.Replays, prefixed}, "Read", why) // prefixed, because a replay without the DLQ store uses a second group
 		add(Resource{"transactional-id", r.Replays + ".", prefixed}, "Write", why)
+		for _, t := range r.Targets {
+			add(t, "DescribeConfigs", "a replay reads its target's size limit")
+		}
 	}
 	if r.Old {
 		add(Resource{"cluster", "kafka-cluster", literal}, "IdempotentWrite", "idempotent sends, for brokers older than 3.0")

@@ -143,6 +143,7 @@ func (a *accessList) replays() (g grants) {
 	const progress = "a replay commits its progress in a transaction"
 	g.allow("Read", "dead letters are read", slices.Concat(r.DeadLetters, a.otherDeadLetters)...)
 	g.allow("Write", "dead letters are replayed", slices.Concat(r.Targets, a.consumed(), r.Sources)...)
+	g.allow("DescribeConfigs", "a replay reads its target's size limit", slices.Concat(r.Targets, a.consumed(), r.Sources)...)
 	g.allow("Read", "a replay reads the pauses, also to learn that there are none", literals("topic", a.config.StateTopic())...)
 	g.allow("Write", "a replay claims its share of a rate limit", literals("topic", r.State)...)
 	g.allow("Read", progress, preflight.Resource{Type: "group", Name: group, Pattern: "prefixed"})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -92,4 +93,16 @@ func (m metadata) Look(ctx context.Context, names ...string) (map[string]deadlet
 		facts[name] = f
 	}
 	return facts, err
+}
+
+// maxMessageBytes returns a topic's max.message.bytes, or about Kafka's default if the brokers refuse to tell it.
+func (m metadata) maxMessageBytes(ctx context.Context, topic string) (int, error) {
+	configs, err := m.admin.TopicConfigs(ctx, topic)
+	if err != nil && (ctx.Err() != nil || kafka.Unanswered(err)) {
+		return 0, err
+	}
+	if limit, err := strconv.Atoi(configs[topic]["max.message.bytes"].Value); err == nil {
+		return limit, nil
+	}
+	return 1 << 20, nil
 }

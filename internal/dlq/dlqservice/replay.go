@@ -1,6 +1,7 @@
 package dlqservice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,11 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 			return checkpointReader{clients.admin, group, topic}.read(ctx, clients.admin.LastCommitted)
 		},
 		Partitioner: rules.PartitionerFor,
-		Controls:    controls{service},
+		SizeLimit: func(ctx context.Context, topic string) (int, error) {
+			limit, err := metadata{clients.admin}.maxMessageBytes(ctx, topic)
+			return min(limit, cmp.Or(cluster.MaxRequestBytes, limit)), err
+		},
+		Controls: controls{service},
 		Close: func() {
 			service.Close()
 			clients.close()
