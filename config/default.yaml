@@ -532,8 +532,9 @@ dead_letters:
   enabled: false
   # topics lists dead-letter topic names or patterns, including those of other frameworks
   # (docs/guides/dialects.md). Sources and internal topics never match. Each dead_letter_topic of
-  # a source is read as well.
-  topics: ["*-dlq"]
+  # a source is read as well. Empty means the sources' own, such as orders-dlq for orders-delay,
+  # or *-dlq without sources.
+  topics: []
   # store is the URL of a PostgreSQL database for incidents, such as
   # postgres://user:password@db/incidents. Any number of processes can share it, also through
   # PgBouncer. Empty means a SQLite file in data_dir, which only processes on one machine can
