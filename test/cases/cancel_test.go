@@ -219,7 +219,7 @@ func TestF58ReplayKeepsPendingRecordWithSameDelayName(t *testing.T) {
 	a.produce(a.order("new", 3_600_000, text("delay-name", "n")))
 
 	var replay struct{}
-	a.dlq(&replay, "replay", a.topic("dlq"), "--scan", "--again", "--yes")
+	a.dlq(&replay, "replay", a.topic("dlq"), "--scan", "--again", "--stale", "--yes")
 
 	require.Equal(t, "old", string(a.arrived("a", 1, waitTimeout)[0].Value))
 	require.Equal(t, "old", string(a.arrived("delay", 3, waitTimeout)[2].Value), "the replay did not pass the source")

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os/exec"
 
@@ -28,10 +30,20 @@ func (r *run) replay(ctx context.Context, v *Verdict, want map[int]sourceRecord,
 func (r *run) runReplay(ctx context.Context) (map[int][]arrived, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, r.o.bin, "dlq", "replay", r.deadLetters(), "--to", r.replayTarget(),
-		"--scan", "--again", "--yes", "-c", r.procs[0].configFile()).CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, out)
+	for _, stale := range []string{"--stale=false", "--stale"} {
+		var messages bytes.Buffer
+		cmd := exec.CommandContext(ctx, r.o.bin, "dlq", "replay", r.deadLetters(), "--to", r.replayTarget(),
+			"--scan", "--again", "--yes", stale, "-c", r.procs[0].configFile(), "-o", "json")
+		cmd.Stderr = &messages
+		out, err := cmd.Output()
+		var done struct {
+			State                   string
+			Skipped, Expired, Named int
+		}
+		onlyStaleLeft := json.Unmarshal(out, &done) == nil && done.State == "done" && done.Skipped == done.Expired+done.Named
+		if err != nil && !onlyStaleLeft {
+			return nil, fmt.Errorf("%w: %s%s", err, out, &messages)
+		}
 	}
 	r.faults.note(nil, "replayed the dead letters")
 	topics := []string{r.replayTarget()}

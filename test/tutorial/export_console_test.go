@@ -205,7 +205,7 @@ func (o operator) expire(name string, n int) webtest.Response {
 	for range n {
 		testkafka.Produce(o.t, o.broker, o.record(name, "delay-ms", "1", "delay-expires-at", fmt.Sprint(time.Now().Add(-time.Hour).UnixMilli())))
 	}
-	o.await(o.Get, "dead-letters-replay?key="+o.key(name), fmt.Sprintf("Replay %d dead letter.*payments-delay", n))
+	o.await(o.Get, "dead-letters-replay?stale=true&key="+o.key(name), fmt.Sprintf("Replay %d dead letter.*payments-delay", n))
 	return o.Get("dead-letters-records?key=" + o.key(name))
 }
 
@@ -219,7 +219,7 @@ func (o operator) closesAndReplays() {
 	for _, action := range []string{"resolve", "reopen", "discard", "reopen"} {
 		o.sees(o.confirm(o.Get(web.Link("dead-letters-change", "action", action, "at", at))), "(?i)"+action+"e?d 1 dead letter")
 	}
-	o.finishes(o.confirm(o.Get("dead-letters-replay?at=" + at)))
+	o.finishes(o.confirm(o.Get("dead-letters-replay?stale=true&at=" + at)))
 	o.arrives("expired")
 }
 
@@ -237,7 +237,7 @@ func (o operator) edits() {
 
 func (o operator) stopsAndResumesReplay() {
 	o.expire("stopped", 2)
-	progress := o.confirm(o.Get("dead-letters-replay?key="+o.key("stopped")), "rate", "0.01")
+	progress := o.confirm(o.Get("dead-letters-replay?stale=true&key="+o.key("stopped")), "rate", "0.01")
 	o.arrives("stopped")
 	o.sees(o.Submit(progress, "dead-letters-stop", nil), "")
 	o.await(o.Get, progress.URL, "Stopped with 1 record left")
