@@ -4,6 +4,8 @@
 // wake-up also wakes a thread, and the producer sends before the other partitions have added their records.
 // One processor does the same work in about a quarter less CPU time. The garbage collector then shares that processor, so
 // it is made to run less often (gc.go).
+//
+// The package also sets the memory limit of commands (heap.go).
 package maxprocs
 
 import (

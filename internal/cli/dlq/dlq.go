@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/app"
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/maxprocs"
 	"delay-scheduler/internal/cli/command"
 )
 
@@ -40,8 +41,21 @@ In an incident:
 	for i := range stateChanges {
 		c.AddCommand(newStateChange(open, &stateChanges[i]))
 	}
-	c.AddCommand(newSilence(open), newExport(open), newRun(version))
+	c.AddCommand(newSilence(open), newExport(open))
+	for _, sub := range c.Commands() {
+		limitMemory(sub)
+	}
+	c.AddCommand(newRun(version)) // The service computes its own limit.
 	return c
+}
+
+// limitMemory runs a command under a soft memory limit, so that a large incident fits a small container.
+func limitMemory(c *cobra.Command) {
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		defer maxprocs.FollowHeap()()
+		return run(c, args)
+	}
 }
 
 func newRun(version string) *cobra.Command {
