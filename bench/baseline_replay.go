@@ -27,24 +27,9 @@ func (b *bench) replayOnce(ctx context.Context, d *dlq, name string) (r replayRu
 	f := &fixture{b: b}
 	defer f.close()
 	to := f.topic(ctx, "replayed")
-	d.Binary = b.o.bin
 	began := time.Now()
-	check(d.Start("dlq", "replay", d.topic, "--to", to, "--again", "--force", "--yes"))
-	defer d.Kill()
-	poll := time.NewTicker(20 * time.Millisecond)
-	defer poll.Stop()
-	for {
-		select {
-		case <-poll.C:
-			u, _ := usageOf(d.Pid()) // It fails once the process has exited.
-			r.peak = max(r.peak, float64(u.peak)/(1<<20))
-		case <-ctx.Done():
-			check(context.Cause(ctx))
-		case <-d.Done():
-			check(d.Wait())
-			r.took = time.Since(began).Seconds()
-			b.say("replay-%s: %.1f s, %.0f MiB", name, r.took, r.peak)
-			return r
-		}
-	}
+	r.peak = b.commandCost(ctx, d, "dlq", "replay", d.topic, "--to", to, "--again", "--force", "--yes").peak
+	r.took = time.Since(began).Seconds()
+	b.say("replay-%s: %.1f s", name, r.took)
+	return r
 }

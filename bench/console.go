@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"delay-scheduler/internal/base/wait"
 )
 
@@ -88,15 +86,7 @@ func (b *bench) timePages(ctx context.Context, p *process, logBytes int64) {
 func (b *bench) logReads(ctx context.Context, p *process) (records int, brokerBytes int64) {
 	metrics := must(p.Metrics(ctx))
 	records = int(metrics["delay_scheduler_fetch_records_total"] + metrics["delay_scheduler_recall_read_records_total"])
-	if b.cluster.server == nil {
-		return records, 0
-	}
-	if broker, err := procfs.NewProc(b.cluster.server.Pid()); err == nil {
-		if counters, err := broker.IO(); err == nil {
-			brokerBytes = int64(counters.WChar)
-		}
-	}
-	return records, brokerBytes
+	return records, b.cluster.brokerOutput()
 }
 
 // timePage returns how long it takes until the console page at path contains text and has no part still loading.

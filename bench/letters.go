@@ -67,11 +67,16 @@ type dlq struct {
 
 // dlq creates a dead-letter topic with as many records as the flag -n says, and a configuration file for `scheduler dlq`.
 func (f *fixture) dlq(ctx context.Context, l letters) *dlq {
-	b, topic := f.b, f.topic(ctx, "dlq")
-	d := &dlq{proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, topic), Detach: true}, topic}
-	b.fill(ctx, topic, b.o.records, withHeaders(l.headers))
-	check(d.Configure(fmt.Sprintf("kafka:\n  brokers: [\"%s\"]\ngroup:\n  id: %s\nhttp:\n  listen: 127.0.0.1:0\ndead_letters:\n  topics: [%q]\n  data_dir: %q\n",
-		strings.Join(b.cluster.brokers, `", "`), topic, topic, d.Files)))
+	topic := f.topic(ctx, "dlq")
+	f.b.fill(ctx, topic, f.b.o.records, withHeaders(l.headers))
+	return f.b.dlqOn(topic, topic, "")
+}
+
+// dlqOn writes a configuration for a dead-letter topic. name is that of its group and files. An empty store means SQLite.
+func (b *bench) dlqOn(topic, name, store string) *dlq {
+	d := &dlq{proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, name), Detach: true}, topic}
+	check(d.Configure(fmt.Sprintf("kafka:\n  brokers: [\"%s\"]\ngroup:\n  id: %s\nhttp:\n  listen: 127.0.0.1:0\ndead_letters:\n  topics: [%q]\n  data_dir: %q\n  store: %q\n",
+		strings.Join(b.cluster.brokers, `", "`), name, topic, d.Files, store)))
 	return d
 }
 

@@ -98,7 +98,7 @@ var measurements = append([]measurement{
 	{"missing-target", (*bench).missingTarget},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
-}, slices.Concat(readsMeasurements(), isolationMeasurements())...)
+}, slices.Concat(incidentMeasurements(), readsMeasurements(), isolationMeasurements())...)
 
 func measurementNames() []string {
 	var names []string
@@ -178,6 +178,8 @@ type bench struct {
 	report  *report
 	stderr  io.Writer
 	exact   bool // fail unless the scheduler stores its progress as exact offsets (see withExactProgress)
+
+	incidents incidents
 }
 
 func (b *bench) say(format string, args ...any) {
@@ -199,7 +201,7 @@ func runAll(ctx context.Context, o options, stderr io.Writer) (r *report, err er
 			return nil, err
 		}
 	}
-	defer func() { err = errors.Join(err, b.closeClusters()) }()
+	defer func() { err = errors.Join(err, b.incidents.close(), b.closeClusters()) }()
 	if o.onlyIsolation() {
 		err = try(func() { b.cluster = b.brokerPair(ctx) })
 	} else {

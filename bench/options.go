@@ -87,7 +87,7 @@ func (o *options) onlyIsolation() bool {
 // needsWarmUp is false if the run has only measurements of backlogs. Writing those warms the broker enough.
 func (o *options) needsWarmUp() bool {
 	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool {
-		return !isReads(name) && !isIsolation(name) && !slices.Contains(backlogNames, name)
+		return !isReads(name) && !isIsolation(name) && !isIncident(name) && !slices.Contains(backlogNames, name)
 	})
 }
 
@@ -99,7 +99,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console; first-send takes two fifths of it")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console; first-send and incident take two fifths of it")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, first-send-large, skip, scattered, history and console, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
@@ -131,7 +131,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-named-burst", "baseline-named-steady",
 			"baseline-restart", "baseline-idle", "baseline-replay")
 	}
-	for name, group := range map[string][]measurement{"reads": readsMeasurements(), "isolation": isolationMeasurements()} {
+	for name, group := range map[string][]measurement{"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements()} {
 		if i := slices.Index(o.only, name); i >= 0 {
 			o.only = slices.Replace(o.only, i, i+1, per(group, func(m measurement) string { return m.name })...)
 		}
