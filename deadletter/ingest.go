@@ -69,6 +69,7 @@ type Reader struct {
 	metrics *readerMetrics
 	buffer  *ingestBuffer
 	writer  *ingestWriter
+	turns   chan struct{} // see ingestTurn.taken
 	// queryErr is the error text while queries find the store unavailable, and nil otherwise. Writes have their own error
 	// (ingestWriter.err), because on a full disk they fail while queries succeed.
 	queryErr atomic.Pointer[string]
@@ -92,6 +93,7 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 	}
 	o.Memory = cmp.Or(o.Memory, readerMemory)
 	r := &Reader{opts: o, mask: NewMask(o.Mask), logs: logs, store: in, log: log.Named("deadletter"), buffer: newIngestBuffer(o.Memory)}
+	r.turns = make(chan struct{}, maxTurns)
 	r.metrics = newReaderMetrics(r, reg)
 	r.writer = &ingestWriter{buffer: r.buffer, store: in, metrics: r.metrics, mask: r.mask, notify: notify}
 	ctx, cancel := context.WithCancel(context.Background())

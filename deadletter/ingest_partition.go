@@ -24,7 +24,7 @@ const (
 	maxReadBackoff = 10 * time.Second
 	// pageRecords is how many incidents a partition's reader adds to the write buffer at once. A reader holds them while it
 	// waits for room, so each partition can exceed ReaderOptions.Memory by this many incidents.
-	pageRecords = 256
+	pageRecords = 64
 )
 
 // partitionReader reads one assigned partition. Other goroutines change only its atomic fields.
@@ -44,13 +44,15 @@ type partitionReader struct {
 	committed atomic.Int64 // the last offset committed to the consumer group
 }
 
-// readAttempt is one uninterrupted read of a partition. It starts at the offset saved in the incident store. If the store
+// readAttempt is one read of a partition, without gaps or repeats. It starts at the offset saved in the incident store. If the store
 // rejects a write, the attempt ends and a new one starts.
 type readAttempt struct {
 	partition *partitionReader
 	log       Log
 	history   int64 // the partition's end offset when ingestion began (Page.History); -1: not known yet
 	floor     arrivalFloor
+	at        offset.Position // after the last page that was built
+	turn      ingestTurn
 	rejected  atomic.Bool
 	// announced is set once this attempt has queued a write to the store. The first write is queued even without incidents,
 	// so that the store learns the end offset and topic id of an idle partition.
@@ -118,22 +120,59 @@ func (p *partitionReader) read(ctx context.Context) error {
 	p.next.Store(at.Next)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	a := &readAttempt{partition: p, log: log, cancel: cancel, history: -1}
+	a := &readAttempt{partition: p, log: log, cancel: cancel, history: -1, at: at, turn: ingestTurn{taken: p.r.turns}}
 	if history := p.r.opts.History; history != nil {
 		if a.history, err = history(ctx, log); err != nil {
 			p.setReadError(err)
 			return err
 		}
 	}
-	for b, err := range logread.Batches(ctx, p.open(log, at)) {
-		if err == nil {
-			err = p.ingest(ctx, a, b)
-		}
+	return p.follow(ctx, a)
+}
+
+// follow ingests until an error occurs. A partition that finds the buffer full and has no turn waits without a stream, so the
+// memory for fetches does not grow with the number of partitions.
+func (p *partitionReader) follow(ctx context.Context, a *readAttempt) error {
+	defer a.turn.end()
+	for {
+		overflow, err := p.readStream(ctx, a)
 		if err != nil {
 			return err
 		}
+		// This page needs no turn, so every fetch makes progress, and a quiet partition never waits behind a backlog.
+		if err := p.r.buffer.put(ctx, a, *overflow); err != nil {
+			return err
+		}
+		p.next.Store(overflow.Next)
+		if overflow.Next < p.logEnd.Load() {
+			if err := a.turn.begin(ctx); err != nil {
+				return err
+			}
+		}
 	}
-	return nil
+}
+
+// readStream ingests from a.at until a page overflows the buffer, and returns that page.
+func (p *partitionReader) readStream(ctx context.Context, a *readAttempt) (overflow *Page, err error) {
+	stream := p.open(a.log, a.at)
+	defer stream.Close()
+	for overflow == nil {
+		b, err := logread.Next(ctx, stream, a.turn.fetchTimeout())
+		if errors.Is(err, logread.ErrTimeout) {
+			a.turn.end()
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		overflow, err = p.ingest(ctx, a, &b)
+		a.turn.count(&b)
+		b.GiveBack()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return overflow, nil
 }
 
 func (p *partitionReader) position(ctx context.Context, log Log) (offset.Position, error) {
@@ -151,10 +190,11 @@ func (p *partitionReader) open(log Log, at offset.Position) scheduler.Stream {
 	return p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at.Next)
 }
 
-func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *scheduler.Batch) error {
+// ingest adds a batch to the buffer. If that is full and no turn is free, it returns the first page that it did not add.
+func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *scheduler.Batch) (overflow *Page, err error) {
 	if b.Err != nil {
 		p.fetchFailed(b.Err)
-		return nil
+		return nil, nil
 	}
 	p.setReadError(nil)
 	p.stored.CompareAndSwap(-1, b.LogStart)
@@ -174,7 +214,7 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *schedul
 			page.Next = chunk[len(chunk)-1].Offset + 1
 		}
 		if page.Next == page.From && a.announced {
-			return nil // The batch has no new offsets.
+			return nil, nil // The batch has no new offsets.
 		}
 		a.announced = true
 		page.Incidents = make([]Incident, len(chunk))
@@ -183,13 +223,19 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *schedul
 			page.Incidents[i].Arrival = arrivalOf(&chunk[i], page.Incidents[i].Died, now)
 			p.r.mask.applyToRead(&page.Incidents[i], &chunk[i])
 		}
-		if err := p.r.buffer.put(ctx, a, page); err != nil {
-			return err
+		a.at = offset.Position{Next: page.Next, Epoch: page.Epoch}
+		if !p.r.buffer.tryPut(a, page) {
+			if !a.turn.tryBegin() {
+				return &page, nil
+			}
+			if err := p.r.buffer.put(ctx, a, page); err != nil {
+				return nil, err
+			}
 		}
 		from = page.Next
 		p.next.Store(from)
 		if len(records) == 0 {
-			return nil
+			return nil, nil
 		}
 	}
 }

@@ -39,25 +39,40 @@ func newIngestBuffer(limit int64) *ingestBuffer {
 // incidentSize is the estimated size of an incident in bytes, without its strings.
 const incidentSize = 512
 
-// put adds a page of incidents to the buffer. It blocks while the buffer is full.
-func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
+// sizeOf returns the bytes that a page counts against the buffer's limit.
+func (b *ingestBuffer) sizeOf(p *Page) int64 {
 	size := int64(incidentSize) // Charge memory even for a page without incidents, so that awaitEmpty waits for it too.
 	for i := range p.Incidents {
 		in := &p.Incidents[i]
 		size += incidentSize + int64(len(in.Key)+len(in.Detail)+len(in.Class)+len(in.Message)+len(in.Target)+len(in.Doubt))
 	}
-	size = min(size, b.limit)
+	return min(size, b.limit)
+}
+
+// put adds a page of incidents to the buffer. It blocks while the buffer is full.
+func (b *ingestBuffer) put(ctx context.Context, s *readAttempt, p Page) error {
+	size := b.sizeOf(&p)
 	if b.memory.Acquire(ctx, size) != nil {
 		return context.Cause(ctx)
 	}
 	b.add(&bufferedPage{attempt: s, page: p, size: size})
-	wait.Signal(b.ready)
 	return nil
+}
+
+// tryPut is like put, but returns false instead of blocking. It overtakes no call of put.
+func (b *ingestBuffer) tryPut(s *readAttempt, p Page) bool {
+	size := b.sizeOf(&p)
+	if !b.memory.TryAcquire(size) {
+		return false
+	}
+	b.add(&bufferedPage{attempt: s, page: p, size: size})
+	return true
 }
 
 // add appends a page of incidents to the buffer. It merges consecutive pages of a partition, so that one transaction saves the
 // partition's offset only once. A page that reports a Kafka log truncation stays separate, because it deletes incidents.
 func (b *ingestBuffer) add(next *bufferedPage) {
+	defer wait.Signal(b.ready)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	truncated := next.page.Next < next.page.From
