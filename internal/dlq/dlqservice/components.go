@@ -23,8 +23,7 @@ import (
 	"delay-scheduler/kafka"
 )
 
-// These limit the size of fetches from dead-letter topics. While the incident store is down, each partition may hold
-// one fetch in memory.
+// These limit the size of fetches from dead-letter topics.
 const (
 	maxFetchBytes     = 4 << 20
 	maxPartitionBytes = 512 << 10
@@ -61,7 +60,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	cluster := setup.Delivery(c, log)
-	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
+	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes, BufferBytes: setup.FetchResponses * maxFetchBytes}, log)
 	if err != nil {
 		return p, err
 	}
