@@ -47,6 +47,13 @@ type Desk interface {
 
 // BulkViewer is an optional interface of Operations that fetches many dead letters in one pass.
 type BulkViewer interface {
-	// ShowAll returns the result of Show for each incident, in the same order.
-	ShowAll(ctx context.Context, all []Incident) ([]DetailView, error)
+	// ShowEach passes the result of Show for each incident to take, in the same order. It holds all their records in memory.
+	ShowEach(ctx context.Context, all []Incident, take func(DetailView) error) error
+}
+
+// Streamer is an optional interface of Operations that passes on any number of dead letters in one pass and bounded memory.
+type Streamer interface {
+	// Stream calls take for each matching dead letter, from one goroutine at a time. Each partition is in offset order. Unless
+	// records is set, only DetailView.Incident is filled in. An error from take ends the stream.
+	Stream(ctx context.Context, f Filter, records bool, take func(DetailView) error) error
 }

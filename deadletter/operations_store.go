@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -256,43 +257,63 @@ func (d *storeOperations) Show(ctx context.Context, p delay.Position) (DetailVie
 	if err != nil {
 		return DetailView{}, err
 	}
-	shown, err := d.ShowAll(ctx, []Incident{i})
-	return shown[0], err
+	shown := DetailView{Incident: i}
+	err = d.ShowEach(ctx, []Incident{i}, func(e DetailView) error {
+		shown = e
+		return nil
+	})
+	return shown, err
 }
 
-// ShowAll implements BulkViewer. Nearby offsets share a fetch.
-func (d *storeOperations) ShowAll(ctx context.Context, all []Incident) ([]DetailView, error) {
-	shown := make([]DetailView, len(all))
-	logs := map[Log][]*DetailView{}
+// fetchedLetter is the record of an incident, or why it has none. The record is packed, which takes a third of the memory of
+// its DetailView.
+type fetchedLetter struct {
+	record delay.Message
+	gone   string
+}
+
+// ShowEach implements BulkViewer. Nearby offsets share a fetch.
+func (d *storeOperations) ShowEach(ctx context.Context, all []Incident, take func(DetailView) error) error {
+	fetched := make([]fetchedLetter, len(all))
+	logs := map[Log]map[int64]*fetchedLetter{}
 	for i := range all {
-		shown[i].Incident = all[i]
-		logs[all[i].Log()] = append(logs[all[i].Log()], &shown[i])
+		log := all[i].Log()
+		if logs[log] == nil {
+			logs[log] = map[int64]*fetchedLetter{}
+		}
+		logs[log][all[i].Position.Offset] = &fetched[i]
 	}
-	for log, of := range logs {
-		if err := d.showPartition(ctx, log, of); err != nil {
-			return shown, fmt.Errorf("read %s: %w", of[0].Incident.Position, brokerError{err})
+	for log, at := range logs {
+		offsets := slices.Sorted(maps.Keys(at))
+		if err := d.fetchPartition(ctx, log, offsets, at); err != nil {
+			return fmt.Errorf("read %s: %w", positionIn(log, offsets[0]), brokerError{err})
 		}
 	}
-	return shown, nil
+	for i, f := range fetched {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		e := DetailView{Incident: all[i], Gone: f.gone}
+		if f.record != nil {
+			e = d.viewer().detail(ctx, all[i], new(f.record.Record()))
+		}
+		if err := take(e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-func (d *storeOperations) showPartition(ctx context.Context, log Log, shown []*DetailView) error {
-	at := make(map[int64]*DetailView, len(shown))
-	offsets := make([]int64, len(shown))
-	for i, e := range shown {
-		offsets[i] = e.Incident.Position.Offset
-		at[offsets[i]] = e
-	}
-	slices.Sort(offsets)
+// fetchPartition fills in the values of at, and deletes their keys.
+func (d *storeOperations) fetchPartition(ctx context.Context, log Log, offsets []int64, at map[int64]*fetchedLetter) error {
 	r := d.cluster.refetcher(log, showTimeout)
 	r.Found = func(_ context.Context, rec *delay.Record) error {
-		e := at[rec.Offset]
-		*e = d.viewer().detail(ctx, e.Incident, rec)
+		at[rec.Offset].record = delay.Pack(rec, nil, nil)
 		delete(at, rec.Offset)
 		return nil
 	}
 	r.Missing = func(offset int64, why string) {
-		at[offset].Gone = why
+		at[offset].gone = why
 		delete(at, offset)
 	}
 	recreated, err := d.cluster.recreated(ctx, log)
@@ -300,8 +321,8 @@ func (d *storeOperations) showPartition(ctx context.Context, log Log, shown []*D
 		err = r.Read(ctx, offsets, len(offsets) == 1)
 	}
 	if recreated || errors.Is(err, refetch.ErrRecreated) {
-		for _, e := range at {
-			e.Gone = refetch.WhyRecreated
+		for _, f := range at {
+			f.gone = refetch.WhyRecreated
 		}
 		return nil
 	}

@@ -23,8 +23,12 @@ func TestDeadLettersFetchedTogetherComeInRequestedOrder(t *testing.T) {
 	}
 	slices.Reverse(all) // newest first, as in a listing
 
-	shown, err := d.ShowAll(t.Context(), all)
-	require.NoError(t, err)
+	var shown []DetailView
+	take := func(e DetailView) error {
+		shown = append(shown, e)
+		return nil
+	}
+	require.NoError(t, d.ShowEach(t.Context(), all, take))
 	require.Len(t, shown, 20)
 	for i, e := range shown {
 		at := all[i].Position
@@ -38,8 +42,8 @@ func TestDeadLettersFetchedTogetherComeInRequestedOrder(t *testing.T) {
 	}
 
 	all[0].TopicID[0]++ // as if the topic had been recreated since
-	shown, err = d.ShowAll(t.Context(), all[:2])
-	require.NoError(t, err)
+	shown = nil
+	require.NoError(t, d.ShowEach(t.Context(), all[:2], take))
 	require.Equal(t, refetch.WhyRecreated, shown[0].Gone)
 	require.Empty(t, shown[1].Gone)
 }

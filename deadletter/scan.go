@@ -51,8 +51,10 @@ const defaultScanTimeout = 15 * time.Second
 type Scanner struct {
 	opts   ScanOptions
 	mask   *Mask
-	log    scheduler.Log
 	lister OffsetLister
+
+	open     func(Extent) scheduler.Stream
+	parallel int // how many partitions are read at once
 }
 
 // NewScanner returns a Scanner. The caller closes log and lister.
@@ -61,7 +63,8 @@ func NewScanner(o ScanOptions, log scheduler.Log, lister OffsetLister) *Scanner 
 	if o.Now == nil {
 		o.Now = wall.Now
 	}
-	return &Scanner{opts: o, mask: NewMask(o.Mask), log: log, lister: lister}
+	open := func(e Extent) scheduler.Stream { return log.Open(e.Log.Topic, e.Log.Partition, e.From) }
+	return &Scanner{opts: o, mask: NewMask(o.Mask), lister: lister, open: open, parallel: scanParallel}
 }
 
 func (s *Scanner) viewer() Viewer { return Viewer{Mask: s.mask, Schemas: s.opts.Schemas} }

@@ -197,7 +197,7 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(*sca
 	order := slices.SortedFunc(maps.Keys(runs), func(a, b Log) int { return cmp.Compare(sizes[b], sizes[a]) })
 	defer r.report()()
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(scanParallel)
+	g.SetLimit(s.parallel)
 	for _, log := range order {
 		g.Go(func() error {
 			consume := visit(r, log)
@@ -214,7 +214,7 @@ func (s *Scanner) readAll(ctx context.Context, extents []Extent, visit func(*sca
 
 // read passes the records of one offset range to consume. It fails if the partition stalls.
 func (r *scanRun) read(ctx context.Context, e Extent, consume visitor) error {
-	stream := r.scanner.log.Open(e.Log.Topic, e.Log.Partition, e.From)
+	stream := r.scanner.open(e)
 	defer stream.Close()
 	tick := time.NewTicker(scanTick)
 	defer tick.Stop()

@@ -201,7 +201,7 @@ func (d *backendFlags) withHint(ctx context.Context, err error) error {
 
 // These are the numbers of dead letters per page. With --scan every page rereads the topics, so those pages are large.
 const (
-	pageSize     = 1000
+	pageSize     = 10_000
 	scanPageSize = 1_000_000
 )
 

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -31,7 +29,8 @@ func newExport(open Opener) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export [GROUP... | RECORD... | TOPIC...]",
 		Short: "Export dead letters as JSON Lines or CSV",
-		Long: `Export dead letters as JSON Lines or CSV, newest first.
+		Long: `Export dead letters as JSON Lines or CSV, newest first. With --scan they are written as they are read:
+each partition oldest first, and --limit stops the reading.
 
 Payloads are exported only with --records. It reads each key, headers and value from the topic and
 writes them as "dlq show -o json" does. That is not a backup: credentials in headers and what
@@ -70,15 +69,27 @@ dead_letters.mask covers are hidden, and long values are truncated. A warning co
 		defer left.warn(c.ErrOrStderr())
 		return d.with(c, func(ctx context.Context, backend deadletter.Operations) error {
 			found := false
-			err := exportTo(c, file, func(w io.Writer, progress func()) error {
-				count := func() {
-					found = true
-					progress()
+			err := d.exportTo(c, file, func(w io.Writer, count func()) error {
+				each := func(write func(*deadletter.DetailView) error) error {
+					return d.eachLetter(ctx, backend, f, limit, records, func(e deadletter.DetailView) error {
+						if err := write(&e); err != nil {
+							return err
+						}
+						found = true
+						count()
+						return nil
+					})
 				}
-				if output == "csv" {
-					return d.exportCSV(ctx, w, backend, f, limit, count)
+				switch {
+				case output == "csv":
+					return exportCSV(w, each)
+				case records:
+					return each(func(e *deadletter.DetailView) error {
+						left.add(e)
+						return writeLine(w, e)
+					})
 				}
-				return d.exportLines(ctx, w, backend, f, limit, records, &left, count)
+				return each(func(e *deadletter.DetailView) error { return writeLine(w, &e.Incident) })
 			})
 			if err == nil && !found {
 				explainMiss(ctx, c, backend, f)
@@ -89,9 +100,9 @@ dead_letters.mask covers are hidden, and long values are truncated. A warning co
 	return c
 }
 
-func exportTo(c *cobra.Command, file string, write func(w io.Writer, count func()) error) error {
+func (d *backendFlags) exportTo(c *cobra.Command, file string, write func(w io.Writer, count func()) error) error {
 	if file == "" {
-		_, err := writeWithProgress(c, c.OutOrStdout(), write)
+		_, err := d.writeWithProgress(c, c.OutOrStdout(), write)
 		return err
 	}
 	// Dead letters may hold sensitive data, so only the owner can read the file.
@@ -99,7 +110,7 @@ func exportTo(c *cobra.Command, file string, write func(w io.Writer, count func(
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
 	}
-	n, err := writeWithProgress(c, to, write)
+	n, err := d.writeWithProgress(c, to, write)
 	if err := errors.Join(err, to.Close()); err != nil {
 		return err
 	}
@@ -107,12 +118,14 @@ func exportTo(c *cobra.Command, file string, write func(w io.Writer, count func(
 	return err
 }
 
-func writeWithProgress(c *cobra.Command, to io.Writer, write func(w io.Writer, count func()) error) (n int, err error) {
+func (d *backendFlags) writeWithProgress(c *cobra.Command, to io.Writer, write func(w io.Writer, count func()) error) (n int, err error) {
 	p := terminal.NewProgress(c.ErrOrStderr())
 	w := bufio.NewWriter(to)
 	err = write(w, func() {
 		n++
-		p.Show("%d written", n)
+		if !d.o.Scan { // A scan draws its own progress.
+			p.Show("%d written", n)
+		}
 	})
 	p.Clear()
 	if err := errors.Join(err, w.Flush()); err != nil {
@@ -121,102 +134,31 @@ func writeWithProgress(c *cobra.Command, to io.Writer, write func(w io.Writer, c
 	return n, nil
 }
 
-func (d *backendFlags) exportCSV(ctx context.Context, w io.Writer, backend deadletter.Operations, f deadletter.Filter, limit int, count func()) error {
-	head := incidentHead
-	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
-		for range page.Incidents {
-			count()
+// csvRows is how many rows are written at once, because terminal.CSV flushes.
+const csvRows = 100
+
+func exportCSV(w io.Writer, each func(write func(*deadletter.DetailView) error) error) error {
+	rows := [][]string{incidentHead}
+	err := each(func(e *deadletter.DetailView) error {
+		rows = append(rows, incidentCells(&e.Incident))
+		if len(rows) < csvRows {
+			return nil
 		}
-		defer func() { head = nil }()
-		return terminal.CSV(w, head, rowsOf(page.Incidents, incidentCells))
+		full := rows
+		rows = nil
+		return terminal.CSV(w, nil, full)
 	})
+	if err != nil {
+		return err
+	}
+	return terminal.CSV(w, nil, rows)
 }
 
-func (d *backendFlags) exportLines(ctx context.Context, w io.Writer, backend deadletter.Operations, f deadletter.Filter, limit int, records bool, left *omitted, count func()) error {
-	write := func(line any) error {
-		text, err := json.Marshal(line)
-		if err != nil {
-			return err
-		}
-		if _, err := w.Write(append(app.Escape(text), '\n')); err != nil {
-			return err
-		}
-		count()
-		return nil
+func writeLine(w io.Writer, line any) error {
+	text, err := json.Marshal(line)
+	if err != nil {
+		return err
 	}
-	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
-		if records {
-			return eachDetail(ctx, backend, page.Incidents, func(e deadletter.DetailView) error {
-				left.add(&e)
-				return write(e)
-			})
-		}
-		for i := range page.Incidents {
-			if err := write(page.Incidents[i]); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-const (
-	// detailBatch is the number of records that are read from Kafka at once. Each takes at most a megabyte.
-	detailBatch = 200
-	// detailConcurrency limits how many records are read in parallel if the source of dead letters cannot read in batches.
-	detailConcurrency = 16
-)
-
-// eachDetail reads the Kafka record of each dead letter in all, and passes the results to the callback in order.
-func eachDetail(ctx context.Context, backend deadletter.Operations, all []deadletter.Incident, do func(deadletter.DetailView) error) error {
-	batcher, ok := backend.(deadletter.BulkViewer)
-	if !ok {
-		return eachDetailConcurrently(ctx, backend, all, do)
-	}
-	for batch := range slices.Chunk(all, detailBatch) {
-		detail, err := batcher.ShowAll(ctx, batch)
-		if err != nil {
-			return err
-		}
-		for i := range detail {
-			if err := do(detail[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// eachDetailConcurrently is eachDetail for a backend without batch reads. It reads several records in
-// parallel, and waits for all reads before it returns.
-func eachDetailConcurrently(ctx context.Context, backend deadletter.Operations, all []deadletter.Incident, do func(deadletter.DetailView) error) error {
-	type result struct {
-		detail deadletter.DetailView
-		err    error
-	}
-	ctx, stop := context.WithCancel(ctx)
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	defer stop()
-	var inFlight []chan result
-	for next := 0; next < len(all) || len(inFlight) > 0; {
-		for ; next < len(all) && len(inFlight) < detailConcurrency; next++ {
-			at := all[next].Position
-			to := make(chan result, 1)
-			inFlight = append(inFlight, to)
-			reading.Go(func() {
-				e, err := backend.Show(ctx, at)
-				to <- result{e, err}
-			})
-		}
-		first := <-inFlight[0]
-		inFlight = inFlight[1:]
-		if first.err != nil {
-			return first.err
-		}
-		if err := do(first.detail); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = w.Write(append(app.Escape(text), '\n'))
+	return err
 }
