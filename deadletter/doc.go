@@ -24,6 +24,8 @@
 // transaction, and rejects a page that does not start at the stored position. A crash or a second
 // reader therefore cannot lose or repeat an incident.
 //
+// While the buffer is full, only the few partitions that have a turn keep their fetches (ingest_turn.go).
+//
 // Processes that share a PostgreSQL store divide the partitions through a consumer group. Any other
 // process reads all partitions.
 //
