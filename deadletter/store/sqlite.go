@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -30,6 +31,7 @@ const applicationID = 0x64656164
 type sqliteFile struct {
 	path     string
 	patience time.Duration
+	cacheMiB int
 	writer   *sql.DB // the single connection for all writes
 }
 
@@ -40,7 +42,7 @@ func newSQLite(o Options) (*sqliteFile, error) {
 	if scheme, _, found := strings.Cut(o.URL, "://"); found {
 		return nil, fmt.Errorf("the incident store must be a file path or a postgres:// URL, not %s://", scheme)
 	}
-	return &sqliteFile{path: o.URL, patience: o.Patience}, nil
+	return &sqliteFile{path: o.URL, patience: o.Patience, cacheMiB: cmp.Or(o.CacheMiB, 32)}, nil
 }
 
 func (f *sqliteFile) open(ctx context.Context) (*sql.DB, error) {
@@ -105,6 +107,7 @@ func (f *sqliteFile) create() error {
 }
 
 func (f *sqliteFile) source(patience time.Duration) string {
+	cacheSize := fmt.Sprintf("cache_size(-%d)", f.cacheMiB<<10) // a negative size is in KiB
 	o := url.Values{
 		// Take the write lock at BEGIN. A transaction that upgrades from reading cannot wait for the lock.
 		"_txlock": {"immediate"},
@@ -113,8 +116,8 @@ func (f *sqliteFile) source(patience time.Duration) string {
 			"journal_mode(wal)",
 			// A replay's progress must survive a power cut, or its records could be sent again.
 			"synchronous(full)",
-			"secure_delete(on)",        // overwrite deleted keys and messages
-			"cache_size(-32768)",       // a negative size is in KiB: 32 MiB
+			"secure_delete(on)", // overwrite deleted keys and messages
+			cacheSize,
 			"wal_autocheckpoint(4000)", // in database pages
 			"journal_size_limit(67108864)",
 		},

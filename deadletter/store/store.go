@@ -29,6 +29,8 @@ type Options struct {
 	Patience time.Duration
 	// Hide matches the topics whose incidents are kept, but left out of queries, changes and new replays. It may be nil.
 	Hide func(topic string) bool
+	// CacheMiB is the page cache of each connection to SQLite, which no memory limit of Go covers; 0: 32.
+	CacheMiB int
 }
 
 // Store implements deadletter.Store.
