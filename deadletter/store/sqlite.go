@@ -42,7 +42,7 @@ func newSQLite(o Options) (*sqliteFile, error) {
 	if scheme, _, found := strings.Cut(o.URL, "://"); found {
 		return nil, fmt.Errorf("the incident store must be a file path or a postgres:// URL, not %s://", scheme)
 	}
-	return &sqliteFile{path: o.URL, patience: o.Patience, cacheMiB: cmp.Or(o.CacheMiB, 32)}, nil
+	return &sqliteFile{path: o.URL, patience: o.Patience, cacheMiB: cmp.Or(o.CacheMiB, 8)}, nil
 }
 
 func (f *sqliteFile) open(ctx context.Context) (*sql.DB, error) {

@@ -29,7 +29,7 @@ type Options struct {
 	Patience time.Duration
 	// Hide matches the topics whose incidents are kept, but left out of queries, changes and new replays. It may be nil.
 	Hide func(topic string) bool
-	// CacheMiB is the page cache of each connection to SQLite, which no memory limit of Go covers; 0: 32.
+	// CacheMiB is the page cache of each connection to SQLite, which no memory limit of Go covers; 0: 8.
 	CacheMiB int
 }
 
