@@ -71,10 +71,12 @@ func (d *storeOperations) Get(ctx context.Context, p delay.Position) (Incident, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, maskTimeout)
 	defer cancel()
-	shown, _ := d.ShowAll(ctx, []Incident{i}) // After a failure, it has the stored incident.
-	i.Class = shown[0].Incident.Class
-	i.Message = shown[0].Incident.Message
-	i.Detail = shown[0].Incident.Detail
+	_ = d.ShowEach(ctx, []Incident{i}, func(shown DetailView) error { // After a failure, the stored error stays.
+		i.Class = shown.Incident.Class
+		i.Message = shown.Incident.Message
+		i.Detail = shown.Incident.Detail
+		return nil
+	})
 	return i, nil
 }
 
