@@ -174,9 +174,12 @@ func TestBusyPartitionsStarveNoOther(t *testing.T) {
 		}}
 		r := logs.read()
 		defer r.Stop()
+		// A page waits for at most two writes to get room, and for two more to be stored. The first page has no incidents.
+		const pageWait = 5 * time.Second
+		after(pageWait)
 		for n := int64(1); n <= 20; n++ {
 			m.change(func() { m.logs[quiet[0]].end = n })
-			after(5 * time.Second)
+			after(pageWait)
 			m.hasAll(quiet, n)
 		}
 		m.hasAll(backlog, 1500)
