@@ -18,6 +18,7 @@ type replayBatch struct {
 	// repeats maps the offset of a record's dead letter to those of the identical dead letters, which share its outcome.
 	repeats map[int64][]int64
 	bytes   int
+	sent    chan<- struct{} // the sender closes it when it is done with the batch
 	skips   []Skip
 	edits   []EditedRecord // the edits that the user's precheck command made to these records
 }

@@ -211,7 +211,7 @@ func (j *replayJob) sendTopic(ctx context.Context, t topicShares) error {
 	if err := j.checkProgress(ctx, t.topic, checkpoints); err != nil {
 		return err
 	}
-	batches := make(chan *replayBatch) // Each loader keeps a full batch ready, so a buffer would only cost memory.
+	batches := make(chan *replayBatch) // Each loader keeps records ready, so a buffer would only cost memory.
 	work, ctx := errgroup.WithContext(ctx)
 	work.Go(func() error {
 		defer close(batches)
@@ -351,8 +351,9 @@ func (j *replayJob) load(ctx context.Context, t topicShares, to chan<- *replayBa
 	if j.check != nil {
 		work.SetLimit(1) // The precheck is not safe for concurrent use.
 	}
+	large := make(chan struct{}, 1)
 	for _, s := range t.shares {
-		l := loader{replayJob: j, batches: to, log: s.Log, next: &replayBatch{log: s.Log}}
+		l := loader{replayJob: j, batches: to, large: large, log: s.Log, next: &replayBatch{log: s.Log}}
 		work.Go(func() error { return l.run(ctx) })
 	}
 	return work.Wait()

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"delay-scheduler/deadletter/internal/refetch"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 )
 
 const (
@@ -19,6 +21,9 @@ const (
 	batchesPerPage = 2
 	// maxLoaders is how many partitions a replay reads at once. Reading ahead avoids a pause in sending between partitions.
 	maxLoaders = 3
+	// A batch is large from either of these sizes. It takes several times its bytes in memory, so a replay has one at a time.
+	largeBatchBytes   = 1 << 20
+	largeBatchRecords = 2000
 )
 
 // loader fetches the dead letters that a replay has yet to send from one partition, and groups them into batches.
@@ -28,12 +33,15 @@ type loader struct {
 	log     Log
 	from    int64        // the dead letters below this offset are already loaded or skipped
 	next    *replayBatch // the batch that is being filled
-	lastLen int          // the number of records in the previous batch
+
+	large      chan struct{} // a semaphore of size one that all loaders share, held until a large batch is sent
+	holdsLarge bool
 
 	letter delay.Envelope // the decoded headers of the current record; reused to save allocations
 }
 
 func (l *loader) run(ctx context.Context) error {
+	defer l.releaseLarge()
 	recreated, err := l.cluster.recreated(ctx, l.log)
 	if err != nil {
 		return err
@@ -123,36 +131,67 @@ func (l *loader) add(ctx context.Context, rec *delay.Record) error {
 		return nil
 	}
 	out.Placement = l.place(rec, to)
-	out.Headers = slices.Clone(out.Headers) // Over half of their capacity is unused, and the batch keeps them until it is sent.
+	// Copy the record, or it would keep its whole fetch response in memory, with the records that the replay does not select.
+	own := clone.Records([]delay.Record{{Key: out.Key, Value: out.Value, Headers: out.Headers}})[0]
+	out.Key = own.Key
+	out.Value = own.Value
+	out.Headers = own.Headers
 	b := l.next
-	if b.records == nil { // Growing the batch step by step would allocate several times its size.
-		b.records = make([]delay.Outgoing, 0, l.lastLen)
-		b.letters = make([]batchLetter, 0, l.lastLen)
-	}
 	failure := Incident{Key: rec.Key, Reason: l.letter.Reason(), Born: l.letter.Origin(), Previous: l.letter.Previous(), Route: route, TargetGroup: l.letter.FailedGroup()}
 	letter := batchLetter{
 		offset:    rec.Offset,
 		until:     until,
 		id:        l.opts.identify(&failure, to),
-		name:      delay.Find(rec.Headers, delay.HeaderDLQName),
+		name:      bytes.Clone(delay.Find(rec.Headers, delay.HeaderDLQName)),
 		timerID:   l.opts.timerID(rec, &failure),
 		dueAtOnce: dueAtOnce,
 	}
-	// Count the dead letter's size, which a plan knows too. Its memory stays in use until the record is sent.
+	// Count the dead letter's size, which a plan knows too.
 	b.add(out, letter, sizeOf(rec.Key, rec.Value, rec.Headers))
 	if l.opts.batchFull(l.req.Rate, len(b.records), b.bytes) {
 		return l.flush(ctx)
 	}
+	return l.awaitRoom(ctx)
+}
+
+// awaitRoom waits until the current batch may grow. That changes only how the partitions' transactions interleave.
+func (l *loader) awaitRoom(ctx context.Context) error {
+	b := l.next
+	n := len(b.records)
+	if l.holdsLarge || b.bytes < largeBatchBytes && n < largeBatchRecords {
+		return nil
+	}
+	select {
+	case l.large <- struct{}{}:
+		l.holdsLarge = true
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	// Growing the batch step by step would allocate several times its size.
+	expected := min(l.opts.batchRecords(l.req.Rate), maxBatchBytes/max(b.bytes/n, 1)+1)
+	b.records = slices.Grow(b.records, max(expected-n, 0))
+	b.letters = slices.Grow(b.letters, max(expected-n, 0))
 	return nil
 }
 
-// batchFull reports whether a batch of so many records and bytes is complete. rate is Request.Rate.
-func (o *ReplayerOptions) batchFull(rate float64, records, bytes int) bool {
-	most := o.Batch
-	if rate > 0 {
-		most = int(min(max(rate*paceInterval.Seconds(), 1), float64(o.Batch)))
+func (l *loader) releaseLarge() {
+	if l.holdsLarge {
+		l.holdsLarge = false
+		<-l.large
 	}
-	return records >= most || bytes >= maxBatchBytes
+}
+
+// batchRecords returns the most records of a batch. rate is Request.Rate.
+func (o *ReplayerOptions) batchRecords(rate float64) int {
+	if rate > 0 {
+		return int(min(max(rate*paceInterval.Seconds(), 1), float64(o.Batch)))
+	}
+	return o.Batch
+}
+
+// batchFull reports whether a batch of so many records and bytes is complete.
+func (o *ReplayerOptions) batchFull(rate float64, records, size int) bool {
+	return records >= o.batchRecords(rate) || size >= maxBatchBytes
 }
 
 func (l *loader) skip(offset int64, why string) {
@@ -163,6 +202,7 @@ func (l *loader) skip(offset int64, why string) {
 // flush runs the user's precheck command, if there is one, on the current batch. It then passes the remaining
 // records to the sender.
 func (l *loader) flush(ctx context.Context) error {
+	defer l.releaseLarge()
 	if l.check != nil && len(l.next.records) > 0 {
 		if err := l.precheck(ctx); err != nil {
 			return err
@@ -185,9 +225,18 @@ func (l *loader) handOver(ctx context.Context) error {
 		return err
 	}
 	l.next = &replayBatch{log: b.log}
-	l.lastLen = len(b.records)
+	sent := make(chan struct{})
+	b.sent = sent
 	select {
 	case l.batches <- b:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if !l.holdsLarge {
+		return nil
+	}
+	select {
+	case <-sent:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-// A large replay holds five full batches, and headers that it does not send would nearly double their memory.
+// Headers that a replay does not send would nearly double a batch's memory.
 func TestBatchKeepsOnlyHeadersThatItSends(t *testing.T) {
 	const letters = 10
 	p, _ := replayEnvOf().process(0)

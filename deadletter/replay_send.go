@@ -31,6 +31,7 @@ func (s *sender) run(ctx context.Context, batches <-chan *replayBatch) error {
 			if err := s.sendBatch(ctx, b); err != nil {
 				return err
 			}
+			close(b.sent)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -240,13 +240,16 @@ func checkpointsOf(ctx context.Context, producers Producers, topic string) ([]Ch
 // limit keeps only the replay's oldest dead letters, at most the given number (0: all). It drops each partition's highest offsets.
 // Those stay above the replay's committed offset, so repeating the request sends them.
 func (s *scanJournal) limit(limit int64) {
+	if limit <= 0 {
+		return
+	}
 	var dates []int64
 	for _, items := range s.shares {
 		for _, i := range items {
 			dates = append(dates, i.millis)
 		}
 	}
-	if limit <= 0 || int64(len(dates)) <= limit {
+	if int64(len(dates)) <= limit {
 		return
 	}
 	slices.Sort(dates)

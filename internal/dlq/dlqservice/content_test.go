@@ -33,7 +33,7 @@ func TestSearchObeysItsLimitReportsProgressAndStops(t *testing.T) {
 		testkafka.Produce(t, b, &kgo.Record{Topic: "a-dlq", Key: []byte(key), Value: []byte(`{"a":1}`)})
 		page.Incidents = append(page.Incidents, deadletter.NewIncident(page.Log, &delay.Record{Offset: int64(n), Key: []byte(key)}))
 	}
-	s, err := openStore(t.Context(), c, zap.NewNop())
+	s, err := openStore(t.Context(), c, 0, zap.NewNop())
 	require.NoError(t, err)
 	cluster, err := replayCluster(c, "group", zap.NewNop())
 	require.NoError(t, err)

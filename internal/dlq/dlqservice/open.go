@@ -47,7 +47,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 		return nil, err
 	}
 	closeReplay := cluster.Close
-	scan, err := newClients(kafka.FetchOptions{Options: setup.Cluster(c, log)}, log)
+	scan, err := newClients(kafka.FetchOptions{Options: setup.Cluster(c, log), MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
 	if err != nil {
 		closeReplay()
 		return nil, err
@@ -70,7 +70,11 @@ func openOperations(ctx context.Context, c *config.Config, local bool, progress 
 		return nil, nil, err
 	}
 	options.Progress = progress
-	s, err := openStore(ctx, c, log)
+	var cacheMiB int
+	if local {
+		cacheMiB = commandCacheMiB
+	}
+	s, err := openStore(ctx, c, cacheMiB, log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -108,6 +112,9 @@ func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadlette
 
 const storeFile = "dead-letters.db"
 
+// commandCacheMiB is a command's page cache for SQLite. It reads most pages once, and the operating system caches them too.
+const commandCacheMiB = 4
+
 // sqlitePath returns the store's SQLite file, or "" if the store is PostgreSQL.
 func sqlitePath(c *config.Config) string {
 	if d := &c.DeadLetters; d.Store == "" && d.StoreFile == "" {
@@ -116,13 +123,13 @@ func sqlitePath(c *config.Config) string {
 	return ""
 }
 
-func openStore(ctx context.Context, c *config.Config, log *zap.Logger) (*store.Store, error) {
+func openStore(ctx context.Context, c *config.Config, cacheMiB int, log *zap.Logger) (*store.Store, error) {
 	d := &c.DeadLetters
 	if path := sqlitePath(c); path != "" {
 		if err := os.MkdirAll(d.DataDir, 0o700); err != nil {
 			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
 		}
-		return store.Open(ctx, store.Options{URL: path, Hide: c.IsForeignDeadLetter}, log)
+		return store.Open(ctx, store.Options{URL: path, CacheMiB: cacheMiB, Hide: c.IsForeignDeadLetter}, log)
 	}
 	url, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, log)
 	if err != nil {

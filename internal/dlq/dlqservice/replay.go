@@ -25,7 +25,7 @@ import (
 // replayCluster returns the Kafka clients that a replay uses. They connect on first use.
 func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.Cluster, error) {
 	cluster := setup.Cluster(c, log)
-	clients, err := newClients(kafka.FetchOptions{Options: cluster}, log)
+	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes}, log)
 	if err != nil {
 		return deadletter.Cluster{}, err
 	}

@@ -34,7 +34,7 @@ func TestStoreReconnectsWithRotatedPassword(t *testing.T) {
 	}
 	write(address("hush-1"))
 	core, logs := observer.New(zap.DebugLevel)
-	s, err := openStore(t.Context(), c, zap.New(core))
+	s, err := openStore(t.Context(), c, 0, zap.New(core))
 	require.NoError(t, err)
 	defer s.Close()
 	reconnect := func() (err error) {

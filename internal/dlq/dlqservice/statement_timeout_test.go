@@ -119,7 +119,7 @@ func TestIngestSplitsWriteThatExceedsStatementTimeout(t *testing.T) {
 	c := settings(t, b.Addrs()...)
 	c.DeadLetters.Topics = []string{"orders-dlq"}
 	c.DeadLetters.Store = config.Secret(testpostgres.WithSchema(t, server.URL(), "backlog"))
-	s, err := openStore(t.Context(), c, zap.NewNop())
+	s, err := openStore(t.Context(), c, 0, zap.NewNop())
 	require.NoError(t, err)
 	defer s.Close()
 	server.Exec(t, slowCombinedWrites)
