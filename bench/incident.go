@@ -35,6 +35,10 @@ func incidentMeasurements() []measurement {
 		{"incident-start", (*bench).incidentStart},
 		{"incident-export", func(b *bench, ctx context.Context) { b.incidentExport(ctx, b.sharedIncident(ctx, false)) }},
 		{"incident-replay", func(b *bench, ctx context.Context) { b.incidentReplay(ctx, b.sharedIncident(ctx, false)) }},
+		{"incident-replay-scan", func(b *bench, ctx context.Context) {
+			in := b.sharedTopic(ctx)
+			b.compareScanReplays(ctx, "replay --scan of "+short(in.records), in, goalIncidentReplay)
+		}},
 		{"incident-field", (*bench).incidentField},
 		{"incident-scan", (*bench).incidentScan},
 		{"incident-scan-large", (*bench).incidentScanLarge},
@@ -216,6 +220,17 @@ func (b *bench) incidentField(ctx context.Context) {
 	}))
 	b.builds(ctx)[0].ingestCost(ctx, in)
 	b.compareReplays(ctx, "replay --field of "+short(n)+" among large records", in, goalIncidentField, n, "--field", "channel=sms")
+	b.compareScanReplays(ctx, "replay --scan --field of "+short(n)+" among large records", in, goalIncidentField, "--field", "channel=sms")
+}
+
+// compareScanReplays relies on the exit code, which is 0 only if all selected records were sent.
+func (b *bench) compareScanReplays(ctx context.Context, name string, in *incident, peak goal, flags ...string) {
+	b.compareCosts(ctx, name, in, costGoals{peak: peak, cpu: goalIncidentCPU}, func(b *bench, _ string) cost {
+		f := &fixture{b: b}
+		defer f.close()
+		args := []string{"dlq", "replay", in.topic, "--to", f.topic(ctx, "replayed"), "--scan", "--again", "--force", "--yes"}
+		return b.commandCost(ctx, &in.dlq, append(args, flags...)...)
+	})
 }
 
 // compareReplays fails unless each replay sends the given number of records.
