@@ -161,6 +161,7 @@ linters:
             - github.com/prometheus/client_golang
             - golang.org/x/sync
             - delay-scheduler/internal/base/acl$
+            - delay-scheduler/internal/base/clone$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/internal/base/wall$
