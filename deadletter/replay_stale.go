@@ -48,8 +48,11 @@ func (c StaleCounts) Stale() int64 { return c.Expired + c.Named }
 // staleness judges a dead letter that is replayed now. It also returns until when it can be replayed in time, in epoch ms.
 func (t Target) staleness(rec *delay.Record, now time.Time) (_ Staleness, until int64) {
 	until = math.MaxInt64
-	if deadline, ok := delay.DeadlineOfLetter(rec); ok {
-		until = deadline.Add(-time.Duration(t.Delay)).UnixMilli()
+	// Most records have neither header, and decoding the others would take a tenth of a replay's time.
+	if delay.Find(rec.Headers, delay.HeaderDelayDeadline) != nil || delay.Find(rec.Headers, delay.HeaderDLQExpiresAt) != nil {
+		if deadline, ok := delay.DeadlineOfLetter(rec); ok {
+			until = deadline.Add(-time.Duration(t.Delay)).UnixMilli()
+		}
 	}
 	reason := delay.Find(rec.Headers, delay.HeaderDLQReason)
 	switch {
