@@ -36,7 +36,11 @@ func NewScanOperations(o Options, s *Scanner, c Cluster, log *zap.Logger) Operat
 // Plan implements Operations.
 func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	v := newReview(&d.opts, r)
-	p, err := d.plan(ctx, r, func(rec *delay.Record, i *Incident) { v.add(i, rec, thisReplay) })
+	p, err := d.plan(ctx, r, func(rec *delay.Record, i *Incident, skip Staleness) {
+		if skip == 0 {
+			v.add(i, rec, thisReplay)
+		}
+	})
 	if err != nil {
 		return p, err
 	}
@@ -47,15 +51,23 @@ func (d *scanOperations) Plan(ctx context.Context, r Request) (Plan, error) {
 	return p, nil
 }
 
-// plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may send.
-func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.Record, *Incident)) (Plan, error) {
+// plan counts the dead letters of a replay. It calls visit, from one goroutine at a time, for each that the replay may select.
+// skip is not 0 for one that it skips as stale.
+func (d *scanOperations) plan(ctx context.Context, r Request, visit func(rec *delay.Record, i *Incident, skip Staleness)) (Plan, error) {
 	if r.Edit != nil {
 		return Plan{}, errEditStore
 	}
 	counts := map[Bundle]int64{}
 	var skipped StaleCounts
 	var mu sync.Mutex // protects counts and skipped
-	err := d.readSelected(ctx, &r, func(rec *delay.Record, i *Incident, skip Staleness) {
+	err := d.Read(ctx, r.Filter, func(rec *delay.Record, i *Incident) error {
+		skip, _ := r.To.staleness(rec, d.opts.Now())
+		if r.Stale {
+			if skip == 0 {
+				return nil
+			}
+			skip = 0
+		}
 		b := Bundle{
 			Topic: i.Position.Topic, Class: i.Class, Born: i.Born.Topic, TargetGroup: i.TargetGroup,
 			Route: i.Route, State: Open, Limited: i.Replays >= d.opts.Limit,
@@ -63,13 +75,11 @@ func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.
 		mu.Lock()
 		defer mu.Unlock()
 		counts[b]++
-		switch {
-		case b.Limited && !r.Force:
-		case skip != 0:
+		if !b.Limited || r.Force {
 			skipped.Count(skip, 1)
-		default:
-			visit(rec, i)
+			visit(rec, i, skip)
 		}
+		return nil
 	})
 	if err == nil {
 		err = d.checkPatterns(ctx, r.Filter.Topics)
@@ -90,32 +100,19 @@ func (d *scanOperations) plan(ctx context.Context, r Request, visit func(*delay.
 	return p, err
 }
 
-// readSelected is like Scanner.Read, but applies Request.Stale. skip is not 0 for a dead letter that the replay skips as stale.
-func (d *scanOperations) readSelected(ctx context.Context, r *Request, take func(rec *delay.Record, i *Incident, skip Staleness)) error {
-	return d.Read(ctx, r.Filter, func(rec *delay.Record, i *Incident) error {
-		switch stale, _ := r.To.staleness(rec, d.opts.Now()); {
-		case !r.Stale:
-			take(rec, i, stale)
-		case stale != 0:
-			take(rec, i, 0)
-		}
-		return nil
-	})
-}
-
 // Replay implements Operations.
 func (d *scanOperations) Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error) {
 	if !r.Again {
 		return Replay{}, errScanAgain
 	}
-	p, err := d.plan(ctx, r, func(*delay.Record, *Incident) {})
+	journal := &scanJournal{producers: d.cluster.Outlets, shares: map[Log][]scanItem{}, sent: map[Log]int{}}
+	p, err := d.plan(ctx, r, journal.add)
 	if err == nil {
 		err = problemsError(p.Problems)
 	}
 	if err != nil {
 		return Replay{}, err
 	}
-	journal := &scanJournal{topics: d}
 	return NewReplayer(d.opts.ReplayerOptions, journal, d.cluster, d.log).replayAs(ctx, scanID(r), r, watch)
 }
 
@@ -141,9 +138,9 @@ func scanID(r Request) string {
 	return "scan-" + hex.EncodeToString(sum[:8])
 }
 
-// scanJournal is the in-memory journal of one replay without a store. Begin fills it by scanning the topics.
+// scanJournal is the in-memory journal of one replay without a store. The scan for the replay's plan fills it.
 type scanJournal struct {
-	topics *scanOperations
+	producers Producers
 
 	mu     sync.Mutex // guards the fields below
 	status Replay
@@ -160,27 +157,21 @@ type scanItem struct {
 
 var _ Journal = (*scanJournal)(nil)
 
-// Begin implements Journal.
-func (s *scanJournal) Begin(ctx context.Context, id string, r Request, limit int32) (Replay, error) {
-	s.shares = map[Log][]scanItem{}
-	s.sent = map[Log]int{}
-	err := s.topics.readSelected(ctx, &r, func(_ *delay.Record, i *Incident, skip Staleness) {
-		if i.Replays >= limit && !r.Force {
-			return
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		items := s.shares[i.Log()]
-		item := scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli(), skip: skip}
-		if n := len(items); n > 0 {
-			item.millis = max(item.millis, items[n-1].millis)
-		}
-		s.shares[i.Log()] = append(items, item)
-	})
-	if err == nil {
-		err = s.dropSent(ctx, id)
+// add selects a dead letter. Those of a partition come in offset order.
+func (s *scanJournal) add(_ *delay.Record, i *Incident, skip Staleness) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	items := s.shares[i.Log()]
+	item := scanItem{offset: i.Position.Offset, millis: i.Died.UnixMilli(), skip: skip}
+	if n := len(items); n > 0 {
+		item.millis = max(item.millis, items[n-1].millis)
 	}
-	if err != nil {
+	s.shares[i.Log()] = append(items, item)
+}
+
+// Begin implements Journal.
+func (s *scanJournal) Begin(ctx context.Context, id string, r Request, _ int32) (Replay, error) {
+	if err := s.dropSent(ctx, id); err != nil {
 		return Replay{}, err
 	}
 	s.mu.Lock()
@@ -214,7 +205,7 @@ func (s *scanJournal) dropSent(ctx context.Context, id string) error {
 			continue
 		}
 		seen[log.Topic] = true
-		checkpoints, err := checkpointsOf(ctx, s.topics.cluster.Outlets, log.Topic)
+		checkpoints, err := checkpointsOf(ctx, s.producers, log.Topic)
 		if err != nil {
 			return fmt.Errorf("read the replay checkpoints of %s: %w", log.Topic, err)
 		}
