@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// leastLimit keeps a command with a small live heap near 110 MiB resident, with the executable's pages.
-	leastLimit = 64 << 20
+	// leastLimit leaves room for the garbage of a replay's full batch, and keeps it near 180 MiB resident. A small heap stays
+	// below the limit anyway.
+	leastLimit = 120 << 20
 	// runtimeMemory is what counts against the limit besides the heap: stacks, the runtime's tables and partly used spans.
 	runtimeMemory = 16 << 20
 )
 
-// limitFor returns a memory limit that lets a live heap of this size grow by half. Go's default lets it double.
-func limitFor(live uint64) int64 { return max(leastLimit, int64(live+live/2)+runtimeMemory) }
+// limitFor returns a memory limit that lets a live heap of this size grow by a quarter. Go's default lets it double.
+func limitFor(live uint64) int64 { return max(leastLimit, int64(live+live/4)+runtimeMemory) }
 
 // FollowHeap sets the runtime's soft memory limit a little above the live heap, again after each collection, until stop is called.
 // It is for a command, which cannot know its need in advance: under a fixed limit, a larger job would collect all the time.

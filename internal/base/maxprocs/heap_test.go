@@ -26,8 +26,8 @@ func TestMemoryLimitRisesAndFallsWithTheLiveHeap(t *testing.T) {
 	require.EqualValues(t, leastLimit, memoryLimit())
 
 	live := make([]byte, 2*leastLimit)
-	require.Eventually(t, afterCollection(func() bool { return memoryLimit() > 3*leastLimit }), time.Minute, time.Millisecond)
-	require.Less(t, memoryLimit(), int64(4*leastLimit))
+	require.Eventually(t, afterCollection(func() bool { return memoryLimit() > 2*leastLimit }), time.Minute, time.Millisecond)
+	require.Less(t, memoryLimit(), int64(3*leastLimit))
 	runtime.KeepAlive(live)
 	require.Eventually(t, afterCollection(func() bool { return memoryLimit() == leastLimit }), time.Minute, time.Millisecond)
 
