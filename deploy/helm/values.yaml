@@ -158,7 +158,6 @@ replay:
   args: []
   # An image that also has your --precheck program. Empty: the scheduler's image.
   image: ""
-  # A large replay at full speed needs more: see docs/operate/memory.md.
   resources:
     requests: {cpu: 50m, memory: 256Mi}
     limits: {memory: 256Mi}
