@@ -993,7 +993,7 @@ components:
         why: {type: string, description: Why the replay stopped}
         edited: {type: integer, format: int64, description: "Records that an operator or a precheck has edited, whether or not they are sent yet"}
         edits: {type: array, items: {$ref: "#/components/schemas/EditedRecord"}, description: The first 10 of them}
-        warnings: {type: array, items: {type: string}, description: "Why the replay waits, and which pauses or limits it cannot obey. Only the process that runs it knows them"}
+        warnings: {type: array, items: {type: string}, description: "Why the replay waits, among other things. Only the process that runs it knows them"}
         selected: {type: integer, format: int64}
         sent: {type: integer, format: int64}
         skipped: {type: integer, format: int64}
