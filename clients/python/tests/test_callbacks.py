@@ -90,3 +90,123 @@ except (SystemExit, RuntimeError) as e:
 assert set(acknowledged) >= {{*sent, "last"}}
 assert len(acknowledged) == len(set(acknowledged))
 """)
+
+
+def test_signal_handler_that_interrupts_a_wait_flushes_before_it_returns() -> None:
+    run("""
+import os, threading
+producer = DelayProducer({"test.mock.num.brokers": 1, "linger.ms": 200_000, "log_level": 0})
+main, interrupted = threading.main_thread().ident, threading.Lock()
+
+def on_signal(_, frame):
+    if frame.f_code.co_name == "<lambda>" and interrupted.acquire(blocking=False):  # the one that polls
+        producer.flush()
+        os._exit(0 if acknowledged == ["1", "2"] else 1)
+
+def interrupt():
+    while not threading.Event().wait(0.01):
+        signal.pthread_kill(main, signal.SIGTERM)
+
+signal.signal(signal.SIGTERM, on_signal)
+send(1, ignore)
+enqueue = _connection.Connection.enqueue
+
+def enqueue_and_interrupt(*arguments):
+    queued = enqueue(*arguments)
+    threading.Thread(target=interrupt, daemon=True).start()
+    return queued
+
+_connection.Connection.enqueue = enqueue_and_interrupt
+send(2)
+""")
+
+
+def test_signal_handler_in_a_callback_has_its_send_completed() -> None:
+    run("""
+def on_signal(*_):
+    send("last")
+    sys.exit(0)
+
+signal.signal(signal.SIGTERM, on_signal)
+try:
+    send(1, lambda *_: signal.raise_signal(signal.SIGTERM))
+    send(2)
+    producer.flush()
+finally:
+    assert "last" in acknowledged
+""")
+
+
+def test_no_other_thread_takes_the_close_of_a_signal_handler() -> None:
+    run("""
+import threading
+from delay_scheduler._connections import Connections
+
+closers, close = [], Connections.close
+Connections.close = lambda self: closers.append(threading.current_thread()) or close(self)
+
+def on_signal(*_):
+    producer.close()
+    other = threading.Thread(target=send, args=(2, ignore), daemon=True)
+    other.start()
+    other.join(5)
+    sys.exit(0)
+
+signal.signal(signal.SIGTERM, on_signal)
+try:
+    send(1, lambda *_: signal.raise_signal(signal.SIGTERM))
+    producer.flush()
+finally:
+    assert closers == [threading.main_thread()] and acknowledged == ["1", "2"], (closers, acknowledged)
+""")
+
+
+def test_send_does_not_wait_for_the_sends_of_callbacks() -> None:
+    run("""
+busy = True
+
+def report(*_):
+    if busy:  # like other threads, which keep sending
+        send("other", report)
+        send("follow-up")
+
+send(1, report)
+send(2)
+busy = False
+producer.flush()
+assert acknowledged.count("other") == acknowledged.count("follow-up") > 0
+""")
+
+
+@pytest.mark.parametrize("then", ["producer.close()", "raise ValueError", "producer.close(); sys.exit(0)"])
+def test_send_of_a_callback_that_waits_for_room_survives(then: str) -> None:
+    program = f"""
+def interrupt(*_):
+    {then}
+
+def report(*_):
+    for i in range(10):
+        send(i, interrupt if i == 3 else ignore)
+
+try:
+    send("start", report)
+    producer.close()
+except (ValueError, SystemExit):
+    pass
+assert acknowledged == ["start", *map(str, range(10))], acknowledged
+"""
+    run(program, queue=2)
+
+
+def test_close_in_a_callback_includes_what_later_callbacks_send() -> None:
+    program = """
+def report(*_):
+    producer.close()
+    for i in range(10):
+        send(i, ignore)
+
+send("start", report)
+producer.flush()
+assert len(acknowledged) == 11, acknowledged
+"""
+    run(program, queue=2)

@@ -7,7 +7,6 @@ here keeps it in a variable, where an exception's traceback would keep it alive.
 
 import contextlib
 import logging
-import sys
 import threading
 import time
 import weakref
@@ -161,7 +160,7 @@ class Connection:
     def finish(self) -> None:
         """Flush to the end, even if callbacks raise."""
         while True:
-            with self._keeping_errors():
+            with self.keeping_errors():
                 self.flush()
             if not self.outstanding:
                 return
@@ -196,7 +195,7 @@ class Connection:
         if self.failed:
             self.purge()  # A request that fails after librdkafka's own purge is queued again, and never sent.
         try:
-            return self.postponed.inside_poll(_with_intact_errors, call)
+            return self.postponed.poll(call)
         except KafkaException as e:
             error = e.args[0] if e.args else None  # A callback may raise one with any arguments.
             is_fatal = isinstance(error, KafkaError) and error.fatal()
@@ -207,10 +206,11 @@ class Connection:
             log.warning("the producer has failed, and the next write gets a new one: %s", e.args[0].str())
             return 1
         finally:
-            self.postponed.run(self._keeping_errors)
+            self.postponed.run(self.keeping_errors)
 
     @contextlib.contextmanager
-    def _keeping_errors(self) -> Iterator[None]:
+    def keeping_errors(self) -> Iterator[None]:
+        """Keep an error that no caller could get, for the next call to raise."""
         try:
             yield
         except Exception as error:
@@ -221,30 +221,8 @@ class Connection:
         # A thread that waits in poll takes the delivery reports of blocking sends, which then notice them late.
         poll, pause = (_BACKGROUND_POLL, 0.0) if continuously else (0.0, _BACKGROUND_POLL)
         while not stop.wait(pause):
-            with self._keeping_errors():
+            with self.keeping_errors():
                 self._serve_callbacks(lambda: self._created.poll(poll))
-
-
-class _PollInProgressError(Exception):
-    """Not a failure: see _with_intact_errors."""
-
-
-def _with_intact_errors(poll: Callable[[], int]) -> int:
-    """Call a poll, so that a signal handler's sys.exit() inside a callback does not become a SystemError.
-
-    confluent-kafka needs the exception's instance. Python 3.11 creates that in time only while it handles another.
-    """
-    if sys.version_info >= (3, 12):
-        return poll()
-    try:
-        raise _PollInProgressError
-    except _PollInProgressError:
-        try:
-            return poll()
-        except BaseException as error:
-            if isinstance(error.__context__, _PollInProgressError):
-                error.__context__ = None
-            raise
 
 
 def _end(thread: threading.Thread, stop: threading.Event) -> None:

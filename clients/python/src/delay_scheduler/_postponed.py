@@ -1,36 +1,52 @@
-"""Keeps a thread from polling a client inside that client's own poll.
+"""Keeps a thread from polling a client inside that client's own callback.
 
 confluent-kafka aborts the interpreter after a nested poll, and a nested flush waits for the report that it has
-interrupted. Callbacks run inside a poll, and so may any signal handler.
+interrupted. A signal handler may run inside a callback too.
 """
 
 import collections
 import contextlib
+import inspect
+import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from types import FrameType
 from typing import Any, TypeVar
 
 T = TypeVar("T")
 
+KeepingErrors = Callable[[], contextlib.AbstractContextManager[None]]
+
+
+class _Thread(threading.local):
+    def __init__(self) -> None:
+        self.polling = False
+        self.sending = False
+        self.waiting = False
+        self.waits: dict[Callable[[], object], None] = {}  # an ordered set
+
 
 class Postponed:
-    """The calls that were made inside a poll. They run in order once it has returned, in one thread at a time."""
+    """The calls that were made inside a callback. They run once its poll has returned.
+
+    Sends run in order, in any one thread. Waits, such as a close, stay in their thread, which may be about to exit.
+    """
 
     def __init__(self) -> None:
         self.unsent: set[object] = set()  # the postponed sends that are not queued yet; no later one may pass them
         self._calls: collections.deque[Callable[[], object]] = collections.deque()
-        self._polling: set[int] = set()  # the threads that may be in a callback
-        self._lock = threading.Lock()  # held by the thread that runs the calls
-        self._runner: int | None = None
+        self._lock = threading.Lock()  # held by the thread that runs _calls
+        self._thread = _Thread()
 
     @property
     def polling(self) -> bool:
-        return threading.get_ident() in self._polling
+        """Whether this thread may be in a callback. A signal handler that only interrupts a poll's wait is in none."""
+        return self._thread.polling and not any(_is_poll(frame) for frame in _interrupted())
 
     @property
     def required(self) -> bool:
         """Whether this thread must postpone a call that polls."""
-        return self.polling or self._runner == threading.get_ident()
+        return self._thread.sending or self.polling
 
     @property
     def unfinished(self) -> bool:
@@ -40,34 +56,101 @@ class Postponed:
     def add(self, call: Callable[[], object]) -> None:
         self._calls.append(call)
 
+    def add_wait(self, call: Callable[[], object]) -> None:
+        self._thread.waits[call] = None
+
+    def poll(self, call: Callable[[], int]) -> int:
+        """Call a function that does nothing but poll or flush."""
+        return self.inside_poll(_with_intact_errors, call)
+
     def inside_poll(self, function: Callable[..., T], *arguments: Any) -> T:
         """Call a poll, or a callback, which the application's own poll may have called."""
-        if self.polling:
-            return function(*arguments)
+        outer = self._thread.polling
         try:
-            self._polling.add(threading.get_ident())
+            self._thread.polling = True
             return function(*arguments)
         finally:
-            self._polling.discard(threading.get_ident())
+            self._thread.polling = outer
 
-    def run(self, keeping_errors: Callable[[], contextlib.AbstractContextManager[None]]) -> None:
-        """Run the calls, unless a thread is doing so."""
+    def run(self, keeping_errors: KeepingErrors) -> None:
+        """Run the calls, unless a thread is doing so, and then this thread's waits."""
         try:
-            while self.unfinished and self._lock.acquire(blocking=False):
-                self._run_first(keeping_errors)
+            while self.unfinished and self._run_first(keeping_errors):
+                pass
+            while self._thread.waits and not self._thread.waiting and not self.required:
+                self._wait_first(keeping_errors)
         except BaseException:  # A signal handler that exits has just postponed its close.
             self.run(keeping_errors)
             raise
 
-    def _run_first(self, keeping_errors: Callable[[], contextlib.AbstractContextManager[None]]) -> None:
+    def _run_first(self, keeping_errors: KeepingErrors) -> bool:
+        locked = False
         try:
-            self._runner = threading.get_ident()
-            if self._calls:
+            self._thread.sending = True  # before the lock, for which a signal handler would wait for ever
+            locked = self._lock.acquire(blocking=False)
+            if locked and self._calls:
                 try:
                     with keeping_errors():
                         self._calls[0]()
-                finally:
-                    self._calls.popleft()  # only now, so that another thread's flush waits for it
+                except KeyboardInterrupt:  # It gives the call up. After sys.exit, the call runs again.
+                    self._calls.popleft()
+                    raise
+                self._calls.popleft()  # only now, so that another thread's flush waits for it
+            return locked
         finally:
-            self._runner = None
-            self._lock.release()
+            if locked:
+                self._lock.release()
+            self._thread.sending = False
+
+    def _wait_first(self, keeping_errors: KeepingErrors) -> None:
+        try:
+            self._thread.waiting = True
+            call = next(iter(self._thread.waits))
+            del self._thread.waits[call]
+            with keeping_errors():
+                call()
+        finally:
+            self._thread.waiting = False
+
+
+def in_signal_handler() -> bool:
+    """Return whether the caller runs in a signal handler that began inside the innermost poll or callback."""
+    return any(_interrupted())
+
+
+def _interrupted() -> Iterator[FrameType]:
+    """Yield the frames that signals have interrupted since inside_poll. Only a signal handler is passed its caller."""
+    frame = sys._getframe(1)
+    while frame.f_code is not Postponed.inside_poll.__code__ and (caller := frame.f_back):
+        names, rest, _, values = inspect.getargvalues(frame)
+        variadic = values.get(rest or "")
+        arguments = (*map(values.get, names), *(variadic if isinstance(variadic, tuple) else ()))
+        if any(argument is caller for argument in arguments):
+            yield caller
+        frame = caller
+
+
+def _is_poll(frame: FrameType) -> bool:
+    return frame.f_back is not None and frame.f_back.f_code is _with_intact_errors.__code__
+
+
+class _PollInProgressError(Exception):
+    """Not a failure: see _with_intact_errors."""
+
+
+def _with_intact_errors(poll: Callable[[], int]) -> int:
+    """Call a poll, so that a signal handler's sys.exit() inside a callback does not become a SystemError.
+
+    confluent-kafka needs the exception's instance. Python 3.11 creates that in time only while it handles another.
+    """
+    if sys.version_info >= (3, 12):
+        return poll()
+    try:
+        raise _PollInProgressError
+    except _PollInProgressError:
+        try:
+            return poll()
+        except BaseException as error:
+            if isinstance(error.__context__, _PollInProgressError):
+                error.__context__ = None
+            raise

@@ -17,6 +17,8 @@ from ._connection import POLL, Connection, OnDelivery
 from ._connections import Connections
 from ._drafts import Draft, RecordOptions
 from ._headers import Header
+from ._postponed import in_signal_handler
+from ._record import Outgoing
 from ._schedule import Schedule
 from ._send import MissingTopics, Send
 
@@ -39,8 +41,8 @@ class DelayProducer:
     After a fatal error, the next call has a new client, unless the producer is transactional or has the application's
     own. No record is sent again.
 
-    A call from a callback, or from a signal handler that interrupts a wait, returns at once. The interrupted call
-    completes it, even if it ends with an exception such as SystemExit. The next call or flush raises its error.
+    A call from a callback, or from a signal handler that interrupts one, returns at once. The next call or flush raises
+    its error. The interrupted call completes a flush, a close and a signal handler's send, even after sys.exit.
     """
 
     def __init__(
@@ -131,7 +133,7 @@ class DelayProducer:
     def _outside_poll(self, call: Callable[[], None]) -> None:
         connection = self._connections.existing()
         if connection and connection.postponed.required:
-            connection.postponed.add(call)
+            connection.postponed.add_wait(call)
         else:
             call()
 
@@ -156,45 +158,60 @@ class DelayProducer:
             if serializer := self._serializers[field]:
                 draft.fields[field] = serializer(value, context)
         out = draft.outgoing()
+        connection = self._connections.current()
+        if connection.postponed.required:
+            self._write_in_callback(out, on_delivery, connection)
+            return
+        connection.raise_callback_error()
         results: list[KafkaError | None] = []
         send = Send(out, on_delivery or (lambda error, _: results.append(error)))
-        connection = self._connections.current()
-        postponed = connection.postponed
-        if not postponed.required:
-            connection.raise_callback_error()
-            connection = self._queue(send)
-            if on_delivery:
-                connection.poll(0)
-            else:
-                self._wait(send, connection, results)
-        elif postponed.unsent or not send.offer(connection):
-
-            def send_later() -> None:
-                try:
-                    chosen = self._queue(send)
-                finally:
-                    postponed.unsent.remove(send)
-                if not on_delivery:
-                    self._wait(send, chosen, results)
-
-            postponed.unsent.add(send)
-            postponed.add(send_later)
-        elif not on_delivery:
-            postponed.add(lambda: self._wait(send, connection, results))
-
-    def _queue(self, send: Send) -> Connection:
-        """Wait for room in the queue, and return the connection that has taken the record."""
-        while not send.offer(connection := self._connections.current()):
+        while not send.offer(connection):
             if not connection.failed:
                 connection.poll(POLL)
-        return connection
-
-    def _wait(self, send: Send, connection: Connection, results: list[KafkaError | None]) -> None:
+            connection = self._connections.current()
+        if on_delivery:
+            connection.poll(0)
+            return
         ask_at = monotonic() + self._missing.ask_after
         while not results:
             if monotonic() >= ask_at:
                 ask_at = math.inf
-                if self._missing.claim(send.topic):
-                    self._missing.ask(connection, send.topic)
+                if self._missing.claim(out.topic):
+                    self._missing.ask(connection, out.topic)
             connection.poll(POLL)
         send.check(results[0], connection, self._missing)
+
+    def _write_in_callback(self, out: Outgoing, on_delivery: OnDelivery | None, connection: Connection) -> None:
+        """Send without polling. Only a signal handler's send is awaited: a busy producer's callbacks never end."""
+        postponed = connection.postponed
+        ended = False
+
+        def report(error: KafkaError | None, _: object) -> None:
+            nonlocal ended
+            ended = True
+            with connection.keeping_errors():
+                send.check(error, connection, self._missing)
+
+        def send_later() -> None:
+            nonlocal connection, ended
+            try:
+                while not send.offer(connection := self._connections.current()):
+                    if not connection.failed:
+                        with connection.keeping_errors():  # Another record's callback must not cost this record.
+                            connection.poll(POLL)
+            except (Exception, KeyboardInterrupt):
+                ended = True
+                postponed.unsent.discard(send)
+                raise
+            postponed.unsent.discard(send)
+
+        def wait() -> None:
+            while not ended and (connection.outstanding or postponed.unfinished):
+                connection.poll(POLL)
+
+        send = Send(out, on_delivery or report)
+        if postponed.unsent or not send.offer(connection):
+            postponed.unsent.add(send)
+            postponed.add(send_later)
+        if not on_delivery and in_signal_handler():
+            postponed.add_wait(wait)

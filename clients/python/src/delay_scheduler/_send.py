@@ -54,10 +54,6 @@ class Send:
         self._report = report
         self._refused = False
 
-    @property
-    def topic(self) -> str:
-        return self._out.topic
-
     def offer(self, connection: Connection) -> bool:
         """Queue the record. Return False if it must be offered again, to the connection that is then current."""
         try:
