@@ -18,6 +18,7 @@ final class CancelsAtCommit implements TransactionSynchronization {
     private final List<Cancel> cancels = new ArrayList<>();
     /** How many cancels there were at each savepoint. */
     private final Map<Object, Integer> savepoints = new HashMap<>();
+    private KafkaException failure;
 
     private CancelsAtCommit() { }
 
@@ -62,13 +63,26 @@ final class CancelsAtCommit implements TransactionSynchronization {
         removeFrom(savepoints.getOrDefault(savepoint, 0));
     }
 
+    /** An exception ends the afterCommit callbacks, so a failure is thrown only behind those of the application. */
+    @Override
+    public void beforeCompletion() {
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void afterCommit() {
+                throwFailure();
+            }
+        });
+    }
+
     @Override
     public void afterCommit() {
         try {
             await(send());
+        } catch (KafkaException e) {
+            failure = e;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new KafkaException("the transaction has committed, but its thread was interrupted before its cancels and schedule "
+            failure = new KafkaException("the transaction has committed, but its thread was interrupted before its cancels and schedule "
                     + "deletions were acknowledged: send them again", e);
         } finally {
             removeFrom(0);
@@ -80,8 +94,17 @@ final class CancelsAtCommit implements TransactionSynchronization {
     public void afterCompletion(int status) {
         if (status == STATUS_COMMITTED) {
             afterCommit();
+            throwFailure();
         } else {
             removeFrom(0);
+        }
+    }
+
+    private void throwFailure() {
+        KafkaException unreported = failure;
+        failure = null;
+        if (unreported != null) {
+            throw unreported;
         }
     }
 

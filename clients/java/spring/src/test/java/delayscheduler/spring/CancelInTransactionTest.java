@@ -234,6 +234,18 @@ class CancelInTransactionTest {
         assertEquals(List.of(CANCEL, DELETE), sent);
     }
 
+    @Test
+    void failureAfterCommitSkipsNoOtherCallback() {
+        broker = record -> timeOut();
+        List<String> called = new ArrayList<>();
+        assertThrows(KafkaException.class, () -> database.inNew(() -> {
+            cancel();
+            afterCommit(() -> called.add("send the receipt"));
+        }));
+        assertEquals(List.of("send the receipt"), called);
+        assertEquals(List.of(CANCEL), sent);
+    }
+
     /** Each send to a topic without metadata blocks for max.block.ms. */
     @Test
     void missingTopicIsTriedOnce() {
