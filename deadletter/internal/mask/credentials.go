@@ -1,6 +1,7 @@
 package mask
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -69,7 +70,12 @@ func credentialAt(text string, at int) match {
 	switch {
 	case strings.HasPrefix(from, "://"):
 		return loginOfURL(from[len("://"):])
-	case from[0] == ':' || from[0] == '=':
+	case from[0] == ':':
+		if found := assignedCredential(before, from); found.value != "" {
+			return found
+		}
+		return cmp.Or(credentialInProse(before, from[1:]), passwordOfDSN(from[1:]))
+	case from[0] == '=':
 		return assignedCredential(before, from)
 	case from[0] == ',':
 		return pairedCredential(before, from[1:])
@@ -145,6 +151,16 @@ func loginOfURL(text string) match {
 	}
 	if start, isCut := strings.CutSuffix(url, ellipsis); isCut && afterPort != ellipsis {
 		return matchOf(text, len(start))
+	}
+	return match{}
+}
+
+// passwordOfDSN returns the password of a MySQL login such as user:password@tcp(host), whose colon precedes text.
+func passwordOfDSN(text string) match {
+	word := text[:min(len(text), maxWord)]
+	word = word[:until(word, `" `+lineEnds)]
+	if end := max(strings.Index(word, "@tcp("), strings.Index(word, "@unix(")); end > 0 {
+		return matchOf(text, end)
 	}
 	return match{}
 }

@@ -140,6 +140,27 @@ func assignedCredential(before, text string) match {
 	return match{}
 }
 
+// credentialInProse returns a random word after a phrase such as "API key" or "token provided", whose colon precedes text.
+func credentialInProse(before, text string) match {
+	before, isProvided := strings.CutSuffix(before, " provided")
+	before, name := cutName(before)
+	if strings.EqualFold(name, "key") && endsWithWord(before) {
+		_, adjective := cutName(before[:len(before)-1])
+		name = adjective + name
+	} else if !isProvided {
+		return match{}
+	}
+	if !IsCredential(name) {
+		return match{}
+	}
+	found := bareValue(strings.TrimLeft(text, blanks+quotes), "")
+	// A known shape keeps its prefix, such as sk_live_, and with it its error group.
+	if looksRandom(found.value, minToken) && shapedCredential(found.value).value == "" {
+		return found
+	}
+	return match{}
+}
+
 // endsWithWord reports whether text ends with a word and one blank.
 func endsWithWord(text string) bool {
 	text, found := strings.CutSuffix(text, " ")
