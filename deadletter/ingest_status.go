@@ -29,6 +29,17 @@ type IngestStatus struct {
 	Unread int64 `json:"unread"`
 	// Detail names the lagging topics, or the error. It is empty for IngestCurrent.
 	Detail string `json:"detail,omitempty"`
+	// LeftOut lists the topics whose stored, open dead letters no answer includes, because they belong to no source.
+	LeftOut []string `json:"left_out,omitempty"`
+}
+
+// LeftOutWarning describes LeftOut, or returns "".
+func (s IngestStatus) LeftOutWarning() string {
+	if len(s.LeftOut) == 0 {
+		return ""
+	}
+	return "the store's open dead letters of " + firstTopics(s.LeftOut) + " are left out, because they belong to no source: " +
+		"if they are yours, list all your dead-letter topics in dead_letters.topics"
 }
 
 // Warning returns the text to show beside a query result that may be incomplete, or "" if the store is
@@ -78,6 +89,19 @@ const (
 func (d *storeOperations) CheckIngest(ctx context.Context) IngestStatus {
 	ctx, cancel := context.WithTimeout(ctx, IngestCheckTimeout)
 	defer cancel()
+	var leftOut []string
+	if catalog, ok := d.store.(Catalog); ok {
+		var err error
+		if leftOut, err = catalog.LeftOut(ctx); err != nil {
+			return IngestStatus{State: IngestUnknown, Detail: err.Error()}
+		}
+	}
+	status := d.compareWithTopics(ctx)
+	status.LeftOut = leftOut
+	return status
+}
+
+func (d *storeOperations) compareWithTopics(ctx context.Context) IngestStatus {
 	unread, listed, err := d.deadLetterExtents(ctx)
 	if err != nil {
 		return IngestStatus{State: IngestUnknown, Detail: "list the end offsets of dead-letter topics: " + err.Error()}
@@ -152,16 +176,20 @@ func behind(unread []Extent) IngestStatus {
 		s.Unread += e.Below - e.From
 	}
 	var topics []string
-	for _, t := range talliesOf(counts)[:min(len(counts), maxLagTopics)] {
+	for _, t := range talliesOf(counts) {
 		topics = append(topics, t.Name)
-	}
-	if more := len(counts) - len(topics); more > 0 {
-		topics = append(topics, fmt.Sprintf("and %d more", more))
 	}
 	noun := "offsets"
 	if s.Unread == 1 {
 		noun = "offset"
 	}
-	s.Detail = fmt.Sprintf("the incident store has not read %d %s of %s", s.Unread, noun, strings.Join(topics, ", "))
+	s.Detail = fmt.Sprintf("the incident store has not read %d %s of %s", s.Unread, noun, firstTopics(topics))
 	return s
+}
+
+func firstTopics(topics []string) string {
+	if more := len(topics) - maxLagTopics; more > 0 {
+		return fmt.Sprintf("%s, and %d more", strings.Join(topics[:maxLagTopics], ", "), more)
+	}
+	return strings.Join(topics, ", ")
 }

@@ -337,6 +337,8 @@ const coverageTimeout = 10 * time.Second
 // Catalog is an optional interface of a Store that lists the topics it has ingested.
 type Catalog interface {
 	ReadTopics(ctx context.Context) ([]string, error)
+	// LeftOut lists the topics that have open dead letters in the store, but are left out of its answers.
+	LeftOut(ctx context.Context) ([]string, error)
 }
 
 // uncoveredError says why a filter's topic cannot be queried, such as that it is not ingested. It matches ErrUnknown.

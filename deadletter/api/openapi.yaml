@@ -807,6 +807,7 @@ components:
         state: {type: string, enum: [current, behind, failing, unknown], description: "Unless it is current, answers may lack dead letters"}
         unread: {type: integer, format: int64, description: "Offsets that the store has not read, including transaction markers; 0 if they could not be counted"}
         detail: {type: string, description: "What is unread, or the error"}
+        left_out: {type: array, items: {type: string}, description: "Topics whose stored, open dead letters no answer includes, because they belong to no source"}
     Count:
       type: object
       additionalProperties: false

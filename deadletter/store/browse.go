@@ -13,7 +13,23 @@ import (
 var _ deadletter.Browser = (*Store)(nil)
 
 // Backlog implements deadletter.Browser.
-func (s *Store) Backlog(ctx context.Context) (topics []deadletter.Backlog, err error) {
+func (s *Store) Backlog(ctx context.Context) ([]deadletter.Backlog, error) {
+	topics, err := s.wholeBacklog(ctx)
+	return slices.DeleteFunc(topics, func(b deadletter.Backlog) bool { return s.hide(b.Topic) }), err
+}
+
+// LeftOut implements deadletter.Catalog.
+func (s *Store) LeftOut(ctx context.Context) (topics []string, err error) {
+	backlog, err := s.wholeBacklog(ctx)
+	for _, b := range backlog {
+		if b.Open > 0 && s.hide(b.Topic) {
+			topics = append(topics, b.Topic)
+		}
+	}
+	return topics, err
+}
+
+func (s *Store) wholeBacklog(ctx context.Context) (topics []deadletter.Backlog, err error) {
 	err = s.read(ctx, "count open incidents", func(t *txn) error {
 		q := sqlf("select topic, cast(sum(open) as bigint), count(nullif(open, 0)) from cause group by topic order by topic")
 		topics, err = all(ctx, t, q, func(row *sql.Rows) (b deadletter.Backlog, err error) {
@@ -22,7 +38,7 @@ func (s *Store) Backlog(ctx context.Context) (topics []deadletter.Backlog, err e
 		})
 		return err
 	})
-	return slices.DeleteFunc(topics, func(b deadletter.Backlog) bool { return s.hide(b.Topic) }), err
+	return topics, err
 }
 
 // groupOrders maps each sort order to its SQL. Each ends in a unique column, so that pages do not overlap.

@@ -37,6 +37,7 @@ type backendFlags struct {
 	hasStore     bool                    // the configuration has a store or a server, even if --scan ignores it
 	unreadable   int64                   // the dead letters that a filter by content could not search; "with" warns of them at the end
 	miss         string                  // why a filter by content found nothing; it is printed with the warnings of a scan
+	foundNothing bool                    // a listing was empty
 }
 
 func (d *backendFlags) add(c *cobra.Command, open Opener) {
@@ -124,6 +125,13 @@ func (d *backendFlags) warnIngest(c *cobra.Command) {
 	}
 }
 
+// warnLeftOut is only for changes and misses, which are believed to be complete. The topics may well be another team's.
+func (d *backendFlags) warnLeftOut(c *cobra.Command) {
+	if text := d.ingest.LeftOutWarning(); text != "" {
+		command.Warn(c, text)
+	}
+}
+
 // showProgress makes the backend draw its progress in reading records. The result warns of the records that a scan
 // may have missed since its last call.
 func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
@@ -163,12 +171,16 @@ func (d *backendFlags) with(c *cobra.Command, do func(context.Context, deadlette
 	}
 	if d.changes {
 		d.warnIngest(c) // warn before the confirmation prompt
+		d.warnLeftOut(c)
 	}
 	err = d.withHint(ctx, do(ctx, backend))
 	// Warn that the store may lack dead letters. Do so after the command's output, where the user will see it. If the command
 	// failed and the store's state is unknown, err already explains the problem.
 	if !d.changes && (err == nil || d.ingest.State != deadletter.IngestUnknown) {
 		d.warnIngest(c)
+	}
+	if !d.changes && (d.foundNothing || errors.Is(err, deadletter.ErrUnknown)) {
+		d.warnLeftOut(c)
 	}
 	warnMissed()
 	warnUnreadable(c.ErrOrStderr(), d.unreadable)
@@ -224,6 +236,7 @@ func (d *backendFlags) eachPage(ctx context.Context, backend deadletter.Operatio
 			return err
 		}
 		d.unreadable += l.Unreadable
+		d.foundNothing = after == "" && len(l.Incidents) == 0
 		if f.HasContent() {
 			d.miss = cmp.Or(l.Miss, d.miss)
 		}

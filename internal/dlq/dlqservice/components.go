@@ -55,6 +55,14 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	p.closers.Add("incident store", func(context.Context) error { return ops.Close() })
+	leftOut, err := incidents.LeftOut(ctx)
+	if err != nil {
+		return p, err
+	}
+	if len(leftOut) > 0 {
+		log.Warn("dead-letter topics that belong to no source are no longer read, shown or alerted on: "+
+			"if they are yours, list all your dead-letter topics in dead_letters.topics", zap.Strings("topics", leftOut))
+	}
 	storeID, err := incidents.ID(ctx)
 	if err != nil {
 		return p, err
