@@ -134,6 +134,8 @@ func assignedCredential(before, text string) match {
 		return found
 	case isNumber && len(found.value) < minCode: // a port, a status or a count
 		return match{}
+	case kind == tokenName && len(found.value) < minCode && strings.ToUpper(found.value) == found.value: // a currency, as in token=USDC
+		return match{}
 	case isValue && kind != authorizationName, isNumber && kind == tokenName, looksRandom(found.value, minToken):
 		return found
 	}

@@ -49,6 +49,7 @@ var ordinaryErrors = []string{
 	`column "password": violates not-null constraint`, "missing columns ('total', 'amount') and ['password', 'name']", "KeyError: 'access_token'",
 	"Bearer token is missing", "Bearer authentication failed", "Authorization: Bearer token expected", "expected Bearer <token> in the header",
 	`WWW-Authenticate: Bearer error_description="expired"`, "usage: login <user> <password>", "cookie: invalid name",
+	"no rate for token=USDC",
 	"Login(password=null, token=None, secret=)", "token=<nil>", "password=********", "/list?pageToken=abc&max_tokens=5&token_type=bearer",
 	"dial tcp auth-token:8080: connection refused", "http://vault-secret:8200/v1/users/jane@example.com", "http://[::1]:80/a@b", "http://db:5432...",
 	"arn:aws:secretsmanager:eu-west-1:123456789012:secret:prod/db-AbC123 is not allowed", "jwt.exceptions.InvalidToken: Signature has expired",
