@@ -115,7 +115,7 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 // plan begins a main pass, if one is due. It leaves out the records that the priority pass is reading.
 func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot time.Duration) {
 	store.FillCache()
-	if r.stream != nil || boot < r.nextPassAt(store) {
+	if r.stream != nil || boot < r.nextPassAt(store) || store.HasEnoughToSend() {
 		return
 	}
 	awaitsMemory := boot < r.resumeBy && store.Saturated()

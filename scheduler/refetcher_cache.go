@@ -14,7 +14,8 @@ import (
 const (
 	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
 	maxFillWait = 2 * time.Second
-	// cheapInterval replaces passInterval for due records while the cache has everything, or they are sent in log order.
+	// cheapInterval replaces passInterval for due records while the cache has everything, they are sent in log order, or
+	// memory paces their passes (Store.HasEnoughToSend).
 	cheapInterval = 10 * time.Millisecond
 )
 
@@ -97,7 +98,7 @@ func (r *refetcher) streamEnded(store *pending.Store) {
 		r.cheapAt = r.clock.Boot()
 	}
 	foundAll := len(r.wanted)+len(r.unconfirmed) == 0
-	if foundAll && store.RefetchesInLogOrder() {
+	if foundAll && (store.RefetchesInLogOrder() || store.SendsOverdueInOrder()) {
 		r.cheapAt = r.clock.Boot()
 	}
 	r.endPass(store)

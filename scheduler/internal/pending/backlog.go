@@ -106,8 +106,8 @@ func (b *backlog) maxUnordered() int { return min(b.capacity, b.scale.Of(maxUnor
 
 // popLimit returns how many due records may leave the index now. A backlog stays there, where it is cheapest to keep and to prefetch,
 // unless another lane's records may be behind it, or the index needs memory that only leaving it can free.
-func (b *backlog) popLimit(until int64, exact bool) int {
-	limit := min(b.scale.Of(Chunk), b.maxUnordered()-b.refetching.unordered()) // Each popped record may need a refetch.
+func (b *backlog) popLimit(until int64, mostAwaited int, exact bool) int {
+	limit := min(b.scale.Of(Chunk), mostAwaited-b.refetching.unordered()) // Each popped record may need a refetch.
 	enoughReady := b.readyUnlimited() >= b.scale.Of(largeBacklog) && !b.hasIdleLane()
 	switch {
 	case !exact && b.predictionIsFull():

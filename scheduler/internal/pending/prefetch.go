@@ -136,6 +136,8 @@ func (s *Store) prefetchCapacity(soon int64) int64 {
 func (s *Store) promote(dst []bucket.Wanted, n, until, soon int64) ([]bucket.Wanted, Result) {
 	result := Skipped
 	first := len(dst)
+	awaited := s.awaitedInOrder()
+	n -= awaited
 	for left := s.cfg.Scale.Of(maxPrefetch); n > 0 && left > 0; {
 		at := len(dst)
 		dst = s.index.Promote(min(int(n), left), until, dst)
@@ -147,12 +149,12 @@ func (s *Store) promote(dst []bucket.Wanted, n, until, soon int64) ([]bucket.Wan
 			s.mem.chargeEntries(promoted)
 		}
 		dst = dst[:at+len(slices.DeleteFunc(dst[at:], s.skipsPrefetch))]
-		n = s.mem.reserved/s.mem.average - int64(len(dst)-first)
+		n = s.mem.reserved/s.mem.average - awaited - int64(len(dst)-first)
 		left -= promoted
 		result = OK
 		until = soon
 	}
-	s.mem.keepReserved(int64(len(dst) - first))
+	s.mem.keepReserved(awaited + int64(len(dst)-first))
 	return dst, result
 }
 

@@ -218,7 +218,7 @@ func (s *Store) Pop(until int64) (more bool) {
 	s.pauses.resumeLanes(s.now)
 	limit := s.cfg.Scale.Of(Chunk)
 	if !s.indexHasLogOrder() {
-		limit = s.due.popLimit(until, s.offsets.IsExact())
+		limit = s.due.popLimit(until, s.mostAwaited(), s.offsets.IsExact())
 	}
 	if limit > 0 {
 		more = s.popChunk(s.roundDown(until), limit) == limit
