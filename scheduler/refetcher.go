@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -51,7 +52,7 @@ type refetcher struct {
 
 	resumeBy       time.Duration // when a suspended pass continues even without free memory
 	notBefore      time.Duration
-	cheapAt        time.Duration // when the last pass ended, if the cache had all its records or they were in log order; otherwise 0
+	cheapAt        time.Duration // when the last pass ended, if cheapInterval follows it; otherwise 0
 	passTime       time.Duration // the expected duration of a pass
 	reportAt       time.Duration // when to report that a refetch found a different record at a pending offset; 0: none found
 	read, restored int64         // records fetched, and payloads restored from them
@@ -114,7 +115,7 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 
 // plan begins a main pass, if one is due. It leaves out the records that the priority pass is reading.
 func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot time.Duration) {
-	store.FillCache()
+	store.FillCache(math.MaxInt64)
 	if r.stream != nil || boot < r.nextPassAt(store) || store.HasEnoughToSend() {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka.
+	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka, unless they are overdue.
 	maxFillWait = 2 * time.Second
 	// cheapInterval replaces passInterval for due records while the cache has everything, they are sent in log order, or
 	// memory paces their passes (Store.HasEnoughToSend).
@@ -46,9 +46,9 @@ func (r *refetcher) beginLookup() bool {
 	r.hits = make([]bool, len(r.wanted))
 	r.lookups.Go(func() {
 		defer close(stream.batches)
-		lookup.Read(ctx, timeout, func(records []delay.Record) {
+		lookup.Read(ctx, timeout, func(records []delay.Record, release func()) {
 			select {
-			case stream.batches <- Batch{Records: records, Passed: len(records)}:
+			case stream.batches <- Batch{Records: records, Release: release, Passed: len(records)}:
 			case <-ctx.Done():
 			}
 		})
@@ -58,9 +58,10 @@ func (r *refetcher) beginLookup() bool {
 
 // fillWait returns how long a pass may wait for the cache: half the time that any record has left, or by which it is overdue.
 func fillWait(wanted []bucket.Wanted, now time.Time) time.Duration {
-	timeout := maxFillWait
+	timeout := never
 	for _, w := range wanted {
-		timeout = min(timeout, time.UnixMilli(w.Due).Sub(now).Abs()/2)
+		left := time.UnixMilli(w.Due).Sub(now)
+		timeout = min(timeout, min(left, 2*maxFillWait).Abs()/2)
 	}
 	return timeout
 }

@@ -115,7 +115,8 @@ func (l *fakeLog) deliver(n int) (hits int) {
 	l.pending = l.pending[n:]
 	next := map[int64]int64{} // by due time
 	if lookup := l.Find(wanted); lookup != nil {
-		lookup.Read(l.f.t.Context(), time.Second, func(records []delay.Record) {
+		lookup.Read(l.f.t.Context(), time.Second, func(records []delay.Record, release func()) {
+			defer release()
 			for _, rec := range records {
 				_, asked := search(wanted, rec.Offset)
 				require.True(l.f.t, asked && reflect.DeepEqual(l.record(rec.Offset), &rec), "offset %d is wrong", rec.Offset)
@@ -346,6 +347,7 @@ func FuzzRecordRoundTrip(f *testing.F) {
 		}
 		stored := appendRecord(nil, &rec)
 		require.Len(t, stored, storedSize(&rec))
-		require.Equal(t, rec, decodeRecord(firstRecord(append(stored, 1, 2, 3))))
+		decoded, _ := decodeRecord(firstRecord(append(stored, 1, 2, 3)), nil)
+		require.Equal(t, rec, decoded)
 	})
 }

@@ -83,11 +83,13 @@ func (c *Cache) runFill(ctx context.Context, f *fill) error {
 	if len(f.parts) == 0 {
 		return nil
 	}
-	var b builder
+	b := builders.Get().(*builder)
+	defer builders.Put(b)
+	b.reset()
 	// writeBelow writes the sections that end below an offset, and reports whether any are left to read.
 	writeBelow := func(offset int64) bool {
 		for len(f.parts) > 0 && f.parts[0].last < offset {
-			if !c.store(f.parts[0].section, &b) {
+			if !c.store(f.parts[0].section, b) {
 				f.parts = nil
 				break
 			}

@@ -10,8 +10,15 @@ import (
 	"delay-scheduler/delay"
 )
 
-// After a lookup has waited for a fill in vain, the partition's lookups do not wait for waitBackoff.
-const waitBackoff = 10 * time.Second
+const (
+	// A lookup waits for a fill only while the cache writes a run at least every stalledAfter.
+	stalledAfter = 2 * time.Second
+	// After a lookup has waited for a fill in vain, the partition's lookups do not wait for waitBackoff.
+	waitBackoff = 10 * time.Second
+)
+
+// Deliver takes records from a lookup. They are valid until release, which may be called at most once, from any goroutine.
+type Deliver func(records []delay.Record, release func())
 
 // Lookup is one search for payloads.
 type Lookup struct {
@@ -19,6 +26,7 @@ type Lookup struct {
 	parts     []lookupPart
 	fills     bool          // the lookup requests fills and waits for them
 	diskTime  time.Duration // how much longer the lookup may wait for the disk
+	misses    int           // the wanted records that belong in the cache, and have not been delivered
 }
 
 // lookupPart has the wanted records in the offset range of one section.
@@ -84,27 +92,29 @@ func search(wanted []bucket.Wanted, offset int64) (int, bool) {
 
 // Read passes the wanted records that the cache has to deliver, a few at a time and without topic and partition. Those with the
 // same due time come in offset order. It waits up to fillTimeout for sections that are being filled. Any goroutine may call it, once.
-func (l *Lookup) Read(ctx context.Context, fillTimeout time.Duration, deliver func([]delay.Record)) {
+func (l *Lookup) Read(ctx context.Context, fillTimeout time.Duration, deliver Deliver) {
 	c := l.partition.cache
 	deadline := time.Now().Add(fillTimeout)
-	misses := 0
 	for _, part := range l.parts {
-		misses += l.requestMissing(part)
+		l.misses += l.requestMissing(part)
 	}
-	for _, part := range l.parts {
-		l.awaitFill(ctx, part.section, deadline)
-		for blocks := c.locate(part); len(blocks) > 0 && ctx.Err() == nil; {
-			records, n := l.readSome(ctx, part, blocks)
-			blocks = blocks[n:]
-			if len(records) > 0 {
-				c.metrics.hits.Add(float64(len(records)))
-				misses -= len(records)
-				deliver(records)
-			}
+	var blocks []blockRef // A run may have few of the records, so a read takes those of several.
+	readUntil := func(left int) {
+		for len(blocks) > left && ctx.Err() == nil {
+			blocks = l.readSome(ctx, blocks, deliver)
 		}
 	}
+	for _, part := range l.parts {
+		if filled := l.expectedFill(part.section); filled != nil {
+			readUntil(0)
+			l.awaitFill(ctx, part.section, filled, deadline)
+		}
+		blocks = append(blocks, c.locate(part)...)
+		readUntil(blocksPerRead)
+	}
+	readUntil(0)
 	if ctx.Err() == nil {
-		c.metrics.misses.Add(float64(max(misses, 0)))
+		c.metrics.misses.Add(float64(max(l.misses, 0)))
 	}
 }
 
@@ -133,50 +143,71 @@ func (l *Lookup) requestMissing(part lookupPart) (n int) {
 
 func keyOf(w bucket.Wanted) bucket.Key { return bucket.Key{Due: w.Due, Offset: w.Offset} }
 
-// awaitFill waits for a requested fill of s, because the caller would otherwise read the same part of the log beside it.
-func (l *Lookup) awaitFill(ctx context.Context, s *section, deadline time.Time) {
+// expectedFill returns the channel of a requested fill of s, or nil unless that is worth waiting for.
+func (l *Lookup) expectedFill(s *section) <-chan struct{} {
 	p := l.partition
 	now := time.Now()
 	p.cache.mu.Lock()
-	filled := s.filled
-	likely := l.fills && p.mayFillLocked(now) && !now.Before(p.waitAt)
-	p.cache.mu.Unlock()
-	if filled == nil || !likely {
-		return
+	defer p.cache.mu.Unlock()
+	if !l.fills || !p.mayFillLocked(now) || now.Before(p.waitAt) {
+		return nil
 	}
-	select {
-	case <-filled:
-	case <-ctx.Done():
-	case <-time.After(max(deadline.Sub(now), time.Millisecond)):
-		p.cache.mu.Lock()
-		defer p.cache.mu.Unlock()
-		p.waitAt = time.Now().Add(waitBackoff)
+	return s.filled
+}
+
+// awaitFill waits for a fill of s, because the caller would otherwise read the same part of the log beside it.
+func (l *Lookup) awaitFill(ctx context.Context, s *section, filled <-chan struct{}, deadline time.Time) {
+	c := l.partition.cache
+	for goesOn := true; goesOn; {
+		runs := c.runs.Load()
+		select {
+		case <-filled:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(min(max(time.Until(deadline), time.Millisecond), stalledAfter)):
+		}
+		goesOn = time.Now().Before(deadline) && c.runs.Load() > runs && l.expectedFill(s) != nil
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.partition.waitAt = time.Now().Add(waitBackoff)
 }
 
 // blockRef says where a block was at the time of a lookup. Its pages may have been reused since.
 type blockRef struct {
-	file  File
-	runID uint64
-	pages []page
+	part            lookupPart
+	file            File
+	runID           uint64
+	pages           []page
+	least, greatest bucket.Key // of its wanted records
 }
 
 // locate returns the blocks that hold wanted records, in due order.
 func (c *Cache) locate(part lookupPart) (blocks []blockRef) {
 	s := part.section
-	seen := map[int32]bool{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.health.reads.active(time.Now()) {
 		return nil
 	}
+	byFirst := func(b blockRef, first bucket.Key) int { return compareKeys(b.pages[0].first, first) }
 	for _, w := range part.wanted {
-		if block := s.find(keyOf(w)); block != nil && !seen[block[0].number] {
-			seen[block[0].number] = true
-			blocks = append(blocks, blockRef{c.file, s.run.id, slices.Clone(block)})
+		k := keyOf(w)
+		block := s.find(k)
+		if block == nil {
+			continue
+		}
+		i, seen := slices.BinarySearchFunc(blocks, block[0].first, byFirst)
+		switch {
+		case !seen:
+			blocks = slices.Insert(blocks, i, blockRef{part: part, file: c.file, runID: s.run.id, pages: slices.Clone(block), least: k, greatest: k})
+		case k.Less(blocks[i].least):
+			blocks[i].least = k
+		case blocks[i].greatest.Less(k):
+			blocks[i].greatest = k
 		}
 	}
-	slices.SortFunc(blocks, func(a, b blockRef) int { return compareKeys(a.pages[0].first, b.pages[0].first) })
 	return blocks
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"delay-scheduler/delay"
 )
 
 const (
@@ -17,37 +15,43 @@ const (
 	pageTime    = 10 * time.Millisecond
 	// A timeout passes in steps, so that one pause of the whole process is not blamed on the disk.
 	timeoutSteps = 4
-	// pagesPerRead bounds the records that a lookup holds in memory.
-	pagesPerRead = 2
+	// One read takes up to blocksPerRead blocks, which stays within readTimeout. It ends once it has a page of wanted records, which
+	// bounds what a lookup holds in memory.
+	blocksPerRead = 16
 )
 
 var errSlow = errors.New("the disk is too slow, or does not answer")
 
-// readSome reads the first n of the blocks and returns their wanted records. After a timeout, n includes all blocks.
-func (l *Lookup) readSome(ctx context.Context, part lookupPart, blocks []blockRef) (_ []delay.Record, n int) {
+// readSome delivers the wanted records of the first blocks, and returns the other blocks. After a timeout, it returns none.
+func (l *Lookup) readSome(ctx context.Context, blocks []blockRef, deliver Deliver) (rest []blockRef) {
 	c := l.partition.cache
-	pages := 0
-	for ; n < len(blocks) && pages < pagesPerRead; n++ {
-		pages += len(blocks[n].pages)
-	}
 	buffer, ok := await(ctx, c, c.readBuffers)
 	if !ok {
-		return nil, len(blocks)
+		return nil
 	}
 	results := make(chan readResult, 1)
-	some := blocks[:n]
+	some := blocks[:min(len(blocks), blocksPerRead)]
 	// A read cannot be interrupted, so it needs a goroutine that the lookup can leave behind.
-	c.wg.Go(func() { results <- c.readBlocks(part, some, buffer) })
+	c.wg.Go(func() { results <- c.readBlocks(some, buffer) })
 	result, ok := await(ctx, c, results)
 	if !ok {
-		return nil, len(blocks)
+		return nil
 	}
-	l.diskTime = min(l.diskTime+time.Duration(pages)*pageTime, readTimeout) - result.took
+	rest = blocks[result.blocks:]
+	l.diskTime = min(l.diskTime+time.Duration(result.pages)*pageTime, readTimeout) - result.took
 	if l.diskTime < 0 {
 		c.tooSlow()
-		n = len(blocks)
+		rest = nil
 	}
-	return result.records, n
+	records := result.batch.decode()
+	if len(records) == 0 {
+		result.batch.release()
+		return rest
+	}
+	c.metrics.hits.Add(float64(len(records)))
+	l.misses -= len(records)
+	deliver(records, result.batch.release)
+	return rest
 }
 
 // await receives a value that depends on the disk, within readTimeout.
@@ -74,44 +78,68 @@ func (c *Cache) tooSlow() {
 }
 
 type readResult struct {
-	records []delay.Record
-	took    time.Duration // without the waits for a processor before and after the read
+	batch         *batch
+	blocks, pages int
+	took          time.Duration // without the waits for a processor before and after the read
 }
 
-// readBlocks returns the wanted records of the blocks that can be read, and gives the buffer back.
-func (c *Cache) readBlocks(part lookupPart, blocks []blockRef, buffer []byte) (r readResult) {
-	for _, b := range blocks {
+// readBlocks returns the wanted records of the first blocks, as far as they can be read, and gives the buffer back.
+func (c *Cache) readBlocks(blocks []blockRef, buffer []byte) readResult {
+	r := readResult{batch: batches.Get().(*batch)}
+	for ; r.blocks < len(blocks) && len(r.batch.stored) < c.sizes.page; r.blocks++ {
+		b := blocks[r.blocks]
+		r.pages += len(b.pages)
 		buffer = slices.Grow(buffer[:0], len(b.pages)*c.sizes.page)
 		began := time.Now()
-		plain, err := c.readBlock(b, buffer)
+		err := c.readBlock(b, buffer[:cap(buffer)], r.batch)
 		r.took += time.Since(began)
 		if err != nil {
-			c.readFailed(part.section, b, err)
-			continue
+			c.readFailed(b, fmt.Errorf("the block at byte %d %w", c.position(b.pages[0].number), err))
 		}
-		r.records = appendWanted(r.records, plain, part)
 	}
 	c.readBuffers <- buffer
 	return r
 }
 
-func (c *Cache) readBlock(b blockRef, buffer []byte) ([]byte, error) {
-	buffer = buffer[:len(b.pages)*c.sizes.page]
-	for i, p := range b.pages {
-		if _, err := b.file.ReadAt(buffer[i*c.sizes.page:][:c.sizes.page], c.position(p.number)); err != nil {
-			return nil, fmt.Errorf("read at byte %d: %w", c.position(p.number), err)
-		}
+// readBlock adds the block's wanted records to a batch. It reads each part into its place in buffer.
+func (c *Cache) readBlock(b blockRef, buffer []byte, to *batch) error {
+	f := c.format(b.runID)
+	if err := c.readRange(b, buffer, 0, f.directoryBytes()); err != nil {
+		return err
 	}
-	c.metrics.read.Add(float64(len(buffer)))
-	plain, err := c.aead.Open(buffer[:0], nonce(b.runID, b.pages[0].first), buffer, nil)
+	segments, err := f.openDirectory(make([]segment, 0, maxPageBytes/segmentBytes), buffer[:f.directoryBytes()], b.pages[0].first)
 	if err != nil {
-		return nil, fmt.Errorf("the block at byte %d is damaged: %w", c.position(b.pages[0].number), err)
+		return fmt.Errorf("is damaged: %w", err)
 	}
-	return plain, nil
+	segments = covering(segments, b.least, b.greatest)
+	if err := c.readRange(b, buffer, segments[0].from, segments[len(segments)-1].to); err != nil {
+		return err
+	}
+	for _, s := range segments {
+		plain, err := f.openSegment(s, buffer[s.from:s.to])
+		if err != nil {
+			return fmt.Errorf("is damaged: %w", err)
+		}
+		to.addWanted(plain, b.part.wanted)
+	}
+	return nil
+}
+
+func (c *Cache) readRange(b blockRef, buffer []byte, from, to int) error {
+	for size := c.sizes.page; from < to; {
+		end := min(from-from%size+size, to)
+		if _, err := b.file.ReadAt(buffer[from:end], c.position(b.pages[from/size].number)+int64(from%size)); err != nil {
+			return fmt.Errorf("cannot be read: %w", err)
+		}
+		c.metrics.read.Add(float64(end - from))
+		from = end
+	}
+	return nil
 }
 
 // readFailed drops the run of a block that could not be read. If the block was freed during the read, the disk is not at fault.
-func (c *Cache) readFailed(s *section, b blockRef, err error) {
+func (c *Cache) readFailed(b blockRef, err error) {
+	s := b.part.section
 	first := b.pages[0].first
 	c.mu.Lock()
 	block := s.run.find(first)
@@ -124,14 +152,4 @@ func (c *Cache) readFailed(s *section, b blockRef, err error) {
 	if damaged {
 		c.failed(opRead, err)
 	}
-}
-
-func appendWanted(dst []delay.Record, block []byte, part lookupPart) []delay.Record {
-	for stored := firstRecord(block); len(stored) > 0; stored = firstRecord(block) {
-		block = block[len(stored):]
-		if _, wanted := search(part.wanted, offsetOf(stored)); wanted {
-			dst = append(dst, decodeRecord(slices.Clone(stored)))
-		}
-	}
-	return dst
 }

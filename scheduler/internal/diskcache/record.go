@@ -2,13 +2,14 @@ package diskcache
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"delay-scheduler/delay"
 )
 
 // A stored record is:
 //
-//	size       4 bytes, including these; 0 begins a block's padding
+//	size       4 bytes, including these
 //	offset     8 bytes
 //	timestamp  8 bytes
 //	flag       1 byte: 1 for LogAppendTime
@@ -60,18 +61,13 @@ func appendField(b, field []byte) []byte {
 	return append(b, field...)
 }
 
-// firstRecord returns the stored record at the start of b, or nothing at the end of a block.
-func firstRecord(b []byte) []byte {
-	if len(b) < lengthBytes {
-		return nil
-	}
-	return b[:byteOrder.Uint32(b)]
-}
+// firstRecord returns the stored record at the start of b.
+func firstRecord(b []byte) []byte { return b[:byteOrder.Uint32(b)] }
 
 func offsetOf(stored []byte) int64 { return int64(byteOrder.Uint64(stored[offsetAt:])) }
 
-// decodeRecord returns a record without topic and partition. It shares memory with stored.
-func decodeRecord(stored []byte) delay.Record {
+// decodeRecord returns a record without topic and partition. It shares memory with stored, and appends its headers to all.
+func decodeRecord(stored []byte, all []delay.Header) (delay.Record, []delay.Header) {
 	rest := stored[fieldsAt:]
 	next := func() []byte {
 		n := int(byteOrder.Uint32(rest)) - 1
@@ -86,9 +82,13 @@ func decodeRecord(stored []byte) delay.Record {
 	rec := delay.Record{Offset: offsetOf(stored), Timestamp: int64(byteOrder.Uint64(stored[timestampAt:])), AppendTime: stored[flagAt] == 1}
 	rec.Key = next()
 	rec.Value = next()
+	first := len(all)
 	for len(rest) > 0 {
 		key := next()
-		rec.Headers = append(rec.Headers, delay.Header{Key: key, Value: next()})
+		all = append(all, delay.Header{Key: key, Value: next()})
 	}
-	return rec
+	if len(all) > first {
+		rec.Headers = slices.Clip(all[first:])
+	}
+	return rec, all
 }

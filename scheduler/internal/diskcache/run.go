@@ -70,7 +70,7 @@ func (r *run) compact() {
 	r.freed = 0
 }
 
-// nonce is unique to a block, because a run spans fewer than 2^32 offsets. So stale or misplaced pages fail authentication.
+// nonce is unique to a segment, because a run spans fewer than 2^32 offsets. So stale or misplaced pages fail authentication.
 func nonce(runID uint64, first bucket.Key) []byte {
 	b := byteOrder.AppendUint64(make([]byte, 0, 12), runID)
 	return byteOrder.AppendUint32(b, uint32(first.Offset))

@@ -2,6 +2,7 @@ package diskcache
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"delay-scheduler/bucket"
@@ -10,7 +11,6 @@ import (
 
 const (
 	sortEntryBytes = 24
-	tagBytes       = 16 // what encryption adds to a block
 	// A block grows by another page if ending it would leave more than 1/paddingDivisor of it unused.
 	paddingDivisor = 8
 )
@@ -21,6 +21,8 @@ type builder struct {
 	entries []sortEntry
 	block   []byte
 }
+
+var builders = sync.Pool{New: func() any { return new(builder) }}
 
 type sortEntry struct {
 	key      bucket.Key
@@ -48,7 +50,7 @@ func (b *builder) add(s *section, rec *delay.Record, due int64) {
 }
 
 // layOut sorts the records and divides them into blocks.
-func (b *builder) layOut(limits sizes) (pages []page) {
+func (b *builder) layOut(limits sizes, overhead int) (pages []page) {
 	pageBytes := limits.page
 	slices.SortFunc(b.entries, func(x, y sortEntry) int { return compareKeys(x.key, y.key) })
 	var start, free int // the current block's first page and unused bytes
@@ -59,7 +61,7 @@ func (b *builder) layOut(limits sizes) (pages []page) {
 		if size > free && mayEnd {
 			start = len(pages)
 			pages = append(pages, page{first: e.key, number: noPage})
-			free = pageBytes - tagBytes
+			free = pageBytes - overhead
 		}
 		for ; size > free; free += pageBytes {
 			pages = append(pages, page{first: pages[start].first, number: noPage})
@@ -72,7 +74,8 @@ func (b *builder) layOut(limits sizes) (pages []page) {
 
 // store writes the records in b as the run of s. If the disk fails, it returns false and the section stays requested.
 func (c *Cache) store(s *section, b *builder) bool {
-	r := run{id: c.runs.Add(1), pages: b.layOut(c.sizes), end: bucket.Endless}
+	id := c.runs.Add(1)
+	r := run{id: id, pages: b.layOut(c.sizes, c.format(id).overhead()), end: bucket.Endless}
 	written := c.withFile(func(f File) error {
 		signal(c.writing)
 		if lacking := c.allocate(s, &r); lacking != "" {
@@ -96,15 +99,11 @@ func (c *Cache) write(f File, r *run, b *builder) error {
 	for entries := b.entries; len(entries) > 0 && entries[0].key.Less(r.end); {
 		block := r.find(entries[0].key)
 		size := len(block) * c.sizes.page
-		b.block = slices.Grow(b.block[:0], size)
-		for _, e := range entries[:block[0].live] {
-			b.block = append(b.block, b.data[e.from:e.to]...)
-		}
+		b.block = slices.Grow(b.block[:0], size)[:size]
+		c.format(r.id).seal(b.block, b.data, entries[:block[0].live])
 		entries = entries[block[0].live:]
-		clear(b.block[len(b.block):size])
-		sealed := c.aead.Seal(b.block[:0], nonce(r.id, block[0].first), b.block[:size-tagBytes], nil)
 		for i, p := range block {
-			if _, err := f.WriteAt(sealed[i*c.sizes.page:][:c.sizes.page], c.position(p.number)); err != nil {
+			if _, err := f.WriteAt(b.block[i*c.sizes.page:][:c.sizes.page], c.position(p.number)); err != nil {
 				return err
 			}
 		}

@@ -2,10 +2,14 @@ package pending
 
 import "math"
 
-// FillCache asks the payload cache for the records that have no payload in memory. Call it once per loop iteration.
-func (s *Store) FillCache() {
-	if s.cfg.Cache != nil {
-		s.cfg.Cache.FillFrom(s.evictedFrom())
+// FillCache asks the payload cache for the records that have no payload in memory, if one of them is due by a time. Call it once
+// per loop iteration.
+func (s *Store) FillCache(dueBy int64) {
+	if s.cfg.Cache == nil {
+		return
+	}
+	if from := s.evictedFrom(); from <= dueBy {
+		s.cfg.Cache.FillFrom(from)
 	}
 }
 
