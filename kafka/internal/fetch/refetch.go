@@ -155,9 +155,11 @@ func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
 	defer part.release()
 	limit := pageLimit(s.fetcher.refetchPageBytes())
 	s.fetcher.decoders.run(part, func() {
-		p = decodePage(s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
+		into := s.fetcher.buffers.get()
+		defer s.fetcher.buffers.put(into)
+		p = decodeInto(into, s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
 		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
-		p.records = copyOut(p.records)
+		p.records = slices.Clip(copyOut(p.records)) // Without records, it would be the buffer's slice.
 	})
 	s.start = part.LogStartOffset
 	s.end = stableEnd(part)
