@@ -16,7 +16,10 @@ const (
 )
 
 var (
-	backlogNames = []string{"outage", "outage-due-order", "first-start", "large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target"}
+	backlogNames = []string{
+		"outage", "outage-due-order", "due-order-scattered", "due-order-sorted", "due-order-small", "first-start", "large-burst", "large-pairs",
+		"many-targets", "many-targets-sidecar", "paused-targets", "missing-target",
+	}
 
 	goalBacklogCost = goal{must: 1.2, aim: 1}
 
@@ -31,6 +34,8 @@ type backlogRun struct {
 	seconds, cpu float64
 	again        float64 // bytes refetched / delivered
 	memory       float64 // peak RSS / documented total
+	peak         float64 // RSS in MiB
+	overtaken    int     // see deliveries.overtaken
 }
 
 // backlogBuilds is like builds, but the default of -baseline is backlogRelease.
@@ -133,7 +138,8 @@ func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, be
 	r := backlogRun{
 		faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), cpu: used.cpu.Seconds(),
 		again:  metrics[refetchedBytes] / float64(size),
-		memory: float64(used.peak) / float64(documented),
+		memory: float64(used.peak) / float64(documented), peak: float64(used.peak >> 20),
+		overtaken: delivered.overtaken(),
 	}
 	b.say("%s: %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
 		name, r.seconds, r.cpu, r.again, used.peak>>20, documented>>20)

@@ -125,6 +125,11 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
 		s.cacheSize = w.cacheSize()
 	}
+	if w.sidecar {
+		s.cacheSize = sidecarCacheSize
+		s.inFlight = leastBudget / 4
+		s.precision = sidecarPrecision
+	}
 	if w.rate > 0 {
 		s.limits = fmt.Sprintf("[{topics: [%q], rate: %d}]", f.target, w.rate)
 	}
