@@ -15,8 +15,7 @@ const (
 	pageTime    = 10 * time.Millisecond
 	// A timeout passes in steps, so that one pause of the whole process is not blamed on the disk.
 	timeoutSteps = 4
-	// One read takes up to blocksPerRead blocks, which stays within readTimeout. It ends once it has a page of wanted records, which
-	// bounds what a lookup holds in memory.
+	// One read takes up to blocksPerRead blocks, which stays within readTimeout.
 	blocksPerRead = 16
 )
 
@@ -86,7 +85,7 @@ type readResult struct {
 // readBlocks returns the wanted records of the first blocks, as far as they can be read, and gives the buffer back.
 func (c *Cache) readBlocks(blocks []blockRef, buffer []byte) readResult {
 	r := readResult{batch: batches.Get().(*batch)}
-	for ; r.blocks < len(blocks) && len(r.batch.stored) < c.sizes.page; r.blocks++ {
+	for ; r.blocks < len(blocks) && !r.batch.full(c.sizes.page); r.blocks++ {
 		b := blocks[r.blocks]
 		r.pages += len(b.pages)
 		buffer = slices.Grow(buffer[:0], len(b.pages)*c.sizes.page)
