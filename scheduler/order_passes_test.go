@@ -38,7 +38,7 @@ func (c costCase) measureOrder(t *testing.T, dueOrder, cache bool) (cost orderCo
 func TestBurstInDueOrderTakesOnePassForEachMemoryFull(t *testing.T) {
 	slow(t)
 	c := costCase{size: 20_000, budgets: 6, cause: "burst", order: "scattered", partitions: 4, roundTripMs: 5, target: "fast"}
-	require.LessOrEqual(t, c.measureOrder(t, true, false).passes, float64(c.budgets+1))
+	require.LessOrEqual(t, c.measureOrder(t, true, false).passes, float64(c.budgets))
 }
 
 func TestCachedBurstIsAsFastInDueOrder(t *testing.T) {
