@@ -71,6 +71,7 @@ type Cache struct {
 	readBuffers chan []byte   // a read holds one, which limits the reads that can hang
 	opened      atomic.Int64  // the number of partitions
 	runs        atomic.Uint64 // the last run's id
+	promptRuns  atomic.Uint64 // counts the runs that the disk took within pageTime a page
 
 	mu         sync.Mutex // guards the fields below, and all sections that have stopped growing
 	partitions map[*Partition]struct{}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A lookup waits for a fill only while the cache writes a run at least every stalledAfter.
+	// A lookup waits for a fill only while the cache writes a run at least every stalledAfter, and not too slowly.
 	stalledAfter = 2 * time.Second
 	// After a lookup has waited for a fill in vain, the partition's lookups do not wait for waitBackoff.
 	waitBackoff = 10 * time.Second
@@ -27,6 +27,9 @@ type Lookup struct {
 	fills     bool          // the lookup requests fills and waits for them
 	diskTime  time.Duration // how much longer the lookup may wait for the disk
 	misses    int           // the wanted records that belong in the cache, and have not been delivered
+
+	promptRuns uint64    // the last value seen of Cache.promptRuns
+	stallsAt   time.Time // stalledAfter from then
 }
 
 // lookupPart has the wanted records in the offset range of one section.
@@ -159,19 +162,28 @@ func (l *Lookup) expectedFill(s *section) <-chan struct{} {
 func (l *Lookup) awaitFill(ctx context.Context, s *section, filled <-chan struct{}, deadline time.Time) {
 	c := l.partition.cache
 	for goesOn := true; goesOn; {
-		runs := c.runs.Load()
 		select {
 		case <-filled:
 			return
 		case <-ctx.Done():
 			return
-		case <-time.After(min(max(time.Until(deadline), time.Millisecond), stalledAfter)):
+		case <-time.After(max(l.fillTime(deadline), time.Millisecond)):
 		}
-		goesOn = time.Now().Before(deadline) && c.runs.Load() > runs && l.expectedFill(s) != nil
+		goesOn = l.fillTime(deadline) > 0 && l.expectedFill(s) != nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.partition.waitAt = time.Now().Add(waitBackoff)
+}
+
+// fillTime returns how much longer the lookup may wait for fills, unless they make progress meanwhile.
+func (l *Lookup) fillTime(deadline time.Time) time.Duration {
+	runs := l.partition.cache.promptRuns.Load()
+	if l.stallsAt.IsZero() || runs > l.promptRuns {
+		l.promptRuns = runs
+		l.stallsAt = time.Now().Add(stalledAfter)
+	}
+	return min(time.Until(deadline), time.Until(l.stallsAt))
 }
 
 // blockRef says where a block was at the time of a lookup. Its pages may have been reused since.

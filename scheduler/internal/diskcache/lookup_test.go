@@ -64,9 +64,20 @@ func TestLookupFindsAnyRecordsOfAnySize(t *testing.T) {
 	}
 }
 
+type slowWriter struct {
+	File
+
+	takes time.Duration
+}
+
+func (w slowWriter) WriteAt(p []byte, at int64) (int, error) {
+	wait.Sleep(context.Background(), w.takes)
+	return w.File.WriteAt(p, at)
+}
+
 func TestLookupWaitsForAFillOnlyWhileThatProgresses(t *testing.T) {
 	const records = 2000
-	lookUp := func(t *testing.T, fault testdisk.Fault) (hits int, took time.Duration) {
+	lookUp := func(t *testing.T, fault testdisk.Fault, writeTime time.Duration) (hits int, took time.Duration) {
 		t.Helper()
 		withCache(t, 8<<20, func(t *testing.T, f *fixture) {
 			l := f.open()
@@ -75,6 +86,10 @@ func TestLookupWaitsForAFillOnlyWhileThatProgresses(t *testing.T) {
 				return source(ctx, offsets, size, func(rec *delay.Record, due int64) bool {
 					return wait.Sleep(ctx, 5*time.Millisecond) && each(rec, due)
 				})
+			}
+			f.cfg.Open = func(string) (File, error) {
+				file, err := f.disk.Open()
+				return slowWriter{file, writeTime}, err
 			}
 			f.disk.Set(fault)
 			l.scatter(records, 1)
@@ -85,11 +100,15 @@ func TestLookupWaitsForAFillOnlyWhileThatProgresses(t *testing.T) {
 		})
 		return hits, took
 	}
-	hits, took := lookUp(t, testdisk.Healthy)
+	hits, took := lookUp(t, testdisk.Healthy, time.Millisecond)
 	require.Equal(t, records, hits)
 	require.Greater(t, took, 2*stalledAfter)
 
-	hits, took = lookUp(t, testdisk.Hanging)
+	hits, took = lookUp(t, testdisk.Hanging, time.Millisecond)
 	require.Zero(t, hits)
+	require.LessOrEqual(t, took, 2*stalledAfter)
+
+	hits, took = lookUp(t, testdisk.Healthy, 2*pageTime)
+	require.Less(t, hits, records)
 	require.LessOrEqual(t, took, 2*stalledAfter)
 }

@@ -81,7 +81,12 @@ func (c *Cache) store(s *section, b *builder) bool {
 		if lacking := c.allocate(s, &r); lacking != "" {
 			c.full(lacking)
 		}
-		return c.write(f, &r, b)
+		began := time.Now()
+		err := c.write(f, &r, b)
+		if err == nil && time.Since(began) <= time.Duration(len(r.pages))*pageTime {
+			c.promptRuns.Add(1)
+		}
+		return err
 	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
