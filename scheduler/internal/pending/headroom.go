@@ -3,15 +3,15 @@ package pending
 // headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
 const headroomDivisor = 3
 
-// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, or while several lanes have
-// a backlog.
+// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, while several lanes have
+// a backlog, or while one passes through the payload cache.
 //
 // Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
 // allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
 // Headroom comes only from free memory, because evicting for it would free no page.
 func (s *Store) KeepHeadroom(lagging bool) {
 	m := s.mem
-	needed := lagging && s.sendsBacklog() || s.hasSeveralBacklogs()
+	needed := lagging && s.sendsBacklog() || s.hasSeveralBacklogs() || s.cachesBacklog(lagging)
 	switch {
 	case needed && m.headroom == 0:
 		if bytes := m.account.Share() / headroomDivisor; m.tryCharge(bytes) {
@@ -21,6 +21,16 @@ func (s *Store) KeepHeadroom(lagging bool) {
 		m.refund(m.headroom)
 		m.headroom = 0
 	}
+}
+
+// cachesBacklog reports whether overdue records are being read for due order, or are then taken from the payload cache. It holds
+// before the memory is full. With the cache, smaller passes cost no more reads.
+func (s *Store) cachesBacklog(lagging bool) bool {
+	if s.cfg.Cache == nil || !s.cfg.DueOrder {
+		return false
+	}
+	waitsForReader := lagging && s.evictor.readOnly && s.HasDue()
+	return waitsForReader || s.SendsOverdueInOrder()
 }
 
 // sendsBacklog reports whether many due records wait for targets that are not paused, limited or failing.
