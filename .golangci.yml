@@ -183,7 +183,9 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/offset$
             - delay-scheduler/scheduler$
+            - delay-scheduler/deadletter/internal/display$
             - delay-scheduler/deadletter/internal/edit$
+            - delay-scheduler/deadletter/internal/fingerprint$
             - delay-scheduler/deadletter/internal/mask$
             - delay-scheduler/deadletter/internal/pgdetail$
             - delay-scheduler/internal/base/acl$

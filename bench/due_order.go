@@ -31,9 +31,9 @@ var (
 	dueOrderSmall     = dueOrderRow{readsRow{what: "overdue, scattered, 100 B", records: 1_500_000, size: tinyValue}, 2, 3}
 )
 
-// measure compares a sidecar that sends the backlog in due order, with the payload cache, to the earlier build in log order
+// dueOrder compares a sidecar that sends the backlog in due order, with the payload cache, to the earlier build in log order
 // without it. It does so at a tenth of the size too, with the same budget.
-func (row dueOrderRow) measure(b *bench, ctx context.Context) {
+func (b *bench) dueOrder(ctx context.Context, row dueOrderRow) {
 	outer := &fixture{b: b}
 	defer outer.close()
 	b, brokers := outer.distantCluster(networkRoundTrip)

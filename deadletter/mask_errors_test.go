@@ -71,9 +71,15 @@ func TestF173CredentialInErrorIsHiddenWithoutMask(t *testing.T) {
 
 func TestF173CredentialInHeaderIsHiddenWithoutMask(t *testing.T) {
 	for _, header := range [][2]string{
-		{"Authorization", "Bearer SECRET"}, {"X-Api-Key", "SECRET"}, {"cookie", "id=SECRET"}, {"accessToken", "SECRET"},
-		{"db.password", "SECRET"}, {"user", jwt}, {"callback", "https://app:SECRET@example.com/done"},
-		{"context", `{"user":"jane","password":"SECRET"}`}, {"context", "<login><password>SECRET</password></login>"},
+		{"Authorization", "Bearer SECRET"},
+		{"X-Api-Key", "SECRET"},
+		{"cookie", "id=SECRET"},
+		{"accessToken", "SECRET"},
+		{"db.password", "SECRET"},
+		{"user", jwt},
+		{"callback", "https://app:SECRET@example.com/done"},
+		{"context", `{"user":"jane","password":"SECRET"}`},
+		{"context", "<login><password>SECRET</password></login>"},
 	} {
 		rec := failureOf("password=key", 1, header[0], header[1], "last-error-msg", "no")
 		rec.Value = []byte(`password=value`)

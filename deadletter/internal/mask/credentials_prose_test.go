@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/deadletter/internal/mask"
 )
@@ -17,8 +17,8 @@ func TestBuiltInMaskHidesKeysInProseAndMySQLLogins(t *testing.T) {
 	} {
 		parts := strings.Split(form, "|")
 		want := parts[0] + mask.Marker + parts[2]
-		assert.Equal(t, want, builtIn.Redact(strings.Join(parts, "")))
-		assert.Equal(t, want, builtIn.Redact(want), "masked twice")
+		require.Equal(t, want, builtIn.Redact(strings.Join(parts, "")))
+		require.Equal(t, want, builtIn.Redact(want), "masked twice")
 	}
 }
 
@@ -27,6 +27,6 @@ func TestBuiltInMaskLeavesProseAboutKeys(t *testing.T) {
 		"load API key: connection refused", "duplicate key: 8f14e45fceea167a5a36", "idempotency key provided: 8f14e45fceea167a5a36",
 		"Unsupported API key: 68", "no API key provided: 'header missing'", "open app@tcp(db:3306)/shop", "dial: app@tcp(db:3306)/shop",
 	} {
-		assert.Equal(t, text, builtIn.Redact(text))
+		require.Equal(t, text, builtIn.Redact(text))
 	}
 }
