@@ -136,7 +136,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"progress.enabled": "true", "progress.topic": "x", "group.create_topics": "false", "status.enabled": "false", "status.topic": "x",
 		"schedules.topics": "*-schedule", "schedules.max_count": "9", "schedules.max_bytes": "1GiB", "schedules.missed_after": "5s", "schedules.max_missed": "9",
 		"names": "key", "delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
-		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB", "memory.cache_dir": "/var/cache/scheduler", "memory.cache_size": "2GiB",
+		"memory.budget": "1GiB", "memory.max_in_flight": "1MiB", "memory.cache_dir": "/var/cache/scheduler", "memory.cache_size": "3GiB",
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms", "forward.precision": "20ms",
 		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",

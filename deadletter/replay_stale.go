@@ -22,8 +22,8 @@ const (
 
 // staleNotes has the Skip.Why of each Staleness.
 var staleNotes = map[Staleness]string{
-	staleExpired: "it has expired: discard it, or replay it with --stale",
-	staleNamed:   "it has a name, and may have been cancelled or replaced since (see scheduler history): discard it, or replay it with --stale",
+	staleExpired: "it has expired: discard it, or send it with scheduler dlq replay --stale",
+	staleNamed:   "it has a name, and may have been cancelled or replaced since (see scheduler history): discard it, or send it with scheduler dlq replay --stale",
 }
 
 // StaleCounts counts the dead letters that a replay skips, because it lacks Request.Stale.

@@ -25,7 +25,7 @@ func TestCheckWarnsWithoutHTTPToken(t *testing.T) {
 	open := findings("{listen: ':8080'}")
 	require.Len(t, open, 1)
 	require.Equal(t, preflight.Warn, open[0].Severity)
-	require.Contains(t, open[0].Found, "can read the payloads, keys, headers")
+	require.Contains(t, open[0].Found, "can read status, metrics and the targets and due times of pending records")
 	require.Contains(t, open[0].Do, "http.token_file")
 	require.Empty(t, findings("{listen: ':8080', token: x}"))
 	require.Empty(t, findings("{listen: '127.0.0.1:8080'}"))
