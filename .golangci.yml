@@ -46,7 +46,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
-            - delay-scheduler/credential/internal/
+            - delay-scheduler/internal/auth/credential/internal/
             - delay-scheduler/internal/base/textfile$
         delay:
           list-mode: strict
@@ -82,7 +82,7 @@ linters:
             - "!$test"
           allow:
             - $gostd
-            - delay-scheduler/offset$
+            - delay-scheduler/internal/offset$
         decide:
           list-mode: strict
           files:
@@ -91,8 +91,8 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
-            - delay-scheduler/internal/evidence$
+            - delay-scheduler/internal/offset$
+            - delay-scheduler/internal/offset/evidence$
         preflight:
           list-mode: strict
           files:
@@ -101,7 +101,7 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
-            - delay-scheduler/internal/decide$
+            - delay-scheduler/internal/offset/decide$
         retry:
           list-mode: strict
           files:
@@ -113,7 +113,7 @@ linters:
             - github.com/prometheus/client_golang
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
+            - delay-scheduler/internal/offset$
         # Users' tests import the kit, and must not have to compile the server.
         schedulertest:
           list-mode: strict
@@ -144,10 +144,10 @@ linters:
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/delay$
             - delay-scheduler/bucket$
-            - delay-scheduler/offset$
+            - delay-scheduler/internal/offset$
             - delay-scheduler/scheduler/internal/
-            - delay-scheduler/internal/decide$
-            - delay-scheduler/internal/evidence$
+            - delay-scheduler/internal/offset/decide$
+            - delay-scheduler/internal/offset/evidence$
             - delay-scheduler/internal/figures$
             - github.com/prometheus/client_model/go$
         deadletter:
@@ -166,13 +166,13 @@ linters:
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
+            - delay-scheduler/internal/offset$
             - delay-scheduler/forward$
             - delay-scheduler/scheduler$
-            - delay-scheduler/deadletter/internal
-            - delay-scheduler/internal/cluster/logread$
-            - delay-scheduler/internal/contentfilter$
-            - delay-scheduler/internal/schemaregistry$
+            - delay-scheduler/service/deadletter/internal
+            - delay-scheduler/internal/kafkaio/logread$
+            - delay-scheduler/service/recordview/contentfilter$
+            - delay-scheduler/service/recordview/schemaregistry$
         deadletter-internal:
           list-mode: strict
           files:
@@ -181,16 +181,16 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
+            - delay-scheduler/internal/offset$
             - delay-scheduler/scheduler$
-            - delay-scheduler/deadletter/internal/display$
-            - delay-scheduler/deadletter/internal/edit$
-            - delay-scheduler/deadletter/internal/fingerprint$
-            - delay-scheduler/deadletter/internal/mask$
-            - delay-scheduler/deadletter/internal/pgdetail$
+            - delay-scheduler/service/deadletter/internal/display$
+            - delay-scheduler/service/deadletter/internal/edit$
+            - delay-scheduler/service/deadletter/internal/fingerprint$
+            - delay-scheduler/service/deadletter/internal/mask$
+            - delay-scheduler/service/deadletter/internal/pgdetail$
             - delay-scheduler/internal/base/acl$
-            - delay-scheduler/internal/schemaregistry$
-            - delay-scheduler/internal/cluster/logread$
+            - delay-scheduler/service/recordview/schemaregistry$
+            - delay-scheduler/internal/kafkaio/logread$
         # The subpackages of deadletter import it, the data packages and their own libraries.
         deadletter-store:
           list-mode: strict
@@ -207,8 +207,8 @@ linters:
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
-            - delay-scheduler/deadletter$
+            - delay-scheduler/internal/offset$
+            - delay-scheduler/service/deadletter$
         deadletter-edge:
           list-mode: strict
           files:
@@ -223,12 +223,12 @@ linters:
             - delay-scheduler/internal/base/wait$
             - delay-scheduler/internal/base/wall$
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
-            - delay-scheduler/deadletter$
+            - delay-scheduler/internal/offset$
+            - delay-scheduler/service/deadletter$
             - delay-scheduler/internal/base/notation$
-            - delay-scheduler/internal/dlq/dlqfilter$
-            - delay-scheduler/internal/dlq/dlqops$
-            - delay-scheduler/internal/http/httpapi$
+            - delay-scheduler/service/deadletter/dlqfilter$
+            - delay-scheduler/service/deadletter/dlqops$
+            - delay-scheduler/service/http/httpapi$
         measure:
           list-mode: strict
           files:
@@ -243,8 +243,8 @@ linters:
             - delay-scheduler/delay$
             - delay-scheduler/forward$
             - delay-scheduler/kafka$
-            - delay-scheduler/internal/cluster/logread$
-            - delay-scheduler/internal/dev/load$
+            - delay-scheduler/internal/kafkaio/logread$
+            - delay-scheduler/service/dev/load$
         config:
           list-mode: strict
           files:
@@ -253,8 +253,8 @@ linters:
           allow:
             - $gostd
             - delay-scheduler/delay$
-            - delay-scheduler/offset$
-            - delay-scheduler/credential$
+            - delay-scheduler/internal/offset$
+            - delay-scheduler/internal/auth/credential$
             - delay-scheduler/internal/auth/kerberos$
             - delay-scheduler/internal/base/notation$
             - delay-scheduler/internal/base/bearer$
@@ -275,7 +275,7 @@ linters:
             - github.com/jedib0t/go-pretty
             - golang.org/x/term
             - delay-scheduler/internal/base/notation$
-            - delay-scheduler/preflight$
+            - delay-scheduler/service/cluster/preflight$
         cli:
           list-mode: lax
           files:
@@ -283,7 +283,7 @@ linters:
             - "!**/internal/cli/**"
             - "!**/cmd/scheduler/*.go"
           deny:
-            - pkg: delay-scheduler/internal/cli
+            - pkg: delay-scheduler/service/cli
               desc: "only cmd/scheduler imports the command line"
         kafka-clients:
           list-mode: lax
@@ -293,7 +293,7 @@ linters:
             - "**/kafka/internal/group/*.go"
             - "!$test"
           allow:
-            - delay-scheduler/kafka/internal/connection$
+            - delay-scheduler/internal/kafkaio/connection$
           deny:
             - pkg: delay-scheduler/kafka
               desc: "produce, fetch and group share only connection; package kafka combines them"
@@ -314,7 +314,7 @@ linters:
           files:
             - "**/internal/{admin,auth,base,cluster,dev,dlq,http,pending,targets}/**"
           deny:
-            - pkg: delay-scheduler/app
+            - pkg: delay-scheduler/service/app
               desc: "app wires these packages; they never import it"
         viper:
           list-mode: lax

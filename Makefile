@@ -70,13 +70,13 @@ WITH_BROKER := $(TOOLS)/broker --
 TAGS := chaos,clients,compat,fault,long,screenshot,soak,ui
 
 # The slowest packages start first.
-FIRST := ./test/cases ./app ./internal/cli ./internal/schedules/runner ./test/checker ./test/tutorial ./test/security ./kafka/... ./scheduler
+FIRST := ./test/cases ./service/app ./service/cli ./service/schedules/runner ./test/checker ./test/tutorial ./test/security ./kafka/... ./scheduler
 # PKG without EXCEPT. With -e, a wrong name is passed on for go test to report.
 PACKAGES = $(filter-out $(if $(EXCEPT),$(shell $(GO) list $(EXCEPT))),$(shell $(GO) list -e $(if $(filter ./...,$(PKG)),$(FIRST)) $(PKG)))
 # $(call narrowed,LIST) is PKG if that is given, or else the list.
 narrowed = $(if $(filter ./...,$(PKG)),$1,$(PKG))
 # The packages that need no broker. Their slow tests are models and simulations.
-CORE := ./scheduler/... ./offset ./bucket ./delay ./forward ./retry
+CORE := ./scheduler/... ./internal/offset ./bucket ./delay ./forward ./retry
 # The product's packages that start a goroutine, in their source or their tests.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^[[:space:]]*go [[:alpha:]]|\.Go\>' $(filter-out ./bench/ ./examples/ ./test/,$(wildcard ./*/)))))
 
@@ -174,7 +174,7 @@ test-race: ## Run the quick tests under the race detector, in the packages that 
 # Their code can still run in the goroutines of a library, as an HTTP handler does. That of offset and delay cannot.
 .PHONY: test-race-rest
 test-race-rest: ## Run the quick tests under the race detector, in the packages that test-race leaves out
-	@$(MAKE) --no-print-directory test RACE=1 EXCEPT='$(CONCURRENT) ./offset ./delay'
+	@$(MAKE) --no-print-directory test RACE=1 EXCEPT='$(CONCURRENT) ./internal/offset ./delay'
 
 # The tests of delay and bucket only compute, although TIMING_DIRS finds them.
 .PHONY: test-stress
@@ -243,7 +243,7 @@ test-clients: test-libraries $(TOOLS)/broker ## Run the libraries on Apache Kafk
 .PHONY: test-api
 test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)
 	test/api/install.sh
-	$(GOTEST) -tags clients -timeout 3m -run TestAPIConformsToOpenAPISpec $(FLAGS) ./deadletter/api
+	$(GOTEST) -tags clients -timeout 3m -run TestAPIConformsToOpenAPISpec $(FLAGS) ./service/deadletter/api
 
 .PHONY: test-ui
 test-ui: ## Test the web console in headless Chromium, on Apache Kafka and PostgreSQL
@@ -260,7 +260,7 @@ screenshot: ## Write docs/images/console.png, the overview of scheduler dev --sa
 .PHONY: test-postgres
 test-postgres: ## Run the incident store on a real PostgreSQL (TEST_POSTGRES_URL, or one of its own)
 	internal/testing/testpostgres/install.sh
-	TEST_POSTGRES=required $(GOTEST) -timeout 10m $(FLAGS) ./deadletter/store
+	TEST_POSTGRES=required $(GOTEST) -timeout 10m $(FLAGS) ./service/deadletter/store
 
 .PHONY: golden
 golden: ## Regenerate the golden failure records of other frameworks

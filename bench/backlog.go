@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

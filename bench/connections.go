@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/internal/cluster/inspect"
-	"delay-scheduler/internal/dev/load"
-	"delay-scheduler/internal/dev/proc"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/base/proc"
+	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

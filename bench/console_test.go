@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/dev/proc"
+	"delay-scheduler/internal/base/proc"
 )
 
 // serving returns a process whose HTTP server answers each request with the next page, and then repeats the last page.

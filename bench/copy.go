@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/dev/load"
 )
 
 // transfer is the cost of moving records from one topic to another.

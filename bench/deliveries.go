@@ -14,7 +14,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/kafka"
-	"delay-scheduler/measure"
+	"delay-scheduler/service/dev/measure"
 )
 
 type delivery struct {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/cluster/verdict"
+	"delay-scheduler/service/verdict"
 )
 
 const (

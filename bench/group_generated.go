@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/base/wait"
-	groupstatus "delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/figures"
+	groupstatus "delay-scheduler/service/cluster/status"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/internal/testing/testpostgres"
+	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/dev/load"
 )
 
 // The requirements of the incident measurements. The chart's replay job has 256 MiB.

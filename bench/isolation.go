@@ -10,8 +10,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

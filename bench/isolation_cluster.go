@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

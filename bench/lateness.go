@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/cluster/logread"
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

@@ -12,11 +12,11 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/proc"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/dev/proc"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/deadletter"
 )
 
 // letters describes the dead letters to generate. They look like records that have used up their retries.

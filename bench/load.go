@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/dev/load"
 )
 
 // The sizes, in bytes, of a generated record's parts. A record has three headers both before and after the scheduler forwards it,

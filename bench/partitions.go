@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/internal/testing/testproc"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

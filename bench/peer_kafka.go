@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 // kafkaSystem is the scheduler's side of the comparison with NATS. For fairness, its deliveries are read with an ordinary client

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"delay-scheduler/internal/dev/proc"
+	"delay-scheduler/internal/base/proc"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testproc"
 )

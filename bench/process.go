@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"delay-scheduler/internal/base/proc"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/dev/proc"
 	"delay-scheduler/internal/testing/port"
 )
 

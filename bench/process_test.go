@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/app"
 	"delay-scheduler/config"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/scheduler"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/dev/load"
 )
 
 // configOf generates the scheduler's configuration file for the given settings, and loads it.

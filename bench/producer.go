@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 // producerBlock is how many records are generated once and written repeatedly, so that generating

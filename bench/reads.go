@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/dev/load"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

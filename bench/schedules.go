@@ -10,8 +10,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/load"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/service/dev/load"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/dev/proc"
+	"delay-scheduler/internal/base/proc"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/admin"
-	"delay-scheduler/internal/dev/testclock"
+	"delay-scheduler/service/admin"
+	"delay-scheduler/service/dev/testclock"
 )
 
 const (

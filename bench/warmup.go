@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 // probeEvery is the interval between the appends of probeIdle. It is long enough that no append waits for another.

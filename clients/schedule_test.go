@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/schedules/calendar"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/calendar"
+	"delay-scheduler/internal/cron/spec"
 )
 
 type schedule struct {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"delay-scheduler/credential"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/auth/credential"
 )
 
 // DeadLetters configures the DLQ service.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/credential"
 	"delay-scheduler/internal/base/bearer"
 )
 

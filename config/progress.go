@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // Progress configures the progress topic.

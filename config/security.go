@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/credential"
 )
 
 // SASL configures authentication to the brokers.

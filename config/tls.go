@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/credential"
 )
 
 // KafkaTLS configures the client's side of TLS connections.

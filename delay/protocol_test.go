@@ -21,7 +21,7 @@ const protocolMismatch = "list A is the constants, list B is docs/reference/prot
 func TestProtocolPageListsEveryHeader(t *testing.T) {
 	t.Parallel()
 	documented := protocolRows(t, "| Header | Format | Writer | Reader | Meaning |")
-	require.ElementsMatch(t, stringConstants(t, "Header", "../internal/schedules/spec/definition.go"), documented, protocolMismatch)
+	require.ElementsMatch(t, stringConstants(t, "Header", "../internal/cron/spec/definition.go"), documented, protocolMismatch)
 }
 
 func TestProtocolPageListsEveryReason(t *testing.T) {

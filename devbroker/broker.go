@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/dev/devcluster"
-	"delay-scheduler/internal/dev/fakecluster"
+	"delay-scheduler/internal/fakebroker/devcluster"
+	"delay-scheduler/internal/fakebroker/fakecluster"
 )
 
 // Notice is the warning that commands show to users of the embedded broker.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/fetch"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
 )
 
 var (

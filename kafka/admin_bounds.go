@@ -9,7 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // Bounds are a partition's log start offset, high watermark and last stable offset.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // RequestOffer compares the versions of one Kafka API that this client and a broker support.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka/internal/fetch"
 )
 
 func TestDescribeTopicsReportsReplicasAndACLs(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/offset"
 )
 
 // Operations are the ACL operations that the caller may perform, such as READ. Nil means that none were reported.

@@ -10,8 +10,8 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
 )
 
 // GroupState describes a group.

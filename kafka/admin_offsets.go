@@ -8,8 +8,8 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/offset"
 )
 
 // Committed is a group's committed offset for a partition.

@@ -10,8 +10,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/tiered"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/fetch"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
 )
 
 // FirstRecords reads the first record at or after an offset of each partition, and omits partitions

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/group"
-	"delay-scheduler/offset"
 )
 
 func metadataWithFingerprint(fingerprint uint64) string {

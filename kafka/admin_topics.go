@@ -12,8 +12,8 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/offset"
 )
 
 // ErrTopicExists means that a topic of that name already exists.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // ErrTransactionTimeout means that a timeout is above the brokers' transaction.max.timeout.ms.

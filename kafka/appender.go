@@ -10,7 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/scheduler"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/scheduler"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // ErrClusterReplaced means that only another cluster than the Client's own has answered for a minute. It ends Group.Run and

@@ -1,8 +1,8 @@
 package kafka
 
 import (
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // CommitsLookup returns NewCommitSearch as a lookup that sets Facts.Others.

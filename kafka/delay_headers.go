@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
 )
 
 // The scheduler refuses a time outside this range, which was probably made from a number in another unit.

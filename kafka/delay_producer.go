@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // defaultCallTimeout limits a DelayProducer's call whose context has no deadline. It outlasts the failover of a crashed broker.

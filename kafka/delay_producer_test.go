@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/internal/dev/fakecluster"
+	"delay-scheduler/internal/fakebroker/fakecluster"
 	"delay-scheduler/internal/testing/testkafka"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
 )
 
 // Schedule sends Value to a target repeatedly, with Name as the key. Set Name, and either Cron or Every.

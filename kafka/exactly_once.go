@@ -9,8 +9,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/exactlyonce"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/exactlyonce"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // ExactlyOnceOptions configure an ExactlyOnce.

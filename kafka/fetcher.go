@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/fetch"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler"
 )
 

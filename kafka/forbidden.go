@@ -3,7 +3,7 @@ package kafka
 import (
 	"errors"
 
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // IsForbidden reports whether an ACL caused an error. Unlike errors.Is(err, ErrForbidden), it also works for a Fetcher's errors.

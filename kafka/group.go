@@ -7,9 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"delay-scheduler/kafka/internal/exactlyonce"
-	"delay-scheduler/kafka/internal/group"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/exactlyonce"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler"
 )
 

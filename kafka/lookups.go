@@ -5,8 +5,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/kafka/internal/group"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // OtherGroupsLookup returns the search for scheduler groups other than own, for scheduler.Options.Lookups.

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/credential"
-	"delay-scheduler/kafka/internal/connection"
+	"delay-scheduler/internal/auth/credential"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // Defaults of Options.

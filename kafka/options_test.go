@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler"
 )
 

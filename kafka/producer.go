@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // Defaults of ProducerOptions.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"delay-scheduler/kafka/internal/progresslog"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/kafkaio/progresslog"
+	"delay-scheduler/internal/offset"
 )
 
 // ProgressOptions configure a ProgressLog.

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/offset"
 )
 
 func newTestProgressLog(t *testing.T, b testkafka.Endpoint, topic string) *ProgressLog {

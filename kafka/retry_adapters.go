@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/clone"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
 )

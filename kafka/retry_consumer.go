@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/retry"
 )
 

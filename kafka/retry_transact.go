@@ -9,9 +9,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/group"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/retry"
 )
 

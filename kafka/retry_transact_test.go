@@ -13,9 +13,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka/internal/group"
-	"delay-scheduler/kafka/internal/produce"
 	"delay-scheduler/retry"
 )
 

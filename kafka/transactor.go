@@ -11,8 +11,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // DefaultTransactionTimeout is the default of TransactorOptions.Timeout.

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka/internal/connection"
-	"delay-scheduler/kafka/internal/produce"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 var errNoOffset = errors.New("the record was written, but the broker returned no offset")

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // endless is a fake Log that returns batches for ever.

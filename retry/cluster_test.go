@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // cluster is a fake Kafka with logs, group commits and topics that can reject records. It fails the

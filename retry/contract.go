@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // Batch is the result of one fetch from a partition.

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // crashClass is the error class of a record that is dead-lettered under MaxCrashes.

@@ -1,6 +1,6 @@
 package retry
 
-import "delay-scheduler/offset"
+import "delay-scheduler/internal/offset"
 
 // crashMark is what a commit tells the partition's next owner about crashes. A process cannot commit its own crash, so it
 // counts one before it calls the handler, and takes that back when the call or its ownership ends in order.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // rebalance reassigns the partitions as a group does: all members release, and then each joins the next

@@ -2,7 +2,7 @@ package retry
 
 import (
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // task is a record that has been read but not completed.

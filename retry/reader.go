@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // restore decodes the commit of a newly assigned partition. It returns the completed records above the

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // resumingLog is a fake Resumer whose log was truncated. It reports the truncation to a reader that had read beyond it.

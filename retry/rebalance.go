@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const testLease = 7 * time.Second

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
 )
 

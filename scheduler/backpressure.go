@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -54,7 +54,7 @@ func (w *backpressure) observe(b *Batch, boot time.Duration) {
 	if !w.waited {
 		w.until = boot
 	}
-	w.until += pending.MaxSlowdown * w.timed.interval()
+	w.until += pendingstore.MaxSlowdown * w.timed.interval()
 }
 
 // readRate returns the reader's own speed, in records per second.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -109,7 +109,7 @@ func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) 
 	}
 }
 
-func (b *barrier) accept(store *pending.Store, w watermark) {
+func (b *barrier) accept(store *pendingstore.Store, w watermark) {
 	b.asking = false
 	b.err = w.err
 	if w.err != nil {
@@ -137,7 +137,7 @@ func (b *barrier) accept(store *pending.Store, w watermark) {
 
 // advance unblocks due records once the partition is read far enough to have seen their cancels. Call it before sending. If a full
 // index or commit has stopped the main reader, advance starts a second reader to look for cancels, and for copies if carrying is true.
-func (b *barrier) advance(store *pending.Store, r *reader, carrying bool, now int64) {
+func (b *barrier) advance(store *pendingstore.Store, r *reader, carrying bool, now int64) {
 	s := &b.scan
 	position := store.Offsets().Next()
 	if s.outdated(position) {
@@ -185,7 +185,7 @@ func (b *barrier) clear(uncovered bool) bool {
 
 // cut returns the part of batch before the first record that must wait for unread cancels. Later records must wait too: commits
 // assume that records are sent in due order, and would count the overtaken record as complete.
-func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry {
+func (b *barrier) cut(store *pendingstore.Store, batch []bucket.Entry) []bucket.Entry {
 	if !store.HasNames() && b.turn.position >= b.turn.floor || faultNoBarrier {
 		return batch
 	}
@@ -212,7 +212,7 @@ func (b *barrier) cut(store *pending.Store, batch []bucket.Entry) []bucket.Entry
 }
 
 // beginRepair blocks the named records at offsets, for which a control record is about to be written.
-func (b *barrier) beginRepair(store *pending.Store, offsets []int64) {
+func (b *barrier) beginRepair(store *pendingstore.Store, offsets []int64) {
 	blocked := map[int64]struct{}{}
 	for at := range b.repair.offsets {
 		if store.Offsets().IsPending(at) {

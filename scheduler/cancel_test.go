@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 func delayHeaders(target string, wait time.Duration) []delay.Header {

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // receiptsKeptFor is how long commits keep the outcome of a cancel by offset. The client that asked for the cancel polls the commit
@@ -52,7 +52,7 @@ func newCanceller(sc *scope, port Port, commitSoon func()) *canceller {
 
 // apply registers a record's delay-name, or carries out the cancel that it requests. It returns true if the record only cancels
 // others, and so is not to be scheduled.
-func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effect) (consumed bool) {
+func (c *canceller) apply(store *pendingstore.Store, rec *delay.Record, e delay.Effect) (consumed bool) {
 	if e.Kind == delay.Cancels && c.answerRequest(store, rec, true) {
 		return true
 	}
@@ -78,7 +78,7 @@ func (c *canceller) apply(store *pending.Store, rec *delay.Record, e delay.Effec
 
 // applyAhead applies a cancel, replacement or copy that the read-ahead scan has found while a full index stops the main reader. The
 // main reader still processes the same record later.
-func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan) {
+func (c *canceller) applyAhead(store *pendingstore.Store, rec *delay.Record, s *scan) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
 	e := c.effectOf(store.Offsets(), rec, true)
 	name := store.NameOf(rec, e)
@@ -106,7 +106,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 			store.Offsets().RaiseFloor(rec.Offset + 1)
 			c.control(store, rec.Offset, offsets, nil)
 		default:
-			s.ask(rec.Offset, pending.Name{}, offsets)
+			s.ask(rec.Offset, pendingstore.Name{}, offsets)
 		}
 	case delay.NoEffect:
 	}
@@ -114,7 +114,7 @@ func (c *canceller) applyAhead(store *pending.Store, rec *delay.Record, s *scan)
 
 // countEnded adds to counter the number of pending records that one cancel or replacement removed, and reports whether there
 // were any. at is the offset of that cancel or replacement.
-func (c *canceller) countEnded(counter prometheus.Counter, ended pending.Ended, name pending.Name, at int64) bool {
+func (c *canceller) countEnded(counter prometheus.Counter, ended pendingstore.Ended, name pendingstore.Name, at int64) bool {
 	for range ended.Records {
 		c.count(counter, true)
 	}
@@ -142,7 +142,7 @@ func (c *canceller) controlled(rec *delay.Record) (offsets []int64, valid bool) 
 // control cancels the records at the listed offsets, as the control record at offset control requests. If no owner has applied
 // that request before, it also stores each outcome in the commit, where the requesting client reads it. moved marks the listed
 // records that a copy later in the log has replaced.
-func (c *canceller) control(store *pending.Store, control int64, listed []int64, moved map[int64]bool) {
+func (c *canceller) control(store *pendingstore.Store, control int64, listed []int64, moved map[int64]bool) {
 	offsets := store.Offsets()
 	if control < offsets.Floor() {
 		for _, at := range listed {

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/decide"
+	"delay-scheduler/internal/offset/decide"
 )
 
 // candidate tracks a partition that has no commit and whose topic matches only a wildcard pattern. It may belong to another

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
+	"delay-scheduler/internal/offset/decide"
 )
 
 func TestGlobMatchedTopicOfOtherFrameworkIsIgnoredWithWarning(t *testing.T) {

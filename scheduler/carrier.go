@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 	// behind schedule.
 	slowGap, fastGap = 800 * time.Microsecond, 125 * time.Microsecond
 	// One pass over the log reads at most carryPass records. One append has at most carryBytes, or a single record.
-	// No size of a pass or an append follows pending.Scale: they set the rate of carrying, which must keep up with retention.
+	// No size of a pass or an append follows pendingstore.Scale: they set the rate of carrying, which must keep up with retention.
 	carryPass  = 1 << 14
 	carryBytes = 1 << 20
 	// rescueBytes limits the payload bytes that are copied from memory in one go, after Kafka has deleted their records. Those
@@ -184,7 +184,7 @@ func (c *carrier) followRetention() {
 }
 
 // plan begins a round under Source.CarryAuto, if it is time to look and a record needs a copy.
-func (c *carrier) plan(store *pending.Store, readerHalted bool, now int64) {
+func (c *carrier) plan(store *pendingstore.Store, readerHalted bool, now int64) {
 	if c.auto == nil || c.round != nil || c.nextWork(store) > now {
 		return
 	}
@@ -203,7 +203,7 @@ func (c *carrier) plan(store *pending.Store, readerHalted bool, now int64) {
 }
 
 // nextWork returns the time, in epoch ms, before which there is nothing to carry.
-func (c *carrier) nextWork(store *pending.Store) int64 {
+func (c *carrier) nextWork(store *pendingstore.Store) int64 {
 	switch {
 	case c == nil:
 		return math.MaxInt64
@@ -220,7 +220,7 @@ func (c *carrier) hasNothingChosen() bool { return c.auto != nil && c.round == n
 
 // advance does the next step of copying old pending records, and returns the boot time at which to call it again. blocked, if not
 // empty, says why no copies may be written now. judged is the offset up to which written copies were read back.
-func (c *carrier) advance(store *pending.Store, blocked string, judged int64, limit int, now int64, boot time.Duration) time.Duration {
+func (c *carrier) advance(store *pendingstore.Store, blocked string, judged int64, limit int, now int64, boot time.Duration) time.Duration {
 	at := c.nextWork(store)
 	if at == math.MaxInt64 {
 		c.err = nil
@@ -294,7 +294,7 @@ func carryGap(retention int64) int64 { return max(min(retention/64, time.Minute.
 
 func (r *round) isOver() bool { return r != nil && r.next >= r.end }
 
-func (c *carrier) copyBatch(store *pending.Store, limit int, now int64, boot time.Duration) {
+func (c *carrier) copyBatch(store *pendingstore.Store, limit int, now int64, boot time.Duration) {
 	offsets := store.Offsets()
 	r := c.round
 	most := min(max(limit/charactersPerCopy, 1), maxCopies)

@@ -5,9 +5,9 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // autoCarry chooses what a source with Source.CarryAuto copies: records that have reached half of the retention, and either are due
@@ -78,7 +78,7 @@ func (a *autoCarry) hidesOldRecords(now int64) bool {
 }
 
 // choose returns the records to copy now, and when to look again.
-func (a *autoCarry) choose(store *pending.Store, inFlight []int64, now int64) (_ *selection, againAt int64) {
+func (a *autoCarry) choose(store *pendingstore.Store, inFlight []int64, now int64) (_ *selection, againAt int64) {
 	offsets := store.Offsets()
 	gap := carryGap(a.retention)
 	if now-a.notedAt >= gap || now < a.notedAt {
@@ -127,7 +127,7 @@ func (a *autoCarry) oldSpans(offsets *offset.Tracker, now int64) (old []int) {
 
 // chooseLong chooses the spans with a record that is due too late. Where the longest delay has ended, it searches the index for
 // another. That can miss a record within a span's width of the limit, which is copied once its span is late.
-func (a *autoCarry) chooseLong(store *pending.Store, old []int, chosen []bool) {
+func (a *autoCarry) chooseLong(store *pendingstore.Store, old []int, chosen []bool) {
 	limit := decide.LongestUncarried(a.retention)
 	searched := make([]bool, len(chosen))
 	first := int64(math.MaxInt64)
@@ -165,7 +165,7 @@ func (a *autoCarry) chooseLong(store *pending.Store, old []int, chosen []bool) {
 }
 
 // chooseWaiting chooses the spans with a record that waits for its target, the DLQ or an operator.
-func (a *autoCarry) chooseWaiting(store *pending.Store, old []int, sel *selection, chosen []bool) {
+func (a *autoCarry) chooseWaiting(store *pendingstore.Store, old []int, sel *selection, chosen []bool) {
 	offsets := store.Offsets()
 	below := min(sel.settled, a.ages.end(old[len(old)-1], offsets.Next()))
 	choose := func(at int64) {

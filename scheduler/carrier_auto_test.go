@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/offset"
 )
 
 // sixteenth is a sixteenth of the retention in the tests of CarryAuto.

@@ -3,11 +3,11 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
-func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration) {
+func (c *carrier) beginPass(store *pendingstore.Store, now int64, boot time.Duration) {
 	offsets := store.Offsets()
 	if c.round == nil {
 		c.round = &round{end: offsets.Next(), againAt: now + c.retention/2}
@@ -37,7 +37,7 @@ func (c *carrier) beginPass(store *pending.Store, now int64, boot time.Duration)
 
 // readMemory starts copying the next pending records that Kafka has deleted but whose payloads are still in memory. It reports
 // whether there are any.
-func (c *carrier) readMemory(store *pending.Store) bool {
+func (c *carrier) readMemory(store *pendingstore.Store) bool {
 	r := c.round
 	records := store.Records(r.next, min(store.LogStart(), r.end), int(min(carryPass, 1+rescueBytes/store.RecordBytes())))
 	c.rescuing = len(records) > 0 || c.rescuing && r.refused
@@ -63,7 +63,7 @@ func (s oneBatch) Batches() <-chan Batch { return s }
 
 func (oneBatch) Close() {}
 
-func (c *carrier) readLog(store *pending.Store) bool {
+func (c *carrier) readLog(store *pendingstore.Store) bool {
 	wanted := c.nextOffsets(store.Offsets())
 	if len(wanted) == 0 {
 		return false
@@ -103,7 +103,7 @@ func (c *carrier) endPass() {
 }
 
 // accept handles a fetched batch of records to carry. The argument open is false if the stream has ended.
-func (c *carrier) accept(store *pending.Store, b Batch, open bool) {
+func (c *carrier) accept(store *pendingstore.Store, b Batch, open bool) {
 	boot := c.clock.Boot()
 	switch {
 	case !open:

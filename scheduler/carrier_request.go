@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // Under Source.CarryAuto, commits have no verdicts until something must be copied. The carrier then asks for them as a client does

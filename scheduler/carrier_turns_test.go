@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // manyCarriers starts a scheduler for n topics that carry at the age of 10 minutes.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // addRejectedCopies appends enough copies of cancelled records to make the carrier cautious.

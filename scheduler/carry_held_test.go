@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // startHeld starts a scheduler that holds n overdue records and a malformed one, at the offsets 0 to n.

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // Checkpoints summarises the last accepted commit of each assigned partition that has one, sorted by topic and partition. The

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // sendCommit commits the partition's progress. Under exactly-once, the records waiting to be sent go in the same transaction. If

@@ -11,8 +11,8 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // startCommitter has a commit interval of 1 s and a lease of 21 s, renewed after 10 s.

@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // copies applies the verdicts on copies to the partition's pending records.
@@ -50,7 +50,7 @@ func (c *copies) read(rec *delay.Record) decide.Copy {
 
 // judge decides whether a copy replaces its original, a record in the same partition. It calls add to make the copy pending; add
 // returns false if the copy is already complete or an operator has dropped it.
-func (c *copies) judge(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name, add func() bool) {
+func (c *copies) judge(store *pendingstore.Store, rec *delay.Record, cp decide.Copy, name pendingstore.Name, add func() bool) {
 	offsets := store.Offsets()
 	at := rec.Offset
 	verdict, original := c.examine(store, rec, cp, name)
@@ -87,7 +87,7 @@ func (c *copies) judgeComplete(offsets *offset.Tracker, rec *delay.Record) {
 // applyAhead accepts or rejects a copy that the scan found ahead of the stalled reader. It returns false if the copy was mirrored
 // or moved here from another log. Unless the verdicts are lost, a new copy is accepted only if its original was read before the
 // scan began, because the original's state is unknown otherwise.
-func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pending.Name, s *scan) (own bool) {
+func (c *copies) applyAhead(store *pendingstore.Store, rec *delay.Record, name pendingstore.Name, s *scan) (own bool) {
 	cp := c.read(rec)
 	if !cp.Own {
 		return false
@@ -144,7 +144,7 @@ func (c *copies) applyAhead(store *pending.Store, rec *delay.Record, name pendin
 
 // noteHolder tells the scan that an accepted copy has a name, which rejects later copies with that name and an unknown original.
 // A record that was itself accepted in doubt may be the older one, so the first offsets decide instead.
-func (c *copies) noteHolder(s *scan, name pending.Name, cp decide.Copy) {
+func (c *copies) noteHolder(s *scan, name pendingstore.Name, cp decide.Copy) {
 	if !c.InDoubt(cp, name) {
 		s.noteName(name, cp.First)
 	}
@@ -152,7 +152,7 @@ func (c *copies) noteHolder(s *scan, name pending.Name, cp decide.Copy) {
 
 // endOlderHolder cancels the record from which the accepted copy at an offset will take its name. After a loss of the verdicts,
 // that can be an older record's copy. If it were carried before the reader gets to at, it would take the name back.
-func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
+func endOlderHolder(store *pendingstore.Store, name pendingstore.Name, at int64) {
 	if name.Name != nil {
 		store.CancelName(name, at)
 	}
@@ -161,7 +161,7 @@ func endOlderHolder(store *pending.Store, name pending.Name, at int64) {
 // judgeUnread decides about a copy whose original is not read yet. Waiting for the main reader could deadlock, because that reader
 // may need index space that only later copies free. Normally the copy is rejected: the original stays pending and is copied later.
 // If the verdicts are lost, it is accepted unless it is known to be outdated, because retention may be about to delete the original.
-func (c *copies) judgeUnread(store *pending.Store, at int64, cp decide.Copy, name pending.Name, outdated bool, s *scan) {
+func (c *copies) judgeUnread(store *pendingstore.Store, at int64, cp decide.Copy, name pendingstore.Name, outdated bool, s *scan) {
 	offsets := store.Offsets()
 	original := decide.Original{NameTaken: name.Name != nil && store.HasName(name)}
 	acceptable := !outdated && c.Accepts(offset.OriginalUnknown, offsets.Hold(), at, cp, name, original)
@@ -174,7 +174,7 @@ func (c *copies) judgeUnread(store *pending.Store, at int64, cp decide.Copy, nam
 	endOlderHolder(store, name, at)
 }
 
-func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict offset.Verdict, s *scan) {
+func (c *copies) acceptAhead(store *pendingstore.Store, at, original int64, verdict offset.Verdict, s *scan) {
 	c.accept(store, at, original, verdict)
 	if original >= store.Offsets().Next() {
 		s.noteMove(original)
@@ -182,7 +182,7 @@ func (c *copies) acceptAhead(store *pending.Store, at, original int64, verdict o
 }
 
 // examine takes a copy's original back from the forwarder if it can, and returns what is then known of the two.
-func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy, name pending.Name) (offset.Verdict, decide.Original) {
+func (c *copies) examine(store *pendingstore.Store, rec *delay.Record, cp decide.Copy, name pendingstore.Name) (offset.Verdict, decide.Original) {
 	free := c.free(cp.Of)
 	offsets := store.Offsets()
 	if c.source.CarryAuto && rec.Offset >= offsets.Judged() { // If the commit was lost, the request before this copy may be gone too.
@@ -196,7 +196,7 @@ func (c *copies) examine(store *pending.Store, rec *delay.Record, cp decide.Copy
 	return verdict, original
 }
 
-func (c *copies) accept(store *pending.Store, at, original int64, verdict offset.Verdict) {
+func (c *copies) accept(store *pendingstore.Store, at, original int64, verdict offset.Verdict) {
 	store.Offsets().AcceptCopy(at, original)
 	store.Cancel(original)
 	if verdict == offset.OriginalUnknown {

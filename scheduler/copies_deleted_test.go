@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // deleteWhileDown replaces the process. In between, copies land and Kafka deletes the records below an offset.

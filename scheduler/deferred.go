@@ -4,8 +4,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
 )
 
 // JudgePending is like Judge, for a record that was pending before the rules changed. If only a target rule or max_delay refuses

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // maxWaits is how often a transaction may wait for a write to the progress topic, when its offsets do not fit in the commit
@@ -27,7 +27,7 @@ type exact struct {
 
 func (r *exact) keepsCommit() bool { return false }
 
-func (r *exact) encode(store *pending.Store, final bool, boot time.Duration) draft {
+func (r *exact) encode(store *pendingstore.Store, final bool, boot time.Duration) draft {
 	j := store.Offsets().Journal()
 	limit := r.committer.limit
 	now := r.clock.Now().UnixMilli()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const (

@@ -3,8 +3,8 @@ package scheduler
 import (
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // restoreExpired starts the partition from set, the checkpoint's copy of an expired commit. If its progress records are gone, the

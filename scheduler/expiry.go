@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // dlqTimeout is how long expired records may block their target's queue while the DLQ accepts nothing.
@@ -12,7 +12,7 @@ const dlqTimeout = time.Second
 
 // cutAtExpiry returns the longest prefix of batch whose records are all expired or all unexpired. Expiry is checked only here,
 // before a send, so a record does not expire while its send is unanswered.
-func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
+func (s *sender) cutAtExpiry(store *pendingstore.Store, l *pendingstore.Lane, batch []bucket.Entry, now int64) (_ []bucket.Entry, expired bool) {
 	rules := s.source.Rules
 	mayExpire := rules.MaxLateness != 0 || store.HasExpiry()
 	if l.DLQ || !mayExpire {
@@ -30,7 +30,7 @@ func (s *sender) cutAtExpiry(store *pending.Store, l *pending.Lane, batch []buck
 
 // offerExpired sends expired records to the DLQ. They still count as records of their target's queue, because commits track
 // progress for each queue.
-func (s *sender) offerExpired(store *pending.Store, l *pending.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
+func (s *sender) offerExpired(store *pendingstore.Store, l *pendingstore.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
 	for i := range batch {
 		if e := &batch[i]; !e.Message.Refused() {
 			store.SetMessage(e, e.Message.Expired(s.source.Rules, e.Due))

@@ -8,7 +8,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // withBothModes runs a test with exact progress, under at-least-once and exactly-once.

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const (

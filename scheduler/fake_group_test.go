@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // fakeClock is synctest's clock, with an adjustable wall clock step and time spent suspended.

@@ -11,7 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // fakeTopic is a source log: records may be appended at any time.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 var errLookup = errors.New("connection closed")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 var errNoLeader = errors.New("the partition has no leader")

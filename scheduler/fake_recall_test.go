@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // recallFaults configures the faults of refetches from a fakeTopic.

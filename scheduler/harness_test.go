@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset/evidence"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // harness is a scheduler with one partition, and fakes for all its dependencies.
@@ -40,7 +40,7 @@ type harness struct {
 	attempts          int
 	rebalance         time.Duration // the group's timeout; 0: a minute
 	evictedAfter      time.Duration
-	scale             pending.Scale
+	scale             pendingstore.Scale
 	precision         time.Duration
 	lookups           []evidence.Lookup
 	limiter           Limiter

@@ -6,10 +6,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/internal/offset/evidence"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // hold makes the records of h wait for an operator's decision, beside those that are held already.
@@ -98,12 +98,12 @@ func (in *intake) keepOrDrop(offsets *offset.Tracker, at int64, fate offset.Fate
 
 // holdForeign makes a copy wait for an operator's decision, because it was mirrored or moved here from another log.
 // Of several copies of one record, only the last stays pending.
-func (in *intake) holdForeign(store *pending.Store, at int64, cp decide.Copy) {
+func (in *intake) holdForeign(store *pendingstore.Store, at int64, cp decide.Copy) {
 	offsets := store.Offsets()
 	offsets.MarkEffect(at)
 	offsets.MarkForeignCopy(at)
 	name := make([]byte, delay.MaxName) // Pad the internal name built below, so that it is longer than any producer's delay-name.
-	store.Name(pending.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
+	store.Name(pendingstore.Name{Name: binary.AppendVarint(binary.AppendVarint(name, cp.First), cp.Timestamp)}, at)
 	before := offsets.Hold()
 	after := decide.HoldOverForeign(before, at, in.reader.logEnd)
 	offsets.SetHold(after)

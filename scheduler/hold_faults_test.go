@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/offset"
 )
 
 // The scan leaves a named copy of a deleted record to the next scan. A cancel behind that copy must apply before anything is sent.

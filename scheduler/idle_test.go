@@ -13,7 +13,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const idlePartitions = 50

@@ -6,10 +6,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/figures"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // seen is how much of the log a partition's owner has seen. It only rises.
@@ -74,7 +74,7 @@ func (in *intake) reset() {
 }
 
 // accept stores a fetched batch for advance to process, or reports that the log was truncated.
-func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
+func (in *intake) accept(store *pendingstore.Store, b *Batch) (truncated bool) {
 	in.reader.observe(b, store.Offsets().Next())
 	in.order.observeBatch(store, b, in.rebuild.target < 0)
 	if b.Err == nil {
@@ -104,7 +104,7 @@ func (in *intake) accept(store *pending.Store, b *Batch) (truncated bool) {
 
 // advance adds up to limit records of the fetched batch to the store. It returns true only when this call completes the catch-up
 // after an assignment or reset.
-func (in *intake) advance(store *pending.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
+func (in *intake) advance(store *pendingstore.Store, limit int, wall time.Time, boot time.Duration) (rebuilt bool) {
 	r := in.reader
 	offsets := store.Offsets()
 	if r.stalled && store.Resume() {
@@ -196,7 +196,7 @@ func (in *intake) observeBrokerTime(b *Batch) {
 	}
 }
 
-func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot time.Duration) {
+func (in *intake) add(store *pendingstore.Store, rec *delay.Record, now int64, boot time.Duration) {
 	if store.Offsets().SkipTo(rec.Offset) > rec.Offset { // The commit says that this range of offsets has no pending record.
 		in.canceller.copies.judgeComplete(store.Offsets(), rec)
 		return
@@ -229,7 +229,7 @@ func (in *intake) add(store *pending.Store, rec *delay.Record, now int64, boot t
 }
 
 // index parses a record and adds it to the store, unless it is held or complete. It reports whether the record is pending.
-func (in *intake) index(store *pending.Store, rec *delay.Record, effect delay.Effect, now int64, boot time.Duration) bool {
+func (in *intake) index(store *pendingstore.Store, rec *delay.Record, effect delay.Effect, now int64, boot time.Duration) bool {
 	offsets := store.Offsets()
 	req, ref := in.source.Judge(in.parser, rec)
 	ref, deferred := in.applyEarlierRules(offsets, rec, &req, ref, effect.Extended)

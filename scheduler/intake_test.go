@@ -6,12 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
-func newTestIntake() (*intake, *pending.Store) {
+func newTestIntake() (*intake, *pendingstore.Store) {
 	sc := newScope()
-	store := newStore(sc, func(*pending.Lane) {})
+	store := newStore(sc, func(*pendingstore.Lane) {})
 	r := &reader{scope: sc, cursor: cursor{stream: &fakeStream{batches: make(chan Batch), quit: make(chan struct{})}}}
 	_, first := startOf(Claim{Committed: -1}, false)
 	in := newIntake(sc, first, r, newCanceller(sc, nil, nil), &Scheduler{rebuilds: rebuildLoad{budget: bucket.NewBudget(64 << 20)}}, func() {})
@@ -54,21 +54,21 @@ func TestPausedReaderGivesUpTheFetchResponse(t *testing.T) {
 
 // A batch that is not released counts against the fetch limit, which delays the other partitions.
 func TestAbandonedBatchIsReleased(t *testing.T) {
-	for name, abandon := range map[string]func(*intake, *pending.Store, Batch){
-		"the reader closes": func(in *intake, store *pending.Store, b Batch) {
+	for name, abandon := range map[string]func(*intake, *pendingstore.Store, Batch){
+		"the reader closes": func(in *intake, store *pendingstore.Store, b Batch) {
 			in.accept(store, &b)
 			in.reader.close()
 		},
-		"the reader stalls": func(in *intake, store *pending.Store, b Batch) {
+		"the reader stalls": func(in *intake, store *pendingstore.Store, b Batch) {
 			in.accept(store, &b)
 			in.reader.stall(store.Stats())
 		},
-		"the scan ends": func(in *intake, store *pending.Store, b Batch) {
+		"the scan ends": func(in *intake, store *pendingstore.Store, b Batch) {
 			var s scan
 			s.accept(store, b, in.reader)
 			s.reset(0)
 		},
-		"no record has scheduler headers": func(in *intake, store *pending.Store, b Batch) {
+		"no record has scheduler headers": func(in *intake, store *pendingstore.Store, b Batch) {
 			in.candidate.undecided, b.Records[0].Headers = true, nil
 			in.accept(store, &b)
 		},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 type leftSearch struct{ group string }

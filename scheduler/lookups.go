@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // lookupReportedAfter is how long a partition may wait for its lookups before the process is degraded. An ordinary start is faster.

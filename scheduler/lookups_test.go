@@ -10,7 +10,7 @@ import (
 
 	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 func TestPartitionWithoutCommitWaitsForEachLookup(t *testing.T) {

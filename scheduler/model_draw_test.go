@@ -9,13 +9,13 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/testing/testscale"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // drawThresholds is for models of correctness. Tests of cost and isolation need production's thresholds, and so do the seeds
 // that are kept for a fault that they found. It also draws sources[].overdue_order.
 func (w *harness) drawThresholds(seed uint64) {
-	w.scale = pending.Scale(testscale.Draw(w.t, seed))
+	w.scale = pendingstore.Scale(testscale.Draw(w.t, seed))
 	w.source.DueOrder = drawsDueOrder(seed)
 	w.t.Logf("due order %t", w.source.DueOrder)
 }

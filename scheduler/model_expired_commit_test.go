@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // letCommitExpire ends the process, cleanly or not, and leaves the next one only a checkpoint.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // lostCommit is a loss of the group's commit. What was sent before may be repeated only once the operator decides so.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // ruleChanges is the state of a model whose restarts change the rules, and change them back.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/offset"
 )
 
 var seeds = flag.Uint64("seeds", 12, "runs of the lifecycle model test")

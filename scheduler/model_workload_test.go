@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/offset"
 )
 
 var workloadSeeds = flag.Uint64("workload.seeds", 4, "runs of the workload model")

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"delay-scheduler/internal/evidence"
+	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/scheduler/internal/diskcache"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // Options configures a Scheduler. All durations must be above 0.
@@ -50,7 +50,7 @@ type Options struct {
 	CacheSize, CacheMemory int64
 
 	openCacheFile func(dir string) (diskcache.File, error) // nil, except in tests
-	scale         pending.Scale                            // 0, except in models
+	scale         pendingstore.Scale                       // 0, except in models
 }
 
 // groupTimeout is how long the group waits for a member before it reassigns its partitions.

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -71,7 +71,7 @@ func (w *orderWait) wakeAt() time.Duration {
 	return w.checkAt
 }
 
-func (w *orderWait) begin(stage waitStage, store *pending.Store, now int64, boot time.Duration) {
+func (w *orderWait) begin(stage waitStage, store *pendingstore.Store, now int64, boot time.Duration) {
 	w.stage = stage
 	w.began = boot
 	w.beganAt = now
@@ -88,7 +88,7 @@ func (w *orderWait) begin(stage waitStage, store *pending.Store, now int64, boot
 }
 
 // observeBatch is for each batch of the reader. first is true until a rebuild has had one without an error.
-func (w *orderWait) observeBatch(store *pending.Store, b *Batch, first bool) {
+func (w *orderWait) observeBatch(store *pendingstore.Store, b *Batch, first bool) {
 	if w == nil {
 		return
 	}
@@ -117,7 +117,7 @@ func (w *orderWait) active() bool {
 }
 
 // observeRecord is for each new pending record that has a target.
-func (w *orderWait) observeRecord(store *pending.Store, req *delay.Request, now int64, boot time.Duration) {
+func (w *orderWait) observeRecord(store *pendingstore.Store, req *delay.Request, now int64, boot time.Duration) {
 	if w == nil {
 		return
 	}
@@ -134,7 +134,7 @@ func (w *orderWait) observeRecord(store *pending.Store, req *delay.Request, now 
 }
 
 // advance begins, continues or ends the wait. Call it after reading and before sending.
-func (w *orderWait) advance(store *pending.Store, r *reader, hasLease bool, now instant) {
+func (w *orderWait) advance(store *pendingstore.Store, r *reader, hasLease bool, now instant) {
 	if w == nil {
 		return
 	}
@@ -165,7 +165,7 @@ func (w *orderWait) advance(store *pending.Store, r *reader, hasLease bool, now 
 
 // wasInterrupted reports, once, that records have become overdue while the process was frozen or had no lease. The batch that
 // has them may come a few turns later.
-func (w *orderWait) wasInterrupted(store *pending.Store, now instant) bool {
+func (w *orderWait) wasInterrupted(store *pendingstore.Store, now instant) bool {
 	if now.boot-w.ranAt > interruptedAfter {
 		w.suspectUntil = now.boot + interruptedAfter
 	}
@@ -180,7 +180,7 @@ func (w *orderWait) wasInterrupted(store *pending.Store, now instant) bool {
 
 // checkLength ends the wait once it has lasted as long as the oldest record was overdue at its start, so it at most doubles
 // the worst lateness. If an older record is read afterwards, sending waits again.
-func (w *orderWait) checkLength(store *pending.Store, boot time.Duration) {
+func (w *orderWait) checkLength(store *pendingstore.Store, boot time.Duration) {
 	overdueFor := time.Duration(w.beganAt-store.OverdueSince(w.beganAt)) * time.Millisecond
 	w.checkAt = 0
 	if end := w.began + overdueFor; boot < end {
@@ -202,7 +202,7 @@ func (w *orderWait) abandon(reason string) {
 
 // describe corrects a status during the wait. Due records stay in the index meanwhile, where those of paused targets would count
 // as overdue, and a dead letter would hide the oldest due time. queued is how many overdue records have left the index.
-func (w *orderWait) describe(st *PartitionStatus, store *pending.Store, queued int, now int64) {
+func (w *orderWait) describe(st *PartitionStatus, store *pendingstore.Store, queued int, now int64) {
 	if !w.blocksSending() {
 		return
 	}

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"delay-scheduler/internal/decide"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/offset/decide"
 )
 
 // outlookWait is how long Outlooks lets a partition wait for the answer to its own requests, which saves the caller a poll.

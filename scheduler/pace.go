@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // Pacer is an optional interface of a Limiter. It shares a target's rate limit fairly among the source partitions.
@@ -26,7 +26,7 @@ type Pace interface {
 // have been paused since then and lost its share of the rate limit.
 type pacedLane struct {
 	pace   Pace
-	lane   *pending.Lane
+	lane   *pendingstore.Lane
 	limits *limits
 	clock  *Clock
 

@@ -8,8 +8,8 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // scope holds the values that all components of a partition share. It does not change after the assignment.
@@ -20,7 +20,7 @@ type scope struct {
 	clock   *Clock
 	log     *zap.Logger
 	metrics *metrics
-	scale   pending.Scale
+	scale   pendingstore.Scale
 }
 
 // partition is the loop of one assigned partition. It connects the components that read, send and commit, which have no pointer
@@ -31,7 +31,7 @@ type partition struct {
 	name       string // topic/partition
 	s          *Scheduler
 	port       Port
-	store      *pending.Store // replaced on a reset, so components take the store as an argument and do not keep it
+	store      *pendingstore.Store // replaced on a reset, so components take the store as an argument and do not keep it
 	reader     *reader
 	intake     *intake
 	canceller  *canceller
@@ -95,7 +95,7 @@ func newPartition(s *Scheduler, c Claim, src Source) *partition {
 	p.intake = newIntake(sc, start, p.reader, p.canceller, s, p.committer.markRead)
 	p.intake.auto = p.carrier.chooser()
 	p.progress = newProgress(&commitParts{scope: sc, intake: p.intake, committer: p.committer, transactions: p.transactions, carrier: p.carrier}, s)
-	p.store = pending.New(pending.Config{
+	p.store = pendingstore.New(pendingstore.Config{
 		Budget: s.parts.Budget, IndexBytes: &s.indexBytes, Refetching: &s.refetching, Loans: &s.loans, Cache: p.refetchers.main.cache,
 		DLQ: src.Rules.DeadLetter(c.Topic), Precision: s.opts.Precision.Milliseconds(), AssignedAt: sc.clock.Now().UnixMilli(),
 		DueOrder: src.DueOrder, LimitsLateness: src.Rules.MaxLateness != 0, Scale: sc.scale,
@@ -114,14 +114,14 @@ func (p *partition) newTracker(start int64) *offset.Tracker {
 	return t
 }
 
-func (p *partition) completed(e bucket.Entry, target string, why pending.Reason) {
+func (p *partition) completed(e bucket.Entry, target string, why pendingstore.Reason) {
 	p.committer.markDirty()
 	switch why {
-	case pending.Lost:
+	case pendingstore.Lost:
 		p.losses.addRecord(e, target)
-	case pending.DeliveredCancelled:
+	case pendingstore.DeliveredCancelled:
 		p.canceller.late.Inc()
-	case pending.Delivered, pending.DeadLettered:
+	case pendingstore.Delivered, pendingstore.DeadLettered:
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // passCountsFor is how long a payload refetch counts against the limit on concurrent refetches. After that it no longer counts, so
@@ -31,7 +31,7 @@ func newPassLimits(budget int64, large *atomic.Int64) *passLimits {
 }
 
 // mayStart reports whether a store may begin a pass. Large payloads must fit together: one that does not is fetched in vain.
-func (l *passLimits) mayStart(store *pending.Store) bool {
+func (l *passLimits) mayStart(store *pendingstore.Store) bool {
 	if l.running.Load() >= l.maxRunning {
 		return false
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // inFlightFloor is the least to which the limit on one target's records in flight adapts.
@@ -146,7 +146,7 @@ func (r *predicted) adaptInFlight(enc offset.Encoded, limit int) {
 	}
 }
 
-func (r *predicted) encode(store *pending.Store, final bool, boot time.Duration) (d draft) {
+func (r *predicted) encode(store *pendingstore.Store, final bool, boot time.Duration) (d draft) {
 	offsets := store.Offsets()
 	offsets.AllowSkips(r.intake.reader.reached.Epoch.Known())
 	offsets.ListAll(final) // The final commit lists every completion, in case the next owner has other settings.
@@ -176,7 +176,7 @@ func (r *predicted) amend(offsets *offset.Tracker) draft {
 	return draftIf(offsets.EncodeVerdicts(offset.Encoded{Offset: previous.offset, Metadata: previous.metadata}, r.committer.limit))
 }
 
-func (r *predicted) seal(store *pending.Store, boot time.Duration) draft {
+func (r *predicted) seal(store *pendingstore.Store, boot time.Duration) draft {
 	limit := r.committer.limit
 	d, fits := r.transactions.seal(func(batch []bucket.Entry) (offset.Encoded, bool) {
 		enc, ok := store.EncodeWith(batch, limit)

@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // Under exactly-once, records that are sent out of due order can fill a predicted commit. The code here restores that order.
@@ -47,7 +47,7 @@ func (l *exceptionLimit) activate(boot time.Duration) {
 }
 
 // readLimit returns how many more records may be read without filling the commit, up to chunk.
-func (l *exceptionLimit) readLimit(store *pending.Store, chunk int, boot time.Duration) int {
+func (l *exceptionLimit) readLimit(store *pendingstore.Store, chunk int, boot time.Duration) int {
 	if !l.active {
 		return chunk
 	}
@@ -106,7 +106,7 @@ func (r *predicted) isBackInOrder(offsets *offset.Tracker) bool {
 }
 
 // readLimit lets old records be read even if the commit is full. An unread record is not carried, so Kafka would delete it.
-func (r *predicted) readLimit(store *pending.Store, boot time.Duration) int {
+func (r *predicted) readLimit(store *pendingstore.Store, boot time.Duration) int {
 	offsets := store.Offsets()
 	chunk := r.scale.Of(readChunk)
 	limit := 0

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // Under exactly-once, sending a record first makes a predicted commit longer. If the commit ever filled the metadata, nothing could
@@ -16,7 +16,7 @@ import (
 const lastReserve = 32
 
 // leavesReserve reports whether a transaction's commit is small enough, or no worse than the previous one.
-func (r *predicted) leavesReserve(store *pending.Store, batch []bucket.Entry, metadata string) bool {
+func (r *predicted) leavesReserve(store *pendingstore.Store, batch []bucket.Entry, metadata string) bool {
 	switch previous := r.committer.previous().metadata; {
 	case hasAllPending(batch, store.Offsets()):
 		return true
@@ -34,7 +34,7 @@ func hasAllPending(batch []bucket.Entry, offsets *offset.Tracker) bool {
 	return len(batch) == offsets.Pending() && !slices.ContainsFunc(batch, cancelled)
 }
 
-func (r *predicted) usesLastReserve(store *pending.Store, metadata string) bool {
+func (r *predicted) usesLastReserve(store *pendingstore.Store, metadata string) bool {
 	if len(metadata) <= r.committer.limit-lastReserve {
 		return false
 	}

@@ -5,9 +5,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // switching is the state of a partition's change between exact and predicted progress. Times are on the boot clock.
@@ -38,7 +38,7 @@ func (g *progress) wantsExact() bool {
 }
 
 // chooseRecorder moves towards the recorder that the group wants. It reports whether the partition writes to the progress topic.
-func (g *progress) chooseRecorder(store *pending.Store, mayCommit bool, boot time.Duration) (writes bool) {
+func (g *progress) chooseRecorder(store *pendingstore.Store, mayCommit bool, boot time.Duration) (writes bool) {
 	offsets := store.Offsets()
 	wanted := g.wantsExact()
 	switch r := g.recorder.(type) {
@@ -105,7 +105,7 @@ func (g *progress) enterExactIfWritten(offsets *offset.Tracker, j *offset.Journa
 
 // leaveExact stops using the progress topic once the commit metadata alone can describe all completed records. Under
 // at-least-once delivery, it also stops if the progress topic is unusable. It reports whether it stopped.
-func (g *progress) leaveExact(store *pending.Store, boot time.Duration) (left bool) {
+func (g *progress) leaveExact(store *pendingstore.Store, boot time.Duration) (left bool) {
 	offsets := store.Offsets()
 	c := g.parts.committer
 	if !offsets.CanPredict() || boot < g.switching.leaveAt {

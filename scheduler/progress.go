@@ -3,8 +3,8 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // progress holds the encoder of a partition's commits. With the progress topic, commits describe completed records by offset (type
@@ -56,7 +56,7 @@ func (g *progress) close() {
 
 // advance writes to the progress topic, and starts or stops using that topic; both happen only if mayCommit is true. It returns the
 // boot time at which to call it again.
-func (g *progress) advance(store *pending.Store, mayCommit bool, now int64, boot time.Duration) time.Duration {
+func (g *progress) advance(store *pendingstore.Store, mayCommit bool, now int64, boot time.Duration) time.Duration {
 	if writes := g.chooseRecorder(store, mayCommit, boot); !writes {
 		return never
 	}

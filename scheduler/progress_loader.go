@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const readTimeout = 10 * time.Second
@@ -64,7 +64,7 @@ func (l *loading) ReadProgress(ctx context.Context, at offset.Address) ([]byte, 
 
 func (l *loading) keepsCommit() bool { return true }
 
-func (l *loading) encode(*pending.Store, bool, time.Duration) draft { return draft{} }
+func (l *loading) encode(*pendingstore.Store, bool, time.Duration) draft { return draft{} }
 
 func (l *loading) describe(st *PartitionStatus) {
 	st.Progress = "loading"

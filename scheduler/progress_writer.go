@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const (

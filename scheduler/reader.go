@@ -5,8 +5,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/clone"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // readChunk is the most records taken from a batch in one loop iteration, so that a large batch does not delay records that fall
@@ -120,7 +120,7 @@ func (r *reader) close() {
 }
 
 // stall stops reading until memory is free. It drops the rest of the batch, which would pin a whole fetch response.
-func (r *reader) stall(stats pending.Stats) {
+func (r *reader) stall(stats pendingstore.Stats) {
 	r.metrics.stalls.Inc()
 	r.log.Warn("memory.budget has no room for a larger index: reading pauses until pending records are sent", zap.Int64("next", r.unread[0].Offset),
 		zap.Int64("index_bytes", stats.IndexBytes), zap.Int64("payload_bytes", stats.Bytes-stats.IndexBytes))

@@ -4,7 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // useReadings decides how record headers are interpreted. The setting sources[].names applies only to records that no owner of

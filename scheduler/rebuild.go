@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // inFlightCeiling is the most records that one target may have in flight.
@@ -20,7 +20,7 @@ type recorder interface {
 	restrictions
 
 	// encode prepares the next commit. final is true for the last commit before a rebalance or stop.
-	encode(store *pending.Store, final bool, boot time.Duration) draft
+	encode(store *pendingstore.Store, final bool, boot time.Duration) draft
 	// keepsCommit reports whether the group's stored commit must not be overwritten for now.
 	keepsCommit() bool
 	describe(st *PartitionStatus)
@@ -29,7 +29,7 @@ type recorder interface {
 // restrictions limit reading and sending to what a recorder can encode. Only the prediction has any.
 type restrictions interface {
 	// readLimit returns how many records may be read in this loop iteration. Call the method observe after reading them.
-	readLimit(store *pending.Store, boot time.Duration) int
+	readLimit(store *pendingstore.Store, boot time.Duration) int
 	observe(offsets *offset.Tracker)
 	maySend() bool
 	// mayCarry reports whether old pending records may be copied now. That needs commits that can record which copies were
@@ -53,9 +53,9 @@ type restrictions interface {
 type snapshotFunc func(*offset.Tracker) *offset.Set
 
 // unrestricted is embedded by a recorder that can encode any progress.
-type unrestricted struct{ scale pending.Scale }
+type unrestricted struct{ scale pendingstore.Scale }
 
-func (u unrestricted) readLimit(*pending.Store, time.Duration) int           { return u.scale.Of(readChunk) }
+func (u unrestricted) readLimit(*pendingstore.Store, time.Duration) int      { return u.scale.Of(readChunk) }
 func (unrestricted) observe(*offset.Tracker)                                 {}
 func (unrestricted) maySend() bool                                           { return true }
 func (unrestricted) mayCarry(*offset.Tracker) bool                           { return true }

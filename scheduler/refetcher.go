@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/scheduler/internal/diskcache"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -80,7 +80,7 @@ type mismatch struct {
 	trustedBelow int64
 }
 
-func (r *refetcher) reset(store *pending.Store) {
+func (r *refetcher) reset(store *pendingstore.Store) {
 	r.endPass(store)
 	*r = refetcher{scope: r.scope, isPriority: r.isPriority, from: r.from, limits: r.limits, cache: r.cache, lookups: r.lookups, passTime: r.passTime}
 }
@@ -100,7 +100,7 @@ func (r *refetcher) countsUntil() time.Duration {
 	return r.began + passCountsFor
 }
 
-func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
+func (r *refetcher) wakeAt(store *pendingstore.Store, boot time.Duration) time.Duration {
 	if r.blocked { // No event says that another partition has freed memory.
 		return min(boot+passInterval, r.countsUntil())
 	}
@@ -114,7 +114,7 @@ func (r *refetcher) wakeAt(store *pending.Store, boot time.Duration) time.Durati
 }
 
 // plan begins a main pass, if one is due. It leaves out the records that the priority pass is reading.
-func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot time.Duration) {
+func (r *refetcher) plan(store *pendingstore.Store, inPriority []bucket.Wanted, boot time.Duration) {
 	store.FillCache(math.MaxInt64)
 	if r.stream != nil || boot < r.nextPassAt(store) || store.HasEnoughToSend() {
 		return
@@ -127,7 +127,7 @@ func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot 
 	}
 	r.unconfirmed = slices.DeleteFunc(r.unconfirmed, store.Outdated)
 	var wanted []bucket.Wanted
-	result := pending.Skipped
+	result := pendingstore.Skipped
 	// A refetch that continues after waiting for memory takes on no new records. They could have lower offsets and send it back
 	// in the log, so that it might never finish.
 	if !r.suspended || len(r.unconfirmed) == 0 {
@@ -135,7 +135,7 @@ func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot 
 	}
 	r.suspended = false
 	r.resumeBy = 0
-	if result == pending.NoMemory {
+	if result == pendingstore.NoMemory {
 		r.notBefore = boot + passInterval
 	}
 	wanted = append(wanted, r.unconfirmed...)
@@ -144,10 +144,10 @@ func (r *refetcher) plan(store *pending.Store, inPriority []bucket.Wanted, boot 
 		return
 	}
 	r.begin(store, wanted, boot)
-	r.prefetch = result == pending.OK
+	r.prefetch = result == pendingstore.OK
 }
 
-func (r *refetcher) begin(store *pending.Store, wanted []bucket.Wanted, boot time.Duration) {
+func (r *refetcher) begin(store *pendingstore.Store, wanted []bucket.Wanted, boot time.Duration) {
 	slices.SortFunc(wanted, byOffset)
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
 	r.pass = pass{wanted: wanted, began: boot, counted: true}
@@ -165,7 +165,7 @@ func (r *refetcher) begin(store *pending.Store, wanted []bucket.Wanted, boot tim
 func byOffset(a, b bucket.Wanted) int { return cmp.Compare(a.Offset, b.Offset) }
 
 // fetchesNext returns the due records of one lane that the pass is reading from Kafka before any others, in offset order.
-func (r *refetcher) fetchesNext(store *pending.Store) []bucket.Wanted {
+func (r *refetcher) fetchesNext(store *pendingstore.Store) []bucket.Wanted {
 	if r.blocked || r.inLookup() {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (r *refetcher) fetchesNext(store *pending.Store) []bucket.Wanted {
 }
 
 // fetch begins to read the pass's records from Kafka.
-func (r *refetcher) fetch(store *pending.Store) {
+func (r *refetcher) fetch(store *pendingstore.Store) {
 	r.stream = r.from.Recall(r.claim.Topic, r.claim.Partition, r.claim.TopicID, rangesDue(r.wanted, r.exact, store.RecordBytes(), r.clock.Now()))
 	r.metrics.passes.Inc()
 }
@@ -210,7 +210,7 @@ func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Ran
 }
 
 // accept stores a fetched batch for apply to process. open is false once the pass has no more batches.
-func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
+func (r *refetcher) accept(store *pendingstore.Store, b Batch, open bool) {
 	switch {
 	case !open:
 		r.streamEnded(store)
@@ -230,7 +230,7 @@ func (r *refetcher) accept(store *pending.Store, b Batch, open bool) {
 
 // apply gives pending records their payloads from the next part of the refetched batch. It returns nil, unless it finds that a log
 // truncation has put a different record at a pending offset.
-func (r *refetcher) apply(store *pending.Store) *mismatch {
+func (r *refetcher) apply(store *pendingstore.Store) *mismatch {
 	r.blocked = false
 	r.mismatch = nil
 	if r.inLookup() {
@@ -255,12 +255,12 @@ func (r *refetcher) apply(store *pending.Store) *mismatch {
 func batchBytes(records []delay.Record) (bytes int64) {
 	const headerStruct = 48
 	for i := range records {
-		bytes += bucket.Cost(0) + int64(pending.PayloadSize(&records[i])+headerStruct*len(records[i].Headers))
+		bytes += bucket.Cost(0) + int64(pendingstore.PayloadSize(&records[i])+headerStruct*len(records[i].Headers))
 	}
 	return bytes
 }
 
-func (r *refetcher) applyFetched(store *pending.Store) {
+func (r *refetcher) applyFetched(store *pendingstore.Store) {
 	for n := 0; r.runnable() && n < r.scale.Of(readChunk); {
 		next := r.batch.Next
 		if len(r.wanted) > 0 {
@@ -310,42 +310,42 @@ func (r *refetcher) releaseKept() {
 }
 
 // restore gives the next fetched record's payload to the store. It returns false if the refetch must wait for memory.
-func (r *refetcher) restore(store *pending.Store, w bucket.Wanted) bool {
+func (r *refetcher) restore(store *pendingstore.Store, w bucket.Wanted) bool {
 	switch r.offer(store, w) {
-	case pending.Mismatch:
+	case pendingstore.Mismatch:
 		// The log was truncated and the offset reused. Give the main reader time to report that, because it learns the exact offset.
 		boot := r.clock.Boot()
 		r.reportAt = cmp.Or(r.reportAt, boot+drainTimeout)
 		if boot >= r.reportAt && r.mismatch == nil {
 			r.mismatch = &mismatch{w, max(r.matched, store.Offsets().Low())}
 		}
-	case pending.OK, pending.NoMemory:
+	case pendingstore.OK, pendingstore.NoMemory:
 		r.matched = w.Offset + 1
-	case pending.Skipped: // The record may not have been compared.
+	case pendingstore.Skipped: // The record may not have been compared.
 	}
 	return !r.blocked
 }
 
 // offer passes the next record to Store.Restore, and notes the result.
-func (r *refetcher) offer(store *pending.Store, w bucket.Wanted) pending.Result {
+func (r *refetcher) offer(store *pendingstore.Store, w bucket.Wanted) pendingstore.Result {
 	if r.isPriority && !store.Awaits(w.Offset) {
-		return pending.Skipped
+		return pendingstore.Skipped
 	}
 	rec := &r.unread[0]
 	req, ref := r.judgeAgain(store.Offsets(), rec)
 	result := store.Restore(w, rec, &req, ref)
 	switch result {
-	case pending.OK:
+	case pendingstore.OK:
 		r.restored++
 		r.metrics.refetched.Inc()
-	case pending.NoMemory:
+	case pendingstore.NoMemory:
 		r.blocked = !r.isPriority
-	case pending.Skipped, pending.Mismatch:
+	case pendingstore.Skipped, pendingstore.Mismatch:
 	}
 	return result
 }
 
-func (r *refetcher) notFound(store *pending.Store, w bucket.Wanted) {
+func (r *refetcher) notFound(store *pendingstore.Store, w bucket.Wanted) {
 	if w.Offset < r.batch.LogStart || w.Offset == r.batch.From {
 		store.Deleted(w.Offset)
 		return
@@ -358,7 +358,7 @@ func (r *refetcher) notFound(store *pending.Store, w bucket.Wanted) {
 }
 
 // endPass ends the running refetch pass, if any. The next pass asks for the offsets that this one did not reach.
-func (r *refetcher) endPass(store *pending.Store) {
+func (r *refetcher) endPass(store *pendingstore.Store) {
 	if r.stream == nil {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -69,7 +69,7 @@ func fillWait(wanted []bucket.Wanted, now time.Time) time.Duration {
 func (r *refetcher) inLookup() bool { return r.hits != nil }
 
 // applyHits gives pending records their payloads from the next part of the cache's batch.
-func (r *refetcher) applyHits(store *pending.Store) {
+func (r *refetcher) applyHits(store *pendingstore.Store) {
 	for range min(len(r.unread), r.scale.Of(readChunk)) {
 		rec := &r.unread[0]
 		rec.Topic = r.claim.Topic
@@ -79,7 +79,7 @@ func (r *refetcher) applyHits(store *pending.Store) {
 		if r.blocked {
 			return
 		}
-		r.hits[i] = result != pending.Mismatch // Only Kafka can tell whether the log has changed.
+		r.hits[i] = result != pendingstore.Mismatch // Only Kafka can tell whether the log has changed.
 		r.unread = r.unread[1:]
 	}
 	if len(r.unread) == 0 {
@@ -89,7 +89,7 @@ func (r *refetcher) applyHits(store *pending.Store) {
 }
 
 // streamEnded ends the pass, or continues it in Kafka with the records that the cache has missed.
-func (r *refetcher) streamEnded(store *pending.Store) {
+func (r *refetcher) streamEnded(store *pendingstore.Store) {
 	if r.inLookup() {
 		r.endLookup()
 		if len(r.wanted) > 0 {
@@ -106,7 +106,7 @@ func (r *refetcher) streamEnded(store *pending.Store) {
 }
 
 // nextPassAt returns the earliest boot time for the next pass.
-func (r *refetcher) nextPassAt(store *pending.Store) time.Duration {
+func (r *refetcher) nextPassAt(store *pendingstore.Store) time.Duration {
 	if r.cheapAt != 0 && store.Refetching() > 0 {
 		return r.cheapAt + cheapInterval
 	}

@@ -9,8 +9,8 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 type recordingRecaller struct {
@@ -29,7 +29,7 @@ func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges [
 
 func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	sc, log, records := newScope(), new(recordingRecaller), recordsDueAt2s(3)
-	store := newStore(sc, func(*pending.Lane) {})
+	store := newStore(sc, func(*pendingstore.Lane) {})
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
@@ -58,7 +58,7 @@ func TestRefetchTrustsTruncatedLogOnlyUpToLastComparedRecord(t *testing.T) {
 	sc := newScope()
 	sc.clock = NewClock(func() time.Time { return time.Unix(1, 0).Add(boot) }, func() time.Duration { return boot }, time.Minute, JumpHold)
 	records := recordsDueAt2s(4)
-	store := newStore(sc, func(*pending.Lane) {})
+	store := newStore(sc, func(*pendingstore.Lane) {})
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
@@ -98,7 +98,7 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	for i := range records {
 		records[i].Value = make([]byte, 40<<20) // One fits in the budget, and one more may exceed it.
 	}
-	store := newStore(sc, func(*pending.Lane) {})
+	store := newStore(sc, func(*pendingstore.Lane) {})
 	store.KeepPayloadsUntil(0)
 	addAll(sc, store, records)
 	store.Pop(2000)
@@ -126,8 +126,8 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 
 func TestConcurrentRefetchesAreLimited(t *testing.T) {
 	sc, limits := newScope(), &passLimits{maxRunning: 1, large: new(atomic.Int64)}
-	partition := func() (*refetcher, *pending.Store) {
-		store := newStore(sc, func(*pending.Lane) {})
+	partition := func() (*refetcher, *pendingstore.Store) {
+		store := newStore(sc, func(*pendingstore.Lane) {})
 		store.KeepPayloadsUntil(0)
 		addAll(sc, store, recordsDueAt2s(3))
 		store.Pop(2000)

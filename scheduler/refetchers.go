@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // priorityAfter is how long a lane with priority waits for the main pass before it gets a pass of its own.
@@ -33,13 +33,13 @@ func newRefetchers(sc *scope, s *Scheduler) refetchers {
 }
 
 // apply is refetcher.apply for both passes.
-func (r *refetchers) apply(store *pending.Store) *mismatch {
+func (r *refetchers) apply(store *pendingstore.Store) *mismatch {
 	first := r.priority.apply(store)
 	return cmp.Or(r.main.apply(store), first)
 }
 
 // plan begins the passes that are due, if any may.
-func (r *refetchers) plan(store *pending.Store, mayBegin bool, boot time.Duration) {
+func (r *refetchers) plan(store *pendingstore.Store, mayBegin bool, boot time.Duration) {
 	r.main.age(boot)
 	r.priority.age(boot)
 	if !mayBegin {
@@ -50,7 +50,7 @@ func (r *refetchers) plan(store *pending.Store, mayBegin bool, boot time.Duratio
 	r.planPriority(store, boot)
 }
 
-func (r *refetchers) planPriority(store *pending.Store, boot time.Duration) {
+func (r *refetchers) planPriority(store *pendingstore.Store, boot time.Duration) {
 	if r.priority.reading() || !store.AwaitsPriority() {
 		r.priorityAt = never
 		return
@@ -77,7 +77,7 @@ func without(wanted, other []bucket.Wanted) []bucket.Wanted {
 	})
 }
 
-func (r *refetchers) wakeAt(store *pending.Store, boot time.Duration) time.Duration {
+func (r *refetchers) wakeAt(store *pendingstore.Store, boot time.Duration) time.Duration {
 	return min(r.main.wakeAt(store, boot), r.priority.countsUntil(), r.priorityAt)
 }
 
@@ -86,7 +86,7 @@ func (r *refetchers) reading() bool { return r.main.reading() || r.priority.read
 func (r *refetchers) runnable() bool { return r.main.runnable() || r.priority.runnable() }
 
 // reset ends both passes and forgets their records.
-func (r *refetchers) reset(store *pending.Store) {
+func (r *refetchers) reset(store *pendingstore.Store) {
 	r.main.reset(store)
 	r.priority.reset(store)
 	r.priorityAt = never

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // reset discards the partition's pending records and reads it again from an offset, skipping those in the given completed set. The

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -29,16 +29,16 @@ type recountBasis struct {
 	pending             int
 }
 
-func (r *retentionRisk) basis(store *pending.Store) recountBasis {
+func (r *retentionRisk) basis(store *pendingstore.Store) recountBasis {
 	return recountBasis{retention: r.retention, position: store.Offsets().Next(), pending: store.Offsets().Pending()}
 }
 
 // outdated reports whether the last count may include records that a recount would remove.
-func (r *retentionRisk) outdated(store *pending.Store) bool {
+func (r *retentionRisk) outdated(store *pendingstore.Store) bool {
 	return r.reported > 0 && (r.recount.left > 0 || r.recount.basis != r.basis(store))
 }
 
-func (r *retentionRisk) describe(st *PartitionStatus, store *pending.Store, retention time.Duration, now int64, boot time.Duration) {
+func (r *retentionRisk) describe(st *PartitionStatus, store *pendingstore.Store, retention time.Duration, now int64, boot time.Duration) {
 	r.reported, st.AtRiskDelay = r.count(retention, now)
 	if r.outdated(store) && boot >= r.recount.notBefore {
 		r.advanceRecount(store, boot)
@@ -47,7 +47,7 @@ func (r *retentionRisk) describe(st *PartitionStatus, store *pending.Store, rete
 	st.AtRisk = min(r.reported, int64(st.Pending))
 }
 
-func (r *retentionRisk) advanceRecount(store *pending.Store, boot time.Duration) {
+func (r *retentionRisk) advanceRecount(store *pendingstore.Store, boot time.Duration) {
 	c := &r.recount
 	if c.left == 0 {
 		c.basis = r.basis(store)
@@ -66,7 +66,7 @@ func (r *retentionRisk) advanceRecount(store *pending.Store, boot time.Duration)
 
 // recount lowers c to the pending records within its due times and offsets, and returns how many index entries it read. If they
 // are too many to count, it only finds out whether any is left.
-func (c *dueCount) recount(store *pending.Store) (read int) {
+func (c *dueCount) recount(store *pendingstore.Store) (read int) {
 	if c.n == 0 {
 		return 0
 	}

@@ -3,8 +3,8 @@ package scheduler
 import (
 	"slices"
 
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // scan is a second reader that runs ahead while the main reader is stopped by a full index. It applies cancels and indexes nothing.
@@ -17,7 +17,7 @@ import (
 type scan struct {
 	cursor
 
-	scale pending.Scale
+	scale pendingstore.Scale
 
 	below   int64 // the reader's position when the scan began; 0: there is no scan
 	next    int64 // the next offset to scan; all cancels below it are applied
@@ -51,7 +51,7 @@ type questions struct {
 	last  int64          // the offset of the last copy or control record that waits for these lookups
 }
 
-func (q *questions) full(scale pending.Scale) bool {
+func (q *questions) full(scale pendingstore.Scale) bool {
 	return len(q.used)/2+len(q.moved) >= scale.Of(maxQuestions)
 }
 
@@ -111,7 +111,7 @@ func (s *scan) appliedTo(position int64) int64 {
 
 // ask notes that this read-ahead scan cannot apply the record at offset at. It saves the delay-name and offsets that the next
 // scan must search for in order to apply that record.
-func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
+func (s *scan) ask(at int64, name pendingstore.Name, offsets []int64) {
 	q := &s.asked
 	s.block(0)
 	if q.full(s.scale) {
@@ -132,7 +132,7 @@ func (s *scan) ask(at int64, name pending.Name, offsets []int64) {
 	}
 }
 
-func (s *scan) noteName(name pending.Name, first int64) {
+func (s *scan) noteName(name pendingstore.Name, first int64) {
 	if name.Name == nil || len(s.answers.used) == 0 {
 		return
 	}
@@ -145,7 +145,7 @@ func (s *scan) noteName(name pending.Name, first int64) {
 
 // nameUsed reports whether the scan has found a cancel or replacement for this name, at the offset from or later. answered is false
 // if the scan does not search for the name.
-func (s *scan) nameUsed(name pending.Name, from int64) (used, answered bool) {
+func (s *scan) nameUsed(name pendingstore.Name, from int64) (used, answered bool) {
 	hashes := name.Hashes()
 	byKey, knowsKey := s.answers.used[hashes[0]]
 	inScope, knowsScope := s.answers.used[hashes[1]]
@@ -170,7 +170,7 @@ func (s *scan) knowsMoves(offsets []int64) bool {
 
 // accept stores a fetched batch for apply to process. If the batch says that the log was truncated, the scan is reset.
 // accept then returns true if the reader had also read past the truncation point, and so must be reset too.
-func (s *scan) accept(store *pending.Store, b Batch, r *reader) (truncated bool) {
+func (s *scan) accept(store *pendingstore.Store, b Batch, r *reader) (truncated bool) {
 	s.err = b.Err
 	switch {
 	case b.Truncated:
@@ -185,7 +185,7 @@ func (s *scan) accept(store *pending.Store, b Batch, r *reader) (truncated bool)
 	return truncated
 }
 
-func (s *scan) apply(store *pending.Store, in *intake) {
+func (s *scan) apply(store *pendingstore.Store, in *intake) {
 	if !s.busy {
 		return
 	}

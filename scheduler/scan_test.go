@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // If the scan waited for a stalled reader, carrying would stop, and only carrying can free index space for that reader.

@@ -17,9 +17,9 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/diskcache"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // Parts are a Scheduler's dependencies.
@@ -68,7 +68,7 @@ type Scheduler struct {
 
 	indexBytes     atomic.Int64 // index memory of all partitions
 	refetching     atomic.Int64 // due records of all partitions that wait for payloads
-	loans          pending.Loans
+	loans          pendingstore.Loans
 	passes         *passLimits
 	priorityPasses *passLimits
 	cache          *diskcache.Cache // nil: none

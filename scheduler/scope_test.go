@@ -8,8 +8,8 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // newScope is for testing one part without a partition. Its clock stands still.
@@ -22,10 +22,10 @@ func newScope() *scope {
 	}
 }
 
-func newStore(sc *scope, newLane func(*pending.Lane)) *pending.Store {
-	return pending.New(pending.Config{
-		Budget: bucket.NewBudget(64 << 20), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(pending.Loans), DLQ: "a-dlq", NewLane: newLane,
-		Reordered: func(string, bool) {}, Completed: func(bucket.Entry, string, pending.Reason) {}, Evictions: sc.metrics.evicted, Log: sc.log,
+func newStore(sc *scope, newLane func(*pendingstore.Lane)) *pendingstore.Store {
+	return pendingstore.New(pendingstore.Config{
+		Budget: bucket.NewBudget(64 << 20), IndexBytes: new(atomic.Int64), Refetching: new(atomic.Int64), Loans: new(pendingstore.Loans), DLQ: "a-dlq", NewLane: newLane,
+		Reordered: func(string, bool) {}, Completed: func(bucket.Entry, string, pendingstore.Reason) {}, Evictions: sc.metrics.evicted, Log: sc.log,
 	}, offset.New(offset.Options{}))
 }
 
@@ -38,7 +38,7 @@ func recordsDueAt2s(n int) []delay.Record {
 	return records
 }
 
-func addAll(sc *scope, store *pending.Store, records []delay.Record) {
+func addAll(sc *scope, store *pendingstore.Store, records []delay.Record) {
 	for i := range records {
 		req, ref := sc.source.Judge(sc.parser, &records[i])
 		store.Add(&records[i], &req, ref, req.Due, false)

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 const (
@@ -39,7 +39,7 @@ type searchWait struct {
 }
 
 // advance ends the wait if its search has ended or its time is up. Call it before sending.
-func (w *searchWait) advance(store *pending.Store, now instant) {
+func (w *searchWait) advance(store *pendingstore.Store, now instant) {
 	w.now = now
 	w.inOrder = store.Offsets().Ordered()
 	if !w.waiting && !store.HasNames() {
@@ -79,7 +79,7 @@ func (w *searchWait) after(longest time.Duration, expiry int64) time.Duration {
 }
 
 // cut returns the part of a lane's batch before the first record that must wait.
-func (w *searchWait) cut(store *pending.Store, l *pending.Lane, batch []bucket.Entry) []bucket.Entry {
+func (w *searchWait) cut(store *pendingstore.Store, l *pendingstore.Lane, batch []bucket.Entry) []bucket.Entry {
 	if w.request == nil || w.gaveUp || l.DLQ || !store.HasNames() {
 		return batch
 	}
@@ -121,7 +121,7 @@ func (w *searchWait) wasInterrupted(e *bucket.Entry) bool {
 func (w *searchWait) setsAside() bool { return w.waiting && w.now.boot >= w.setsAsideAt() }
 
 // publish updates the survey, requests the search for a wait that has begun, and returns when to call advance again.
-func (w *searchWait) publish(store *pending.Store, rebuilt bool) (wakeAt time.Duration) {
+func (w *searchWait) publish(store *pendingstore.Store, rebuilt bool) (wakeAt time.Duration) {
 	w.survey.publish(store, rebuilt, w.waiting)
 	if !w.waiting {
 		return never

@@ -5,9 +5,9 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/admission"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // lingerChunk is how many records are sent to a target between two commits while a slow rebalance is under way.
@@ -23,7 +23,7 @@ type sender struct {
 	committer *committer
 	limits    *limits // nil: no target is ever paused or limited
 	givenUp   givenUp
-	blocked   map[*pending.Lane]struct{} // the lanes with due records that could not be sent
+	blocked   map[*pendingstore.Lane]struct{} // the lanes with due records that could not be sent
 
 	dlqRefusedAt time.Duration // when the DLQ began to refuse expired records, in boot time; the constant never if it accepts them
 }
@@ -73,14 +73,14 @@ type sendLimits struct {
 
 func newSender(sc *scope, port Port, b *barrier, c *committer, limiter Limiter) *sender {
 	s := &sender{scope: sc, port: port, barrier: b, committer: c, givenUp: newGivenUp(sc.metrics, sc.claim.Topic, sc.source), dlqRefusedAt: never}
-	s.blocked = map[*pending.Lane]struct{}{}
+	s.blocked = map[*pendingstore.Lane]struct{}{}
 	if limiter != nil {
 		s.limits = &limits{Limiter: limiter}
 	}
 	return s
 }
 
-func (s *sender) configure(l *pending.Lane) {
+func (s *sender) configure(l *pendingstore.Lane) {
 	if !l.DLQ {
 		l.Partitioner = s.source.Rules.PartitionerFor(l.Target)
 	}
@@ -101,7 +101,7 @@ func (s *sender) configure(l *pending.Lane) {
 	}
 }
 
-func (s *sender) limiterOf(l *pending.Lane) admission.Limiter {
+func (s *sender) limiterOf(l *pendingstore.Lane) admission.Limiter {
 	if pacer, ok := s.limits.Limiter.(Pacer); ok {
 		if pace := pacer.Pace(l.Target); pace != nil {
 			return &pacedLane{pace: pace, lane: l, limits: s.limits, clock: s.clock}
@@ -111,12 +111,12 @@ func (s *sender) limiterOf(l *pending.Lane) admission.Limiter {
 }
 
 // send offers each lane's ready records to the forwarder. Those it does not accept are offered again in the next loop iteration.
-func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot time.Duration) {
-	chunk := s.scale.Of(pending.Chunk)
+func (s *sender) send(store *pendingstore.Store, limits sendLimits, now int64, boot time.Duration) {
+	chunk := s.scale.Of(pendingstore.Chunk)
 	if limits.oneChunk {
 		chunk = s.scale.Of(lingerChunk)
 	}
-	store.EachLane(func(l *pending.Lane) {
+	store.EachLane(func(l *pendingstore.Lane) {
 		maxInFlight := limits.inFlight + s.port.Held()
 		for l.Ready() > 0 && l.InFlight() < maxInFlight {
 			batch := store.Next(l, min(chunk, maxInFlight-l.InFlight()), s.port.Apart)
@@ -136,7 +136,7 @@ func (s *sender) send(store *pending.Store, limits sendLimits, now int64, boot t
 }
 
 // sendFirst sends as much of the start of batch as is allowed, and reports whether the lane may continue.
-func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) bool {
+func (s *sender) sendFirst(store *pendingstore.Store, l *pendingstore.Lane, batch []bucket.Entry, now int64, boot time.Duration) bool {
 	// Check the read barrier before expiry: a cancelled record must not be dead-lettered either.
 	batch = s.barrier.cut(store, batch)
 	if len(batch) == 0 {
@@ -179,7 +179,7 @@ func (s *sender) sendFirst(store *pending.Store, l *pending.Lane, batch []bucket
 // admit returns the part of a batch that the target's pause, rate limit and circuit breaker let through now. While the target's
 // consumer may be down, admit marks retries as not counting against the retry limit. The mark travels in the record, so every
 // process sees it.
-func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
+func admit(l *pendingstore.Lane, batch []bucket.Entry, now int64, boot time.Duration) []bucket.Entry {
 	if a := l.Admission; a != nil {
 		batch = batch[:a.Admit(admission.Offer{Records: batch, Waiting: l.Waiting(), Refusing: l.Refusing(boot), Now: now}, boot)]
 		if len(batch) == 0 && a.State() == admission.Blocked {
@@ -194,7 +194,7 @@ func admit(l *pending.Lane, batch []bucket.Entry, now int64, boot time.Duration)
 	return batch
 }
 
-func (s *sender) offer(l *pending.Lane, batch []bucket.Entry) (accepted int) {
+func (s *sender) offer(l *pendingstore.Lane, batch []bucket.Entry) (accepted int) {
 	switch {
 	case l.DLQ:
 		return s.port.SendDeadLetters(batch)
@@ -204,7 +204,7 @@ func (s *sender) offer(l *pending.Lane, batch []bucket.Entry) (accepted int) {
 	return s.port.Send(l.Target, batch)
 }
 
-func (s *sender) collect(store *pending.Store) {
+func (s *sender) collect(store *pendingstore.Store) {
 	s.port.Drain(func(e bucket.Entry, o delay.Outcome) {
 		switch o {
 		case delay.Returned, delay.AwaitingDLQ:
@@ -237,7 +237,7 @@ func (s *sender) releaseEmptyLanes() {
 }
 
 // abandon stops waiting for the records in flight. Those without an answer stay pending, although they may have been delivered.
-func (s *sender) abandon(store *pending.Store) {
+func (s *sender) abandon(store *pendingstore.Store) {
 	s.port.Abandon()
 	clear(s.blocked)
 	s.collect(store)

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/scheduler/internal/admission"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 type quota struct{ left int }
@@ -61,7 +61,7 @@ func TestSenderObeysRateAndInFlightLimitsAndRefundsUnusedRate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sc, q, port := newScope(), &quota{tt.quota}, &returningPort{capacity: tt.capacity}
-			store := newStore(sc, func(l *pending.Lane) { l.Admission = q })
+			store := newStore(sc, func(l *pendingstore.Lane) { l.Admission = q })
 			addAll(sc, store, recordsDueAt2s(300))
 			store.Pop(2000)
 			s := newSender(sc, port, newBarrier(sc, nil), newCommitter(sc, Options{}, nil), nil)

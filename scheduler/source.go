@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // Source holds the settings by which the records of one source topic are scheduled.

@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/evidence"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 // start is where the reading of a newly assigned partition starts, and the evidence from which to decide about its overdue records.

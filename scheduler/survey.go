@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/decide"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // NameSurvey describes an assigned partition's named records, for a search of the topic's other partitions for their cancels.
@@ -85,7 +85,7 @@ func (e *expiries) next(now int64) int64 {
 }
 
 // add notes a record that is about to take effect.
-func (s *survey) add(store *pending.Store, rec *delay.Record, e delay.Effect) {
+func (s *survey) add(store *pendingstore.Store, rec *delay.Record, e delay.Effect) {
 	if !s.sawUnread && !store.Offsets().Restoring() {
 		s.sawUnread = true
 		isUnread := store.Offsets().IsExact() || s.claim.Committed < 0 // A predicted commit does not say how far its owner had read.
@@ -125,7 +125,7 @@ func (s *survey) nextUnnamedExpiry(now int64) int64 {
 }
 
 // publish makes the loop's state visible to the search. Call it once per loop iteration.
-func (s *survey) publish(store *pending.Store, rebuilt, waiting bool) {
+func (s *survey) publish(store *pendingstore.Store, rebuilt, waiting bool) {
 	offsets := store.Offsets()
 	if !store.HasNames() {
 		s.older = namedSpan{unnamed: s.older.unnamed}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
-	"delay-scheduler/scheduler/internal/pending"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // ErrBatchTooSlow is part of a transaction's error if its records were not written in the time that a transaction may take, as
@@ -94,7 +94,7 @@ func (x *transactions) resize(r commitResult, boot time.Duration) {
 // batchDue returns when to begin the next transaction: normally at a multiple of the transaction interval, so that all partitions
 // share one transaction. It returns the current time if further due records wait for the batch's capacity or memory, or if
 // the batch is the end of a burst.
-func (x *transactions) batchDue(r restrictions, store *pending.Store, now int64, boot time.Duration) time.Duration {
+func (x *transactions) batchDue(r restrictions, store *pendingstore.Store, now int64, boot time.Duration) time.Duration {
 	if x == nil {
 		return never
 	}

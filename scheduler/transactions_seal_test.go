@@ -7,7 +7,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // fixedBatch is a Batcher with given records. It tags each with its offset.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/bucket"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // withTransactions runs a test under exactly-once. The scheduler is not started yet.

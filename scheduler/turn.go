@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // rescheduledByZombie reports whether a process that was replaced before the group's first commit has sent a rescheduled copy. It

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/offset"
+	"delay-scheduler/internal/offset"
 )
 
 // producedRecord is what the producer knows of a record. Times are in epoch ms.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"delay-scheduler/internal/cli"
+	"delay-scheduler/service/cli"
 )
 
 // version is set by make with -ldflags "-X main.version=...". Other builds derive it from their build information.

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testpostgres"
+	"delay-scheduler/service/deadletter"
 )
 
 // A bad deploy has dead-lettered 5,000 reminders. The 1,000 SMS are urgent, and the others are no longer needed.

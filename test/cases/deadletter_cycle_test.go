@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
 )
 
 // dlq runs a scheduler dlq command and decodes its JSON output.

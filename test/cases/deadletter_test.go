@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"delay-scheduler/deadletter"
-	"delay-scheduler/deadletter/store"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/deadletter/store"
 )
 
 // dlqEnv is a test environment with the DLQ service and its store.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	_ "modernc.org/sqlite" // the store's driver
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
 )
 
 // dlqCLI runs scheduler dlq commands against a dlqEnv.

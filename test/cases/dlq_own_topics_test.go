@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/deadletter"
+	"delay-scheduler/service/deadletter"
 )
 
 func TestDLQCoversOnlyTheSourcesOwnTopicsByDefault(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/measure"
+	"delay-scheduler/service/dev/measure"
 )
 
 // twoNodes starts a cluster whose first node coordinates the group, so faults of the second affect only the topics

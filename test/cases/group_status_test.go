@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/cluster/verdict"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/verdict"
 )
 
 // A slow machine can make any member silent for a while, so every check waits for its state.

@@ -14,7 +14,7 @@ import (
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // The steps are those of docs/operate/recover.md#failover-with-mirrormaker-2.

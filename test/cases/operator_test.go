@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
-	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
+	"delay-scheduler/service/pending"
 )
 
 // roamingBrowser is one login whose requests go to any process, as behind a load balancer.

@@ -15,11 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
-	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
+	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/targets"
 )
 
 // pauser pauses the targets of one scheduler through its CLI, API and console.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/pending"
 )
 
 func TestPendingCommandsChangeOnlyRecordsWithTheContent(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/testing/testkafka"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
 )
 
 func TestKilledReplayWithExpiredCommitsNeedsAgain(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
 )
 
 // paymentLetter returns a dead letter of a numbered record of the topic pay, with that number as its value. Its original

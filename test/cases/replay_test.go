@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter"
 )
 
 // A replay is killed repeatedly at random points, and resumed or started anew. The target must get each record once,

@@ -18,9 +18,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
 )
 
 // loginProxy stands in for oauth2-proxy in front of a round-robin balancer. A user without a name gets no headers.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/pending"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/pending"
 )
 
 // searcher looks for records through the command line, the HTTP API and the console of one scheduler.

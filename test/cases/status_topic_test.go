@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/config"
-	groupstatus "delay-scheduler/internal/cluster/status"
 	"delay-scheduler/internal/testing/testkafka"
+	groupstatus "delay-scheduler/service/cluster/status"
 )
 
 // The members are static and the session is long, so the coordinator lists a killed or stopped one until the test ends.

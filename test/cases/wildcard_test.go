@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 func TestF159CheckNotesConsumerWhosePatternMatchesDelayTopic(t *testing.T) {

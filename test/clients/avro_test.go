@@ -19,12 +19,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
 	"delay-scheduler/internal/testing/testregistry"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
 )
 
 const avroGuide = root + "/docs/guides/schema-registry.md"

@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
 	"delay-scheduler/kafka"
-	"delay-scheduler/offset"
 )
 
 func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/schedules/calendar"
+	"delay-scheduler/internal/cron/calendar"
 	"delay-scheduler/internal/testing/testcron"
 	"delay-scheduler/internal/testing/testseed"
 )

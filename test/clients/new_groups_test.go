@@ -17,7 +17,7 @@ import (
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // newGroupsVersion is the first Kafka whose share groups have dead letters.

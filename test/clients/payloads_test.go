@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	protocol "delay-scheduler/delay"
-	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
 	"delay-scheduler/internal/testing/testregistry"
+	"delay-scheduler/service/recordview/schemaregistry"
 )
 
 var avroWriterJars = []string{

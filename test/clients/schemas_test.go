@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	protocol "delay-scheduler/delay"
-	"delay-scheduler/internal/schemaregistry"
 	"delay-scheduler/internal/testing/testregistry"
+	"delay-scheduler/service/recordview/schemaregistry"
 )
 
 func TestConfluentSerializerOutputIsDecoded(t *testing.T) {

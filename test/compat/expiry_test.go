@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"delay-scheduler/deadletter/store"
+	"delay-scheduler/service/deadletter/store"
 )
 
 func (d *deployment) deadLetterSaying(key, message string) {

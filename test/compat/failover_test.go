@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/offset"
 )
 
 // Release 0.3.0 does not commit while it is idle, so members with group.fast_failover must neither evict it nor wait for it.

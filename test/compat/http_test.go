@@ -153,7 +153,7 @@ func compareRoutes(t *testing.T, release version, was, is exercised) {
 	description := decodeYAML(t, was.get(api+"/openapi.yaml"))
 	requireKept(t, fields("", description), fields("", decodeYAML(t, is.get(api+"/openapi.yaml"))))
 
-	routes := submatches(`"(GET /\S+)"`, release.file(t, "app/http.go"), "")
+	routes := submatches(`"(GET /\S+)"`, release.file(t, "service/app/http.go"), "")
 	for path, item := range description["paths"].(map[string]any) {
 		item, base := item.(map[string]any), api
 		if servers, ok := item["servers"].([]any); ok {
@@ -168,7 +168,7 @@ func compareRoutes(t *testing.T, release version, was, is exercised) {
 	require.Subset(t, routes, []string{"GET /v1/status", "POST " + api + "/replays/{id}"})
 	if release.since("0.2.0") {
 		require.Contains(t, routes, "POST /v1/targets/{topic}/pause")
-		sections := submatches(`Section = "([a-z-]+)"`, release.file(t, "internal/console/web/route.go"), "GET /ui/")
+		sections := submatches(`Section = "([a-z-]+)"`, release.file(t, "service/console/web/route.go"), "GET /ui/")
 		require.Contains(t, sections, "GET /ui/dead-letters")
 		routes = append(append(routes, sections...), "GET /", "GET /ui/")
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/targets/state"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/cluster/state"
 )
 
 // inGroup returns a copy of the deployment that is a static member of another deployment's group.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/decide"
+	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/internal/testing/testkafka"
 )
 

@@ -93,7 +93,7 @@ func TestDeployedExamplesKeepTheirGroup(t *testing.T) {
 func TestPrintedCommandsStartSchedulerWithFile(t *testing.T) {
 	commands := 0
 	for name, text := range load(t, os.DirFS("../..")).text {
-		if !strings.HasSuffix(name, ".md") && name != "internal/cli/run.go" {
+		if !strings.HasSuffix(name, ".md") && name != "service/cli/run.go" {
 			continue
 		}
 		for _, command := range runCommand.FindAllString(strings.ReplaceAll(text, "\\\n", " "), -1) {

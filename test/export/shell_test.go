@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/internal/testing/testexport"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/test/testexport"
 )
 
 const hostilePrincipal = "User:" + testexport.Hostile

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/testing/testexport"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/test/testexport"
 )
 
 // strimziVersion has both v1 and v1beta2 of the API.

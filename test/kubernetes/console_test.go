@@ -17,9 +17,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/testing/testproc"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
 )
 
 // openConsole forwards a port and logs in, with the commands in the chart's notes.

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
+	"delay-scheduler/service/deadletter"
 )
 
 func await(t *testing.T, p *testproc.Process, what string, condition func() bool) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/schedules/spec"
+	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/testing/testkafka"
 )
 

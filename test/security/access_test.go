@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // least is a fixture with a business topic, its related topics, and the minimal ACLs printed for them.

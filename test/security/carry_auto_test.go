@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/app"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // autoCarryAccess checks a default source that lacks one of the printed ACLs for carry. It must deliver, have the warnings of a

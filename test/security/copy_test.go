@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/admin"
-	"delay-scheduler/internal/targets"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/offset"
+	"delay-scheduler/service/admin"
+	"delay-scheduler/service/targets"
 )
 
 // The grants are those of docs/reference/acls.md#copying-a-group.

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // carryRetention is a topic retention at which a refused copy is retried after 15 s, and the test has 4 minutes before

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"delay-scheduler/app"
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/deadletter"
 )
 
 // dlqAccess checks that the ACLs printed for the DLQ service are enough to read and replay dead letters.

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.uber.org/zap"
 
-	"delay-scheduler/app"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/measure"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/dev/measure"
 )
 
 // measures runs a load test with only the ACLs that docs/operate/memory.md#load-testing lists.

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/app"
 	"delay-scheduler/config"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/offset"
-	"delay-scheduler/preflight"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // progressAccess starts with the ACLs of 0.2.0, and then grants the ACLs printed for the progress topic.

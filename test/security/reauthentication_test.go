@@ -15,10 +15,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
+	"delay-scheduler/service/cluster/setup"
 )
 
 // watchedConn is a connection that, once it has reauthenticated twice, records which client sends which request types.

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
-	"delay-scheduler/app"
-	"delay-scheduler/deadletter"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/deadletter"
 )
 
 // replayWithoutPauses grants the printed ACLs of a replay, but Read on the state topic last.

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/app"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/app"
 )
 
 // scheduleAccess runs a schedule under exactly-once, which needs the most ACLs.

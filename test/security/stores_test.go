@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/cluster/setup"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/cluster/setup"
 )
 
 func storesRotate(t *testing.T, b *testkafka.Cluster) {

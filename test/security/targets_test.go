@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.uber.org/zap"
 
-	"delay-scheduler/app"
-	"delay-scheduler/internal/targets"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/app"
+	"delay-scheduler/service/targets"
 )
 
 // pauseAccess pauses a target with the operator's printed ACLs, and grants the scheduler's ACLs one by

@@ -20,10 +20,10 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"delay-scheduler/app"
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
+	"delay-scheduler/service/app"
 )
 
 func TestMain(m *testing.M) {

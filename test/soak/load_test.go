@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/dev/load"
+	"delay-scheduler/service/dev/load"
 )
 
 // source is a delay topic and how its delays are distributed.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/dev/proc"
+	"delay-scheduler/internal/base/proc"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testproc"
 )

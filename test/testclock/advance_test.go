@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	clock "delay-scheduler/internal/dev/testclock"
 	"delay-scheduler/internal/figures"
+	clock "delay-scheduler/service/dev/testclock"
 )
 
 func eachMode(t *testing.T, test func(*testing.T, *dev)) {

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	clock "delay-scheduler/internal/dev/testclock"
 	"delay-scheduler/internal/testing/testproc"
+	clock "delay-scheduler/service/dev/testclock"
 )
 
 const (

@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/internal/console/web"
-	"delay-scheduler/internal/console/web/webtest"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/console/web/webtest"
 )
 
 const consoleToken = "a-token-that-is-long-enough-for-the-console"

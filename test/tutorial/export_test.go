@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"delay-scheduler/config"
-	"delay-scheduler/internal/admin/provision"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
+	"delay-scheduler/service/admin/provision"
 )
 
 const (

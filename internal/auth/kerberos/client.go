@@ -20,7 +20,7 @@ import (
 	krbconfig "github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
-	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/credential"
 )
 
 // The configuration keys that this package's error messages refer to.

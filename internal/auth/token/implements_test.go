@@ -1,6 +1,6 @@
 package token
 
-// The Kafka client looks for these methods in its token source: see tokenCache in kafka/internal/connection.
+// The Kafka client looks for these methods in its token source: see tokenCache in internal/kafkaio/connection.
 var _ interface {
 	Refresh() error
 	Rejected(token string)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"delay-scheduler/credential"
+	"delay-scheduler/internal/auth/credential"
 	"delay-scheduler/internal/base/bearer"
 )
 

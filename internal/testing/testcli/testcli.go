@@ -1,4 +1,4 @@
-// Package testcli holds the assertions that the tests of internal/cli and its packages share.
+// Package testcli holds the assertions that the tests of service/cli and its packages share.
 package testcli
 
 import (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"delay-scheduler/internal/dev/proc"
+	"delay-scheduler/internal/base/proc"
 )
 
 // Process is a child process.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/internal/testing/testexport"
+	"delay-scheduler/test/testexport"
 )
 
 type module struct {

@@ -81,7 +81,7 @@ func TestSideEffectsInHeadersAreRejected(t *testing.T) {
 func TestOnlyProductSourceIsChecked(t *testing.T) {
 	tree := fstest.MapFS{}
 	for _, path := range []string{
-		"app/a_darwin.go", "internal/dev/testclock/a.go",
+		"app/a_darwin.go", "service/dev/testclock/a.go",
 		"app/a_test.go", "app/a.txt", "app/testdata/a.go", ".cache/a.go", "vendor/a.go", "bench/a.go", "internal/testing/a.go", "test/a.go",
 	} {
 		tree[path] = fileWith("a, b = 1, 2")
@@ -90,7 +90,7 @@ func TestOnlyProductSourceIsChecked(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{
 		"app/a_darwin.go:3:1: " + parallelMessage,
-		"internal/dev/testclock/a.go:3:1: " + parallelMessage,
+		"service/dev/testclock/a.go:3:1: " + parallelMessage,
 	}, findings)
 }
 

@@ -1,6 +1,0 @@
-package api
-
-import "delay-scheduler/deadletter"
-
-// Without it, a replay that is resumed through a server would ignore --again.
-var _ deadletter.AgainResumer = (*client)(nil)

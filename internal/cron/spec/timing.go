@@ -1,0 +1,177 @@
+package spec
+
+import (
+	"time"
+
+	"delay-scheduler/internal/cron/calendar"
+)
+
+// Timing gives the times of a schedule's runs. It is immutable.
+type Timing struct {
+	cron               *expression // nil for an interval
+	every              int64
+	start, end, jitter int64
+	missed             Missed
+	paused             bool
+	stated             stated
+}
+
+// stated has the settings as the record gave them, where that makes no difference to the runs.
+type stated struct {
+	zone   string
+	missed Missed
+}
+
+type expression struct {
+	*calendar.Cron
+	text  [2]string // the expression and its zone
+	doubt *calendar.Doubt
+}
+
+// Cron returns the schedule's cron expression, or nil if it has an interval. t may be nil.
+func (t *Timing) Cron() *calendar.Cron {
+	if t == nil || t.cron == nil {
+		return nil
+	}
+	return t.cron.Cron
+}
+
+// Doubt returns the doubt about the schedule's cron expression, or nil. t may be nil.
+func (t *Timing) Doubt() *calendar.Doubt {
+	if t.Cron() == nil {
+		return nil
+	}
+	return t.cron.doubt
+}
+
+// Suspect reports whether the schedule may run at other times than its author meant. t may be nil.
+func (t *Timing) Suspect() bool {
+	doubt := t.Doubt()
+	return doubt != nil && doubt.Level >= calendar.Suspect
+}
+
+// Paused reports whether the schedule is paused.
+func (t *Timing) Paused() bool { return t.paused }
+
+// Missed returns the schedule's policy for downtime.
+func (t *Timing) Missed() Missed { return t.missed }
+
+// Definition returns the settings from which t was made.
+func (t *Timing) Definition() Definition {
+	d := Definition{
+		Zone: t.stated.zone, Every: time.Duration(t.every) * time.Millisecond, Start: t.start, Missed: t.stated.missed,
+		Jitter: time.Duration(t.jitter) * time.Millisecond, Paused: t.paused,
+	}
+	if t.cron != nil {
+		d.Cron = t.cron.text[0]
+	}
+	if t.end != lastTime {
+		d.End = t.end
+	}
+	return d
+}
+
+// Equal reports whether two timings have the same settings. Either may be nil.
+func (t *Timing) Equal(o *Timing) bool {
+	if t == o || t == nil || o == nil {
+		return t == o
+	}
+	a := *t
+	a.stated = o.stated
+	if a.cron != nil && o.cron != nil && a.cron.text == o.cron.text {
+		a.cron = o.cron
+	}
+	return a == *o
+}
+
+// Next returns the first scheduled time, without jitter, that is later than after. A paused or ended schedule has none.
+func (t *Timing) Next(after int64) (at int64, ok bool) {
+	if t.paused || after >= t.end {
+		return 0, false
+	}
+	after = max(after, t.start-1)
+	switch {
+	case t.cron != nil:
+		at, ok = t.cron.Next(after)
+	case after < t.start:
+		at = t.start
+		ok = true
+	default:
+		at = after + t.every - (after-t.start)%t.every
+		ok = true
+	}
+	return at, ok && at <= t.end
+}
+
+// Due returns when a run is delivered: its scheduled time (nominal) plus a jitter that is derived from that time
+// and the name.
+func (t *Timing) Due(name string, nominal int64) int64 {
+	if t.jitter == 0 {
+		return nominal
+	}
+	return nominal + int64(mix(Hash(name)^uint64(nominal))%uint64(t.jitter+1))
+}
+
+// Delayed counts the runs scheduled in (after, upTo] that jitter delays beyond now, and returns when the last of them is due.
+func (t *Timing) Delayed(name string, after, upTo, now int64) (count, lastDue int64) {
+	if t.jitter == 0 {
+		return 0, 0
+	}
+	for at, ok := t.Next(max(after, now-t.jitter)); ok && at <= upTo; at, ok = t.Next(at) {
+		if due := t.Due(name, at); due > now {
+			count++
+			lastDue = max(lastDue, due)
+		}
+	}
+	return count, lastDue
+}
+
+// Hash returns a hash of a schedule's name. The function must never change, because commits store its results (Step.Hash).
+func Hash(name string) uint64 {
+	h := uint64(14695981039346656037) // FNV-1a, without the allocation of hash/fnv
+	for i := range len(name) {
+		h = (h ^ uint64(name[i])) * 1099511628211
+	}
+	return mix(h)
+}
+
+// mix makes every bit of the result depend on every bit of h.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>27) * 0x94d049bb133111eb
+	return h ^ h>>31
+}
+
+// Between counts the runs scheduled in (after, upTo]. It also returns the times of the latest ones, at most keep,
+// in ascending order.
+func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64) {
+	at, ok := t.Next(after)
+	if ok && at <= upTo && t.cron == nil {
+		total = max((min(upTo, t.end)-at)/t.every+1-int64(keep), 0)
+		at, ok = t.Next(at + total*t.every - 1)
+	}
+	for ; ok && at <= upTo; at, ok = t.Next(at) {
+		total++
+		last = append(last, at)
+		if len(last) > keep {
+			last = last[1:]
+		}
+	}
+	return total, last
+}
+
+// Last returns the scheduled time of the last run in (after, upTo].
+func (t *Timing) Last(after, upTo int64) (at int64, ok bool) {
+	if at, ok = t.Next(after); !ok || at > upTo {
+		return 0, false
+	}
+	for at < upTo { // Binary search: the answer is always in [at, upTo], and at is the time of a run.
+		middle := at + (upTo-at)/2
+		if next, ok := t.Next(middle); ok && next <= upTo {
+			at = next
+		} else {
+			upTo = middle
+		}
+	}
+	return at, true
+}

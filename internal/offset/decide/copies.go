@@ -1,0 +1,145 @@
+package decide
+
+import (
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/offset"
+)
+
+// Copy is the header of a record that was appended again, to outlast retention or to change its due time.
+type Copy struct {
+	delay.Copy
+
+	// Own is false if the copy was mirrored or moved here, so that the offsets in its header refer to another log.
+	Own bool
+}
+
+// ReadCopy parses a record whose delay.Effect says that it is a copy.
+func ReadCopy(rec *delay.Record, id offset.TopicID, partition int32) Copy {
+	cp, _ := delay.ReadCopy(rec) // delay.EffectOf has validated the header.
+	return Copy{Copy: cp, Own: cp.For(id, partition) && cp.Of < rec.Offset}
+}
+
+// Copies decides, in log order, whether a copy replaces its original. It does not if the original was already replaced, cancelled
+// or sent. So duplicate or late copies are harmless, and writing copies needs no transaction. The zero value is ready to use.
+type Copies struct {
+	// Earlier is another commit of the partition, from a checkpoint or another group. If ours is lost or outdated, it gives the
+	// verdicts that ours lacks. It may be nil.
+	Earlier *offset.Set
+	// LostBelow is the offset below which a lost commit may have judged copies and confirmed cancels. 0: none was lost.
+	LostBelow int64
+
+	recent  recentNames // kept only if Kafka has deleted pending records, or the verdicts are lost
+	doubted doubtedNames
+}
+
+// Original is what a reader knows of the record that a copy was made from.
+type Original struct {
+	Pending, Held, InFlight bool
+	NameTaken               bool // a pending record has the copy's delay-name
+}
+
+// Parse returns a copy's due time and target, or why it must be dead-lettered.
+type Parse func() (delay.Request, *delay.Refusal)
+
+func (parse Parse) due() int64 {
+	req, ref := parse()
+	if ref != nil {
+		return offset.Refused
+	}
+	return req.Due
+}
+
+// Verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still
+// pending. If Kafka has deleted the original, the due time from parse tells whether it may have been sent.
+func (c *Copies) Verdict(offsets *offset.Tracker, rec *delay.Record, cp Copy, original Original, parse Parse) offset.Verdict {
+	at := rec.Offset
+	if at < offsets.Judged() {
+		return offsets.Verdict(at, cp.Of)
+	}
+	switch earlier, known := c.Earlier.EarlierVerdictOn(at); {
+	case known && earlier == offset.CopyRejected:
+		return offset.OriginalEnded // Unlike CopyRejected, this gets the rejection into our commit.
+	case known:
+		return offset.CopyAccepted
+	case original.Pending:
+		return offset.OriginalPending
+	case offsets.Verdict(at, cp.Of) != offset.OriginalUnknown, c.Earlier.WouldReject(at, cp.Of):
+		return offset.OriginalEnded
+	// A client has rescheduled the record, and it is unknown whether the original was sent. The original's due time could tell, but
+	// the copy has a new one. So assume that the original was sent.
+	case cp.ChangesDue(rec) && !offsets.VerdictLost(at, cp.Of):
+		return offset.OriginalEnded
+	case offsets.MayHaveSent(at, cp.Of, parse.due()):
+		return offset.OriginalEnded
+	}
+	return offset.OriginalUnknown
+}
+
+// Accepts reports whether the copy at an offset replaces its original, provided that the copy itself is not complete.
+func (c *Copies) Accepts(verdict offset.Verdict, hold *offset.Hold, at int64, cp Copy, name Name, original Original) bool {
+	switch verdict {
+	case offset.CopyAccepted:
+		return true
+	case offset.OriginalPending:
+		return hold.Passes(original.Held, at, cp.Held) && !original.InFlight
+	case offset.OriginalUnknown:
+		return name.Name == nil || !c.superseded(cp, name, original)
+	case offset.CopyRejected, offset.OriginalEnded:
+	}
+	return false
+}
+
+// RejectsComplete reports whether an acceptable copy is rejected if it is complete or dropped. It must not end a pending original.
+// If the verdicts are lost it may be complete because it was rejected, and must not keep a later copy from taking the original's place.
+func RejectsComplete(offsets *offset.Tracker, verdict offset.Verdict, at int64, cp Copy) bool {
+	inDoubt := verdict == offset.OriginalUnknown && offsets.VerdictLost(at, cp.Of)
+	return verdict == offset.OriginalPending || inDoubt
+}
+
+// superseded reports whether a later record with its name is known to have replaced or cancelled a copy's original.
+func (c *Copies) superseded(cp Copy, name Name, original Original) bool {
+	if c.recent.usedAfter(name, cp.Of) {
+		return true
+	}
+	if first, known := c.doubted.first(name); known {
+		return first > cp.First
+	}
+	return original.NameTaken && !c.doubted.full() // If it is full, the holder may be an older record's copy. Both stay pending.
+}
+
+// Accepted notes an accepted copy. It reports whether the copy, if it is pending, ends another record that has its delay-name.
+func (c *Copies) Accepted(verdict offset.Verdict, cp Copy, name Name, original Original) (takesName bool) {
+	if name.Name == nil {
+		return false
+	}
+	if verdict != offset.OriginalUnknown {
+		return true
+	}
+	_, ordered := c.doubted.first(name)
+	c.doubted.add(name, cp.First)
+	return ordered || !original.NameTaken
+}
+
+// InDoubt reports whether the copy's record, or a newer one with its name, was accepted although its original is unknown.
+func (c *Copies) InDoubt(cp Copy, name Name) bool {
+	first, known := c.doubted.first(name)
+	return known && first >= cp.First
+}
+
+// NameUsed notes a producer's replacement or cancel at an offset.
+func (c *Copies) NameUsed(offsets *offset.Tracker, name Name, at int64) {
+	c.EndDoubt(name)
+	originalsUnknown := offsets.HasDeleted() || at < c.LostBelow
+	if name.Name != nil && originalsUnknown {
+		c.recent.add(name, at)
+	}
+}
+
+// EndDoubt notes a producer's replacement or cancel that was found ahead of the reading position.
+func (c *Copies) EndDoubt(name Name) { c.doubted.remove(name) }
+
+// CaughtUp frees what only the copies of earlier owners need.
+func (c *Copies) CaughtUp() { c.doubted = doubtedNames{} }
+
+// Rewind prepares for reading the log again.
+func (c *Copies) Rewind() { *c = Copies{Earlier: c.Earlier, LostBelow: c.LostBelow} }

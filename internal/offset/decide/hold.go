@@ -1,0 +1,134 @@
+package decide
+
+import (
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/evidence"
+)
+
+// Record is a source record with what its headers say.
+type Record struct {
+	*delay.Record
+
+	Request *delay.Request
+	Refusal *delay.Refusal // nil: the record is valid
+	Copy    *Copy          // nil: a producer wrote the record
+}
+
+// Situation is what a reader knows of the partition when it meets a record.
+type Situation struct {
+	Hold    *offset.Hold    // may be nil
+	Offsets *offset.Tracker // restored from the commit; it has not read the record yet
+	Exact   bool            // the group uses the progress topic, or that is not known yet
+	LogEnd  int64
+}
+
+// Holding is what the partition's hold does to a record.
+type Holding struct {
+	Fate offset.Fate
+	// Begins is the hold that the record begins, or nil. A copy of a held record does so if no commit has a decision about it.
+	Begins *offset.Hold
+	// HeldCopy and HeldRefusal say that the tracker needs MarkHeldCopy and MarkHeldRefusal.
+	HeldCopy, HeldRefusal bool
+}
+
+// Held decides whether a record waits for an operator, was released or dropped by one, or is not held.
+func Held(s Situation, r Record) Holding {
+	heldBy, deadLetter := r.heldBy(s)
+	h := r.holding(s, heldBy, deadLetter)
+	if h.Fate == offset.Free {
+		return h
+	}
+	dueTooLate := r.Refusal == nil && deadLetter
+	if dueTooLate && r.wasOutsideHold(s, h.Fate) {
+		return Holding{Fate: offset.Free}
+	}
+	// Under other settings, without the progress topic or in release 0.3.0, the hold may not cover such a dead letter.
+	heldByOtherTime := r.refusedByRules() || dueTooLate
+	h.HeldRefusal = heldByOtherTime && h.Fate != offset.Dropped
+	return h
+}
+
+func (r Record) refusedByRules() bool { return r.Refusal != nil && r.Refusal.FromRules }
+
+// heldBy returns the time from which the record counts as overdue. If it is due after its deadline, that is its timestamp with the
+// progress topic. So it is for a copy whose hold has ended: after a truncation it would begin a new hold, over delivered copies too.
+func (r Record) heldBy(s Situation) (at int64, deadLetter bool) {
+	copyWithoutHold := r.Copy != nil && s.Hold == nil
+	return delay.HeldBy(r.Record, r.Request, r.Refusal, s.Exact || copyWithoutHold)
+}
+
+func (r Record) holding(s Situation, heldBy int64, deadLetter bool) Holding {
+	h := Holding{HeldCopy: true}
+	switch {
+	case !r.heldAtAnyTime():
+		return Holding{Fate: s.Hold.Fate(r.Offset, heldBy)}
+	case !r.Copy.Own:
+		return Holding{Fate: s.Hold.FateOfCopy(r.Offset, heldBy)}
+	case s.Hold != nil:
+	case s.Offsets.WasReleased(r.Offset, heldBy, r.Request.FromRules || r.refusedByRules()): // It is read again after a truncation.
+		return Holding{Fate: offset.Released}
+	default:
+		h.Begins = &offset.Hold{From: r.Offset, Below: max(s.LogEnd, r.Offset+1)}
+	}
+	if deadLetter {
+		heldBy = r.Copy.Timestamp
+	}
+	h.Fate = s.Hold.FateOfHeldCopy(heldBy)
+	return h
+}
+
+// heldAtAnyTime reports whether a hold covers the record whatever its due time.
+func (r Record) heldAtAnyTime() bool {
+	if r.Copy == nil {
+		return false
+	}
+	return r.Copy.Held || !r.Copy.Own
+}
+
+// wasOutsideHold reports whether a record that is due after its deadline must stay in its target's lane. Without the progress topic
+// such a record is held by its due time, so the hold may not have covered it. It may then be dead-lettered already, or pending in a
+// lagging lane. So predicted commits never describe it by the cutoff of the released records.
+func (r Record) wasOutsideHold(s Situation, fate offset.Fate) bool {
+	req := r.Request
+	if r.heldAtAnyTime() || s.Hold.Fate(r.Offset, req.Due) != offset.Free {
+		return false
+	}
+	if fate == offset.Released && !s.Offsets.IsExact() {
+		return true
+	}
+	return s.Offsets.WasSentUnheld(r.Offset, req.Due, offset.LaneOf(req.Target), req.FromRules)
+}
+
+// HoldOverForeign returns the partition's hold once a copy from another log was read at an offset. Its original may have been
+// brought here too, so sending both would be a duplicate. h may be nil.
+func HoldOverForeign(h *offset.Hold, at, logEnd int64) *offset.Hold {
+	below := max(logEnd, at+1)
+	switch {
+	case h == nil:
+		return &offset.Hold{From: at, Below: below}
+	case !h.Decided && at >= h.Below:
+		return &offset.Hold{From: h.From, Below: below, Due: h.Due}
+	}
+	return h
+}
+
+// DoneElsewhere returns what to add to the hold if it lacks an overdue record that another scheduler group has completed, and
+// otherwise nil. A commit has no due times for the records below its offset or for dead letters, so only the record can show that.
+func DoneElsewhere(s Situation, r Record, others evidence.Elsewhere, now int64) *offset.Hold {
+	undecided := s.Hold != nil && !s.Hold.Decided
+	if !undecided || r.Offset >= others.RefusedBelow {
+		return nil
+	}
+	heldBy, deadLetter := r.heldBy(s)
+	// Under a predicted commit, a record that we cancelled ourselves looks pending until its cancel is read.
+	predicted := s.Offsets.Restoring() && !s.Offsets.IsExact()
+	exact := s.Exact && !predicted
+	sent := r.Offset < others.Below && exact
+	completed := sent || deadLetter
+	escapesHold := heldBy <= now && s.Hold.Fate(r.Offset, heldBy) == offset.Free
+	if !completed || !escapesHold {
+		return nil
+	}
+	return &offset.Hold{From: r.Offset, Below: min(others.RefusedBelow, s.LogEnd), Due: now}
+}

@@ -1,0 +1,35 @@
+package pendingstore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
+)
+
+// A sweep leaves the queue mostly empty, so its next change moves the records. Looking for cancelled ones is no such change.
+func TestNextAfterSweepOfLargeBacklogReturnsItsRecords(t *testing.T) {
+	const (
+		sent = maxSpareEntries + 1
+		n    = 3 * sent
+	)
+	m := newModel(t, 64<<20)
+	for range n {
+		m.add("a", 0, 10)
+	}
+	l := m.Lane(0)
+	for range n/Chunk + 1 {
+		m.popChunk(m.now, Chunk)
+	}
+	l.Sent(sent, 0)
+	for at := int64(sent + 2); at < n; at++ {
+		m.Cancel(at)
+	}
+	m.Sweep(false)
+	m.Cancel(sent + 1)
+
+	next := m.Next(l, 1, func(string) []delay.Part { return nil })
+	require.Len(t, next, 1)
+	require.EqualValues(t, sent, next[0].Offset)
+}

@@ -1,0 +1,61 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/cluster/preflight"
+)
+
+// topicDescriber describes topics for a plan. It requests no metadata of a missing topic, which "scheduler dev" would then create.
+type topicDescriber struct {
+	admin  *kafka.Admin
+	listed map[string]bool // nil until the first lookup
+}
+
+// states is like kafka.Admin.DescribeTopics, but may leave out a missing topic.
+func (d *topicDescriber) states(ctx context.Context, names ...string) (map[string]kafka.TopicState, error) {
+	if err := d.list(ctx); err != nil {
+		return nil, err
+	}
+	unlisted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return d.listed[name] })
+	// The list also lacks the topics that ACLs hide. A request for their settings tells them from missing ones, and creates none.
+	_, why := d.admin.AllTopicConfigs(ctx, unlisted...)
+	isMissing := func(name string) bool { return errors.Is(why[name], kafka.ErrUnknownTopic) }
+	return d.admin.DescribeTopics(ctx, slices.DeleteFunc(slices.Clone(names), isMissing)...)
+}
+
+func (d *topicDescriber) list(ctx context.Context) error {
+	if d.listed != nil {
+		return nil
+	}
+	topics, err := d.admin.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	d.listed = make(map[string]bool, len(topics))
+	for _, t := range topics {
+		d.listed[t.Name] = true
+	}
+	return nil
+}
+
+// describe returns nil for a topic that does not exist.
+func (d *topicDescriber) describe(ctx context.Context, name string) (*preflight.ExistingTopic, error) {
+	states, err := d.states(ctx, name)
+	state, found := states[name]
+	switch {
+	case err != nil:
+		return nil, err
+	case !found, errors.Is(state.Err, kafka.ErrUnknownTopic):
+		return nil, nil
+	case state.Err != nil:
+		return nil, fmt.Errorf("describe topic %s: %w", name, state.Err)
+	}
+	settings, _ := inspect.ExistingConfigs(ctx, d.admin, states)
+	return new(existingTopic(state, settings[name])), nil
+}

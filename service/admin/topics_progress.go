@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+
+	"delay-scheduler/config"
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/progress"
+)
+
+// planProgress adds the progress topic to a plan. If the topic is optional and access is denied, it adds a note instead of
+// failing. The denial is expected after an upgrade, because ACLs that were granted for an earlier release do not cover the topic.
+func (f topicFacts) planProgress(c *config.Config, brokers int, plan *preflight.TopicPlan) error {
+	name := c.ProgressTopic()
+	minutes, err := f.offsetsRetentionMinutes()
+	if err != nil {
+		return err
+	}
+	facts := progress.Cluster{Brokers: brokers, OffsetsRetentionMinutes: minutes}
+	for _, t := range plan.Topics {
+		if _, source := c.SourceFor(t.Name); source {
+			facts.SourceReplication = max(facts.SourceReplication, t.Replication)
+		}
+	}
+	wanted := progress.Wanted(facts)
+	r := preflight.ProgressRequest{
+		Name: name, Required: c.RequiresProgressTopic(), Partitions: wanted.Partitions, Replication: wanted.Replication, Configs: wanted.Configs,
+		LeastSize: progress.LeastMessageBytes, OffsetsRetentionMinutes: facts.OffsetsRetentionMinutes,
+	}
+	switch existing, err := f.describe(name); {
+	case errors.Is(err, kafka.ErrForbidden) && !r.Required:
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the progress topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, request it with scheduler topics export, or set progress.enabled: false", name))
+		return nil
+	case err != nil:
+		return err
+	case existing != nil:
+		if existing.Configs == nil {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the settings of %s cannot be read, so they were not checked: grant DESCRIBE_CONFIGS on it", name))
+		}
+		// For an existing progress topic, require only as many replicas as the source topics have.
+		r.Existing = existing
+		r.Replication = facts.SourceReplication
+	}
+	plan.Topics = append(plan.Topics, preflight.PlanProgressTopic(r))
+	return nil
+}

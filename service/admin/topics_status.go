@@ -1,0 +1,23 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/preflight"
+)
+
+// planStatus adds the status topic to a plan. If access is denied, it adds a note instead: ACLs that were granted for an
+// earlier release do not cover the topic.
+func (f topicFacts) planStatus(name string, brokers int, plan *preflight.TopicPlan) error {
+	switch existing, err := f.describe(name); {
+	case errors.Is(err, kafka.ErrForbidden):
+		plan.Notes = append(plan.Notes, fmt.Sprintf("the status topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, request it with scheduler topics export, or set status.enabled: false", name))
+	case err != nil:
+		return err
+	default:
+		plan.Topics = append(plan.Topics, preflight.PlanStatusTopic(name, brokers, existing))
+	}
+	return nil
+}

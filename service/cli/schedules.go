@@ -1,0 +1,288 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/service/cli/command"
+	"delay-scheduler/service/schedules/manage"
+)
+
+// schedulesTimeout limits each Kafka operation of a schedules command. Waiting for the user's confirmation does not count.
+const schedulesTimeout = 5 * time.Minute
+
+func newSchedules() *cobra.Command {
+	c := command.Group(&cobra.Command{
+		Use:   "schedules",
+		Short: "Create, list and change recurring schedules",
+		Long: `Create, list and change recurring schedules. The commands read and write the schedule topics, so
+they cover the whole group and need no running scheduler. Use the scheduler's configuration file.`,
+		Example: `  scheduler schedules set report --target reports --cron @daily -c scheduler.yaml
+  scheduler schedules list -c scheduler.yaml`,
+	})
+	c.AddCommand(newSchedulesSet(), newSchedulesApply(), newSchedulesList(), newSchedulesShow(),
+		newScheduleAction(manage.Pause, "Stop a schedule's runs until it is resumed; none counts as missed"),
+		newScheduleAction(manage.Resume, "End a schedule's pause"),
+		newScheduleAction(manage.Trigger, "Send one extra run now, even if the schedule is paused"),
+		newSchedulesDelete())
+	return c
+}
+
+// scheduleCommand holds what the schedules commands share.
+type scheduleCommand struct {
+	*cobra.Command
+
+	topic, output string
+	service       *manage.Service
+}
+
+func newScheduleCommand(c *cobra.Command, run func(s *scheduleCommand, args []string) error) *cobra.Command {
+	s := &scheduleCommand{Command: c}
+	flags := command.ClusterFlags(c, command.GroupFlag)
+	c.Flags().StringVar(&s.topic, "topic", "", "schedule topic, such as orders-schedule; needed to name a schedule if there are several")
+	command.NotEmpty(c, "topic")
+	command.OutputFlag(c, &s.output)
+	c.RunE = flags.RunE(func(cfg *config.Config, args []string) (err error) {
+		if s.service, err = manage.New(cfg, zap.NewNop()); err == nil {
+			defer s.service.Close()
+			err = run(s, args)
+		}
+		if errors.Is(err, manage.ErrInvalid) {
+			return command.Usage(err)
+		}
+		return err
+	})
+	return c
+}
+
+// step runs one Kafka operation within schedulesTimeout. It catches signals only meanwhile, so that Ctrl-C at a confirmation
+// prompt still ends the process.
+func (s *scheduleCommand) step(do func(context.Context) error) error {
+	ctx, cancel := command.Context(s.Command, schedulesTimeout)
+	defer cancel()
+	return do(ctx)
+}
+
+func newSchedulesList() *cobra.Command {
+	var q manage.Query
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "List schedules with their last, next and skipped runs",
+		Example: "  scheduler schedules list -c scheduler.yaml --state invalid",
+		Args:    command.Args(cobra.NoArgs),
+	}
+	c.Flags().StringVar(&q.Text, "text", "", "part of the name")
+	c.Flags().StringArrayVar(&q.States, "state", nil, "active, paused, ended, invalid or suspect (repeatable, or a,b)")
+	command.NotEmpty(c, "text")
+	command.LimitFlag(c, &q.Limit, 100, "most schedules to list")
+	return newScheduleCommand(c, func(s *scheduleCommand, _ []string) error {
+		return s.step(func(ctx context.Context) error {
+			q.Topic = s.topic
+			list, err := s.service.List(ctx, q)
+			if err != nil {
+				return err
+			}
+			command.Warn(c, list.Warnings...)
+			if s.output == "json" {
+				return safejson.Encode(c.OutOrStdout(), list)
+			}
+			return printSchedules(c.OutOrStdout(), list)
+		})
+	})
+}
+
+func newSchedulesShow() *cobra.Command {
+	return newScheduleCommand(&cobra.Command{
+		Use:     "show NAME",
+		Short:   "Show a schedule, its next five runs and who changed it",
+		Example: "  scheduler schedules show report -c scheduler.yaml",
+		Args:    command.Args(cobra.ExactArgs(1)),
+	}, func(s *scheduleCommand, args []string) error {
+		return s.step(func(ctx context.Context) error {
+			d, err := s.service.Show(ctx, s.topic, args[0])
+			if err != nil {
+				return err
+			}
+			command.Warn(s.Command, d.Warnings...)
+			if s.output == "json" {
+				return safejson.Encode(s.OutOrStdout(), d)
+			}
+			return printSchedule(s.OutOrStdout(), &d.Schedule)
+		})
+	})
+}
+
+// newScheduleChange sets up c as a command that changes schedules. The command builds its request with the callback, prints the
+// planned changes, asks for confirmation and applies them.
+func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Request, error)) *cobra.Command {
+	var yes, dryRun bool
+	var author command.Author
+	command.YesFlag(c, &yes)
+	command.DryRunFlag(c, &dryRun)
+	author.Add(c)
+	return newScheduleCommand(c, func(s *scheduleCommand, args []string) error {
+		r, err := request(args)
+		if err != nil {
+			return command.Usage(err)
+		}
+		if r.Topic != "" && s.topic != "" && r.Topic != s.topic {
+			return command.Usagef("--topic is %s, but the file is for %s: remove one of them", s.topic, r.Topic)
+		}
+		r.Topic = cmp.Or(r.Topic, s.topic)
+		if r.By, r.Reason, err = author.Get(); err != nil {
+			return err
+		}
+		var plan *manage.Plan
+		if err := s.step(func(ctx context.Context) (err error) { plan, err = s.service.Plan(ctx, r); return err }); err != nil {
+			return err
+		}
+		command.Warn(c, plan.Warnings...)
+		view := command.MessageWriter(c, s.output)
+		printSchedulePlan(view, plan)
+		if len(plan.Changes) > 0 && !dryRun {
+			if !yes {
+				if err := command.Confirm(c, "Go ahead?"); err != nil {
+					return err
+				}
+			}
+			printed := len(plan.Warnings)
+			if err := s.step(func(ctx context.Context) error { return s.service.Apply(ctx, plan) }); err != nil {
+				return err
+			}
+			command.Warn(c, plan.Warnings[printed:]...)
+		}
+		printScheduleOutcome(view, plan)
+		if s.output == "json" {
+			return safejson.Encode(c.OutOrStdout(), plan)
+		}
+		return nil
+	})
+}
+
+func newScheduleAction(action, short string) *cobra.Command {
+	return newScheduleChange(&cobra.Command{
+		Use: action + " NAME", Short: short, Args: command.Args(cobra.ExactArgs(1)),
+		Example: "  scheduler schedules " + action + " report -c scheduler.yaml --reason OPS-42",
+	}, func(args []string) (manage.Request, error) { return manage.Request{Action: action, Name: args[0]}, nil })
+}
+
+func newSchedulesDelete() *cobra.Command {
+	var ended bool
+	c := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a schedule, or all that have ended",
+		Example: `  scheduler schedules delete report -c scheduler.yaml --reason OPS-42
+  scheduler schedules delete --ended -c scheduler.yaml`,
+		Args: command.Args(func(c *cobra.Command, args []string) error {
+			if !ended {
+				return cobra.ExactArgs(1)(c, args)
+			}
+			if len(args) > 0 {
+				return errors.New("give a name or --ended, not both")
+			}
+			return nil
+		}),
+	}
+	c.Flags().BoolVar(&ended, "ended", false, "instead of NAME, delete every schedule of the topic that has ended")
+	return newScheduleChange(c, func(args []string) (manage.Request, error) {
+		if ended {
+			return manage.Request{Action: manage.DeleteEnded}, nil
+		}
+		return manage.Request{Action: manage.Delete, Name: args[0]}, nil
+	})
+}
+
+func newSchedulesSet() *cobra.Command {
+	var (
+		f       manage.Form
+		headers headerFlags
+		paused  bool
+	)
+	c := &cobra.Command{
+		Use:   "set NAME [VALUE]",
+		Short: "Create or replace a schedule",
+		Long: `Create a schedule, or replace all of it. Each run has NAME as its key and VALUE as its value.
+A paused schedule stays paused unless you pass --paused=false.`,
+		Example: `  scheduler schedules set report --target reports --cron @daily --zone Europe/Berlin -c scheduler.yaml
+  scheduler schedules set heartbeat ping --target health --every 30s --missed none -c scheduler.yaml`,
+		Args: command.Args(cobra.RangeArgs(1, 2)),
+	}
+	fs := c.Flags()
+	fs.StringVar(&f.Target, "target", "", "topic that gets the runs")
+	fs.StringVar(&f.Cron, "cron", "", `five fields in quotes, such as "30 2 * * MON-FRI"; six with seconds; or @daily and the like`)
+	fs.StringVar(&f.Every, "every", "", "interval of 1s or more, instead of --cron")
+	fs.StringVar(&f.Zone, "zone", "", "IANA time zone of --cron, --start and --end (default: UTC)")
+	fs.StringVar(&f.Start, "start", "", `earliest run, such as "2026-12-24 10:00"; an interval counts from it`)
+	fs.StringVar(&f.End, "end", "", "latest run; a date alone means 00:00")
+	fs.StringVar(&f.Missed, "missed", "", "runs to send after downtime: latest, all or none (default: latest)")
+	fs.StringVar(&f.Jitter, "jitter", "", "delay each run by up to this much")
+	fs.BoolVar(&paused, "paused", false, "store the schedule paused")
+	headers.add(c)
+	return newScheduleChange(c, func(args []string) (r manage.Request, err error) {
+		f.Name = args[0]
+		if len(args) > 1 {
+			f.Value = args[1]
+		}
+		if fs.Changed("paused") {
+			f.Paused = &paused
+		}
+		f.RawHeaders, err = headers.parse(c)
+		return manage.Request{Action: manage.Set, Forms: []*manage.Form{&f}}, err
+	})
+}
+
+func newSchedulesApply() *cobra.Command {
+	r := manage.Request{Action: manage.Set}
+	path := ""
+	c := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Make a topic's schedules match a file",
+		Long: `Create and change the schedules of a YAML or JSON file. Nothing is written if one of them is invalid,
+and nothing if they all match. A paused schedule stays paused unless the file has paused: false.
+
+  topic: orders-schedule
+  schedules:
+    - {name: report, target: reports, cron: "30 2 * * MON-FRI", zone: Europe/Berlin, value: daily}`,
+		Example: "  scheduler schedules apply -f schedules.yaml --prune -c scheduler.yaml",
+		Args:    command.Args(cobra.NoArgs),
+	}
+	c.Flags().StringVarP(&path, "file", "f", "", "file of schedules; - is standard input")
+	c.Flags().BoolVar(&r.Prune, "prune", false, "delete every other schedule of the topic, whoever wrote it")
+	c.Flags().BoolVar(&r.AllowEmpty, "allow-empty", false, "accept a file without schedules; with --prune it deletes them all")
+	return newScheduleChange(c, func([]string) (manage.Request, error) {
+		file, err := readSchedules(c.InOrStdin(), path)
+		if err == nil {
+			r.Topic = file.Topic
+			r.Forms = file.Schedules
+		}
+		return r, err
+	})
+}
+
+func readSchedules(in io.Reader, path string) (*manage.File, error) {
+	if path == "" {
+		return nil, errors.New("name the file of schedules with -f")
+	}
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close() //nolint:errcheck // it is only read
+		in = f
+	}
+	file, err := manage.ReadFile(in)
+	if err != nil {
+		return nil, command.Usagef("read %s: %w", path, err)
+	}
+	return file, nil
+}

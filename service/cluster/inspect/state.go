@@ -1,0 +1,69 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/cluster/state"
+)
+
+func (g *gatherer) stateTopic(ctx context.Context) error {
+	c := g.config
+	name := c.StateTopic()
+	if !g.facts.Topics[name] && !c.UsesStateTopic() {
+		return nil
+	}
+	states, err := g.admin.DescribeTopics(ctx, name)
+	if err != nil {
+		return err
+	}
+	settings, why := g.configs(ctx, states)
+	s := &preflight.StateTopic{
+		Topic: topicOf(name, states[name], settings[name], why[name]), Required: c.Targets.StateTopic != "", Limits: len(c.Targets.Limits) > 0,
+	}
+	g.facts.State = s
+	ctx, cancel := searchContext(ctx)
+	defer cancel()
+	pauses, resumes, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Decisions(ctx)
+	if err != nil && ctx.Err() != nil {
+		return errOutOfTime
+	}
+	s.Hidden = errors.Is(err, state.ErrHidden)
+	s.Missing = errors.Is(err, kafka.ErrUnknownTopic)
+	s.ReadErr = ErrText(err)
+	g.pauses = pauses
+	g.resumes = resumes
+	s.Paused = pausedTargets(pauses)
+	if s.Paused != nil {
+		g.facts.Settings.Use(preflight.FeaturePause)
+	}
+	return nil
+}
+
+func pausedTargets(pauses state.Pauses) (targets []preflight.PausedTarget) {
+	for _, target := range slices.Sorted(maps.Keys(pauses)) {
+		targets = append(targets, preflight.PausedTarget{Name: target, Reason: pauses[target].Reason, Since: pauses[target].Since})
+	}
+	return targets
+}
+
+// previousPauses must run after stateTopic and otherGroups.
+func (g *gatherer) previousPauses(ctx context.Context) error {
+	var groups []string
+	for _, other := range g.facts.OtherGroups.Found {
+		groups = append(groups, other.ID)
+	}
+	ctx, cancel := searchContext(ctx)
+	defer cancel()
+	previous, err := PreviousStates(ctx, g.admin, nil, g.config, g.sources, groups...)
+	g.facts.Previous = Undecided(previous, g.pauses, g.resumes)
+	g.facts.PreviousErr = ErrText(err)
+	return nil
+}

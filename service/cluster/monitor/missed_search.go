@@ -1,0 +1,289 @@
+package monitor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+)
+
+const (
+	// One poll samples the last tailOffsets records of each of at most maxTails partitions, and all those of a topic that is waited for.
+	tailOffsets, maxTails = 256, 16
+	// followSlice is how long one poll follows a topic, so that a long search does not hold up the other topics.
+	followSlice = 2 * time.Second
+	// chunkBytes is how many bytes of requests are read before they are looked up. Each counts as the size of its key and
+	// delay-name, plus requestBytes of overhead.
+	chunkBytes, requestBytes = 2 << 20, 128
+	// askInterval is the least time between two of a member's search requests for a topic.
+	askInterval = time.Minute
+)
+
+// tail holds the offset up to which a partition was searched for cancels, and the number of the poll that searched it.
+type tail struct {
+	next int64
+	poll int
+}
+
+// request is a cancel, or a record with a delay-name. It should cancel or replace the earlier pending record that has the same
+// key and delay-name.
+type request struct {
+	scheduler.KeyedName
+
+	at         delay.Position
+	timestamp  int64
+	appendTime bool
+	kind       delay.EffectKind
+}
+
+func (r *request) size() int { return len(r.Key) + len(r.Name) + requestBytes }
+
+// sample has the requests among a topic's newest records.
+type sample struct {
+	requests   []request
+	incomplete bool // a partition has failed, or was never sampled
+}
+
+func (t *watchedTopic) observeBounds(bounds map[int32]kafka.Bounds) {
+	t.count = int32(len(bounds))
+	t.observe(t.read)
+	t.read = decide.Placements{}
+	for number, b := range bounds {
+		if t.tails[number].next > b.End { // The log was truncated, or the topic recreated.
+			t.tails[number] = tail{next: max(b.Stable-tailOffsets, 0)}
+		}
+		if p := t.own[number]; p != nil {
+			p.stable = b.Stable
+		}
+	}
+}
+
+// requestOf returns what a record asks for, and notes its placement. A copy asks for nothing: its original has done so.
+func (t *watchedTopic) requestOf(rec *delay.Record) (_ request, ok bool) {
+	e := delay.EffectOf(rec)
+	if e.Name == nil || e.Copy || delay.IsVerdictRequest(rec) {
+		return request{}, false
+	}
+	// An operator's reschedule without a copy writes an old record anew. It must not end a producer's newer one.
+	if e.Kind == delay.Replaces && delay.Find(rec.Headers, delay.HeaderDelayChange) != nil {
+		return request{}, false
+	}
+	t.observe(decide.PlacementOf(rec))
+	if decide.IsSearchRequest(rec) {
+		return request{}, false
+	}
+	t.newest = max(t.newest, rec.Timestamp)
+	return request{
+		KeyedName: scheduler.KeyedName{Key: bytes.Clone(rec.Key), Name: bytes.Clone(e.Name)},
+		at:        delay.Position{Topic: t.name, Partition: rec.Partition, Offset: rec.Offset},
+		timestamp: rec.Timestamp, appendTime: rec.AppendTime, kind: e.Kind,
+	}, true
+}
+
+// readTails samples the topics that are not followed. It begins with the partitions that were read longest ago.
+func (m *missedMonitor) readTails(ctx context.Context, bounds map[string]map[int32]kafka.Bounds) map[string]sample {
+	var unread []delay.Position
+	waiting := map[string]bool{}
+	for name, partitions := range bounds {
+		t := m.topics[name]
+		waiting[name] = t.waiting()
+		if t.following || t.count == 1 {
+			continue
+		}
+		for p, b := range partitions {
+			if from := max(t.tails[p].next, b.Start, b.Stable-tailOffsets); from < b.Stable {
+				unread = append(unread, delay.Position{Topic: name, Partition: p, Offset: from})
+			}
+		}
+	}
+	slices.SortFunc(unread, func(a, b delay.Position) int {
+		return cmp.Compare(m.topics[a.Topic].tails[a.Partition].poll, m.topics[b.Topic].tails[b.Partition].poll)
+	})
+	samples := map[string]sample{}
+	kept := 0 // bytes of requests; beyond a chunk, only their placements count
+	for i, from := range unread {
+		t := m.topics[from.Topic]
+		s := samples[t.name]
+		if i >= maxTails && !waiting[t.name] {
+			s.incomplete = s.incomplete || t.tails[from.Partition].poll == 0
+			samples[t.name] = s
+			continue
+		}
+		next := bounds[t.name][from.Partition].Stable
+		err := m.reader.sample(ctx, t.name, from.Partition, from.Offset, next, func(rec *delay.Record) {
+			req, ok := t.requestOf(rec)
+			if ok && kept < chunkBytes {
+				kept += req.size()
+				s.requests = append(s.requests, req)
+			}
+		})
+		if err != nil {
+			m.log.Debug("a source cannot be searched for missed cancels", zap.Stringer("from", from), zap.Error(err))
+			s.incomplete = true
+			next = from.Offset
+		}
+		t.tails[from.Partition] = tail{next, m.polls}
+		samples[t.name] = s
+	}
+	return samples
+}
+
+// sampleAgain makes the next samples include the records that were sampled already.
+func (t *watchedTopic) sampleAgain() {
+	for p, was := range t.tails {
+		t.tails[p] = tail{poll: was.poll}
+	}
+}
+
+// askOthers writes a search request to the other members' partitions, unless an earlier one covers the newest stray cancel.
+func (m *missedMonitor) askOthers(ctx context.Context, t *watchedTopic) {
+	strayAt := t.strayAt()
+	isNews := !t.explained() && strayAt > max(t.requestedAt, t.askedFor)
+	if !isNews || time.Since(t.askedAt) < askInterval {
+		return
+	}
+	t.askedAt = time.Now()
+	ctx, cancel := wait.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	var writes errgroup.Group
+	for p := range t.count {
+		if !slices.Contains(t.assigned, p) {
+			writes.Go(func() error {
+				_, err := m.appender.Append(ctx, t.name, p, []delay.Outgoing{decide.SearchRequest(strayAt)})
+				return err
+			})
+		}
+	}
+	if err := writes.Wait(); err != nil {
+		m.log.Debug("the other members cannot be asked to search for missed cancels", zap.Error(err))
+		return
+	}
+	t.askedFor = strayAt
+}
+
+// follow reads on in all partitions of a topic, and repairs what it finds. When it has reached bounds, it releases the waiting records.
+func (m *missedMonitor) follow(ctx context.Context, t *watchedTopic, bounds map[int32]kafka.Bounds) {
+	if !t.behind { // A pass is finished first, or constant rewinds would keep it from the newest cancels.
+		rewound := m.rewind(ctx, t, bounds)
+		if !rewound {
+			return
+		}
+	}
+	pass := followPass{missedMonitor: m, topic: t, until: time.Now().Add(followSlice)}
+	complete := true
+	for _, p := range slices.SortedFunc(maps.Keys(bounds), func(a, b int32) int { return cmp.Compare(t.tails[a].poll, t.tails[b].poll) }) {
+		reached := pass.read(ctx, p, bounds[p])
+		complete = complete && reached
+	}
+	pass.flush(ctx)
+	t.behind = !complete && pass.isOver()
+	if !complete {
+		return
+	}
+	for _, p := range t.own {
+		if !p.unsearched.Any && !slices.ContainsFunc(p.suspects, p.awaitsRepair) {
+			p.release()
+		}
+	}
+}
+
+// awaitsRepair reports whether a suspect keeps the search from ending. Records that do not wait yet would not once it has ended.
+// A cancel by position misses a record that is copied meanwhile, so waiting records stay until the repair has had effect.
+func (p *ownPartition) awaitsRepair(s *suspect) bool {
+	return s.proof != seemsOlder && (p.Waiting || s.written.IsZero())
+}
+
+// rewind moves the search back to the time of the oldest record that it has not covered. It reports whether that has succeeded.
+func (m *missedMonitor) rewind(ctx context.Context, t *watchedTopic, bounds map[int32]kafka.Bounds) bool {
+	var unsearched decide.Placements
+	var covered []*ownPartition
+	for _, p := range t.own {
+		if p.unsearched.Any && p.openBytes() <= t.room() { // Otherwise there is no room for what the search finds.
+			unsearched.Add(p.unsearched)
+			covered = append(covered, p)
+		}
+	}
+	if !unsearched.Any {
+		return true
+	}
+	fromOldest := unsearched.Oldest <= t.pending.Oldest
+	since := time.UnixMilli(max(unsearched.Oldest, t.pending.Oldest))
+	found, err := m.reader.bounds(ctx, since, []string{t.name})
+	if found[t.name] == nil {
+		m.log.Debug("the offsets of a time cannot be read", zap.String("topic", t.name), zap.Error(err))
+		return false
+	}
+	for number, b := range bounds {
+		was, known := t.tails[number]
+		if !known && fromOldest { // Otherwise the partition is new, and is read from its start.
+			was.next = b.Stable
+		}
+		t.tails[number] = tail{next: min(was.next, found[t.name][number].Start), poll: was.poll}
+	}
+	for _, p := range covered {
+		p.unsearched = decide.Placements{}
+	}
+	return true
+}
+
+// followPass is one poll's part of following a topic. It holds at most a chunk of requests.
+type followPass struct {
+	*missedMonitor
+
+	topic    *watchedTopic
+	until    time.Time
+	requests []request
+	size     int
+}
+
+func (f *followPass) isOver() bool { return !time.Now().Before(f.until) }
+
+// read reads a partition from its tail, and reports whether it has reached the last stable offset.
+func (f *followPass) read(ctx context.Context, partition int32, b kafka.Bounds) (reached bool) {
+	t := f.topic
+	for next := max(t.tails[partition].next, b.Start); next < b.Stable; {
+		if f.isOver() {
+			return false
+		}
+		stopped := false
+		err := f.reader.read(ctx, t.name, partition, []scheduler.Range{{From: next, Below: b.Stable}}, func(rec *delay.Record) bool {
+			next = rec.Offset + 1
+			req, ok := t.requestOf(rec)
+			if ok {
+				f.requests = append(f.requests, req)
+				f.size += req.size()
+			}
+			stopped = f.size >= chunkBytes || f.isOver()
+			return !stopped
+		})
+		if err == nil && !stopped {
+			next = b.Stable
+		}
+		t.tails[partition] = tail{next, f.polls}
+		if err != nil {
+			f.log.Debug("a source cannot be searched for missed cancels", zap.String("topic", t.name), zap.Int32("partition", partition), zap.Error(err))
+			return false
+		}
+		if f.size >= chunkBytes {
+			f.flush(ctx)
+		}
+	}
+	return true
+}
+
+func (f *followPass) flush(ctx context.Context) {
+	f.check(ctx, f.topic, f.requests)
+	f.requests = nil
+	f.size = 0
+}

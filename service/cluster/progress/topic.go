@@ -1,0 +1,188 @@
+package progress
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/topicadmin"
+)
+
+// LeastMessageBytes is the smallest max.message.bytes with which the progress topic can be used:
+// the largest record value, plus space for the key and the batch header.
+const LeastMessageBytes = offset.MaxProgressRecord + 1<<10
+
+// refusal marks an error that lasts until an operator acts, such as a missing ACL. Any other error is treated
+// as an outage.
+type refusal struct{ error }
+
+func (r refusal) Unwrap() error { return r.error }
+
+func isRefusal(err error) bool { return errors.As(err, new(refusal)) }
+
+func classify(err error) error {
+	if kafka.Refused(err) {
+		return refusal{err}
+	}
+	return err
+}
+
+type topic struct {
+	config *config.Config
+	admin  *kafka.Admin
+	client offset.ProgressLog
+	log    *zap.Logger
+	probes int32 // the number of probe records written so far
+
+	isNew atomic.Bool // a check has found the topic missing
+}
+
+func newTopic(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, log *zap.Logger) *topic {
+	return &topic{config: c, admin: admin, client: client, log: log}
+}
+
+type request struct {
+	probe   bool // write and read a record even if the topic looks usable
+	confirm bool // if the topic seems missing and cannot be created, try a write before reporting it as missing
+}
+
+// check creates the progress topic if it is missing, and returns an error if the member cannot use
+// it. It also returns the topic's retention, or 0 if that is unlimited or unknown.
+func (t *topic) check(ctx context.Context, r request) (retention time.Duration, err error) {
+	name := t.config.ProgressTopic()
+	states, err := t.admin.DescribeTopics(ctx, name)
+	switch state := states[name]; {
+	case err != nil:
+		return 0, err
+	case errors.Is(state.Err, kafka.ErrForbidden):
+		return 0, refusal{fmt.Errorf("access to topic %s is denied; grant Read and Write on it, and Create if it does not exist (scheduler topics acls prints the command)", name)}
+	case errors.Is(state.Err, kafka.ErrUnknownTopic):
+		t.isNew.Store(true)
+		// The topic may exist although one broker's stale metadata lacks it. So if creating it fails and r.confirm is set,
+		// try a write, which asks every broker, before reporting the topic as missing.
+		if err := t.create(ctx); err != nil && (!r.confirm || errors.Is(t.probe(ctx), kafka.ErrUnknownTopic)) {
+			return 0, err
+		}
+		r.probe = true
+	}
+	if r.probe {
+		switch err := t.probe(ctx); {
+		case errors.Is(err, kafka.ErrUnknownTopic):
+			return 0, err // The topic is being created or deleted; the next check shows which.
+		case err != nil:
+			return 0, classify(err)
+		}
+	}
+	return t.settings(ctx)
+}
+
+func (t *topic) create(ctx context.Context) error {
+	name := t.config.ProgressTopic()
+	if !t.config.Group.CreateTopics {
+		return refusal{fmt.Errorf("topic %s does not exist, and group.create_topics is false; create it (scheduler topics create)", name)}
+	}
+	planned, err := Plan(ctx, t.config, t.admin)
+	if err != nil {
+		return err
+	}
+	if err := topicadmin.Ensure(ctx, t.admin, planned, t.log); err != nil {
+		return classify(fmt.Errorf("%w; create it (scheduler topics create), grant Create on it, or choose another progress.topic", err))
+	}
+	return nil
+}
+
+// Plan returns the progress topic to create for the sources that exist.
+func Plan(ctx context.Context, c *config.Config, admin *kafka.Admin) (preflight.PlannedTopic, error) {
+	cluster, err := describeCluster(ctx, c, admin)
+	return Wanted(cluster).Topic(c.ProgressTopic()), err
+}
+
+func describeCluster(ctx context.Context, conf *config.Config, admin *kafka.Admin) (c Cluster, err error) {
+	info, err := admin.Cluster(ctx)
+	if err != nil {
+		return c, err
+	}
+	c.Brokers = len(info.Brokers)
+	const key = "offsets.retention.minutes"
+	for _, b := range info.Brokers {
+		if b.Err == nil {
+			// After a refusal, such as a missing DescribeConfigs ACL, the progress topic gets its default retention.
+			values, err := admin.BrokerConfigs(ctx, b, key)
+			if kafka.Unanswered(err) {
+				return c, err
+			}
+			c.OffsetsRetentionMinutes, _ = strconv.ParseInt(values[key], 10, 32)
+			break
+		}
+	}
+	all, err := admin.Topics(ctx)
+	if err != nil {
+		return c, err
+	}
+	var sources []string
+	for _, info := range all {
+		if _, ok := conf.SourceFor(info.Name); ok {
+			sources = append(sources, info.Name)
+		}
+	}
+	states, err := admin.DescribeTopics(ctx, sources...)
+	for _, state := range states {
+		if len(state.Partitions) > 0 {
+			// Take the topic's smallest replica count, because a partition that is being reassigned has extra
+			// replicas.
+			least := state.Partitions[0].Replicas
+			for _, p := range state.Partitions {
+				least = min(least, p.Replicas)
+			}
+			c.SourceReplication = max(c.SourceReplication, int16(least))
+		}
+	}
+	return c, err
+}
+
+// probe writes a test record to the progress topic and reads it back. No commit refers to that record.
+func (t *topic) probe(ctx context.Context) error {
+	id := []byte("probe-" + rand.Text())
+	t.probes++ // Each probe goes to another partition.
+	at, err := t.client.AppendProgress(ctx, "", t.probes, id, id)
+	if err != nil {
+		return err
+	}
+	read, err := t.client.ReadProgress(ctx, at)
+	if err == nil && !bytes.Equal(read, id) {
+		err = fmt.Errorf("the record that was written at %v reads differently; check whether the topic was recreated or truncated", at)
+	}
+	return err
+}
+
+// settings returns the progress topic's retention. It fails if max.message.bytes is too small for the largest progress record,
+// which a small test write would not reveal. If the brokers refuse to tell the settings, it returns 0 and no error.
+func (t *topic) settings(ctx context.Context) (time.Duration, error) {
+	name := t.config.ProgressTopic()
+	all, err := topicadmin.Settings(ctx, t.admin, name)
+	if kafka.Unanswered(err) {
+		return 0, err
+	}
+	if err != nil {
+		t.log.Debug("the settings of the progress topic cannot be read", zap.Error(err))
+	}
+	values := all[name]
+	if size, err := strconv.Atoi(values["max.message.bytes"]); err == nil && size < LeastMessageBytes {
+		return 0, refusal{fmt.Errorf("max.message.bytes of topic %s is %d; raise it to at least %d", name, size, LeastMessageBytes)}
+	}
+	if kept, limited, _ := preflight.Retention(values); limited {
+		return max(kept, time.Millisecond), nil
+	}
+	return 0, nil
+}

@@ -1,0 +1,154 @@
+// Package schedulepages is the console's section that shows and changes recurring schedules. It keeps no state.
+package schedulepages
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"net/http"
+	"strings"
+
+	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/pendingapi/pendingservice"
+	"delay-scheduler/service/schedules/manage"
+)
+
+const (
+	listRoute   = string(web.Schedules)
+	detailRoute = "schedule"
+	pageSize    = 50
+)
+
+//go:embed templates
+var templates embed.FS
+
+var (
+	listTemplate   = newTemplate("list")
+	detailTemplate = newTemplate("detail")
+	changeTemplate = newTemplate("change")
+)
+
+func newTemplate(name string) *web.Template {
+	return web.NewTemplate(templates, "templates/shared.html", "templates/"+name+".html")
+}
+
+// Service reads and changes schedules in Kafka. *pendingservice.Service implements it.
+type Service interface {
+	Schedules(ctx context.Context, c pendingservice.Caller, q manage.Query) (*manage.Listing, error)
+	Schedule(ctx context.Context, c pendingservice.Caller, topic, name string) (*manage.Detail, error)
+	ChangeSchedules(ctx context.Context, c pendingservice.Caller, r manage.Request, dryRun bool) (*manage.Plan, error)
+}
+
+type pages struct{ service Service }
+
+// Routes returns the pages.
+func Routes(service Service) []web.Route {
+	p := pages{service}
+	return append([]web.Route{{Name: listRoute, Get: p.list}, {Name: detailRoute, Get: p.detail}, {Name: "schedule-change", Get: p.ask, Post: p.apply}}, editorRoutes(service)...)
+}
+
+func caller(r *web.Request) pendingservice.Caller {
+	return pendingservice.Caller{Remote: r.RemoteAddr, Path: "/ui/" + r.URL.Path, Trusted: r.Viewer.Trusted, Interactive: true}
+}
+
+func explain(err error) error {
+	switch {
+	case errors.Is(err, pendingservice.ErrUntrusted):
+		return web.ErrWithheld
+	case errors.Is(err, manage.ErrInvalid):
+		return web.Invalid(err)
+	case errors.Is(err, manage.ErrNotFound):
+		return web.NotFound(err)
+	case errors.Is(err, acl.ErrDenied):
+		return &web.Problem{Status: http.StatusServiceUnavailable, Title: web.DeniedTitle, Err: err}
+	case errors.Is(err, manage.ErrConflict):
+		return &web.Problem{Status: http.StatusConflict, Title: "Someone else changed the schedule", Err: err}
+	}
+	return err
+}
+
+type listView struct {
+	*manage.Listing // nil if no schedule topic is configured
+
+	Text, State, After string
+	AllStates          []string
+}
+
+func (p pages) list(r *web.Request) (_ web.Response, err error) {
+	v := &listView{Text: strings.TrimSpace(r.Form.Get("text")), State: r.Form.Get("state"), After: r.Form.Get("after"), AllStates: manage.States}
+	v.Listing, err = p.service.Schedules(r.Context(), caller(r), manage.Query{Text: v.Text, States: []string{v.State}, After: v.After, Limit: pageSize})
+	if err != nil && !errors.Is(err, manage.ErrDisabled) {
+		return nil, explain(err)
+	}
+	return web.Page{Template: listTemplate, Section: web.Schedules, Title: "Schedules", Data: v}, nil
+}
+
+func (p pages) detail(r *web.Request) (web.Response, error) {
+	d, err := p.service.Schedule(r.Context(), caller(r), r.Form.Get("topic"), r.Form.Get("name"))
+	if err != nil {
+		return nil, explain(err)
+	}
+	return web.Page{Template: detailTemplate, Section: web.Schedules, Title: d.Schedule.Name, Data: d}, nil
+}
+
+// actions has the texts that the pages show for each action on a schedule.
+var actions = map[string]struct{ Verb, Effect, Done string }{
+	manage.Pause:   {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
+	manage.Resume:  {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
+	manage.Trigger: {"Trigger", "One extra run is due now. The regular runs do not change.", " has one extra run."},
+	manage.Delete:  {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},
+}
+
+type changeView struct {
+	*manage.Plan
+
+	Action, Name, Verb, Effect string
+}
+
+func (p pages) change(r *web.Request, dryRun bool) (*changeView, error) {
+	request := manage.Request{
+		Action: r.Form.Get("action"), Topic: r.Form.Get("topic"), Name: r.Form.Get("name"), By: r.Viewer.Name, Reason: strings.TrimSpace(r.Form.Get("reason")),
+	}
+	words, known := actions[request.Action]
+	if !known {
+		return nil, web.Invalid(errors.New("the action must be pause, resume, trigger or delete"))
+	}
+	plan, err := p.service.ChangeSchedules(r.Context(), caller(r), request, dryRun)
+	return &changeView{plan, request.Action, request.Name, words.Verb, words.Effect}, explain(err)
+}
+
+func (p pages) ask(r *web.Request) (web.Response, error) {
+	v, err := p.change(r, true)
+	if err != nil {
+		return nil, err
+	}
+	return web.Page{Template: changeTemplate, Section: web.Schedules, Title: v.Verb + " " + v.Name, Data: v}, nil
+}
+
+func (p pages) apply(r *web.Request) (web.Response, error) {
+	v, err := p.change(r, false)
+	if err != nil {
+		return nil, err
+	}
+	to := web.Link(detailRoute, "topic", v.Topic, "name", v.Name)
+	if v.Action == manage.Delete {
+		to = listRoute
+	}
+	return web.Redirect{To: to, Notice: web.Clip(200, v.Name) + actions[v.Action].Done + remainingNotice(v.Plan)}, nil
+}
+
+// remainingNotice returns a sentence, after a space, if runs wait or arrive despite the plan's changes.
+func remainingNotice(p *manage.Plan) string {
+	var notes []string
+	if waiting := p.WaitingNote(); waiting != "" {
+		notes = append(notes, waiting)
+	}
+	if remaining := p.Remaining(); remaining != nil {
+		notes = append(notes, remaining.String())
+	}
+	if notes == nil {
+		return ""
+	}
+	return " But " + strings.Join(notes, "; ") + "."
+}

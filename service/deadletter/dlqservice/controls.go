@@ -1,0 +1,24 @@
+package dlqservice
+
+import (
+	"context"
+
+	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/targets"
+)
+
+// controls gives replays the pauses and rate limits of the scheduler's group.
+type controls struct{ service *targets.Service }
+
+// Read implements deadletter.Controls.
+func (c controls) Read(ctx context.Context) (deadletter.TargetRules, error) {
+	return c.service.Rules(ctx)
+}
+
+// Throttle implements deadletter.Controls.
+func (c controls) Throttle() deadletter.Throttle { return throttle{c.service.Throttle()} }
+
+type throttle struct{ *targets.Throttle }
+
+// Current implements deadletter.Throttle.
+func (t throttle) Current() deadletter.TargetRules { return t.Rules() }

@@ -1,0 +1,59 @@
+package dlqservice
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"delay-scheduler/config"
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/deadletter"
+)
+
+func deadLetterTopics(ctx context.Context, admin *kafka.Admin, c *config.Config) ([]kafka.TopicInfo, error) {
+	topics, err := inspect.Topics(ctx, admin, setup.DeadLetterNames(c))
+	return slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Err != nil || t.Partitions == 0 || !c.IsDeadLetter(t.Name) }), err
+}
+
+// deadLetterHistory remembers the end offsets of the dead-letter topics when the service started, to tell old dead
+// letters from new arrivals.
+type deadLetterHistory struct {
+	admin  *kafka.Admin
+	config *config.Config
+
+	mu     sync.Mutex // guards the fields below; held during the lookup, so that only one runs
+	loaded bool
+	topics []kafka.TopicInfo
+	bounds map[string]map[int32]kafka.Bounds
+}
+
+// end returns a partition's end offset at the start of the service. It implements
+// deadletter.ReaderOptions.History. The first call lists the offsets.
+func (h *deadLetterHistory) end(ctx context.Context, log deadletter.Log) (int64, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.loaded {
+		if err := h.load(ctx); err != nil {
+			return 0, fmt.Errorf("list the end offsets of dead-letter topics: %w", err)
+		}
+	}
+	if !slices.ContainsFunc(h.topics, func(t kafka.TopicInfo) bool { return t.Name == log.Topic && t.ID.Matches(log.TopicID) }) {
+		return 0, nil // The topic was created after the service started.
+	}
+	if bounds, ok := h.bounds[log.Topic]; ok {
+		return bounds[log.Partition].Stable, nil
+	}
+	return -1, nil
+}
+
+func (h *deadLetterHistory) load(ctx context.Context) (err error) {
+	if h.topics, err = deadLetterTopics(ctx, h.admin, h.config); err != nil {
+		return err
+	}
+	h.bounds, _, err = h.admin.AllBounds(ctx, inspect.TopicNames(h.topics)...)
+	h.loaded = err == nil
+	return err
+}

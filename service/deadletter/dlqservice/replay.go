@@ -1,0 +1,223 @@
+package dlqservice
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/delay"
+	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/kafka"
+	"delay-scheduler/scheduler"
+	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/targets"
+)
+
+// replayCluster returns the Kafka clients that a replay uses. They connect on first use.
+func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.Cluster, error) {
+	cluster := setup.Cluster(c, log)
+	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes}, log)
+	if err != nil {
+		return deadletter.Cluster{}, err
+	}
+	service, err := targets.NewService(c, zap.NewNop()) // no logger: a replay logs its own warnings
+	if err != nil {
+		clients.close()
+		return deadletter.Cluster{}, err
+	}
+	rules := delay.Rules{
+		Partitioner: delay.PartitionerNamed(c.Forward.Partitioner),
+		IsSource: func(topic string) bool {
+			_, ok := c.SourceFor(topic)
+			return ok
+		},
+	}
+	return deadletter.Cluster{
+		Records: clients.fetcher,
+		Topics:  metadata{clients.admin},
+		Chart:   lister{metadata{clients.admin}, c},
+		Outlets: replayProducers{
+			options: kafka.ProducerOptions{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
+			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
+		},
+		Checkpoints: func(ctx context.Context, topic string) ([]deadletter.Checkpoint, error) {
+			// Do not wait for the open transaction of a running or killed replay.
+			return checkpointReader{clients.admin, group, topic}.read(ctx, clients.admin.LastCommitted)
+		},
+		Partitioner: rules.PartitionerFor,
+		SizeLimit: func(ctx context.Context, topic string) (int, error) {
+			limit, err := metadata{clients.admin}.maxMessageBytes(ctx, topic)
+			return min(limit, cmp.Or(cluster.MaxRequestBytes, limit)), err
+		},
+		Controls: controls{service},
+		Close: func() {
+			service.Close()
+			clients.close()
+		},
+	}, nil
+}
+
+// dueTimeRules returns a function that gives the rules by which a source judges a due time, or nil for another topic.
+func dueTimeRules(c *config.Config) func(topic string) *delay.Rules {
+	return func(topic string) *delay.Rules {
+		s, ok := c.SourceFor(topic)
+		if !ok {
+			return nil
+		}
+		return &delay.Rules{
+			Retry: s.Retry != nil, OriginTime: s.Base == "origin-time", MaxDelay: s.MaxDelay, MaxLateness: s.MaxLateness,
+			Integers: delay.IntegersNamed(s.Integers),
+		}
+	}
+}
+
+type replayProducers struct {
+	options kafka.ProducerOptions
+	admin   *kafka.Admin
+	name    string // prefix of the transactional ids
+	group   string // the consumer group whose committed offsets are the replay checkpoints
+	log     *zap.Logger
+}
+
+// Open implements deadletter.Producers.
+func (o replayProducers) Open(topic string) (deadletter.Producer, error) {
+	x, err := kafka.NewTransactor(kafka.TransactorOptions{
+		ProducerOptions: o.options, ID: o.name + "." + topic,
+		// The transaction timeout must be longer than one slow produce request.
+		Timeout: max(kafka.DefaultTransactionTimeout, 2*o.options.ProduceTimeout),
+	}, o.log, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &replayProducer{transactor: x, checkpointReader: checkpointReader{o.admin, o.group, topic}}, nil
+}
+
+// KeptFor implements deadletter.CheckpointRetention.
+func (o replayProducers) KeptFor(ctx context.Context) (time.Duration, error) {
+	for {
+		kept, err := o.admin.OffsetsRetention(ctx)
+		switch {
+		case err == nil:
+			return kept, nil
+		case ctx.Err() == nil && !kafka.Unanswered(err):
+			return 0, nil
+		case !wait.Sleep(ctx, time.Second):
+			return 0, err
+		}
+	}
+}
+
+type replayProducer struct {
+	checkpointReader
+	transactor *kafka.Transactor
+}
+
+// Own implements deadletter.Producer.
+func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, error) {
+	if err := o.transactor.Own(ctx); err != nil {
+		return nil, replayError(err)
+	}
+	return o.read(ctx, o.admin.Committed)
+}
+
+// checkpointReader reads the replay checkpoints of one topic.
+type checkpointReader struct {
+	admin        *kafka.Admin
+	group, topic string
+}
+
+type offsetFetch func(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
+
+func (o checkpointReader) read(ctx context.Context, fetch offsetFetch) ([]deadletter.Checkpoint, error) {
+	stored, err := fetch(ctx, o.group, o.topic)
+	if errors.Is(err, kafka.ErrUnknownTopic) {
+		return nil, nil // The checkpoints were deleted with the topic.
+	}
+	if errors.Is(err, kafka.ErrForbidden) {
+		return nil, fmt.Errorf("%w: %w", deadletter.ErrStuck, o.missingACL(ctx))
+	}
+	if err != nil {
+		return nil, err
+	}
+	var marks []deadletter.Checkpoint
+	for partition, s := range stored[o.topic] {
+		// Skip a commit whose metadata is not a replay checkpoint, such as an offset that was set by hand.
+		if m, err := deadletter.ParseCheckpoint(partition, s.Offset, s.Metadata); err == nil {
+			marks = append(marks, m)
+		}
+	}
+	return marks, nil
+}
+
+// missingACL says why the checkpoints may not be read. Describe would allow that, but a replay also commits them.
+func (o checkpointReader) missingACL(ctx context.Context) error {
+	if err := inspect.RequireVisible(ctx, o.admin, []string{o.topic}, nil); err != nil {
+		return err
+	}
+	return acl.Missing(acl.Read, acl.Group, o.group)
+}
+
+// Send implements deadletter.Producer.
+func (o *replayProducer) Send(ctx context.Context, records []delay.Outgoing, m deadletter.Checkpoint) error {
+	err := o.transactor.Transact(ctx, records, kafka.GroupOffsets{
+		Group:   o.group,
+		Offsets: map[string]map[int32]kafka.Committed{o.topic: {m.Partition: {Offset: m.Below, Metadata: m.Text()}}},
+	})
+	if refused, ok := errors.AsType[*kafka.RecordError](err); ok && kafka.IsForbidden(refused.Err) {
+		err = fmt.Errorf("%w: %w", err, acl.Missing(acl.Write, acl.Topic, records[refused.Index].Topic))
+	}
+	return replayError(err)
+}
+
+// Close implements deadletter.Producer.
+func (o *replayProducer) Close(ctx context.Context) error { return o.transactor.Close(ctx) }
+
+// replayError maps the error of a Kafka transaction to the errors of package deadletter.
+func replayError(err error) error {
+	var recordErr *kafka.RecordError
+	var refused *forward.Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kafka.ErrInDoubt):
+		return fmt.Errorf("%w: %w", deadletter.ErrInDoubt, err)
+	case errors.Is(err, kafka.ErrReplaced):
+		return fmt.Errorf("%w: %w", deadletter.ErrReplaced, err)
+	case errors.Is(err, scheduler.ErrGone):
+		return fmt.Errorf("%w: %w", deadletter.ErrNoTopic, err)
+	case errors.Is(err, scheduler.ErrFenced), errors.Is(err, scheduler.ErrMetadataTooLarge):
+		return fmt.Errorf("%w: %w", deadletter.ErrStuck, err)
+	case errors.As(err, &recordErr):
+		if why := permanentRejections(recordErr); len(why) > 0 {
+			return &deadletter.RefusedError{Why: why}
+		}
+	}
+	if errors.As(err, &refused) && (refused.Class == forward.UnknownTopic || refused.Class == forward.NotAuthorized) {
+		return fmt.Errorf("%w: %w", deadletter.ErrStuck, err)
+	}
+	return err
+}
+
+// permanentRejections returns, by record index, the rejections that a retry cannot fix.
+func permanentRejections(e *kafka.RecordError) map[int]string {
+	why := map[int]string{}
+	for _, r := range append([]*kafka.RecordError{e}, e.Others...) {
+		switch r.Err.Class {
+		case forward.TooLarge:
+			why[r.Index] = "the record exceeds the target's size limit: " + r.Err.Error()
+		case forward.Rejected:
+			why[r.Index] = "the target rejected the record: " + r.Err.Error()
+		case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Fatal, forward.Aborted:
+		}
+	}
+	return why
+}

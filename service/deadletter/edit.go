@@ -1,0 +1,195 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/service/deadletter/internal/edit"
+	"delay-scheduler/service/deadletter/internal/refetch"
+)
+
+// Edit changes the value or the headers of a dead letter before it is replayed. The Request must select exactly one record.
+type Edit struct {
+	// Value is the new record value. If the old value is JSON or has a schema, Value is an edited copy of the JSON that
+	// Operations.Show returns. A field that is left as "***" keeps its original content.
+	Value         *string           `json:"value,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"` // the headers to add or replace
+	RemoveHeaders []string          `json:"remove_headers,omitempty"`
+}
+
+// Difference is one field, line or header that an edit changes. Sensitive values in Before and After are masked.
+type Difference struct {
+	Field  string `json:"field"`  // such as value.items[0].sku, value line 3 or header type
+	Change string `json:"change"` // added, removed or changed
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+}
+
+// EditedRecord is the entry in a replay's history for one edited dead letter: its position and what was changed.
+type EditedRecord struct {
+	Position    delay.Position `json:"position"`
+	Differences []Difference   `json:"differences"`
+	More        int            `json:"more,omitempty"` // how many further differences were left out of Differences
+}
+
+// These constants limit how much is stored about the edits of one replay, because replays are never deleted from the store.
+const (
+	// MaxEditedRecords is the most records in Replay.Edits.
+	MaxEditedRecords = 10
+	maxDifferences   = 20
+	maxDifference    = 200
+)
+
+// SealedEdit is an Edit in the form in which it is stored with its replay: a summary of the changes, and the
+// encrypted new content.
+type SealedEdit struct {
+	Record EditedRecord `json:"record"`
+	// Patch holds the new value and headers, encrypted with a key that is derived from the original dead letter. The store
+	// deletes Patch once the replay is done.
+	Patch []byte `json:"patch,omitempty"`
+}
+
+// EditJournal is an optional interface of a Journal. Without it, records cannot be edited before a replay. An implementation must
+// also store the operator's encrypted edit (Request.Sealed) and report it in Replay.Edits.
+type EditJournal interface {
+	// Edited stores the edits that the user's check script (Request.Precheck), which sees each record before it is replayed, made
+	// in one partition. It is called before the records are sent, with the records in offset order. It is idempotent.
+	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
+}
+
+// Draft holds the masked value and headers of a dead letter, for an operator to edit.
+type Draft = edit.Draft
+
+// Drafter is an optional interface of Operations. It supplies the content of the form in which an operator edits a dead letter.
+type Drafter interface {
+	// CanEdit reports whether editing is configured.
+	CanEdit() bool
+	Draft(ctx context.Context, p delay.Position) (Draft, error)
+}
+
+// ErrSchemas reports that an edit or a filter by content needs the Schema Registry, which gave no usable response.
+var ErrSchemas = edit.ErrUnavailable
+
+var (
+	errEditsOff  = fmt.Errorf("%w: editing is off: set dead_letters.allow_edits to true", ErrRequest)
+	errEditStore = fmt.Errorf("%w: an edit is kept in the history, so it needs the incident store and does not work with --scan", ErrRequest)
+	errEditOne   = fmt.Errorf("%w: an edit is for one dead letter: give exactly one position, such as orders-dlq/0/42, and no precheck", ErrRequest)
+	errNoChange  = fmt.Errorf("%w: the edit changes nothing: change the value or a header, or replay without an edit", ErrRequest)
+)
+
+// checkEdits fails unless this Replayer may send edited records.
+func (r *Replayer) checkEdits() error {
+	if !r.opts.Edits {
+		return errEditsOff
+	}
+	if _, ok := r.journal.(EditJournal); !ok {
+		return errEditStore
+	}
+	return nil
+}
+
+// CanEdit implements Drafter.
+func (d *storeOperations) CanEdit() bool { return d.replayer.checkEdits() == nil }
+
+// Draft implements Drafter.
+func (d *storeOperations) Draft(ctx context.Context, p delay.Position) (Draft, error) {
+	rec, err := d.readForEdit(ctx, p)
+	if err != nil {
+		return Draft{}, err
+	}
+	return d.replayer.editor.Draft(ctx, rec.Value, rec.Headers), nil
+}
+
+func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*delay.Record, error) {
+	if err := d.replayer.checkEdits(); err != nil {
+		return nil, err
+	}
+	i, err := d.store.Get(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	var found *delay.Record
+	gone := refetch.WhyRecreated
+	r := d.cluster.refetcher(i.Log(), showTimeout)
+	r.Found = func(_ context.Context, rec *delay.Record) error { found = rec; return nil }
+	r.Missing = func(_ int64, why string) { gone = why }
+	recreated, err := d.cluster.recreated(ctx, i.Log())
+	if err == nil && !recreated {
+		err = r.Read(ctx, []int64{p.Offset}, true)
+	}
+	switch {
+	case err != nil && !errors.Is(err, refetch.ErrRecreated):
+		return nil, fmt.Errorf("read %s: %w", p, brokerError{err})
+	case found == nil:
+		return nil, fmt.Errorf("%w: cannot edit %s: %s", ErrRequest, p, gone)
+	}
+	if _, err := (delay.Replay{}).Make(found); err != nil {
+		return nil, fmt.Errorf("%w: cannot edit %s: %w", ErrRequest, p, err)
+	}
+	return found, nil
+}
+
+// sealEdit validates the operator's edit (r.Edit) against the dead letter, and replaces it with its encrypted form (r.Sealed).
+// It returns what the edit changes, or nil if the request has no edit.
+func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Difference, error) {
+	r.Sealed = nil
+	if r.Edit == nil {
+		return nil, nil
+	}
+	if len(r.Filter.Positions) != 1 || r.Filter.Positions[0].Offset < 0 || r.Precheck != "" {
+		return nil, errEditOne
+	}
+	at := r.Filter.Positions[0]
+	rec, err := d.readForEdit(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	change := edit.Change{Text: r.Edit.Value, Set: r.Edit.Headers, Remove: r.Edit.RemoveHeaders}
+	patch, found, err := d.replayer.editor.Prepare(ctx, rec.Value, rec.Headers, &change)
+	if _, refused := errors.AsType[edit.Refusal](err); refused {
+		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 {
+		return nil, errNoChange
+	}
+	r.Edit = nil
+	r.Sealed = &SealedEdit{Record: editedRecord(at, found)}
+	r.Sealed.Patch, err = patch.Seal(rec)
+	all := make([]Difference, len(found))
+	for i := range found {
+		all[i] = Difference(found[i])
+	}
+	return all, err
+}
+
+// editedRecord builds the history entry for an edited dead letter. It limits the number and the length of the listed changes.
+func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
+	r := EditedRecord{Position: at, More: max(len(all)-maxDifferences, 0)}
+	for _, d := range all[:len(all)-r.More] {
+		r.Differences = append(r.Differences, Difference(d.Clip(maxDifference)))
+	}
+	return r
+}
+
+// maskReplay hides sensitive values in a replay's filter and list of edits. The edits were masked when they were stored, but the
+// configured mask may have changed since.
+func (d *storeOperations) maskReplay(r Replay) Replay {
+	r.Why = d.mask.storedNote(r.Why)
+	r.Request.Precheck = d.mask.storedNote(r.Request.Precheck)
+	r.Request.Filter = d.mask.filter(r.Request.Filter)
+	r.Edits = slices.Clone(r.Edits)
+	for n := range r.Edits {
+		all := slices.Clone(r.Edits[n].Differences)
+		for i := range all {
+			all[i] = Difference(edit.Difference(all[i]).Masked(d.mask.rules()))
+		}
+		r.Edits[n].Differences = all
+	}
+	return r
+}

@@ -1,0 +1,108 @@
+package pending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/cluster/state"
+)
+
+// pauseHistory is what the state topic says of pauses. It does not say when a pause began that has ended.
+type pauseHistory struct {
+	pauses  state.Pauses
+	resumes map[string]state.Resume
+	err     error // why it is unknown
+}
+
+func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	topic := state.Topic{Name: s.config.StateTopic(), Cluster: setup.Cluster(s.config, s.log), Admin: s.admin, Log: s.log}
+	h.pauses, h.resumes, h.err = topic.Decisions(ctx)
+	unused := errors.Is(h.err, state.ErrHidden) && s.config.Targets.StateTopic == ""
+	if unused || errors.Is(h.err, kafka.ErrUnknownTopic) {
+		h.err = nil
+	}
+	return h
+}
+
+// waited reports whether a record may have been waiting for a pause at dropBefore.
+func (h pauseHistory) waited(target string, e entry, dropBefore int64) (_ pausedTarget, waited bool) {
+	if pause, paused := h.pauses.Of(target); paused && max(e.due, e.since) >= pause.Since.UnixMilli() {
+		return pausedTarget{name: target}, true
+	}
+	resume, resumed := h.resumes[target]
+	return pausedTarget{name: target, resumed: true}, resumed && resume.At.UnixMilli() >= dropBefore
+}
+
+type pausedTarget struct {
+	name    string
+	resumed bool
+}
+
+type pausedCount struct{ records, firstDue int64 }
+
+// pausedCounts counts the records that a decision would drop although they waited for a pause.
+type pausedCounts map[pausedTarget]pausedCount
+
+func (c pausedCounts) add(target pausedTarget, more pausedCount) {
+	if before, found := c[target]; found {
+		more.records += before.records
+		more.firstDue = min(more.firstDue, before.firstDue)
+	}
+	c[target] = more
+}
+
+// PauseWarnings names the records that the counted decision would drop although they were waiting for a pause.
+func PauseWarnings(counts map[delay.Position]HeldCount) []string {
+	all := pausedCounts{}
+	for _, n := range counts {
+		if n.pausesErr != nil && n.Drop > 0 {
+			return []string{pausesUnknown(n.pausesErr)}
+		}
+		for target, more := range n.paused {
+			all.add(target, more)
+		}
+	}
+	var warnings []string
+	for target, n := range all {
+		what := "that fell due during its pause, and so were never sent"
+		if target.resumed {
+			what = "that may have waited for its pause, which ended only later"
+		}
+		warnings = append(warnings, fmt.Sprintf("this drops %s for %s %s; to keep them, send all held records, or those due since %s",
+			human.Plural(n.records, "record"), target.name, what, time.UnixMilli(n.firstDue).UTC().Format(time.RFC3339Nano)))
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+func pausesUnknown(err error) string {
+	return "it is unknown whether this drops records that were waiting for a pause: " + err.Error()
+}
+
+// WarnOfPauses is CountHeld followed by PauseWarnings. It reads no source unless a target was paused.
+func (s *Service) WarnOfPauses(ctx context.Context, dropBefore map[delay.Position]int64) []string {
+	history := s.readPauseHistory(ctx)
+	switch {
+	case history.err != nil:
+		return []string{pausesUnknown(history.err)}
+	case len(history.pauses) == 0 && len(history.resumes) == 0:
+		return nil
+	}
+	counts, err := s.countHeld(ctx, dropBefore, history)
+	if err == nil && len(counts) < len(dropBefore) {
+		err = errNotLoaded
+	}
+	if err != nil {
+		return append(PauseWarnings(counts), pausesUnknown(err))
+	}
+	return PauseWarnings(counts)
+}

@@ -1,0 +1,45 @@
+package pending
+
+import (
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/service/deadletter"
+)
+
+// masked returns text that was taken from a header, or stars if the mask hides that header.
+func (s *Service) masked(header, text string) string {
+	if text == "" {
+		return ""
+	}
+	_, _, shown := s.mask.Show(&delay.Record{Headers: []delay.Header{{Key: []byte(header), Value: []byte(text)}}})
+	if shown[0].Masked {
+		return "***"
+	}
+	return text
+}
+
+// cause returns the masked text of a failure, with its consumer group.
+func (s *Service) cause(l *delay.Letter) string {
+	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Class: l.Class, Message: l.Message}
+	s.mask.Apply(&i)
+	group := s.masked(delay.HeaderTargetGroup, l.TargetGroup)
+	if i.Cause() != i.Message {
+		return join(": ", group, i.Cause())
+	}
+	return join(": ", group, i.Class, i.Message)
+}
+
+// addLastError gives a retry the masked class and message of the failure that led to it.
+func (s *Service) addLastError(r *Record, rec *delay.Record) {
+	if r.Attempt == 0 {
+		return
+	}
+	l := s.mask.Letter(rec)
+	r.LastError = s.cause(&delay.Letter{Class: l.Class, Message: l.Message})
+}
+
+func (s *Service) maskedChange(e audit.Entry) audit.Entry {
+	e.By = s.masked(delay.HeaderDelayChange, e.By)
+	e.Reason = s.masked(delay.HeaderDelayChange, e.Reason)
+	return e
+}

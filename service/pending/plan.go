@@ -1,0 +1,293 @@
+package pending
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/service/cluster/preflight"
+)
+
+const (
+	// DefaultTimeout is the default of Change.Timeout. It is longer than a leader election or several commit intervals.
+	DefaultTimeout = 30 * time.Second
+	// MaxPositions is the most positions in one change. A filter has no limit.
+	MaxPositions = 100_000
+	sampleSize   = 10
+)
+
+// ErrOldMembers says that some group members run an old release, which would ignore a cancel or reschedule.
+var ErrOldMembers = errors.New("the group has members that ignore cancels and replacements")
+
+// ErrUnknownState means that a change was refused, because the progress topic cannot be read to tell whether a
+// selected record was sent.
+var ErrUnknownState = errors.New("nothing was changed, because a selected record may have been sent")
+
+// Action is a kind of change.
+type Action string
+
+// The actions.
+const (
+	Cancel     Action = "cancel"
+	Reschedule Action = "reschedule"
+	Release    Action = "release" // reschedule to now
+)
+
+// Change is a request to cancel, reschedule or release records. It selects them by exactly one of Positions,
+// Filter and All.
+type Change struct {
+	Action    Action
+	Positions []delay.Position
+	Filter    Filter
+	All       bool
+	// Limit, if positive, selects only the first Limit matches, in a listing's order. It cannot be combined with Positions.
+	Limit  int
+	Due    time.Time // the new due time, for Reschedule
+	DryRun bool      // write nothing
+	// Timeout limits each write, and each wait for the scheduler. Default: DefaultTimeout.
+	Timeout time.Duration
+	// By and Reason are the operator's name and reason. They are logged, and written into the records that make the change.
+	By, Reason string
+	// Confirmed, if not nil, limits the change to the records that an earlier Plan counted and showed to the operator.
+	Confirmed *Extent
+}
+
+func (c *Change) validate(now time.Time) error {
+	switch ways := one(len(c.Positions) > 0) + one(!c.Filter.IsEmpty()) + one(c.All); {
+	case !slices.Contains([]Action{Cancel, Reschedule, Release}, c.Action):
+		return invalidf("the action %.40q is unknown: use cancel, reschedule or release", c.Action)
+	case ways == 0:
+		return invalidf("no record is selected: give positions, a name or another filter, or ask for all records explicitly")
+	case ways > 1:
+		return invalidf("positions, a filter and all records exclude each other: use one")
+	case len(c.Positions) > MaxPositions:
+		return invalidf("%d positions are more than %d: use a filter", len(c.Positions), MaxPositions)
+	case c.Limit < 0 || c.Limit > MaxLimit:
+		return invalidf("the limit is %d, must be 1 to %d, or 0 for all matches", c.Limit, MaxLimit)
+	case c.Limit > 0 && len(c.Positions) > 0:
+		return invalidf("positions and a limit exclude each other: give fewer positions")
+	case c.Timeout < 0:
+		return invalidf("the timeout is %v, must be positive", c.Timeout)
+	case (c.Action == Reschedule) == c.Due.IsZero():
+		return invalidf("reschedule needs a due time, and only reschedule takes one")
+	case c.Action == Reschedule && c.Due.Before(now.Add(-releaseAfter)):
+		return invalidf("the due time %s is in the past: use release to send records now", utc(c.Due))
+	}
+	if err := audit.Check(c.By, c.Reason); err != nil {
+		return invalidf("%v", err)
+	}
+	return c.Filter.validate()
+}
+
+// Plan is the set of records that a change applies to. Records written later are never part of it.
+type Plan struct {
+	Matched int64    `json:"matched"` // the number of pending records that the change selects
+	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
+	Sample  []Record `json:"sample"`  // the matched records that are due first
+	Basis   Basis    `json:"basis"`
+	// WhyReplace says why the running schedulers cannot reschedule or release records, and how to fix that. It is empty if they
+	// can. If it is set, the change falls back to replacing each record that has a delay-name by a new record with a new
+	// delay-id, and refuses records without a delay-name.
+	WhyReplace string `json:"why_replace,omitempty"`
+	// BeyondLimit counts the further matches that Change.Limit leaves out.
+	BeyondLimit int64 `json:"beyond_limit,omitempty"`
+	Unreadable  int64 `json:"unreadable,omitempty"` // see Listing.Unreadable
+	Miss        *Miss `json:"miss,omitempty"`       // why a filter with a key, a name or a delay-id matched nothing
+	// Rescheduled counts the records that still wait and are left out, because they got another due time after Change.Confirmed
+	// was previewed. It is set only if a filter has fewer matches than were confirmed.
+	Rescheduled int64 `json:"-"`
+
+	last      *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
+	expiring  int64 // how many of the matched records expire before their new due time
+	unchecked int64 // how many are postponed although their scheduler may have another max_delay
+	change    Change
+	scans     []scan // lets Apply find the same records again
+
+	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
+}
+
+// Changeable returns the most records that the action can change: all matches or, if WhyReplace is set, those with a delay-name.
+func (p *Plan) Changeable() int64 {
+	if p.WhyReplace != "" {
+		return p.Matched - p.Unnamed
+	}
+	return p.Matched
+}
+
+// Plan counts the records that a change applies to. It writes nothing. A cancel just after a group's start waits for its first commits.
+func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
+	if err := c.validate(wall.Now()); err != nil {
+		return nil, err
+	}
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	plan, err := s.newPlan(ctx, c, onProgress)
+	if err != nil || len(plan.starting) == 0 || c.DryRun {
+		return plan, err
+	}
+	s.awaitFirstCommits(ctx, &c, plan.starting)
+	return s.newPlan(ctx, c, onProgress)
+}
+
+func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
+	plan := &Plan{change: c}
+	snap, scans, err := s.selection(ctx, &plan.change)
+	if err != nil {
+		return nil, err
+	}
+	if c.Confirmed != nil {
+		scans = c.Confirmed.narrow(scans, &c)
+	}
+	group, err := s.upgradedGroup(ctx, c.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	if c.Action != Cancel {
+		plan.WhyReplace = whyNoOwners(group)
+		for _, sc := range scans {
+			sc.p.newDue = cmp.Or(c.Due, wall.Now()).UnixMilli()
+		}
+	}
+	first := newSoonest(max(sampleSize, c.Limit))
+	err = s.withLog(func(log Log) error {
+		var mu sync.Mutex // guards plan
+		err := runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
+			again := scan{viewer: sc.viewer, p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
+			again.content.next = math.MaxInt64 // The plan counts the candidates, so that their limit cannot stop Apply halfway.
+			if sc.offsets != nil {
+				again.from = sc.from
+			}
+			err := sc.run(ctx, func(w *matchSet) error {
+				if slices.ContainsFunc(w.entries, func(e entry) bool { return e.is(unknown) }) {
+					return fmt.Errorf("%w: %s: %w", ErrUnknownState, w.p, w.p.unreadable)
+				}
+				if again.from < 0 && len(w.entries) > 0 {
+					again.from = w.entries[0].offset
+				}
+				if !w.p.foreign {
+					first.add(w)
+					mu.Lock()
+					defer mu.Unlock()
+					plan.count(w)
+					if len(group.Members) > 0 && s.needsFirstCommit(&c, w) {
+						plan.starting = append(plan.starting, w.p)
+					}
+				}
+				return nil
+			})
+			if again.from >= 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				plan.scans = append(plan.scans, again)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if c.Confirmed != nil && plan.Matched > c.Confirmed.Matched { // More can match if the group's offsets were reset, for example.
+			return invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
+		}
+		if c.Confirmed != nil && plan.Matched < c.Confirmed.Matched && len(c.Positions) == 0 {
+			if plan.Rescheduled, err = s.countRescheduled(ctx, log, c.Confirmed, scans); err != nil {
+				return err
+			}
+		}
+		if c.Limit > 0 && plan.Matched > int64(c.Limit) {
+			plan.limitTo(first.matches[:c.Limit])
+		}
+		plan.Sample, err = s.records(ctx, log, first.matches[:min(plan.Matched, sampleSize)], true)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(plan.scans) == 0 && c.Confirmed == nil {
+		plan.Miss = s.explainMiss(ctx, &plan.change.Filter) // Only this copy has been compiled.
+	}
+	plan.Basis = snap.describe()
+	plan.Unreadable, _ = snap.unreadable()
+	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings()...)
+	return plan, nil
+}
+
+func (p *Plan) warnings() (notes []string) {
+	if p.expiring > 0 {
+		notes = append(notes, fmt.Sprintf(
+			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", p.expiring, p.Matched))
+	}
+	if p.unchecked > 0 {
+		notes = append(notes, maxDelayNote(p.unchecked, p.Matched))
+	}
+	return notes
+}
+
+func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan, error) {
+	if len(c.Positions) > 0 {
+		return s.locate(ctx, c.Positions)
+	}
+	snap, err := s.snapshot(ctx, &c.Filter)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.loader.Load(ctx, snap.partitions)
+	return snap, snap.scans(&c.Filter), nil
+}
+
+func (p *Plan) count(w *matchSet) {
+	for _, e := range w.entries {
+		if !e.is(notPending) {
+			p.add(w.p, e)
+		}
+	}
+}
+
+func (p *Plan) add(in *Partition, e entry) {
+	p.Matched++
+	p.Unnamed += one(!e.is(named))
+	p.expiring += one(e.is(expiresFirst))
+	staysUnchanged := e.is(held | refused | otherRules | expiresFirst)
+	if !staysUnchanged && p.change.postpones(e.due) {
+		p.unchecked += one(in.hasOtherRefusals(in.set))
+	}
+}
+
+// limitTo reduces the plan to its first matches. It stores the sort key of the last of them rather than their number. Otherwise,
+// if a selected record were sent before Apply, the next match would take its place without having been previewed.
+func (p *Plan) limitTo(first []match) {
+	last := first[len(first)-1].rank()
+	partitions := map[*Partition]bool{}
+	p.last = &last
+	p.BeyondLimit = p.Matched - int64(len(first))
+	p.Matched = 0
+	p.Unnamed = 0
+	p.expiring = 0
+	p.unchecked = 0
+	for _, m := range first {
+		partitions[m.p] = true
+		p.add(m.p, m.entry)
+	}
+	p.scans = slices.DeleteFunc(p.scans, func(sc scan) bool { return !partitions[sc.p] })
+	for i := range p.scans {
+		p.scans[i].ranks.last = p.last
+	}
+}
+
+// upgradedGroup describes the group's members. It fails if one runs an old release that ignores cancels and replacements.
+func (s *Service) upgradedGroup(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout) // stableGroup waits for a rebalance to end, so it needs a deadline.
+	defer cancel()
+	group, err := s.stableGroup(ctx)
+	if old := group.OldMembers(); err == nil && len(old) > 0 {
+		err = fmt.Errorf("%w: upgrade %s first", ErrOldMembers, strings.Join(old, ", "))
+	}
+	return group, err
+}

@@ -1,0 +1,74 @@
+package pendingservice
+
+import (
+	"context"
+	"errors"
+
+	"go.uber.org/zap"
+
+	"delay-scheduler/service/http/httpapi"
+	"delay-scheduler/service/schedules/manage"
+)
+
+var errNames = httpapi.Mark(errors.New("a schedule's name is a record key, and reading keys needs a token, except on loopback"), ErrUntrusted)
+
+func (s *Service) openSchedules(log *zap.Logger) (*manage.Service, error) {
+	return manage.New(s.config, log)
+}
+
+// Schedules lists schedules. An untrusted caller gets only their counts.
+func (s *Service) Schedules(ctx context.Context, c Caller, q manage.Query) (*manage.Listing, error) {
+	if !c.Trusted && (q.Text+q.Name+q.After != "") {
+		return nil, errNames
+	}
+	use := func(ctx context.Context, service *manage.Service) (*manage.Listing, error) {
+		list, err := service.List(ctx, q)
+		if err == nil && !c.Trusted {
+			list.Schedules = []manage.Schedule{}
+			list.Next = ""
+			list.Warnings = append(list.Warnings, "only counts are shown: "+errNames.Error()+": set http.token_file")
+		}
+		return list, err
+	}
+	return call[*manage.Service, *manage.Listing]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}.run(ctx, s)
+}
+
+// Schedule returns one schedule.
+func (s *Service) Schedule(ctx context.Context, c Caller, topic, name string) (*manage.Detail, error) {
+	if !c.Trusted {
+		return nil, errNames
+	}
+	use := func(ctx context.Context, service *manage.Service) (*manage.Detail, error) {
+		return service.Show(ctx, topic, name)
+	}
+	return call[*manage.Service, *manage.Detail]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}.run(ctx, s)
+}
+
+// ChangeSchedules plans a request and, unless it is a dry run, applies it.
+func (s *Service) ChangeSchedules(ctx context.Context, c Caller, r manage.Request, dryRun bool) (*manage.Plan, error) {
+	if !c.Trusted {
+		return nil, errNames
+	}
+	use := func(ctx context.Context, service *manage.Service) (*manage.Plan, error) {
+		plan, err := service.Plan(ctx, r)
+		if err == nil && !dryRun {
+			err = service.Apply(ctx, plan)
+		}
+		return plan, err
+	}
+	change := call[*manage.Service, *manage.Plan]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}
+	if !dryRun {
+		change.slots = s.scheduleChanges
+		change.log = s.changeLog(c, r.By, false).With(zap.String("action", r.Action), zap.String("reason", r.Reason))
+		change.audit = func(log *zap.Logger, p *manage.Plan) {
+			var names []string
+			for _, done := range p.Changes[:min(len(p.Changes), maxLoggedSchedules)] {
+				names = append(names, done.Action+" "+done.Schedule.Name)
+			}
+			log.Info(finishedMessage, zap.String("topic", p.Topic), zap.Int("changed", len(p.Changes)), zap.Strings("schedules", names))
+		}
+	}
+	return change.run(ctx, s)
+}
+
+const maxLoggedSchedules = 20

@@ -1,0 +1,59 @@
+package pendingapi
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"delay-scheduler/config"
+	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/deadletter/api"
+	"delay-scheduler/service/http/httpapi"
+	"delay-scheduler/service/http/httpapi/apitest"
+	"delay-scheduler/service/pendingapi/pendingservice"
+)
+
+func TestScheduleEndpointsAnswerAsOpenAPISpecDescribes(t *testing.T) {
+	b := testkafka.Fake(t)
+	b.CreateTopic("orders-schedule", 1, spec.TopicSettings())
+	b.CreateTopic("orders-delay", 1, nil)
+	c := config.Default()
+	c.Kafka.Brokers, c.Schedules.Topics = b.Addrs(), []string{"*-schedule"}
+	server := apitest.Described(t, apitest.Load(t, api.OpenAPI(), base),
+		New(pendingservice.New(c, zap.NewNop()), Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop()))
+	const topic, one, by = "/orders-schedule", "/orders-schedule/a%2Fb", `{"by":"ann"}`
+	for _, step := range []struct {
+		role       httpapi.Role
+		path, body string
+		status     int
+		want       string
+	}{
+		{httpapi.Operator, topic, `{"by":"ann","schedules":[{"name":"a/b","target":"orders","every":"1h"}]}`, 200, `"written": true`},
+		{httpapi.Operator, topic, `{"by":"ann","schedules":[],"prune":true}`, 400, "allow_empty"},
+		{httpapi.Viewer, one + "/delete", by, 403, "read_only"},
+		{httpapi.Operator, one + "/delete", `{"by":"ann","dry_run":true}`, 200, `"written": false`},
+		{httpapi.Operator, one + "/pause", by, 200, `"paused"`},
+		{httpapi.Viewer, "?states=paused", "", 200, `"a/b"`},
+		{httpapi.Viewer, "?states=off", "", 400, "is unknown"},
+		{httpapi.Operator, one + "/trigger", by, 200, `"written": true`},
+		{httpapi.Operator, one + "/resume", by, 200, `"next_runs"`},
+		{httpapi.Viewer, one, "", 200, `"by": "ann"`},
+		{httpapi.Operator, one + "/delete", by, 200, `"written": true`},
+		{httpapi.Viewer, one, "", 404, "has no schedule"},
+	} {
+		method := http.MethodPost
+		if step.body == "" {
+			method = http.MethodGet
+		}
+		r, w := httptest.NewRequest(method, "/v1/schedules"+step.path, strings.NewReader(step.body)), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/json")
+		server.ServeHTTP(w, httpapi.WithIdentity(r, httpapi.Identity{Role: step.role}))
+		require.Equal(t, step.status, w.Code, "%s: %s", step.path, w.Body)
+		require.Contains(t, w.Body.String(), step.want, step.path)
+	}
+}

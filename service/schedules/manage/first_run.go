@@ -1,0 +1,59 @@
+package manage
+
+import (
+	"slices"
+	"time"
+
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cron/spec"
+)
+
+// firstRun is a new schedule's first run that precedes its record, so that no period has it.
+type firstRun struct {
+	timing              *spec.Timing
+	at, written, offset int64
+	// unsure is true if compaction may have removed an earlier record, so that the schedule only looks new.
+	unsure bool
+}
+
+// isWaiting reports whether a runner is still to write the run. r may be nil.
+func (r *firstRun) isWaiting(p *partition, now int64) bool {
+	switch {
+	case r == nil:
+		return false
+	case p.progress == nil:
+		return now-r.written <= spec.FirstRunAge.Milliseconds()
+	}
+	return r.offset >= p.progress.Offsets.First
+}
+
+// history is like version.history. r and progress may be nil.
+func (r *firstRun) history(progress *spec.Progress, maxMissed int) (last, skipped int64) {
+	if r == nil || r.unsure || progress == nil || r.offset < progress.Offsets.Began || r.offset >= progress.Offsets.First {
+		return 0, 0
+	}
+	skips := func(d spec.Downtime) bool {
+		return r.written > d.From && r.written <= d.To && r.timing.SkipsFirstRun(r.written, d.To, maxMissed)
+	}
+	if slices.ContainsFunc(progress.Downtimes, skips) {
+		return 0, 1
+	}
+	return r.at, 0
+}
+
+// checkFirstRuns returns ErrConflict if the preview shows a new schedule's first run that has since become too old to be sent.
+func (p *Plan) checkFirstRuns(now time.Time) error {
+	for _, c := range p.Changes {
+		s := &c.Schedule
+		if c.Action == create && !s.Start.IsZero() && len(s.NextRuns) > 0 && now.Sub(s.NextRuns[0]) > spec.FirstRunAge {
+			return conflictf("the first run of the schedule %.100q is now over a minute old and would not be sent, so nothing was written: choose a later start", s.Name)
+		}
+	}
+	return nil
+}
+
+// RunsAtOnce reports whether the change creates a schedule whose first run has passed, and is sent now.
+func (c Change) RunsAtOnce() bool {
+	runs := c.Schedule.NextRuns
+	return c.Action == create && len(runs) > 0 && !c.Schedule.Start.IsZero() && !runs[0].After(wall.Now())
+}

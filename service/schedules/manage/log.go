@@ -1,0 +1,284 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/logread"
+	"delay-scheduler/kafka"
+	"delay-scheduler/service/cluster/topicadmin"
+)
+
+const (
+	// maxPeriods is how many earlier timing settings of a schedule are kept, so that its last run is still known after
+	// a pause or a change.
+	maxPeriods = 4
+	// minInvalid is how many invalid schedules a partition may keep for a listing, in addition to schedules.max_count.
+	minInvalid = 10_000
+	// idleAfter is how old the schedule runner's last commit may be before the runner is reported as stopped. A working runner
+	// commits every 5 s.
+	idleAfter = 30 * time.Second
+	// gapShown is how long a listing warns of runs that may be missing after a start without a commit.
+	gapShown = 7 * 24 * time.Hour
+)
+
+// version is a schedule as its latest record in one partition defines it.
+type version struct {
+	spec.Definition // without the value and the other headers
+
+	partition int32
+	offset    int64
+	written   int64
+	size      int
+	timing    *spec.Timing // nil if the version is invalid
+	problem   error
+	periods   []period      // the recent timing settings, oldest first; the last is the current one
+	record    *delay.Record // the whole record; nil unless the caller of load asked for it
+	// forgotten is true if the schedule may have had timing settings before those in periods.
+	forgotten bool
+	first     *firstRun
+	from      int64 // spec.Outcome.From
+}
+
+// period is one of a schedule's timing settings, with the time at which it took effect.
+type period struct {
+	timing *spec.Timing
+	since  int64
+}
+
+type partition struct {
+	index    int32
+	versions map[string]*version
+	ledger   *spec.Ledger
+	whole    func(name string) bool // whether to keep a schedule's whole record
+	records  int64                  // the number applied
+	end      int64
+	progress *spec.Progress // up to which time the partition's runs are written; nil if no schedule runner has started
+}
+
+// topic is the state of a schedule topic.
+type topic struct {
+	name, id   string
+	partitions []*partition
+	maxRecord  int  // 0 if unknown
+	stopped    bool // a wrong topic setting or a missing source prevents all runs
+	warnings   []string
+}
+
+// load reads all schedules of a topic. It keeps a schedule's value and headers only if whole returns true for its name.
+func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(name string) bool) (*topic, error) {
+	bounds, err := s.admin.Bounds(ctx, info.Name)
+	if err != nil {
+		return nil, err
+	}
+	t := &topic{name: info.Name, id: info.ID.String()}
+	omitted := 0
+	for i := range int32(len(bounds)) {
+		t.partitions = append(t.partitions, &partition{index: i, versions: map[string]*version{}, whole: whole, end: bounds[i].Stable})
+	}
+	s.readSettings(ctx, t)
+	s.readProgress(ctx, t)
+	for i := range int32(len(bounds)) {
+		p := t.partitions[i]
+		quota := spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.Progress{}).Refusals)
+		quota.Truncate(p.end)
+		p.ledger = spec.NewLedger(t.id, quota)
+		p.ledger.Mask = s.mask.Refusal
+		err := s.read(ctx, t.name, i, bounds[i].Start, p.end, func(rec *delay.Record) {
+			v, _ := p.apply(rec)
+			s.maskProblem(v, rec)
+			if v != nil && v.problem != nil && !whole(v.Name) && len(p.versions) > s.limits.MaxCount+minInvalid {
+				delete(p.versions, v.Name) // max_count ignores invalid schedules, so limit them here.
+				omitted++
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if omitted > 0 {
+		t.warnf("%d more invalid records are not listed: see its dead letters", omitted)
+	}
+	return t, context.Cause(ctx)
+}
+
+// maskProblem hides the masked headers that the problem of an invalid schedule quotes. v may be nil.
+func (s *Service) maskProblem(v *version, rec *delay.Record) {
+	if v == nil || v.problem == nil {
+		return
+	}
+	why := delay.Refusal{Reason: delay.ReasonMalformedHeader, Detail: v.problem.Error()}
+	if masked := s.mask.Refusal(rec, &why); masked != why.Detail {
+		v.problem = errors.New(masked)
+	}
+}
+
+// apply updates the partition's schedules with the next record of its log, as the runner does. It returns the new version, which is
+// nil for a deletion or an ignored record, and why the record is refused.
+func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
+	compacted := rec.Offset > p.records
+	p.records++
+	name := string(rec.Key)
+	if name == "" { // A record without a key names no schedule. The runner dead-letters it.
+		return nil, nil
+	}
+	old := cmp.Or(p.versions[name], &version{})
+	var repairFrom int64
+	if p.progress != nil {
+		repairFrom = p.progress.Offsets.Repair
+	}
+	o := p.ledger.Apply(rec, spec.InForce{Timing: old.timing, Size: old.size, Offset: old.offset}, repairFrom)
+	if o.Refusal != nil {
+		problem = errors.New(o.Refusal.Detail)
+	}
+	if o.Ignored {
+		return nil, problem
+	}
+	if rec.Value == nil {
+		delete(p.versions, name)
+		return nil, nil
+	}
+	v := &version{
+		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From,
+		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first,
+	}
+	if p.whole(name) {
+		inForce := *rec
+		if o.KeptPause {
+			inForce.Headers = p.ledger.Repair(name, &o.Definition).Headers
+		}
+		v.record = clone(&inForce)
+	}
+	v.Value = nil
+	v.Headers = nil
+	if o.First != 0 && o.First <= rec.Timestamp {
+		unsure := compacted && wall.Since(time.UnixMilli(rec.Timestamp)) > spec.CompactionLag
+		v.first = &firstRun{timing: o.Timing, at: o.First, written: rec.Timestamp, offset: rec.Offset, unsure: unsure}
+	}
+	v.forgotten = old.forgotten
+	if old.periods == nil {
+		v.forgotten = compacted
+	}
+	if !v.timing.Equal(old.timing) {
+		v.forgotten = v.forgotten || len(v.periods) > maxPeriods
+		v.periods = append(v.periods[max(0, len(v.periods)-maxPeriods):], period{v.timing, max(rec.Timestamp, o.From)})
+	}
+	p.versions[name] = v
+	return v, problem
+}
+
+// read calls the function each for every record in [from, below). A record is valid only during that call.
+func (s *Service) read(ctx context.Context, topic string, partition int32, from, below int64, each func(*delay.Record)) error {
+	if from >= below {
+		return nil
+	}
+	for b, err := range logread.Batches(ctx, s.fetcher.Open(topic, partition, from)) {
+		if err == nil {
+			err = b.Err
+			if b.Truncated {
+				err = errors.New("the log was truncated: try again")
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("read %s/%d: %w", topic, partition, err)
+		}
+		for _, rec := range logread.Below(b.Records, below) {
+			each(&rec)
+		}
+		if b.Next >= below {
+			return nil
+		}
+	}
+	return fmt.Errorf("read %s/%d: %w", topic, partition, logread.ErrEnd)
+}
+
+func clone(rec *delay.Record) *delay.Record {
+	c := *rec
+	c.Key = bytes.Clone(rec.Key)
+	c.Value = bytes.Clone(rec.Value)
+	c.Headers = make([]delay.Header, len(rec.Headers))
+	for i, h := range rec.Headers {
+		c.Headers[i] = delay.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
+	}
+	return &c
+}
+
+func (t *topic) warnf(format string, args ...any) {
+	t.warnings = append(t.warnings, t.name+": "+fmt.Sprintf(format, args...))
+}
+
+func (s *Service) readSettings(ctx context.Context, t *topic) {
+	all, err := topicadmin.Settings(ctx, s.admin, t.name)
+	if err != nil {
+		t.warnf("its settings were not checked: %v", err)
+	}
+	settings := all[t.name]
+	t.maxRecord, _ = strconv.Atoi(settings["max.message.bytes"])
+	problems, stops := spec.CheckTopic(settings)
+	if source, read := s.config.ScheduleSource(t.name); !read {
+		problems = append(problems, "no source reads "+source+": add it to sources")
+		stops = true
+	}
+	t.stopped = stops
+	if stops {
+		t.warnf("its schedules have no runs: %s", strings.Join(problems, "; "))
+	} else if len(problems) > 0 {
+		t.warnf("%s", strings.Join(problems, "; "))
+	}
+}
+
+func (s *Service) readProgress(ctx context.Context, t *topic) {
+	commits, err := s.admin.LastCommitted(ctx, s.config.ScheduleGroup(), t.name)
+	oldest := wall.Now().UnixMilli()
+	for i, p := range t.partitions {
+		if err == nil {
+			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, t.id)
+		}
+		if p.progress != nil {
+			p.progress.Offsets = p.progress.OffsetsOr(commits[t.name][int32(i)].Offset).Below(p.end)
+		}
+		if p.progress != nil && p.progress.Gap != nil && wall.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
+			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())
+		}
+		oldest = min(oldest, cmp.Or(p.progress, &spec.Progress{}).Time)
+	}
+	switch at := time.UnixMilli(oldest); {
+	case err != nil:
+		t.warnf("last and skipped runs are unknown: %v", err)
+	case oldest == 0:
+		t.warnf("no scheduler has started on it yet, and runs begin only then")
+	case wall.Since(at) > idleAfter:
+		t.warnf("no runs were written since %s: check that a scheduler is running (scheduler status)", at.UTC().Format(time.RFC3339))
+	}
+}
+
+// names returns the sorted names of the topic's schedules.
+func (t *topic) names() (names []string) {
+	for _, p := range t.partitions {
+		names = slices.AppendSeq(names, maps.Keys(p.versions))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// find returns the schedule with the given name from every partition that has one, the most recently written first.
+func (t *topic) find(name string) (found []*version) {
+	for _, p := range t.partitions {
+		if v := p.versions[name]; v != nil {
+			found = append(found, v)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b *version) int { return cmp.Compare(b.written, a.written) })
+	return found
+}

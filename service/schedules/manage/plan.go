@@ -1,0 +1,381 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/service/http/httpapi"
+)
+
+const (
+	maxProblems = 50
+	// recordOverhead is the bytes added to a record's size for Kafka's record and batch framing, when checking
+	// max.message.bytes.
+	recordOverhead = 128
+)
+
+// The actions of a Request.
+const (
+	Set     = "set"
+	Pause   = "pause"
+	Resume  = "resume"
+	Trigger = "trigger"
+	Delete  = "delete"
+	// DeleteEnded deletes all schedules of the topic that have ended.
+	DeleteEnded = "delete ended"
+)
+
+// create is the Change.Action of a Set for a new schedule.
+const create = "create"
+
+// Request asks to set, pause, resume, trigger or delete schedules.
+type Request struct {
+	Action, Topic string
+	Name          string  // the schedule's name as List shows it; for every action but Set and DeleteEnded
+	Forms         []*Form // for Set
+	// Prune makes Set delete the topic's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
+	Prune, AllowEmpty bool
+	By, Reason        string
+	// Confirmed, if set, is the Plan.Digest of the preview that the user confirmed. Apply refuses any other plan.
+	Confirmed string
+	// Base, if set, is the Detail.Version from which the only form was filled in. Plan refuses a schedule with another version.
+	Base string
+}
+
+// Change is what happens to one schedule.
+type Change struct {
+	Action string   `json:"action"`           // "create" or "change" for Set; otherwise Request.Action
+	Fields []string `json:"fields,omitempty"` // the fields that differ, if Action is "change"
+	// Schedule is the schedule after the change, or before it for a deletion.
+	Schedule Schedule `json:"schedule"`
+	// Remaining is set if the change comes too late for runs that jitter has delayed.
+	Remaining *Remaining `json:"remaining,omitempty"`
+	// Waiting counts the due runs that wait for a paused target, including a triggered one. The change does not stop them.
+	Waiting int64 `json:"waiting,omitempty"`
+
+	replaced            []*version
+	triggered           *version
+	keepsProducersPause bool
+}
+
+// Plan lists the changes of a Request. Service.Apply makes them.
+type Plan struct {
+	Topic     string   `json:"topic"`
+	Changes   []Change `json:"changes"`
+	Unchanged int      `json:"unchanged"`
+	Written   bool     `json:"written"`
+	Warnings  []string `json:"warnings,omitempty"`
+
+	request Request
+	topic   *topic
+	writes  []write
+	now     int64
+	parser  spec.Parser
+	warned  int                            // the number of warnings about single schedules
+	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
+}
+
+// write is a record that Apply appends to the schedule topic.
+type write struct {
+	partition int32
+	record    delay.Outgoing
+	base      *delay.Record // the schedule's current record, which this one replaces; nil for a new schedule
+}
+
+// Plan validates the whole request and works out its changes. It writes nothing.
+func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
+	if err := audit.Check(r.By, r.Reason); err != nil {
+		return nil, invalidf("%w", err)
+	}
+	definitions, wanted, err := r.validate()
+	if err != nil {
+		return nil, err
+	}
+	info, exists, err := s.oneTopic(ctx, r.Topic)
+	if err != nil {
+		return nil, err
+	}
+	mayDeleteAny := r.Prune || r.Action == DeleteEnded
+	t, err := s.load(ctx, info, func(name string) bool { return wanted[name] || mayDeleteAny })
+	if err != nil {
+		return nil, err
+	}
+	if r.Base != "" && len(definitions) == 1 {
+		if current := versionOf(t.find(definitions[0].Name)); current != r.Base {
+			return nil, &OutdatedError{Current: current}
+		}
+	}
+	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
+	switch r.Action {
+	case DeleteEnded:
+		s.planDeleteEnded(p)
+	case Set:
+		for _, name := range t.names() { // Plan deletions first: they make room under schedules.max_count and max_bytes.
+			if r.Prune && !wanted[name] {
+				s.planDelete(p, t.find(name))
+			}
+		}
+		err = s.planForms(p, definitions, exists)
+	default:
+		err = s.planAction(p, t.find(parseName(r.Name)))
+	}
+	p.countRemaining(p.now)
+	if err == nil {
+		s.countWaiting(ctx, p)
+	}
+	if n := p.warned - maxProblems; n > 0 {
+		t.warnf("%d more warnings about single schedules are not listed", n)
+	}
+	p.Warnings = t.warnings
+	return p, err
+}
+
+func (r *Request) validate() (definitions []spec.Definition, wanted map[string]bool, _ error) {
+	if r.Action != Set {
+		return nil, map[string]bool{parseName(r.Name): true}, nil
+	}
+	if len(r.Forms) == 0 && !r.AllowEmpty {
+		return nil, nil, invalidf("there are no schedules to apply: if that is intended, use scheduler schedules apply --allow-empty (allow_empty in the API)")
+	}
+	var problems []error
+	wanted = map[string]bool{}
+	for i, f := range r.Forms {
+		d, err := cmp.Or(f, &Form{}).definition()
+		if err == nil && wanted[d.Name] {
+			err = errors.New("the name is used twice: rename one")
+		}
+		if err != nil {
+			problems = append(problems, r.problem(i, err))
+		}
+		definitions = append(definitions, d)
+		wanted[d.Name] = true
+	}
+	return definitions, wanted, join(problems)
+}
+
+func (r *Request) problem(i int, err error) error {
+	if f := r.Forms[i]; f != nil && f.Name != "" {
+		return fmt.Errorf("schedule %.100q: %w", f.Name, err)
+	}
+	return fmt.Errorf("schedule number %d: %w", i+1, err)
+}
+
+func join(problems []error) error {
+	if n := len(problems) - maxProblems; n > 0 {
+		problems = append(problems[:maxProblems], fmt.Errorf("and %d more", n))
+	}
+	return httpapi.Mark(errors.Join(problems...), ErrInvalid)
+}
+
+func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[string]bool) error {
+	source, _ := s.config.ScheduleSource(p.Topic)
+	var problems []error
+	for i := range definitions {
+		d := &definitions[i]
+		if err := p.request.Forms[i].inherit(d, p.topic.find(d.Name), &p.parser); err != nil {
+			problems = append(problems, p.request.problem(i, err))
+			continue
+		}
+		if !exists[d.Target] {
+			exists[d.Target] = true // Warn once.
+			p.topic.warnf("the target %s does not exist, or access to it is denied", d.Target)
+		}
+		err := p.reviewForm(p.request.Forms[i], d)
+		if err == nil {
+			err = s.planSet(p, p.request.Forms[i], d)
+		}
+		if s.sources.IsSource(source) {
+			if why := s.sources.Of(source).Rules.Refuses(d.Target); why != "" {
+				err = fmt.Errorf("%s may not send to %s: %s", source, d.Target, why)
+			}
+		}
+		if err != nil {
+			problems = append(problems, p.request.problem(i, err))
+		}
+	}
+	return join(problems)
+}
+
+// planSet plans to create or change a schedule. An existing schedule stays in its partition. A new one goes to the partition
+// that the Java client's partitioner chooses for its name.
+func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
+	out := d.Record(p.Topic)
+	found := p.topic.find(d.Name)
+	old := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}
+	change := Change{Action: create}
+	if found != nil {
+		old = found[0]
+		change = Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
+		for _, other := range found[1:] {
+			p.remove(other)
+			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
+		}
+		ledger := p.topic.partitions[old.partition].ledger
+		producersPause := d.Paused && old.Paused && !ledger.PausedByOperator(d.Name)
+		if producersPause && f.Paused != nil {
+			change.Fields = append(change.Fields, "takes over the producer's pause")
+		}
+		if p.topic.refusedChange(old) != nil {
+			change.Fields = append(change.Fields, "clears the refused change")
+		}
+		if change.Fields == nil && old.problem == nil && !ledger.NeedsRepair(d.Name) {
+			p.Unchanged++
+			return nil
+		}
+		change.keepsProducersPause = producersPause && f.Paused == nil
+	}
+	return s.planVersion(p, change, old, out)
+}
+
+// planVersion adds to the plan the write of out, which replaces the schedule old. It fails if out is too large,
+// invalid or over a limit.
+func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
+	size := recordOverhead + len(out.Key) + len(out.Value)
+	out = p.sign(out, old.record)
+	if change.keepsProducersPause {
+		out = spec.KeepProducersPause(out)
+	}
+	for _, h := range out.Headers {
+		size += len(h.Key) + len(h.Value) + 8
+	}
+	if limit := p.topic.maxRecord; limit > 0 && size > limit {
+		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
+	}
+	v, problem := p.simulate(old.partition, out)
+	if problem != nil {
+		return problem
+	}
+	v.forgotten = v.forgotten && old.record != nil // A new schedule has had no run.
+	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
+	p.Changes = append(p.Changes, change)
+	p.writes = append(p.writes, write{old.partition, out, old.record})
+	return nil
+}
+
+// simulate applies a record to the loaded topic, as if it had been written.
+func (p *Plan) simulate(partition int32, out delay.Outgoing) (*version, error) {
+	part := p.topic.partitions[partition]
+	rec := recordOf(out)
+	rec.Timestamp = p.now
+	rec.Offset = part.end
+	return part.apply(rec)
+}
+
+func (s *Service) planDelete(p *Plan, found []*version) {
+	p.Changes = append(p.Changes, Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns), replaced: found})
+	for _, v := range found {
+		p.remove(v)
+	}
+}
+
+func (p *Plan) remove(v *version) {
+	out := audit.Write(spec.Tombstone(p.Topic, v.Name), p.entry(Delete))
+	_, _ = p.simulate(v.partition, out) // A deletion is never refused.
+	p.writes = append(p.writes, write{v.partition, out, v.record})
+}
+
+func (s *Service) planAction(p *Plan, found []*version) error {
+	action := p.request.Action
+	switch {
+	case found == nil:
+		return notFound(p.topic, p.request.Name)
+	case action == Delete:
+		s.planDelete(p, found)
+		return nil
+	}
+	for _, v := range found {
+		if v.problem != nil {
+			return invalidf("cannot %s an invalid schedule: %w", action, v.problem)
+		}
+		if doubt := v.timing.Doubt(); doubt != nil {
+			p.warn(p.request.Name, doubt.Text)
+		}
+		d, _, _ := p.parser.Parse(v.record) // Ignore the error: the record parsed when it was loaded.
+		if action == Trigger {
+			return s.planTrigger(p, &d, found)
+		}
+		// A producer's pause is written again as the operator's. So is one that the runner has not repaired.
+		ledger := p.topic.partitions[v.partition].ledger
+		kept := ledger.PausedByOperator(v.Name) && !ledger.NeedsRepair(v.Name)
+		if action == Pause && kept || action == Resume && !d.Paused {
+			p.Unchanged++
+			continue
+		}
+		d.Paused = action == Pause
+		if err := s.planVersion(p, Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
+			return invalidf("cannot %s the schedule: %w", action, err)
+		}
+	}
+	return nil
+}
+
+func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) error {
+	source, read := s.config.ScheduleSource(p.Topic)
+	if !read {
+		return invalidf("no source reads %s, so the run would not be delivered: add it to sources", source)
+	}
+	p.run = func(now int64) delay.Outgoing {
+		if next, _ := found[0].timing.Next(now - 1); next == now {
+			now++ // Avoid a regular run's exact time, or consumers would take this run for a duplicate.
+		}
+		return audit.Write(d.Run(source, now, now, 0), p.entry(Trigger))
+	}
+	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns), triggered: found[0]})
+	p.writes = append(p.writes, write{found[0].partition, d.Record(p.Topic), found[0].record})
+	return nil
+}
+
+func (p *Plan) entry(action string) audit.Entry {
+	return audit.Entry{Action: action, By: p.request.By, Reason: p.request.Reason, At: time.UnixMilli(p.now)}
+}
+
+// sign adds the audit trail (delay-change headers) to the record out. It copies the entries of base, the record that out
+// replaces, and appends one that names this action and its operator.
+func (p *Plan) sign(out delay.Outgoing, base *delay.Record) delay.Outgoing {
+	return audit.Write(out, append(audit.Of(cmp.Or(base, &delay.Record{}).Headers), p.entry(p.request.Action))...)
+}
+
+func recordOf(out delay.Outgoing) *delay.Record {
+	return &delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}
+}
+
+// differences returns the names of the fields in which two records of a schedule differ. A nil record counts as a tombstone.
+func differences(a, b *delay.Record) (fields []string) {
+	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
+		return nil
+	} else if gone(a) || gone(b) {
+		return []string{"existence"}
+	}
+	var parser spec.Parser
+	x, _, xErr := parser.Parse(a)
+	y, _, yErr := parser.Parse(b)
+	add := func(field string, same bool) {
+		if !same {
+			fields = append(fields, field)
+		}
+	}
+	add("validity", fmt.Sprint(xErr) == fmt.Sprint(yErr))
+	add("target", x.Target == y.Target)
+	add("cron", x.Cron == y.Cron)
+	add("every", x.Every == y.Every)
+	add("zone", x.Zone == y.Zone)
+	add("start", x.Start == y.Start)
+	add("end", x.End == y.End)
+	add("missed", x.Missed == y.Missed)
+	add("jitter", x.Jitter == y.Jitter)
+	add("paused", x.Paused == y.Paused)
+	add("value", bytes.Equal(x.Value, y.Value))
+	add("headers", slices.EqualFunc(x.Headers, y.Headers, func(g, h delay.Header) bool {
+		return bytes.Equal(g.Key, h.Key) && bytes.Equal(g.Value, h.Value) && (g.Value == nil) == (h.Value == nil)
+	}))
+	return fields
+}

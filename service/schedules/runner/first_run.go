@@ -1,0 +1,58 @@
+package runner
+
+import "delay-scheduler/internal/cron/spec"
+
+// firstRun is a new schedule's first run that no step would write, because it is before the schedule's record or the committed time.
+// The commit says by offset which of them are written.
+type firstRun struct {
+	version
+	name        string
+	at, written int64
+	afterGap    bool // compaction may have removed an earlier record
+}
+
+// oweFirstRun takes the first run of a new schedule, whose record was appended at the time written.
+func (t *table) oweFirstRun(name string, v version, at, written int64) {
+	p := &t.progress
+	passed := p.Time
+	if p.Step != nil && spec.Hash(name) <= p.Step.Hash {
+		passed = p.Step.Until
+	}
+	if v.offset < p.Offsets.First || at > max(v.from, passed) {
+		return
+	}
+	t.firstRuns = append(t.firstRuns, firstRun{version: v, name: name, at: at, written: written, afterGap: t.gaps})
+	t.replacedBytes += int64(len(name)+len(v.body)) + segmentBytes
+}
+
+// takeFirstRuns is table.take for a step of first runs.
+func (t *table) takeFirstRuns(maxRuns int) (b batch) {
+	for len(t.firstRuns) > 0 && len(b.runs) < maxRuns && b.bytes < batchBytes {
+		r := t.firstRuns[0]
+		t.firstRuns[0] = firstRun{}
+		t.firstRuns = t.firstRuns[1:]
+		t.replacedBytes -= int64(len(r.name)+len(r.body)) + segmentBytes
+		duringDowntime := t.step.missed && r.written > t.progress.Time && r.written <= t.step.until
+		missed := duringDowntime && r.timing.SkipsFirstRun(max(r.at, r.written), t.step.until, t.limits.MaxMissed)
+		mayBeRewrite := r.afterGap && t.step.until-r.written > spec.CompactionLag.Milliseconds()
+		if missed || mayBeRewrite {
+			t.skippedFirstRuns++
+			continue
+		}
+		// It is not due before it was asked for, or it would count as late and could expire.
+		t.addDue(&b, r.name, &r.version, r.at, max(r.timing.Due(r.name, r.at), r.written), 0)
+	}
+	t.step = nil
+	t.commitFirstRuns()
+	return b
+}
+
+// commitFirstRuns makes the progress say which records need no first run any more.
+func (t *table) commitFirstRuns() {
+	offsets := *t.progress.Offsets
+	offsets.First = max(offsets.First, t.position)
+	if len(t.firstRuns) > 0 {
+		offsets.First = t.firstRuns[0].offset
+	}
+	t.progress.Offsets = &offsets
+}

@@ -1,0 +1,137 @@
+package runner
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testkafka"
+)
+
+const month = 30 * 24 * time.Hour
+
+func monthlyFrom(start int64) func(*spec.Definition) {
+	return func(d *spec.Definition) { d.Every, d.Start = month, start }
+}
+
+func TestFirstRun(t *testing.T) {
+	with := func(start int64, every time.Duration, missed spec.Missed) delay.Outgoing {
+		return tick("a", func(d *spec.Definition) { d.Start, d.Every, d.Missed = epoch+start, every, missed })
+	}
+	from := func(start int64) delay.Outgoing { return with(start, month, "") }
+	cron := func(start int64) delay.Outgoing {
+		return tick("a", func(d *spec.Definition) { d.Every, d.Cron, d.Start = 0, "@hourly", epoch+start })
+	}
+	deletion := spec.Tombstone("", "a")
+	// All records are appended at the epoch, which is a full hour. The times are relative to it.
+	for name, tt := range map[string]struct {
+		log            []delay.Outgoing
+		committed, now int64
+		want           []int64
+	}{
+		"a minute old":             {log: []delay.Outgoing{from(-60_000)}, want: []int64{-60_000}},
+		"older":                    {log: []delay.Outgoing{from(-60_001)}},
+		"just ahead":               {log: []delay.Outgoing{from(1000)}, want: []int64{1000}},
+		"before the commit's time": {log: []delay.Outgoing{from(1000)}, committed: 1500, want: []int64{1000}},
+		"only the first":           {log: []delay.Outgoing{with(-25_000, 10*time.Second, "")}, want: []int64{-25_000}},
+		"cron":                     {log: []delay.Outgoing{cron(-600_000)}, want: []int64{0}},
+		"cron without a start":     {log: []delay.Outgoing{cron(-epoch)}},
+		"replicas":                 {log: []delay.Outgoing{from(-5), from(-5), from(-3), from(900)}, want: []int64{-5}},
+		"replicas ahead":           {log: []delay.Outgoing{from(900), from(300), from(1200)}, want: []int64{900}},
+		"rewritten with a change":  {log: []delay.Outgoing{from(-5), with(20, 2*month, "")}, want: []int64{-5}},
+		"changed before the run":   {log: []delay.Outgoing{from(900), with(-5, month, "all")}, want: []int64{900}},
+		"after an invalid record":  {log: []delay.Outgoing{tick("a", invalid), from(-5)}, want: []int64{-5}},
+		"deleted, and the same":    {log: []delay.Outgoing{from(-9), deletion, from(-9)}, want: []int64{-9}},
+		"deleted, and a new one":   {log: []delay.Outgoing{from(-9), deletion, from(-5)}, want: []int64{-9, -5}},
+		"downtime":                 {log: []delay.Outgoing{from(-5)}, committed: -1000, now: 90_000, want: []int64{-5}},
+		"downtime, none":           {log: []delay.Outgoing{with(-5, month, "none")}, committed: -1000, now: 90_000},
+		"downtime, a later run":    {log: []delay.Outgoing{with(-5, time.Minute, "")}, committed: -1000, now: 90_000, want: []int64{59_995}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			progress := spec.Progress{Time: epoch + tt.committed}
+			var got []int64
+			for range 2 { // The second runner adds none.
+				table := tableOf(modelLimits, progress, logOf(tt.log...))
+				for table.step != nil || table.begin(epoch+tt.now, farFuture) {
+					for _, r := range table.take(batchRuns).runs {
+						at, _ := strconv.ParseInt(string(delay.Find(r.Headers, spec.HeaderTime)), 10, 64)
+						got = append(got, at-epoch)
+					}
+				}
+				progress = *table.checkpoint()
+			}
+			require.Equal(t, tt.want, got)
+		})
+	}
+}
+
+func TestFirstRunPrecedesTheFirstStartAndSurvivesALostCommit(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		f.broker.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		f.broker.CreateTopic(f.name+"-delay", 1, nil)
+		f.append(0, tick("invoice", monthlyFrom(time.Now().UnixMilli()-5000)))
+		stop := f.start()
+		f.await("-delay", keyIs("invoice"))
+		stop()
+
+		f.deleteCommit()
+		f.start()
+		f.set(0, "tick", "", "1s")
+		require.Equal(f, "tick", string(f.await("-delay", keyIs("tick"))[1].Key))
+	})
+}
+
+func TestFirstRunWithinAHalfWrittenStepIsSentOnce(t *testing.T) {
+	for _, done := range []uint64{spec.Hash("a") - 1, spec.Hash("a")} {
+		progress := spec.Progress{Time: epoch, Step: &spec.Step{Until: epoch + lead, Hash: done}}
+		table := tableOf(modelLimits, progress, logOf(tick("a", monthlyFrom(epoch+1000))))
+		runs := 0
+		for table.step != nil || table.begin(epoch, farFuture) {
+			runs += len(table.take(batchRuns).runs)
+		}
+		require.Equal(t, 1, runs)
+	}
+}
+
+func TestRewriteThatCompactionMayHaveLeftAloneGetsNoFirstRun(t *testing.T) {
+	lag := spec.CompactionLag.Milliseconds()
+	for _, tt := range []struct{ offset, downtime, runs int64 }{{1, lag + 1, 0}, {1, lag - 1, 1}, {0, lag + 1, 1}} {
+		log := logOf(tick("a", monthlyFrom(epoch-5)))
+		log[0].Offset = tt.offset
+		table := tableOf(modelLimits, spec.Progress{Time: epoch - 1000, Offsets: &spec.Offsets{First: tt.offset}}, log)
+		var runs, skipped int64
+		for table.step != nil || table.begin(epoch+tt.downtime, farFuture) {
+			b := table.take(batchRuns)
+			runs += int64(len(b.runs))
+			skipped += b.skipped
+		}
+		require.Equal(t, tt.runs, runs, "%+v", tt)
+		require.Equal(t, 1-tt.runs, skipped, "%+v", tt)
+	}
+}
+
+// The offset of release 1.0.0's commit stays at an invalid record for as long as its dead letter cannot be written.
+func TestRecordsThatAnOlderReleaseHasReadAboveItsCommitAreFinished(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		topic := f.name + "-schedule"
+		f.broker.CreateTopic(topic, 1, spec.TopicSettings())
+		f.broker.CreateTopic(f.name+"-delay", 1, nil)
+		f.append(0, tick("never", invalid), tick("stopped", nil), tick("stopped", invalid), tick("invoice", monthlyFrom(time.Now().UnixMilli()-5000)))
+		topics, err := testkafka.Admin(f, f.broker).ListTopics(f.Context(), topic)
+		require.NoError(f, err)
+		progress := spec.Progress{TopicID: offset.TopicID(topics[topic].ID).String(), Time: time.Now().UnixMilli() + spec.Notice.Milliseconds() + 1}
+		f.setCommit(progress.Encode())
+
+		f.start()
+		f.set(0, "tick", "", "1s")
+		for _, r := range f.await("-delay", func(r *kgo.Record) bool { return scheduleTime(r) > progress.Time+2000 }) {
+			require.Equal(f, "tick", string(r.Key))
+		}
+	})
+}
