@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/scheduler"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/app"
 	"delay-scheduler/service/dev/load"
 )
@@ -24,7 +25,7 @@ func configOf(t *testing.T, source string, s settings) *config.Config {
 // The benchmark declares its own status type, which must match the scheduler's JSON.
 func TestBenchmarkDecodesSchedulerStatusJSON(t *testing.T) {
 	written := app.Status{
-		Health: app.Health{Ready: true}, Budget: app.BudgetStatus{UsedBytes: 4640},
+		Health: admin.Health{Ready: true}, Budget: app.BudgetStatus{UsedBytes: 4640},
 		Partitions: []scheduler.PartitionStatus{{Pending: 4}, {Partition: 1, Pending: 6, Limited: map[string]int{"a": 2, "b": 3}}},
 	}
 	text, err := json.Marshal(written)

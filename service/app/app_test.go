@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
+	"delay-scheduler/service/admin"
 )
 
 func TestMain(m *testing.M) {
@@ -83,14 +84,14 @@ func (r *running) ended() error {
 	}
 }
 
-func (r *running) get(path string) (int, Health) {
+func (r *running) get(path string) (int, admin.Health) {
 	r.t.Helper()
 	req, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+r.Address()+path, nil)
 	require.NoError(r.t, err)
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(r.t, err)
 	defer resp.Body.Close()
-	var h Health
+	var h admin.Health
 	_ = json.NewDecoder(resp.Body).Decode(&h)
 	return resp.StatusCode, h
 }

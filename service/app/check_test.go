@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -29,9 +30,9 @@ func planned(t *testing.T, b testkafka.Broker, maxDelay time.Duration) (base str
 	c.Sources[0].MaxDelay, c.Sources[1].MaxDelay = maxDelay, maxDelay
 	c.Targets.Allow = []string{base}
 	require.NoError(t, c.Validate())
-	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: base, Partitions: 2, Replication: 1})
+	plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: base, Partitions: 2, Replication: 1})
 	require.NoError(t, err)
-	require.NoError(t, CreateTopics(t.Context(), c, plan, false, func(string) {}))
+	require.NoError(t, admin.CreateTopics(t.Context(), c, plan, false, func(string) {}))
 	return base, c
 }
 
@@ -46,7 +47,7 @@ func alterTopic(ctx context.Context, c *config.Config, topic string, configs map
 
 func findingsOf(t *testing.T, c *config.Config) []preflight.Finding {
 	t.Helper()
-	findings, err := Check(t.Context(), c)
+	findings, err := admin.Check(t.Context(), c)
 	require.NoError(t, err)
 	return findings
 }
@@ -152,9 +153,9 @@ func TestCheckFindsMissingRedeliveryTopic(t *testing.T) {
 		require.Equal(t, preflight.Warn, f.Severity, "%+v", f)
 		require.Contains(t, f.Do, "scheduler topics create --topic "+base+" --consumer-group billing")
 
-		plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: base, Groups: []string{"billing"}, MaxDelay: 24 * time.Hour})
+		plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: base, Groups: []string{"billing"}, MaxDelay: 24 * time.Hour})
 		require.NoError(t, err)
-		require.NoError(t, CreateTopics(t.Context(), c, plan, false, func(string) {}))
+		require.NoError(t, admin.CreateTopics(t.Context(), c, plan, false, func(string) {}))
 		require.Eventually(t, func() bool { return about(findingsOf(t, c), preflight.IDTarget, back).ID == "" }, waitLimit, 20*time.Millisecond)
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/dev/measure"
 )
 
@@ -39,8 +40,8 @@ func ordersDueAt(t *testing.T, dues ...time.Time) (testkafka.Broker, *config.Con
 
 func TestExplainGivesDueTimeOrRefusal(t *testing.T) {
 	written := time.Now().UnixMilli()
-	explain := func(topic, ms string) (Explanation, error) {
-		return Explain(config.Default(), &delay.Record{Topic: topic, Offset: -1, Timestamp: written, Value: []byte("v"), Headers: []delay.Header{
+	explain := func(topic, ms string) (admin.Explanation, error) {
+		return admin.Explain(config.Default(), &delay.Record{Topic: topic, Offset: -1, Timestamp: written, Value: []byte("v"), Headers: []delay.Header{
 			{Key: []byte(delay.HeaderTargetTopic), Value: []byte("orders")},
 			{Key: []byte("delay-ms"), Value: []byte(ms)},
 		}})
@@ -59,7 +60,7 @@ func TestExplainGivesDueTimeOrRefusal(t *testing.T) {
 	require.Equal(t, "orders-dlq", e.DeadLetter)
 
 	_, err = explain("orders", "60000")
-	require.ErrorIs(t, err, ErrNoSource)
+	require.ErrorIs(t, err, admin.ErrNoSource)
 }
 
 func TestExplainAtExplainsTheStoredRecord(t *testing.T) {
@@ -67,37 +68,37 @@ func TestExplainAtExplainsTheStoredRecord(t *testing.T) {
 	due := time.Now().Add(time.Hour)
 	_, c := ordersDueAt(t, time.Now(), due)
 
-	e, err := ExplainAt(t.Context(), c, "orders-delay/0/1")
+	e, err := admin.ExplainAt(t.Context(), c, "orders-delay/0/1")
 	require.NoError(t, err)
 	require.Equal(t, new(int64(1)), e.Offset)
 	require.Equal(t, "orders", e.Target)
 	require.Equal(t, due.UnixMilli(), e.DueMS)
 
-	_, err = ExplainAt(t.Context(), c, "orders-delay")
-	require.ErrorIs(t, err, ErrPlace)
+	_, err = admin.ExplainAt(t.Context(), c, "orders-delay")
+	require.ErrorIs(t, err, admin.ErrPosition)
 }
 
 func TestReadRecordReturnsTheRecordAtAPosition(t *testing.T) {
 	t.Parallel()
 	_, c := ordersDueAt(t, time.Now(), time.Now())
 
-	rec, err := ReadRecord(t.Context(), c, "orders-delay/0/1")
+	rec, err := admin.ReadRecord(t.Context(), c, "orders-delay/0/1")
 	require.NoError(t, err)
 	require.Equal(t, "order", string(rec.Key))
 	require.Equal(t, "1", string(rec.Value))
 	require.Contains(t, rec.Headers, delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: []byte("orders")})
 
-	_, err = ReadRecord(t.Context(), c, "orders-delay/0/2")
+	_, err = admin.ReadRecord(t.Context(), c, "orders-delay/0/2")
 	require.ErrorIs(t, err, kafka.ErrNoRecord)
 }
 
 func TestCheckMeasureRefusesWhatWouldNotBeDelivered(t *testing.T) {
 	check := func(source string, d time.Duration) error {
-		return CheckMeasure(config.Default(), measure.Topics{Source: source, Targets: []string{"load"}}, measure.Fixed(d))
+		return admin.CheckMeasure(config.Default(), measure.Topics{Source: source, Targets: []string{"load"}}, measure.Fixed(d))
 	}
 	require.NoError(t, check("load-delay", time.Second))
-	require.ErrorIs(t, check("no-source", time.Second), ErrMeasure)
-	require.ErrorIs(t, check("load-delay", 1000*24*time.Hour), ErrMeasure)
+	require.ErrorIs(t, check("no-source", time.Second), admin.ErrMeasure)
+	require.ErrorIs(t, check("load-delay", 1000*24*time.Hour), admin.ErrMeasure)
 }
 
 func TestOffsetsCountsPendingAndDeliveredRecords(t *testing.T) {
@@ -110,7 +111,7 @@ func TestOffsetsCountsPendingAndDeliveredRecords(t *testing.T) {
 	r.stop()
 	require.NoError(t, r.ended())
 
-	all, err := Offsets(t.Context(), c, OffsetsOptions{Topics: []string{"orders-delay"}, Read: 10})
+	all, err := admin.Offsets(t.Context(), c, admin.OffsetsOptions{Topics: []string{"orders-delay"}, Read: 10})
 	require.NoError(t, err)
 	require.Len(t, all, 1)
 	p := all[0]
@@ -137,9 +138,9 @@ func TestLeaveRemovesAStoppedStaticMember(t *testing.T) {
 	r.stop()
 	require.NoError(t, r.ended())
 
-	require.ErrorIs(t, Leave(t.Context(), c, "another"), kafka.ErrNoInstance)
+	require.ErrorIs(t, admin.Leave(t.Context(), c, "another"), kafka.ErrNoInstance)
 	require.Len(t, members(), 1)
-	require.NoError(t, Leave(t.Context(), c, c.Group.InstanceID))
+	require.NoError(t, admin.Leave(t.Context(), c, c.Group.InstanceID))
 	require.Empty(t, members())
 }
 
@@ -151,33 +152,33 @@ func TestAcceptSendsOnlyHeldRecordsDueSinceTheCutoff(t *testing.T) {
 	commitForTopicID(t, b, c.Group.ID, "orders-delay", offset.TopicID{1}) // as if a mirror had copied the commit
 	r := run(t, c)
 
-	var held []HeldPartition
+	var held []admin.HeldPartition
 	var err error
 	require.Eventually(t, func() bool {
-		held, err = Held(t.Context(), c, nil)
+		held, err = admin.Held(t.Context(), c, nil)
 		return err != nil || len(held) > 0
 	}, waitLimit, 20*time.Millisecond)
 	require.NoError(t, err)
 	require.Len(t, held, 1)
 	require.Equal(t, "orders-delay", held[0].Topic)
 	require.EqualValues(t, 2, held[0].Below)
-	others, err := Held(t.Context(), c, []string{"other-delay"})
+	others, err := admin.Held(t.Context(), c, []string{"other-delay"})
 	require.NoError(t, err)
 	require.Empty(t, others)
 
 	onePoll, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	left, err := AwaitAccepted(onePoll, c, held, func(int) { cancel() })
+	left, err := admin.AwaitAccepted(onePoll, c, held, func(int) { cancel() })
 	require.NoError(t, err)
 	require.Equal(t, held, left, "nothing is decided yet")
 
-	require.NoError(t, Accept(t.Context(), c, held, cutoff.UnixMilli()))
-	require.EqualValues(t, 2, testkafka.Committed(t, b, DecisionGroup(c), "orders-delay")[0].Offset)
+	require.NoError(t, admin.Accept(t.Context(), c, held, cutoff.UnixMilli()))
+	require.EqualValues(t, 2, testkafka.Committed(t, b, admin.DecisionGroup(c), "orders-delay")[0].Offset)
 
 	bounded, stop := context.WithTimeout(t.Context(), waitLimit)
 	defer stop()
 	reported := -1
-	left, err = AwaitAccepted(bounded, c, held, func(n int) { reported = n })
+	left, err = admin.AwaitAccepted(bounded, c, held, func(n int) { reported = n })
 	require.NoError(t, err)
 	require.Empty(t, left)
 	require.Zero(t, reported)

@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/dev/sample"
 )
 
@@ -200,7 +201,7 @@ func (d *Dev) Brokers() string { return d.broker.Advertised() }
 func (d *Dev) HTTP() string { return d.app.Address() }
 
 // Health returns the scheduler's current health.
-func (d *Dev) Health() Health { return d.app.health.now() }
+func (d *Dev) Health() admin.Health { return d.app.health.now() }
 
 // ConfigFile returns the path of a configuration file with which other commands can reach this Dev. It returns "" if
 // there is no data directory.

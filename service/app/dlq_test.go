@@ -16,6 +16,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/dlqservice"
 )
@@ -84,7 +85,7 @@ func TestDeadLetteredRecordReachesDLQService(t *testing.T) {
 	require.EqualValues(t, 1, testkafka.Committed(t, b, c.Group.ID+".dead-letters", "a-dlq")[0].Offset, "so its lag can be seen")
 
 	// A command that opens the store sees the same incident.
-	ops, err := OpenDesk(t.Context(), c, DeskOptions{}, zap.NewNop())
+	ops, err := admin.OpenDLQ(t.Context(), c, admin.DLQOptions{}, zap.NewNop())
 	require.NoError(t, err)
 	defer ops.Close()
 	n, err := ops.Count(t.Context(), deadletter.Filter{})
@@ -162,6 +163,6 @@ func TestDisabledDLQAPIAnswers404WithHint(t *testing.T) {
 }
 
 func TestMissingDLQStoreErrorHasHint(t *testing.T) {
-	_, err := OpenDesk(context.Background(), dlqConfig(t, "127.0.0.1:1"), DeskOptions{}, zap.NewNop())
+	_, err := admin.OpenDLQ(context.Background(), dlqConfig(t, "127.0.0.1:1"), admin.DLQOptions{}, zap.NewNop())
 	require.ErrorContains(t, err, "create it with scheduler dlq run")
 }

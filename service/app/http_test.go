@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 )
 
 // withoutBroker starts a process whose broker address does not answer.
@@ -31,7 +32,9 @@ func withoutBroker(t *testing.T, change func(*config.Config)) *running {
 		defer r.health.mu.Unlock()
 		return r.health.phase == "running"
 	}, waitLimit, time.Millisecond, "it attaches its own parts before")
-	r.health.attach(func() (bool, string) { return true, "" }, func() []Trouble { return []Trouble{{Reason: "target", Subject: "secret-topic", Detail: "gone"}} })
+	r.health.attach(func() (bool, string) { return true, "" }, func() []admin.Trouble {
+		return []admin.Trouble{{Reason: "target", Subject: "secret-topic", Detail: "gone"}}
+	})
 	return r
 }
 
@@ -132,25 +135,25 @@ func TestHealthClientVerifiesCertificateAndSendsHTTPToken(t *testing.T) {
 	})
 	here := *c
 	here.HTTP.Listen = r.Address()
-	own, err := OwnHealth(&here)
+	own, err := admin.OwnHealth(&here)
 	require.NoError(t, err)
-	check := func(q HealthQuery) (Health, error) {
+	check := func(q admin.HealthQuery) (admin.Health, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 		defer cancel()
-		return CheckHealth(ctx, q)
+		return admin.CheckHealth(ctx, q)
 	}
 
 	h, err := check(own)
 	require.NoError(t, err, "with its configuration neither authority nor name matters")
 	require.Len(t, h.Degraded, 1)
 
-	h, err = check(HealthQuery{URL: own.URL, CAFile: authority.File(t), ServerName: "orders.example"})
+	h, err = check(admin.HealthQuery{URL: own.URL, CAFile: authority.File(t), ServerName: "orders.example"})
 	require.NoError(t, err)
 	require.Empty(t, h.Degraded)
 	require.Equal(t, 1, h.DegradedParts)
 
 	other, _ := authority.Issue(t, "other").Files(t)
-	for _, wrong := range []HealthQuery{
+	for _, wrong := range []admin.HealthQuery{
 		{URL: own.URL},
 		{URL: own.URL, CAFile: authority.File(t)},
 		{URL: own.URL, CAFile: testkafka.NewAuthority(t).File(t), ServerName: "orders.example"},

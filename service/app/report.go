@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/figures"
 	"delay-scheduler/scheduler"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/deadletter"
@@ -77,7 +78,7 @@ func (r *reporter) watchIngest(ctx context.Context) {
 
 // notice triggers a status report at once if the health, the group membership or the paused targets have changed. Only health.watch
 // may call it.
-func (r *reporter) notice(h Health) {
+func (r *reporter) notice(h admin.Health) {
 	urgent := fmt.Append(nil, h.Ready, h.Why)
 	for _, t := range h.Degraded {
 		urgent = append(append(urgent, t.Reason...), t.Subject...)
@@ -98,7 +99,7 @@ func (r *reporter) Report() *status.Report {
 	h := a.health.now()
 	report := &status.Report{
 		DLQOnly: a.dlqOnly, Host: r.host, Listen: a.Address(), Version: a.version, Started: a.started, Store: a.dlq.StoreID(),
-		Ready: h.Ready, NotReady: h.Why, Troubles: convertAll(h.Degraded, func(t Trouble) scheduler.Trouble { return scheduler.Trouble(t) }),
+		Ready: h.Ready, NotReady: h.Why, Troubles: convertAll(h.Degraded, func(t admin.Trouble) scheduler.Trouble { return scheduler.Trouble(t) }),
 	}
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
 		backlog, err := a.dlq.Backlog()

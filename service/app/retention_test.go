@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -21,9 +22,9 @@ func TestDelayBeyondRetentionWarnsInSendCheckAndHealth(t *testing.T) {
 		c.Sources[0].Topics = []string{topic}
 		c.Sources[0].Carry = "false"
 		send := func(ms string) (warning string) {
-			o := SendOptions{Topic: topic, Count: 1, Warn: func(text string) { warning = text }}
+			o := admin.SendOptions{Topic: topic, Count: 1, Warn: func(text string) { warning = text }}
 			o.Record.Headers = []delay.Header{{Key: []byte("target-topic"), Value: []byte("a")}, {Key: []byte("delay-ms"), Value: []byte(ms)}}
-			_, err := Send(t.Context(), c, o)
+			_, err := admin.Send(t.Context(), c, o)
 			require.NoError(t, err)
 			return warning
 		}

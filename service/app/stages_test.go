@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 )
 
 // troubled creates a business topic with a record at each stage: one unread by its group, one being
@@ -37,7 +38,7 @@ func troubled(t *testing.T, b testkafka.Broker) (base string, c *config.Config) 
 }
 
 // requireStages checks the fields that both /v1/status and the stages command report.
-func requireStages(t *testing.T, base string, all []Stage) {
+func requireStages(t *testing.T, base string, all []admin.Stage) {
 	t.Helper()
 	require.Equal(t, []string{"business", "delay", "retry", "redelivery", "dlq"},
 		[]string{all[0].Stage, all[1].Stage, all[2].Stage, all[3].Stage, all[4].Stage})
@@ -51,7 +52,7 @@ func requireStages(t *testing.T, base string, all []Stage) {
 		}
 		require.Equal(t, want.waiting, *all[i].Waiting, all[i].Stage)
 	}
-	require.Equal(t, []GroupLag{{"billing", 1}}, all[0].Groups)
+	require.Equal(t, []admin.GroupLag{{"billing", 1}}, all[0].Groups)
 	require.InDelta(t, 2*time.Hour, time.Since(*all[2].Oldest), float64(10*time.Minute))
 }
 
@@ -64,7 +65,7 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		testkafka.Produce(t, b, &kgo.Record{Topic: base + "-dlq", Timestamp: time.Now().Add(time.Second), Headers: []kgo.RecordHeader{
 			{Key: "dlq-reason", Value: []byte("NON_RETRYABLE")}, {Key: "last-error-class", Value: []byte("CardRefused")},
 		}})
-		var seen []Stage
+		var seen []admin.Stage
 		require.Eventually(t, func() bool {
 			seen = r.Status().Stages
 			waits := func(i int, n int64) bool { return seen[i].Waiting != nil && *seen[i].Waiting == n }
@@ -76,7 +77,7 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		r.stop()
 		require.NoError(t, r.ended())
 
-		all, err := Stages(t.Context(), c, StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
+		all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
 		require.NoError(t, err)
 		requireStages(t, base, all)
 		require.Equal(t, "Timeout: no answer", all[2].LastError)
@@ -84,8 +85,8 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		require.NotNil(t, all[0].Oldest)
 		require.NotNil(t, all[4].Oldest)
 		require.False(t, all[2].Estimated)
-		_, err = Stages(t.Context(), c, StagesOptions{Topics: []string{base + "-none"}})
-		require.ErrorIs(t, err, ErrNoStage)
+		_, err = admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-none"}})
+		require.ErrorIs(t, err, admin.ErrNoStage)
 	})
 }
 
@@ -131,7 +132,7 @@ func TestStagesDoNotCountCancelsAsPending(t *testing.T) {
 		})
 	}
 
-	all, err := Stages(t.Context(), c, StagesOptions{Topics: []string{base}, Read: 1000})
+	all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base}, Read: 1000})
 
 	require.NoError(t, err)
 	require.EqualValues(t, 1, *all[1].Waiting)

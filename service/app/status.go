@@ -16,14 +16,14 @@ type Status struct {
 	Version    string                      `json:"version"`
 	Started    time.Time                   `json:"started"`
 	Group      string                      `json:"group"`
-	Health     Health                      `json:"health"`
+	Health     admin.Health                `json:"health"`
 	Budget     BudgetStatus                `json:"budget"`
 	Outages    []Outage                    `json:"outages,omitempty"`
 	Partitions []scheduler.PartitionStatus `json:"partitions"`
 	Lanes      []forward.LaneStatus        `json:"lanes"`
 	// Stages describes each source topic, counting only the partitions assigned to this process. Related topics, such as dead-letter
 	// topics, are included only if this process is the group member that monitors them.
-	Stages []Stage `json:"stages"`
+	Stages []admin.Stage `json:"stages"`
 }
 
 // Outage describes a target that is failing (its circuit breaker is open), or is catching up after such a failure.

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/targets"
 )
@@ -133,9 +134,9 @@ func TestUnusedRateLimitShareGoesToBusyMember(t *testing.T) {
 		}, waitLimit, 20*time.Millisecond)
 	}
 	awaitShare("5", "1")
-	plan, err := PlanTopics(t.Context(), c, TopicsOptions{Topic: base})
+	plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: base})
 	require.NoError(t, err)
-	require.NoError(t, CreateTopics(t.Context(), c, plan, false, func(string) {}))
+	require.NoError(t, admin.CreateTopics(t.Context(), c, plan, false, func(string) {}))
 	awaitShare("10", "0")
 	one.shutDown()
 	two.shutDown()

@@ -188,7 +188,7 @@ func (f *benchFlags) measure(ctx, abort context.Context, stderr io.Writer, cfg *
 		}
 		bar.Show("%s", benchLine(p))
 	}
-	result, err := app.Measure(ctx, abort, cfg, app.MeasureOptions(o), log)
+	result, err := app.Measure(ctx, abort, cfg, admin.MeasureOptions(o), log)
 	bar.Clear()
 	return result, err
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/version"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/dlq"
 	"delay-scheduler/service/cli/pendingcmd"
@@ -44,7 +44,7 @@ Exit codes: 0 success, 1 failure, 2 invalid flags, arguments or configuration, 3
 	root.SetErr(stderr)
 	addSection(root, "Get started", newDemo(), newDev(version), newConfig(), newTopics(), newCheck(), newRun(version), newSend())
 	addSection(root, "See what is happening", newStatus(), pendingcmd.NewHistory(), newStages(), newExplain())
-	addSection(root, "Manage records", pendingcmd.New(), dlq.New(version, app.OpenDesk), newTargets(), newSchedules())
+	addSection(root, "Manage records", pendingcmd.New(), dlq.New(version, admin.OpenDLQ), newTargets(), newSchedules())
 	addSection(root, "Operate the service", newHealth(), newOffsets(), newLeave(), newBench(version))
 	addSection(root, otherSection, newVersion(version))
 	addVersionFlag(root, version)

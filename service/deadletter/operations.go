@@ -23,13 +23,7 @@ func (e brokerError) Unwrap() error { return e.error }
 // Operations are the queries, state changes and replays that users run on dead letters. NewOperations
 // implements them on a store, NewScanOperations on the topics alone, and api.NewClient on another
 // process's HTTP API.
-type Operations = Desk
-
-// Desk is the former name of Operations. The interface is still declared under this name, because released
-// signatures in other packages use it.
-//
-// Deprecated: Use [Operations].
-type Desk interface {
+type Operations interface {
 	Querier
 	// Show reads a dead letter from its topic. A deleted record is not an error: DetailView.Gone reports it.
 	Show(ctx context.Context, p delay.Position) (DetailView, error)

@@ -12,13 +12,7 @@ import (
 )
 
 // DetailView is a dead letter with its key, value and headers formatted for display.
-type DetailView = Exhibit
-
-// Exhibit is the former name of DetailView. The struct is still declared under this name, because released
-// signatures in other packages use it.
-//
-// Deprecated: Use [DetailView].
-type Exhibit struct {
+type DetailView struct {
 	Incident Incident `json:"incident"`
 	Key      Shown    `json:"key"`
 	Value    Shown    `json:"value"`

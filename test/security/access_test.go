@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/kafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -37,7 +37,7 @@ func newLeast(t *testing.T, b *testkafka.Cluster) (l *least, c *config.Config) {
 	for _, topic := range append(l.ends(), l.source(), l.name+"-retry") {
 		b.CreateTopic(topic, 1, testkafka.LogAppendTime())
 	}
-	rules, notes, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
+	rules, notes, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
 	require.NoError(t, err)
 	require.Empty(t, notes)
 	for _, r := range withoutProgress(c, rules) {
@@ -146,7 +146,7 @@ func printedAccess(t *testing.T, b *testkafka.Cluster) {
 
 // knowsAll checks that `scheduler check` reports nothing as unknown once the ACLs printed with --checks are granted.
 func knowsAll(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
 	require.NoError(t, err)
 	for _, r := range rules {
 		if a := access(t, r); a.Operation == kadm.OpDescribeConfigs {
@@ -159,7 +159,7 @@ func knowsAll(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), l.name+"-hidden", commits))
 	for _, r := range rules {
 		if a := access(t, r); a.Operation == kadm.OpDescribe && (a.Cluster || a.Group == "*") {
-			findings, err := app.Check(t.Context(), c)
+			findings, err := admin.Check(t.Context(), c)
 			require.NoError(t, err)
 			require.True(t, slices.ContainsFunc(findings, func(f preflight.Finding) bool {
 				return f.ID == preflight.IDOtherGroup && f.Severity == preflight.Unknown
@@ -169,7 +169,7 @@ func knowsAll(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 		}
 	}
 	l.round() // gives the check a fresh broker timestamp
-	findings, err := app.Check(t.Context(), c)
+	findings, err := admin.Check(t.Context(), c)
 	require.NoError(t, err)
 	for _, f := range findings {
 		require.Contains(t, []preflight.Severity{preflight.Pass, preflight.Warn}, f.Severity, "%+v", f)
@@ -182,17 +182,17 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	var read kadm.Offsets
 	read.Add(kadm.Offset{Topic: l.redelivery(), At: 1, LeaderEpoch: -1})
 	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), redelivered, read))
-	stage := func(topic string) app.Stage {
-		all, err := app.Stages(t.Context(), c, app.StagesOptions{Read: 1000})
+	stage := func(topic string) admin.Stage {
+		all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Read: 1000})
 		require.NoError(t, err)
-		i := slices.IndexFunc(all, func(s app.Stage) bool { return s.Topic == topic })
+		i := slices.IndexFunc(all, func(s admin.Stage) bool { return s.Topic == topic })
 		require.GreaterOrEqual(t, i, 0, topic)
 		return all[i]
 	}
 	behind := stage(l.redelivery())
 	require.Nil(t, behind.Waiting)
 	require.Contains(t, behind.Unknown, "not authorized (")
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
 	require.NoError(t, err)
 	for _, r := range rules {
 		if a := access(t, r); a.Operation == kadm.OpDescribe {
@@ -201,7 +201,7 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 		}
 	}
 	behind = stage(l.redelivery())
-	require.Equal(t, []app.GroupLag{{Group: redelivered, Waiting: *behind.EndOffset - 1}}, behind.Groups)
+	require.Equal(t, []admin.GroupLag{{Group: redelivered, Waiting: *behind.EndOffset - 1}}, behind.Groups)
 	dead := stage(l.name + "-dlq")
 	require.Positive(t, *dead.Waiting)
 	require.Contains(t, dead.Unknown, "its records cannot be read", "the scheduler may only write there")
@@ -219,7 +219,7 @@ func knowsTime(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	defer w.Close()
 	_, err = w.Stamped(t.Context())
 	require.ErrorIs(t, err, kafka.ErrForbidden)
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Checks: true})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Checks: true})
 	require.NoError(t, err)
 	for _, r := range rules {
 		if a := access(t, r); a.Operation == kadm.OpDescribe {
@@ -256,7 +256,7 @@ func (p *process) stands(a testkafka.Access) bool {
 // said reports whether `scheduler check` has a warning or failure that names the ACL's resource.
 func said(t *testing.T, c *config.Config, a testkafka.Access) bool {
 	t.Helper()
-	findings, err := app.Check(t.Context(), c)
+	findings, err := admin.Check(t.Context(), c)
 	require.NoError(t, err)
 	for _, f := range findings {
 		if (f.Severity == preflight.Fail || f.Severity == preflight.Warn) && f.ID != preflight.IDReplication &&

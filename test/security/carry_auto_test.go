@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -26,7 +26,7 @@ func autoCarryAccess(t *testing.T, b *testkafka.Cluster) {
 			b.CreateTopic(w.name+"-dlq", 1, nil)
 			c := w.settings(logins)
 			c.Targets.Allow = []string{w.target()}
-			rules, _, err := app.Access(t.Context(), c, app.AccessOptions{})
+			rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{})
 			require.NoError(t, err)
 			var printed []testkafka.Access
 			for _, r := range withoutProgress(c, rules) {
@@ -35,7 +35,7 @@ func autoCarryAccess(t *testing.T, b *testkafka.Cluster) {
 			i := slices.IndexFunc(printed, func(a testkafka.Access) bool { return isSource(a) && a.Operation == operation })
 			b.Grant(slices.Concat(printed[:i], printed[i+1:])...)
 			retention := func() preflight.Severity {
-				findings, err := app.Check(t.Context(), c)
+				findings, err := admin.Check(t.Context(), c)
 				require.NoError(t, err)
 				return findings[slices.IndexFunc(findings, func(f preflight.Finding) bool { return f.ID == preflight.IDRetention })].Severity
 			}
@@ -48,7 +48,7 @@ func autoCarryAccess(t *testing.T, b *testkafka.Cluster) {
 			p := w.run(c)
 			if operation == kadm.OpWrite {
 				require.Eventually(t, func() bool {
-					return slices.ContainsFunc(p.health().Degraded, func(d app.Trouble) bool { return d.Reason == "retention" })
+					return slices.ContainsFunc(p.health().Degraded, func(d admin.Trouble) bool { return d.Reason == "retention" })
 				}, patience, 50*time.Millisecond)
 			}
 			w.delivers(1)

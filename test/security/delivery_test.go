@@ -13,7 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -49,7 +49,7 @@ func deliveryAccess(t *testing.T, b *testkafka.Cluster) {
 				if printed[i].TransactionalID != "" {
 					return !h.Ready && says(h.Why) && strings.Contains(h.Why, c.TransactionalIDPrefix())
 				}
-				return h.Ready && slices.ContainsFunc(h.Degraded, func(d app.Trouble) bool { return d.Reason == "carry" && says(d.Detail) })
+				return h.Ready && slices.ContainsFunc(h.Degraded, func(d admin.Trouble) bool { return d.Reason == "carry" && says(d.Detail) })
 			}, patience, 50*time.Millisecond)
 			t.Logf("health: %+v", p.health())
 			failures := failed(t, c)
@@ -84,7 +84,7 @@ func newCarrying(t *testing.T, b *testkafka.Cluster) (w *world, c *config.Config
 	b.CreateTopic(w.name+"-dlq", 1, nil)
 	c = w.settings(logins)
 	c.Delivery, c.Sources[0].Carry, c.Targets.Allow = "exactly-once", "true", []string{w.target()}
-	rules, notes, err := app.Access(t.Context(), c, app.AccessOptions{})
+	rules, notes, err := admin.Access(t.Context(), c, admin.AccessOptions{})
 	require.NoError(t, err)
 	require.Empty(t, notes)
 	for _, r := range withoutProgress(c, rules) {
@@ -97,7 +97,7 @@ func newCarrying(t *testing.T, b *testkafka.Cluster) (w *world, c *config.Config
 
 func failed(t *testing.T, c *config.Config) []preflight.Finding {
 	t.Helper()
-	findings, err := app.Check(t.Context(), c)
+	findings, err := admin.Check(t.Context(), c)
 	require.NoError(t, err)
 	return slices.DeleteFunc(findings, func(f preflight.Finding) bool { return f.Severity != preflight.Fail })
 }

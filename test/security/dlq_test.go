@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -16,7 +16,7 @@ import (
 func dlqAccess(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
 	c.DeadLetters.Enabled, c.DeadLetters.Topics, c.DeadLetters.DataDir = true, []string{l.name + "-dlq"}, t.TempDir()
-	rules, notes, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
+	rules, notes, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
 	require.NoError(t, err)
 	require.Empty(t, notes)
 	for _, r := range rules {
@@ -28,7 +28,7 @@ func dlqAccess(t *testing.T, b *testkafka.Cluster) {
 
 	var ops deadletter.Operations
 	require.Eventually(t, func() bool {
-		ops, err = app.OpenDesk(t.Context(), c, app.DeskOptions{}, zap.NewNop())
+		ops, err = admin.OpenDLQ(t.Context(), c, admin.DLQOptions{}, zap.NewNop())
 		return err == nil
 	}, patience, 50*time.Millisecond)
 	defer func() { require.NoError(t, ops.Close()) }()

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/app"
 	"delay-scheduler/service/dev/measure"
 )
@@ -23,7 +24,7 @@ func measures(t *testing.T, b *testkafka.Cluster) {
 	}
 	b.Grant(granted...)
 
-	r, err := app.Measure(t.Context(), t.Context(), w.settings(logins), app.MeasureOptions{
+	r, err := app.Measure(t.Context(), t.Context(), w.settings(logins), admin.MeasureOptions{
 		Self: true, Version: "test",
 		Options: measure.Options{
 			Topics: measure.NewTopics(prefix, "-source", 1, time.Now()), Partitions: 2, Replication: -1,

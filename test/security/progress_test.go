@@ -14,7 +14,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -25,8 +25,8 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 	c.Targets.Allow, c.Commit.MetadataLimit, c.Commit.Interval = []string{w.target()}, offset.MinProgressLimit, 50*time.Millisecond
 	operator := *c
 	operator.Kafka.SASL.Username = "scheduler"
-	grant := func(to string, o app.AccessOptions) {
-		rules, _, err := app.Access(t.Context(), c, o)
+	grant := func(to string, o admin.AccessOptions) {
+		rules, _, err := admin.Access(t.Context(), c, o)
 		require.NoError(t, err)
 		var all []testkafka.Access
 		for _, r := range rules {
@@ -40,14 +40,14 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 	found := progressFindings(t, c)
 	require.Len(t, found, 1)
 	require.Equal(t, preflight.Warn, found[preflight.IDProgress].Severity)
-	plan, err := app.PlanTopics(t.Context(), c, app.TopicsOptions{Topic: w.name})
+	plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: w.name})
 	require.NoError(t, err, "the chart's Job must still succeed")
 	require.Contains(t, strings.Join(plan.Notes, "\n"), c.ProgressTopic()+" is left out")
 	read := testkafka.Access{User: user, Topic: c.ProgressTopic(), Operation: kadm.OpRead}
 	b.Grant(read)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "CREATE on it is not allowed")
 
-	grant(user, app.AccessOptions{})
+	grant(user, admin.AccessOptions{})
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "a member creates it")
 	due := w.scatter()
 	p := w.run(c)
@@ -60,7 +60,7 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 	require.Equal(t, preflight.Pass, found[preflight.IDProgressSettings].Severity)
 	p.end()
 
-	grant("scheduler", app.AccessOptions{Operator: true})
+	grant("scheduler", admin.AccessOptions{Operator: true})
 	require.Equal(t, preflight.Pass, progressFindings(t, &operator)[preflight.IDProgressCommits].Severity)
 	b.Revoke(read)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgressCommits].Found, "cannot be read")
@@ -69,7 +69,7 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 // progressFindings runs check, and returns the worst finding of each check about progress.
 func progressFindings(t *testing.T, c *config.Config) map[string]preflight.Finding {
 	t.Helper()
-	findings, err := app.Check(t.Context(), c)
+	findings, err := admin.Check(t.Context(), c)
 	require.NoError(t, err)
 	found := map[string]preflight.Finding{}
 	for _, f := range slices.Backward(findings) {

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -16,7 +16,7 @@ import (
 func replayWithoutPauses(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
 	c.DeadLetters.Enabled = true
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Topics: []string{l.name}})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}})
 	require.NoError(t, err)
 	var withheld []testkafka.Access
 	for _, r := range rules {
@@ -28,7 +28,7 @@ func replayWithoutPauses(t *testing.T, b *testkafka.Cluster) {
 		}
 	}
 	testkafka.Produce(t, b, &kgo.Record{Topic: l.name + "-dlq", Value: []byte("payment")})
-	ops, err := app.OpenDesk(t.Context(), c, app.DeskOptions{Scan: true}, zap.NewNop())
+	ops, err := admin.OpenDLQ(t.Context(), c, admin.DLQOptions{Scan: true}, zap.NewNop())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, ops.Close()) }()
 	request := deadletter.Request{Filter: deadletter.Filter{Topics: []string{l.name + "-dlq"}}, To: deadletter.Target{Topic: l.target()}, Again: true}

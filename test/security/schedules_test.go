@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 )
 
 // scheduleAccess runs a schedule under exactly-once, which needs the most ACLs.
@@ -21,7 +21,7 @@ func scheduleAccess(t *testing.T, b *testkafka.Cluster) {
 	})
 	c := w.settings(logins)
 	c.Delivery, c.Schedules.Topics, c.Targets.Allow = "exactly-once", []string{topic}, []string{w.target()}
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{})
 	require.NoError(t, err)
 	var printed []testkafka.Access
 	for _, r := range rules {

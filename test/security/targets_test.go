@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/targets"
 )
 
@@ -21,7 +21,7 @@ func pauseAccess(t *testing.T, b *testkafka.Cluster) {
 	c.Targets.Allow = []string{w.target()}
 	operator := *c
 	operator.Kafka.SASL.Username = "scheduler"
-	rules, _, err := app.Access(t.Context(), c, app.AccessOptions{Operator: true})
+	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Operator: true})
 	require.NoError(t, err)
 	for _, r := range rules {
 		a := access(t, r)

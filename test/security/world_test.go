@@ -23,6 +23,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/app"
 )
 
@@ -203,7 +204,7 @@ func (p *process) end() {
 }
 
 // health returns the response of /readyz.
-func (p *process) health() (h app.Health) {
+func (p *process) health() (h admin.Health) {
 	req, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+p.Address()+"/readyz", nil)
 	require.NoError(p.w.t, err)
 	resp, err := http.DefaultClient.Do(req)

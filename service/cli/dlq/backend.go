@@ -13,22 +13,22 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/dlqservice"
 )
 
-// Opener opens a dlq command's source of dead letters. It is app.OpenDesk, or a fake in tests.
-type Opener func(context.Context, *config.Config, app.DeskOptions, *zap.Logger) (deadletter.Operations, error)
+// Opener opens a dlq command's source of dead letters. It is admin.OpenDLQ, or a fake in tests.
+type Opener func(context.Context, *config.Config, admin.DLQOptions, *zap.Logger) (deadletter.Operations, error)
 
 // backendFlags selects where dead letters are read: the incident store, the topics (--scan) or a DLQ service (--server).
 type backendFlags struct {
 	opener       Opener
 	config       *command.Config
 	flags        *pflag.FlagSet
-	o            app.DeskOptions
+	o            admin.DLQOptions
 	notFoundHint func() string // returns the hint that is appended to deadletter.ErrUnknown
 	changes      bool          // the command changes the state of dead letters, without replaying them
 	mayScan      bool          // the command may scan without --scan
@@ -73,7 +73,7 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 		d.o.Server = cfg.DeadLetters.Server
 	}
 	if d.o.Server != "" {
-		own, err := app.OwnHealth(cfg)
+		own, err := admin.OwnHealth(cfg)
 		if err != nil {
 			return nil, command.Usage(err)
 		}
@@ -83,7 +83,7 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 	if errors.Is(err, dlqservice.ErrStoreMissing) && d.scansByDefault(cfg) {
 		return d.openScan(ctx, cfg)
 	}
-	if errors.Is(err, app.ErrAddress) {
+	if errors.Is(err, admin.ErrAddress) {
 		return nil, command.Usagef("--server: %w", err)
 	}
 	if store, ok := backend.(deadletter.IngestChecker); ok && err == nil {

@@ -23,7 +23,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testfields"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/api"
@@ -82,7 +82,7 @@ func (r *reminders) dlq(line string) testcli.Result {
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(&out)
 	root.SetErr(&errOut)
-	root.AddCommand(New("dev", app.OpenDesk))
+	root.AddCommand(New("dev", admin.OpenDLQ))
 	code := command.Execute(r.t.Context(), root, append(strings.Fields("dlq "+line), "-c", r.file), &errOut)
 	return testcli.Result{Code: code, Stdout: out.String(), Stderr: errOut.String()}
 }

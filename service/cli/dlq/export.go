@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -159,6 +159,6 @@ func writeLine(w io.Writer, line any) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(append(app.Escape(text), '\n'))
+	_, err = w.Write(append(safejson.Escape(text), '\n'))
 	return err
 }

@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/deadletter"
 )
@@ -36,7 +36,7 @@ type fakeBackend struct {
 	err       error
 	failure   error // returned only by Replay and Resume
 
-	options app.DeskOptions
+	options admin.DLQOptions
 	filters []deadletter.Filter
 	changes []deadletter.Change
 	request deadletter.Request
@@ -45,7 +45,7 @@ type fakeBackend struct {
 	closed  int
 }
 
-func (d *fakeBackend) open(_ context.Context, _ *config.Config, o app.DeskOptions, _ *zap.Logger) (deadletter.Operations, error) {
+func (d *fakeBackend) open(_ context.Context, _ *config.Config, o admin.DLQOptions, _ *zap.Logger) (deadletter.Operations, error) {
 	d.options = o
 	return d, nil
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -71,7 +71,7 @@ KEYS counts distinct record keys.
 			}
 			switch output {
 			case "json":
-				return app.EncodeJSON(c.OutOrStdout(), nonNil(groups))
+				return safejson.Encode(c.OutOrStdout(), nonNil(groups))
 			case "csv":
 				return terminal.CSV(c.OutOrStdout(), groupHead, rowsOf(groups, groupCells))
 			}

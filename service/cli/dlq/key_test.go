@@ -20,7 +20,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/app"
+	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/deadletter"
 )
@@ -37,9 +37,9 @@ func (s *surfaces) cli(args ...string) testcli.Result {
 	root.SetIn(io.MultiReader())
 	root.SetOut(&stdout)
 	root.SetErr(&stderr)
-	root.AddCommand(New("test", func(ctx context.Context, _ *config.Config, o app.DeskOptions, log *zap.Logger) (deadletter.Operations, error) {
+	root.AddCommand(New("test", func(ctx context.Context, _ *config.Config, o admin.DLQOptions, log *zap.Logger) (deadletter.Operations, error) {
 		if o.Scan {
-			return app.OpenDesk(ctx, s.config, o, log)
+			return admin.OpenDLQ(ctx, s.config, o, log)
 		}
 		return keptOpen{s.backend.Operations}, nil
 	}))

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -61,7 +61,7 @@ its state, its key (<null> if it has none), the number of failed attempts (TRIES
 			}
 			switch output {
 			case "json":
-				return app.EncodeJSON(c.OutOrStdout(), l)
+				return safejson.Encode(c.OutOrStdout(), l)
 			case "csv":
 				return terminal.CSV(c.OutOrStdout(), incidentHead, rowsOf(l.Incidents, incidentCells))
 			}

@@ -15,8 +15,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -285,7 +285,7 @@ func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend dea
 		if !r.Filter.Since.IsZero() || !r.Filter.Until.IsZero() {
 			fmt.Fprintln(c.ErrOrStderr(), "note: the plan is for", terminal.Escape(describeFilter(&r.Filter)))
 		}
-		return false, errors.Join(app.EncodeJSON(c.OutOrStdout(), plan), planError(plan))
+		return false, errors.Join(safejson.Encode(c.OutOrStdout(), plan), planError(plan))
 	}
 	view := command.MessageWriter(c, f.output)
 	if err := printReplayPlan(view, plan, r); err != nil {
@@ -304,7 +304,7 @@ func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend dea
 	reportsDeleted := f.yes && r.Max == 0 && plan.Deleted > 0
 	if plan.Total == 0 && !reportsDeleted {
 		if f.output == "json" {
-			return false, app.EncodeJSON(c.OutOrStdout(), deadletter.Replay{Request: *r, State: deadletter.ReplayDone})
+			return false, safejson.Encode(c.OutOrStdout(), deadletter.Replay{Request: *r, State: deadletter.ReplayDone})
 		}
 		return false, nil
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"delay-scheduler/service/app"
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -79,7 +79,7 @@ func staleNotes(label string, c deadletter.StaleCounts) (notes []string) {
 func (f *replayFlags) reportAllStale(c *cobra.Command, r *deadletter.Request, p *deadletter.Plan) error {
 	done := deadletter.Replay{Request: *r, State: deadletter.ReplayDone, Selected: p.Total, Skipped: p.Total, StaleCounts: p.StaleCounts}
 	if f.output == "json" {
-		if err := app.EncodeJSON(c.OutOrStdout(), done); err != nil {
+		if err := safejson.Encode(c.OutOrStdout(), done); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (f *replayFlags) report(ctx context.Context, c *cobra.Command, backend dead
 		return failure // a plain --resume would not help
 	}
 	if f.output == "json" {
-		if err := app.EncodeJSON(c.OutOrStdout(), r); err != nil {
+		if err := safejson.Encode(c.OutOrStdout(), r); err != nil {
 			return errors.Join(failure, err)
 		}
 	} else {

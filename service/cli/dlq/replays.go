@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/detail"
 	"delay-scheduler/service/cli/terminal"
@@ -50,7 +50,7 @@ skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). Replay history n
 			}
 			switch {
 			case output == "json":
-				return app.EncodeJSON(c.OutOrStdout(), nonNil(all))
+				return safejson.Encode(c.OutOrStdout(), nonNil(all))
 			case output == "csv":
 				return terminal.CSV(c.OutOrStdout(), replayHead, rowsOf(all, replayCells))
 			case len(all) == 0:
@@ -147,7 +147,7 @@ how many were not ("still quiet"). Check again after the consumer has finished i
 				return err
 			}
 			if output == "json" {
-				return app.EncodeJSON(c.OutOrStdout(), r)
+				return safejson.Encode(c.OutOrStdout(), r)
 			}
 			return d.printReplay(ctx, c.OutOrStdout(), backend, &r, wall.Now())
 		})

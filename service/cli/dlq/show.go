@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/detail"
 	"delay-scheduler/service/cli/terminal"
@@ -56,7 +56,7 @@ With a mask, a value that is not a JSON object or array, as written or by its sc
 				return fmt.Errorf("there is no dead letter at %s: %s", p, e.Gone)
 			}
 			if output == "json" {
-				return app.EncodeJSON(c.OutOrStdout(), e)
+				return safejson.Encode(c.OutOrStdout(), e)
 			}
 			if err := printDetail(c.OutOrStdout(), &e, wall.Now()); err != nil {
 				return err

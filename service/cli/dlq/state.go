@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -131,7 +131,7 @@ func newStateChange(open Opener, change *stateChange) *cobra.Command {
 				change.explainMiss(ctx, c, backend, f)
 			}
 			if output == "json" {
-				return app.EncodeJSON(c.OutOrStdout(), changed)
+				return safejson.Encode(c.OutOrStdout(), changed)
 			}
 			if nothing {
 				_, err := fmt.Fprintf(c.OutOrStdout(), "nothing to %s: looked for %s (%s)\n", change.action, terminal.Escape(describeFilter(&f)), d.groupsHint())
@@ -183,7 +183,7 @@ func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backen
 		if counted.Miss != "" {
 			answer["miss"] = counted.Miss
 		}
-		return app.EncodeJSON(c.OutOrStdout(), answer)
+		return safejson.Encode(c.OutOrStdout(), answer)
 	}
 	return terminal.Lines(c.OutOrStdout(), fmt.Sprintf("%s would be %s: %s (dry run: nothing was changed)", terminal.Count(int(n), noun), change.done, describeFilter(&f)))
 }
@@ -248,7 +248,7 @@ dead letter reopens it or it reaches dead_letters.alerts.rate.`,
 				return err
 			}
 			if output == "json" {
-				return app.EncodeJSON(c.OutOrStdout(), api.Silence{Groups: groups, Until: end, By: o.name(), Note: o.note})
+				return safejson.Encode(c.OutOrStdout(), api.Silence{Groups: groups, Until: end, By: o.name(), Note: o.note})
 			}
 			text := "silence ended"
 			if !off {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/app"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
@@ -57,7 +57,7 @@ out patterns, such as mostly temporary failures that longer retries would have c
 			}
 			switch {
 			case output == "json":
-				return app.EncodeJSON(c.OutOrStdout(), stats)
+				return safejson.Encode(c.OutOrStdout(), stats)
 			case output == "csv":
 				return terminal.CSV(c.OutOrStdout(), []string{"by", "name", "count"}, statsRows(&stats))
 			case stats.Total == 0:
