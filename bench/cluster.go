@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 type cluster struct {
 	brokers []string
 	version string
-	admin   *kafka.Admin
+	admin   *kafkaadmin.Admin
 	server  *testkafka.Server // nil with -brokers
 	created int               // number of topics created so far
 }
@@ -46,7 +47,7 @@ func openCluster(brokers []string) (*cluster, error) {
 		}
 		c.server, c.brokers, c.version = server, server.Addrs(), server.Version()
 	}
-	admin, err := kafka.NewAdmin(c.options())
+	admin, err := kafkaadmin.New(c.options())
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
@@ -54,8 +55,8 @@ func openCluster(brokers []string) (*cluster, error) {
 	return c, nil
 }
 
-func (c *cluster) options() kafka.Options {
-	return kafka.Options{Brokers: c.brokers, ClientID: "bench"}
+func (c *cluster) options() connection.Options {
+	return connection.Options{Brokers: c.brokers, ClientID: "bench"}
 }
 
 func (c *cluster) close() error {

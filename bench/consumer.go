@@ -53,7 +53,7 @@ func (b *bench) consume(ctx context.Context, topic, group string, run consumer) 
 
 func (b *bench) consumeWithRetries(ctx context.Context, topic, group string, seen func()) {
 	check(must(kafka.NewRetryConsumer(kafka.RetryConsumerOptions{
-		Options:         b.cluster.options(),
+		Options:         kafka.Options{Brokers: b.cluster.brokers, ClientID: "bench"},
 		ConsumerOptions: retry.ConsumerOptions{Group: group, Topics: []string{topic}},
 	}, func(context.Context, *delay.Record) error { seen(); return nil }, zap.NewNop(), nil)).Run(ctx))
 }

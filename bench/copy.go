@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -85,8 +85,8 @@ func openSarama(c *cluster, to string) writer {
 	conf.Producer.RequiredAcks = sarama.WaitForAll
 	conf.Producer.Compression = sarama.CompressionNone
 	conf.Producer.Partitioner = sarama.NewMurmur2Partitioner
-	conf.Producer.MaxMessageBytes = kafka.DefaultBatchBytes
-	conf.Producer.Flush.MaxMessages = kafka.DefaultBatchRecords
+	conf.Producer.MaxMessageBytes = produce.DefaultBatchBytes
+	conf.Producer.Flush.MaxMessages = produce.DefaultBatchRecords
 	conf.Producer.Flush.Frequency = linger
 	conf.Producer.Return.Successes = true
 	conf.Producer.Retry.Max = 1000

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/dev/measure"
 )
 
@@ -90,7 +90,7 @@ func (c *cluster) count(ctx context.Context, topic string) (n int) {
 func (c *cluster) awaitStable(ctx context.Context, topic string) {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
-	isOpen := func(b kafka.Bounds) bool { return b.Stable < b.End }
+	isOpen := func(b kafkaadmin.Bounds) bool { return b.Stable < b.End }
 	for slices.ContainsFunc(slices.Collect(maps.Values(must(c.admin.Bounds(ctx, topic)))), isOpen) {
 		sleep(ctx, fastPoll)
 	}

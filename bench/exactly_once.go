@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // compilingPairs is how many pairs of bursts a new broker runs while its JVM still compiles the code for large transactions.
@@ -76,7 +76,7 @@ func (b *bench) visibleOnce(ctx context.Context, name string) (r visibleRun) {
 // stableAt holds a topic's last stable offsets at one point in time.
 type stableAt struct {
 	at     time.Time // when the broker answered
-	bounds map[int32]kafka.Bounds
+	bounds map[int32]kafkaadmin.Bounds
 }
 
 // watchStable polls a topic's last stable offsets until the context named watching ends, and once more after that. It polls

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 func TestLostRecordDoesNotHideDuplicateInBenchmarkCount(t *testing.T) {
@@ -19,7 +19,7 @@ func TestLostRecordDoesNotHideDuplicateInBenchmarkCount(t *testing.T) {
 func TestRecordCountsAsVisibleOnceLastStableOffsetPassesIt(t *testing.T) {
 	c := deliveries{{number: 0, offset: 4}, {number: 1, partition: 1, offset: 7}}
 	reading := func(second, first, other int64) stableAt {
-		return stableAt{at: time.Unix(second, 0), bounds: map[int32]kafka.Bounds{0: {Stable: first}, 1: {Stable: other}}}
+		return stableAt{at: time.Unix(second, 0), bounds: map[int32]kafkaadmin.Bounds{0: {Stable: first}, 1: {Stable: other}}}
 	}
 	readings := []stableAt{reading(1, 0, 9), reading(2, 6, 7), reading(3, 6, 8), reading(4, 7, 9)}
 

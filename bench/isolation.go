@@ -10,7 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -147,7 +147,7 @@ func (r *isolationRun) deliver(ctx context.Context) {
 }
 
 // drain lets the scheduler send the backlog, and waits until it has.
-func (r *isolationRun) drain(ctx context.Context, backlogEnds map[int32]kafka.Bounds) {
+func (r *isolationRun) drain(ctx context.Context, backlogEnds map[int32]kafkaadmin.Bounds) {
 	w := r.w
 	switch {
 	case w.overdue:
@@ -184,7 +184,7 @@ func (r *isolationRun) drain(ctx context.Context, backlogEnds map[int32]kafka.Bo
 }
 
 // awaitRead waits until the scheduler has read every partition up to the given end.
-func (r *isolationRun) awaitRead(ctx context.Context, ends map[int32]kafka.Bounds) {
+func (r *isolationRun) awaitRead(ctx context.Context, ends map[int32]kafkaadmin.Bounds) {
 	behind := func(p partitionStatus) bool { return p.Position < ends[p.Partition].End }
 	r.p.await(ctx, drainWait, slowPoll, "the source to be read", func(s status) bool {
 		return len(s.Partitions) == len(ends) && !slices.ContainsFunc(s.Partitions, behind)

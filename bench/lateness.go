@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -117,7 +117,7 @@ func (b *bench) observe(ctx context.Context, topic string, rate int, window peri
 // consumeLateness consumes a topic until ctx ends. It returns how many ms after its due time each record was received. Only
 // records due within the given period count.
 func (c *cluster) consumeLateness(ctx context.Context, topic string, window period) []float64 {
-	f := must(kafka.NewFetcher(kafka.FetchOptions{Options: c.options()}, zap.NewNop(), nil))
+	f := must(fetch.New(fetch.Options{Options: c.options()}, zap.NewNop(), nil))
 	defer f.Close()
 	late := make([][]float64, partitions)
 	var readers []func(context.Context)

@@ -15,7 +15,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/proc"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -144,20 +145,20 @@ func (b *bench) replay(ctx context.Context) {
 
 // transactionalWriter copies records in transactions, each of which also commits the source's offset.
 type transactionalWriter struct {
-	*kafka.Transactor
+	*produce.Transactor
 	to string
 }
 
 func openTransactional(c *cluster, to string) writer {
-	o := kafka.TransactorOptions{ProducerOptions: kafka.ProducerOptions{Options: c.options()}, ID: to}
-	return transactionalWriter{must(kafka.NewTransactor(o, zap.NewNop(), nil)), to}
+	o := produce.TransactorOptions{Options: produce.Options{Options: c.options()}, ID: to}
+	return transactionalWriter{must(produce.NewTransactor(o, zap.NewNop(), nil)), to}
 }
 
 // write waits until its records are committed. Concurrent calls share a transaction.
 func (w transactionalWriter) write(ctx context.Context, records []delay.Record) error {
 	last := &records[len(records)-1]
-	return w.Transact(ctx, outgoing(w.to, records), kafka.GroupOffsets{
-		Group: w.to, Offsets: map[string]map[int32]kafka.Committed{last.Topic: {last.Partition: {Offset: last.Offset + 1}}},
+	return w.Transact(ctx, outgoing(w.to, records), produce.GroupOffsets{
+		Group: w.to, Offsets: map[string]map[int32]connection.Committed{last.Topic: {last.Partition: {Offset: last.Offset + 1}}},
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -153,7 +153,7 @@ func (g generator) from(start int) generator {
 }
 
 func (c *cluster) newSender(linger time.Duration) *load.Sender {
-	return must(load.NewSender(kafka.ProducerOptions{Options: c.options(), Linger: linger}))
+	return must(load.NewSender(produce.Options{Options: c.options(), Linger: linger}))
 }
 
 // withSender calls write with a new sender, and waits until its records are acknowledged.

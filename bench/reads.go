@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -177,7 +177,7 @@ func (f *fixture) loadForReads(ctx context.Context, w readsRow, p *process) (siz
 			return first.Add(w.span / time.Duration(w.records) * time.Duration(number))
 		}
 	}
-	producer := kafka.ProducerOptions{Options: f.b.cluster.options(), Linger: linger, MaxBatchBytes: javaBatchBytes}
+	producer := produce.Options{Options: f.b.cluster.options(), Linger: linger, MaxBatchBytes: javaBatchBytes}
 	if w.compressed {
 		producer.Compression = "zstd"
 	}

@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // Acks processes the producer's acknowledgements and errors. It is the producer's Sink.
-func (f *Forwarder) Acks(acks []Ack) {
+func (f *Forwarder) Acks(acks []kafkaio.Ack) {
 	at := f.boot()
 	now := f.now().UnixMilli()
 	done := make([]success, 0, 8)
-	var bad []Ack
+	var bad []kafkaio.Ack
 	for len(acks) > 0 {
-		if !acks[0].succeeded() {
+		if !succeeded(&acks[0]) {
 			bad = append(bad, acks[0])
 			acks = acks[1:]
 			continue
@@ -50,10 +51,10 @@ type success struct {
 
 // successRun returns how many acks at the start of the slice are successful and can be handled as a group. The
 // records of a group have the same port and lane, and were sent in the same second.
-func successRun(acks []Ack) int {
+func successRun(acks []kafkaio.Ack) int {
 	s := acks[0].Tag.(*delivery)
 	n := 1
-	for n < len(acks) && acks[n].succeeded() {
+	for n < len(acks) && succeeded(&acks[n]) {
 		if !s.sentWith(acks[n].Tag.(*delivery)) {
 			break
 		}
@@ -64,7 +65,7 @@ func successRun(acks []Ack) int {
 
 // acknowledged marks records as sent or dead-lettered in their port. All must have the same port and lane, and
 // must have been sent in the same second.
-func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
+func (f *Forwarder) acknowledged(acks []kafkaio.Ack, now int64) success {
 	head := acks[0].Tag.(*delivery)
 	p := head.port
 	got := success{lane: head.lane, second: head.second}
@@ -102,7 +103,7 @@ func (f *Forwarder) acknowledged(acks []Ack, now int64) success {
 }
 
 // rejected handles a produce error or an uncertain result. Called with mu held.
-func (f *Forwarder) rejected(a Ack, at time.Duration) {
+func (f *Forwarder) rejected(a kafkaio.Ack, at time.Duration) {
 	s := a.Tag.(*delivery)
 	l := s.lane
 	s.port.mu.Lock()
@@ -119,9 +120,9 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 		l.trials--
 	}
 	if s.txnTrial && a.Uncertain { // A transaction that only tests the target is never committed, so its record was not delivered.
-		a = Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
+		a = kafkaio.Ack{Tag: s, Err: cmp.Or(a.Err, errProbeUnanswered)}
 	}
-	aborted := a.Err != nil && a.Err.Class == Aborted
+	aborted := a.Err != nil && a.Err.Class == kafkaio.Aborted
 	if a.Err != nil && !aborted {
 		l.noteError(a.Err, at)
 	}
@@ -151,7 +152,7 @@ func (f *Forwarder) rejected(a Ack, at time.Duration) {
 
 // apply carries out the action that was chosen for a record after a produce error. It hands the record back to
 // its port, or queues a dead letter. Called with mu held.
-func (f *Forwarder) apply(h handling, s *delivery, err *Error, at time.Duration) {
+func (f *Forwarder) apply(h handling, s *delivery, err *kafkaio.Error, at time.Duration) {
 	p := s.port
 	switch h.action {
 	case returnRecord:

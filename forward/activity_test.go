@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // sendLate sends n records that are already overdue; the parameter late says by how much.
@@ -71,7 +72,7 @@ func TestLaneStatusKeepsLastErrorAfterTargetRecovers(t *testing.T) {
 		require.Equal(t, []string{"open", "", "no leader"}, []string{l.State, l.Error, l.LastError})
 		require.WithinRange(t, *l.LastErrorAt, recovered.Add(-10*time.Second), recovered)
 
-		w.cluster.set("orders", func(t *topic) { t.refuse = func(delay.Outgoing) *Error { return errInvalid } })
+		w.cluster.set("orders", func(t *topic) { t.refuse = func(delay.Outgoing) *kafkaio.Error { return errInvalid } })
 		sendLate(o, 2, 1, 0)
 		l = w.lane("orders")
 		require.Equal(t, []string{"open", "", "invalid record"}, []string{l.State, l.Error, l.LastError})

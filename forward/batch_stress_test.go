@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -26,13 +27,13 @@ func (a aborter) Produce(_ string, records []delay.Outgoing) {
 // transact writes all records or none, like a transaction. It acknowledges them one by one, the rejected ones first.
 func (c *cluster) transact(records []delay.Outgoing, commit bool) (committed bool) {
 	pass(3 * time.Millisecond)
-	var refused, others []Ack
+	var refused, others []kafkaio.Ack
 	c.mu.Lock()
 	for _, r := range records {
 		if err := c.get(r.Topic).judge(r); err != nil {
-			refused = append(refused, Ack{Tag: r.Tag, Err: err})
+			refused = append(refused, kafkaio.Ack{Tag: r.Tag, Err: err})
 		} else {
-			others = append(others, Ack{Tag: r.Tag, Err: errAborted})
+			others = append(others, kafkaio.Ack{Tag: r.Tag, Err: errAborted})
 		}
 	}
 	if committed = commit && len(refused) == 0; committed {
@@ -44,7 +45,7 @@ func (c *cluster) transact(records []delay.Outgoing, commit bool) (committed boo
 	}
 	c.mu.Unlock()
 	for _, a := range append(refused, others...) {
-		c.sink([]Ack{a})
+		c.sink([]kafkaio.Ack{a})
 	}
 	return committed
 }

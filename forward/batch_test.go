@@ -11,9 +11,10 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
-var errAborted = &Error{Class: Aborted, Err: errors.New("the transaction was aborted")}
+var errAborted = &kafkaio.Error{Class: kafkaio.Aborted, Err: errors.New("the transaction was aborted")}
 
 // trialProducer is a fake producer for a transactional forwarder. It passes the records that are sent to test a
 // recovering target to a channel, so that the test can acknowledge them.
@@ -52,15 +53,15 @@ func inTransactions(t *testing.T, o Options, test func(w txnWorld, p *Port)) {
 
 // answer acknowledges records with errs, in order. The last error is repeated for any remaining
 // records.
-func (w txnWorld) answer(records []delay.Outgoing, errs ...*Error) {
+func (w txnWorld) answer(records []delay.Outgoing, errs ...*kafkaio.Error) {
 	for i, r := range records {
-		w.f.Acks([]Ack{{Tag: r.Tag, Err: errs[min(i, len(errs)-1)]}})
+		w.f.Acks([]kafkaio.Ack{{Tag: r.Tag, Err: errs[min(i, len(errs)-1)]}})
 	}
 	synctest.Wait()
 }
 
 // fail makes the forwarder see the target as failing: it sends a record from a second port and fails that record with err.
-func (w txnWorld) fail(target string, err *Error) {
+func (w txnWorld) fail(target string, err *kafkaio.Error) {
 	other := w.open("a-delay", 9)
 	defer other.Close()
 	other.Apart(target)
@@ -172,16 +173,16 @@ func TestAbortedTransactionHandsRecordsBackToScheduler(t *testing.T) {
 		w.requireNoRoomUsed()
 
 		p.Send("mails", entries(1, 1, 10))
-		w.f.Acks([]Ack{{Tag: sealAll(p)[0].Tag, Err: errAborted, Uncertain: true}})
+		w.f.Acks([]kafkaio.Ack{{Tag: sealAll(p)[0].Tag, Err: errAborted, Uncertain: true}})
 		require.Equal(t, all(delay.InDoubt, 1), drain(p))
 		require.Equal(t, "open", w.lane("mails").State)
 	})
 }
 
 func TestTransactionLeavesOutRecordsForFailingTarget(t *testing.T) {
-	for name, err := range map[string]*Error{
+	for name, err := range map[string]*kafkaio.Error{
 		"parked":   errDown,
-		"isolated": {Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}},
+		"isolated": {Class: kafkaio.Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTransactions(t, Options{}, func(w txnWorld, p *Port) {
@@ -232,9 +233,9 @@ func TestFailingTargetRecoversOnlyAfterAllProbesAreAnswered(t *testing.T) {
 }
 
 func TestFailingTargetDoesNotRecoverIfProbeFails(t *testing.T) {
-	for name, ack := range map[string]Ack{
+	for name, ack := range map[string]kafkaio.Ack{
 		"target":     {Err: errDown},
-		"partition":  {Err: &Error{Class: Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}}},
+		"partition":  {Err: &kafkaio.Error{Class: kafkaio.Transient, Err: errDown.Err, Part: delay.Part{Index: 1, Of: 4}}},
 		"record":     {Err: errLarge},
 		"unanswered": {Uncertain: true},
 	} {
@@ -245,7 +246,7 @@ func TestFailingTargetDoesNotRecoverIfProbeFails(t *testing.T) {
 				p.Send("orders", entries(0, 2, 10))
 				trial := <-w.trials
 				ack.Tag = trial[0].Tag
-				w.f.Acks([]Ack{ack})
+				w.f.Acks([]kafkaio.Ack{ack})
 				w.answer(trial[1:], errAborted)
 				pass(time.Second)
 				synctest.Wait() // Lane maintenance runs at this instant too, and may end the isolation between Apart and Send.

@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 
 	"go.uber.org/zap"
 )
@@ -16,13 +17,13 @@ import (
 // instant is a fake producer that stores acks until the benchmark delivers them.
 type instant struct {
 	resolver
-	acks []Ack
+	acks []kafkaio.Ack
 }
 
 // Produce implements Producer.
 func (p *instant) Produce(_ string, records []delay.Outgoing) {
 	for i := range records {
-		p.acks = append(p.acks, Ack{Tag: records[i].Tag})
+		p.acks = append(p.acks, kafkaio.Ack{Tag: records[i].Tag})
 	}
 }
 
@@ -34,7 +35,7 @@ func BenchmarkSendAndAck(b *testing.B) {
 		b.Run(fmt.Sprint("batch=", batch), func(b *testing.B) {
 			start := time.Now()
 			p := &instant{}
-			p.answer = func(string) *Error { return nil }
+			p.answer = func(string) *kafkaio.Error { return nil }
 			f := New(Options{}, p, time.Now, func() time.Duration { return time.Since(start) }, zap.NewNop(), nil)
 			defer f.Close()
 			port := f.Open("orders-delay", 0, &delay.Rules{})

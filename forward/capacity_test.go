@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -166,7 +167,7 @@ func TestInFlightCapacityReservedForIdlePortIsReleased(t *testing.T) {
 		o.send("orders", entries(0, 1, 1<<15)...)
 		synctest.Wait()
 		require.Equal(t, 1, w.cluster.produced("orders"))
-		w.f.Acks([]Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag}})
+		w.f.Acks([]kafkaio.Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag}})
 		synctest.Wait()
 		require.Len(t, absent.Ready(), 1)
 		require.Equal(t, 1, w.cluster.produced("orders"))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 
 	"github.com/stretchr/testify/require"
 )
@@ -52,7 +53,7 @@ func TestF39_OversizeRecordFailsAlone(t *testing.T) {
 func TestRecordThatTargetRejectsIsDeadLettered(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) {
-			t.refuse = func(r delay.Outgoing) *Error {
+			t.refuse = func(r delay.Outgoing) *kafkaio.Error {
 				if string(r.Key) == "3" {
 					return errInvalid
 				}
@@ -102,7 +103,7 @@ func TestMissingDLQBlocksNoOtherRecord(t *testing.T) {
 		o.do(func() { require.Equal(t, 1, o.port.InFlight()) })
 		require.Equal(t, 1, o.port.Held(), "what waits for its dead-letter topic is not under way")
 		require.Equal(t, 1, w.lane("a-dlq").Waiting)
-		require.Equal(t, []Trouble{
+		require.Equal(t, []kafkaio.Trouble{
 			{DegradedDeadLetterTopic, "a-dlq", errUnknown.Error()},
 			{DegradedLane, "typo", errUnknown.Error()},
 		}, w.f.Degraded())
@@ -112,7 +113,7 @@ func TestMissingDLQBlocksNoOtherRecord(t *testing.T) {
 		require.Equal(t, 12, o.outcome(delay.DeadLettered))
 		require.Zero(t, o.port.Held())
 		require.Len(t, w.cluster.log("a-dlq"), 12)
-		require.Equal(t, []Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
 	})
 }
 
@@ -163,7 +164,7 @@ func TestRecordThatDLQRejectsStaysPending(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "a-dlq"}, func(w *world) {
 		w.cluster.set("orders", func(t *topic) { t.limit = 10 })
 		w.cluster.set("a-dlq", func(t *topic) {
-			t.refuse = func(r delay.Outgoing) *Error {
+			t.refuse = func(r delay.Outgoing) *kafkaio.Error {
 				if string(r.Key) == "0" {
 					return errInvalid
 				}
@@ -174,7 +175,7 @@ func TestRecordThatDLQRejectsStaysPending(t *testing.T) {
 		o.send("orders", entries(0, 5, 20)...)
 		pass(time.Minute)
 		require.Equal(t, 4, o.outcome(delay.DeadLettered))
-		require.Equal(t, []Trouble{{DegradedDeadLetterTopic, "a-dlq", "rejects dead letters, which stay pending: invalid record"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedDeadLetterTopic, "a-dlq", "rejects dead letters, which stay pending: invalid record"}}, w.f.Degraded())
 		require.Less(t, w.cluster.produced("a-dlq"), 20)
 		w.cluster.set("a-dlq", func(t *topic) { t.refuse = nil })
 		pass(11 * time.Second)

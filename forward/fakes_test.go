@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 
 	"go.uber.org/goleak"
 )
@@ -17,12 +18,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // The errors that the fake cluster returns.
 var (
-	errUnknown   = &Error{Class: UnknownTopic, Err: errors.New("unknown topic or partition")}
-	errForbidden = &Error{Class: NotAuthorized, Err: errors.New("not authorized")}
-	errDown      = &Error{Class: Transient, Err: errors.New("no leader")}
-	errLarge     = &Error{Class: TooLarge, Err: errors.New("message too large")}
-	errInvalid   = &Error{Class: Rejected, Err: errors.New("invalid record")}
-	errFatal     = &Error{Class: Fatal, Err: errors.New("fenced")}
+	errUnknown   = &kafkaio.Error{Class: kafkaio.UnknownTopic, Err: errors.New("unknown topic or partition")}
+	errForbidden = &kafkaio.Error{Class: kafkaio.NotAuthorized, Err: errors.New("not authorized")}
+	errDown      = &kafkaio.Error{Class: kafkaio.Transient, Err: errors.New("no leader")}
+	errLarge     = &kafkaio.Error{Class: kafkaio.TooLarge, Err: errors.New("message too large")}
+	errInvalid   = &kafkaio.Error{Class: kafkaio.Rejected, Err: errors.New("invalid record")}
+	errFatal     = &kafkaio.Error{Class: kafkaio.Fatal, Err: errors.New("fenced")}
 )
 
 // arrival is a record in a topic's log.
@@ -47,12 +48,12 @@ type topic struct {
 	missing    bool
 	forbidden  bool // writes are denied, but metadata shows the topic
 	down       bool
-	silent     bool                        // never answers
-	mute       string                      // the key of records that are not answered
-	delay      time.Duration               // latency of every produce response
-	limit      int                         // maximum value size in bytes; 0: no limit
-	refuse     func(delay.Outgoing) *Error // injects any other error
-	parts      int32                       // partition count; 0: partitions are not simulated
+	silent     bool                                // never answers
+	mute       string                              // the key of records that are not answered
+	delay      time.Duration                       // latency of every produce response
+	limit      int                                 // maximum value size in bytes; 0: no limit
+	refuse     func(delay.Outgoing) *kafkaio.Error // injects any other error
+	parts      int32                               // partition count; 0: partitions are not simulated
 	leaderless map[int32]bool
 
 	log      []arrival
@@ -69,7 +70,7 @@ type cluster struct {
 	topics map[string]*topic
 	asked  map[string]int
 	hangs  chan struct{} // if set, Resolve blocks on it
-	sink   Sink
+	sink   kafkaio.Sink
 	works  sync.WaitGroup
 }
 
@@ -118,7 +119,7 @@ func (c *cluster) produced(name string) int {
 }
 
 // Resolve implements Producer.
-func (c *cluster) Resolve(ctx context.Context, name string) *Error {
+func (c *cluster) Resolve(ctx context.Context, name string) *kafkaio.Error {
 	c.mu.Lock()
 	hangs := c.hangs
 	c.asked[name]++
@@ -127,7 +128,7 @@ func (c *cluster) Resolve(ctx context.Context, name string) *Error {
 		select {
 		case <-hangs:
 		case <-ctx.Done():
-			return &Error{Class: Transient, Err: ctx.Err()}
+			return &kafkaio.Error{Class: kafkaio.Transient, Err: ctx.Err()}
 		}
 	}
 	c.mu.Lock()
@@ -144,7 +145,7 @@ func (c *cluster) Resolve(ctx context.Context, name string) *Error {
 }
 
 // ResolvePart implements Producer.
-func (c *cluster) ResolvePart(_ context.Context, name string, part int32) *Error {
+func (c *cluster) ResolvePart(_ context.Context, name string, part int32) *kafkaio.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.get(name)
@@ -209,13 +210,13 @@ func (t *topic) answerable() (batch []delay.Outgoing) {
 	return batch
 }
 
-func (c *cluster) answer(t *topic, batch []delay.Outgoing) []Ack {
+func (c *cluster) answer(t *topic, batch []delay.Outgoing) []kafkaio.Ack {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	acks := make([]Ack, len(batch))
+	acks := make([]kafkaio.Ack, len(batch))
 	for i, r := range batch {
 		err := t.judge(r)
-		acks[i] = Ack{Tag: r.Tag, Err: err}
+		acks[i] = kafkaio.Ack{Tag: r.Tag, Err: err}
 		if err == nil {
 			t.log = append(t.log, arrival{Outgoing: r, offset: r.Tag.(*delivery).entry.Offset, at: time.Now()})
 		}
@@ -223,7 +224,7 @@ func (c *cluster) answer(t *topic, batch []delay.Outgoing) []Ack {
 	return acks
 }
 
-func (t *topic) judge(r delay.Outgoing) *Error {
+func (t *topic) judge(r delay.Outgoing) *kafkaio.Error {
 	switch {
 	case t.missing:
 		return errUnknown
@@ -243,7 +244,7 @@ func (t *topic) judge(r delay.Outgoing) *Error {
 }
 
 // lead returns the error for a write to the partition: nil, unless it has no leader or has failed and not been resolved since.
-func (t *topic) lead(part int32) *Error {
+func (t *topic) lead(part int32) *kafkaio.Error {
 	if !t.leaderless[part] && !t.trips[part] {
 		return nil
 	}
@@ -251,5 +252,5 @@ func (t *topic) lead(part int32) *Error {
 		t.trips = map[int32]bool{}
 	}
 	t.trips[part] = true
-	return &Error{Class: Transient, Err: errDown.Err, Part: delay.Part{Index: part, Of: t.parts}}
+	return &kafkaio.Error{Class: kafkaio.Transient, Err: errDown.Err, Part: delay.Part{Index: part, Of: t.parts}}
 }

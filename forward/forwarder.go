@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // Options sets the in-flight limits and the timeouts for failing targets.
@@ -89,7 +90,7 @@ func (w wakeup) signal() { wait.Signal(w) }
 
 // New starts a forwarder. The producer p may be nil and set later with Use, because creating a producer needs Forwarder.Acks.
 // The function boot returns the elapsed time, including any time that the machine was suspended. reg may be nil.
-func New(o Options, p Producer, now func() time.Time, boot func() time.Duration, log *zap.Logger, reg prometheus.Registerer) *Forwarder {
+func New(o Options, p kafkaio.Producer, now func() time.Time, boot func() time.Duration, log *zap.Logger, reg prometheus.Registerer) *Forwarder {
 	o = o.withDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
 	log = log.Named("forward")
@@ -111,7 +112,7 @@ func New(o Options, p Producer, now func() time.Time, boot func() time.Duration,
 
 // Use sets the producer, or replaces a failed one. The old producer must still report its outstanding
 // records to Acks.
-func (f *Forwarder) Use(p Producer) {
+func (f *Forwarder) Use(p kafkaio.Producer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.producer.current = p
@@ -120,7 +121,7 @@ func (f *Forwarder) Use(p Producer) {
 	for _, l := range f.lanes.byName {
 		if l.state == healthy || l.state == recovering {
 			// Treat the target as failing. The probe that follows makes the new producer fetch the topic's metadata.
-			f.prober.park(l, &Error{Class: Transient, Err: errReplaced}, at)
+			f.prober.park(l, &kafkaio.Error{Class: kafkaio.Transient, Err: errReplaced}, at)
 			l.nextProbe = at
 		}
 	}

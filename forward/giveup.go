@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // answerLife is how long the brokers' answer that a target is missing or forbidden stays valid. After that, the brokers are asked
@@ -23,7 +24,7 @@ func (f *Forwarder) UsePauses(paused func(target string) bool) {
 // noteRefusal tracks how long a target has been missing or forbidden. After Options.GiveUpAfter, its records are
 // dead-lettered. A successful write resets the timer. A successful metadata probe does not, because a topic may be
 // visible and still deny writes.
-func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
+func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
 	reason, refuses := refusalOf(err.Class)
 	if !refuses || pr.lanes.paused(l.target) {
 		return
@@ -38,7 +39,7 @@ func (pr *prober) noteRefusal(l *lane, err *Error, at time.Duration) {
 	r.probeOKAt = notYet
 	lasted := at - r.firstAt
 	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
-	if lasted < pr.opts.GiveUpAfter && err.Class != Rejected {
+	if lasted < pr.opts.GiveUpAfter && err.Class != kafkaio.Rejected {
 		return
 	}
 	first := r.reason == nil

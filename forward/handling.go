@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 var (
 	errReplaced        = errors.New("the producer was replaced")
-	errProbeUnanswered = &Error{Class: Transient, Err: errors.New("no answer to a trial record")}
+	errProbeUnanswered = &kafkaio.Error{Class: kafkaio.Transient, Err: errors.New("no answer to a trial record")}
 )
 
 // action is what happens to a record after a produce error.
@@ -44,26 +45,26 @@ func (h handling) concernsOnlyRecord() bool {
 }
 
 // handlingOf decides what happens to a record, and to its lane, after a failed or uncertain Ack.
-func handlingOf(a Ack, s *delivery) handling {
+func handlingOf(a kafkaio.Ack, s *delivery) handling {
 	switch {
 	case a.Uncertain:
 		// The record may have been written. A resend could duplicate it, and a dead letter could report a delivered
 		// record as failed, so leave the decision to the source partition.
 		h := handling{action: reportInDoubt}
 		if a.Err != nil {
-			h.targetFailed = a.Err.Class != Aborted
-			h.producerFailed = a.Err.Class == Fatal
+			h.targetFailed = a.Err.Class != kafkaio.Aborted
+			h.producerFailed = a.Err.Class == kafkaio.Fatal
 		}
 		return h
-	case a.Err.Class == Fatal:
+	case a.Err.Class == kafkaio.Fatal:
 		// The producer has failed, not the target. The application replaces the producer or exits.
 		return handling{action: retryAction(s), producerFailed: true}
-	case a.Err.Class == Aborted:
+	case a.Err.Class == kafkaio.Aborted:
 		return handling{action: retryAction(s)}
-	case a.Err.Class == TooLarge, a.Err.Class == Rejected:
+	case a.Err.Class == kafkaio.TooLarge, a.Err.Class == kafkaio.Rejected:
 		// The target is healthy and will always reject this record, so other records must not wait for it.
 		return permanentHandling(a.Err.Class, s)
-	case a.Err.Class == UnknownTopic, a.Err.Class == NotAuthorized:
+	case a.Err.Class == kafkaio.UnknownTopic, a.Err.Class == kafkaio.NotAuthorized:
 		// Retry, because the topic may still be created or authorised. The retries end if it still fails after
 		// Options.GiveUpAfter.
 		return handling{action: retryAction(s), targetFailed: true}
@@ -82,13 +83,13 @@ func retryAction(s *delivery) action {
 }
 
 // permanentHandling decides what happens to a record after an error that every further attempt would get too.
-func permanentHandling(c Class, s *delivery) handling {
+func permanentHandling(c kafkaio.Class, s *delivery) handling {
 	switch {
-	case s.refusal == nil && c == TooLarge:
+	case s.refusal == nil && c == kafkaio.TooLarge:
 		return handling{action: deadLetter, reason: delay.ReasonRecordTooLarge}
 	case s.refusal == nil:
 		return handling{action: deadLetter, reason: delay.ReasonTargetRefused}
-	case c == TooLarge && !s.pointer:
+	case c == kafkaio.TooLarge && !s.pointer:
 		return handling{action: sendPointer}
 	}
 	// The dead-letter topic is misconfigured: it is compacted, validates records or has a tiny size limit. Keep retrying until
@@ -98,27 +99,27 @@ func permanentHandling(c Class, s *delivery) handling {
 
 // refusalOf reports whether an error class means that the target itself is missing, forbidden or
 // invalid, and returns the dead-letter reason for its records.
-func refusalOf(c Class) (delay.Reason, bool) {
+func refusalOf(c kafkaio.Class) (delay.Reason, bool) {
 	switch c {
-	case UnknownTopic:
+	case kafkaio.UnknownTopic:
 		return delay.ReasonUnknownTopic, true
-	case NotAuthorized:
+	case kafkaio.NotAuthorized:
 		return delay.ReasonNotAuthorized, true
-	case Rejected:
+	case kafkaio.Rejected:
 		return delay.ReasonTargetRefused, true
-	case Transient, TooLarge, Fatal, Aborted:
+	case kafkaio.Transient, kafkaio.TooLarge, kafkaio.Fatal, kafkaio.Aborted:
 	}
 	return "", false
 }
 
-func recordRefusal(reason delay.Reason, s *delivery, err *Error) *delay.Refusal {
+func recordRefusal(reason delay.Reason, s *delivery, err *kafkaio.Error) *delay.Refusal {
 	return &delay.Refusal{Reason: reason, Detail: fmt.Sprintf(
 		"target-topic %q: %v (a record of %d bytes)", s.lane.target, err.Err, len(s.entry.Message))}
 }
 
 // pointerRefusal returns the reason for a dead letter that is sent without its payload: the original reason,
 // plus the error that the record was too large for the DLQ.
-func pointerRefusal(s *delivery, err *Error) *delay.Refusal {
+func pointerRefusal(s *delivery, err *kafkaio.Error) *delay.Refusal {
 	r := *s.refusal
 	r.Detail = fmt.Sprintf("%s; the dead-letter topic answered: %v", r.Detail, err.Err)
 	return &r

@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // maxIsolated is how many failing target partitions may have their own lanes. It is limited because each needs its own probes. If
@@ -108,8 +109,8 @@ func (l *lane) resetSubmitting() (before *atomic.Int32) {
 //   - no other partition of the target is healthy;
 //   - there are too many lanes; or
 //   - l is for a dead-letter topic, whose records wait in one queue for all partitions.
-func (t *laneTable) isolate(l *lane, err *Error, at time.Duration) *lane {
-	if err.Class != Transient || l.isDLQ {
+func (t *laneTable) isolate(l *lane, err *kafkaio.Error, at time.Duration) *lane {
+	if err.Class != kafkaio.Transient || l.isDLQ {
 		return nil
 	}
 	part := err.Part

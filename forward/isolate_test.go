@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -61,7 +62,7 @@ func TestLeaderlessPartitionDelaysNoOtherPartition(t *testing.T) {
 			require.LessOrEqual(t, o.at[i].Sub(at), 50*time.Millisecond)
 		}
 		require.Zero(t, waiting)
-		require.Equal(t, []Trouble{{DegradedLane, "orders/3", "no leader"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders/3", "no leader"}}, w.f.Degraded())
 		w.cluster.set("orders", ledBy(12))
 		pass(11 * time.Second)
 		require.Equal(t, 1500, o.outcome(delay.Sent))

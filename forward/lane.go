@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // laneState is the health of a lane's target.
@@ -65,9 +66,9 @@ type lane struct {
 
 	// stuckAt is when the lane's topic, a dead-letter topic, last rejected a record permanently.
 	stuckAt  time.Duration
-	stuckErr *Error
+	stuckErr *kafkaio.Error
 	// lastErr is kept for LaneStatus, even after the target recovers.
-	lastErr   *Error
+	lastErr   *kafkaio.Error
 	lastErrAt time.Duration
 
 	// parts holds the separate lanes of the target's failing partitions, and isolated lists those partitions for Port.Apart.
@@ -83,7 +84,7 @@ type lane struct {
 
 // health is the failure and probe state of a lane. The prober maintains it.
 type health struct {
-	err         *Error
+	err         *kafkaio.Error
 	failed      int           // consecutive failed attempts to recover, which set the backoff
 	nextProbe   time.Duration // when the next probe is due
 	probedAt    time.Duration // when the last probe ended
@@ -104,7 +105,7 @@ func newLane(target string, at time.Duration) *lane {
 
 // noteError keeps an error for LaneStatus. A partition's lane is dropped when it recovers, so the error is
 // also kept in the target's lane.
-func (l *lane) noteError(err *Error, at time.Duration) {
+func (l *lane) noteError(err *kafkaio.Error, at time.Duration) {
 	for ; l != nil; l = l.parent {
 		l.lastErr = err
 		l.lastErrAt = at

@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const namespace = "delay_scheduler"
@@ -46,7 +47,7 @@ func newMetrics(f *Forwarder, reg prometheus.Registerer) *metrics {
 	for _, r := range delay.Reasons() {
 		m.byReason[r] = m.deadLetters.WithLabelValues(string(r))
 	}
-	for c := Transient; c <= Fatal; c++ {
+	for c := kafkaio.Transient; c <= kafkaio.Fatal; c++ {
 		m.parks.WithLabelValues(className(c))
 	}
 	if reg != nil {
@@ -94,12 +95,12 @@ func (m *metrics) deadLetter(r delay.Reason) {
 
 func (m *metrics) late(ms int64) { m.lateness.Observe(float64(ms) / 1000) }
 
-var classNames = map[Class]string{
-	Transient: "transient", UnknownTopic: "unknown-topic", NotAuthorized: "not-authorized",
-	TooLarge: "too-large", Rejected: "rejected", Fatal: "fatal", Aborted: "aborted",
+var classNames = map[kafkaio.Class]string{
+	kafkaio.Transient: "transient", kafkaio.UnknownTopic: "unknown-topic", kafkaio.NotAuthorized: "not-authorized",
+	kafkaio.TooLarge: "too-large", kafkaio.Rejected: "rejected", kafkaio.Fatal: "fatal", kafkaio.Aborted: "aborted",
 }
 
-func className(c Class) string {
+func className(c kafkaio.Class) string {
 	if name, ok := classNames[c]; ok {
 		return name
 	}

@@ -1,6 +1,10 @@
 package forward
 
-import "time"
+import (
+	"time"
+
+	"delay-scheduler/internal/kafkaio"
+)
 
 // namesPerLane sizes the cache of missing, forbidden and invalid topics: it holds this many names for each of Options.MaxLanes.
 const namesPerLane = 4
@@ -8,7 +12,7 @@ const namesPerLane = 4
 // refusedName is the state that is kept for a missing, forbidden or invalid topic after its lane is dropped.
 type refusedName struct {
 	probedAt time.Duration
-	err      *Error
+	err      *kafkaio.Error
 	refused  refusals
 	failed   int
 }

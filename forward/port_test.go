@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -100,7 +101,7 @@ func TestAbandonReportsUnacknowledgedRecordsAsInDoubt(t *testing.T) {
 		w.cluster.set("orders", func(t *topic) { t.silent = true })
 		require.Equal(t, 6, p.Send("orders", entries(0, 6, 5)))
 		queue := w.cluster.topics["orders"].queue
-		w.f.Acks([]Ack{{Tag: queue[0].Tag}})
+		w.f.Acks([]kafkaio.Ack{{Tag: queue[0].Tag}})
 		p.Abandon()
 		got := drain(p)
 		require.Equal(t, delay.Sent, got[0])
@@ -110,10 +111,10 @@ func TestAbandonReportsUnacknowledgedRecordsAsInDoubt(t *testing.T) {
 		require.Zero(t, p.InFlight())
 		require.Equal(t, 5, w.lane("orders").InFlight, "the producer still has them")
 
-		w.f.Acks([]Ack{{Tag: queue[1].Tag}, {Tag: queue[2].Tag, Err: errLarge}})
+		w.f.Acks([]kafkaio.Ack{{Tag: queue[1].Tag}, {Tag: queue[2].Tag, Err: errLarge}})
 		p.Close()
 		p.Close()
-		w.f.Acks([]Ack{{Tag: queue[3].Tag}, {Tag: queue[4].Tag, Err: errLarge}, {Tag: queue[5].Tag, Err: errDown, Uncertain: true}})
+		w.f.Acks([]kafkaio.Ack{{Tag: queue[3].Tag}, {Tag: queue[4].Tag, Err: errLarge}, {Tag: queue[5].Tag, Err: errDown, Uncertain: true}})
 		require.Zero(t, w.lane("orders").InFlightBytes)
 		require.Empty(t, drain(p))
 		require.Empty(t, w.f.dlq.byTopic)
@@ -132,7 +133,7 @@ func TestDuplicateAckIsIgnored(t *testing.T) {
 		require.Equal(t, 2, p.Send("orders", entries(0, 2, 5)))
 		tag := w.cluster.topics["orders"].queue[0].Tag
 		for range 3 {
-			w.f.Acks([]Ack{{Tag: tag}, {Tag: tag}, {Tag: tag, Err: errDown}, {Tag: tag, Err: errLarge, Uncertain: true}})
+			w.f.Acks([]kafkaio.Ack{{Tag: tag}, {Tag: tag}, {Tag: tag, Err: errDown}, {Tag: tag, Err: errLarge, Uncertain: true}})
 		}
 		require.Equal(t, map[int64]delay.Outcome{0: delay.Sent}, drain(p))
 		require.Equal(t, 1, p.InFlight())
@@ -159,7 +160,7 @@ func TestCloseStopsBusyForwarder(t *testing.T) {
 
 func TestRepeatedStartAndCloseDoesNotHang(t *testing.T) {
 	c := newCluster("orders")
-	c.sink = func([]Ack) {}
+	c.sink = func([]kafkaio.Ack) {}
 	start := time.Now()
 	var all sync.WaitGroup
 	for g := range 10 {

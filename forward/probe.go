@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 )
@@ -30,7 +32,7 @@ type prober struct {
 
 // parkFor stops sending after the record s has failed with a produce error. If the failing partition can get its own lane, only
 // that partition is stopped. Otherwise the whole target is.
-func (pr *prober) parkFor(s *delivery, err *Error, at time.Duration) {
+func (pr *prober) parkFor(s *delivery, err *kafkaio.Error, at time.Duration) {
 	l := s.lane
 	if l.parent == nil && s.refusal == nil {
 		if own := pr.lanes.isolate(l, err, at); own != nil {
@@ -42,7 +44,7 @@ func (pr *prober) parkFor(s *delivery, err *Error, at time.Duration) {
 }
 
 // park stops sending on a lane because its target is failing, and starts probing it.
-func (pr *prober) park(l *lane, err *Error, at time.Duration) {
+func (pr *prober) park(l *lane, err *kafkaio.Error, at time.Duration) {
 	first := l.state != parked
 	l.err = err
 	l.noteError(err, at)
@@ -123,7 +125,7 @@ func (pr *prober) run(ctx context.Context, l *lane, quit <-chan struct{}) {
 	}
 }
 
-func resolve(ctx context.Context, p Producer, l *lane) *Error {
+func resolve(ctx context.Context, p kafkaio.Producer, l *lane) *kafkaio.Error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if l.parent != nil {
@@ -142,7 +144,7 @@ func (pr *prober) untilProbe(l *lane) time.Duration {
 }
 
 // beginProbe marks a probe as running and returns the producer to ask. It returns nil if the lane was dropped.
-func (pr *prober) beginProbe(l *lane, quit <-chan struct{}) Producer {
+func (pr *prober) beginProbe(l *lane, quit <-chan struct{}) kafkaio.Producer {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	select {
@@ -155,7 +157,7 @@ func (pr *prober) beginProbe(l *lane, quit <-chan struct{}) Producer {
 }
 
 // endProbe applies the result of a probe, and reports whether probing is finished.
-func (pr *prober) endProbe(l *lane, err *Error) bool {
+func (pr *prober) endProbe(l *lane, err *kafkaio.Error) bool {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	at := pr.boot()
@@ -167,7 +169,7 @@ func (pr *prober) endProbe(l *lane, err *Error) bool {
 	}
 	l.probeFailed = true
 	l.noteError(err, at)
-	if err.Class == Fatal {
+	if err.Class == kafkaio.Fatal {
 		pr.producer.fail(err)
 	}
 	if l.state == resolving {
@@ -226,9 +228,9 @@ func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
 //
 // The lane is healthy only when all test records have an ack, so that no later record overtakes one of them. If any has another
 // error, the test is repeated, because the rest may have been aborted without reaching the target.
-func (pr *prober) trialAnswered(s *delivery, err *Error, at time.Duration) {
+func (pr *prober) trialAnswered(s *delivery, err *kafkaio.Error, at time.Duration) {
 	l := s.lane
-	l.txnTrialFailed = l.txnTrialFailed || err.Class != Aborted
+	l.txnTrialFailed = l.txnTrialFailed || err.Class != kafkaio.Aborted
 	l.txnTrials--
 	if l.txnTrials > 0 {
 		return
@@ -249,7 +251,7 @@ type laneLog struct {
 }
 
 // write logs a lane's state change. It is rate-limited, because record headers can name any number of targets.
-func (g *laneLog) write(at time.Duration, what string, l *lane, err *Error) {
+func (g *laneLog) write(at time.Duration, what string, l *lane, err *kafkaio.Error) {
 	if !g.limit.take(at) {
 		g.unlogged++
 		return

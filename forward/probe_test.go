@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -67,7 +68,7 @@ func TestRecordsAreDeliveredOnceTargetIsCreated(t *testing.T) {
 		pass(20 * time.Second)
 		require.Equal(t, "parked", w.lane("late").State)
 		require.Contains(t, w.lane("late").Error, "unknown topic")
-		require.Equal(t, []Trouble{{DegradedLane, "late", "unknown topic or partition"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "late", "unknown topic or partition"}}, w.f.Degraded())
 		w.cluster.set("late", func(t *topic) { t.missing = false })
 		pass(11 * time.Second)
 		require.Equal(t, 1000, o.outcome(delay.Sent))
@@ -138,9 +139,9 @@ func TestRecordsForForbiddenTargetAreDeadLettered(t *testing.T) {
 // An invalid topic name never becomes valid, so there is no point in waiting.
 func TestRecordsForInvalidTopicAreDeadLetteredAtOnce(t *testing.T) {
 	inBubble(t, Options{}, []string{"a-dlq"}, func(w *world) {
-		c := &resolver{cluster: w.cluster, answer: func(name string) *Error {
+		c := &resolver{cluster: w.cluster, answer: func(name string) *kafkaio.Error {
 			if name == "bad" {
-				return &Error{Class: Rejected, Err: errors.New("invalid topic")}
+				return &kafkaio.Error{Class: kafkaio.Rejected, Err: errors.New("invalid topic")}
 			}
 			return nil
 		}}
@@ -155,11 +156,11 @@ func TestRecordsForInvalidTopicAreDeadLetteredAtOnce(t *testing.T) {
 
 type resolver struct {
 	*cluster
-	answer func(name string) *Error
+	answer func(name string) *kafkaio.Error
 }
 
 // Resolve implements Producer.
-func (r *resolver) Resolve(_ context.Context, name string) *Error { return r.answer(name) }
+func (r *resolver) Resolve(_ context.Context, name string) *kafkaio.Error { return r.answer(name) }
 
 // Returned records must be resent before new ones, for each source and also among equal due times.
 func TestRecordsArriveInOrderDespiteTargetOutages(t *testing.T) {
@@ -233,7 +234,7 @@ func TestPossiblyWrittenRecordIsNotDeadLettered(t *testing.T) {
 		o := w.owner("a-delay", 0)
 		o.send("orders", entries(0, 3, 5)...)
 		synctest.Wait()
-		w.f.Acks([]Ack{
+		w.f.Acks([]kafkaio.Ack{
 			{Tag: w.cluster.topics["orders"].queue[0].Tag, Uncertain: true},
 			{Tag: w.cluster.topics["orders"].queue[1].Tag, Err: errDown, Uncertain: true},
 			{Tag: w.cluster.topics["orders"].queue[2].Tag, Err: errLarge, Uncertain: true},
@@ -247,7 +248,7 @@ func TestPossiblyWrittenRecordIsNotDeadLettered(t *testing.T) {
 
 func TestFailedProducerIsReplaced(t *testing.T) {
 	inBubble(t, Options{}, []string{"orders", "bills"}, func(w *world) {
-		w.cluster.set("orders", func(t *topic) { t.refuse = func(delay.Outgoing) *Error { return errFatal } })
+		w.cluster.set("orders", func(t *topic) { t.refuse = func(delay.Outgoing) *kafkaio.Error { return errFatal } })
 		o := w.owner("a-delay", 0)
 		o.send("bills", entries(100, 10, 5)...)
 		synctest.Wait()
@@ -256,7 +257,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 		o.send("bills", entries(200, 10, 5)...)
 		pass(time.Minute)
 		require.Equal(t, 10, o.outcome(delay.Sent))
-		require.Equal(t, []Trouble{{DegradedProducer, "producer", "fenced"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedProducer, "producer", "fenced"}}, w.f.Degraded())
 
 		second := newCluster("orders", "bills")
 		second.sink = w.f.Acks
@@ -274,12 +275,12 @@ func TestFatalErrorStopsAllSendingEvenIfRecordMayBeWritten(t *testing.T) {
 		o := w.owner("a-delay", 0)
 		o.send("orders", entry(0, 5))
 		synctest.Wait()
-		w.f.Acks([]Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag, Err: errFatal, Uncertain: true}})
+		w.f.Acks([]kafkaio.Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag, Err: errFatal, Uncertain: true}})
 		o.send("bills", entry(1, 5))
 		pass(time.Minute)
 		require.Equal(t, 1, o.outcome(delay.InDoubt))
 		require.Zero(t, w.cluster.produced("bills"))
-		require.Contains(t, w.f.Degraded(), Trouble{DegradedProducer, "producer", "fenced"})
+		require.Contains(t, w.f.Degraded(), kafkaio.Trouble{DegradedProducer, "producer", "fenced"})
 	})
 }
 
@@ -293,7 +294,7 @@ func TestLateAcksNeitherReopenNorParkRecoveringLane(t *testing.T) {
 		require.Equal(t, 3, p.Send("orders", entries(0, 3, 5)))
 		old := w.cluster.topics["orders"].queue
 		w.cluster.topics["orders"].queue = nil
-		w.f.Acks([]Ack{{Tag: old[0].Tag, Err: errDown}})
+		w.f.Acks([]kafkaio.Ack{{Tag: old[0].Tag, Err: errDown}})
 		require.Equal(t, "parked", w.lane("orders").State)
 		require.Len(t, drain(p), 1)
 		require.Zero(t, p.Send("orders", entries(0, 1, 5)))
@@ -301,11 +302,11 @@ func TestLateAcksNeitherReopenNorParkRecoveringLane(t *testing.T) {
 		require.Equal(t, "half-open", w.lane("orders").State)
 		require.Equal(t, 1, p.Send("orders", entries(0, 1, 5)))
 
-		w.f.Acks([]Ack{{Tag: old[1].Tag, Err: errDown}})
+		w.f.Acks([]kafkaio.Ack{{Tag: old[1].Tag, Err: errDown}})
 		require.Equal(t, "half-open", w.lane("orders").State)
-		w.f.Acks([]Ack{{Tag: old[2].Tag}})
+		w.f.Acks([]kafkaio.Ack{{Tag: old[2].Tag}})
 		require.Equal(t, "half-open", w.lane("orders").State)
-		w.f.Acks([]Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag}})
+		w.f.Acks([]kafkaio.Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag}})
 		require.Equal(t, "open", w.lane("orders").State)
 		require.Zero(t, w.lane("orders").InFlightBytes)
 		p.Close()
@@ -320,7 +321,7 @@ func TestPortTakesNoNewRecordUntilFailedOnesAreCollected(t *testing.T) {
 		<-p.Ready()
 		w.cluster.set("orders", func(t *topic) { t.silent = true })
 		p.Send("orders", entries(0, 1, 5))
-		w.f.Acks([]Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag, Err: errDown}})
+		w.f.Acks([]kafkaio.Ack{{Tag: w.cluster.topics["orders"].queue[0].Tag, Err: errDown}})
 		pass(time.Second)
 		require.Equal(t, "half-open", w.lane("orders").State)
 		require.Zero(t, p.Send("orders", entries(1, 1, 5)))
@@ -364,7 +365,7 @@ func TestUnresponsiveTargetIsReported(t *testing.T) {
 		require.Empty(t, w.f.Degraded())
 		pass(3 * time.Second)
 		want := "no produce response for 12s; stalled records: 3"
-		require.Equal(t, []Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
 		require.Equal(t, want, w.lane("orders").Error)
 		require.Empty(t, w.lane("well").Error)
 
@@ -374,7 +375,7 @@ func TestUnresponsiveTargetIsReported(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 8, o.outcome(delay.Sent))
 		want = "no produce response for 12s; stalled records: 1"
-		require.Equal(t, []Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
 		w.cluster.set("orders", func(t *topic) { t.mute = "" })
 		o.send("orders", entry(30, 5))
 		synctest.Wait()

@@ -1,86 +1,21 @@
 package forward
 
 import (
-	"context"
-
 	"go.uber.org/zap"
 
-	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
-
-// Class is the category of a produce error. The Kafka adapter maps client errors to classes, and this
-// package decides how to handle each.
-type Class uint8
-
-// The error classes.
-const (
-	// Transient errors clear by themselves: no leader, too few replicas, no connection.
-	Transient Class = iota + 1
-	// UnknownTopic says that the target does not exist (yet).
-	UnknownTopic
-	// NotAuthorized says that we may not write to the target (yet).
-	NotAuthorized
-	// TooLarge says that the record exceeds the target's size limit.
-	TooLarge
-	// Rejected says that the target permanently rejects this particular record.
-	Rejected
-	// Fatal says that the producer has failed and must be replaced.
-	Fatal
-	// Aborted says that the record's transaction was aborted, through no fault of the record or its target.
-	Aborted
-)
-
-// Error is a produce or metadata error with its class.
-type Error struct {
-	Class Class
-	Err   error
-	// Part is the failing partition. It is zero if the error concerns the whole target or only the record.
-	Part delay.Part
-}
-
-// Error implements error.
-func (e *Error) Error() string { return e.Err.Error() }
-
-// Unwrap returns the Kafka client's error.
-func (e *Error) Unwrap() error { return e.Err }
-
-// Ack is the result of producing one record. A nil Err means that all in-sync replicas have the record.
-// Otherwise the record was certainly not written, unless Uncertain is set.
-type Ack struct {
-	Tag       any
-	Err       *Error
-	Uncertain bool
-}
-
-func (a *Ack) succeeded() bool { return a.Err == nil && !a.Uncertain }
-
-// Sink receives acknowledgements. It is called from the producer's goroutines, must not block, and must
-// not keep the slice.
-type Sink func([]Ack)
-
-// Producer writes records to Kafka. It must be safe for concurrent use.
-type Producer interface {
-	// Resolve asks whether the topic exists and may be written to. It blocks until the cluster has answered or ctx ends.
-	Resolve(ctx context.Context, topic string) *Error
-	// ResolvePart is like Resolve, for one partition of a topic.
-	ResolvePart(ctx context.Context, topic string, partition int32) *Error
-	// Produce queues records for one topic and never blocks: the caller bounds the bytes in flight.
-	// Every Tag reaches the Sink exactly once, in order within each partition. After a transient error,
-	// all later records for that partition fail too, until the next Resolve or ResolvePart. Otherwise a
-	// later record would overtake the failed one.
-	Produce(topic string, records []delay.Outgoing)
-}
 
 // producerState holds the current Producer, and whether it can be used. Forwarder.mu protects it.
 type producerState struct {
 	log     *zap.Logger
-	current Producer // nil until Forwarder.Use
-	err     *Error   // the fatal error, if the producer has failed
-	closed  bool     // the forwarder is closed
+	current kafkaio.Producer // nil until Forwarder.Use
+	err     *kafkaio.Error   // the fatal error, if the producer has failed
+	closed  bool             // the forwarder is closed
 }
 
 // fail records a fatal producer error, which stops all sending.
-func (s *producerState) fail(err *Error) {
+func (s *producerState) fail(err *kafkaio.Error) {
 	if s.err == nil {
 		s.log.Error("fatal producer error", zap.Error(err.Err))
 	}
@@ -90,3 +25,5 @@ func (s *producerState) fail(err *Error) {
 func (s *producerState) usable() bool {
 	return s.current != nil && s.err == nil && !s.closed
 }
+
+func succeeded(a *kafkaio.Ack) bool { return a.Err == nil && !a.Uncertain }

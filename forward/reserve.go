@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // reservation is in-flight capacity that is set aside for n records in a lane. Until the reservation is used
@@ -14,7 +15,7 @@ import (
 type reservation struct {
 	lane       *lane
 	submitting *atomic.Int32
-	producer   Producer
+	producer   kafkaio.Producer
 	epoch      uint32
 	second     int32  // the send time in seconds of boot time, or the constant unsealed if the records wait for a transaction
 	isolations uint16 // how often the target's partitions had been isolated (lane.isolations) at the time of reserving

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/kafkaio"
 )
 
 // LaneStatus is the state of one target, for the status API.
@@ -69,32 +71,21 @@ const (
 	DegradedLane = "lane"
 	// DegradedDeadLetterTopic means that a dead-letter topic rejects some or all records, which stay pending.
 	DegradedDeadLetterTopic = "dead_letter_topic"
-	// DegradedQuota means that a broker throttles produce or fetch requests, so records may be late.
-	DegradedQuota = "quota"
-	// DegradedOtherCluster means that a broker address leads to another cluster than the process began with, and is not used.
-	DegradedOtherCluster = "other_cluster"
 )
 
 // DegradedReasons lists all reasons, so that a metric can export zeros for them.
 func DegradedReasons() []string {
-	return []string{DegradedProducer, DegradedLane, DegradedDeadLetterTopic, DegradedQuota, DegradedOtherCluster}
-}
-
-// Trouble is one reason why the process is degraded: a problem that impairs the process without stopping it.
-type Trouble struct {
-	Reason  string `json:"reason"`  // one of a fixed list of values, used as a metric label
-	Subject string `json:"subject"` // the affected topic or component
-	Detail  string `json:"detail"`
+	return []string{DegradedProducer, DegradedLane, DegradedDeadLetterTopic, kafkaio.DegradedQuota, kafkaio.DegradedOtherCluster}
 }
 
 // Degraded returns the current problems, sorted by reason and subject.
-func (f *Forwarder) Degraded() []Trouble {
+func (f *Forwarder) Degraded() []kafkaio.Trouble {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at := f.boot()
-	var all []Trouble
+	var all []kafkaio.Trouble
 	if f.producer.err != nil {
-		all = append(all, Trouble{DegradedProducer, "producer", f.producer.err.Error()})
+		all = append(all, kafkaio.Trouble{DegradedProducer, "producer", f.producer.err.Error()})
 	}
 	for _, l := range f.lanes.byName {
 		reason := DegradedLane
@@ -103,15 +94,15 @@ func (f *Forwarder) Degraded() []Trouble {
 		}
 		switch failure := f.failure(l, at); {
 		case failure != "":
-			all = append(all, Trouble{reason, l.name, failure})
+			all = append(all, kafkaio.Trouble{reason, l.name, failure})
 		case l.stuckAt != notYet && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Report a rejected dead letter only if the rejection is recent. A lasting problem stays visible, because the
 			// dead letter is sent and rejected again every Options.ProbeMax.
-			all = append(all, Trouble{DegradedDeadLetterTopic, l.name, fmt.Sprintf(
+			all = append(all, kafkaio.Trouble{DegradedDeadLetterTopic, l.name, fmt.Sprintf(
 				"rejects dead letters, which stay pending: %v", l.stuckErr.Err)})
 		}
 	}
-	slices.SortFunc(all, func(a, b Trouble) int {
+	slices.SortFunc(all, func(a, b kafkaio.Trouble) int {
 		return cmp.Or(strings.Compare(a.Reason, b.Reason), strings.Compare(a.Subject, b.Subject))
 	})
 	return all

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,7 +22,7 @@ func TestFailingTargetIsReportedOnlyWhileRecordsWaitForIt(t *testing.T) {
 
 		one.StopWaiting("typo")
 		pass(time.Minute)
-		require.Equal(t, []Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
 
 		two.StopWaiting("typo")
 		require.Empty(t, w.f.Degraded())

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -197,8 +197,8 @@ func TestProducerNamesRequestLimitForLargeBatchInDoubt(t *testing.T) {
 			f.down.Store(false)
 			f.requestLimit.Store(1000)
 			core, logs := observer.New(zap.WarnLevel)
-			acks := make(chan forward.Ack, 1)
-			sink := func(a []forward.Ack) { acks <- a[0] }
+			acks := make(chan kafkaio.Ack, 1)
+			sink := func(a []kafkaio.Ack) { acks <- a[0] }
 			p, err := NewProducer(ProducerOptions{Options: Options{Brokers: f.broker.ListenAddrs(), Dialer: f}}, sink, zap.New(core), nil)
 			require.NoError(t, err)
 			defer p.Close(t.Context())

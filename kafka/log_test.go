@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/retry"
 )
@@ -92,5 +93,5 @@ func TestSecurityWithNilLoggerWarnsThroughSlog(t *testing.T) {
 }
 
 func TestSaramaLoggerMayBeNil(t *testing.T) {
-	require.NotPanics(t, func() { SetLogger(nil) })
+	require.NotPanics(t, func() { connection.SetLogger(nil) })
 }

@@ -12,17 +12,16 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
-// Defaults of Options.
-const (
-	DefaultClientID             = connection.DefaultClientID
-	DefaultMetadataRefresh      = connection.DefaultMetadataRefresh
-	DefaultMaxDecompressedBatch = connection.DefaultMaxDecompressedBatch
-	DefaultConnectTimeout       = connection.DefaultConnectTimeout
-	DefaultLoginTimeout         = connection.DefaultLoginTimeout
+// Test for these errors with errors.Is.
+var (
+	// ErrUnknownTopic means that a topic does not exist.
+	ErrUnknownTopic = connection.ErrUnknownTopic
+	// ErrForbidden means that the cluster's ACLs deny an operation.
+	ErrForbidden = connection.ErrForbidden
+	// ErrClusterReplaced means that only another cluster than the first has answered for a minute. It ends RetryConsumer.Run. A new
+	// consumer can use the other cluster.
+	ErrClusterReplaced = connection.ErrClusterReplaced
 )
-
-// ErrLogin means that a broker answers, but the SASL login fails. Test for it with errors.Is.
-var ErrLogin = connection.ErrLogin
 
 // Options say how to reach a cluster. The options of every client embed them.
 type Options struct {
@@ -44,16 +43,11 @@ type Options struct {
 	// ProduceTimeout is the RequestTimeout of every producer that sets none. Default: 10 s.
 	ProduceTimeout time.Duration
 	// MaxRequestBytes limits a produce request, after compression. A record that does not fit
-	// fails as forward.TooLarge. It is at least 64 KiB. Default: no limit.
+	// fails as kafkaio.TooLarge. It is at least 64 KiB. Default: no limit.
 	MaxRequestBytes int
 	// ConnectTimeout limits two steps of connecting, each separately: the dial with TLS, and the broker's first response.
 	// Default: 2 s.
 	ConnectTimeout time.Duration
-	// Client is shared by the components of a process. Default: a client of the component's own.
-	Client *Client
-	// Background marks a component that delivery does not wait for. It shares a few of the Client's connections with its like, and
-	// delays no other component.
-	Background bool
 }
 
 func (o Options) forConnection() connection.Options {
@@ -61,7 +55,7 @@ func (o Options) forConnection() connection.Options {
 		Brokers: splitBrokers(o.Brokers), ClientID: o.ClientID, Version: o.Version, MetadataRefresh: o.MetadataRefresh,
 		Dialer: o.Dialer, Security: (*connection.Security)(o.Security), MaxDecompressedBatch: o.MaxDecompressedBatch,
 		ProduceTimeout: o.ProduceTimeout, MaxRequestBytes: o.MaxRequestBytes,
-		ConnectTimeout: o.ConnectTimeout, Client: (*connection.Client)(o.Client), Background: o.Background,
+		ConnectTimeout: o.ConnectTimeout,
 	}
 }
 
@@ -94,7 +88,7 @@ type SecurityOptions struct {
 	// AllowCommonName accepts a broker certificate without DNS names if its common name matches.
 	AllowCommonName bool
 	// Stores are PKCS#12 or JKS stores to use instead of the PEM files, and the password of an encrypted KeyFile.
-	Stores credential.Stores
+	Stores Stores
 
 	// Mechanism is plain, scram-sha-256, scram-sha-512, gssapi, oauthbearer or aws-msk-iam, which is
 	// oauthbearer with tokens from AWS's signer. None or empty disables SASL.
@@ -115,6 +109,9 @@ type SecurityOptions struct {
 	// LoginTimeout bounds the SASL login, including the wait for a token. Default: 15 s.
 	LoginTimeout time.Duration
 }
+
+// Stores name Java key stores and their passwords.
+type Stores = credential.Stores
 
 // KerberosOptions configure the SASL mechanism gssapi.
 type KerberosOptions = struct {
@@ -146,6 +143,3 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 
 // Err returns why the options of NewSecurity are invalid, or nil.
 func (s *Security) Err() error { return (*connection.Security)(s).Err() }
-
-// SetLogger sends sarama's log to a logger, at debug level. It applies to the whole process. With nil, nothing is logged.
-func SetLogger(to *zap.Logger) { connection.SetLogger(orSlog(to)) }

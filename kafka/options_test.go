@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"reflect"
@@ -9,32 +8,17 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // Public option structs are copied field by field into internal ones, and the compiler would not notice a forgotten field.
 func TestEveryPublicOptionIsCopiedToInternalOptions(t *testing.T) {
-	requireCopied(t, FetchOptions.forFetcher)
-	requireCopied(t, GroupOptions.forGroup)
-	requireCopied(t, TransactorOptions.forTransactor)
-	requireCopied(t, GroupOffsets.forTransactor)
+	requireCopied(t, ProducerOptions.forProducer)
 }
 
 // requireCopied sets one field of From at a time, and checks that convert copies it to the field of To with the same name.
 func requireCopied[From, To any](t *testing.T, convert func(From) To) {
 	t.Helper()
-	samples := []any{
-		7, true,
-		[]string{"a"},
-		&net.Dialer{}, &Security{}, &Client{}, &ExactlyOnce{}, func(string) bool { return true },
-		func() {}, func(string) {}, func(context.Context, bool) (map[string]string, <-chan struct{}) { return nil, nil },
-		func(context.Context, []scheduler.Claim) {}, func(string, int) string { return "" },
-		func(map[string]offset.TopicID) {},
-		map[string]string{"a": "b"},
-		map[string]map[int32]Committed{"a": {}},
-	}
+	samples := []any{7, []string{"a"}, &net.Dialer{}, &Security{}}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[From]()) {
 		if field.Anonymous {
 			continue

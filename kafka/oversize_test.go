@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap/zaptest"
 
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/retry"
-	"delay-scheduler/scheduler"
 )
 
 func TestReadersObeyDecompressionLimit(t *testing.T) {
@@ -26,19 +28,19 @@ func TestReadersObeyDecompressionLimit(t *testing.T) {
 	o := serviceOptions(t, b, topic)
 	o.MaxDecompressedBatch = 100_000
 
-	f, err := NewFetcher(FetchOptions{Options: o.Options}, zaptest.NewLogger(t), nil)
+	f, err := fetch.New(fetch.Options{Options: o.forConnection()}, zaptest.NewLogger(t), nil)
 	require.NoError(t, err)
 	t.Cleanup(f.Close)
-	refetch := f.Recall(topic, 0, offset.TopicID{}, []scheduler.Range{{From: 1, Below: 2}})
-	require.ErrorIs(t, (<-refetch.Batches()).Err, scheduler.ErrBatchTooLarge)
+	refetch := f.Recall(topic, 0, offset.TopicID{}, []kafkaio.Range{{From: 1, Below: 2}})
+	require.ErrorIs(t, (<-refetch.Batches()).Err, kafkaio.ErrBatchTooLarge)
 
-	admin, err := NewAdmin(o.Options)
+	admin, err := kafkaadmin.New(o.forConnection())
 	require.NoError(t, err)
 	defer admin.Close()
 	_, err = admin.FirstRecords(t.Context(), topic, map[int32]int64{0: 1})
-	require.ErrorIs(t, err, scheduler.ErrBatchTooLarge)
+	require.ErrorIs(t, err, kafkaio.ErrBatchTooLarge)
 	_, err = admin.ReadRecord(t.Context(), topic, 0, 1)
-	require.ErrorIs(t, err, scheduler.ErrBatchTooLarge)
+	require.ErrorIs(t, err, kafkaio.ErrBatchTooLarge)
 
 	s := startService(t, o, succeed)
 	require.Contains(t, s.awaitStall(retry.StallBatchTooLarge), "offset 1")

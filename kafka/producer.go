@@ -8,17 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/produce"
-)
-
-// Defaults of ProducerOptions.
-const (
-	DefaultBatchBytes     = produce.DefaultBatchBytes
-	DefaultBatchRecords   = produce.DefaultBatchRecords
-	DefaultProduceTimeout = produce.DefaultProduceTimeout
-	DefaultPatience       = produce.DefaultPatience
-	DefaultSlowAfter      = produce.DefaultSlowAfter
 )
 
 // ProducerOptions configure a Producer.
@@ -37,7 +28,7 @@ type ProducerOptions struct {
 	// without a response shortly after that is closed. Default: Options.ProduceTimeout.
 	RequestTimeout time.Duration
 	// Patience is how long a failing write is retried. After that, records that were certainly not written fail as
-	// forward.Transient. Records that may have been written are retried until the outcome is known. Default: 3 s.
+	// kafkaio.Transient. Records that may have been written are retried until the outcome is known. Default: 3 s.
 	Patience time.Duration
 	// SlowAfter is the response time from which a request counts as slow. The batches behind a slow request
 	// move to another connection. Default: 250 ms.
@@ -55,35 +46,16 @@ func (o ProducerOptions) forProducer() produce.Options {
 // Producer is an idempotent producer with acks=all.
 type Producer produce.Producer
 
-var _ forward.Producer = (*Producer)(nil)
-
 // NewProducer returns a producer, even if the cluster is down. It reports each record's outcome to sink, from one goroutine.
-func NewProducer(o ProducerOptions, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+func NewProducer(o ProducerOptions, sink kafkaio.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	p, err := produce.New(o.forProducer(), sink, log, reg)
 	return (*Producer)(p), err
 }
 
-// Produce implements forward.Producer.
+// Produce implements kafkaio.Producer.
 func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	(*produce.Producer)(p).Produce(topic, records)
 }
-
-// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil. It also connects to the topic's leaders,
-// and makes the producer accept records for the topic again after a failure.
-func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
-	return (*produce.Producer)(p).Resolve(ctx, topic)
-}
-
-// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
-func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
-	return (*produce.Producer)(p).ResolvePart(ctx, topic, partition)
-}
-
-// Troubles lists the brokers that throttle the producer because of a quota.
-func (p *Producer) Troubles() []forward.Trouble { return (*produce.Producer)(p).Troubles() }
-
-// Throttled reports whether a quota is the only reason why records for a topic are unacknowledged.
-func (p *Producer) Throttled(topic string) bool { return (*produce.Producer)(p).Throttled(topic) }
 
 // Close rejects new records, and waits until the accepted ones are acknowledged or ctx ends. If ctx ends first, records in
 // flight are reported as uncertain, and unsent ones as failed. Close is idempotent.

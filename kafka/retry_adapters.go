@@ -7,25 +7,26 @@ import (
 	"sync"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/clone"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/retry"
-	"delay-scheduler/scheduler"
 )
 
 var (
-	_ retry.Log         = (*retryLog)(nil)
-	_ retry.Resumer     = (*retryLog)(nil)
-	_ retry.Outlet      = retryOutlet{}
-	_ retry.Session     = (*retrySession)(nil)
-	_ scheduler.Handler = retryHandler{}
+	_ retry.Log       = (*retryLog)(nil)
+	_ retry.Resumer   = (*retryLog)(nil)
+	_ retry.Outlet    = retryOutlet{}
+	_ retry.Session   = (*retrySession)(nil)
+	_ kafkaio.Handler = retryHandler{}
 )
 
 // retryLog adapts a Fetcher to retry.Log. It copies records out of fetch responses, because a handler may
 // keep them.
 type retryLog struct {
-	fetcher *Fetcher
+	fetcher *fetch.Fetcher
 	wg      sync.WaitGroup
 }
 
@@ -49,7 +50,7 @@ func (l *retryLog) close() {
 }
 
 type retryStream struct {
-	from   scheduler.Stream
+	from   kafkaio.Stream
 	out    chan retry.Batch
 	cancel context.CancelFunc
 }
@@ -80,18 +81,18 @@ func (s *retryStream) run(ctx context.Context) {
 	}
 }
 
-func retryBatch(b *scheduler.Batch) retry.Batch {
+func retryBatch(b *kafkaio.Batch) retry.Batch {
 	out := retry.Batch{
 		Records: clone.Records(b.Records), Next: b.Next, Lost: b.Lost, Truncated: b.Truncated, Err: b.Err,
 		Hanging: (*retry.Transaction)(b.Hanging), Reached: b.Reached,
 	}
-	if errors.Is(b.Err, scheduler.ErrBatchTooLarge) {
+	if errors.Is(b.Err, kafkaio.ErrBatchTooLarge) {
 		out.Err = fmt.Errorf("%w: %w", retry.ErrBatchTooLarge, b.Err)
 	}
 	return out
 }
 
-type retryOutlet struct{ producer *Producer }
+type retryOutlet struct{ producer *produce.Producer }
 
 // Send implements retry.Outlet.
 func (o retryOutlet) Send(rec delay.Outgoing, done func(error)) {
@@ -99,15 +100,15 @@ func (o retryOutlet) Send(rec delay.Outgoing, done func(error)) {
 	o.producer.Produce(rec.Topic, []delay.Outgoing{rec})
 }
 
-// sendDone is the forward.Sink of the retry consumer's producer. It calls the callback of each acknowledged record.
-func sendDone(acks []forward.Ack) {
+// sendDone is the kafkaio.Sink of the retry consumer's producer. It calls the callback of each acknowledged record.
+func sendDone(acks []kafkaio.Ack) {
 	for i := range acks {
 		done := acks[i].Tag.(func(error)) // Send stored the callback as the tag.
 		done(produceError(acks[i].Err, acks[i].Uncertain))
 	}
 }
 
-func produceError(err *forward.Error, uncertain bool) error {
+func produceError(err *kafkaio.Error, uncertain bool) error {
 	switch {
 	case uncertain && err == nil:
 		return retry.ErrUncertain
@@ -117,24 +118,24 @@ func produceError(err *forward.Error, uncertain bool) error {
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)
 	}
 	switch err.Class {
-	case forward.TooLarge:
+	case kafkaio.TooLarge:
 		return fmt.Errorf("%w: %w", retry.ErrTooLarge, err)
-	case forward.Rejected:
+	case kafkaio.Rejected:
 		return fmt.Errorf("%w: %w", retry.ErrRejected, err)
-	case forward.Fatal:
+	case kafkaio.Fatal:
 		return fmt.Errorf("%w: %w", retry.ErrFatal, err)
-	case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Aborted:
+	case kafkaio.Transient, kafkaio.UnknownTopic, kafkaio.NotAuthorized, kafkaio.Aborted:
 	}
 	return err
 }
 
-type retrySession struct{ scheduler.Session }
+type retrySession struct{ kafkaio.Session }
 
 // Commit implements retry.Session.
 func (s *retrySession) Commit(commits []retry.Commit) {
-	all := make([]scheduler.Commit, len(commits))
+	all := make([]kafkaio.Commit, len(commits))
 	for i, c := range commits {
-		all[i] = scheduler.Commit{
+		all[i] = kafkaio.Commit{
 			Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch,
 			Done: func(err error) { c.Done(commitError(err)) },
 		}
@@ -144,9 +145,9 @@ func (s *retrySession) Commit(commits []retry.Commit) {
 
 func commitError(err error) error {
 	for _, is := range [...]struct{ theirs, ours error }{
-		{scheduler.ErrFenced, retry.ErrFenced},
-		{scheduler.ErrGone, retry.ErrGone},
-		{scheduler.ErrMetadataTooLarge, retry.ErrMetadataTooLarge},
+		{kafkaio.ErrFenced, retry.ErrFenced},
+		{kafkaio.ErrGone, retry.ErrGone},
+		{kafkaio.ErrMetadataTooLarge, retry.ErrMetadataTooLarge},
 	} {
 		if errors.Is(err, is.theirs) {
 			return fmt.Errorf("%w: %w", is.ours, err)
@@ -157,14 +158,14 @@ func commitError(err error) error {
 
 type retryHandler struct{ engine *retry.Consumer }
 
-// Quiesce implements scheduler.Handler.
+// Quiesce implements kafkaio.Handler.
 func (h retryHandler) Quiesce(ctx context.Context) { h.engine.Quiesce(ctx) }
 
-// Release implements scheduler.Handler.
+// Release implements kafkaio.Handler.
 func (h retryHandler) Release(ctx context.Context) { h.engine.Release(ctx) }
 
-// Assign implements scheduler.Handler.
-func (h retryHandler) Assign(s scheduler.Session, claims []scheduler.Claim) {
+// Assign implements kafkaio.Handler.
+func (h retryHandler) Assign(s kafkaio.Session, claims []kafkaio.Claim) {
 	ours := make([]retry.Claim, len(claims))
 	for i, c := range claims {
 		ours[i] = retry.Claim{Topic: c.Topic, Partition: c.Partition, TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, Epoch: c.Epoch}

@@ -11,6 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/boottime"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/retry"
 )
@@ -31,7 +35,8 @@ type RetryConsumerOptions struct {
 	Options
 	retry.ConsumerOptions
 
-	// InstanceID makes the membership static; see GroupOptions.InstanceID.
+	// InstanceID makes the membership static: a process that returns within the session timeout gets its partitions back without a
+	// rebalance. It must be unique in the group.
 	InstanceID string
 	// SessionTimeout is how long the group waits for a heartbeat. It does not limit handlers. Default: 10 s.
 	SessionTimeout time.Duration
@@ -41,14 +46,14 @@ type RetryConsumerOptions struct {
 	// TransactionalID is the transactional id that is used if ExactlyOnce is set. It must be unique to the process and stable
 	// across restarts. Default: <group id>-<InstanceID>, or <group id>-<random text> if there is no InstanceID.
 	TransactionalID string
-	// HangingAfter is how long an open transaction may block a partition before Stalled reports it. Default: DefaultHangingAfter.
+	// HangingAfter is how long an open transaction may block a partition before Stalled reports it. Default: 30 s.
 	HangingAfter time.Duration
 }
 
-func (o RetryConsumerOptions) group() GroupOptions {
+func (o RetryConsumerOptions) forGroup(cluster connection.Options) group.Options {
 	reads := o.Reads()
-	return GroupOptions{
-		Options: o.Options, ID: o.Group, InstanceID: o.InstanceID,
+	return group.Options{
+		Options: cluster, ID: o.Group, InstanceID: o.InstanceID,
 		SessionTimeout:   cmp.Or(o.SessionTimeout, defaultSessionTimeout),
 		RebalanceTimeout: defaultRebalanceTimeout,
 		RebalanceDrain:   cmp.Or(o.RebalanceDrain, defaultRebalanceDrain),
@@ -63,10 +68,10 @@ type RetryConsumer struct {
 	opts       RetryConsumerOptions
 	log        *zap.Logger
 	engine     *retry.Consumer
-	group      *Group
+	group      *group.Group
 	reader     *retryLog
-	producer   *Producer
-	transactor *Transactor // nil unless ExactlyOnce
+	producer   *produce.Producer
+	transactor *produce.Transactor // nil unless ExactlyOnce
 	topics     *retryTopics
 }
 
@@ -79,16 +84,14 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 	log = orSlog(log)
 	o.ConsumerOptions = o.WithDefaults()
 	o.ClientID = cmp.Or(o.ClientID, o.Group)
-	if o.Client == nil {
-		o.Client = NewClient(o.Options)
-	}
-	c := &RetryConsumer{opts: o, log: log.Named("consumer"), topics: newRetryTopics(o, log)}
+	cluster := o.forConnection().WithClient()
+	c := &RetryConsumer{opts: o, log: log.Named("consumer"), topics: newRetryTopics(o, cluster, log)}
 	// Pass no Prometheus registerer to the Kafka clients, or this service's metrics would show up on the scheduler's dashboards.
 	var err error
-	if c.producer, err = NewProducer(ProducerOptions{Options: o.Options}, sendDone, log, nil); err != nil {
+	if c.producer, err = produce.New(produce.Options{Options: cluster}, sendDone, log, nil); err != nil {
 		return nil, err
 	}
-	err = c.wire(h, log, reg)
+	err = c.wire(cluster, h, log, reg)
 	if err != nil {
 		c.close()
 		return nil, err
@@ -96,29 +99,29 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 	return c, nil
 }
 
-func (c *RetryConsumer) wire(h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (err error) {
+func (c *RetryConsumer) wire(cluster connection.Options, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (err error) {
 	o := c.opts
-	fetcher, err := NewFetcher(FetchOptions{Options: o.Options, HangingAfter: o.HangingAfter}, log, nil)
+	fetcher, err := fetch.New(fetch.Options{Options: cluster, HangingAfter: o.HangingAfter}, log, nil)
 	if err != nil {
 		return err
 	}
 	c.reader = &retryLog{fetcher: fetcher}
-	group := o.group()
+	member := o.forGroup(cluster)
 	parts := retry.Parts{
-		Log: c.reader, Outlet: retryOutlet{c.producer}, Boot: BootTime,
-		Lease: time.Duration(retryLease * float64(min(group.SessionTimeout, group.RebalanceTimeout))),
+		Log: c.reader, Outlet: retryOutlet{c.producer}, Boot: boottime.Now,
+		Lease: time.Duration(retryLease * float64(min(member.SessionTimeout, member.RebalanceTimeout))),
 	}
 	if o.ExactlyOnce {
-		c.transactor, err = NewTransactor(TransactorOptions{ProducerOptions: ProducerOptions{Options: o.Options}, ID: o.transactionalID()}, log, nil)
+		c.transactor, err = produce.NewTransactor(produce.TransactorOptions{Options: produce.Options{Options: cluster}, ID: o.transactionalID()}, log, nil)
 		if err != nil {
 			return err
 		}
-		parts.Transactor = &retryTransactor{transactor: (*produce.Transactor)(c.transactor), group: o.Group, instance: o.InstanceID}
+		parts.Transactor = &retryTransactor{transactor: c.transactor, group: o.Group, instance: o.InstanceID}
 	}
 	if c.engine, err = retry.NewConsumer(o.ConsumerOptions, parts, h, log, reg); err != nil {
 		return err
 	}
-	c.group, err = NewGroup(group, retryHandler{c.engine}, log, nil)
+	c.group, err = group.New(member, retryHandler{c.engine}, log, nil)
 	return err
 }
 

@@ -26,10 +26,10 @@ type retryTopics struct {
 	absent map[string]bool
 }
 
-func newRetryTopics(o RetryConsumerOptions, log *zap.Logger) *retryTopics {
+func newRetryTopics(o RetryConsumerOptions, cluster connection.Options, log *zap.Logger) *retryTopics {
 	return &retryTopics{
-		reads: o.Reads(), writes: o.Writes(), every: o.forConnection().RefreshInterval(), log: log.Named("consumer"),
-		handle: o.forConnection().Open(connection.Delivery), absent: map[string]bool{},
+		reads: o.Reads(), writes: o.Writes(), every: cluster.RefreshInterval(), log: log.Named("consumer"),
+		handle: cluster.Open(connection.Delivery), absent: map[string]bool{},
 	}
 }
 

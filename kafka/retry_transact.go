@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
@@ -41,15 +41,15 @@ func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing
 
 func transactError(ctx context.Context, err error) error {
 	var rejected *produce.RecordError
-	var refused *forward.Error
+	var refused *kafkaio.Error
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, ErrInDoubt) && ctx.Err() == nil:
+	case errors.Is(err, produce.ErrInDoubt) && ctx.Err() == nil:
 		// The caller did not cancel, so the commit's outcome is unknown because the producer was fenced or closed. The
 		// producer cannot recover from either, so the error is fatal.
 		return fmt.Errorf("%w: %w: %w", retry.ErrUncertain, retry.ErrFatal, err)
-	case errors.Is(err, ErrInDoubt):
+	case errors.Is(err, produce.ErrInDoubt):
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)
 	case errors.As(err, &rejected):
 		return recordError(rejected)

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
@@ -22,7 +22,7 @@ import (
 // A transactor that was fenced during a commit accepts no more calls, so its error must be fatal. With ErrUncertain alone,
 // the consumer would wait forever and still look healthy.
 func TestFencedTransactorGivesFatalError(t *testing.T) {
-	inDoubt := fmt.Errorf("%w: fenced", ErrInDoubt)
+	inDoubt := fmt.Errorf("%w: fenced", produce.ErrInDoubt)
 	err := transactError(t.Context(), inDoubt)
 	require.ErrorIs(t, err, retry.ErrUncertain)
 	require.ErrorIs(t, err, retry.ErrFatal)
@@ -39,16 +39,16 @@ func TestTransactReportsEveryRejectedRecord(t *testing.T) {
 	b.CreateTopic("small", 1, map[string]string{"max.message.bytes": "70"})
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "strict", Err: kerr.InvalidRecord, Count: -1})
 	o := ProducerOptions{Options: Options{Brokers: b.Addrs()}, Patience: testkafka.Timeout}
-	x, err := NewTransactor(TransactorOptions{ProducerOptions: o, ID: "x"}, zaptest.NewLogger(t), nil)
+	x, err := produce.NewTransactor(produce.TransactorOptions{Options: o.forProducer(), ID: "x"}, zaptest.NewLogger(t), nil)
 	require.NoError(t, err)
 	defer x.Close(t.Context())
 	records := []delay.Outgoing{{Topic: "a"}, {Topic: "small", Value: make([]byte, 1000)}, {Topic: "strict"}}
 
-	var public *RecordError
-	require.ErrorAs(t, x.Transact(t.Context(), records, GroupOffsets{}), &public)
+	var public *produce.RecordError
+	require.ErrorAs(t, x.Transact(t.Context(), records, produce.GroupOffsets{}), &public)
 	require.Len(t, public.Others, 1)
 	require.Equal(t, []int{1, 2}, []int{public.Index, public.Others[0].Index})
-	require.Equal(t, forward.TooLarge, public.Err.Class)
+	require.Equal(t, kafkaio.TooLarge, public.Err.Class)
 
 	r := &retryTransactor{transactor: (*produce.Transactor)(x), group: "g"}
 	err = r.Transact(t.Context(), records, &retrySession{&group.Session{}}, retry.Commit{Topic: "a"})

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
@@ -35,7 +36,7 @@ type timedBatches struct {
 func (t timedBatches) interval() time.Duration { return t.took / time.Duration(max(t.batches, 1)) }
 
 // observe notes that the reader has taken a batch.
-func (w *backpressure) observe(b *Batch, boot time.Duration) {
+func (w *backpressure) observe(b *kafkaio.Batch, boot time.Duration) {
 	if b.Err != nil || b.Next >= b.LogEnd {
 		*w = backpressure{}
 		return

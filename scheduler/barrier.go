@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
@@ -89,8 +90,8 @@ func (b *barrier) reset() {
 
 // requestWatermark returns a function that fetches the high watermark on another goroutine. The answers channel must be
 // buffered.
-func (s *Scheduler) requestWatermark(c Claim) func(chan<- watermark, watermark) {
-	log, ok := s.parts.Log.(Watermarker)
+func (s *Scheduler) requestWatermark(c kafkaio.Claim) func(chan<- watermark, watermark) {
+	log, ok := s.parts.Log.(kafkaio.Watermarker)
 	var took atomic.Int64 // by the last request
 	return func(answers chan<- watermark, w watermark) {
 		s.wg.Go(func() {

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/diskcache"
 )
 
@@ -61,9 +62,9 @@ func (s *Scheduler) openCache(sc *scope) *diskcache.Partition {
 
 // cacheSource reads a partition's log for the payload cache, outside the loop.
 type cacheSource struct {
-	claim  Claim
+	claim  kafkaio.Claim
 	source Source
-	from   Recaller
+	from   kafkaio.Recaller
 }
 
 // read implements diskcache.Source. Its due times only sort the cache, so one that differs from the loop's causes only misses.

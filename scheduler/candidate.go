@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset/decide"
 )
 
@@ -21,7 +22,7 @@ type candidate struct {
 
 func (c *candidate) foreign() bool { return c.undecided && c.examined }
 
-func (c *candidate) skip(b *Batch, end int64) {
+func (c *candidate) skip(b *kafkaio.Batch, end int64) {
 	if b.Truncated && b.Next <= c.from {
 		c.skipped = 0
 	}
@@ -37,7 +38,7 @@ func (c *candidate) skip(b *Batch, end int64) {
 
 // examine looks for scheduler headers in a batch of a partition that may belong to another program. It reports whether the batch's
 // records may be scheduled.
-func (in *intake) examine(b *Batch) bool {
+func (in *intake) examine(b *kafkaio.Batch) bool {
 	c := &in.candidate
 	ours := c.head.Add(in.source.Rules, b.Records...)
 	if !ours {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -127,7 +128,7 @@ func (c *carrier) hurriesReader(offsets *offset.Tracker) bool {
 	return c != nil && (c.auto == nil || c.auto.isLate(offsets, c.clock.Now().UnixMilli()))
 }
 
-func (c *carrier) channels() (<-chan Batch, <-chan appended) {
+func (c *carrier) channels() (<-chan kafkaio.Batch, <-chan appended) {
 	if c == nil {
 		return nil, nil
 	}
@@ -419,7 +420,7 @@ func (c *carrier) finish(a appended) {
 	c.err = a.err
 	c.round.refused = true
 	c.round.againAt = 0
-	if wasRequest || !errors.Is(a.err, ErrCopyRefused) {
+	if wasRequest || !errors.Is(a.err, kafkaio.ErrCopyRefused) {
 		c.endPass()
 		c.round.next = c.round.end
 	}

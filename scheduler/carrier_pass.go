@@ -3,6 +3,7 @@ package scheduler
 import (
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -50,16 +51,16 @@ func (c *carrier) readMemory(store *pendingstore.Store) bool {
 		records[i].Partition = c.claim.Partition
 	}
 	stream := make(oneBatch, 1)
-	stream <- Batch{Records: records}
+	stream <- kafkaio.Batch{Records: records}
 	close(stream)
 	c.stream = stream
 	c.passEnd = records[len(records)-1].Offset + 1
 	return true
 }
 
-type oneBatch chan Batch
+type oneBatch chan kafkaio.Batch
 
-func (s oneBatch) Batches() <-chan Batch { return s }
+func (s oneBatch) Batches() <-chan kafkaio.Batch { return s }
 
 func (oneBatch) Close() {}
 
@@ -103,7 +104,7 @@ func (c *carrier) endPass() {
 }
 
 // accept handles a fetched batch of records to carry. The argument open is false if the stream has ended.
-func (c *carrier) accept(store *pendingstore.Store, b Batch, open bool) {
+func (c *carrier) accept(store *pendingstore.Store, b kafkaio.Batch, open bool) {
 	boot := c.clock.Boot()
 	switch {
 	case !open:

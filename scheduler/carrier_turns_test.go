@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -16,11 +17,11 @@ import (
 func (w *harness) manyCarriers(n int) (topics []*fakeTopic) {
 	w.in2003()
 	logs := fakeLogs{}
-	var claims []Claim
+	var claims []kafkaio.Claim
 	for i := range n {
 		name := fmt.Sprint("t", i, "-delay")
 		logs[name] = newFakeTopic()
-		topics, claims = append(topics, logs[name]), append(claims, Claim{Topic: name, TopicID: offset.TopicID{byte(i + 1)}, Committed: -1})
+		topics, claims = append(topics, logs[name]), append(claims, kafkaio.Claim{Topic: name, TopicID: offset.TopicID{byte(i + 1)}, Committed: -1})
 	}
 	var err error
 	w.s, err = New(Options{

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // withSlowBacklog checks that an overdue backlog is sent exactly once, although only a few of its records fit in each commit.
@@ -26,7 +27,7 @@ func withSlowBacklog(t *testing.T, n int, prepare func(*harness)) {
 		w.topic.add("a", time.Second)
 		w.start()
 		w.after(5 * time.Second)
-		w.group.refuse(ErrUnavailable) // Let the lease expire, so that all records are read before any is sent.
+		w.group.refuse(kafkaio.ErrUnavailable) // Let the lease expire, so that all records are read before any is sent.
 		w.after(10 * time.Second)
 		w.addOverdue(n)
 		w.after(time.Second)
@@ -82,6 +83,6 @@ func TestFullCommitDrainsWhileCarryFails(t *testing.T) {
 	withSlowBacklog(t, 3000, func(w *harness) {
 		w.limit = small / 2
 		w.source.Carry, w.retention = true, time.Minute // The topic deletes nothing.
-		w.topic.appendWith(appendOutcome{err: ErrCopyRefused})
+		w.topic.appendWith(appendOutcome{err: kafkaio.ErrCopyRefused})
 	})
 }

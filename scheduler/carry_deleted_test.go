@@ -4,13 +4,15 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
 // lowerRetention deletes all older records at once, and reports the new retention to the scheduler a little later.
 func (w *harness) lowerRetention(to time.Duration) {
 	w.topic.change(func() { w.topic.retention = to })
-	w.topic.notify(Batch{LogStart: w.topic.logStart()})
+	w.topic.notify(kafkaio.Batch{LogStart: w.topic.logStart()})
 	w.after(time.Second)
 	w.reportRetention(to)
 }
@@ -69,7 +71,7 @@ func TestRecordDeletedLongBeforeRetentionIsNotCarriedAtOnce(t *testing.T) {
 		w.start()
 		w.after(time.Minute)
 		w.topic.cut(1)
-		w.topic.notify(Batch{LogStart: 1})
+		w.topic.notify(kafkaio.Batch{LogStart: 1})
 		w.after(time.Minute)
 		require.Zero(t, w.topic.appended().calls)
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -28,7 +29,7 @@ func TestUnsentDueRecordSurvivesLongOutage(t *testing.T) {
 		"failing transactions": func(w *verifier, _ *fakeLimiter) {
 			w.group.transact(func(records int) (f txnOutcome) {
 				if records > 0 {
-					f.err = ErrUnavailable
+					f.err = kafkaio.ErrUnavailable
 				}
 				return f
 			})

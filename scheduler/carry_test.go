@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // withCarry runs a test in both delivery modes, on a topic with the given retention. The scheduler is not started yet.
@@ -203,7 +204,7 @@ func TestCarryWaitsUntilAllMembersAreUpgraded(t *testing.T) {
 		require.Equal(t, 1, w.commitVersion())
 		require.Contains(t, w.degradedDetail(DegradedCarry), "member")
 
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		upgraded.Store(true)
 		w.after(3 * time.Second)
 		require.Zero(t, w.topic.appended().calls)
@@ -329,7 +330,7 @@ func TestDueRecordIsCarriedWhileItsTransactionsKeepFailing(t *testing.T) {
 		w := newVerifier(h)
 		w.group.transact(func(records int) (f txnOutcome) {
 			if records > 0 {
-				f.err = ErrUnavailable
+				f.err = kafkaio.ErrUnavailable
 			}
 			return f
 		})

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset/evidence"
 )
 
@@ -21,7 +22,7 @@ func (s *Scheduler) Checkpoints() (all []evidence.Checkpoint) {
 	return all
 }
 
-func (c *sentCommit) checkpoint(of Claim) (evidence.Checkpoint, bool) {
+func (c *sentCommit) checkpoint(of kafkaio.Claim) (evidence.Checkpoint, bool) {
 	checkpoint, ok := evidence.CheckpointOf(of.Topic, of.Partition, of.TopicID, c.offset, c.metadata)
 	checkpoint.Epoch = c.epoch
 	checkpoint.Drained = c.drained

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,7 +22,7 @@ func TestClockJumpIsIgnoredUntilBrokerTimestampConfirmsIt(t *testing.T) {
 		require.Equal(t, []int64{0}, w.out.offsets(), "due by both")
 		w.after(time.Minute)
 		require.Equal(t, []int64{0}, w.out.offsets())
-		require.Equal(t, []Trouble{{DegradedJump, "clock", "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{DegradedJump, "clock", "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
 		require.Zero(t, w.s.Partitions()[0].OldestOverdue)
 		// A record from a broker whose clock made the same jump.
 		w.topic.putAt(w.clock.wall().UnixMilli(), header("target-topic", "b"), header("delay-ms", "0"))
@@ -69,7 +71,7 @@ func TestSuspendedMachineSendsOnlyAfterCommit(t *testing.T) {
 		require.Zero(t, len(w.out.all()), "a zombie sent")
 		// The partition is assigned here again: the record is overdue and is sent at once.
 		w.s.Quiesce(w.t.Context())
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(2 * time.Second)
 		require.Equal(t, 1, len(w.out.all()))
 	})

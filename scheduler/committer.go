@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
@@ -60,7 +61,7 @@ type committer struct {
 	upgraded      func() (all, known bool)
 	transactional bool
 
-	session Session
+	session kafkaio.Session
 	state   sessionState
 	lease   lease
 	doubt   doubt
@@ -90,16 +91,16 @@ type sentCommit struct {
 	records  int  // number of records in the commit's transaction
 	drained  bool // it was the last of a clean stop; set only in committer.stored
 	at       time.Duration
-	session  Session // nil: there is no commit
+	session  kafkaio.Session // nil: there is no commit
 }
 
 func (c sentCommit) exists() bool { return c.session != nil }
 
-func (c sentCommit) is(claim Claim) bool {
-	return c.exists() && claim.hasCommit(c.offset, c.metadata)
+func (c sentCommit) is(claim kafkaio.Claim) bool {
+	return c.exists() && hasCommit(claim, c.offset, c.metadata)
 }
 
-func (c Claim) hasCommit(committed int64, metadata string) bool {
+func hasCommit(c kafkaio.Claim, committed int64, metadata string) bool {
 	return c.Committed == committed && c.Metadata == metadata
 }
 
@@ -123,7 +124,7 @@ func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer 
 }
 
 // begin starts committing under a new group generation. The assignment itself grants the first lease.
-func (c *committer) begin(s Session, boot time.Duration) {
+func (c *committer) begin(s kafkaio.Session, boot time.Duration) {
 	c.session = s
 	if c.state == sessionFenced {
 		c.state = sessionOpen
@@ -140,7 +141,7 @@ func (c *committer) fenced() bool { return c.state != sessionOpen }
 func (c *committer) ready() bool { return !c.fenced() && !c.inFlight }
 
 // shareLease renews this partition's lease from another partition's accepted commit.
-func (c *committer) shareLease(s Session, sentAt time.Duration) {
+func (c *committer) shareLease(s kafkaio.Session, sentAt time.Duration) {
 	if s == c.session && sentAt > max(c.lease.from, c.lease.jumpedAt) {
 		c.lease.renew(sentAt)
 	}
@@ -203,14 +204,14 @@ func (c *committer) previous() sentCommit {
 
 // owns reports whether a partition's in-memory state is still valid when the partition is assigned to this process again. It is
 // valid if no other member has committed meanwhile and no transaction's outcome is unknown.
-func (c *committer) owns(claim Claim) bool {
+func (c *committer) owns(claim kafkaio.Claim) bool {
 	if c.state == sessionInDoubt || c.transacting() {
 		return false
 	}
 	if c.accepted.is(claim) || c.sent.is(claim) {
 		return true
 	}
-	return !c.accepted.exists() && claim.hasCommit(c.claim.Committed, c.claim.Metadata)
+	return !c.accepted.exists() && hasCommit(claim, c.claim.Committed, c.claim.Metadata)
 }
 
 // due reports whether to commit now. If not, it sets c.wakeAt to the time of the next commit. batchAt is when the next exactly-once
@@ -325,11 +326,11 @@ func (c *committer) resume() { c.postponed = false }
 
 func (c *committer) repeat(boot time.Duration) { c.send(c.previous(), nil, boot) }
 
-var errNoTransactions = fmt.Errorf("%w: exactly-once needs a Session that implements scheduler.Transactor", ErrUnavailable)
+var errNoTransactions = fmt.Errorf("%w: exactly-once needs a Session that implements scheduler.Transactor", kafkaio.ErrUnavailable)
 
 // lacksTransactor reports whether delivery is exactly-once but the session has no transactions, so that every commit fails.
 func (c *committer) lacksTransactor() bool {
-	_, ok := c.session.(Transactor)
+	_, ok := c.session.(kafkaio.Transactor)
 	return c.transactional && !ok
 }
 
@@ -343,16 +344,16 @@ func (c *committer) send(sent sentCommit, records []delay.Outgoing, boot time.Du
 	c.unsaved = unsavedNothing
 	c.postponed = false
 
-	commit := Commit{
+	commit := kafkaio.Commit{
 		Topic: c.claim.Topic, Partition: c.claim.Partition, Offset: sent.offset, Metadata: sent.metadata,
 		Epoch: sent.epoch, TopicID: c.claim.TopicID,
 		// One commit is in flight at a time and the channel holds one, so this never blocks.
 		Done: func(err error) { c.results <- commitResult{sent, err} },
 	}
-	transactor, canTransact := c.session.(Transactor)
+	transactor, canTransact := c.session.(kafkaio.Transactor)
 	switch {
 	case !c.transactional:
-		c.session.Commit([]Commit{commit})
+		c.session.Commit([]kafkaio.Commit{commit})
 	case canTransact:
 		transactor.Transact(commit, records)
 	default:
@@ -383,20 +384,20 @@ func (c *committer) succeeded(commit sentCommit) {
 }
 
 func (c *committer) failed(commit sentCommit, err error) error {
-	if errors.Is(err, ErrAborted) { // A failing target aborted the transaction. The forwarder reports that.
+	if errors.Is(err, kafkaio.ErrAborted) { // A failing target aborted the transaction. The forwarder reports that.
 		c.lastErr = nil
 		return nil
 	}
 	c.metrics.commitErrors.Inc()
 	switch {
-	case errors.Is(err, ErrInDoubt) && commit.records > 0:
+	case errors.Is(err, kafkaio.ErrInDoubt) && commit.records > 0:
 		c.state = sessionInDoubt
 		return err
 	case commit.session != c.session: // The commit was sent before the last rebalance. The next commit includes its progress.
-	case errors.Is(err, ErrFenced), errors.Is(err, ErrGone):
+	case errors.Is(err, kafkaio.ErrFenced), errors.Is(err, kafkaio.ErrGone):
 		c.state = sessionFenced
 		return err
-	case errors.Is(err, ErrMetadataTooLarge):
+	case errors.Is(err, kafkaio.ErrMetadataTooLarge):
 		c.limit = max(len(commit.metadata)/2, 64)
 		c.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
 	default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -37,11 +38,11 @@ func TestFailedCommitIsRetriedSoonButFencedCommitNever(t *testing.T) {
 	require.Equal(t, []time.Duration{never, time.Second, 0, 0}, all())
 	require.NoError(t, commitAt(c, 0, 1))
 	require.Equal(t, []time.Duration{never, 10 * time.Second, 10 * time.Second, never}, all())
-	g.refuse(ErrUnavailable)
+	g.refuse(kafkaio.ErrUnavailable)
 	require.NoError(t, commitAt(c, 0, 1))
 	require.Equal(t, []time.Duration{never, time.Second, commitBackoff, commitBackoff}, all())
-	g.refuse(ErrFenced)
-	require.ErrorIs(t, commitAt(c, 0, 1), ErrFenced)
+	g.refuse(kafkaio.ErrFenced)
+	require.ErrorIs(t, commitAt(c, 0, 1), kafkaio.ErrFenced)
 	require.Equal(t, []time.Duration{never, never, never, never}, all())
 }
 
@@ -74,7 +75,7 @@ func TestCommitterTellsItsOwnLastCommitFromAnyOther(t *testing.T) {
 	require.NoError(t, commitAt(c, 0, 1))
 	require.True(t, c.owns(g.claim()))
 	require.False(t, c.owns(first))
-	require.False(t, c.owns(Claim{Committed: 1, Metadata: "y"}))
+	require.False(t, c.owns(kafkaio.Claim{Committed: 1, Metadata: "y"}))
 }
 
 func TestLargeCommitMetadataLowersInFlightLimit(t *testing.T) {
@@ -86,7 +87,7 @@ func TestLargeCommitMetadataLowersInFlightLimit(t *testing.T) {
 	require.Equal(t, inFlightFloor, r.maxInFlight())
 	r.adaptInFlight(offset.Encoded{Metadata: strings.Repeat("x", 400)}, c.limit)
 	require.Equal(t, 2*inFlightFloor, r.maxInFlight())
-	g.refuse(ErrMetadataTooLarge)
+	g.refuse(kafkaio.ErrMetadataTooLarge)
 	require.NoError(t, commitAt(c, 0, 400))
 	require.Equal(t, 200, c.limit)
 }

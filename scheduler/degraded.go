@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
@@ -14,13 +15,6 @@ const (
 	stuckAfter        = 10 * time.Second // a partition's loop that has not iterated for this long is reported as stuck
 	maxCommitFailures = 3                // this many commit failures in a row are reported as degraded
 )
-
-// Trouble is one reason why the process is degraded: a failure that does not stop the process.
-type Trouble struct {
-	Reason  string `json:"reason"`  // one of DegradedReasons; a metric label
-	Subject string `json:"subject"` // the affected partition or component
-	Detail  string `json:"detail"`
-}
 
 // Reasons for which the scheduler reports itself degraded.
 const (
@@ -59,13 +53,13 @@ func DegradedReasons() []string {
 }
 
 // Troubles returns the current degraded reasons.
-func (s *Scheduler) Troubles() []Trouble {
+func (s *Scheduler) Troubles() []kafkaio.Trouble {
 	boot := s.parts.Clock.Boot()
 	out := append(s.parts.Clock.degradations(), s.losses.degradations(boot)...)
 	out = append(out, s.warnings.degradations(boot)...)
 	for _, p := range s.all() {
 		if d := p.sleeper.stuckFor(boot); d > stuckAfter {
-			out = append(out, Trouble{DegradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
+			out = append(out, kafkaio.Trouble{DegradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
 		}
 		if st := p.status.latest.Load(); st != nil {
 			out = append(out, st.degradations(p.name)...)
@@ -74,71 +68,71 @@ func (s *Scheduler) Troubles() []Trouble {
 	return out
 }
 
-func (st *PartitionStatus) degradations(subject string) []Trouble {
-	var out []Trouble
+func (st *PartitionStatus) degradations(subject string) []kafkaio.Trouble {
+	var out []kafkaio.Trouble
 	if st.stalled {
-		out = append(out, Trouble{DegradedBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
+		out = append(out, kafkaio.Trouble{DegradedBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
 	}
-	if errors.Is(st.fetchErr, ErrBatchTooLarge) {
-		out = append(out, Trouble{DegradedBatchTooLarge, subject, st.Fetch})
+	if errors.Is(st.fetchErr, kafkaio.ErrBatchTooLarge) {
+		out = append(out, kafkaio.Trouble{DegradedBatchTooLarge, subject, st.Fetch})
 	} else if st.fetchErr != nil {
-		out = append(out, Trouble{DegradedFetch, subject, st.Fetch})
+		out = append(out, kafkaio.Trouble{DegradedFetch, subject, st.Fetch})
 	}
 	if st.commitErrors >= maxCommitFailures {
-		out = append(out, Trouble{DegradedCommit, subject, st.CommitError})
+		out = append(out, kafkaio.Trouble{DegradedCommit, subject, st.CommitError})
 	}
 	if st.leaseOver {
-		out = append(out, Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator and, under exactly-once, for a slow target"})
+		out = append(out, kafkaio.Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator and, under exactly-once, for a slow target"})
 	}
 	if st.Held != nil {
-		out = append(out, Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
+		out = append(out, kafkaio.Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
 	}
 	if st.lookup != "" {
-		out = append(out, Trouble{DegradedLookup, subject, st.lookup})
+		out = append(out, kafkaio.Trouble{DegradedLookup, subject, st.lookup})
 	}
 	if st.LeftAlone() {
-		out = append(out, Trouble{DegradedOtherGroup, subject, st.Fetch + ": " + evidence.LeftAdvice})
+		out = append(out, kafkaio.Trouble{DegradedOtherGroup, subject, st.Fetch + ": " + evidence.LeftAdvice})
 	}
 	if st.foreign != "" {
-		out = append(out, Trouble{DegradedForeign, subject, st.foreign})
+		out = append(out, kafkaio.Trouble{DegradedForeign, subject, st.foreign})
 	}
 	if h := st.hanging; h != nil {
-		out = append(out, Trouble{DegradedHanging, subject, h.describe()})
+		out = append(out, kafkaio.Trouble{DegradedHanging, subject, describeTransaction(h)})
 	}
 	if st.barrier != "" {
-		out = append(out, Trouble{DegradedBarrier, subject, st.barrier})
+		out = append(out, kafkaio.Trouble{DegradedBarrier, subject, st.barrier})
 	}
 	if st.CommitCrowded && st.CommitDropped > 0 {
-		out = append(out, Trouble{DegradedLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
+		out = append(out, kafkaio.Trouble{DegradedLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
 			"resume or repair targets, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", st.CommitDropped)})
 	}
 	if st.CommitDropped > 0 {
-		out = append(out, Trouble{DegradedDropped, subject, fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
+		out = append(out, kafkaio.Trouble{DegradedDropped, subject, fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
 			"use the progress topic (scheduler check says what it needs)", st.CommitDropped)})
 	}
 	if st.progress != "" {
-		out = append(out, Trouble{DegradedProgress, subject, st.progress})
+		out = append(out, kafkaio.Trouble{DegradedProgress, subject, st.progress})
 	}
 	if st.payloadLate {
-		out = append(out, Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
+		out = append(out, kafkaio.Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
 	}
 	if st.skipped != "" {
-		out = append(out, Trouble{DegradedBackoff, subject, st.skipped})
+		out = append(out, kafkaio.Trouble{DegradedBackoff, subject, st.skipped})
 	}
 	if st.collision != "" {
-		out = append(out, Trouble{DegradedNameCollision, subject, st.collision})
+		out = append(out, kafkaio.Trouble{DegradedNameCollision, subject, st.collision})
 	}
 	if st.commitFull != "" {
-		out = append(out, Trouble{DegradedCommitFull, subject, st.commitFull})
+		out = append(out, kafkaio.Trouble{DegradedCommitFull, subject, st.commitFull})
 	}
 	if st.rulesChanged {
-		out = append(out, Trouble{DegradedRulesChanged, subject, rulesChanged})
+		out = append(out, kafkaio.Trouble{DegradedRulesChanged, subject, rulesChanged})
 	}
 	if st.carry != "" {
-		out = append(out, Trouble{DegradedCarry, subject, st.carry})
+		out = append(out, kafkaio.Trouble{DegradedCarry, subject, st.carry})
 	}
 	if st.gone {
-		out = append(out, Trouble{DegradedGone, subject, "the topic was deleted with records pending or unread"})
+		out = append(out, kafkaio.Trouble{DegradedGone, subject, "the topic was deleted with records pending or unread"})
 	}
 	return out
 }
@@ -175,7 +169,7 @@ func (h *Held) describe(cause string) string {
 	return what + " are held: send or drop them with scheduler offsets accept"
 }
 
-func (t *Transaction) describe() string {
+func describeTransaction(t *kafkaio.Transaction) string {
 	who := "an unknown producer"
 	if t.ProducerID >= 0 {
 		who = fmt.Sprintf("producer id %d", t.ProducerID)

@@ -1,6 +1,10 @@
 package scheduler
 
-import "time"
+import (
+	"time"
+
+	"delay-scheduler/internal/kafkaio"
+)
 
 // Deleted reports whether the partition's topic was deleted. Such a partition stays assigned until the next rebalance.
 func (st *PartitionStatus) Deleted() bool { return st.Phase == gone.String() }
@@ -14,7 +18,7 @@ func (st *PartitionStatus) afterDeletion(ago time.Duration) *PartitionStatus {
 	recent := ago < lossReportedFor
 	return &PartitionStatus{
 		Topic: st.Topic, Partition: st.Partition, Phase: st.Phase, Session: st.Session, Names: st.Names, Progress: st.Progress,
-		Bytes: st.Bytes, IndexBytes: st.IndexBytes, Gone: st.Gone, Committed: -1, Fetch: ErrGone.Error(),
+		Bytes: st.Bytes, IndexBytes: st.IndexBytes, Gone: st.Gone, Committed: -1, Fetch: kafkaio.ErrGone.Error(),
 		RecentlyDeleted: recent, gone: recent && st.mayHaveUnsentRecords(), deletedFor: ago,
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
 func deleteSource(w *harness) {
-	w.group.refuse(ErrGone)
-	w.topic.notify(Batch{Err: ErrGone})
+	w.group.refuse(kafkaio.ErrGone)
+	w.topic.notify(kafkaio.Batch{Err: kafkaio.ErrGone})
 	w.after(10 * time.Second)
 }
 
@@ -42,7 +44,7 @@ func TestLossByDeletedSourceEndsWithoutRebalance(t *testing.T) {
 
 func TestDeletedSourceWithUnreadRecordsDegradesHealth(t *testing.T) {
 	for name, st := range map[string]PartitionStatus{
-		"rebuilding": {Rebuilding: true}, "behind": {Position: 3, LogEnd: 4}, "held": {Held: &Held{}}, "hanging": {hanging: &Transaction{}},
+		"rebuilding": {Rebuilding: true}, "behind": {Position: 3, LogEnd: 4}, "held": {Held: &Held{}}, "hanging": {hanging: &kafkaio.Transaction{}},
 	} {
 		troubles := st.afterDeletion(time.Minute).degradations("a")
 		require.Len(t, troubles, 1, name)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // addAndCopy appends n records, and returns a copy of each that is not yet in the log.
@@ -32,7 +33,7 @@ func TestCopiesInDoubtCostNothingUntilTheyAreDue(t *testing.T) {
 		_, _, commits := w.group.committed()
 		require.LessOrEqual(t, commits, 2)
 
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		w.after(time.Second)
 		require.Equal(t, map[int64]int64{other: 0}, w.lateness())
 		w.group.refuse(nil)
@@ -48,7 +49,7 @@ func TestOtherTargetsDoNotWaitForCopyInDoubt(t *testing.T) {
 		inDoubt := v.land(v.copyOf(original))
 		w.topic.cut(inDoubt)
 		other := w.topic.add("other", 2*time.Second)
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		w.start()
 		w.after(3 * time.Second)
 		require.Equal(t, map[int64]int64{other: 0}, w.lateness())
@@ -82,7 +83,7 @@ func TestCopyOfCopyInDoubtWaitsForCommit(t *testing.T) {
 		inDoubt := w.land(w.copyOf(w.add("", time.Minute)))
 		w.topic.cut(inDoubt)
 		w.writeChange(w.recordAt(inDoubt), time.Second)
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		w.start()
 		w.after(3 * time.Second)
 		require.Empty(t, w.offsets())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset/evidence"
 )
 
@@ -90,7 +91,7 @@ func TestExpiredCommitAfterCrashHoldsOnlyWhatTheCheckpointLacks(t *testing.T) {
 func TestOnlyCompletedDrainIsCleanStop(t *testing.T) {
 	for name, fault := range map[string]func(*harness){
 		"unanswered send": func(w *harness) { w.out.set(func() { w.out.ack = time.Hour }) },
-		"failed commit":   func(w *harness) { w.group.refuse(ErrUnavailable) },
+		"failed commit":   func(w *harness) { w.group.refuse(kafkaio.ErrUnavailable) },
 		"another owner":   func(w *harness) { w.group.next() },
 	} {
 		t.Run(name, func(t *testing.T) {

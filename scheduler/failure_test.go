@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -177,9 +179,9 @@ func TestLargeBacklogLeavesMemoryForOtherTopic(t *testing.T) {
 		w.beside = newFakeTopic()
 		w.scatter(60_000, 24*time.Hour, 48*time.Hour)
 		w.start()
-		claims := []Claim{{Topic: "b-delay", TopicID: [16]byte{2}, Committed: -1}}
+		claims := []kafkaio.Claim{{Topic: "b-delay", TopicID: [16]byte{2}, Committed: -1}}
 		for n := range int32(4) {
-			claims = append(claims, Claim{Topic: "a-delay", Partition: n, TopicID: [16]byte{1}, Committed: -1})
+			claims = append(claims, kafkaio.Claim{Topic: "a-delay", Partition: n, TopicID: [16]byte{1}, Committed: -1})
 		}
 		w.s.Assign(w.group.next(), claims)
 		w.after(10 * time.Second)
@@ -202,7 +204,7 @@ func TestDeletedSourceTopicDegradesHealthAndReportsLoss(t *testing.T) {
 		w.topic.add("a", time.Hour)
 		w.start()
 		w.group.mu.Lock()
-		w.group.fail = func(Commit) error { return ErrGone }
+		w.group.fail = func(kafkaio.Commit) error { return kafkaio.ErrGone }
 		w.group.mu.Unlock()
 		w.after(10 * time.Second)
 		require.Contains(t, fmt.Sprint(w.s.Troubles()), DegradedGone)
@@ -224,9 +226,9 @@ func TestCommitMetadataShrinksIfBrokerRejectsItsSize(t *testing.T) {
 		}
 		w.start()
 		w.group.mu.Lock()
-		w.group.fail = func(c Commit) error {
+		w.group.fail = func(c kafkaio.Commit) error {
 			if len(c.Metadata) > 100 {
-				return ErrMetadataTooLarge
+				return kafkaio.ErrMetadataTooLarge
 			}
 			return nil
 		}
@@ -243,7 +245,7 @@ func TestFailedCommitsAreReportedAsDegraded(t *testing.T) {
 		w.start()
 		w.topic.add("a", time.Second)
 		w.group.mu.Lock()
-		w.group.fail = func(Commit) error { return errors.New("no") }
+		w.group.fail = func(kafkaio.Commit) error { return errors.New("no") }
 		w.group.mu.Unlock()
 		w.after(20 * time.Second)
 		require.Contains(t, fmt.Sprint(w.s.Troubles()), DegradedCommit)
@@ -253,11 +255,11 @@ func TestFailedCommitsAreReportedAsDegraded(t *testing.T) {
 func TestHangingTransactionOnSourceTopicDegradesHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
-		w.topic.notify(Batch{Hanging: &Transaction{Offset: 7, ProducerID: 4711, Open: time.Minute}})
+		w.topic.notify(kafkaio.Batch{Hanging: &kafkaio.Transaction{Offset: 7, ProducerID: 4711, Open: time.Minute}})
 		w.after(time.Second)
 		require.Equal(t, DegradedHanging, w.s.Troubles()[0].Reason)
 		require.Contains(t, w.s.Troubles()[0].Detail, "producer id 4711")
-		w.topic.notify(Batch{})
+		w.topic.notify(kafkaio.Batch{})
 		w.after(time.Second)
 		require.Empty(t, w.s.Troubles())
 	})

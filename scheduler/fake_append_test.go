@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 var errAppendTimeout = errors.New("the produce request timed out")
@@ -51,7 +52,7 @@ func (f fakeLogs) Append(ctx context.Context, topic string, _ int32, records []d
 	var refused error
 	for _, r := range records {
 		if maxSize > 0 && len(r.Value) > maxSize {
-			refused = fmt.Errorf("%w: it exceeds max.message.bytes", ErrCopyRefused)
+			refused = fmt.Errorf("%w: it exceeds max.message.bytes", kafkaio.ErrCopyRefused)
 			continue
 		}
 		taken = append(taken, delay.Record{Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: cmp.Or(r.Timestamp, time.Now().UnixMilli())})

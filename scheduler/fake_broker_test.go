@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -56,20 +57,20 @@ type generatedLog struct {
 type countedStream struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
-	batches chan Batch
+	batches chan kafkaio.Batch
 }
 
-func startCountedStream(feed func(*countedStream)) Stream {
-	s := &countedStream{batches: make(chan Batch)}
+func startCountedStream(feed func(*countedStream)) kafkaio.Stream {
+	s := &countedStream{batches: make(chan kafkaio.Batch)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	go feed(s)
 	return s
 }
 
-func (s *countedStream) Batches() <-chan Batch { return s.batches }
-func (s *countedStream) Close()                { s.cancel() }
+func (s *countedStream) Batches() <-chan kafkaio.Batch { return s.batches }
+func (s *countedStream) Close()                        { s.cancel() }
 
-func (s *countedStream) give(after time.Duration, b Batch) bool {
+func (s *countedStream) give(after time.Duration, b kafkaio.Batch) bool {
 	if after > 0 && !wait.Sleep(s.ctx, after) {
 		return false
 	}
@@ -97,15 +98,15 @@ func (c generatedLog) record(at int64) delay.Record {
 }
 
 // Open implements Log.
-func (c *generatedLogs) Open(topic string, partition int32, from int64) Stream {
+func (c *generatedLogs) Open(topic string, partition int32, from int64) kafkaio.Stream {
 	return startCountedStream(func(s *countedStream) {
-		if time.Now().Before(c.written) && !s.give(0, Batch{}) {
+		if time.Now().Before(c.written) && !s.give(0, kafkaio.Batch{}) {
 			return
 		}
 		log := c.logOf(topic, partition)
 		end := log.logEnd()
 		for at := max(from, 0); at < end; {
-			b := Batch{Next: min(at+fetchedRecords, end), LogEnd: end}
+			b := kafkaio.Batch{Next: min(at+fetchedRecords, end), LogEnd: end}
 			for ; at < b.Next; at++ {
 				b.Records = append(b.Records, log.record(at))
 			}
@@ -117,7 +118,7 @@ func (c *generatedLogs) Open(topic string, partition int32, from int64) Stream {
 }
 
 // Recall implements Recaller.
-func (c *countingBroker) Recall(topic string, partition int32, _ offset.TopicID, ranges []Range) Stream {
+func (c *countingBroker) Recall(topic string, partition int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.passes[partition]++
@@ -137,10 +138,10 @@ func (c *countingBroker) Recall(topic string, partition int32, _ offset.TopicID,
 }
 
 // fetch reads whole batches towards the end of the first range, and keeps the wanted records of all ranges.
-func (c *countingBroker) fetch(log countedLog, from int64, ranges []Range) Batch {
+func (c *countingBroker) fetch(log countedLog, from int64, ranges []kafkaio.Range) kafkaio.Batch {
 	start := from - from%c.batchRecords
 	batches := min((ranges[0].Below-start-1)/c.batchRecords+1, max(fetchedBytes/c.recordBytes/c.batchRecords, 1))
-	b := Batch{From: from, LogEnd: log.logEnd()}
+	b := kafkaio.Batch{From: from, LogEnd: log.logEnd()}
 	b.Next = min(start+batches*c.batchRecords, b.LogEnd)
 	b.Passed = int(b.Next - start)
 	for _, r := range ranges {
@@ -170,7 +171,7 @@ func (c *countingBroker) transfer(bytes int64) time.Duration {
 func (*generatedLogs) ID() string { return "1" }
 
 // Commit implements Session.
-func (*generatedLogs) Commit(commits []Commit) {
+func (*generatedLogs) Commit(commits []kafkaio.Commit) {
 	for _, commit := range commits {
 		commit.Done(nil)
 	}

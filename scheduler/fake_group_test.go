@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
@@ -52,7 +53,7 @@ type fakeGroup struct {
 	epoch       offset.Epoch
 	topicID     offset.TopicID
 	count       int
-	fail        func(Commit) error
+	fail        func(kafkaio.Commit) error
 	failAfter   time.Duration // how long a failing commit takes
 	answerAfter time.Duration // how long any other answer to a plain commit takes
 	log         []int64
@@ -62,7 +63,7 @@ type fakeGroup struct {
 	stamped     time.Time // time of the last accepted commit
 	txn         fakeTransactions
 	// stored, if set, is called under the lock for each accepted commit.
-	stored func(Commit)
+	stored func(kafkaio.Commit)
 }
 
 func newFakeGroup() *fakeGroup { return &fakeGroup{offset: -1, topicID: offset.TopicID{1}} }
@@ -80,7 +81,7 @@ func (g *fakeGroup) committed() (int64, string, int) {
 	return g.offset, g.metadata, g.count
 }
 
-func (g *fakeGroup) claim() Claim {
+func (g *fakeGroup) claim() kafkaio.Claim {
 	c := g.tracedClaim()
 	if g.bareClaims {
 		c.KeptFor = 0
@@ -89,17 +90,17 @@ func (g *fakeGroup) claim() Claim {
 	return c
 }
 
-func (g *fakeGroup) tracedClaim() Claim {
+func (g *fakeGroup) tracedClaim() kafkaio.Claim {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor, Traces: g.traces}
+	return kafkaio.Claim{Topic: "a-delay", TopicID: g.topicID, Committed: g.offset, Metadata: g.metadata, Epoch: g.epoch, KeptFor: g.keptFor, Traces: g.traces}
 }
 
 // refuse makes every commit fail with err; nil ends that.
 func (g *fakeGroup) refuse(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.fail = func(Commit) error { return err }
+	g.fail = func(kafkaio.Commit) error { return err }
 }
 
 type fakeSession struct {
@@ -109,7 +110,7 @@ type fakeSession struct {
 
 func (s *fakeSession) ID() string { return strconv.Itoa(s.generation) }
 
-func (s *fakeSession) Commit(commits []Commit) {
+func (s *fakeSession) Commit(commits []kafkaio.Commit) {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
 	for _, c := range commits {
@@ -128,14 +129,14 @@ func (s *fakeSession) Commit(commits []Commit) {
 }
 
 // store is called under the group's lock.
-func (s *fakeSession) store(c Commit) error {
+func (s *fakeSession) store(c kafkaio.Commit) error {
 	if s.g.fail != nil {
 		if err := s.g.fail(c); err != nil {
 			return err
 		}
 	}
 	if s.generation != s.g.generation {
-		return ErrFenced
+		return kafkaio.ErrFenced
 	}
 	s.g.offset, s.g.metadata, s.g.epoch = c.Offset, c.Metadata, c.Epoch
 	s.g.count++

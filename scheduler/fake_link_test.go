@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // fakeLink is the way to a broker. All targets behind it share its bandwidth.
@@ -25,9 +26,9 @@ func (l *fakeLink) transfer(bytes int) time.Duration {
 	return takes + l.roundTrip
 }
 
-// linkProducer is a forward.Producer that writes over fakeLinks.
+// linkProducer is a kafkaio.Producer that writes over fakeLinks.
 type linkProducer struct {
-	acks forward.Sink
+	acks kafkaio.Sink
 
 	mu      sync.Mutex // guards the links, missing and the calls of written
 	linkTo  func(target string) *fakeLink
@@ -41,28 +42,28 @@ func (p *linkProducer) setMissing(targets ...string) {
 	p.missing = targets
 }
 
-func (p *linkProducer) Resolve(_ context.Context, target string) *forward.Error {
+func (p *linkProducer) Resolve(_ context.Context, target string) *kafkaio.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.errorOf(target)
 }
 
-func (p *linkProducer) errorOf(target string) *forward.Error {
+func (p *linkProducer) errorOf(target string) *kafkaio.Error {
 	if !slices.Contains(p.missing, target) {
 		return nil
 	}
-	return &forward.Error{Class: forward.UnknownTopic, Err: errors.New("unknown topic")}
+	return &kafkaio.Error{Class: kafkaio.UnknownTopic, Err: errors.New("unknown topic")}
 }
 
-func (*linkProducer) ResolvePart(context.Context, string, int32) *forward.Error { return nil }
+func (*linkProducer) ResolvePart(context.Context, string, int32) *kafkaio.Error { return nil }
 
 func (p *linkProducer) Produce(target string, records []delay.Outgoing) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	acks := make([]forward.Ack, len(records))
+	acks := make([]kafkaio.Ack, len(records))
 	bytes := 0
 	for i := range records {
-		acks[i] = forward.Ack{Tag: records[i].Tag, Err: p.errorOf(target)}
+		acks[i] = kafkaio.Ack{Tag: records[i].Tag, Err: p.errorOf(target)}
 		if acks[i].Err == nil {
 			bytes += len(records[i].Value)
 			p.written(target, &records[i])

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -45,17 +46,17 @@ func newFakeTopic() *fakeTopic { return &fakeTopic{changed: make(chan struct{})}
 type fakeLogs map[string]*fakeTopic
 
 // Open implements Log.
-func (f fakeLogs) Open(topic string, partition int32, from int64) Stream {
+func (f fakeLogs) Open(topic string, partition int32, from int64) kafkaio.Stream {
 	return f.Resume(topic, partition, offset.TopicID{}, from, offset.Position{})
 }
 
 // Resume implements Resumer.
-func (f fakeLogs) Resume(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position) Stream {
+func (f fakeLogs) Resume(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	return f[topic].open(from, reached, nil)
 }
 
 // ResumeSparse implements sparseResumer.
-func (f fakeLogs) ResumeSparse(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) Stream {
+func (f fakeLogs) ResumeSparse(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream {
 	if !reached.Epoch.Known() {
 		skipTo = nil
 	}
@@ -63,7 +64,7 @@ func (f fakeLogs) ResumeSparse(topic string, _ int32, _ offset.TopicID, from int
 }
 
 // Recall implements Recaller.
-func (f fakeLogs) Recall(topic string, partition int32, id offset.TopicID, ranges []Range) Stream {
+func (f fakeLogs) Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	return f[topic].Recall(topic, partition, id, ranges)
 }
 
@@ -187,15 +188,15 @@ func (f *fakeTopic) logStart() int64 {
 func header(k, v string) delay.Header { return delay.Header{Key: []byte(k), Value: []byte(v)} }
 
 // notify sends a batch without records to the open streams, to report the log's state.
-func (f *fakeTopic) notify(b Batch) {
+func (f *fakeTopic) notify(b kafkaio.Batch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	b.Next, b.LogEnd = f.end, f.end
 	f.last.batches <- b
 }
 
-func (f *fakeTopic) open(from int64, reached offset.Position, skipTo func(int64) int64) Stream {
-	s := &fakeStream{batches: make(chan Batch, 1), quit: make(chan struct{}), skipTo: skipTo}
+func (f *fakeTopic) open(from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream {
+	s := &fakeStream{batches: make(chan kafkaio.Batch, 1), quit: make(chan struct{}), skipTo: skipTo}
 	f.mu.Lock()
 	f.opened = append(f.opened, from)
 	f.last = s
@@ -205,14 +206,14 @@ func (f *fakeTopic) open(from int64, reached offset.Position, skipTo func(int64)
 }
 
 type fakeStream struct {
-	batches chan Batch
+	batches chan kafkaio.Batch
 	quit    chan struct{}
 	once    sync.Once
 	skipTo  func(int64) int64 // nil: all offsets are wanted
 }
 
 // skipUnwanted removes the unwanted records from a batch, and lets it end at the next wanted offset.
-func (s *fakeStream) skipUnwanted(f *fakeTopic, b *Batch) {
+func (s *fakeStream) skipUnwanted(f *fakeTopic, b *kafkaio.Batch) {
 	if s.skipTo == nil {
 		return
 	}
@@ -232,7 +233,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	start, end, fetchTime := f.start, f.stableEnd(), f.fetchTime
 	f.mu.Unlock()
 	if max(next, 0) < start { // The offset was deleted, so first report where the log starts.
-		b := Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
+		b := kafkaio.Batch{Next: start, LogStart: start, LogEnd: end, Reached: reached}
 		if next >= 0 {
 			b.Lost = start - next
 		}
@@ -240,7 +241,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	}
 	next = max(next, start)
 	// Like a broker, report the log's bounds even without records.
-	if _, end, _, _ := f.from(next); next == end && !s.give(Batch{Next: end, LogStart: start, LogEnd: end, Reached: reached}) {
+	if _, end, _, _ := f.from(next); next == end && !s.give(kafkaio.Batch{Next: end, LogStart: start, LogEnd: end, Reached: reached}) {
 		return
 	}
 	for {
@@ -252,7 +253,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 		if cut < reached.Next || next > end {
 			next, reached = cut, reached.Below(cut)
 			s.skipTo = nil
-			if !s.give(Batch{Next: cut, LogStart: start, LogEnd: end, Truncated: true, Reached: reached}) {
+			if !s.give(kafkaio.Batch{Next: cut, LogStart: start, LogEnd: end, Truncated: true, Reached: reached}) {
 				return
 			}
 			continue
@@ -267,7 +268,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 			}
 			f.streamed.Add(int64(len(recs)))
 			recs, release := lent(recs)
-			b := Batch{Records: recs, Release: release, Next: end, LogStart: start, LogEnd: end, Lost: max(start-next, 0)}
+			b := kafkaio.Batch{Records: recs, Release: release, Next: end, LogStart: start, LogEnd: end, Lost: max(start-next, 0)}
 			if len(recs) == f.batchSize() {
 				b.Next = recs[len(recs)-1].Offset + 1
 			}
@@ -289,7 +290,7 @@ func (s *fakeStream) feed(f *fakeTopic, next int64, reached offset.Position) {
 	}
 }
 
-func (s *fakeStream) give(b Batch) bool {
+func (s *fakeStream) give(b kafkaio.Batch) bool {
 	select {
 	case s.batches <- b:
 		return true
@@ -332,5 +333,5 @@ func spoil(b []byte) {
 	}
 }
 
-func (s *fakeStream) Batches() <-chan Batch { return s.batches }
-func (s *fakeStream) Close()                { s.once.Do(func() { close(s.quit) }) }
+func (s *fakeStream) Batches() <-chan kafkaio.Batch { return s.batches }
+func (s *fakeStream) Close()                        { s.once.Do(func() { close(s.quit) }) }

@@ -54,7 +54,7 @@ func (w *harness) lookUpWith(attempt func(context.Context, *fakeSearch) error) {
 			Name:   name,
 			Needed: func(p evidence.Partition) bool { return name == "groups" || p.Commit.NeedsCheckpoint() },
 			Begin: func(all []evidence.Partition) evidence.Search {
-				return &fakeSearch{name: name, commit: all[0].Commit, began: time.Now(), truth: w.group.tracedClaim().facts(false), attempt: attempt}
+				return &fakeSearch{name: name, commit: all[0].Commit, began: time.Now(), truth: claimFacts(w.group.tracedClaim(), false), attempt: attempt}
 			},
 		})
 	}

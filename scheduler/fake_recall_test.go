@@ -8,38 +8,39 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
 // recallFaults configures the faults of refetches from a fakeTopic.
 type recallFaults struct {
-	wait  time.Duration // delay before each batch
-	stuck bool          // no batch is returned
-	err   error         // reported once, before any batch
-	calls [][]Range     // the ranges of each Recall call
+	wait  time.Duration     // delay before each batch
+	stuck bool              // no batch is returned
+	err   error             // reported once, before any batch
+	calls [][]kafkaio.Range // the ranges of each Recall call
 }
 
 // Recall implements Recaller.
-func (f *fakeTopic) Recall(_ string, _ int32, _ offset.TopicID, ranges []Range) Stream {
+func (f *fakeTopic) Recall(_ string, _ int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.recall.calls = append(f.recall.calls, ranges)
-	s := &fakeRecall{batches: make(chan Batch), quit: make(chan struct{})}
+	s := &fakeRecall{batches: make(chan kafkaio.Batch), quit: make(chan struct{})}
 	go s.feed(f, ranges, f.recall.wait, f.recall.err)
 	return s
 }
 
 type fakeRecall struct {
-	batches chan Batch
+	batches chan kafkaio.Batch
 	quit    chan struct{}
 	once    sync.Once
 }
 
-func (s *fakeRecall) Batches() <-chan Batch { return s.batches }
-func (s *fakeRecall) Close()                { s.once.Do(func() { close(s.quit) }) }
+func (s *fakeRecall) Batches() <-chan kafkaio.Batch { return s.batches }
+func (s *fakeRecall) Close()                        { s.once.Do(func() { close(s.quit) }) }
 
-func (s *fakeRecall) feed(f *fakeTopic, ranges []Range, wait time.Duration, err error) {
-	if err != nil && !s.give(Batch{Err: err}) {
+func (s *fakeRecall) feed(f *fakeTopic, ranges []kafkaio.Range, wait time.Duration, err error) {
+	if err != nil && !s.give(kafkaio.Batch{Err: err}) {
 		return
 	}
 	for _, r := range ranges {
@@ -61,7 +62,7 @@ func (s *fakeRecall) feed(f *fakeTopic, ranges []Range, wait time.Duration, err 
 	close(s.batches)
 }
 
-func (s *fakeRecall) give(b Batch) bool {
+func (s *fakeRecall) give(b kafkaio.Batch) bool {
 	select {
 	case s.batches <- b:
 		return true
@@ -88,14 +89,14 @@ func (s *fakeRecall) unstuck(f *fakeTopic) bool {
 }
 
 // recallBatch is one fetch within a range.
-func (f *fakeTopic) recallBatch(from int64, r Range) Batch {
+func (f *fakeTopic) recallBatch(from int64, r kafkaio.Range) kafkaio.Batch {
 	below := r.Below
 	records, end, _, _ := f.from(from)
 	f.mu.Lock()
 	start := f.start
 	f.mu.Unlock()
 	if from < start {
-		return Batch{From: from, Next: min(start, below), Lost: start - from, LogStart: start, LogEnd: end}
+		return kafkaio.Batch{From: from, Next: min(start, below), Lost: start - from, LogStart: start, LogEnd: end}
 	}
 	var within []delay.Record
 	for i := range records {
@@ -110,7 +111,7 @@ func (f *fakeTopic) recallBatch(from int64, r Range) Batch {
 	if n := len(records); n == f.batchSize() && records[n-1].Offset < below {
 		next = records[n-1].Offset + 1
 	}
-	return Batch{From: from, Next: next, Records: within, Passed: len(within), LogStart: start, LogEnd: end}
+	return kafkaio.Batch{From: from, Next: next, Records: within, Passed: len(within), LogStart: start, LogEnd: end}
 }
 
 // cut deletes the records below an offset, as retention does.
@@ -143,7 +144,7 @@ func (f *fakeTopic) replace(offset int64, target string, wait time.Duration) {
 }
 
 // recalls returns the ranges of all refetch passes so far.
-func (f *fakeTopic) recalls() [][]Range {
+func (f *fakeTopic) recalls() [][]kafkaio.Range {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.recall.calls)

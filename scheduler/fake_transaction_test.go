@@ -6,6 +6,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const transactionInterval = 50 * time.Millisecond
@@ -63,7 +64,7 @@ func (g *fakeGroup) owesAssignment() (owes bool) {
 
 // Transact implements Transactor. It checks the group generation when the transaction commits or aborts, so a transaction cannot
 // change the offsets that a later owner has fetched. The caller may get its answer after that owner has started.
-func (s *fakeSession) Transact(c Commit, records []delay.Outgoing) {
+func (s *fakeSession) Transact(c kafkaio.Commit, records []delay.Outgoing) {
 	g := s.g
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -85,7 +86,7 @@ func (s *fakeSession) Transact(c Commit, records []delay.Outgoing) {
 		err := s.decide(c, batch, f.err)
 		time.AfterFunc(f.answered+time.Nanosecond, func() {
 			if f.inDoubt {
-				err = ErrInDoubt
+				err = kafkaio.ErrInDoubt
 			}
 			if len(batch) > 0 {
 				batch[0].port.answer(batch, err)
@@ -100,7 +101,7 @@ func (s *fakeSession) Transact(c Commit, records []delay.Outgoing) {
 }
 
 // decide stores both the records and the commit, or neither.
-func (s *fakeSession) decide(c Commit, batch []batched, err error) error {
+func (s *fakeSession) decide(c kafkaio.Commit, batch []batched, err error) error {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
 	if len(batch) == 0 {
@@ -116,7 +117,7 @@ func (s *fakeSession) decide(c Commit, batch []batched, err error) error {
 		b := &batch[i]
 		b.rejected = out.rejecting[b.target]
 		if bounced := out.bounce[b.target] > 0; bounced || b.rejected || out.refuse[b.target] {
-			out.bounce[b.target], err = max(out.bounce[b.target]-1, 0), ErrAborted
+			out.bounce[b.target], err = max(out.bounce[b.target]-1, 0), kafkaio.ErrAborted
 		}
 	}
 	if err == nil {
@@ -198,7 +199,7 @@ func (p *fakePort) answer(batch []batched, err error) {
 		switch {
 		case err == nil:
 			p.report(b, b.outcome)
-		case err == ErrInDoubt: //nolint:errorlint // not wrapped
+		case err == kafkaio.ErrInDoubt: //nolint:errorlint // not wrapped
 			p.report(b, delay.InDoubt)
 		case b.rejected && noDLQ:
 			p.report(b, delay.AwaitingDLQ)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 func (w *harness) forecast() *figures.Forecast {
@@ -32,9 +33,9 @@ func nonZero(r figures.Range) map[int]int {
 
 // claimBeside also claims n partitions of b-delay, which all have the same records.
 func (w *harness) claimBeside(n int32) {
-	claims := []Claim{w.group.claim()}
+	claims := []kafkaio.Claim{w.group.claim()}
 	for i := range n {
-		claims = append(claims, Claim{Topic: "b-delay", Partition: i, TopicID: [16]byte{2}, Committed: -1})
+		claims = append(claims, kafkaio.Claim{Topic: "b-delay", Partition: i, TopicID: [16]byte{2}, Committed: -1})
 	}
 	w.s.Assign(w.group.next(), claims)
 }

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -31,7 +32,7 @@ type harness struct {
 	limit  int64
 	jump   Jump
 	// brokerClock, if set, gives the brokers' time.
-	brokerClock Witness
+	brokerClock kafkaio.Witness
 	// source has the topic's settings other than its rules.
 	source Source
 	// candidate: only a pattern matches the topic.
@@ -141,7 +142,7 @@ func (w *harness) start() {
 		go answerSearches(w.s, searches, w.searchTakes)
 	}
 	w.s.Quiesce(w.t.Context())
-	w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+	w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 	synctest.Wait()
 }
 
@@ -169,7 +170,7 @@ func (w *harness) lose() {
 
 func (w *harness) regain() {
 	w.s.Quiesce(w.t.Context())
-	w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+	w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 	synctest.Wait()
 }
 

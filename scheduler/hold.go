@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/internal/offset/evidence"
@@ -157,7 +158,7 @@ func (in *intake) liftEmptyHold(offsets *offset.Tracker) {
 // truncated handles a batch that reports a log truncation, and usually returns nil. If the log ends before the committed offset and
 // leader epochs do not explain it, the log may be a restored backup. All its records must then wait for an operator, and the result
 // describes them.
-func (in *intake) truncated(b *Batch) *offset.Hold {
+func (in *intake) truncated(b *kafkaio.Batch) *offset.Hold {
 	in.reader.setReached(b.Reached)
 	in.retries.truncate(b.Next)
 	endsBelowCommit := in.seen == seenNothing && b.Next < in.start.from

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
@@ -191,7 +192,7 @@ func TestFirstCommitOfHoldIsExact(t *testing.T) {
 	withProgress(t, true, func(t *testing.T, w *harness) {
 		var kinds []bool
 		v := newVerifier(w)
-		w.group.stored = func(c Commit) {
+		w.group.stored = func(c kafkaio.Commit) {
 			info, _ := offset.Inspect(c.Metadata)
 			kinds = append(kinds, info.Progress != nil)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -38,11 +39,11 @@ func whenIdle(t *testing.T, f func(t *testing.T, b *idleHarness)) {
 	t.Helper()
 	withHarness(t, func(t *testing.T, w *harness) {
 		b := &idleHarness{harness: w, budget: bucket.NewBudget(w.limit), fails: map[int32]error{}}
-		var claims []Claim
+		var claims []kafkaio.Claim
 		for i := range b.logs {
 			b.logs[i] = newFakeTopic()
 			b.logs[i].add("a", time.Hour)
-			claims = append(claims, Claim{Topic: "a-delay", Partition: int32(i), Committed: -1})
+			claims = append(claims, kafkaio.Claim{Topic: "a-delay", Partition: int32(i), Committed: -1})
 		}
 		var err error
 		w.s, err = New(Options{
@@ -60,17 +61,17 @@ func whenIdle(t *testing.T, f func(t *testing.T, b *idleHarness)) {
 	})
 }
 
-func (b *idleHarness) Open(_ string, partition int32, from int64) Stream {
+func (b *idleHarness) Open(_ string, partition int32, from int64) kafkaio.Stream {
 	return b.logs[partition].open(from, offset.Position{}, nil)
 }
 
-func (b *idleHarness) Recall(topic string, partition int32, id offset.TopicID, ranges []Range) Stream {
+func (b *idleHarness) Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	return b.logs[partition].Recall(topic, partition, id, ranges)
 }
 
 func (b *idleHarness) ID() string { return "1" }
 
-func (b *idleHarness) Commit(commits []Commit) {
+func (b *idleHarness) Commit(commits []kafkaio.Commit) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range commits {
@@ -98,7 +99,7 @@ func (b *idleHarness) takeCommits() []int {
 }
 
 func (b *idleHarness) count(reason string) int {
-	return len(slices.DeleteFunc(b.s.Troubles(), func(t Trouble) bool { return t.Reason != reason }))
+	return len(slices.DeleteFunc(b.s.Troubles(), func(t kafkaio.Trouble) bool { return t.Reason != reason }))
 }
 
 type countingOutlet struct{ b *idleHarness }
@@ -145,7 +146,7 @@ func TestIdlePartitionSendsWithoutCommittingFirst(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
 		for i, log := range b.logs {
 			b.after(11 * time.Second)
-			b.fail(int32(i), ErrUnavailable)
+			b.fail(int32(i), kafkaio.ErrUnavailable)
 			log.add("a", 0)
 			synctest.Wait()
 			require.Len(t, b.out.all(), i+1)
@@ -161,7 +162,7 @@ func TestIdlePartitionSendsWithoutCommittingFirst(t *testing.T) {
 
 func TestSharedLeaseEndsWithoutCommits(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
-		b.fail(-1, ErrUnavailable)
+		b.fail(-1, kafkaio.ErrUnavailable)
 		b.after(8 * time.Second)
 		require.Equal(t, idlePartitions, b.count(DegradedLease))
 		require.Equal(t, idlePartitions, b.count(DegradedCommit))
@@ -177,7 +178,7 @@ func TestSharedLeaseEndsWithoutCommits(t *testing.T) {
 
 func TestPartitionWithFailingCommitsLosesLease(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
-		b.fail(7, ErrUnavailable)
+		b.fail(7, kafkaio.ErrUnavailable)
 		b.after(repeatEvery + 10*time.Second)
 		b.logs[7].add("refused", 0)
 		b.logs[8].add("accepted", 0)
@@ -223,7 +224,7 @@ func TestFencedIdlePartitionSendsNothingAfterVMPause(t *testing.T) {
 	for name, pause := range map[string]func(*fakeClock, time.Duration){"jump": (*fakeClock).stepBy, "suspension": (*fakeClock).suspend} {
 		t.Run(name, func(t *testing.T) {
 			whenIdle(t, func(t *testing.T, b *idleHarness) {
-				b.fail(-1, ErrFenced)
+				b.fail(-1, kafkaio.ErrFenced)
 				pause(b.clock, 2*time.Hour)
 				b.logs[7].add("a", 0)
 				b.after(time.Minute)
@@ -235,11 +236,11 @@ func TestFencedIdlePartitionSendsNothingAfterVMPause(t *testing.T) {
 
 func TestDeletedTopicDegradesHealthEvenIfPartitionIsIdle(t *testing.T) {
 	whenIdle(t, func(t *testing.T, b *idleHarness) {
-		b.fail(40, ErrGone)
-		b.logs[40].notify(Batch{Err: ErrGone})
+		b.fail(40, kafkaio.ErrGone)
+		b.logs[40].notify(kafkaio.Batch{Err: kafkaio.ErrGone})
 		b.after(4 * time.Second)
 		require.Equal(t, 1, b.count(DegradedGone), "soon after a fetch error")
-		b.fail(41, ErrGone)
+		b.fail(41, kafkaio.ErrGone)
 		b.after(repeatEvery + 2*time.Second)
 		require.Equal(t, 2, b.count(DegradedGone), "and without one")
 	})
@@ -287,6 +288,6 @@ func TestIdleLoopThatHangsIsReportedAsStuck(t *testing.T) {
 		b.after(stuckAfter)
 		require.Empty(t, b.s.Troubles())
 		b.after(time.Second)
-		require.Equal(t, []Trouble{{DegradedStuck, "a-delay/7", "the partition loop has made no progress for 11s"}}, b.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{DegradedStuck, "a-delay/7", "the partition loop has made no progress for 11s"}}, b.s.Troubles())
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/scheduler/internal/pendingstore"
@@ -74,7 +75,7 @@ func (in *intake) reset() {
 }
 
 // accept stores a fetched batch for advance to process, or reports that the log was truncated.
-func (in *intake) accept(store *pendingstore.Store, b *Batch) (truncated bool) {
+func (in *intake) accept(store *pendingstore.Store, b *kafkaio.Batch) (truncated bool) {
 	in.reader.observe(b, store.Offsets().Next())
 	in.order.observeBatch(store, b, in.rebuild.target < 0)
 	if b.Err == nil {
@@ -171,7 +172,7 @@ func (in *intake) endBatch(offsets *offset.Tracker, now int64, boot time.Duratio
 }
 
 // advancePast moves the reading position past a batch. It reports whether it also skipped a range without pending records.
-func (in *intake) advancePast(offsets *offset.Tracker, b *Batch) (skipped bool) {
+func (in *intake) advancePast(offsets *offset.Tracker, b *kafkaio.Batch) (skipped bool) {
 	in.seen = max(in.seen, seenPosition)
 	next := b.Next
 	// Skipping costs a new fetch, so skip only if that saves more than one batch.
@@ -187,7 +188,7 @@ func (in *intake) advancePast(offsets *offset.Tracker, b *Batch) (skipped bool) 
 }
 
 // observeBrokerTime gives the clock the broker's timestamp of the log's last record, if b has it.
-func (in *intake) observeBrokerTime(b *Batch) {
+func (in *intake) observeBrokerTime(b *kafkaio.Batch) {
 	if len(b.Records) == 0 || b.Next < b.LogEnd {
 		return
 	}

@@ -3,6 +3,8 @@ package scheduler
 import (
 	"sync"
 	"time"
+
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -59,7 +61,7 @@ func (l *lease) reportedOver(boot time.Duration) bool {
 // partitions, because the coordinator checks the generation. So idle partitions keep their permission to send without committing.
 type sharedLease struct {
 	mu      sync.Mutex // guards what follows
-	session Session
+	session kafkaio.Session
 	sentAt  time.Duration // boot time
 }
 
@@ -72,7 +74,7 @@ func (l *sharedLease) renew(c sentCommit) {
 	}
 }
 
-func (l *sharedLease) latest() (s Session, sentAt time.Duration) {
+func (l *sharedLease) latest() (s kafkaio.Session, sentAt time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session, l.sentAt

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // resultWait is how long the results of sends and commits may stay unprocessed if nothing depends on them. Under steady traffic,
@@ -33,7 +34,7 @@ func (p *partition) awaitEvent(timer *time.Timer, sleep time.Duration) (ended bo
 	} else {
 		wake = wait.Reset(timer, sleep)
 	}
-	var batches, scanned <-chan Batch
+	var batches, scanned <-chan kafkaio.Batch
 	if !p.drains.active(forTruncation) {
 		batches = p.reader.batches()
 		scanned = p.barrier.scan.batches()
@@ -122,7 +123,7 @@ func nilIfEmpty[T any](c chan T) chan T {
 	return c
 }
 
-func (p *partition) accept(b Batch) {
+func (p *partition) accept(b kafkaio.Batch) {
 	if p.idle {
 		p.sleeper.awake(p.clock.Boot())
 	}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // lossReportedFor is how long the process reports itself degraded after pending records were lost.
@@ -76,7 +77,7 @@ type loss struct {
 	last            time.Duration // boot time
 }
 
-func (r *recentLosses) add(c Claim, l loss) {
+func (r *recentLosses) add(c kafkaio.Claim, l loss) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.all == nil {
@@ -90,14 +91,14 @@ func (r *recentLosses) add(c Claim, l loss) {
 	r.all[at] = l
 }
 
-func (r *recentLosses) degradations(boot time.Duration) (out []Trouble) {
+func (r *recentLosses) degradations(boot time.Duration) (out []kafkaio.Trouble) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.all, func(_ topicPartition, l loss) bool { return boot-l.last >= lossReportedFor })
 	for at, l := range r.all {
-		out = append(out, Trouble{DegradedGoneRecords, fmt.Sprintf("%s/%d", at.topic, at.partition), l.describe()})
+		out = append(out, kafkaio.Trouble{DegradedGoneRecords, fmt.Sprintf("%s/%d", at.topic, at.partition), l.describe()})
 	}
-	slices.SortFunc(out, func(a, b Trouble) int { return strings.Compare(a.Subject, b.Subject) })
+	slices.SortFunc(out, func(a, b kafkaio.Trouble) int { return strings.Compare(a.Subject, b.Subject) })
 	return out
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
@@ -476,7 +477,7 @@ func TestDecisionOnEarlyExpiryOutlastsRestartBesideLaggingLane(t *testing.T) {
 	for name, drops := range map[string]bool{"send": false, "drop": true} {
 		t.Run(name, func(t *testing.T) {
 			withProgress(t, false, func(t *testing.T, w *harness) {
-				w.progress.fail(nil, ErrUnavailable)
+				w.progress.fail(nil, kafkaio.ErrUnavailable)
 				limits := w.limits()
 				limits.set("a", Limit{Paused: true})
 				w.topic.add("b", 0)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -30,7 +31,7 @@ type misspelling struct {
 }
 
 // add reports whether it has kept the example, which it does once in misspeltLogEvery.
-func (m *misspellings) add(c *Claim, offset int64, header []byte, meant string, boot time.Duration) bool {
+func (m *misspellings) add(c *kafkaio.Claim, offset int64, header []byte, meant string, boot time.Duration) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := topicHeader{c.Topic, meant}

@@ -15,7 +15,7 @@ func (m *writeModel) letCommitExpire() {
 		return
 	}
 	m.expireCommit(end.traces)
-	facts := m.group.tracedClaim().facts(m.exactlyOnce)
+	facts := claimFacts(m.group.tracedClaim(), m.exactlyOnce)
 	restored := facts.ExpiredCommit() != nil
 	drained := end.traces.Checkpoint.Drained
 	m.t.Logf("%d: the commit has expired; restored %t, drained %t", nowMilli(), restored, drained)

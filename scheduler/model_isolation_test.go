@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -76,7 +77,7 @@ type isolationRun struct {
 
 	sources        []*fakeTopic
 	logs           fakeLogs
-	recaller       Recaller
+	recaller       kafkaio.Recaller
 	commits        sync.Map // the last Commit of each source
 	closeForwarder func()
 	producer       *linkProducer
@@ -114,7 +115,7 @@ type isolationTimer struct {
 
 func (*isolationRun) ID() string { return "1" }
 
-func (m *isolationRun) Commit(commits []Commit) {
+func (m *isolationRun) Commit(commits []kafkaio.Commit) {
 	for _, c := range commits {
 		if len(c.Metadata) > 4096 {
 			m.tooLarge.Add(1)
@@ -148,11 +149,11 @@ func (m *isolationRun) createSources() {
 	}}
 }
 
-func (m *isolationRun) claims() (claims []Claim) {
+func (m *isolationRun) claims() (claims []kafkaio.Claim) {
 	for i := range m.Partitions {
-		claim := Claim{Topic: sourceName(i), Committed: -1}
+		claim := kafkaio.Claim{Topic: sourceName(i), Committed: -1}
 		if stored, ok := m.commits.Load(claim.Topic); ok {
-			c := stored.(Commit)
+			c := stored.(kafkaio.Commit)
 			claim.Committed, claim.Metadata, claim.Epoch = c.Offset, c.Metadata, c.Epoch
 		}
 		claims = append(claims, claim)

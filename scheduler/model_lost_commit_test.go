@@ -80,7 +80,7 @@ func (m *writeModel) allowRepeats(since int64) {
 // markUnjudgedCopies marks the records with a copy of which no trace says whether it was accepted. Such a copy stays pending
 // if in doubt, even if it had raced a delivery, a cancel or another copy.
 func (m *writeModel) markUnjudgedCopies() {
-	facts := m.group.tracedClaim().facts(m.exactlyOnce)
+	facts := claimFacts(m.group.tracedClaim(), m.exactlyOnce)
 	facts.FirstWritten = time.Now()
 	facts.LogStart = m.topic.logEnd() // It can still advance before an owner reads the verdicts.
 	verdicts := evidence.Decide(facts).Verdicts

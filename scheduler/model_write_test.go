@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
 )
@@ -270,11 +271,11 @@ func (m *writeModel) injectTransactionFaults() {
 		case 1:
 			f.answered *= 50
 		case 2, 3:
-			f.err = ErrUnavailable
+			f.err = kafkaio.ErrUnavailable
 		case 4:
 			f.inDoubt = true
 		case 5:
-			f.inDoubt, f.err = true, ErrUnavailable
+			f.inDoubt, f.err = true, kafkaio.ErrUnavailable
 		}
 		return f
 	})
@@ -395,7 +396,7 @@ func (m *writeModel) disturb() {
 	case event < 39:
 		m.injectAppendFaults()
 	case event < 40:
-		m.group.refuse(ErrUnavailable)
+		m.group.refuse(kafkaio.ErrUnavailable)
 		m.unsaved = true
 	case event < 46:
 		m.calm()

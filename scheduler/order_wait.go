@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
@@ -88,7 +89,7 @@ func (w *orderWait) begin(stage waitStage, store *pendingstore.Store, now int64,
 }
 
 // observeBatch is for each batch of the reader. first is true until a rebuild has had one without an error.
-func (w *orderWait) observeBatch(store *pendingstore.Store, b *Batch, first bool) {
+func (w *orderWait) observeBatch(store *pendingstore.Store, b *kafkaio.Batch, first bool) {
 	if w == nil {
 		return
 	}

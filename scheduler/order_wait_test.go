@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -143,7 +144,7 @@ func TestOverdueRecordsLeaveInDueOrderWithoutRestart(t *testing.T) {
 		},
 		"leader away": func(w *harness) {
 			hide(w)
-			w.topic.notify(Batch{Err: errors.New("no leader")})
+			w.topic.notify(kafkaio.Batch{Err: errors.New("no leader")})
 			w.addOrders(time.Now(), 10)
 			w.after(time.Minute)
 			show(w)
@@ -188,7 +189,7 @@ func TestRecordsReadBeforeAnInterruptionWaitForThoseWrittenDuringIt(t *testing.T
 		closing := w.topic.add("a", 30*time.Second)
 		w.after(time.Second)
 		w.topic.change(func() { w.topic.openAt = w.topic.end })
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		reminder := w.topic.add("a", 20*time.Second)
 		w.after(time.Minute)
 		w.topic.change(func() { w.topic.openAt = 0 }) // It wakes no stream.
@@ -288,7 +289,7 @@ func TestFailingFetchEndsTheWait(t *testing.T) {
 		w.after(time.Second + ordersFetch/2)
 		require.Empty(t, w.out.all())
 		w.topic.last.Close()
-		w.topic.notify(Batch{Err: errors.New("no leader")})
+		w.topic.notify(kafkaio.Batch{Err: errors.New("no leader")})
 		w.after(time.Second)
 		w.requireSentInDueOrder(1)
 	})

@@ -8,13 +8,14 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 // scope holds the values that all components of a partition share. It does not change after the assignment.
 type scope struct {
-	claim   Claim
+	claim   kafkaio.Claim
 	source  Source
 	parser  *delay.Parser
 	clock   *Clock
@@ -64,7 +65,7 @@ type partition struct {
 // command runs on the loop's goroutine. A nil command ends the loop.
 type command func(p *partition)
 
-func newPartition(s *Scheduler, c Claim, src Source) *partition {
+func newPartition(s *Scheduler, c kafkaio.Claim, src Source) *partition {
 	c, start := startOf(c, s.opts.TransactionInterval > 0)
 	sc := &scope{
 		claim: c, source: src, parser: delay.NewParser(c.Topic, src.Rules), clock: s.parts.Clock, metrics: s.metrics, scale: s.opts.scale,

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"go.uber.org/zap"
 )
 
@@ -49,7 +51,7 @@ func (p *partition) setPhase(to phase) {
 }
 
 // beginSession starts committing under a new generation, and sending too unless the partition is stopping.
-func (p *partition) beginSession(s Session) {
+func (p *partition) beginSession(s kafkaio.Session) {
 	p.committer.begin(s, p.clock.Boot())
 	switch {
 	case !p.stopping:
@@ -64,7 +66,7 @@ func (p *partition) beginSession(s Session) {
 
 // keep continues the partition's loop, with its state, under a new group generation. It returns false if the state is
 // unusable because another member has committed meanwhile or the topic was recreated.
-func (p *partition) keep(s Session, c Claim) bool {
+func (p *partition) keep(s kafkaio.Session, c kafkaio.Claim) bool {
 	if !c.TopicID.Matches(p.claim.TopicID) {
 		p.topicDeleted()
 	}
@@ -175,13 +177,13 @@ func (p *partition) quiesce() {
 // commitsEnded handles the error after which a session can commit no more.
 func (p *partition) commitsEnded(err error) {
 	switch {
-	case errors.Is(err, ErrInDoubt):
+	case errors.Is(err, kafkaio.ErrInDoubt):
 		p.log.Warn("the outcome of a transaction is unknown: the partition will be rebuilt from the group's offsets", zap.Error(err))
 		p.stopSending()
-	case errors.Is(err, ErrFenced):
+	case errors.Is(err, kafkaio.ErrFenced):
 		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", p.committer.session.ID()))
 		p.stopSending()
-	case errors.Is(err, ErrGone):
+	case errors.Is(err, kafkaio.ErrGone):
 		p.topicDeleted()
 	}
 }

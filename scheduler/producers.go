@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/spelling"
 )
 
@@ -46,7 +47,7 @@ func newProducerFaults(sc *scope) producerFaults {
 	return f
 }
 
-func (f *producerFaults) endBatch(b *Batch, now int64) {
+func (f *producerFaults) endBatch(b *kafkaio.Batch, now int64) {
 	if b.Err != nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // failAt appends a failure whose producer set the timestamp.
@@ -91,11 +92,11 @@ func TestRetriesReadAfterSuspendAreNotReportedAsSkippingBackoff(t *testing.T) {
 	f := newProducerFaults(sc)
 	began := sc.clock.Now().UnixMilli()
 	for range batchesAhead - 1 {
-		f.endBatch(&Batch{}, began+time.Hour.Milliseconds())
+		f.endBatch(&kafkaio.Batch{}, began+time.Hour.Milliseconds())
 	}
 	require.LessOrEqual(t, f.caughtUp, began)
 	for range 2 {
-		f.endBatch(&Batch{}, began+time.Hour.Milliseconds())
+		f.endBatch(&kafkaio.Batch{}, began+time.Hour.Milliseconds())
 	}
 	require.Equal(t, began+time.Hour.Milliseconds(), f.caughtUp)
 }

@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/clone"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -15,22 +16,22 @@ const readChunk = 1024
 
 // cursor is a stream and the position in its current batch.
 type cursor struct {
-	stream Stream // nil: closed
-	batch  Batch
+	stream kafkaio.Stream // nil: closed
+	batch  kafkaio.Batch
 	unread []delay.Record
 	busy   bool // the batch is not finished
 }
 
 // batches returns the stream's channel. While the stream is closed or the current batch is unfinished it returns nil, so that a
 // select receives nothing and fetching pauses.
-func (c *cursor) batches() <-chan Batch {
+func (c *cursor) batches() <-chan kafkaio.Batch {
 	if c.stream == nil || c.busy {
 		return nil
 	}
 	return c.stream.Batches()
 }
 
-func (c *cursor) beginBatch(b Batch) {
+func (c *cursor) beginBatch(b kafkaio.Batch) {
 	c.batch = b
 	c.unread = b.Records
 	c.busy = true
@@ -59,7 +60,7 @@ func (c *cursor) close() {
 
 // sparseResumer is a Resumer whose streams can leave out the offsets below reached that skipTo passes over. skipTo may be nil.
 type sparseResumer interface {
-	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) Stream
+	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream
 }
 
 // reader owns the stream of a partition's new records, and the last known state of its log.
@@ -67,7 +68,7 @@ type reader struct {
 	*scope
 	cursor
 
-	from    Log
+	from    kafkaio.Log
 	offsets func() *offset.Tracker // the current tracker, which says what need not be read
 	// reached is the furthest offset read, with its leader epoch. Commits include that epoch, so that the next owner can detect a log
 	// truncation. No completed record is beyond this offset.
@@ -77,14 +78,14 @@ type reader struct {
 	logEnd  int64
 	err     error
 
-	hanging      *Transaction
+	hanging      *kafkaio.Transaction
 	hangingSince int64
 
 	backpressure backpressure
 }
 
 // batches returns the stream's channel, or nil while the reader takes no batch.
-func (r *reader) batches() <-chan Batch {
+func (r *reader) batches() <-chan kafkaio.Batch {
 	if r.backpressure.waiting {
 		return nil
 	}
@@ -105,8 +106,8 @@ func (r *reader) openStream(at int64) {
 	r.stream = r.resume(at, r.reached)
 }
 
-func (r *reader) resume(at int64, reached offset.Position) Stream {
-	if log, ok := r.from.(Resumer); ok {
+func (r *reader) resume(at int64, reached offset.Position) kafkaio.Stream {
+	if log, ok := r.from.(kafkaio.Resumer); ok {
 		return log.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, reached)
 	}
 	return r.from.Open(r.claim.Topic, r.claim.Partition, at)
@@ -158,7 +159,7 @@ func (r *reader) extend(to offset.Position, position int64) {
 }
 
 // observe saves a batch's fetch error, log end and hanging transaction, and logs errors and truncations.
-func (r *reader) observe(b *Batch, position int64) {
+func (r *reader) observe(b *kafkaio.Batch, position int64) {
 	r.backpressure.observe(b, r.clock.Boot())
 	switch {
 	case b.Err != nil && r.err == nil:

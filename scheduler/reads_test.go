@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/diskcache"
 )
 
@@ -97,9 +98,9 @@ func (l readsWorkload) start(w *harness, logs *generatedLogs, c *countingBroker,
 		Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, JumpSend),
 	}, zap.NewNop(), nil)
 	require.NoError(w.t, err)
-	var claims []Claim
+	var claims []kafkaio.Claim
 	for p := range l.Partitions {
-		claims = append(claims, Claim{Topic: "a-delay", Partition: int32(p), Committed: -1})
+		claims = append(claims, kafkaio.Claim{Topic: "a-delay", Partition: int32(p), Committed: -1})
 	}
 	w.s.Assign(logs, claims)
 }

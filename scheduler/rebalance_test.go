@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,7 +30,7 @@ func TestRevokeRepeatsOnlyUnacknowledgedRecords(t *testing.T) {
 				w.s.Assign(other, nil)
 				synctest.Wait()
 				w.out.set(func() { w.out.ack = time.Millisecond })
-				w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+				w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 				w.after(3 * time.Second)
 				want := 1000
 				if ack == time.Hour {
@@ -49,7 +51,7 @@ func TestPartitionKeptThroughRebalanceIsNotReadAgain(t *testing.T) {
 		w.after(3 * time.Second)
 		w.s.Release(w.t.Context())
 		w.s.Quiesce(w.t.Context())
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(10 * time.Second)
 		require.Equal(t, 2000, len(w.out.all()))
 		require.Len(t, w.topic.opened, 1, "the partition was read again although its state was good")
@@ -108,8 +110,8 @@ func TestPartitionIsRereadIfOtherMemberCommitted(t *testing.T) {
 		w.s.Release(w.t.Context())
 		w.s.Quiesce(w.t.Context())
 		s := w.group.next()
-		s.Commit([]Commit{{Offset: 1, Metadata: "", Done: func(error) {}}}) // another owner finished it
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		s.Commit([]kafkaio.Commit{{Offset: 1, Metadata: "", Done: func(error) {}}}) // another owner finished it
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(10 * time.Second)
 		require.Zero(t, len(w.out.all()))
 		require.Equal(t, []int64{-1, 1}, w.topic.opened)
@@ -124,7 +126,7 @@ func TestUncommittedProgressSurvivesReassignment(t *testing.T) {
 		w.start()
 		w.after(4 * time.Second)
 		w.group.mu.Lock()
-		w.group.fail = func(Commit) error { return ErrUnavailable } // the coordinator is gone
+		w.group.fail = func(kafkaio.Commit) error { return kafkaio.ErrUnavailable } // the coordinator is gone
 		w.group.mu.Unlock()
 		w.after(2 * time.Second)
 		require.Equal(t, 100, len(w.out.all()))
@@ -137,7 +139,7 @@ func TestUncommittedProgressSurvivesReassignment(t *testing.T) {
 		w.s.Quiesce(w.t.Context())
 		w.s.Assign(w.group.next(), nil) // another member owns it for a while and does nothing
 		w.s.Quiesce(w.t.Context())
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(10 * time.Second)
 		require.Equal(t, 100, len(w.out.all()), "completed records were sent again")
 	})
@@ -160,7 +162,7 @@ func TestSendingGoesOnDuringSlowRebalance(t *testing.T) {
 		w.after(4 * time.Second)
 		require.Equal(t, stopped, len(w.out.all()), "sent after the generation was over")
 		w.s.Quiesce(w.t.Context())
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(10 * time.Second)
 		seen := map[int64]int{}
 		for _, s := range w.out.all() {
@@ -176,7 +178,7 @@ func TestFailedCommitsEndLease(t *testing.T) {
 		w.start()
 		w.after(time.Second)
 		w.group.mu.Lock()
-		w.group.fail = func(Commit) error { return ErrUnavailable }
+		w.group.fail = func(kafkaio.Commit) error { return kafkaio.ErrUnavailable }
 		w.group.mu.Unlock()
 		w.after(20 * time.Second)
 		require.Zero(t, len(w.out.all()), "sent without a lease")
@@ -228,7 +230,7 @@ func TestMemberThatMayBeEvictedSendsOnTimeAndStopsBeforeItsEviction(t *testing.T
 				w.after(10 * time.Second)
 				require.Len(t, w.out.all(), int(10*time.Second/gap))
 				w.group.mu.Lock()
-				w.group.fail = func(Commit) error { return ErrUnavailable }
+				w.group.fail = func(kafkaio.Commit) error { return kafkaio.ErrUnavailable }
 				w.group.mu.Unlock()
 				leaseEnd := time.Now().Add(1400 * time.Millisecond)
 				w.after(time.Minute)
@@ -251,9 +253,9 @@ func TestLeaseOutlastsOneFailedCommit(t *testing.T) {
 		failed := 0
 		w.group.mu.Lock()
 		w.group.failAfter = 10 * time.Second / 3
-		w.group.fail = func(Commit) error {
+		w.group.fail = func(kafkaio.Commit) error {
 			if failed++; failed == 1 {
-				return ErrUnavailable
+				return kafkaio.ErrUnavailable
 			}
 			return nil
 		}
@@ -274,7 +276,7 @@ func TestManualOffsetResetIsObeyed(t *testing.T) {
 		}
 		w.start()
 		w.group.mu.Lock()
-		w.group.fail = func(Commit) error { return ErrUnavailable }
+		w.group.fail = func(kafkaio.Commit) error { return kafkaio.ErrUnavailable }
 		w.group.mu.Unlock()
 		w.after(3 * time.Second)
 		w.s.Quiesce(w.t.Context())
@@ -282,7 +284,7 @@ func TestManualOffsetResetIsObeyed(t *testing.T) {
 		w.group.mu.Lock()
 		w.group.fail, w.group.offset, w.group.metadata = nil, 0, ""
 		w.group.mu.Unlock()
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		w.after(3 * time.Second)
 		require.Equal(t, 20, len(w.out.all()))
 	})

@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -53,7 +54,7 @@ func (r *rebuild) restartClock() {
 	r.logged = r.began
 }
 
-func (r *rebuild) estimate(offsets *offset.Tracker, b *Batch) {
+func (r *rebuild) estimate(offsets *offset.Tracker, b *kafkaio.Batch) {
 	if r.target >= 0 {
 		return
 	}

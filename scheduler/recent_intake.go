@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // invalidLogEvery is the least time between two log lines about invalid records with one topic and reason.
@@ -46,7 +47,7 @@ func (r *recentIntake) addWellFormed(topic string, boot time.Duration) {
 	t.malformed = figures.Intake{}
 }
 
-func (r *recentIntake) addMalformed(c *Claim, offset int64, boot time.Duration) {
+func (r *recentIntake) addMalformed(c *kafkaio.Claim, offset int64, boot time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.of(c.Topic, boot)

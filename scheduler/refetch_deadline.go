@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // lead returns how long before a missing payload is due its prefetch starts. That leaves time for two passes.
@@ -20,7 +21,7 @@ func (r *refetcher) lead() time.Duration {
 
 // rangesDue returns the ranges to fetch for records in offset order. Their deadline is the first due time, so that the Recaller
 // can trade bytes for speed.
-func rangesDue(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64, wall time.Time) []Range {
+func rangesDue(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64, wall time.Time) []kafkaio.Range {
 	left := maxLead // No pass should take longer, because the records that fall due meanwhile wait for its end.
 	for _, w := range wanted {
 		left = min(left, time.UnixMilli(w.Due).Sub(wall))

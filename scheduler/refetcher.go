@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/diskcache"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -40,7 +41,7 @@ type refetcher struct {
 
 	isPriority bool // see refetchers
 
-	from    Recaller
+	from    kafkaio.Recaller
 	limits  *passLimits
 	cache   *diskcache.Partition // nil: none
 	lookups *sync.WaitGroup      // counts the goroutines that read the cache
@@ -192,10 +193,10 @@ func offsetsOf(wanted []bucket.Wanted) []int64 {
 }
 
 // ranges groups ascending offsets into the ranges to fetch. Offsets that are close to each other share a range.
-func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Range) {
+func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []kafkaio.Range) {
 	gap := max(gapBytes/max(recordBytes, 1), 1)
 	for len(offsets) > 0 {
-		r := Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}
+		r := kafkaio.Range{From: offsets[0], Below: offsets[0] + 1, Exact: exact[offsets[0]]}
 		n := 1
 		for ; n < len(offsets) && !r.Exact && !exact[offsets[n]] && offsets[n]-r.Below <= gap; n++ {
 			r.Below = offsets[n] + 1
@@ -210,7 +211,7 @@ func ranges(offsets []int64, exact map[int64]bool, recordBytes int64) (out []Ran
 }
 
 // accept stores a fetched batch for apply to process. open is false once the pass has no more batches.
-func (r *refetcher) accept(store *pendingstore.Store, b Batch, open bool) {
+func (r *refetcher) accept(store *pendingstore.Store, b kafkaio.Batch, open bool) {
 	switch {
 	case !open:
 		r.streamEnded(store)

@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
@@ -21,11 +22,11 @@ const (
 
 // lookupStream is the Stream of a cache lookup. Its batches have only Records, in no order: the absence of one means nothing.
 type lookupStream struct {
-	batches chan Batch
+	batches chan kafkaio.Batch
 	cancel  context.CancelFunc
 }
 
-func (s lookupStream) Batches() <-chan Batch { return s.batches }
+func (s lookupStream) Batches() <-chan kafkaio.Batch { return s.batches }
 
 func (s lookupStream) Close() { s.cancel() }
 
@@ -40,7 +41,7 @@ func (r *refetcher) beginLookup() bool {
 		return false
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	stream := lookupStream{batches: make(chan Batch), cancel: cancel}
+	stream := lookupStream{batches: make(chan kafkaio.Batch), cancel: cancel}
 	timeout := fillWait(r.wanted, r.clock.Now())
 	r.stream = stream
 	r.hits = make([]bool, len(r.wanted))
@@ -48,7 +49,7 @@ func (r *refetcher) beginLookup() bool {
 		defer close(stream.batches)
 		lookup.Read(ctx, timeout, func(records []delay.Record, release func()) {
 			select {
-			case stream.batches <- Batch{Records: records, Release: release, Passed: len(records)}:
+			case stream.batches <- kafkaio.Batch{Records: records, Release: release, Passed: len(records)}:
 			case <-ctx.Done():
 			}
 		})

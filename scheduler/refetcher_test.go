@@ -9,16 +9,17 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
 
 type recordingRecaller struct {
-	ranges   []Range // without their deadline
+	ranges   []kafkaio.Range // without their deadline
 	deadline time.Time
 }
 
-func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges []Range) Stream {
+func (r *recordingRecaller) Recall(_ string, _ int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	r.ranges = ranges
 	r.deadline = ranges[0].Deadline
 	for i := range ranges {
@@ -37,17 +38,17 @@ func TestRecordCountsAsLostOnlyAfterSecondRefetchMissesIt(t *testing.T) {
 	r.expect(20 * time.Second)
 
 	r.plan(store, nil, 0)
-	require.Equal(t, []Range{{From: 0, Below: 3}}, log.ranges)
+	require.Equal(t, []kafkaio.Range{{From: 0, Below: 3}}, log.ranges)
 	require.NotZero(t, log.deadline)
-	r.accept(store, Batch{Records: records[:2], Next: 3}, true)
+	r.accept(store, kafkaio.Batch{Records: records[:2], Next: 3}, true)
 	require.Nil(t, r.apply(store))
-	r.accept(store, Batch{}, false)
+	r.accept(store, kafkaio.Batch{}, false)
 	require.Equal(t, 3, store.Offsets().Pending())
 	require.Equal(t, 20*time.Second, r.passTime, "a short pass for overdue records must not shorten the lead")
 
 	r.plan(store, nil, r.wakeAt(store, 0))
-	require.Equal(t, []Range{{From: 2, Below: 3, Exact: true}}, log.ranges)
-	r.accept(store, Batch{From: 2, Next: 3}, true)
+	require.Equal(t, []kafkaio.Range{{From: 2, Below: 3, Exact: true}}, log.ranges)
+	r.accept(store, kafkaio.Batch{From: 2, Next: 3}, true)
 	require.Nil(t, r.apply(store))
 	require.Equal(t, 2, store.Offsets().Pending())
 }
@@ -70,11 +71,11 @@ func TestRefetchTrustsTruncatedLogOnlyUpToLastComparedRecord(t *testing.T) {
 	for i := truncatedAt; i < len(records); i++ {
 		records[i].Timestamp++ // A new record, with another due time.
 	}
-	r.accept(store, Batch{Records: records[:3], Next: 3}, true)
+	r.accept(store, kafkaio.Batch{Records: records[:3], Next: 3}, true)
 	require.Nil(t, r.apply(store), "the main reader gets time to report the truncation")
 
 	boot += drainTimeout
-	r.accept(store, Batch{From: 3, Records: records[3:], Next: 4}, true)
+	r.accept(store, kafkaio.Batch{From: 3, Records: records[3:], Next: 4}, true)
 	m := r.apply(store)
 	require.NotNil(t, m)
 	require.EqualValues(t, truncatedAt, m.trustedBelow)
@@ -85,7 +86,7 @@ func TestRefetchMergesNearbyOffsetsIntoOneRange(t *testing.T) {
 	for _, o := range []int64{10, 11, 12, 100, 150, 900_000, 900_003} {
 		wanted = append(wanted, bucket.Wanted{Offset: o})
 	}
-	require.Equal(t, []Range{
+	require.Equal(t, []kafkaio.Range{
 		{From: 10, Below: 151, Only: []int64{10, 11, 12, 100, 150}},
 		{From: 900_000, Below: 900_001},
 		{From: 900_003, Below: 900_004, Exact: true},
@@ -106,7 +107,7 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	r := refetcher{scope: sc, from: log, limits: limits}
 	block := func(records []delay.Record) {
 		r.plan(store, nil, time.Second)
-		r.accept(store, Batch{Records: records, Next: 4}, true)
+		r.accept(store, kafkaio.Batch{Records: records, Next: 4}, true)
 		require.Nil(t, r.apply(store))
 	}
 
@@ -120,7 +121,7 @@ func TestRefetchBuffersAreLimitedAcrossPartitions(t *testing.T) {
 	require.Nil(t, r.stream)
 	require.EqualValues(t, 1, limits.kept.Load())
 	r.plan(store, nil, time.Second)
-	require.Equal(t, []Range{{From: 2, Below: 4}}, log.ranges)
+	require.Equal(t, []kafkaio.Range{{From: 2, Below: 4}}, log.ranges)
 	require.Equal(t, 4, store.Offsets().Pending())
 }
 

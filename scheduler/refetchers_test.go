@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -144,7 +146,7 @@ func TestOvertakingRecordsFitInPredictedCommit(t *testing.T) {
 		w.out.capacity = 100
 		w.out.slow["a"] = 500 * time.Millisecond
 		var sizes []int
-		w.group.stored = func(c Commit) { sizes = append(sizes, len(c.Metadata)) }
+		w.group.stored = func(c kafkaio.Commit) { sizes = append(sizes, len(c.Metadata)) }
 		w.start()
 		for i := range each {
 			w.topic.putLarge(4000, delayHeaders("a", time.Second)...)

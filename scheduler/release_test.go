@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // slowSession answers each commit after a while.
@@ -15,11 +16,11 @@ type slowSession struct{ *fakeSession }
 
 const slowCommit = 20 * time.Millisecond
 
-func (s slowSession) Commit(commits []Commit) {
+func (s slowSession) Commit(commits []kafkaio.Commit) {
 	time.AfterFunc(slowCommit, func() { s.fakeSession.Commit(commits) })
 }
 
-func (s slowSession) Transact(c Commit, records []delay.Outgoing) {
+func (s slowSession) Transact(c kafkaio.Commit, records []delay.Outgoing) {
 	time.AfterFunc(slowCommit, func() { s.fakeSession.Transact(c, records) })
 }
 
@@ -29,7 +30,7 @@ func underCancels(t *testing.T, f func(t *testing.T, w *verifier)) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
 		w.start()
 		w.s.Quiesce(t.Context())
-		w.s.Assign(slowSession{w.group.next()}, []Claim{w.group.claim()})
+		w.s.Assign(slowSession{w.group.next()}, []kafkaio.Claim{w.group.claim()})
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() {

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -85,7 +86,7 @@ func (p *partition) truncate(at int64, reset func()) {
 	p.drains.begin(forTruncation, p.clock.Boot()+drainTimeout, reset)
 }
 
-func (p *partition) logTruncated(b Batch) {
+func (p *partition) logTruncated(b kafkaio.Batch) {
 	reached := p.reader.reached.Next
 	p.truncate(b.Next, func() {
 		offsets := p.store.Offsets()

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"slices"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -170,7 +171,7 @@ func (s *scan) knowsMoves(offsets []int64) bool {
 
 // accept stores a fetched batch for apply to process. If the batch says that the log was truncated, the scan is reset.
 // accept then returns true if the reader had also read past the truncation point, and so must be reset too.
-func (s *scan) accept(store *pendingstore.Store, b Batch, r *reader) (truncated bool) {
+func (s *scan) accept(store *pendingstore.Store, b kafkaio.Batch, r *reader) (truncated bool) {
 	s.err = b.Err
 	switch {
 	case b.Truncated:

@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/diskcache"
 	"delay-scheduler/scheduler/internal/pendingstore"
@@ -24,14 +25,14 @@ import (
 
 // Parts are a Scheduler's dependencies.
 type Parts struct {
-	Log      Log
-	Recaller Recaller
+	Log      kafkaio.Log
+	Recaller kafkaio.Recaller
 	Outlet   Outlet
 	Budget   *bucket.Budget
 	Clock    *Clock
-	Witness  Witness  // nil: the brokers cannot be asked for their time
-	Limiter  Limiter  // nil: no target is paused or limited
-	Appender Appender // nil: no source has Carry or CarryAuto
+	Witness  kafkaio.Witness  // nil: the brokers cannot be asked for their time
+	Limiter  Limiter          // nil: no target is paused or limited
+	Appender kafkaio.Appender // nil: no source has Carry or CarryAuto
 	// Progress reads and writes the progress topic. It is needed to load existing commits even if Options.ExactProgress is nil.
 	Progress offset.ProgressLog
 }
@@ -206,7 +207,7 @@ func (s *Scheduler) all() []*partition {
 
 // Assign implements Handler. A partition keeps its running loop if nobody else has committed since that loop did. Otherwise a new
 // loop reads the partition again. During a shutdown no new loop is started, but the kept loops can still commit.
-func (s *Scheduler) Assign(session Session, claims []Claim) {
+func (s *Scheduler) Assign(session kafkaio.Session, claims []kafkaio.Claim) {
 	s.metrics.rebalances.Inc()
 	kept := map[topicPartition]bool{}
 	for _, c := range claims {
@@ -267,7 +268,7 @@ func (s *Scheduler) ask(p *partition, q func(p *partition) bool) bool {
 	}
 }
 
-func (s *Scheduler) start(p *partition, session Session) {
+func (s *Scheduler) start(p *partition, session kafkaio.Session) {
 	at := topicPartition{p.claim.Topic, p.claim.Partition}
 	s.mu.Lock()
 	if s.stopping { // Stop or Drain may have begun during Assign, and would not wait for this new loop.

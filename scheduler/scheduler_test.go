@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
@@ -153,7 +155,7 @@ func TestAssignmentAfterStopStartsNoPartition(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.start()
 		w.s.Stop()
-		w.s.Assign(w.group.next(), []Claim{w.group.claim()})
+		w.s.Assign(w.group.next(), []kafkaio.Claim{w.group.claim()})
 		require.Empty(t, w.s.Partitions())
 	})
 }

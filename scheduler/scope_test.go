@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -16,7 +17,7 @@ import (
 func newScope() *scope {
 	rules := &delay.Rules{MaxDelay: time.Hour, Allow: []string{"*"}, MaxHops: 10}
 	return &scope{
-		claim: Claim{Topic: "a-delay", Committed: -1}, source: Source{Rules: rules}, parser: delay.NewParser("a-delay", rules),
+		claim: kafkaio.Claim{Topic: "a-delay", Committed: -1}, source: Source{Rules: rules}, parser: delay.NewParser("a-delay", rules),
 		clock: NewClock(func() time.Time { return time.Unix(1, 0) }, func() time.Duration { return 0 }, time.Minute, JumpHold),
 		log:   zap.NewNop(), metrics: newMetrics(nil, nil),
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -126,7 +127,7 @@ func TestCommitListsNoSkipRangesWithoutLeaderEpochs(t *testing.T) {
 			return info.Skippable
 		}
 		require.EqualValues(t, history, skippable())
-		w.topic.notify(Batch{Reached: offset.Position{Next: w.topic.end}})
+		w.topic.notify(kafkaio.Batch{Reached: offset.Position{Next: w.topic.end}})
 		w.topic.change(func() { w.topic.last.Close() })
 		w.after(time.Second)
 		w.rebalanceGroup(time.Millisecond, true)

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
@@ -54,7 +55,7 @@ func (s *start) sentUntil(now time.Time) time.Time {
 }
 
 // factsWith returns the evidence with the log's bounds, as a batch gives them.
-func (s *start) factsWith(b *Batch) evidence.Facts {
+func (s *start) factsWith(b *kafkaio.Batch) evidence.Facts {
 	facts := s.facts
 	facts.LogStart = b.LogStart
 	facts.LogEnd = b.LogEnd
@@ -71,8 +72,8 @@ func (s *start) observe(position int64) {
 
 // startOf decides where reading of a newly assigned partition starts. It removes the commit from the returned claim in two cases:
 // the commit is for another topic id, or it is only the marker for a topic that is not scheduled yet (offset.Candidate).
-func startOf(c Claim, exactlyOnce bool) (Claim, start) {
-	s := start{commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), epoch: c.Epoch, facts: c.facts(exactlyOnce)}
+func startOf(c kafkaio.Claim, exactlyOnce bool) (kafkaio.Claim, start) {
+	s := start{commit: evidence.Classify(c.TopicID, c.Committed, c.Metadata), epoch: c.Epoch, facts: claimFacts(c, exactlyOnce)}
 	s.from = s.commit.ReadsFrom(c.TopicID, c.Committed, c.Metadata)
 	if s.commit != evidence.Mirrored && s.commit != evidence.Unstarted {
 		s.skipNeedlessDecision()
@@ -84,7 +85,7 @@ func startOf(c Claim, exactlyOnce bool) (Claim, start) {
 	return c, s
 }
 
-func (c Claim) facts(exactlyOnce bool) evidence.Facts {
+func claimFacts(c kafkaio.Claim, exactlyOnce bool) evidence.Facts {
 	f := evidence.Facts{TopicID: c.TopicID, Committed: c.Committed, Metadata: c.Metadata, Epoch: c.Epoch, ExactlyOnce: exactlyOnce, KeptFor: c.KeptFor}
 	if c.Traces != nil {
 		f.Traces = *c.Traces
@@ -97,7 +98,7 @@ func (c Claim) facts(exactlyOnce bool) evidence.Facts {
 
 // reportGap reports, once, the offsets below the first read that no commit calls complete. A topic that may be another
 // program's gets no warning until a record shows that it is ours, unless it is empty.
-func (in *intake) reportGap(b *Batch, losses *losses) {
+func (in *intake) reportGap(b *kafkaio.Batch, losses *losses) {
 	if in.start.gap == nil {
 		in.start.gap = new(evidence.FindGap(in.start.factsWith(b)))
 		losses.addUnread(in.start.gap.Lost, b.LogStart)
@@ -116,7 +117,7 @@ func (in *intake) reportGap(b *Batch, losses *losses) {
 
 // decideStart applies the decision about the overdue records. The decision needs the first record, so it waits while a batch has
 // none and more is to be read.
-func (in *intake) decideStart(offsets *offset.Tracker, b *Batch, wall time.Time) {
+func (in *intake) decideStart(offsets *offset.Tracker, b *kafkaio.Batch, wall time.Time) {
 	awaitsRecord := len(b.Records) == 0 && b.Next < in.rebuild.target
 	canDecide := b.Err == nil && !awaitsRecord
 	if in.start.stage != deciding || !canDecide {

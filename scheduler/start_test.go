@@ -9,6 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
 )
@@ -47,7 +48,7 @@ func TestLogTruncationWhileDownLosesNoRecordAtReusedOffset(t *testing.T) {
 			w.start()
 			leave, comeBack := w.crash, w.start
 			if seed%2 == 0 { // Only this process's memory has the completions.
-				w.group.refuse(ErrUnavailable)
+				w.group.refuse(kafkaio.ErrUnavailable)
 				leave, comeBack = w.lose, w.regain
 			}
 			w.after(4 * time.Second)
@@ -76,7 +77,7 @@ func TestCrashAfterLogTruncationLosesNoRecordAtReusedOffset(t *testing.T) {
 		}
 		w.start()
 		w.after(3 * time.Second)
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		w.topic.truncate(50)
 		for range 80 {
 			w.topic.add("b", time.Minute)
@@ -94,13 +95,13 @@ func TestCrashAfterLogTruncationLosesNoRecordAtReusedOffset(t *testing.T) {
 func TestRecordsLostToTruncationOrTopicDeletionAreCountedOnce(t *testing.T) {
 	for name, lose := range map[string]func(*harness){
 		"truncated": func(w *harness) { w.topic.truncate(1) },
-		"deleted":   func(w *harness) { w.group.refuse(ErrGone) },
+		"deleted":   func(w *harness) { w.group.refuse(kafkaio.ErrGone) },
 		"recreated": func(w *harness) {
 			w.group.topicID = offset.TopicID{2}
 			w.regain()
 		},
 		"recreated and assigned to another member": func(w *harness) {
-			w.group.refuse(ErrGone)
+			w.group.refuse(kafkaio.ErrGone)
 			w.s.Release(w.t.Context())
 			w.lose()
 		},

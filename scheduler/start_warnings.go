@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"delay-scheduler/internal/kafkaio"
 )
 
 // warnedFor is how long the process reports a warning about a partition's start. It outlasts the alert's wait.
@@ -15,24 +17,24 @@ const warnedFor = time.Hour
 // startWarnings remembers the warnings about how partitions started. They stay with this process after a partition has moved,
 // because the next owner finds an ordinary commit. The zero value is ready to use.
 type startWarnings struct {
-	mu  sync.Mutex                // guards the map
-	all map[Trouble]time.Duration // the boot time of each
+	mu  sync.Mutex                        // guards the map
+	all map[kafkaio.Trouble]time.Duration // the boot time of each
 }
 
-func (w *startWarnings) add(c Claim, reason, detail string, boot time.Duration) {
+func (w *startWarnings) add(c kafkaio.Claim, reason, detail string, boot time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.all == nil {
-		w.all = map[Trouble]time.Duration{}
+		w.all = map[kafkaio.Trouble]time.Duration{}
 	}
-	w.all[Trouble{reason, fmt.Sprintf("%s/%d", c.Topic, c.Partition), detail}] = boot
+	w.all[kafkaio.Trouble{reason, fmt.Sprintf("%s/%d", c.Topic, c.Partition), detail}] = boot
 }
 
-func (w *startWarnings) degradations(boot time.Duration) []Trouble {
+func (w *startWarnings) degradations(boot time.Duration) []kafkaio.Trouble {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.all, func(_ Trouble, at time.Duration) bool { return boot-at >= warnedFor })
-	return slices.SortedFunc(maps.Keys(w.all), func(a, b Trouble) int {
+	maps.DeleteFunc(w.all, func(_ kafkaio.Trouble, at time.Duration) bool { return boot-at >= warnedFor })
+	return slices.SortedFunc(maps.Keys(w.all), func(a, b kafkaio.Trouble) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Reason, b.Reason))
 	})
 }

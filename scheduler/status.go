@@ -3,6 +3,8 @@ package scheduler
 import (
 	"slices"
 	"time"
+
+	"delay-scheduler/internal/kafkaio"
 )
 
 // PartitionStatus is a snapshot of one partition's state. It is at most 250 ms plus one loop iteration old.
@@ -89,7 +91,7 @@ type PartitionStatus struct {
 	hasCache          bool
 	fetchErr          error
 	foreign           string
-	hanging           *Transaction
+	hanging           *kafkaio.Transaction
 	leaseOver         bool
 	commitErrors      int
 	gone              bool

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -32,10 +33,10 @@ func (w *harness) rebalanceGroup(within time.Duration, mine bool) {
 	defer cancel()
 	w.s.Release(ctx)
 	w.s.Quiesce(w.t.Context())
-	var claims []Claim
+	var claims []kafkaio.Claim
 	next := w.group.next()
 	if mine {
-		claims = []Claim{w.group.claim()}
+		claims = []kafkaio.Claim{w.group.claim()}
 	}
 	w.s.Assign(next, claims)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -26,7 +27,7 @@ func (w *harness) status() PartitionStatus {
 }
 
 func (w *harness) degraded(reason string) bool {
-	return slices.ContainsFunc(w.s.Troubles(), func(t Trouble) bool { return t.Reason == reason })
+	return slices.ContainsFunc(w.s.Troubles(), func(t kafkaio.Trouble) bool { return t.Reason == reason })
 }
 
 // lateness returns each delivered record's lateness in ms, by offset.
@@ -363,7 +364,7 @@ func TestStatusShowsRebuildProgressAndTimeLeft(t *testing.T) {
 	r := newRebuild(newScope(), new(rebuildLoad))
 	share, _ := r.progress(0, r.began)
 	require.Zero(t, share)
-	r.estimate(offset.New(offset.Options{Start: 100}), &Batch{LogStart: 0, LogEnd: 300})
+	r.estimate(offset.New(offset.Options{Start: 100}), &kafkaio.Batch{LogStart: 0, LogEnd: 300})
 	share, left := r.progress(150, r.began+10*time.Second)
 	require.InDelta(t, 0.25, share, 0.001)
 	require.Equal(t, 30*time.Second, left)

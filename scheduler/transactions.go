@@ -9,13 +9,10 @@ import (
 	"time"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
-
-// ErrBatchTooSlow is part of a transaction's error if its records were not written in the time that a transaction may take, as
-// under a quota. The partition's next transactions are smaller.
-var ErrBatchTooSlow = errors.New("not all records were written within transaction.timeout")
 
 const (
 	// shrinkBy is large, because each transaction that is too large costs most of the transaction timeout.
@@ -82,7 +79,7 @@ func (x *transactions) resize(r commitResult, boot time.Duration) {
 	}
 	size := min(r.commit.records, x.limit)
 	switch {
-	case errors.Is(r.err, ErrBatchTooSlow):
+	case errors.Is(r.err, kafkaio.ErrBatchTooSlow):
 		x.limit = max(size/shrinkBy, 1)
 	case r.err == nil && boot-r.commit.at < quickTransaction:
 		if size >= x.limit/2 { // The limit has ended the batch.

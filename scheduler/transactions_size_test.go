@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -13,12 +15,12 @@ func TestTransactionsShrinkToTheBrokersRateAndGrowAgain(t *testing.T) {
 		x.resize(commitResult{sentCommit{records: records}, err}, took)
 		return x.maxInFlight(unrestricted{})
 	}
-	require.Equal(t, inFlightCeiling, after(1600, time.Minute, ErrUnavailable), "an outage says nothing about the size")
-	require.Equal(t, 400, after(1600, time.Minute, ErrBatchTooSlow))
-	require.Equal(t, 100, after(1600, time.Minute, ErrBatchTooSlow), "several lanes fill the batch")
+	require.Equal(t, inFlightCeiling, after(1600, time.Minute, kafkaio.ErrUnavailable), "an outage says nothing about the size")
+	require.Equal(t, 400, after(1600, time.Minute, kafkaio.ErrBatchTooSlow))
+	require.Equal(t, 100, after(1600, time.Minute, kafkaio.ErrBatchTooSlow), "several lanes fill the batch")
 	require.Equal(t, 100, after(100, quickTransaction, nil))
 	require.Equal(t, 100, after(3, time.Millisecond, nil))
-	size := after(1, time.Minute, ErrBatchTooSlow)
+	size := after(1, time.Minute, kafkaio.ErrBatchTooSlow)
 	require.Equal(t, 1, size)
 	for range 100 {
 		size = after(size, time.Millisecond, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/bucket"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -75,7 +76,7 @@ func TestEndOfBurstDoesNotWaitForTransactionInterval(t *testing.T) {
 }
 
 func TestRecordsOfAbortedTransactionAreResentInOrder(t *testing.T) {
-	for _, err := range []error{ErrAborted, ErrUnavailable} {
+	for _, err := range []error{kafkaio.ErrAborted, kafkaio.ErrUnavailable} {
 		withTransactions(t, func(t *testing.T, w *harness) {
 			w.out.ordered = false
 			for i := range 5 {
@@ -110,7 +111,7 @@ func TestRecordsOfAbortedTransactionStayPendingAfterCrash(t *testing.T) {
 }
 
 func TestUnknownTransactionOutcomeIsResolvedOnAssign(t *testing.T) {
-	for _, err := range []error{nil, ErrUnavailable} {
+	for _, err := range []error{nil, kafkaio.ErrUnavailable} {
 		t.Run(fmt.Sprint("committed ", err == nil), func(t *testing.T) {
 			withTransactions(t, func(t *testing.T, w *harness) {
 				w.topic.add("a", time.Second)
@@ -189,7 +190,7 @@ func (w *harness) outOfOrder(n int) {
 	w.topic.add("a", 0)
 	w.after(time.Second)
 	r := rand.New(rand.NewPCG(3, 4))
-	w.group.refuse(ErrUnavailable) // Let the lease expire, so that all records are read before any is sent.
+	w.group.refuse(kafkaio.ErrUnavailable) // Let the lease expire, so that all records are read before any is sent.
 	w.after(10 * time.Second)
 	for range n {
 		w.topic.addOld("a", time.Hour, time.Duration(r.IntN(3_000_000))*time.Millisecond)
@@ -347,7 +348,7 @@ func TestExactlyOnceSendsNothingWithoutTransactionalProducer(t *testing.T) {
 		w.start()
 		w.lose()
 		w.topic.add("a", time.Second)
-		w.s.Assign(struct{ Session }{w.group.next()}, []Claim{w.group.claim()})
+		w.s.Assign(struct{ kafkaio.Session }{w.group.next()}, []kafkaio.Claim{w.group.claim()})
 		w.after(time.Minute)
 		require.Empty(t, w.offsets())
 		require.Zero(t, w.group.transactions().plain)

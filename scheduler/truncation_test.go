@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -53,7 +55,7 @@ func TestNewRecordsAtTruncatedOffsetsOfUncommittedSendsAreSent(t *testing.T) {
 					w.topic.add("a", time.Second)
 				}
 				w.start()
-				w.group.refuse(ErrUnavailable)
+				w.group.refuse(kafkaio.ErrUnavailable)
 				w.after(3 * time.Second)
 				require.Len(t, w.out.all(), 100)
 				if tt.regained {
@@ -93,7 +95,7 @@ func TestNewRecordsAreSentIfLogWasTruncatedWhileUnassigned(t *testing.T) {
 			w.topic.add("a", time.Second)
 		}
 		w.start()
-		w.group.refuse(ErrUnavailable)
+		w.group.refuse(kafkaio.ErrUnavailable)
 		w.after(3 * time.Second)
 		require.Len(t, w.out.all(), 100)
 		w.lose()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -62,7 +63,7 @@ type verifier struct {
 
 func newVerifier(w *harness) *verifier {
 	l := &verifier{harness: w, records: map[int64]*producedRecord{}, fenced: map[*fakePort]int64{}}
-	w.group.stored = func(c Commit) {
+	w.group.stored = func(c kafkaio.Commit) {
 		l.firstCommitAt.CompareAndSwap(0, nowMilli())
 		if w.metadataLimit > 0 && len(c.Metadata) > w.metadataLimit {
 			w.t.Errorf("a commit has %d characters", len(c.Metadata))

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -28,7 +28,7 @@ func (g *groups) commitListed(c *config.Config, sent ...int64) {
 	tracker.UseExact()
 	e, fits := journal.Encode(4096, nil, 0)
 	require.True(g, fits)
-	g.commit(c.Group.ID, g.source, 0, kafka.Committed{Offset: e.Offset, Metadata: e.Metadata})
+	g.commit(c.Group.ID, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata})
 }
 
 // advice returns what check tells the operator to do, by the finding's id.

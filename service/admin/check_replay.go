@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -50,5 +50,5 @@ func lacksTransactionLog(ctx context.Context, c *config.Config) bool {
 	}
 	defer admin.Close()
 	states, _ := admin.DescribeTopics(ctx, transactionLog) // A failure proves nothing.
-	return errors.Is(states[transactionLog].Err, kafka.ErrUnknownTopic)
+	return errors.Is(states[transactionLog].Err, connection.ErrUnknownTopic)
 }

@@ -9,7 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/progresslog"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -65,9 +67,9 @@ func (p *CopyPlan) warnf(format string, args ...any) {
 type copier struct {
 	from, to *config.Config // from differs from to only in the group id and in the group's own topics
 	sources  *setup.Sources
-	admin    *kafka.Admin
-	fromLog  *kafka.ProgressLog
-	toLog    *kafka.ProgressLog
+	admin    *kafkaadmin.Admin
+	fromLog  *progresslog.Log
+	toLog    *progresslog.Log
 	plan     *CopyPlan
 }
 
@@ -152,7 +154,7 @@ func (k *copier) requireStopped(ctx context.Context) error {
 	for _, id := range []string{k.from.Group.ID, k.to.Group.ID, k.from.ScheduleGroup(), k.to.ScheduleGroup()} {
 		group, err := k.admin.DescribeGroup(ctx, id)
 		switch {
-		case errors.Is(err, kafka.ErrForbidden):
+		case errors.Is(err, connection.ErrForbidden):
 			return fmt.Errorf("%w, even if it does not exist", err)
 		case err != nil:
 			return err
@@ -199,7 +201,7 @@ func (k *copier) writeCommits(ctx context.Context) error {
 type partitionCommit struct {
 	topic     string
 	partition int32
-	commit    kafka.Committed
+	commit    connection.Committed
 }
 
 func nextCommits(partitions []CopiedPartition) (commits []partitionCommit) {
@@ -218,7 +220,7 @@ func (k *copier) commit(ctx context.Context, group string, commits []partitionCo
 	request := groupCommits{}
 	for _, c := range commits {
 		if request[c.topic] == nil {
-			request[c.topic] = map[int32]kafka.Committed{}
+			request[c.topic] = map[int32]connection.Committed{}
 		}
 		request[c.topic][c.partition] = c.commit
 	}
@@ -226,7 +228,7 @@ func (k *copier) commit(ctx context.Context, group string, commits []partitionCo
 }
 
 // groupCommits has a group's commits by topic and partition.
-type groupCommits = map[string]map[int32]kafka.Committed
+type groupCommits = map[string]map[int32]connection.Committed
 
 // readBoth reads two groups' commits. It fails while a transaction that could change them is open.
 func (k *copier) readBoth(ctx context.Context, fromGroup, toGroup string, topics []string) (from, to groupCommits, err error) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // planDecisions returns the commits that copy the old group's decisions on held records, and the names of their authors.
@@ -15,7 +15,7 @@ func (k *copier) planDecisions(ctx context.Context) (decisions, authors []partit
 		return nil, nil, nil
 	}
 	from, err := readDecisions(ctx, k.admin, k.from, topics)
-	if errors.Is(err, kafka.ErrForbidden) { // Without its decision a hold only stays.
+	if errors.Is(err, connection.ErrForbidden) { // Without its decision a hold only stays.
 		k.plan.warnf("decisions on held records are not copied: grant Describe on the group %s", DecisionGroup(k.from))
 		return nil, nil, nil
 	}
@@ -34,7 +34,7 @@ func (k *copier) planDecisions(ctx context.Context) (decisions, authors []partit
 			continue
 		}
 		p.Decision = d.Choice
-		commit := kafka.Committed{Offset: d.Below, Metadata: d.stored.String()}
+		commit := connection.Committed{Offset: d.Below, Metadata: d.stored.String()}
 		decisions = append(decisions, partitionCommit{p.Topic, p.Partition, commit})
 		if d.By != nil {
 			commit.Metadata = authorMetadata(*d.By, commit.Metadata, k.to.Commit.MetadataLimit)
@@ -73,7 +73,7 @@ func (k *copier) writeDecisions(ctx context.Context) error {
 		return err
 	}
 	// The names go first, because a repeated copy skips a decision that is there.
-	if err := k.commit(ctx, authorGroup(k.to), authors); errors.Is(err, kafka.ErrForbidden) {
+	if err := k.commit(ctx, authorGroup(k.to), authors); errors.Is(err, connection.ErrForbidden) {
 		k.plan.warnf("who made the decisions is not copied: grant Read on the group %s", authorGroup(k.to))
 	} else if err != nil {
 		return err

@@ -4,8 +4,9 @@ import (
 	"context"
 
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/pending"
 )
@@ -35,8 +36,8 @@ func (k *copier) orderByRecords(ctx context.Context, p *CopiedPartition) (offset
 		return offset.Diverged, err
 	}
 	defer fetcher.Close()
-	topic := kafka.TopicInfo{Name: p.Topic, ID: p.topicID}
-	partition := func(commit kafka.Committed) *pending.Partition {
+	topic := kafkaadmin.TopicInfo{Name: p.Topic, ID: p.topicID}
+	partition := func(commit connection.Committed) *pending.Partition {
 		return pending.NewPartition(k.sources.Of(p.Topic), topic, p.Partition, bounds[p.Partition], commit, wall.Now())
 	}
 	return pending.CompareByRecords(ctx, fetcher, partition(p.from), partition(p.to))

@@ -14,9 +14,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -26,7 +26,7 @@ func TestCopyLeavesAPartitionWhoseRecordsItCannotRead(t *testing.T) {
 	fake := testkafka.Fake(t)
 	g := newGroups(t, fake)
 	g.commitUnordered()
-	g.commit(g.a.Group.ID, g.source, 1, kafka.Committed{Metadata: offset.Candidate})
+	g.commit(g.a.Group.ID, g.source, 1, connection.Committed{Metadata: offset.Candidate})
 	before := g.committed(g.b.Group.ID, g.source)[0]
 	require.Zero(t, g.plan(g.a, g.b).Conflicts(), "the records order the commits")
 
@@ -36,7 +36,7 @@ func TestCopyLeavesAPartitionWhoseRecordsItCannotRead(t *testing.T) {
 	require.Equal(t, 1, plan.Conflicts())
 	require.Contains(t, plan.Partitions[0].Detail, "a start can repeat them")
 	require.Regexp(t, "cannot read "+g.source+"/0 to find out which group is further: .*not authorized", strings.Join(plan.Warnings, "\n"))
-	require.Equal(t, map[int32]kafka.Committed{0: before, 1: {Metadata: offset.Candidate}}, g.committed(g.b.Group.ID, g.source))
+	require.Equal(t, map[int32]connection.Committed{0: before, 1: {Metadata: offset.Candidate}}, g.committed(g.b.Group.ID, g.source))
 }
 
 func TestCheckReadsTheRecordsIfCommitsDoNotShowWhichGroupIsFurther(t *testing.T) {
@@ -119,6 +119,6 @@ func (g *groups) produceDelayed(waits ...time.Duration) (commit func(group strin
 			tracker.Complete(at, due[at], lane)
 		}
 		e := tracker.Encode(4096)
-		g.commit(group, g.source, 0, kafka.Committed{Offset: e.Offset, Metadata: e.Metadata})
+		g.commit(group, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata})
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"slices"
 
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 )
 
@@ -39,12 +40,12 @@ type CopiedPartition struct {
 	Decision  string     `json:"decision,omitempty"` // the decision on held records that is copied
 
 	topicID        offset.TopicID
-	from, to, next kafka.Committed // next is the commit to write
-	hold           *offset.Hold    // the old group's
-	relink         bool            // the old commit's progress records must be written to the configured topic
+	from, to, next connection.Committed // next is the commit to write
+	hold           *offset.Hold         // the old group's
+	relink         bool                 // the old commit's progress records must be written to the configured topic
 }
 
-func newCopiedPartition(t kafka.TopicInfo, number int32, from, to kafka.Committed) CopiedPartition {
+func newCopiedPartition(t kafkaadmin.TopicInfo, number int32, from, to connection.Committed) CopiedPartition {
 	p := CopiedPartition{Topic: t.Name, Partition: number, topicID: t.ID, from: from, to: to, next: from}
 	if from.Offset >= 0 {
 		p.From = &from.Offset
@@ -64,14 +65,14 @@ func (k *copier) planCommits(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sources := slices.DeleteFunc(slices.Clone(topics), func(t kafka.TopicInfo) bool { return !k.sources.IsSource(t.Name) })
+	sources := slices.DeleteFunc(slices.Clone(topics), func(t kafkaadmin.TopicInfo) bool { return !k.sources.IsSource(t.Name) })
 	if err := inspect.RequireSources(ctx, k.admin, k.to, nil, sources); err != nil {
 		return err
 	}
 	if k.plan.Partitions, err = k.readPartitions(ctx, k.from.Group.ID, k.to.Group.ID, sources); err != nil {
 		return err
 	}
-	schedules := slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !k.to.IsScheduleTopic(t.Name) })
+	schedules := slices.DeleteFunc(topics, func(t kafkaadmin.TopicInfo) bool { return !k.to.IsScheduleTopic(t.Name) })
 	if err := inspect.RequireVisible(ctx, k.admin, k.to.Schedules.Topics, inspect.TopicNames(slices.Concat(sources, schedules))); err != nil {
 		return fmt.Errorf("cannot look at the schedule topics: %w", err)
 	}
@@ -92,7 +93,7 @@ func (k *copier) planCommits(ctx context.Context) error {
 	return nil
 }
 
-func (k *copier) readPartitions(ctx context.Context, fromGroup, toGroup string, topics []kafka.TopicInfo) ([]CopiedPartition, error) {
+func (k *copier) readPartitions(ctx context.Context, fromGroup, toGroup string, topics []kafkaadmin.TopicInfo) ([]CopiedPartition, error) {
 	from, to, err := k.readBoth(ctx, fromGroup, toGroup, inspect.TopicNames(topics))
 	if err != nil {
 		return nil, err
@@ -108,7 +109,7 @@ func (k *copier) readPartitions(ctx context.Context, fromGroup, toGroup string, 
 
 // sourceCommit is one group's commit for a source partition.
 type sourceCommit struct {
-	kafka.Committed
+	connection.Committed
 
 	set      *offset.Set // nil unless a scheduler wrote the commit for this log
 	linked   bool        // it links to progress records
@@ -120,7 +121,7 @@ type sourceCommit struct {
 // absent reports whether the commit says that no record was processed.
 func (c *sourceCommit) absent() bool { return c.Offset < 0 || c.Metadata == offset.Candidate }
 
-func readSourceCommit(ctx context.Context, commit kafka.Committed, id offset.TopicID, log offset.ProgressReader) (*sourceCommit, error) {
+func readSourceCommit(ctx context.Context, commit connection.Committed, id offset.TopicID, log offset.ProgressReader) (*sourceCommit, error) {
 	c := &sourceCommit{Committed: commit}
 	_, c.mirrored = offset.Copied(commit.Metadata, id, commit.Offset)
 	if c.absent() || c.mirrored {

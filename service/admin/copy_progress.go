@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/topicadmin"
@@ -24,9 +24,9 @@ func (k *copier) planProgressTopic(ctx context.Context) error {
 	switch state := states[name]; {
 	case err != nil:
 		return err
-	case errors.Is(state.Err, kafka.ErrForbidden):
+	case errors.Is(state.Err, connection.ErrForbidden):
 		return fmt.Errorf("describe topic %s: %w: grant Read, Write and Create on it", name, state.Err)
-	case !errors.Is(state.Err, kafka.ErrUnknownTopic):
+	case !errors.Is(state.Err, connection.ErrUnknownTopic):
 		return nil
 	case !k.to.Group.CreateTopics:
 		return fmt.Errorf("topic %s does not exist, and group.create_topics is false: create it (scheduler topics create)", name)
@@ -99,7 +99,7 @@ func (k *copier) relink(ctx context.Context, p *CopiedPartition, limit int) erro
 	return nil
 }
 
-func loadCommit(ctx context.Context, c kafka.Committed, id offset.TopicID, log offset.ProgressReader) (*offset.Set, error) {
+func loadCommit(ctx context.Context, c connection.Committed, id offset.TopicID, log offset.ProgressReader) (*offset.Set, error) {
 	set, err := offset.Decode(c.Metadata, id, c.Offset)
 	if err != nil {
 		return nil, err

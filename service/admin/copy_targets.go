@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -56,7 +56,7 @@ func (k *copier) readState(ctx context.Context, name string, now int64) (targetS
 	s := targetState{changes: map[string]state.Entry{}, used: map[string]usedLimit{}}
 	reader, err := k.stateTopic(name).Open(ctx)
 	switch {
-	case errors.Is(err, kafka.ErrUnknownTopic):
+	case errors.Is(err, connection.ErrUnknownTopic):
 		return s, nil
 	case errors.Is(err, state.ErrHidden):
 		return s, fmt.Errorf("it is unknown whether targets are paused: grant Read on the state topic %s, even if it does not exist", name)

@@ -18,9 +18,11 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/progresslog"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/targets"
@@ -30,7 +32,7 @@ import (
 type groups struct {
 	*testing.T
 	broker           testkafka.Broker
-	admin            *kafka.Admin
+	admin            *kafkaadmin.Admin
 	a, b             *config.Config
 	source, schedule string
 	ids              map[string]offset.TopicID
@@ -63,18 +65,18 @@ func withGroups(t *testing.T, test func(*groups)) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) { test(newGroups(t, b)) })
 }
 
-func (g *groups) log(c *config.Config) *kafka.ProgressLog {
+func (g *groups) log(c *config.Config) *progresslog.Log {
 	log, err := setup.ProgressLog(c, setup.Cluster(c, zap.NewNop()), nil)
 	require.NoError(g, err)
 	g.Cleanup(log.Close)
 	return log
 }
 
-func (g *groups) commit(group, topic string, partition int32, c kafka.Committed) {
+func (g *groups) commit(group, topic string, partition int32, c connection.Committed) {
 	require.NoError(g, g.admin.Commit(g.Context(), group, groupCommits{topic: {partition: c}}))
 }
 
-func (g *groups) committed(group, topic string) map[int32]kafka.Committed {
+func (g *groups) committed(group, topic string) map[int32]connection.Committed {
 	all, err := g.admin.Committed(g.Context(), group, topic)
 	require.NoError(g, err)
 	return all[topic]
@@ -104,7 +106,7 @@ func (g *groups) deliver(c *config.Config, from, to int64, hold *offset.Hold) {
 	tracker.UseExact()
 	e, fits := j.Encode(limit, nil, 0)
 	require.True(g, fits)
-	g.commit(c.Group.ID, g.source, 0, kafka.Committed{Offset: e.Offset, Metadata: e.Metadata, Epoch: offset.EpochOf(0)})
+	g.commit(c.Group.ID, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata, Epoch: offset.EpochOf(0)})
 }
 
 func (g *groups) loaded(c *config.Config) *offset.Set {
@@ -113,8 +115,8 @@ func (g *groups) loaded(c *config.Config) *offset.Set {
 	return set
 }
 
-func (g *groups) runSchedules(c *config.Config, until int64) kafka.Committed {
-	commit := kafka.Committed{Offset: 3, Metadata: (&spec.Progress{TopicID: g.ids[g.schedule].String(), Began: 1, Time: until}).Encode()}
+func (g *groups) runSchedules(c *config.Config, until int64) connection.Committed {
+	commit := connection.Committed{Offset: 3, Metadata: (&spec.Progress{TopicID: g.ids[g.schedule].String(), Began: 1, Time: until}).Encode()}
 	g.commit(c.ScheduleGroup(), g.schedule, 0, commit)
 	return commit
 }
@@ -227,7 +229,7 @@ func TestCopyTakesOnlyWhatTheConfiguredSourcesNeed(t *testing.T) {
 		other := g.a.Group.ID + "-other-delay"
 		g.broker.CreateTopic(other, 1, nil)
 		g.deliver(g.a, 1, 6000, nil)
-		g.commit(g.a.Group.ID, other, 0, kafka.Committed{Metadata: offset.Candidate})
+		g.commit(g.a.Group.ID, other, 0, connection.Committed{Metadata: offset.Candidate})
 		g.runSchedules(g.a, 5000)
 		g.pause(g.a, "orders")
 		g.pause(g.a, "refunds")
@@ -295,12 +297,12 @@ func TestCopyLeavesAConflictAndCopiesTheRest(t *testing.T) {
 	for why, prepare := range map[string]func(*groups){
 		"each group may have sent": func(g *groups) { g.deliver(g.b, 3000, 6000, nil) },
 		"the old group's commit was set by hand": func(g *groups) {
-			g.commit(g.a.Group.ID, g.source, 0, kafka.Committed{Offset: 1})
+			g.commit(g.a.Group.ID, g.source, 0, connection.Committed{Offset: 1})
 		},
 		"the configured group's commit was set by hand": func(g *groups) {
-			g.commit(g.b.Group.ID, g.source, 0, kafka.Committed{Offset: 1})
+			g.commit(g.b.Group.ID, g.source, 0, connection.Committed{Offset: 1})
 		},
-		"a later release": func(g *groups) { g.commit(g.a.Group.ID, g.source, 0, kafka.Committed{Metadata: "ds9.AAAA"}) },
+		"a later release": func(g *groups) { g.commit(g.a.Group.ID, g.source, 0, connection.Committed{Metadata: "ds9.AAAA"}) },
 		"may have sent records": func(g *groups) { // The log was truncated, and the new group has read on.
 			g.deliver(g.b, 1, 2000, nil)
 			commit := g.committed(g.b.Group.ID, g.source)[0]
@@ -312,14 +314,14 @@ func TestCopyLeavesAConflictAndCopiesTheRest(t *testing.T) {
 			t.Parallel()
 			g := newGroups(t, testkafka.Fake(t))
 			g.deliver(g.a, 1, 3000, nil)
-			g.commit(g.a.Group.ID, g.source, 1, kafka.Committed{Metadata: offset.Candidate})
+			g.commit(g.a.Group.ID, g.source, 1, connection.Committed{Metadata: offset.Candidate})
 			prepare(g)
 			before := g.committed(g.b.Group.ID, g.source)[0]
 
 			plan := g.copy(g.a, g.b)
 			require.Equal(g, 1, plan.Conflicts())
 			require.Contains(g, plan.Partitions[0].Detail, why)
-			require.Equal(g, map[int32]kafka.Committed{0: before, 1: {Metadata: offset.Candidate}}, g.committed(g.b.Group.ID, g.source))
+			require.Equal(g, map[int32]connection.Committed{0: before, 1: {Metadata: offset.Candidate}}, g.committed(g.b.Group.ID, g.source))
 		})
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -79,7 +79,7 @@ func ReadHolds(ctx context.Context, c *config.Config, topics []string) (*Holds, 
 	return h, nil
 }
 
-func readDecisions(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) (all []Decision, err error) {
+func readDecisions(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, topics []string) (all []Decision, err error) {
 	decided, err := admin.LastCommitted(ctx, DecisionGroup(c), topics...)
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/sourcelog"
@@ -87,7 +87,7 @@ func ExplainAt(ctx context.Context, c *config.Config, position string) (Explanat
 	}
 	var rec *delay.Record
 	rec, x.topicID, err = readRecord(ctx, c, position)
-	if errors.Is(err, kafka.ErrNoRecord) {
+	if errors.Is(err, fetch.ErrNoRecord) {
 		if latest, ok := latestCopy(ctx, c, position); ok {
 			rec, x.topicID, err = readRecord(ctx, c, latest)
 			x.notes = []string{"Kafka has deleted " + position + "; this is its latest copy, " + latest}

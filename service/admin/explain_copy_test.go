@@ -9,8 +9,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 func shortRetention(t *testing.T) (*config.Config, testkafka.Broker) {
@@ -45,7 +45,7 @@ func TestExplainFindsCarriedCopyOfDeletedRecord(t *testing.T) {
 			[]any{e.DelayID, e.DueMS, e.CopyOf, *e.Offset})
 	}
 	_, err := ExplainAt(t.Context(), c, "a-delay/0/7")
-	require.ErrorIs(t, err, kafka.ErrNoRecord)
+	require.ErrorIs(t, err, fetch.ErrNoRecord)
 }
 
 func TestExplainFindsRescheduledCopyOfDeletedRecord(t *testing.T) {

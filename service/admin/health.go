@@ -19,23 +19,17 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/auth/credential"
 	"delay-scheduler/internal/base/textfile"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/setup"
 )
 
 // Health is the response of /readyz, and part of /v1/status. Ready is false only if the process cannot work at all. If one
 // partition, topic or component fails, the process stays ready and is reported as degraded.
 type Health struct {
-	Ready         bool      `json:"ready"`
-	Why           string    `json:"why,omitempty"`            // why it is not ready
-	DegradedParts int       `json:"degraded_parts,omitempty"` // the number of entries in Degraded, even if that is omitted
-	Degraded      []Trouble `json:"degraded,omitempty"`       // omitted for requests without the HTTP bearer token
-}
-
-// Trouble is one reason why the process is degraded. A degraded process keeps running.
-type Trouble struct {
-	Reason  string `json:"reason"`
-	Subject string `json:"subject,omitempty"`
-	Detail  string `json:"detail"`
+	Ready         bool              `json:"ready"`
+	Why           string            `json:"why,omitempty"`            // why it is not ready
+	DegradedParts int               `json:"degraded_parts,omitempty"` // the number of entries in Degraded, even if that is omitted
+	Degraded      []kafkaio.Trouble `json:"degraded,omitempty"`       // omitted for requests without the HTTP bearer token
 }
 
 // HealthQuery has the address and credentials for querying a running process.

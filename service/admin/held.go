@@ -15,8 +15,9 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/pending"
@@ -54,7 +55,7 @@ func Held(ctx context.Context, c *config.Config, topics []string) ([]HeldPartiti
 	return readHeld(ctx, admin, c, topics)
 }
 
-func readHeld(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) ([]HeldPartition, error) {
+func readHeld(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, topics []string) ([]HeldPartition, error) {
 	found, err := inspect.AllSourceTopics(ctx, admin, c, topics)
 	if err != nil || len(found) == 0 {
 		return nil, err
@@ -96,13 +97,13 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 	}
 	defer admin.Close()
 	commit := func(group string, metadata func(decision string) string) error {
-		commits := map[string]map[int32]kafka.Committed{}
+		commits := map[string]map[int32]connection.Committed{}
 		for _, h := range held {
 			if commits[h.Topic] == nil {
-				commits[h.Topic] = map[int32]kafka.Committed{}
+				commits[h.Topic] = map[int32]connection.Committed{}
 			}
 			d := offset.Decision{Below: h.Below, Due: h.due, Since: h.DropBefore(choice)}
-			commits[h.Topic][h.Partition] = kafka.Committed{Offset: h.Below, Metadata: metadata(d.String())}
+			commits[h.Topic][h.Partition] = connection.Committed{Offset: h.Below, Metadata: metadata(d.String())}
 		}
 		return admin.Commit(ctx, group, commits)
 	}
@@ -205,7 +206,7 @@ func Leave(ctx context.Context, c *config.Config, instance string) error {
 	// Also remove the member from the consumer group of the schedule topics. Try that even if c has no schedules, because the
 	// command may have been run without the scheduler's configuration file.
 	other := admin.RemoveInstance(ctx, c.ScheduleGroup(), instance)
-	if c.UsesSchedules() && !errors.Is(other, kafka.ErrNoInstance) {
+	if c.UsesSchedules() && !errors.Is(other, kafkaadmin.ErrNoInstance) {
 		err = errors.Join(err, other)
 	}
 	return err

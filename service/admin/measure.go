@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/dev/measure"
 )
@@ -162,7 +162,7 @@ func (s *selfRun) deleteProgressTopic(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
 	name := s.config.ProgressTopic()
-	if err := admin.DeleteTopic(ctx, name); err != nil && !errors.Is(err, kafka.ErrUnknownTopic) {
+	if err := admin.DeleteTopic(ctx, name); err != nil && !errors.Is(err, connection.ErrUnknownTopic) {
 		return fmt.Errorf("%w: delete %s by hand: %w", measure.ErrLeft, name, err)
 	}
 	return nil

@@ -11,8 +11,9 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/pending"
@@ -131,7 +132,7 @@ func Offsets(ctx context.Context, c *config.Config, o OffsetsOptions) ([]Partiti
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(topics, func(a, b kafka.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(topics, func(a, b kafkaadmin.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
 	var partitions []*pending.Partition
 	logs, err := inspect.Bounds(ctx, admin, inspect.TopicNames(topics))
 	if err != nil {
@@ -171,7 +172,7 @@ func describePartition(from *pending.Partition) PartitionOffsets {
 	return p
 }
 
-func decodeCommit(t kafka.TopicInfo, partition int32, b kafka.Bounds, commit kafka.Committed) PartitionOffsets {
+func decodeCommit(t kafkaadmin.TopicInfo, partition int32, b kafkaadmin.Bounds, commit connection.Committed) PartitionOffsets {
 	p := PartitionOffsets{Topic: t.Name, Partition: partition, LogStart: b.Start, LogEnd: b.End, Lag: b.End - b.Start}
 	if commit.Metadata == offset.Candidate {
 		p.Known = max(b.Start, commit.Offset)

@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -125,7 +125,7 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 	if err != nil {
 		return SendResult{}, err
 	}
-	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, int(measure.Payload([]delay.Outgoing{o.Record})))
+	w, err := produce.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, int(measure.Payload([]delay.Outgoing{o.Record})))
 	if err != nil {
 		return SendResult{}, err
 	}
@@ -236,7 +236,7 @@ func (s *sender) record(partition int32, offset, timestamp int64) *delay.Record 
 	}
 }
 
-func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
+func (s *sender) write(ctx context.Context, w *produce.Writer) error {
 	defer w.Finish()
 	began := time.Now()
 	partition := int32(-1)
@@ -260,7 +260,7 @@ func (s *sender) write(ctx context.Context, w *kafka.Writer) error {
 }
 
 // collect handles write results and deliveries until every outcome is known or the timeout passes.
-func (s *sender) collect(ctx context.Context, w *kafka.Writer) error {
+func (s *sender) collect(ctx context.Context, w *produce.Writer) error {
 	results := w.Results()
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
@@ -315,7 +315,7 @@ func (s *sender) pending() int {
 	return s.written - s.counts.Arrived - s.counts.DeadLettered - s.counts.Cancelled
 }
 
-func (s *sender) wrote(r kafka.Written) {
+func (s *sender) wrote(r produce.Written) {
 	if r.Err != nil {
 		s.failed++
 		if s.failed == 1 {

@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 func TestSendCommandAwaitsDeliveryIfCancelCameAfterDueTime(t *testing.T) {
 	due := delivered(7, 0).due
 	cancelled := func(seen time.Time) *sender {
 		s := newTestSender(t)
-		s.wrote(kafka.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
+		s.wrote(produce.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
 		s.allWritten = true
 		watch := nameWatch{name: []byte("n"), pending: -1}
 		for i, h := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDelayCancel} {

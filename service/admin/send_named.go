@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/pending"
 )
@@ -120,7 +120,7 @@ func partitionCount(ctx context.Context, c *config.Config, topic string) (int32,
 	}
 	state := states[topic]
 	if state.Err == nil && len(state.Partitions) == 0 {
-		state.Err = kafka.ErrUnknownTopic
+		state.Err = connection.ErrUnknownTopic
 	}
 	if state.Err != nil {
 		return 0, fmt.Errorf("topic %s: %w", topic, state.Err)

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 func TestMalformedTopicPartitionOrOffsetIsRejected(t *testing.T) {
@@ -95,7 +95,7 @@ func TestSendCommandCountsRecordDeliveredBeforeProduceAck(t *testing.T) {
 
 	s.arrived(delivered(7, 5*time.Millisecond))
 	s.arrived(delivered(3, 5*time.Millisecond)) // another producer's record
-	s.wrote(kafka.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
+	s.wrote(produce.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
 
 	r := s.result()
 	require.Equal(t, 1, r.Arrived)
@@ -105,7 +105,7 @@ func TestSendCommandCountsRecordDeliveredBeforeProduceAck(t *testing.T) {
 
 func TestSendCommandCountsEarlyAndDuplicateDeliveries(t *testing.T) {
 	s := newTestSender(t)
-	s.wrote(kafka.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
+	s.wrote(produce.Written{Partition: 0, Offset: 7, Timestamp: 1_700_000_000_000})
 
 	s.arrived(delivered(7, -time.Millisecond))
 	s.arrived(delivered(7, time.Millisecond))
@@ -123,7 +123,7 @@ func TestSendCommandKeepsNoRecordsOfOtherProducersInMemory(t *testing.T) {
 	for o := range int64(3 * maxUnclaimed) {
 		s.arrived(delivered(o, 0))
 	}
-	s.wrote(kafka.Written{Partition: 0, Offset: 3*maxUnclaimed - 1, Timestamp: 1_700_000_000_000})
+	s.wrote(produce.Written{Partition: 0, Offset: 3*maxUnclaimed - 1, Timestamp: 1_700_000_000_000})
 
 	s.arrived(delivered(5, 0)) // Send did not write offset 5, and has had a later offset acknowledged
 
@@ -170,7 +170,7 @@ func TestSendCommandRecognisesRecordRestampedDuringTheWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTestSender(t)
 		acked := time.Now().UnixMilli()
-		s.wrote(kafka.Written{Offset: 7, Timestamp: acked - 5})
+		s.wrote(produce.Written{Offset: 7, Timestamp: acked - 5})
 		arrive := func(timestamp int64) {
 			s.arrived(delivery{from: position{"a-delay", 0, 7}, id: delay.Identity("a-delay", 0, 7, timestamp)})
 		}

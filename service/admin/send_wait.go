@@ -15,9 +15,11 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -90,7 +92,7 @@ func (s *sender) watch(ctx context.Context, c *config.Config) (stop func(), err 
 	}
 	for _, topic := range s.outputs {
 		bounds, err := admin.Bounds(ctx, topic)
-		if err != nil && !errors.Is(err, kafka.ErrUnknownTopic) {
+		if err != nil && !errors.Is(err, connection.ErrUnknownTopic) {
 			stop()
 			return nil, err
 		}
@@ -120,7 +122,7 @@ func (s *sender) watch(ctx context.Context, c *config.Config) (stop func(), err 
 }
 
 // awaitTopic waits until a topic exists and then reads it from the start.
-func (s *sender) awaitTopic(ctx context.Context, admin *kafka.Admin, fetcher *kafka.Fetcher, topic string) {
+func (s *sender) awaitTopic(ctx context.Context, admin *kafkaadmin.Admin, fetcher *fetch.Fetcher, topic string) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	for wait.Sleep(ctx, topicPollInterval) {
@@ -137,7 +139,7 @@ func (s *sender) awaitTopic(ctx context.Context, admin *kafka.Admin, fetcher *ka
 }
 
 // read consumes stream until ctx ends. It calls match for each record, and sends the accepted results to s.arrivals.
-func (s *sender) read(ctx context.Context, stream scheduler.Stream, match func(*delay.Record, time.Time) (delivery, bool)) {
+func (s *sender) read(ctx context.Context, stream kafkaio.Stream, match func(*delay.Record, time.Time) (delivery, bool)) {
 	for b, err := range logread.Batches(ctx, stream) {
 		if err != nil {
 			return

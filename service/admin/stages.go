@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/stage"
 	"delay-scheduler/service/pending"
 )
@@ -85,7 +85,7 @@ func countPending(ctx context.Context, c *config.Config, o StagesOptions, s *sta
 	}
 	var waiting int64
 	for i := range all {
-		if kafka.IsForbidden(all[i].unread) {
+		if connection.IsForbidden(all[i].unread) {
 			s.Fail(all[i].unread)
 			return
 		}

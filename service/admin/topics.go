@@ -13,7 +13,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/fakebroker/devcluster"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -240,7 +241,7 @@ func addExistingTopics(ctx context.Context, describer *topicDescriber, r *prefli
 	r.Existing = map[string]preflight.ExistingTopic{}
 	for name, state := range states {
 		switch {
-		case errors.Is(state.Err, kafka.ErrUnknownTopic), state.Err != nil && name == stateTopic && !wanted:
+		case errors.Is(state.Err, connection.ErrUnknownTopic), state.Err != nil && name == stateTopic && !wanted:
 			continue
 		case state.Err != nil:
 			return fmt.Errorf("describe topic %s: %w", name, state.Err)
@@ -255,7 +256,7 @@ func addExistingTopics(ctx context.Context, describer *topicDescriber, r *prefli
 	return nil
 }
 
-func existingTopic(state kafka.TopicState, configs map[string]string) preflight.ExistingTopic {
+func existingTopic(state kafkaadmin.TopicState, configs map[string]string) preflight.ExistingTopic {
 	e := preflight.ExistingTopic{Partitions: int32(len(state.Partitions)), Configs: configs}
 	if len(state.Partitions) > 0 {
 		e.Replication = int16(state.Partitions[0].Replicas)
@@ -264,7 +265,7 @@ func existingTopic(state kafka.TopicState, configs map[string]string) preflight.
 }
 
 // brokerSetting returns the numeric broker setting key, from the first broker that reports its settings, or 0.
-func brokerSetting(ctx context.Context, admin *kafka.Admin, cluster kafka.ClusterInfo, key string) int64 {
+func brokerSetting(ctx context.Context, admin *kafkaadmin.Admin, cluster kafkaadmin.ClusterInfo, key string) int64 {
 	for _, b := range cluster.Brokers {
 		if b.Err != nil {
 			continue
@@ -279,7 +280,7 @@ func brokerSetting(ctx context.Context, admin *kafka.Admin, cluster kafka.Cluste
 
 // addOldest notes in r the age of a source's oldest pending record, if the source uses carry and its segment.ms is too high. Kafka
 // deletes shorter segments sooner, so that age decides whether segment.ms can be lowered safely.
-func addOldest(ctx context.Context, admin *kafka.Admin, group string, r *preflight.TopicRequest) {
+func addOldest(ctx context.Context, admin *kafkaadmin.Admin, group string, r *preflight.TopicRequest) {
 	for _, name := range r.Carried {
 		if e := r.Existing[name]; preflight.LongSegments(e.Configs) {
 			backlog, err := inspect.ReadBacklog(ctx, admin, group, name)
@@ -312,9 +313,9 @@ func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPla
 	return nil
 }
 
-func createTopic(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, report func(string)) error {
+func createTopic(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic, report func(string)) error {
 	_, warnings, err := topicadmin.Create(ctx, admin, t)
-	refused := errors.Is(err, kafka.ErrForbidden) || errors.Is(err, kafka.ErrConfigRefused)
+	refused := errors.Is(err, connection.ErrForbidden) || errors.Is(err, kafkaadmin.ErrConfigRefused)
 	switch {
 	case err == nil:
 		report("created " + t.Name)
@@ -329,7 +330,7 @@ func createTopic(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTop
 	return nil
 }
 
-func fixTopic(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, report func(string)) error {
+func fixTopic(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic, report func(string)) error {
 	fixes := t.Fixes()
 	warnings, err := topicadmin.Alter(ctx, admin, t.Name, fixes)
 	if err == nil && len(warnings) < len(fixes) {

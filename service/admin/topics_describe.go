@@ -6,26 +6,27 @@ import (
 	"fmt"
 	"slices"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 )
 
 // topicDescriber describes topics for a plan. It requests no metadata of a missing topic, which "scheduler dev" would then create.
 type topicDescriber struct {
-	admin  *kafka.Admin
+	admin  *kafkaadmin.Admin
 	listed map[string]bool // nil until the first lookup
 }
 
-// states is like kafka.Admin.DescribeTopics, but may leave out a missing topic.
-func (d *topicDescriber) states(ctx context.Context, names ...string) (map[string]kafka.TopicState, error) {
+// states is like kafkaadmin.Admin.DescribeTopics, but may leave out a missing topic.
+func (d *topicDescriber) states(ctx context.Context, names ...string) (map[string]kafkaadmin.TopicState, error) {
 	if err := d.list(ctx); err != nil {
 		return nil, err
 	}
 	unlisted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return d.listed[name] })
 	// The list also lacks the topics that ACLs hide. A request for their settings tells them from missing ones, and creates none.
 	_, why := d.admin.AllTopicConfigs(ctx, unlisted...)
-	isMissing := func(name string) bool { return errors.Is(why[name], kafka.ErrUnknownTopic) }
+	isMissing := func(name string) bool { return errors.Is(why[name], connection.ErrUnknownTopic) }
 	return d.admin.DescribeTopics(ctx, slices.DeleteFunc(slices.Clone(names), isMissing)...)
 }
 
@@ -51,7 +52,7 @@ func (d *topicDescriber) describe(ctx context.Context, name string) (*preflight.
 	switch {
 	case err != nil:
 		return nil, err
-	case !found, errors.Is(state.Err, kafka.ErrUnknownTopic):
+	case !found, errors.Is(state.Err, connection.ErrUnknownTopic):
 		return nil, nil
 	case state.Err != nil:
 		return nil, fmt.Errorf("describe topic %s: %w", name, state.Err)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 )
@@ -30,7 +30,7 @@ func (f topicFacts) planProgress(c *config.Config, brokers int, plan *preflight.
 		LeastSize: progress.LeastMessageBytes, OffsetsRetentionMinutes: facts.OffsetsRetentionMinutes,
 	}
 	switch existing, err := f.describe(name); {
-	case errors.Is(err, kafka.ErrForbidden) && !r.Required:
+	case errors.Is(err, connection.ErrForbidden) && !r.Required:
 		plan.Notes = append(plan.Notes, fmt.Sprintf("the progress topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, request it with scheduler topics export, or set progress.enabled: false", name))
 		return nil
 	case err != nil:

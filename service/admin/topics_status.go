@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -12,7 +12,7 @@ import (
 // earlier release do not cover the topic.
 func (f topicFacts) planStatus(name string, brokers int, plan *preflight.TopicPlan) error {
 	switch existing, err := f.describe(name); {
-	case errors.Is(err, kafka.ErrForbidden):
+	case errors.Is(err, connection.ErrForbidden):
 		plan.Notes = append(plan.Notes, fmt.Sprintf("the status topic %s is left out, because access is denied: grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it, request it with scheduler topics export, or set status.enabled: false", name))
 	case err != nil:
 		return err

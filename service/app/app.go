@@ -13,7 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/lifecycle"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/downtime"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/status"
@@ -100,7 +100,7 @@ func (a *App) Run(ctx, hurry context.Context) error {
 func (a *App) run(ctx, hurry context.Context) error {
 	a.log.Info("starting", zap.String("version", a.version), zap.Strings("brokers", a.config.Kafka.Brokers),
 		zap.String("group", a.config.Group.ID), zap.String("http", a.Address()))
-	kafka.SetLogger(a.log)
+	connection.SetLogger(a.log)
 	work := a.runScheduler
 	memory := setup.MemoryNeed(a.config)
 	if a.dlqOnly {
@@ -130,8 +130,8 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 		return err
 	}
 	a.parts.Store(p)
-	a.health.attach(p.ready, troubles(a.client().OtherClusters), troubles(p.scheduler.Troubles), troubles(p.forwarder.Degraded), troubles(p.monitors.Troubles),
-		troubles(p.targets.Troubles), troubles(p.progress.Troubles), troubles(p.quotas), troubles(p.scheduleTroubles), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
+	a.health.attach(p.ready, a.otherClusters, p.scheduler.Troubles, p.forwarder.Degraded, p.monitors.Troubles,
+		p.targets.Troubles, p.progress.Troubles, p.quotas, p.scheduleTroubles, a.dlq.Troubles, a.stores.Troubles)
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -176,7 +176,7 @@ func (a *App) runScheduler(ctx, hurry context.Context) error {
 }
 
 func (a *App) runDLQ(ctx, hurry context.Context) error {
-	a.health.attach(a.dlq.Ready, troubles(a.client().OtherClusters), troubles(a.dlq.Troubles), troubles(a.stores.Troubles))
+	a.health.attach(a.dlq.Ready, a.otherClusters, a.dlq.Troubles, a.stores.Troubles)
 	a.health.set("running")
 	var background sync.WaitGroup
 	defer background.Wait()

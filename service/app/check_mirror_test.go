@@ -10,19 +10,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 )
 
 func commitForTopicID(t *testing.T, b testkafka.Broker, group, topic string, id offset.TopicID) {
 	t.Helper()
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	defer admin.Close()
 	metadata := offset.New(offset.Options{TopicID: id, Fingerprint: 1}).Encode(4096).Metadata
-	require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]kafka.Committed{topic: {0: {Metadata: metadata}}}))
+	require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]connection.Committed{topic: {0: {Metadata: metadata}}}))
 }
 
 func TestCheckFailsIfCommitIsForAnotherTopicID(t *testing.T) {

@@ -3,12 +3,14 @@ package app
 import (
 	"context"
 	"errors"
+	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/setup"
 )
 
-func (a *App) client() *kafka.Client { return setup.Delivery(a.config, a.log).Client }
+func (a *App) client() *connection.Client { return setup.Delivery(a.config, a.log).Client }
 
 // inOneCluster calls run, and stops it with an error once only another cluster has answered for a minute. That stop is hurried,
 // because nothing can be sent or committed.
@@ -19,9 +21,11 @@ func (a *App) inOneCluster(ctx, hurry context.Context, run func(ctx, hurry conte
 	hurry, cancelHurry := client.UntilReplaced(hurry)
 	defer cancelHurry()
 	err := run(ctx, hurry)
-	if cause := context.Cause(ctx); errors.Is(cause, kafka.ErrClusterReplaced) {
+	if cause := context.Cause(ctx); errors.Is(cause, connection.ErrClusterReplaced) {
 		setup.ForgetClient(client) // A program that embeds the App restarts it in the same process.
 		return cause
 	}
 	return err
 }
+
+func (a *App) otherClusters() []kafkaio.Trouble { return a.client().OtherClusters(time.Now()) }

@@ -12,9 +12,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/dev/measure"
 )
@@ -89,7 +90,7 @@ func TestReadRecordReturnsTheRecordAtAPosition(t *testing.T) {
 	require.Contains(t, rec.Headers, delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: []byte("orders")})
 
 	_, err = admin.ReadRecord(t.Context(), c, "orders-delay/0/2")
-	require.ErrorIs(t, err, kafka.ErrNoRecord)
+	require.ErrorIs(t, err, fetch.ErrNoRecord)
 }
 
 func TestCheckMeasureRefusesWhatWouldNotBeDelivered(t *testing.T) {
@@ -138,7 +139,7 @@ func TestLeaveRemovesAStoppedStaticMember(t *testing.T) {
 	r.stop()
 	require.NoError(t, r.ended())
 
-	require.ErrorIs(t, admin.Leave(t.Context(), c, "another"), kafka.ErrNoInstance)
+	require.ErrorIs(t, admin.Leave(t.Context(), c, "another"), kafkaadmin.ErrNoInstance)
 	require.Len(t, members(), 1)
 	require.NoError(t, admin.Leave(t.Context(), c, c.Group.InstanceID))
 	require.Empty(t, members())
@@ -172,7 +173,7 @@ func TestAcceptSendsOnlyHeldRecordsDueSinceTheCutoff(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, held, left, "nothing is decided yet")
 
-	require.NoError(t, admin.Accept(t.Context(), c, held, cutoff.UnixMilli()))
+	require.NoError(t, admin.Accept(t.Context(), c, held, admin.Choice{Since: cutoff.UnixMilli(), Now: time.Now()}))
 	require.EqualValues(t, 2, testkafka.Committed(t, b, admin.DecisionGroup(c), "orders-delay")[0].Offset)
 
 	bounded, stop := context.WithTimeout(t.Context(), waitLimit)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/cached"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/setup"
@@ -35,7 +35,7 @@ type consoleState struct {
 	app *App
 	// probeAdmin is used only to check that the brokers answer. It does not queue behind background work, which would look like
 	// an outage.
-	admin, probeAdmin *kafka.Admin
+	admin, probeAdmin *kafkaadmin.Admin
 
 	probe   *monitor.BrokerProbe
 	survey  *cached.Value[[]stage.Stage]
@@ -74,7 +74,7 @@ func (c *consoleState) start(ctx context.Context) (err error) {
 		return err
 	}
 	a.closers.AddFunc("console client", c.admin.Close)
-	if c.probeAdmin, err = kafka.NewAdmin(setup.Delivery(a.config, a.log)); err != nil {
+	if c.probeAdmin, err = kafkaadmin.New(setup.Delivery(a.config, a.log)); err != nil {
 		return err
 	}
 	a.closers.AddFunc("console probe", c.probeAdmin.Close)

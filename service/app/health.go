@@ -9,22 +9,10 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/admin"
-	"delay-scheduler/service/deadletter"
 )
-
-// troubles wraps a component's function that lists its problems, and converts each problem to this package's Trouble type.
-func troubles[T scheduler.Trouble | forward.Trouble | deadletter.Degradation](list func() []T) func() []admin.Trouble {
-	return func() (out []admin.Trouble) {
-		for _, t := range list() {
-			out = append(out, admin.Trouble(t))
-		}
-		return out
-	}
-}
 
 // healthInterval is how often the components are polled for problems, to log when each problem begins and ends.
 const healthInterval = time.Second
@@ -32,16 +20,16 @@ const healthInterval = time.Second
 // health tracks whether the process is ready, and the reasons why any component is degraded. The mutex guards every field.
 type health struct {
 	log     *zap.Logger
-	sources []func() []admin.Trouble
+	sources []func() []kafkaio.Trouble
 	member  func() (bool, string)
 
 	mu    sync.Mutex
-	phase string                 // starting, running, stopping
-	known map[admin.Trouble]bool // the reasons already logged, without their Detail
+	phase string                   // starting, running, stopping
+	known map[kafkaio.Trouble]bool // the reasons already logged, without their Detail
 }
 
 func newHealth(log *zap.Logger) *health {
-	return &health{log: log.Named("health"), phase: "starting", known: map[admin.Trouble]bool{}}
+	return &health{log: log.Named("health"), phase: "starting", known: map[kafkaio.Trouble]bool{}}
 }
 
 func (h *health) set(phase string) {
@@ -51,7 +39,7 @@ func (h *health) set(phase string) {
 }
 
 // attach sets the readiness check, and the functions that list why components are degraded. Call it once the components exist.
-func (h *health) attach(member func() (bool, string), sources ...func() []admin.Trouble) {
+func (h *health) attach(member func() (bool, string), sources ...func() []kafkaio.Trouble) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.member = member
@@ -69,7 +57,7 @@ func (h *health) now() admin.Health {
 		out.Degraded = append(out.Degraded, troubles()...)
 	}
 	out.DegradedParts = len(out.Degraded)
-	slices.SortFunc(out.Degraded, func(a, b admin.Trouble) int {
+	slices.SortFunc(out.Degraded, func(a, b kafkaio.Trouble) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Subject, b.Subject))
 	})
 	switch {
@@ -94,9 +82,9 @@ func (h *health) watch(ctx context.Context, each func(admin.Health)) {
 func (h *health) logChanges(current admin.Health) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	seen := map[admin.Trouble]bool{}
+	seen := map[kafkaio.Trouble]bool{}
 	for _, t := range current.Degraded {
-		key := admin.Trouble{Reason: t.Reason, Subject: t.Subject}
+		key := kafkaio.Trouble{Reason: t.Reason, Subject: t.Subject}
 		seen[key] = true
 		if !h.known[key] {
 			h.log.Warn("degraded", zap.String("reason", t.Reason), zap.String("subject", t.Subject), zap.String("detail", t.Detail))

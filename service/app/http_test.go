@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
 )
@@ -32,8 +33,8 @@ func withoutBroker(t *testing.T, change func(*config.Config)) *running {
 		defer r.health.mu.Unlock()
 		return r.health.phase == "running"
 	}, waitLimit, time.Millisecond, "it attaches its own parts before")
-	r.health.attach(func() (bool, string) { return true, "" }, func() []admin.Trouble {
-		return []admin.Trouble{{Reason: "target", Subject: "secret-topic", Detail: "gone"}}
+	r.health.attach(func() (bool, string) { return true, "" }, func() []kafkaio.Trouble {
+		return []kafkaio.Trouble{{Reason: "target", Subject: "secret-topic", Detail: "gone"}}
 	})
 	return r
 }

@@ -13,10 +13,17 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/lifecycle"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/exactlyonce"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/monitor"
@@ -32,10 +39,10 @@ type parts struct {
 	budget    *bucket.Budget
 	sources   *setup.Sources
 	forwarder *forward.Forwarder
-	quotas    func() []forward.Trouble
+	quotas    func() []kafkaio.Trouble
 	scheduler *scheduler.Scheduler
-	group     *kafka.Group
-	exact     *kafka.ExactlyOnce // nil under at-least-once
+	group     *group.Group
+	exact     *exactlyonce.Producer // nil under at-least-once
 	monitors  *monitor.Set
 	members   *monitor.Members
 	progress  *progress.Member
@@ -45,7 +52,7 @@ type parts struct {
 	joined    atomic.Bool    // the process has joined the group at least once
 
 	checkpoints *progress.Checkpoints
-	admin       *kafka.Admin
+	admin       *kafkaadmin.Admin
 	cacheOff    string // why memory.cache_dir is not used
 }
 
@@ -71,7 +78,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	}
 	p.forwarder.Use(producer)
 	response, partition := setup.FetchBytes(c)
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{
+	fetcher, err := fetch.New(fetch.Options{
 		Options: cluster, MaxBytes: response, PartitionBytes: partition, BufferBytes: setup.FetchResponses * int64(response),
 		RecallBytes:  setup.RefetchBytes(c),
 		PollInterval: pollInterval(c.Forward.Precision),
@@ -81,10 +88,10 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		return nil, err
 	}
 	closers.AddFunc("fetcher", fetcher.Close)
-	p.quotas = func() []forward.Trouble {
-		return slices.Concat(cluster.Client.Troubles(), producer.Troubles(), fetcher.Troubles())
+	p.quotas = func() []kafkaio.Trouble {
+		return slices.Concat(cluster.Client.Troubles(time.Now()), producer.Troubles(), fetcher.Troubles())
 	}
-	brokerClock, err := kafka.NewBrokerClock(cluster, c.Group.ID)
+	brokerClock, err := kafkaadmin.NewBrokerClock(cluster, c.Group.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -92,14 +99,14 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	if p.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
 	}
-	adminClient, err := kafka.NewAdmin(cluster)
+	adminClient, err := kafkaadmin.New(cluster)
 	if err != nil {
 		return nil, err
 	}
 	closers.AddFunc("admin client", adminClient.Close)
 	p.admin = adminClient
 	retention := monitor.NewRetentionCache()
-	p.members = monitor.NewMembers(c, func() kafka.Status { return p.group.Status() })
+	p.members = monitor.NewMembers(c, func() group.Status { return p.group.Status() })
 	p.targets = targets.NewMember(c, cluster, adminClient, p.members, log)
 	p.forwarder.UsePauses(p.targets.Withholds)
 	p.forwarder.UseMeters(p.targets.Limiter.Meter)
@@ -142,14 +149,18 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	}
 	closers.AddFunc("scheduler", p.scheduler.Stop)
 	p.checkpoints = progress.NewCheckpoints(p.progress, p.scheduler.Checkpoints)
-	p.group, err = kafka.NewGroup(kafka.GroupOptions{
+	member := group.Options{
 		Options: cluster, ID: c.Group.ID, InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
 		RebalanceDrain: c.Group.RebalanceDrain, Match: p.sources.IsSource, Topics: setup.SourceNames(c), Listed: listings.Add,
 		Announcer: p.progress.Announcement, Joining: p.targets.Joining, Joined: p.members.Refresh,
-		OmitKeptFor: true, ExactlyOnce: p.exact,
-		Variant: kafka.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
-	}, p.scheduler, log, reg)
+		OmitKeptFor: true,
+		Variant:     group.LimitVariants(offset.Variant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
+	}
+	if p.exact != nil { // A nil pointer would make the interface non-nil.
+		member.ExactlyOnce = p.exact
+	}
+	p.group, err = group.New(member, p.scheduler, log, reg)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +176,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 	return p, err
 }
 
-func (p *parts) addSchedules(c *config.Config, cluster kafka.Options, clock *scheduler.Clock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (err error) {
+func (p *parts) addSchedules(c *config.Config, cluster connection.Options, clock *scheduler.Clock, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (err error) {
 	if !c.UsesSchedules() {
 		return nil
 	}
@@ -176,11 +187,14 @@ func (p *parts) addSchedules(c *config.Config, cluster kafka.Options, clock *sch
 }
 
 // activeTargets lists the topics to which this member has sent lately.
-func (p *parts) activeTargets() []string {
-	return convertAll(p.forwarder.Lanes(), func(l forward.LaneStatus) string { return l.Target })
+func (p *parts) activeTargets() (targets []string) {
+	for _, l := range p.forwarder.Lanes() {
+		targets = append(targets, l.Target)
+	}
+	return targets
 }
 
-func (p *parts) scheduleTroubles() []scheduler.Trouble {
+func (p *parts) scheduleTroubles() []kafkaio.Trouble {
 	if p.schedules == nil {
 		return nil
 	}
@@ -188,8 +202,8 @@ func (p *parts) scheduleTroubles() []scheduler.Trouble {
 }
 
 // newAppender returns the producer that writes copies of pending records for carry.
-func newAppender(c *config.Config, cluster kafka.Options, closers *lifecycle.Closers, log *zap.Logger) (scheduler.Appender, error) {
-	copies, err := kafka.NewAppender(kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}, log)
+func newAppender(c *config.Config, cluster connection.Options, closers *lifecycle.Closers, log *zap.Logger) (kafkaio.Appender, error) {
+	copies, err := produce.NewAppender(produce.Options{Options: cluster, Compression: c.Forward.Compression}, log)
 	if err != nil {
 		return nil, err
 	}
@@ -199,16 +213,15 @@ func newAppender(c *config.Config, cluster kafka.Options, closers *lifecycle.Clo
 
 // producer is the forwarder's Kafka producer, in either delivery mode.
 type producer interface {
-	forward.Producer
-	Troubles() []forward.Trouble
+	kafkaio.Producer
+	Troubles() []kafkaio.Trouble
 }
 
-func (p *parts) newProducer(c *config.Config, cluster kafka.Options, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (producer, error) {
-	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression, Linger: c.Forward.Linger}
+func (p *parts) newProducer(c *config.Config, cluster connection.Options, closers *lifecycle.Closers, log *zap.Logger, reg prometheus.Registerer) (producer, error) {
+	o := produce.Options{Options: cluster, Compression: c.Forward.Compression, Linger: c.Forward.Linger}
 	if c.ExactlyOnce() {
-		exact, err := kafka.NewExactlyOnce(kafka.ExactlyOnceOptions{
-			ProducerOptions: o, IDPrefix: c.TransactionalIDPrefix(), Timeout: c.Transaction.Timeout, Recycle: forward.Recycle,
-		}, p.forwarder.Acks, log, reg)
+		transactions := produce.TransactorOptions{Options: o, ID: c.TransactionalIDPrefix(), Timeout: c.Transaction.Timeout}
+		exact, err := exactlyonce.New(transactions, p.forwarder.Acks, forward.Recycle, log, reg)
 		if err != nil {
 			return nil, err
 		}
@@ -216,7 +229,7 @@ func (p *parts) newProducer(c *config.Config, cluster kafka.Options, closers *li
 		closers.AddFunc("producer", exact.Close)
 		return exact, nil
 	}
-	plain, err := kafka.NewProducer(o, p.forwarder.Acks, log, reg)
+	plain, err := produce.New(o, p.forwarder.Acks, log, reg)
 	if err != nil {
 		return nil, err
 	}
@@ -235,13 +248,13 @@ func newClock(c *config.Clock) *scheduler.Clock {
 	if c.OnJump == "send" {
 		onJump = scheduler.JumpSend
 	}
-	return scheduler.NewClock(time.Now, kafka.BootTime, c.MaxSkew, onJump)
+	return scheduler.NewClock(time.Now, boottime.Now, c.MaxSkew, onJump)
 }
 
 // evictedAfter returns after what silence the other members may evict this one, or 0 if they may not.
 func evictedAfter(g *config.Group) time.Duration {
 	if g.FastFailover && g.InstanceID == "" {
-		return kafka.EvictedAfter
+		return group.EvictedAfter
 	}
 	return 0
 }

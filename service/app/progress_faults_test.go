@@ -19,9 +19,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/admin"
 )
 
 // progressWorld is a test fixture: a source with two partitions whose completed offsets do not fit in a commit.
@@ -163,7 +163,7 @@ func (r *running) awaitTrouble(reason, text string) {
 	r.t.Helper()
 	awaitNil(r.t, func() error {
 		h := r.health.now()
-		if !slices.ContainsFunc(h.Degraded, func(d admin.Trouble) bool { return d.Reason == reason && strings.Contains(d.Detail, text) }) {
+		if !slices.ContainsFunc(h.Degraded, func(d kafkaio.Trouble) bool { return d.Reason == reason && strings.Contains(d.Detail, text) }) {
 			return fmt.Errorf("no %s with %q in %+v", reason, text, h)
 		}
 		return nil

@@ -55,6 +55,6 @@ func (a *App) Status() Status {
 		st.Outages = append(st.Outages, Outage(o))
 	}
 	st.Lanes = p.forwarder.Lanes()
-	st.Stages = convertAll(admin.ExportStages(p.monitors.Stages.Stages()), toStage)
+	st.Stages = admin.ExportStages(p.monitors.Stages.Stages())
 	return st
 }

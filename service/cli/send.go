@@ -17,7 +17,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
@@ -236,7 +236,7 @@ func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, how admi
 	defer release()
 	result, err := admin.SendRouted(ctx, cfg, o, how)
 	p.Clear()
-	if errors.Is(err, kafka.ErrUnknownTopic) {
+	if errors.Is(err, connection.ErrUnknownTopic) {
 		return fmt.Errorf("%w: create it first, for instance\n  %s", err, createTopicHint(c, cfg, o.Topic))
 	}
 	if errors.Is(err, context.Canceled) {

@@ -15,7 +15,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
@@ -95,7 +96,7 @@ func (f *topicsFlags) plan(ctx context.Context) (*config.Config, preflight.Topic
 
 // suggestExport adds the fix to an error that a missing ACL has caused.
 func suggestExport(err error) error {
-	if errors.Is(err, kafka.ErrForbidden) {
+	if errors.Is(err, connection.ErrForbidden) {
 		return fmt.Errorf(`%w; "scheduler topics export" needs no access, and prints the topics and ACLs for an administrator to apply`, err)
 	}
 	return err
@@ -103,7 +104,7 @@ func suggestExport(err error) error {
 
 // suggestRepeat adds the fix to an error that may end by itself.
 func suggestRepeat(err error) error {
-	if kafka.Unanswered(err) && !errors.Is(err, kafka.ErrLogin) {
+	if group.Unanswered(err) && !errors.Is(err, connection.ErrLogin) {
 		return fmt.Errorf("%w; run the command again to finish", err)
 	}
 	return err

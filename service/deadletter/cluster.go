@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/deadletter/internal/refetch"
 )
 
@@ -39,7 +39,7 @@ func (e *RefusedError) Error() string { return fmt.Sprintf("%d records were refu
 
 // Cluster holds the Kafka clients that Operations and Replayer need.
 type Cluster struct {
-	Records scheduler.Recaller
+	Records kafkaio.Recaller
 	Outlets Producers
 	Topics  Topics
 	// Chart lists topics and their offsets. A query uses it to return an error if its filter names a topic that is misspelt or

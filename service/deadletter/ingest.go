@@ -14,15 +14,15 @@ import (
 
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // Logs opens partitions of dead-letter topics for a Reader.
 type Logs interface {
 	// OpenLog streams a partition from an offset, or from the log start if from is -1. If the topic was
 	// recreated with another id, the stream returns none of the new records.
-	OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream
+	OpenLog(topic string, partition int32, id offset.TopicID, from int64) kafkaio.Stream
 }
 
 // ReaderOptions configure ingestion.
@@ -78,12 +78,12 @@ type Reader struct {
 	work   sync.WaitGroup
 
 	mu         sync.Mutex // guards the fields below; never held while waiting
-	session    scheduler.Session
+	session    kafkaio.Session
 	partitions []*partitionReader // the readers of the assigned partitions; kept, but stopped, after Release
 	stopping   bool
 }
 
-var _ scheduler.Handler = (*Reader)(nil)
+var _ kafkaio.Handler = (*Reader)(nil)
 
 // NewReader starts a Reader that has no partitions yet. Pass it to a consumer group as its handler, and call
 // Stop to end it. notify receives changes to error groups and must not block. reg may be nil.
@@ -105,7 +105,7 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 	return r, nil
 }
 
-// Quiesce implements scheduler.Handler by stopping all reading. Buffered incidents may still be written afterwards. That
+// Quiesce implements kafkaio.Handler by stopping all reading. Buffered incidents may still be written afterwards. That
 // creates no duplicates, because the store rejects offsets that the partition's new owner has already stored.
 func (r *Reader) Quiesce(ctx context.Context) {
 	r.mu.Lock()
@@ -114,8 +114,8 @@ func (r *Reader) Quiesce(ctx context.Context) {
 	r.stopPartitions(ctx)
 }
 
-// Assign implements scheduler.Handler.
-func (r *Reader) Assign(s scheduler.Session, claims []scheduler.Claim) {
+// Assign implements kafkaio.Handler.
+func (r *Reader) Assign(s kafkaio.Session, claims []kafkaio.Claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopping {
@@ -129,7 +129,7 @@ func (r *Reader) Assign(s scheduler.Session, claims []scheduler.Claim) {
 	}
 }
 
-func (r *Reader) startPartition(c scheduler.Claim) *partitionReader {
+func (r *Reader) startPartition(c kafkaio.Claim) *partitionReader {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &partitionReader{
 		r: r, claim: c, cancel: cancel, done: make(chan struct{}),
@@ -143,7 +143,7 @@ func (r *Reader) startPartition(c scheduler.Claim) *partitionReader {
 
 // countRecreated finds topics that were recreated since the last assignment, and counts their unread offsets as
 // lost. The caller holds mu.
-func (r *Reader) countRecreated(claims []scheduler.Claim) {
+func (r *Reader) countRecreated(claims []kafkaio.Claim) {
 	now := map[string]offset.TopicID{}
 	for _, c := range claims {
 		now[c.Topic] = c.TopicID
@@ -155,7 +155,7 @@ func (r *Reader) countRecreated(claims []scheduler.Claim) {
 	}
 }
 
-// Release implements scheduler.Handler.
+// Release implements kafkaio.Handler.
 func (r *Reader) Release(ctx context.Context) {
 	r.stopPartitions(ctx)
 	if r.writer.err.Load() == nil {
@@ -222,7 +222,7 @@ func (r *Reader) commitLoop(ctx context.Context) {
 func (r *Reader) commit() (answered <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var commits []scheduler.Commit
+	var commits []kafkaio.Commit
 	var open sync.WaitGroup
 	for _, p := range r.partitions {
 		at := p.stored.Load()
@@ -231,7 +231,7 @@ func (r *Reader) commit() (answered <-chan struct{}) {
 		}
 		p.committed.Store(at)
 		open.Add(1)
-		commits = append(commits, scheduler.Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: at, Done: func(err error) {
+		commits = append(commits, kafkaio.Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: at, Done: func(err error) {
 			if err != nil {
 				p.committed.Store(-1) // Retry the commit, or the group shows lag until the next dead letter.
 			}
@@ -251,9 +251,6 @@ func (r *Reader) commit() (answered <-chan struct{}) {
 	return done
 }
 
-// Degradation is a failure that blocks ingestion, as reported by the health endpoint.
-type Degradation struct{ Reason, Subject, Detail string }
-
 // Values of Degradation.Reason.
 const (
 	DegradedStore  = "incident_store"
@@ -268,13 +265,13 @@ func DegradedReasons() []string {
 }
 
 // Degradations lists the current failures.
-func (r *Reader) Degradations() (all []Degradation) {
+func (r *Reader) Degradations() (all []kafkaio.Trouble) {
 	if why := cmp.Or(r.writer.err.Load(), r.queryErr.Load()); why != nil {
-		all = append(all, Degradation{Reason: DegradedStore, Detail: *why + ": dead letters wait in their topics until it is back"})
+		all = append(all, kafkaio.Trouble{Reason: DegradedStore, Detail: *why + ": dead letters wait in their topics until it is back"})
 	}
 	for _, p := range r.current() {
 		if why := cmp.Or(p.storeErr.Load(), p.readErr.Load()); why != nil {
-			all = append(all, Degradation{Reason: DegradedUnread, Subject: fmt.Sprintf("%s/%d", p.claim.Topic, p.claim.Partition), Detail: *why})
+			all = append(all, kafkaio.Trouble{Reason: DegradedUnread, Subject: fmt.Sprintf("%s/%d", p.claim.Topic, p.claim.Partition), Detail: *why})
 		}
 	}
 	return all

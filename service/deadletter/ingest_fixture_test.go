@@ -19,8 +19,8 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // ingestEnv fakes single-partition topics, an incident store and a consumer group. Tests may change it at any time.
@@ -83,16 +83,16 @@ func (m *ingestEnv) logger() *zap.Logger { return zaptest.NewLogger(m.t) }
 func (m *ingestEnv) assign(r *Reader) {
 	r.Quiesce(m.t.Context())
 	m.mu.Lock()
-	var claims []scheduler.Claim
+	var claims []kafkaio.Claim
 	for _, topic := range slices.Sorted(maps.Keys(m.logs)) {
-		claims = append(claims, scheduler.Claim{Topic: topic, TopicID: m.logs[topic].id, Committed: -1})
+		claims = append(claims, kafkaio.Claim{Topic: topic, TopicID: m.logs[topic].id, Committed: -1})
 	}
 	m.mu.Unlock()
 	r.Assign(m, claims)
 }
 
-// Commit implements scheduler.Session.
-func (m *ingestEnv) Commit(commits []scheduler.Commit) {
+// Commit implements kafkaio.Session.
+func (m *ingestEnv) Commit(commits []kafkaio.Commit) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range commits {
@@ -101,12 +101,12 @@ func (m *ingestEnv) Commit(commits []scheduler.Commit) {
 	}
 }
 
-// ID implements scheduler.Session.
+// ID implements kafkaio.Session.
 func (m *ingestEnv) ID() string { return "session" }
 
 // OpenLog implements Logs.
-func (m *ingestEnv) OpenLog(topic string, _ int32, id offset.TopicID, from int64) scheduler.Stream {
-	s := &fakeStream{batches: make(chan scheduler.Batch), quit: make(chan struct{})}
+func (m *ingestEnv) OpenLog(topic string, _ int32, id offset.TopicID, from int64) kafkaio.Stream {
+	s := &fakeStream{batches: make(chan kafkaio.Batch), quit: make(chan struct{})}
 	m.mu.Lock()
 	m.opened = append(m.opened, from)
 	m.mu.Unlock()
@@ -115,15 +115,15 @@ func (m *ingestEnv) OpenLog(topic string, _ int32, id offset.TopicID, from int64
 }
 
 type fakeStream struct {
-	batches chan scheduler.Batch
+	batches chan kafkaio.Batch
 	quit    chan struct{}
 	once    sync.Once
 }
 
-// Batches implements scheduler.Stream.
-func (s *fakeStream) Batches() <-chan scheduler.Batch { return s.batches }
+// Batches implements kafkaio.Stream.
+func (s *fakeStream) Batches() <-chan kafkaio.Batch { return s.batches }
 
-// Close implements scheduler.Stream.
+// Close implements kafkaio.Stream.
 func (s *fakeStream) Close() { s.once.Do(func() { close(s.quit) }) }
 
 // fetchRecords is the most records in a fetch. A reader must split so many into several pages.
@@ -134,7 +134,7 @@ func (s *fakeStream) feed(m *ingestEnv, topic string, id offset.TopicID, next in
 		m.mu.Lock()
 		log, changed := *m.logs[topic], m.changed
 		m.mu.Unlock()
-		b := scheduler.Batch{LogStart: log.start, LogEnd: log.end, Next: next}
+		b := kafkaio.Batch{LogStart: log.start, LogEnd: log.end, Next: next}
 		switch {
 		case log.id != id:
 			b.Err = fmt.Errorf("another topic of that name")

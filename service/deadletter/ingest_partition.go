@@ -12,9 +12,9 @@ import (
 
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 // partitionReader reads one assigned partition. Other goroutines change only its atomic fields.
 type partitionReader struct {
 	r      *Reader
-	claim  scheduler.Claim
+	claim  kafkaio.Claim
 	log    *zap.Logger
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run returns
@@ -183,15 +183,15 @@ func (p *partitionReader) position(ctx context.Context, log Log) (offset.Positio
 	return offset.Position{Next: next}, err
 }
 
-func (p *partitionReader) open(log Log, at offset.Position) scheduler.Stream {
-	if logs, ok := p.r.logs.(scheduler.Resumer); ok && at.Next > 0 {
+func (p *partitionReader) open(log Log, at offset.Position) kafkaio.Stream {
+	if logs, ok := p.r.logs.(kafkaio.Resumer); ok && at.Next > 0 {
 		return logs.Resume(log.Topic, log.Partition, log.TopicID, at.Next, at)
 	}
 	return p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at.Next)
 }
 
 // ingest adds a batch to the buffer. If that is full and no turn is free, it returns the first page that it did not add.
-func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *scheduler.Batch) (overflow *Page, err error) {
+func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *kafkaio.Batch) (overflow *Page, err error) {
 	if b.Err != nil {
 		p.fetchFailed(b.Err)
 		return nil, nil
@@ -242,7 +242,7 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *schedul
 
 // fetchFailed records a fetch error for the health endpoint. The fetch itself is retried automatically.
 func (p *partitionReader) fetchFailed(err error) {
-	if errors.Is(err, scheduler.ErrGone) {
+	if errors.Is(err, kafkaio.ErrGone) {
 		p.countLost("the topic was deleted before it was fully read")
 		err = nil // A deleted topic does not make the service degraded.
 	}
@@ -250,7 +250,7 @@ func (p *partitionReader) fetchFailed(err error) {
 }
 
 // lostOffsets returns the number of offsets lost to retention or truncation.
-func (p *partitionReader) lostOffsets(b *scheduler.Batch, from int64) int64 {
+func (p *partitionReader) lostOffsets(b *kafkaio.Batch, from int64) int64 {
 	if b.Truncated {
 		p.log.Warn("the log was truncated below the read position: its last records are lost", zap.Int64("position", from), zap.Int64("log_end", b.Next))
 		return from - b.Next

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 func TestReaderStoresEachDeadLetterOnce(t *testing.T) {
@@ -52,7 +52,7 @@ func TestDLQReaderResumesAtDatabaseOffsetNotKafkaCommit(t *testing.T) {
 		m.store.next[Log{Cluster: "cluster", TopicID: offset.TopicID{1}, Topic: "a-dlq"}] = 60
 		r := m.open(ReaderOptions{})
 		defer r.Stop()
-		r.Assign(m, []scheduler.Claim{{Topic: "a-dlq", TopicID: offset.TopicID{1}, Committed: 90}})
+		r.Assign(m, []kafkaio.Claim{{Topic: "a-dlq", TopicID: offset.TopicID{1}, Committed: 90}})
 		after(2 * time.Second)
 		m.has("a-dlq", 1, 60, 100)
 		m.change(func() { require.Equal(t, []int64{60}, m.opened) })
@@ -99,7 +99,7 @@ func TestStoreOutageLosesNoDeadLetter(t *testing.T) {
 			}
 		})
 		after(time.Hour)
-		require.Equal(t, []Degradation{{Reason: DegradedStore, Detail: "the incident store is not available: the disk is full: dead letters wait in their topics until it is back"}}, r.Degradations())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedStore, Detail: "the incident store is not available: the disk is full: dead letters wait in their topics until it is back"}}, r.Degradations())
 		m.store.set(func() { require.Less(t, asked, 1000, "it pauses") })
 
 		m.store.set(func() { m.store.refuse = nil })
@@ -145,7 +145,7 @@ func TestRejectedStoreWriteBlocksOnlyItsPartition(t *testing.T) {
 		m.assign(r)
 		after(time.Minute)
 		m.has("good-dlq", 2, 0, 10)
-		require.Equal(t, []Degradation{{Reason: DegradedUnread, Subject: "bad-dlq/0", Detail: "store dead letters: a text that no database takes"}}, r.Degradations())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedUnread, Subject: "bad-dlq/0", Detail: "store dead letters: a text that no database takes"}}, r.Degradations())
 		m.store.set(func() { m.store.refuse = nil })
 		after(time.Minute)
 		m.has("bad-dlq", 1, 0, 10)
@@ -165,7 +165,7 @@ func TestDeadLettersDeletedBeforeIngestRaiseLostMetric(t *testing.T) {
 		m.assign(r)
 		after(time.Second)
 		require.Equal(t, 30.0, counted(t, r.metrics.lost))
-		m.change(func() { m.logs["a-dlq"].err = scheduler.ErrGone })
+		m.change(func() { m.logs["a-dlq"].err = kafkaio.ErrGone })
 		after(time.Second)
 		require.Equal(t, 30.0, counted(t, r.metrics.lost), "all of it was read")
 		require.Empty(t, r.Degradations(), "who deletes a topic knows")

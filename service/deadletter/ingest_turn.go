@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -55,7 +55,7 @@ func (t *ingestTurn) fetchTimeout() <-chan time.Time {
 }
 
 // count notes that a batch was ingested. The turn ends with its last batch, or at the end of the log.
-func (t *ingestTurn) count(b *scheduler.Batch) {
+func (t *ingestTurn) count(b *kafkaio.Batch) {
 	if t.batches > 1 && b.Next < b.LogEnd {
 		t.batches--
 		return

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // watchedLogs counts the streams and records of an ingestEnv, and slows down its brokers.
@@ -28,25 +28,25 @@ type watchedLogs struct {
 const watchedEpoch = 7
 
 type watchedStream struct {
-	batches chan scheduler.Batch
+	batches chan kafkaio.Batch
 	close   func()
 }
 
-func (s watchedStream) Batches() <-chan scheduler.Batch { return s.batches }
+func (s watchedStream) Batches() <-chan kafkaio.Batch { return s.batches }
 
 func (s watchedStream) Close() { s.close() }
 
-func (w *watchedLogs) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
+func (w *watchedLogs) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	if reached != (offset.Position{Next: from, Epoch: offset.EpochOf(watchedEpoch)}) {
 		w.wrongEpochs.Add(1)
 	}
 	return w.OpenLog(topic, partition, id, from)
 }
 
-func (w *watchedLogs) OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream {
+func (w *watchedLogs) OpenLog(topic string, partition int32, id offset.TopicID, from int64) kafkaio.Stream {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.open.Add(1)
-	s := watchedStream{make(chan scheduler.Batch), sync.OnceFunc(func() {
+	s := watchedStream{make(chan kafkaio.Batch), sync.OnceFunc(func() {
 		w.open.Add(-1)
 		cancel()
 	})}

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // errKilled is returned by every call of a killed process. Those calls have no effect.
@@ -128,15 +128,15 @@ func (w *fakeCluster) Look(_ context.Context, names ...string) (map[string]Topic
 }
 
 // Recall returns the requested ranges in batches of three records.
-func (w *fakeCluster) Recall(topic string, partition int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (w *fakeCluster) Recall(topic string, partition int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	w.brokers.mu.Lock()
 	defer w.brokers.mu.Unlock()
 	log, start := w.letters[topic][partition], w.starts[topic]
-	var batches []scheduler.Batch
+	var batches []kafkaio.Batch
 	for _, r := range ranges {
 		for from := r.From; from < r.Below; from += 3 {
 			next := min(from+3, r.Below)
-			b := scheduler.Batch{From: from, Next: next, LogStart: start}
+			b := kafkaio.Batch{From: from, Next: next, LogStart: start}
 			for _, rec := range log {
 				if rec.Offset >= max(from, start) && rec.Offset < next {
 					b.Records = append(b.Records, rec)
@@ -145,7 +145,7 @@ func (w *fakeCluster) Recall(topic string, partition int32, _ offset.TopicID, ra
 			batches = append(batches, b)
 		}
 	}
-	out := make(chan scheduler.Batch, len(batches))
+	out := make(chan kafkaio.Batch, len(batches))
 	for _, b := range batches {
 		out <- b
 	}
@@ -153,10 +153,10 @@ func (w *fakeCluster) Recall(topic string, partition int32, _ offset.TopicID, ra
 	return refetchStream{out}
 }
 
-type refetchStream struct{ batches chan scheduler.Batch }
+type refetchStream struct{ batches chan kafkaio.Batch }
 
-func (r refetchStream) Batches() <-chan scheduler.Batch { return r.batches }
-func (r refetchStream) Close()                          {}
+func (r refetchStream) Batches() <-chan kafkaio.Batch { return r.batches }
+func (r refetchStream) Close()                        {}
 
 func (w *fakeCluster) Open(topic string) (Producer, error) {
 	return &fakeProducer{fakeCluster: w, topic: topic}, nil

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -53,17 +53,17 @@ type Scanner struct {
 	mask   *Mask
 	lister OffsetLister
 
-	open     func(Extent) scheduler.Stream
+	open     func(Extent) kafkaio.Stream
 	parallel int // how many partitions are read at once
 }
 
 // NewScanner returns a Scanner. The caller closes log and lister.
-func NewScanner(o ScanOptions, log scheduler.Log, lister OffsetLister) *Scanner {
+func NewScanner(o ScanOptions, log kafkaio.Log, lister OffsetLister) *Scanner {
 	o.Patience = cmp.Or(o.Patience, defaultScanTimeout)
 	if o.Now == nil {
 		o.Now = wall.Now
 	}
-	open := func(e Extent) scheduler.Stream { return log.Open(e.Log.Topic, e.Log.Partition, e.From) }
+	open := func(e Extent) kafkaio.Stream { return log.Open(e.Log.Topic, e.Log.Partition, e.From) }
 	return &Scanner{opts: o, mask: NewMask(o.Mask), lister: lister, open: open, parallel: scanParallel}
 }
 

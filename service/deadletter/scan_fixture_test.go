@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // fixedLog is an in-memory partition for a scan to read.
@@ -26,7 +26,7 @@ type fixedLog struct {
 	mute  bool
 }
 
-// fixedTopics are in-memory topics that implement scheduler.Log and OffsetLister.
+// fixedTopics are in-memory topics that implement kafkaio.Log and OffsetLister.
 type fixedTopics struct {
 	logs  map[string][]*fixedLog
 	ended atomic.Int32 // how many streams were closed
@@ -59,13 +59,13 @@ func (d *fixedTopics) Extents(_ context.Context, topics []string, since time.Tim
 
 // fixedStream reads a fixedLog, a few records at a time.
 type fixedStream struct {
-	out  chan scheduler.Batch
+	out  chan kafkaio.Batch
 	over context.CancelFunc
 	of   *fixedTopics
 	mute bool
 }
 
-func (s *fixedStream) Batches() <-chan scheduler.Batch {
+func (s *fixedStream) Batches() <-chan kafkaio.Batch {
 	if s.mute {
 		return nil
 	}
@@ -77,10 +77,10 @@ func (s *fixedStream) Close() {
 	s.of.ended.Add(1)
 }
 
-func (d *fixedTopics) Open(topic string, partition int32, from int64) scheduler.Stream {
+func (d *fixedTopics) Open(topic string, partition int32, from int64) kafkaio.Stream {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := d.logs[topic][partition]
-	s := &fixedStream{out: make(chan scheduler.Batch), over: cancel, of: d, mute: l.mute}
+	s := &fixedStream{out: make(chan kafkaio.Batch), over: cancel, of: d, mute: l.mute}
 	go func() {
 		for next := max(from, l.start); ctx.Err() == nil; {
 			b := l.batch(next)
@@ -101,12 +101,12 @@ func (d *fixedTopics) Open(topic string, partition int32, from int64) scheduler.
 
 // batch returns the records from an offset on. Releasing the batch overwrites them, to catch use after
 // release.
-func (l *fixedLog) batch(next int64) scheduler.Batch {
+func (l *fixedLog) batch(next int64) kafkaio.Batch {
 	end := l.end
 	if l.now > 0 {
 		end = l.now
 	}
-	b := scheduler.Batch{Next: next, LogStart: l.start, LogEnd: end, Err: l.fails}
+	b := kafkaio.Batch{Next: next, LogStart: l.start, LogEnd: end, Err: l.fails}
 	if l.fails != nil {
 		return b
 	}

@@ -16,8 +16,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/recordview/contentfilter"
 )
 
@@ -266,9 +266,9 @@ type stallDetector struct {
 
 // observe notes whether a fetch failed, for the partition's timeout. It returns an error only if retrying cannot
 // help. The range [next, below) holds the offsets that remain to be read.
-func (w *stallDetector) observe(b *scheduler.Batch, next, below int64) error {
+func (w *stallDetector) observe(b *kafkaio.Batch, next, below int64) error {
 	switch {
-	case errors.Is(b.Err, scheduler.ErrGone):
+	case errors.Is(b.Err, kafkaio.ErrGone):
 		return b.Err
 	case errors.Is(b.Err, acl.ErrDenied):
 		return brokerError{b.Err}

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // streamParallel is how many partitions Stream reads at once. Its caller is slower than a query, so each holds two fetches.
@@ -18,8 +18,8 @@ func (d *scanOperations) Stream(ctx context.Context, f Filter, records bool, tak
 	s := *d.Scanner
 	s.parallel = streamParallel
 	// Refetch the range. While its reader is busy, an ordinary stream drops the rest of a compressed response and fetches it again.
-	s.open = func(e Extent) scheduler.Stream {
-		return d.cluster.Records.Recall(e.Log.Topic, e.Log.Partition, e.Log.TopicID, []scheduler.Range{{From: e.From, Below: e.Below}})
+	s.open = func(e Extent) kafkaio.Stream {
+		return d.cluster.Records.Recall(e.Log.Topic, e.Log.Partition, e.Log.TopicID, []kafkaio.Range{{From: e.From, Below: e.Below}})
 	}
 	var mu sync.Mutex // guards take and stopped
 	var stopped error

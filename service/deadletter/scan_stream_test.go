@@ -9,14 +9,14 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // refetchedTopics serves a refetch of one range from fixedTopics.
 type refetchedTopics struct{ *fixedTopics }
 
-func (r refetchedTopics) Recall(topic string, partition int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (r refetchedTopics) Recall(topic string, partition int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	return r.Open(topic, partition, ranges[0].From)
 }
 

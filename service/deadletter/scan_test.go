@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 func at(topic string, partition int32, offset int64) delay.Position {
@@ -88,7 +88,7 @@ func TestScanReportsReadFailures(t *testing.T) {
 	}{
 		"no answer":              {func(l *fixedLog) { l.mute = true }, "the brokers do not answer", defaultScanTimeout},
 		"trouble that lasts":     {func(l *fixedLog) { l.fails = errors.New("no leader") }, "no leader", defaultScanTimeout},
-		"the topic is gone":      {func(l *fixedLog) { l.fails = scheduler.ErrGone }, "does not exist any more", 0},
+		"the topic is gone":      {func(l *fixedLog) { l.fails = kafkaio.ErrGone }, "does not exist any more", 0},
 		"the topic is made anew": {func(l *fixedLog) { l.now = 15 }, "recreated", defaultScanTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {

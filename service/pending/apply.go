@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/sourcelog"
 )
 
@@ -357,7 +357,7 @@ func (c *changer) connect(ctx context.Context) (err error) {
 
 // write appends records to the partition. It waits for the acknowledgements even if ctx ends, because they
 // decide the outcomes.
-func (c *changer) write(ctx context.Context, records ...delay.Outgoing) []kafka.Written {
+func (c *changer) write(ctx context.Context, records ...delay.Outgoing) []produce.Written {
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), c.Timeout, fmt.Errorf("no answer within %v", c.Timeout))
 	defer cancel()
 	return c.writer.write(ctx, c.p.number, records)

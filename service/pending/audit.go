@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/audit"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // auditedWrite is the result of writing a record with the operator's name and reason.
 type auditedWrite struct {
-	kafka.Written
+	produce.Written
 
 	omitted string // a message that says which operator details were left out to fit max.message.bytes; usually empty
 }
@@ -51,7 +51,7 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 
 // shorten writes a record again if its first write failed as too large. The second attempt has only the operator's name in
 // the delay-change header, and the third has no such header.
-func (c *changer) shorten(ctx context.Context, out delay.Outgoing, own audit.Entry, first kafka.Written) auditedWrite {
+func (c *changer) shorten(ctx context.Context, out delay.Outgoing, own audit.Entry, first produce.Written) auditedWrite {
 	w := auditedWrite{Written: first}
 	own.Reason = ""
 	if isTooLarge(w.Err) {
@@ -64,8 +64,8 @@ func (c *changer) shorten(ctx context.Context, out delay.Outgoing, own audit.Ent
 }
 
 func isTooLarge(err error) bool {
-	e, ok := errors.AsType[*forward.Error](err)
-	return ok && e.Class == forward.TooLarge
+	e, ok := errors.AsType[*kafkaio.Error](err)
+	return ok && e.Class == kafkaio.TooLarge
 }
 
 // addEnding appends to d.Changes who cancelled or replaced the record and why, if an operator did so.

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 func who(entries []audit.Entry) (all []string) {
@@ -67,11 +67,11 @@ type smallTopic struct {
 	written []delay.Outgoing
 }
 
-func (w *smallTopic) write(_ context.Context, _ int32, records []delay.Outgoing) []kafka.Written {
-	results := make([]kafka.Written, len(records))
+func (w *smallTopic) write(_ context.Context, _ int32, records []delay.Outgoing) []produce.Written {
+	results := make([]produce.Written, len(records))
 	for i, r := range records {
 		if memoryOf(&delay.Record{Value: r.Value, Headers: r.Headers}) > w.limit {
-			results[i].Err = &forward.Error{Class: forward.TooLarge}
+			results[i].Err = &kafkaio.Error{Class: kafkaio.TooLarge}
 		} else {
 			w.written = append(w.written, r)
 		}

@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -19,7 +21,7 @@ type twoBacklogs struct {
 	*fixture
 
 	records []*Detail
-	log     *kafka.Fetcher
+	log     *fetch.Fetcher
 }
 
 const backlogRecords = 6
@@ -41,7 +43,7 @@ func newTwoBacklogs(t *testing.T, b testkafka.Broker) *twoBacklogs {
 }
 
 // afterSending returns the partition with a commit that has completed the due records whose bits are set.
-func (f *twoBacklogs) afterSending(sent uint, hold *offset.Hold, log kafka.Bounds) *Partition {
+func (f *twoBacklogs) afterSending(sent uint, hold *offset.Hold, log kafkaadmin.Bounds) *Partition {
 	tracker := f.tracker(1)
 	tracker.SetHold(hold)
 	for i, r := range f.records {
@@ -56,8 +58,8 @@ func (f *twoBacklogs) afterSending(sent uint, hold *offset.Hold, log kafka.Bound
 		}
 	}
 	e := tracker.Encode(4096)
-	commit := kafka.Committed{Offset: e.Offset, Metadata: e.Metadata}
-	return NewPartition(f.sources.Of(f.topic), kafka.TopicInfo{Name: f.topic, ID: f.id()}, 1, log, commit, time.Now())
+	commit := connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	return NewPartition(f.sources.Of(f.topic), kafkaadmin.TopicInfo{Name: f.topic, ID: f.id()}, 1, log, commit, time.Now())
 }
 
 func (f *twoBacklogs) compare(ours, theirs *Partition) offset.Order {
@@ -66,7 +68,7 @@ func (f *twoBacklogs) compare(ours, theirs *Partition) offset.Order {
 	return order
 }
 
-var wholeLog = kafka.Bounds{End: backlogRecords + 1, Stable: backlogRecords + 1}
+var wholeLog = kafkaadmin.Bounds{End: backlogRecords + 1, Stable: backlogRecords + 1}
 
 func TestRecordsOrderCommitsByWhatTheyHaveSent(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
@@ -94,7 +96,7 @@ func TestRecordsOrderNoCommitsIfOneIsMissingOrHoldsDiffer(t *testing.T) {
 		deleted, truncated := wholeLog, wholeLog
 		deleted.Start = 1
 		truncated.End, truncated.Stable = backlogRecords, backlogRecords
-		for _, log := range []kafka.Bounds{deleted, truncated} {
+		for _, log := range []kafkaadmin.Bounds{deleted, truncated} {
 			require.Equal(t, offset.Diverged, f.compare(f.afterSending(0b11, nil, log), f.afterSending(0b1, nil, log)), "%+v", log)
 		}
 		hold := &offset.Hold{Below: 1, Due: 1}

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/admin/retention"
 	"delay-scheduler/service/cluster/inspect"
@@ -44,8 +44,8 @@ type prediction struct {
 // predict asks the tools. It requires that the search, the listing and the monitors give a record the same due time.
 func (m *loopModel) predict() (said prediction) {
 	ctx := m.t.Context()
-	bounds := kafka.Bounds{Start: m.start, End: m.end, Stable: m.end}
-	p := NewPartition(m.source, kafka.TopicInfo{Name: modelTopic, ID: modelID}, 0, bounds, m.progress.latest, time.Now())
+	bounds := kafkaadmin.Bounds{Start: m.start, End: m.end, Stable: m.end}
+	p := NewPartition(m.source, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, 0, bounds, m.progress.latest, time.Now())
 	loader := m.progress.loader(nil)
 	loader.lookups = m.lookups
 	loader.Load(ctx, []*Partition{p})

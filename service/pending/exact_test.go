@@ -8,15 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 // commitExactly stores a commit whose completed offsets are in an in-memory progress topic.
 func (f *fixture) commitExactly(tracker *offset.Tracker) *memoryProgress {
 	m := &memoryProgress{}
-	commits := map[string]map[int32]kafka.Committed{f.topic: {1: commitExactly(f.t, tracker, m, true)}}
+	commits := map[string]map[int32]connection.Committed{f.topic: {1: commitExactly(f.t, tracker, m, true)}}
 	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, commits))
 	f.loader.open = m.loader(nil).open
 	return m
@@ -112,7 +112,7 @@ func TestListWarnsIfSchedulerHasOtherConfig(t *testing.T) {
 }
 
 func TestRecordStateIsUnknownIfProgressTopicIsUnreadable(t *testing.T) {
-	for fix, cause := range map[string]error{"writes its progress again": offset.ErrProgressGone, kafka.ErrForbidden.Error(): kafka.ErrForbidden} {
+	for fix, cause := range map[string]error{"writes its progress again": offset.ErrProgressGone, connection.ErrForbidden.Error(): connection.ErrForbidden} {
 		f := newFixture(t, testkafka.Fake(t), nil)
 		other := f.delayed("other", "", time.Hour)
 		other.Partition = 0

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 )
 
 // restoreExpired gives the partitions whose commits have expired those of their checkpoints, as a scheduler would.
@@ -40,8 +41,8 @@ func (p *Partition) withCheckpoint(ctx context.Context) *Partition {
 		return nil
 	}
 	facts.RestoreCommit()
-	commit := kafka.Committed{Offset: facts.Committed, Metadata: facts.Metadata, Epoch: facts.Checkpoint.Epoch}
-	r := NewPartition(p.source, kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, p.bounds, commit, p.now)
+	commit := connection.Committed{Offset: facts.Committed, Metadata: facts.Metadata, Epoch: facts.Checkpoint.Epoch}
+	r := NewPartition(p.source, kafkaadmin.TopicInfo{Name: p.topic, ID: p.id}, p.number, p.bounds, commit, p.now)
 	r.kind = facts.Commit()
 	r.restored = &facts
 	r.predicted = p.predicted && !set.IsExact()

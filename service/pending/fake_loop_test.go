@@ -14,9 +14,10 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -37,14 +38,14 @@ type loopCluster struct {
 
 var loopEpoch = offset.EpochOf(1)
 
-func (c *loopCluster) Open(_ string, _ int32, from int64) scheduler.Stream {
+func (c *loopCluster) Open(_ string, _ int32, from int64) kafkaio.Stream {
 	records := slices.DeleteFunc(slices.Clone(c.records), func(r delay.Record) bool { return r.Offset < from })
 	s := make(memoryStream, 1)
-	s <- scheduler.Batch{Records: records, From: from, Next: c.end, LogStart: c.start, LogEnd: c.end, Reached: offset.Position{Next: c.end, Epoch: loopEpoch}}
+	s <- kafkaio.Batch{Records: records, From: from, Next: c.end, LogStart: c.start, LogEnd: c.end, Reached: offset.Position{Next: c.end, Epoch: loopEpoch}}
 	return s
 }
 
-func (c *loopCluster) Recall(string, int32, offset.TopicID, []scheduler.Range) scheduler.Stream {
+func (c *loopCluster) Recall(string, int32, offset.TopicID, []kafkaio.Range) kafkaio.Stream {
 	panic("the budget has room for every payload")
 }
 
@@ -54,11 +55,11 @@ func (c *loopCluster) HighWatermark(context.Context, string, int32, offset.Topic
 
 func (c *loopCluster) ID() string { return "1" }
 
-func (c *loopCluster) Commit(commits []scheduler.Commit) {
+func (c *loopCluster) Commit(commits []kafkaio.Commit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, commit := range commits {
-		c.progress.latest = kafka.Committed{Offset: commit.Offset, Metadata: commit.Metadata, Epoch: commit.Epoch}
+		c.progress.latest = connection.Committed{Offset: commit.Offset, Metadata: commit.Metadata, Epoch: commit.Epoch}
 		commit.Done(nil)
 	}
 }
@@ -94,7 +95,7 @@ func (c *loopCluster) startScheduler(t *testing.T) *scheduler.Scheduler {
 	t.Cleanup(s.Stop)
 	commit := c.progress.latest
 	s.Quiesce(t.Context())
-	s.Assign(c, []scheduler.Claim{{Topic: modelTopic, TopicID: modelID, Committed: commit.Offset, Metadata: commit.Metadata, Epoch: loopEpoch}})
+	s.Assign(c, []kafkaio.Claim{{Topic: modelTopic, TopicID: modelID, Committed: commit.Offset, Metadata: commit.Metadata, Epoch: loopEpoch}})
 	return s
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/human"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
@@ -27,7 +27,7 @@ func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
 	topic := state.Topic{Name: s.config.StateTopic(), Cluster: setup.Cluster(s.config, s.log), Admin: s.admin, Log: s.log}
 	h.pauses, h.resumes, h.err = topic.Decisions(ctx)
 	unused := errors.Is(h.err, state.ErrHidden) && s.config.Targets.StateTopic == ""
-	if unused || errors.Is(h.err, kafka.ErrUnknownTopic) {
+	if unused || errors.Is(h.err, connection.ErrUnknownTopic) {
 		h.err = nil
 	}
 	return h

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // stableTimeout is how long Holders waits for open transactions to end. Most take less than a second.
@@ -119,7 +119,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 		if !found {
 			commit.Offset = -1
 		}
-		snap.partitions = append(snap.partitions, NewPartition(source, kafka.TopicInfo{Name: topic, ID: states[topic].ID}, n, bounds[n], commit, wall.Now()))
+		snap.partitions = append(snap.partitions, NewPartition(source, kafkaadmin.TopicInfo{Name: topic, ID: states[topic].ID}, n, bounds[n], commit, wall.Now()))
 	}
 	s.loader.loadProgress(ctx, snap.partitions) // A held record has its name like any other.
 	for _, p := range snap.partitions {
@@ -131,7 +131,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 }
 
 // stableBounds waits until the transactions that are open now have ended, because they hide every later record of their partition.
-func (s *Service) stableBounds(ctx context.Context, topic string, timeout time.Duration) (bounds map[int32]kafka.Bounds, hidden delay.Position, err error) {
+func (s *Service) stableBounds(ctx context.Context, topic string, timeout time.Duration) (bounds map[int32]kafkaadmin.Bounds, hidden delay.Position, err error) {
 	if bounds, err = s.admin.Bounds(ctx, topic); err != nil {
 		return nil, hidden, err
 	}

@@ -12,9 +12,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/ownership"
 	progresstopic "delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/setup"
@@ -43,13 +44,13 @@ type Loader struct {
 }
 
 type commitReader interface {
-	DescribeGroup(ctx context.Context, group string) (kafka.GroupState, error)
-	LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
-	Bounds(ctx context.Context, topic string) (map[int32]kafka.Bounds, error)
+	DescribeGroup(ctx context.Context, group string) (kafkaadmin.GroupState, error)
+	LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]connection.Committed, error)
+	Bounds(ctx context.Context, topic string) (map[int32]kafkaadmin.Bounds, error)
 }
 
 // NewLoader returns a loader for the configured group. cache may be nil.
-func NewLoader(c *config.Config, admin *kafka.Admin, cache *Cache) Loader {
+func NewLoader(c *config.Config, admin *kafkaadmin.Admin, cache *Cache) Loader {
 	return Loader{
 		group: c.Group.ID, admin: admin, cache: cache, exactlyOnce: c.ExactlyOnce(), predicts: !c.UsesProgressTopic(),
 		open: func() (setup.ProgressReadCloser, error) { return setup.ProgressReader(c) },
@@ -133,11 +134,11 @@ func (l Loader) supersede(ctx context.Context, p *Partition) bool {
 	if err != nil || !found {
 		return false
 	}
-	*p = *NewPartition(p.source, kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, bounds, commit, wall.Now())
+	*p = *NewPartition(p.source, kafkaadmin.TopicInfo{Name: p.topic, ID: p.id}, p.number, bounds, commit, wall.Now())
 	return true
 }
 
-func (l Loader) newerCommit(ctx context.Context, p *Partition) (_ kafka.Committed, found bool) {
+func (l Loader) newerCommit(ctx context.Context, p *Partition) (_ connection.Committed, found bool) {
 	committed, err := l.admin.LastCommitted(ctx, l.group, p.topic)
 	commit, found := committed[p.topic][p.number]
 	if err != nil || !found {

@@ -10,16 +10,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 )
 
 // memoryProgress is an in-memory progress topic, with the group's latest commit.
 type memoryProgress struct {
 	values [][]byte
-	latest kafka.Committed
+	latest connection.Committed
 	fail   func(context.Context) error
 
 	mu           sync.Mutex // guards the counts
@@ -46,16 +47,16 @@ func (m *memoryProgress) ReadProgress(ctx context.Context, at offset.Address) ([
 
 func (m *memoryProgress) Close() {}
 
-func (m *memoryProgress) DescribeGroup(context.Context, string) (kafka.GroupState, error) {
-	return kafka.GroupState{}, nil
+func (m *memoryProgress) DescribeGroup(context.Context, string) (kafkaadmin.GroupState, error) {
+	return kafkaadmin.GroupState{}, nil
 }
 
-func (m *memoryProgress) LastCommitted(context.Context, string, ...string) (map[string]map[int32]kafka.Committed, error) {
-	return map[string]map[int32]kafka.Committed{modelTopic: {0: m.latest}}, nil
+func (m *memoryProgress) LastCommitted(context.Context, string, ...string) (map[string]map[int32]connection.Committed, error) {
+	return map[string]map[int32]connection.Committed{modelTopic: {0: m.latest}}, nil
 }
 
-func (m *memoryProgress) Bounds(context.Context, string) (map[int32]kafka.Bounds, error) {
-	return map[int32]kafka.Bounds{0: {End: 200, Stable: 200}}, nil
+func (m *memoryProgress) Bounds(context.Context, string) (map[int32]kafkaadmin.Bounds, error) {
+	return map[int32]kafkaadmin.Bounds{0: {End: 200, Stable: 200}}, nil
 }
 
 func (m *memoryProgress) loader(cache *Cache) Loader {
@@ -67,7 +68,7 @@ func (m *memoryProgress) loader(cache *Cache) Loader {
 
 // commitExactly returns a commit that lists the tracker's completed offsets exactly. If inTopic is true, the latest of
 // them go into a record of the progress topic rather than into the commit.
-func commitExactly(t testing.TB, tracker *offset.Tracker, log offset.ProgressLog, inTopic bool) kafka.Committed {
+func commitExactly(t testing.TB, tracker *offset.Tracker, log offset.ProgressLog, inTopic bool) connection.Committed {
 	t.Helper()
 	const limit = 4096
 	j := tracker.Journal()
@@ -80,7 +81,7 @@ func commitExactly(t testing.TB, tracker *offset.Tracker, log offset.ProgressLog
 	}
 	e, fits := j.Encode(limit, nil, modelBase)
 	require.True(t, fits)
-	return kafka.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	return connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
 }
 
 // hundredRead returns a tracker that has read 100 records.
@@ -98,7 +99,7 @@ func (m *memoryProgress) complete(t *testing.T, tracker *offset.Tracker, offsets
 		tracker.Cancel(at)
 		m.latest = commitExactly(t, tracker, m, true)
 	}
-	return NewPartition(modelSource, kafka.TopicInfo{Name: modelTopic, ID: modelID}, 0, kafka.Bounds{End: 100, Stable: 100}, m.latest, time.Now())
+	return NewPartition(modelSource, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, 0, kafkaadmin.Bounds{End: 100, Stable: 100}, m.latest, time.Now())
 }
 
 // load loads the partitions, and returns how many progress records it read.
@@ -162,7 +163,7 @@ func TestPartitionsWithSameProgressTopicErrorShareOneWarning(t *testing.T) {
 	m.complete(t, hundredRead(), 1)
 	for n := range 50 {
 		p := m.complete(t, nil)
-		p.unreadable = fmt.Errorf("offset %d: %w", n, []error{offset.ErrProgressGone, kafka.ErrForbidden}[n%2])
+		p.unreadable = fmt.Errorf("offset %d: %w", n, []error{offset.ErrProgressGone, connection.ErrForbidden}[n%2])
 		snap.partitions = append(snap.partitions, p)
 	}
 

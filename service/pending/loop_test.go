@@ -11,10 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -120,9 +121,9 @@ func (m *loopModel) run() {
 	m.t.Logf("the commit %d of log [%d, %d) is %s", commit.Offset, m.start, m.end, way)
 	switch way {
 	case "deleted":
-		*commit = kafka.Committed{Offset: -1}
+		*commit = connection.Committed{Offset: -1}
 	case "expired":
-		*commit = kafka.Committed{Offset: -1}
+		*commit = connection.Committed{Offset: -1}
 		m.traces = evidence.Facts{KeptFor: time.Second}
 	case "restored from an older checkpoint":
 		*commit = before
@@ -133,23 +134,23 @@ func (m *loopModel) run() {
 			c.Drained = m.r.IntN(2) == 0
 			m.traces.Traces = evidence.Traces{Checkpoint: &c, CheckpointAge: 2 * evidence.DefaultKeptFor}
 		}
-		*commit = kafka.Committed{Offset: -1}
+		*commit = connection.Committed{Offset: -1}
 	case "renamed":
-		*commit = kafka.Committed{Offset: -1}
+		*commit = connection.Committed{Offset: -1}
 		m.traces.Traces = renamed
 	case "renamed and back":
 		*commit = before
 		m.traces.Traces = renamed
 	case "set by hand":
-		*commit = kafka.Committed{Offset: m.r.Int64N(m.end)}
+		*commit = connection.Committed{Offset: m.r.Int64N(m.end)}
 	case "damaged":
 		commit.Metadata = commit.Metadata[:len(commit.Metadata)-3]
 	}
 }
 
 func (m *loopModel) scan() (free, waiting []int64) {
-	bounds := kafka.Bounds{Start: m.start, End: m.end, Stable: m.end}
-	p := NewPartition(m.source, kafka.TopicInfo{Name: modelTopic, ID: modelID}, 0, bounds, m.progress.latest, time.Now())
+	bounds := kafkaadmin.Bounds{Start: m.start, End: m.end, Stable: m.end}
+	p := NewPartition(m.source, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, 0, bounds, m.progress.latest, time.Now())
 	loader := m.progress.loader(nil)
 	loader.lookups = m.lookups
 	loader.predicts = !m.exact

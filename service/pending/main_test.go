@@ -13,11 +13,12 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/kafka"
 )
 
 func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
@@ -99,7 +100,7 @@ func (f *fixture) tracker(nonce uint64) *offset.Tracker {
 
 func (f *fixture) commit(tracker *offset.Tracker) {
 	e := tracker.Encode(4096)
-	commits := map[string]map[int32]kafka.Committed{f.topic: {1: {Offset: e.Offset, Metadata: e.Metadata}}}
+	commits := map[string]map[int32]connection.Committed{f.topic: {1: {Offset: e.Offset, Metadata: e.Metadata}}}
 	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, commits))
 }
 
@@ -156,7 +157,7 @@ type racingWriter struct {
 	rivals []*kgo.Record
 }
 
-func (w *racingWriter) write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written {
+func (w *racingWriter) write(ctx context.Context, partition int32, records []delay.Outgoing) []produce.Written {
 	if len(w.rivals) > 0 {
 		w.f.produce(w.rivals[0])
 		w.rivals = w.rivals[1:]

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 func (f *fixture) miss(filter Filter) *Miss {
@@ -23,7 +23,7 @@ func (f *fixture) miss(filter Filter) *Miss {
 }
 
 func (f *fixture) commitOffset(at int64) {
-	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]kafka.Committed{f.topic: {1: {Offset: at}}}))
+	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{f.topic: {1: {Offset: at}}}))
 }
 
 func TestEmptySearchResultSaysWhyNothingMatched(t *testing.T) {

@@ -14,9 +14,11 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -34,24 +36,24 @@ var (
 // memoryLog has the records of each partition, and serves them in small batches.
 type memoryLog [][]delay.Record
 
-type memoryStream chan scheduler.Batch
+type memoryStream chan kafkaio.Batch
 
-func (s memoryStream) Batches() <-chan scheduler.Batch { return s }
-func (s memoryStream) Close()                          {}
+func (s memoryStream) Batches() <-chan kafkaio.Batch { return s }
+func (s memoryStream) Close()                        {}
 
-func (l memoryLog) OpenLog(_ string, partition int32, _ offset.TopicID, from int64) scheduler.Stream {
+func (l memoryLog) OpenLog(_ string, partition int32, _ offset.TopicID, from int64) kafkaio.Stream {
 	records := l[partition]
 	for len(records) > 0 && records[0].Offset < from {
 		records = records[1:]
 	}
 	s := make(memoryStream, len(records))
 	for batch := range slices.Chunk(records, 7) {
-		s <- scheduler.Batch{Records: batch, Next: batch[len(batch)-1].Offset + 1}
+		s <- kafkaio.Batch{Records: batch, Next: batch[len(batch)-1].Offset + 1}
 	}
 	return s
 }
 
-func (l memoryLog) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, _ offset.Position, skipTo func(int64) int64) scheduler.Stream {
+func (l memoryLog) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, _ offset.Position, skipTo func(int64) int64) kafkaio.Stream {
 	s := l.OpenLog(topic, partition, id, from).(memoryStream)
 	for range len(s) {
 		b := <-s
@@ -61,7 +63,7 @@ func (l memoryLog) ResumeSparse(topic string, partition int32, id offset.TopicID
 	return s
 }
 
-func (l memoryLog) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (l memoryLog) Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	s := l.OpenLog(topic, partition, id, ranges[0].From).(memoryStream)
 	close(s)
 	return s
@@ -134,9 +136,9 @@ func generate(r *rand.Rand, partition int32) (log []delay.Record, all []*truth) 
 
 // schedule simulates a scheduler that has read part of the log, and returns its commit. With a progress topic,
 // the commit has exact offsets.
-func schedule(tb testing.TB, r *rand.Rand, all []*truth, progress *memoryProgress) kafka.Committed {
+func schedule(tb testing.TB, r *rand.Rand, all []*truth, progress *memoryProgress) connection.Committed {
 	if r.IntN(5) == 0 {
-		return kafka.Committed{Offset: -1}
+		return connection.Committed{Offset: -1}
 	}
 	tracker := offset.New(offset.Options{TopicID: modelID, Fingerprint: modelSource.Fingerprint})
 	tracker.MarkExtended()
@@ -198,7 +200,7 @@ func schedule(tb testing.TB, r *rand.Rand, all []*truth, progress *memoryProgres
 		return commitExactly(tb, tracker, progress, r.IntN(2) == 0)
 	}
 	e := tracker.Encode(32767)
-	return kafka.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	return connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
 }
 
 func randomFilter(r *rand.Rand) (f Filter, matches func(*truth) bool) {
@@ -266,7 +268,7 @@ func TestScanOfRandomLogsMatchesReferenceModel(t *testing.T) {
 			if r.IntN(3) > 0 {
 				progress = &memoryProgress{}
 			}
-			p := NewPartition(modelSource, kafka.TopicInfo{Name: modelTopic, ID: modelID}, n, kafka.Bounds{End: end, Stable: end}, schedule(t, r, all, progress), time.Now())
+			p := NewPartition(modelSource, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, n, kafkaadmin.Bounds{End: end, Stable: end}, schedule(t, r, all, progress), time.Now())
 			if p.Unreadable() != nil {
 				chains++
 				checkUnknown(t, seed, s, p, append(log, records), all)
@@ -333,8 +335,8 @@ func uniform(n int, named bool) (*Partition, memoryLog) {
 			records[i].Headers = append(records[i].Headers, header(delay.HeaderDelayName, strconv.Itoa(i)))
 		}
 	}
-	bounds := kafka.Bounds{End: int64(n), Stable: int64(n)}
-	return NewPartition(modelSource, kafka.TopicInfo{Name: modelTopic}, 0, bounds, kafka.Committed{Offset: -1}, time.Now()), memoryLog{records}
+	bounds := kafkaadmin.Bounds{End: int64(n), Stable: int64(n)}
+	return NewPartition(modelSource, kafkaadmin.TopicInfo{Name: modelTopic}, 0, bounds, connection.Committed{Offset: -1}, time.Now()), memoryLog{records}
 }
 
 func TestScanStaysWithinMemoryLimitAndFindsAllRecords(t *testing.T) {

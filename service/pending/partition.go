@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/sourcelog"
@@ -40,8 +41,8 @@ type Partition struct {
 	id     offset.TopicID
 	number int32
 	source scheduler.Source
-	bounds kafka.Bounds
-	commit kafka.Committed
+	bounds kafkaadmin.Bounds
+	commit connection.Committed
 	reader sourcelog.Reader
 
 	now      time.Time // when the commit was read
@@ -75,7 +76,7 @@ type Partition struct {
 
 // NewPartition interprets a partition's commit as the scheduler does. Fetch the commit before the log bounds,
 // and pass the new Partition to Loader.Load.
-func NewPartition(source scheduler.Source, t kafka.TopicInfo, number int32, b kafka.Bounds, commit kafka.Committed, now time.Time) *Partition {
+func NewPartition(source scheduler.Source, t kafkaadmin.TopicInfo, number int32, b kafkaadmin.Bounds, commit connection.Committed, now time.Time) *Partition {
 	p := &Partition{topic: t.Name, id: t.ID, number: number, source: source, bounds: b, commit: commit, end: b.Stable, now: now}
 	p.kind = evidence.Classify(t.ID, commit.Offset, commit.Metadata)
 	p.from = max(b.Start, p.kind.ReadsFrom(t.ID, commit.Offset, commit.Metadata))
@@ -101,8 +102,8 @@ func (p *Partition) use(set *offset.Set) {
 }
 
 // Origin returns the topic's name and id, the partition's number, its bounds and its commit.
-func (p *Partition) Origin() (kafka.TopicInfo, int32, kafka.Bounds, kafka.Committed) {
-	return kafka.TopicInfo{Name: p.topic, ID: p.id}, p.number, p.bounds, p.commit
+func (p *Partition) Origin() (kafkaadmin.TopicInfo, int32, kafkaadmin.Bounds, connection.Committed) {
+	return kafkaadmin.TopicInfo{Name: p.topic, ID: p.id}, p.number, p.bounds, p.commit
 }
 
 // Unreadable returns nil if the commit's progress records are loaded. Otherwise its error says why not and how
@@ -118,7 +119,7 @@ func (p *Partition) Skippable() int64 {
 	return p.rebuild(p.set).Restart(p.from).Skippable()
 }
 
-func (p *Partition) interpret(commit kafka.Committed) {
+func (p *Partition) interpret(commit connection.Committed) {
 	switch {
 	case p.kind == evidence.Mirrored: // The start's decision has the note.
 		return

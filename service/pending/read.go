@@ -7,18 +7,18 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 var errTruncated = errors.New("the log was truncated while it was read: try again")
 
-// Log reads partitions with read_committed isolation. *kafka.Fetcher implements it.
+// Log reads partitions with read_committed isolation. *fetch.Fetcher implements it.
 type Log interface {
-	OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream
-	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) scheduler.Stream
-	Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream
+	OpenLog(topic string, partition int32, id offset.TopicID, from int64) kafkaio.Stream
+	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream
+	Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream
 }
 
 // batchFunc is a callback that receives a batch of records and the offset after them. It returns false
@@ -52,7 +52,7 @@ func (p *Partition) fetch(ctx context.Context, log Log, offsets []int64, take fu
 	return err
 }
 
-func (p *Partition) drain(ctx context.Context, stream scheduler.Stream, next, end int64, take batchFunc) (int64, error) {
+func (p *Partition) drain(ctx context.Context, stream kafkaio.Stream, next, end int64, take batchFunc) (int64, error) {
 	for b, err := range logread.UntilFailure(ctx, stream) {
 		if err == nil && b.Truncated {
 			err = errTruncated

@@ -11,19 +11,19 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/tiered"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // timedStream delivers each batch at its time.
-type timedStream chan scheduler.Batch
+type timedStream chan kafkaio.Batch
 
-func (s timedStream) Batches() <-chan scheduler.Batch { return s }
-func (timedStream) Close()                            {}
+func (s timedStream) Batches() <-chan kafkaio.Batch { return s }
+func (timedStream) Close()                          {}
 
 func TestSearchWaitsForTieredStorage(t *testing.T) {
 	const quota = "remote.log.manager.fetch.max.bytes.per.second"
-	type bySecond map[int]scheduler.Batch
-	withheld := scheduler.Batch{Err: tiered.ErrWithheld}
+	type bySecond map[int]kafkaio.Batch
+	withheld := kafkaio.Batch{Err: tiered.ErrWithheld}
 	for name, c := range map[string]struct {
 		batches       bySecond
 		timeout, took time.Duration

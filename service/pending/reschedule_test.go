@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -43,7 +43,7 @@ func (f *fixture) own() *fakeOwner {
 	return o
 }
 
-func (o *fakeOwner) write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written {
+func (o *fakeOwner) write(ctx context.Context, partition int32, records []delay.Outgoing) []produce.Written {
 	if before := o.beforeCopies; before != nil && delay.IsRescheduled(&delay.Record{Headers: records[0].Headers}) {
 		o.beforeCopies = nil
 		before()

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -47,7 +47,7 @@ type Options struct {
 type Service struct {
 	config   *config.Config
 	sources  *setup.Sources
-	admin    *kafka.Admin
+	admin    *kafkaadmin.Admin
 	loader   Loader
 	mask     *deadletter.Mask
 	schemas  *schemaregistry.Client

@@ -7,9 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -110,7 +111,7 @@ func TestWildcardTopicWithoutDelayHeadersCountsNoRecordAsPending(t *testing.T) {
 		for i := range 20 - one(ours) {
 			log[0][i].Headers = nil
 		}
-		p := NewPartition(source, kafka.TopicInfo{Name: modelTopic}, 0, kafka.Bounds{End: 20, Stable: 20}, kafka.Committed{Metadata: offset.Candidate}, time.Now())
+		p := NewPartition(source, kafkaadmin.TopicInfo{Name: modelTopic}, 0, kafkaadmin.Bounds{End: 20, Stable: 20}, connection.Committed{Metadata: offset.Candidate}, time.Now())
 		c := &Count{}
 
 		CountAll(t.Context(), log, map[*Partition]*Count{p: c}, 100, nil)

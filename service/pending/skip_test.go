@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 // commitTimers commits that only the first records of the log are pending, with a leader epoch.
@@ -25,14 +25,14 @@ func (f *fixture) commitTimers(timers, end int64, exact bool, epoch int32) {
 	tracker.AllowSkips(true)
 	readAll(tracker, end, sent...)
 	e := tracker.Encode(4096)
-	commit := kafka.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	commit := connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
 	if exact {
 		progress := &memoryProgress{}
 		f.loader.open = progress.loader(nil).open
 		commit = commitExactly(f.t, tracker, progress, true)
 	}
 	commit.Epoch = offset.EpochOf(epoch)
-	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]kafka.Committed{f.topic: {1: commit}}))
+	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{f.topic: {1: commit}}))
 }
 
 func TestSearchesFetchLittleMoreThanThePendingRecords(t *testing.T) {

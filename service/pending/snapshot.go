@@ -16,8 +16,9 @@ import (
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -70,7 +71,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 		return nil, err
 	}
 	if f.ID != nil {
-		topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Name != f.ID.First.Topic })
+		topics = slices.DeleteFunc(topics, func(t kafkaadmin.TopicInfo) bool { return t.Name != f.ID.First.Topic })
 		if len(topics) == 0 {
 			return nil, invalidf("the delay-id names topic %s, which is not among the sources: check the id, the source filter and the configuration", f.ID.First.Topic)
 		}
@@ -111,7 +112,7 @@ func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
 }
 
 // describeGroup counts the members, and notes the selected sources that they read and the ACLs hide from this principal.
-func (s *Service) describeGroup(ctx context.Context, f *Filter, found []kafka.TopicInfo, b *Basis) error {
+func (s *Service) describeGroup(ctx context.Context, f *Filter, found []kafkaadmin.TopicInfo, b *Basis) error {
 	group, err := s.admin.DescribeGroup(ctx, s.config.Group.ID)
 	if err != nil {
 		return err
@@ -133,7 +134,7 @@ func (f *Filter) selectedSources() []string {
 	return f.Sources
 }
 
-func (s *Service) sourceTopics(ctx context.Context, f *Filter) ([]kafka.TopicInfo, error) {
+func (s *Service) sourceTopics(ctx context.Context, f *Filter) ([]kafkaadmin.TopicInfo, error) {
 	topics, err := inspect.SourceTopics(ctx, s.admin, s.config, nil)
 	if err != nil {
 		return nil, err
@@ -144,16 +145,16 @@ func (s *Service) sourceTopics(ctx context.Context, f *Filter) ([]kafka.TopicInf
 		}
 	}
 	for _, glob := range f.Sources {
-		if !slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return delay.MatchGlob(glob, t.Name) }) {
+		if !slices.ContainsFunc(topics, func(t kafkaadmin.TopicInfo) bool { return delay.MatchGlob(glob, t.Name) }) {
 			return nil, invalidf("no source topic matches %q: it must exist and be listed under sources in the configuration", glob)
 		}
 	}
-	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return !matchesAny(f.Sources, t.Name) })
-	slices.SortFunc(topics, func(a, b kafka.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
+	topics = slices.DeleteFunc(topics, func(t kafkaadmin.TopicInfo) bool { return !matchesAny(f.Sources, t.Name) })
+	slices.SortFunc(topics, func(a, b kafkaadmin.TopicInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return topics, nil
 }
 
-func (b *Basis) observe(commit kafka.Committed) {
+func (b *Basis) observe(commit connection.Committed) {
 	info, _ := offset.Inspect(commit.Metadata) // Ignore the error: metadata of another program gives an empty info.
 	observe := func(h *offset.Key) {
 		if h != nil && h.Due > 0 && safejson.Time(h.Due).After(b.CompleteUpTo) {
@@ -185,7 +186,7 @@ func (snap *snapshot) describe() Basis {
 			add(p, p.note)
 		}
 		if p.unreadable != nil {
-			kind := [2]bool{errors.Is(p.unreadable, offset.ErrProgressGone), errors.Is(p.unreadable, kafka.ErrForbidden)}
+			kind := [2]bool{errors.Is(p.unreadable, offset.ErrProgressGone), errors.Is(p.unreadable, connection.ErrForbidden)}
 			unreadable[kind] = cmp.Or(unreadable[kind], "it is unknown which records were sent: "+p.unreadable.Error())
 			add(p, unreadable[kind])
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -103,7 +103,7 @@ func (k *keySearch) compacted(ctx context.Context, names []string) map[string]bo
 }
 
 // settledBounds waits for a topic's leaders and open transactions, and reports whether all its records can then be read.
-func (k *keySearch) settledBounds(ctx context.Context, topic string, bounds map[int32]kafka.Bounds, deadline time.Time) (map[int32]kafka.Bounds, bool) {
+func (k *keySearch) settledBounds(ctx context.Context, topic string, bounds map[int32]kafkaadmin.Bounds, deadline time.Time) (map[int32]kafkaadmin.Bounds, bool) {
 	settled := bounds != nil
 	for _, b := range bounds {
 		settled = settled && b.Stable == b.End

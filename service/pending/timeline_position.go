@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/fetch"
 )
 
 // followPosition replaces a key that is a record's position by the key of that record, or by its delay-id if it has no key.
@@ -17,7 +17,7 @@ func (s *Service) followPosition(ctx context.Context, q *HistoryQuery) error {
 		return nil
 	}
 	rec, err := s.admin.ReadRecord(ctx, at.Topic, at.Partition, at.Offset)
-	if errors.Is(err, kafka.ErrNoRecord) {
+	if errors.Is(err, fetch.ErrNoRecord) {
 		return fmt.Errorf("%w at %s: if Kafka has deleted it, search for its key or delay-id", ErrNoRecord, at)
 	}
 	if err != nil {

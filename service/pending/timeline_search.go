@@ -14,7 +14,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	groupstatus "delay-scheduler/service/cluster/status"
 )
 
@@ -222,7 +223,7 @@ func (k *keySearch) sourceScans(ctx context.Context) ([]*scan, error) {
 }
 
 // describeTopics returns those of the topics that can be described, and notes the others as gaps.
-func (k *keySearch) describeTopics(ctx context.Context, names []string) (map[string]kafka.TopicState, error) {
+func (k *keySearch) describeTopics(ctx context.Context, names []string) (map[string]kafkaadmin.TopicState, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -242,7 +243,7 @@ func (k *keySearch) scansInWindow(ctx context.Context, partitions []*Partition) 
 	for _, p := range partitions {
 		names = append(names, p.topic)
 	}
-	var window map[string]map[int32]kafka.Bounds
+	var window map[string]map[int32]kafkaadmin.Bounds
 	if k.query.Since.UnixMilli() > 0 && len(names) > 0 {
 		// A topic without an answer is read from its start.
 		if window, _, err = k.admin.BoundsSince(ctx, k.query.Since, slices.Compact(names)...); err != nil {
@@ -306,7 +307,7 @@ func (k *keySearch) readAll(ctx context.Context, scans []*scan, read func(contex
 		switch {
 		case err == nil:
 			k.topics[sc.p.topic] = true
-		case kafka.IsForbidden(err):
+		case connection.IsForbidden(err):
 			k.addFailure(sc.p.topic, err)
 		default:
 			k.addFailure(sc.p.String(), err)
@@ -332,9 +333,9 @@ func (k *keySearch) addGap(kind GapKind, detail string, places ...string) {
 
 func (k *keySearch) addFailure(place string, err error) {
 	switch {
-	case kafka.IsForbidden(err):
+	case connection.IsForbidden(err):
 		k.addGap(GapForbidden, "Topics that the ACLs forbid: grant Read on them", place)
-	case errors.Is(err, kafka.ErrUnknownTopic):
+	case errors.Is(err, connection.ErrUnknownTopic):
 		k.addGap(GapMissing, "Topics that do not exist", place)
 	default:
 		k.addGap(GapUnreadable, "Partitions that could not be read: "+err.Error(), place)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 const (
@@ -59,7 +59,7 @@ type targetLog struct {
 type targetPartition struct {
 	*Partition
 
-	unread []scheduler.Range // ascending
+	unread []kafkaio.Range // ascending
 }
 
 // targetSearch looks for the delay-ids of a key's records in their targets.
@@ -118,7 +118,7 @@ func (k *keySearch) describeTarget(ctx context.Context, t *targetLog, deadline t
 	t.hidden = hidden
 	for _, n := range slices.Sorted(maps.Keys(bounds)) {
 		p := &Partition{topic: t.name, id: states[t.name].ID, number: n, bounds: bounds[n], end: bounds[n].Stable}
-		t.partitions = append(t.partitions, &targetPartition{Partition: p, unread: []scheduler.Range{{From: p.bounds.Start, Below: p.end}}})
+		t.partitions = append(t.partitions, &targetPartition{Partition: p, unread: []kafkaio.Range{{From: p.bounds.Start, Below: p.end}}})
 	}
 	configs, _ := k.admin.AllTopicConfigs(ctx, t.name) // A miss says so if the settings are unknown.
 	t.cleanup = configs[t.name]["cleanup.policy"].Value
@@ -169,7 +169,7 @@ func (s *targetSearch) readRange(ctx context.Context, d *delivery, p *targetPart
 		if !s.goesOn(d) {
 			return
 		}
-		stream := s.reader.Recall(p.topic, p.number, p.id, []scheduler.Range{r})
+		stream := s.reader.Recall(p.topic, p.number, p.id, []kafkaio.Range{r})
 		at := r.From
 		_, d.log.err = p.drain(ctx, stream, r.From, r.Below, func(records []delay.Record, next int64) bool {
 			for i := range records {
@@ -211,7 +211,7 @@ func (t *targetLog) examine(rec *delay.Record) {
 	}
 }
 
-func (p *targetPartition) unreadIn(from, below int64) (ranges []scheduler.Range) {
+func (p *targetPartition) unreadIn(from, below int64) (ranges []kafkaio.Range) {
 	for _, r := range p.unread {
 		r.From = max(r.From, from)
 		r.Below = min(r.Below, below)
@@ -286,9 +286,9 @@ func (s *targetSearch) whyHidden(ctx context.Context, d *delivery) string {
 		starts = s.startsAt(ctx, t, d.possible)
 	}
 	switch {
-	case kafka.IsForbidden(t.err):
+	case connection.IsForbidden(t.err):
 		return "the ACLs forbid reading " + t.name + ": grant Read on it"
-	case errors.Is(t.err, kafka.ErrUnknownTopic):
+	case errors.Is(t.err, connection.ErrUnknownTopic):
 		return t.name + " does not exist"
 	case t.err != nil:
 		return fmt.Sprintf("%s could not be read: %v", t.name, t.err)

@@ -10,17 +10,17 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/setup"
 )
 
-// typicalRecord is the record size, in bytes, from which kafka.NewWriter computes how many records its queue holds. A
+// typicalRecord is the record size, in bytes, from which produce.NewWriter computes how many records its queue holds. A
 // small size gives a queue long enough for a whole batch. Memory stays bounded, because the caller limits a batch's bytes.
 const typicalRecord = 8 << 10
 
 // writer appends to one topic with acks=all.
 type writer interface {
-	write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written
+	write(ctx context.Context, partition int32, records []delay.Outgoing) []produce.Written
 	Close()
 }
 
@@ -43,19 +43,19 @@ func (s *Service) requireWrite(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
-type kafkaWriter struct{ *kafka.Writer }
+type kafkaWriter struct{ *produce.Writer }
 
 func newKafkaWriter(ctx context.Context, c *config.Config, topic string) (writer, error) {
-	w, err := kafka.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), topic, typicalRecord)
+	w, err := produce.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), topic, typicalRecord)
 	if err != nil {
 		return nil, err
 	}
 	return kafkaWriter{w}, nil
 }
 
-func (w kafkaWriter) write(ctx context.Context, partition int32, records []delay.Outgoing) []kafka.Written {
-	results := make([]kafka.Written, len(records))
-	open := map[*kafka.Written]bool{} // this call's unacknowledged records; late results of an earlier call are ignored
+func (w kafkaWriter) write(ctx context.Context, partition int32, records []delay.Outgoing) []produce.Written {
+	results := make([]produce.Written, len(records))
+	open := map[*produce.Written]bool{} // this call's unacknowledged records; late results of an earlier call are ignored
 	for i, r := range records {
 		r.Tag = &results[i]
 		results[i].Err = w.WriteTo(ctx, partition, r)
@@ -66,7 +66,7 @@ func (w kafkaWriter) write(ctx context.Context, partition int32, records []delay
 	for len(open) > 0 {
 		select {
 		case r := <-w.Results():
-			if result := r.Tag.(*kafka.Written); open[result] {
+			if result := r.Tag.(*produce.Written); open[result] {
 				*result = r
 				delete(open, result)
 			}

@@ -20,7 +20,7 @@ const (
 
 // bucket is this process's state for one rate-limited target. It enforces the limit by counting the records sent in a
 // sliding time window. A token bucket spreads the sends evenly over time, and queue shares them fairly among the source
-// partitions. Times are kafka.BootTime values.
+// partitions. Times are boottime.Now values.
 type bucket struct {
 	limit *limit
 	sends sends // records that were acknowledged or failed within the last window length

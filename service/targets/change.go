@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/state"
@@ -145,7 +145,7 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 	switch _, err := s.topic.Bounds(ctx); {
 	case err == nil:
 		return topicadmin.RequireCompacted(ctx, admin, name)
-	case !errors.Is(err, kafka.ErrUnknownTopic):
+	case !errors.Is(err, connection.ErrUnknownTopic):
 		return err
 	}
 	cluster, err := admin.Cluster(ctx)
@@ -173,7 +173,7 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
 		pauses = state.Pauses{}
 		warnings = []string{"pauses are not shown: " + err.Error()}
-	case errors.Is(err, kafka.ErrUnknownTopic):
+	case errors.Is(err, connection.ErrUnknownTopic):
 		pauses = state.Pauses{}
 	case err != nil:
 		return Change{}, err
@@ -195,7 +195,7 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 // already in that state, so that repeating a command asks the members to confirm again.
 func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exists map[string]bool) (Change, error) {
 	reader, err := s.topic.Open(ctx)
-	if pause == nil && errors.Is(err, kafka.ErrUnknownTopic) {
+	if pause == nil && errors.Is(err, connection.ErrUnknownTopic) {
 		return Change{Target: s.target(r.Target, exists[r.Target], nil), InEffect: true}, nil
 	}
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
@@ -44,7 +45,7 @@ func (g *guestGroup) Seats() (names, owners []string, own int, known bool) {
 
 // watch polls the list of the consumer group's members until ctx ends. If listing never succeeds, the Guest knows only the
 // members that write reports to the state topic.
-func (g *guestGroup) watch(ctx context.Context, admin *kafka.Admin, groupID string) {
+func (g *guestGroup) watch(ctx context.Context, admin *kafkaadmin.Admin, groupID string) {
 	for {
 		group, err := inspect.StableGroup(ctx, admin, groupID)
 		described := err == nil && !inspect.Rebalancing(group)
@@ -74,12 +75,12 @@ func (s *Service) Join() *Guest {
 // Take returns how many of n waiting records may be sent now, and counts them as in flight until Settle. It does not
 // block, and allows nothing until the Guest is Ready.
 func (g *Guest) Take(target string, n int) (int, scheduler.Limit) {
-	return g.member.Limiter.Take(target, n, kafka.BootTime())
+	return g.member.Limiter.Take(target, n, boottime.Now())
 }
 
 // Settle tells the Guest that all records that Take has allowed are written or have failed. They still count against the
 // rate limit for one more window length.
-func (g *Guest) Settle() { g.member.Limiter.settle(kafka.BootTime()) }
+func (g *Guest) Settle() { g.member.Limiter.settle(boottime.Now()) }
 
 // Ready reports whether the paused targets are loaded, and if not, why.
 func (g *Guest) Ready() (bool, string) { return g.member.Ready() }
@@ -104,7 +105,7 @@ func (g *Guest) Silent() (names []string) {
 	l := g.member.Limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := kafka.BootTime()
+	now := boottime.Now()
 	for _, name := range l.seats.owners {
 		if !l.hears(name, now) {
 			names = append(names, name)

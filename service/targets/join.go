@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -50,11 +51,11 @@ func (m *Member) watchJoins(ctx context.Context) {
 }
 
 // catchUp waits until the member has read all that the state topic had at the call. It returns false if ctx ends first.
-func (m *Member) catchUp(ctx context.Context, readBounds func(context.Context) (kafka.Bounds, error)) bool {
+func (m *Member) catchUp(ctx context.Context, readBounds func(context.Context) (kafkaadmin.Bounds, error)) bool {
 	end := int64(math.MaxInt64)
 	for {
 		switch bounds, err := readBounds(ctx); {
-		case errors.Is(err, kafka.ErrUnknownTopic), errors.Is(err, state.ErrHidden):
+		case errors.Is(err, connection.ErrUnknownTopic), errors.Is(err, state.ErrHidden):
 			return true // There is nothing to catch up on. Member.interrupted decides whether the known pauses stay in force.
 		case err == nil:
 			// Reports keep moving the end, so a slow reader would never reach the latest. It falls if the topic is recreated.

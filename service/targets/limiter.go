@@ -10,8 +10,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/state"
 )
@@ -74,7 +74,7 @@ type Limiter struct {
 
 func newLimiter(targets *config.Targets, group Group) *Limiter {
 	l := &Limiter{
-		targets: targets, group: group, wall: time.Now, boot: kafka.BootTime, process: rand.Text(), wake: make(chan struct{}, 1),
+		targets: targets, group: group, wall: time.Now, boot: boottime.Now, process: rand.Text(), wake: make(chan struct{}, 1),
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
 		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
 		unread: longAgo, readBack: longAgo, lentUntil: longAgo,

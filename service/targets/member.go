@@ -12,8 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/base/boottime"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/state"
 )
@@ -83,7 +85,7 @@ type Member struct {
 
 // NewMember returns a Member that connects when Run is called. The admin client must stay open until Run has
 // returned.
-func NewMember(c *config.Config, cluster kafka.Options, admin *kafka.Admin, group Group, log *zap.Logger) *Member {
+func NewMember(c *config.Config, cluster connection.Options, admin *kafkaadmin.Admin, group Group, log *zap.Logger) *Member {
 	log = log.Named("targets")
 	return &Member{
 		Limiter: newLimiter(&c.Targets, group), config: c, group: group, log: log,
@@ -134,7 +136,7 @@ func (m *Member) follow(ctx context.Context) error {
 		case pauses.Apply(e):
 			applied = e.Offset + 1
 		default:
-			m.Limiter.receive(e, loaded, kafka.BootTime())
+			m.Limiter.receive(e, loaded, boottime.Now())
 		}
 	}
 	err = reader.Load(ctx, apply)
@@ -160,7 +162,7 @@ func (m *Member) follow(ctx context.Context) error {
 // interrupted updates the member's state after reading the state topic has failed, and returns how
 // long to wait before the next attempt.
 func (m *Member) interrupted(err error) (retry time.Duration) {
-	missing := errors.Is(err, kafka.ErrUnknownTopic)
+	missing := errors.Is(err, connection.ErrUnknownTopic)
 	required := m.config.Targets.StateTopic != ""
 	if !missing {
 		m.missing = time.Time{} // A failed lookup does not show that the topic is still missing.
@@ -249,17 +251,17 @@ func (m *Member) Ready() (bool, string) {
 }
 
 // Troubles lists why the process is degraded.
-func (m *Member) Troubles() []scheduler.Trouble {
+func (m *Member) Troubles() []kafkaio.Trouble {
 	troubles := append(m.stateTroubles(), m.previousTroubles()...)
 	if patterns := m.Limiter.overflowing(); patterns != nil {
-		troubles = append(troubles, scheduler.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
+		troubles = append(troubles, kafkaio.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
 			"more than %d rate-limited targets are active in this process, so further ones under %s do not get their rates: "+
 				"limit fewer targets, or spread them over more members or groups", maxBuckets, Names(patterns))})
 	}
 	return troubles
 }
 
-func (m *Member) stateTroubles() []scheduler.Trouble {
+func (m *Member) stateTroubles() []kafkaio.Trouble {
 	waiting := m.Limiter.awaitingReports()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -267,12 +269,12 @@ func (m *Member) stateTroubles() []scheduler.Trouble {
 		if len(waiting) == 0 {
 			return nil
 		}
-		return []scheduler.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: "the topic cannot be written, so nothing is sent to " + Names(waiting) +
+		return []kafkaio.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: "the topic cannot be written, so nothing is sent to " + Names(waiting) +
 			": a rate limit this slow needs reports to hold through a restart (scheduler check names the fix)"}}
 	}
 	effect := "the last known pauses stay in force"
 	if m.unknown() {
 		effect = "nothing is sent until it can be read"
 	}
-	return []scheduler.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: m.failure.Error() + "; " + effect + " (scheduler check names the fix)"}}
+	return []kafkaio.Trouble{{Reason: ReasonState, Subject: m.topic.Name, Detail: m.failure.Error() + "; " + effect + " (scheduler check names the fix)"}}
 }

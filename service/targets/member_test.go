@@ -12,7 +12,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/state"
 )
@@ -25,7 +26,7 @@ func (alone) Seats() ([]string, []string, int, bool) { return []string{"m"}, []s
 func member(stateTopic string) *Member {
 	c := config.Default()
 	c.Targets.StateTopic = stateTopic
-	return NewMember(c, kafka.Options{}, nil, alone{}, zap.NewNop())
+	return NewMember(c, connection.Options{}, nil, alone{}, zap.NewNop())
 }
 
 func TestPausesSurviveReadErrorsButNotStateTopicDeletion(t *testing.T) {
@@ -33,13 +34,13 @@ func TestPausesSurviveReadErrorsButNotStateTopicDeletion(t *testing.T) {
 		m := member("")
 		m.exists = true
 		m.publish(state.Pauses{"a": {}}, 1, true)
-		for _, err := range []error{io.EOF, state.ErrHidden, kafka.ErrUnknownTopic} {
+		for _, err := range []error{io.EOF, state.ErrHidden, connection.ErrUnknownTopic} {
 			m.interrupted(err)
 			wait.Sleep(t.Context(), deletedAfter)
 			require.Contains(t, m.Pauses(), "a", err)
 			require.Contains(t, m.Troubles()[0].Detail, "the last known pauses stay in force")
 		}
-		m.interrupted(kafka.ErrUnknownTopic)
+		m.interrupted(connection.ErrUnknownTopic)
 		require.Empty(t, m.Pauses())
 		require.Empty(t, m.Troubles())
 	})
@@ -51,10 +52,10 @@ func TestReadinessWaitsForStateTopic(t *testing.T) {
 		err             error
 		ready, degraded bool
 	}{
-		{"", kafka.ErrUnknownTopic, true, false},
+		{"", connection.ErrUnknownTopic, true, false},
 		{"", state.ErrHidden, true, false},
 		{"", io.EOF, false, false},
-		{"s", kafka.ErrUnknownTopic, true, false},
+		{"s", connection.ErrUnknownTopic, true, false},
 		{"s", state.ErrHidden, false, true},
 	} {
 		m := member(c.stateTopic)
@@ -69,10 +70,10 @@ func TestOutageDoesNotCountAsTimeWithoutStateTopic(t *testing.T) {
 		m := member("")
 		m.exists = true
 		m.publish(state.Pauses{"a": {}}, 1, true)
-		m.interrupted(kafka.ErrUnknownTopic)
+		m.interrupted(connection.ErrUnknownTopic)
 		m.interrupted(io.EOF)
 		wait.Sleep(t.Context(), deletedAfter)
-		m.interrupted(kafka.ErrUnknownTopic)
+		m.interrupted(connection.ErrUnknownTopic)
 		require.Contains(t, m.Pauses(), "a")
 	})
 }
@@ -86,9 +87,9 @@ func TestJoiningMemberCatchesUpThroughSlowBroker(t *testing.T) {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		require.True(t, m.catchUp(ctx, func(context.Context) (kafka.Bounds, error) {
+		require.True(t, m.catchUp(ctx, func(context.Context) (kafkaadmin.Bounds, error) {
 			m.position = int64(time.Since(began) / reportInterval)
-			return kafka.Bounds{End: m.position + int64(lag/reportInterval)}, nil
+			return kafkaadmin.Bounds{End: m.position + int64(lag/reportInterval)}, nil
 		}))
 		require.GreaterOrEqual(t, time.Since(began), lag)
 	})

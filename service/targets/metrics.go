@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/base/boottime"
 )
 
 // The label values of these metrics are bounded: operators choose the paused targets, and the configuration lists
@@ -33,7 +33,7 @@ func (m *Member) Collect(ch chan<- prometheus.Metric) {
 	for target := range m.Pauses() {
 		gauge(pausedDesc, 1, target)
 	}
-	shares, failing := m.Limiter.shares(kafka.BootTime())
+	shares, failing := m.Limiter.shares(boottime.Now())
 	for i, limit := range m.config.Targets.Limits {
 		labels := []string{strconv.Itoa(i), strings.Join(limit.Topics, ",")}
 		gauge(limitDesc, limit.PerSecond(), labels...)

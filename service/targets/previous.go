@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -103,7 +103,7 @@ func (m *Member) keepResumes(ctx context.Context, previous []preflight.PreviousS
 	return nil
 }
 
-func (m *Member) previousTroubles() (troubles []scheduler.Trouble) {
+func (m *Member) previousTroubles() (troubles []kafkaio.Trouble) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range inspect.Undecided(m.previous, m.Pauses(), m.resumes) {
@@ -111,7 +111,7 @@ func (m *Member) previousTroubles() (troubles []scheduler.Trouble) {
 			continue // WatchPrevious logs this. Most such groups have paused nothing, and no command could end the warning.
 		}
 		for _, f := range s.Findings() {
-			troubles = append(troubles, scheduler.Trouble{Reason: reasonPrevious, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+			troubles = append(troubles, kafkaio.Trouble{Reason: reasonPrevious, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
 	return troubles

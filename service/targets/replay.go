@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -39,7 +39,7 @@ func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	defer cancel()
 	pauses, err := s.topic.Pauses(ctx)
 	r := Rules{catalog: s.catalog, pauses: pauses, denied: isDenied(err), shared: err == nil}
-	if err != nil && !r.denied && !errors.Is(err, kafka.ErrUnknownTopic) {
+	if err != nil && !r.denied && !errors.Is(err, connection.ErrUnknownTopic) {
 		return r, err
 	}
 	if r.shared && len(s.config.Targets.Limits) > 0 {
@@ -50,7 +50,7 @@ func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	return r, nil
 }
 
-func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || kafka.IsForbidden(err) }
+func isDenied(err error) bool { return errors.Is(err, state.ErrHidden) || connection.IsForbidden(err) }
 
 // governs reports whether pauses and rate limits apply to a replay into a topic. They do not if the topic is a source and never
 // a target: they then apply later, when the scheduler forwards the replayed records.
@@ -167,7 +167,7 @@ func (t *Throttle) refresh(ctx context.Context) error {
 			_, err = m.topic.Bounds(ctx)
 		}
 		t.denied = isDenied(err)
-		if t.denied || errors.Is(err, kafka.ErrUnknownTopic) {
+		if t.denied || errors.Is(err, connection.ErrUnknownTopic) {
 			m.Limiter.pauses.CompareAndSwap(nil, &state.Pauses{})
 			t.checked = time.Now()
 			return nil

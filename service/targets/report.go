@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -44,7 +44,7 @@ type reporter struct {
 func (m *Member) report(ctx context.Context) {
 	writer := state.Writer{Topic: m.topic}
 	defer writer.Close()
-	r := reporter{Member: m, write: writer.Write, now: kafka.BootTime}
+	r := reporter{Member: m, write: writer.Write, now: boottime.Now}
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
 	for {

@@ -12,7 +12,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -40,7 +41,7 @@ func NewService(c *config.Config, log *zap.Logger) (*Service, error) {
 		return nil, err
 	}
 	cluster := setup.Cluster(c, log)
-	admin, err := kafka.NewAdmin(cluster)
+	admin, err := kafkaadmin.New(cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +131,7 @@ func (s *Service) readPauses(ctx context.Context) (_ state.Pauses, warnings []st
 	switch {
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
 		warnings = append(warnings, "pauses are not shown: "+err.Error())
-	case err != nil && !errors.Is(err, kafka.ErrUnknownTopic):
+	case err != nil && !errors.Is(err, connection.ErrUnknownTopic):
 		return nil, nil, err
 	}
 	return pauses, warnings, nil
@@ -177,7 +178,7 @@ func (c catalog) Permitted(target string) bool {
 }
 
 // existingTopics lists all visible topics.
-func existingTopics(ctx context.Context, admin *kafka.Admin) (map[string]bool, error) {
+func existingTopics(ctx context.Context, admin *kafkaadmin.Admin) (map[string]bool, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/notation"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/state"
 )
@@ -110,7 +110,7 @@ func (s *simulation) upTo(d time.Duration) time.Duration { return time.Duration(
 func (s *simulation) start(name string, arrivals ...float64) *process {
 	p := &process{s: s, name: name, older: s.startsOlder, id: name + "-" + strconv.Itoa(s.r.Int())}
 	s.olderSeats[name] = p.older
-	m := NewMember(s.config, kafka.Options{}, nil, p, zap.NewNop())
+	m := NewMember(s.config, connection.Options{}, nil, p, zap.NewNop())
 	skew := s.upTo(minSlot / 4)
 	m.Limiter.process, m.Limiter.wall = p.id, func() time.Time { return epoch.Add(s.now + skew) }
 	m.Limiter.boot = func() time.Duration { return s.now }

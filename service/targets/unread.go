@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/redelivery"
 )
@@ -30,7 +30,7 @@ func (s *Service) Unread(ctx context.Context, targets []string) (warnings []stri
 	topics = slices.DeleteFunc(topics, func(t redelivery.Topic) bool { return !slices.Contains(targets, t.Name) })
 	for _, r := range redelivery.ExamineTargets(ctx, s.topic.Admin, topics) {
 		switch {
-		case r.Err != nil && !kafka.IsForbidden(r.Err):
+		case r.Err != nil && !connection.IsForbidden(r.Err):
 			warnings = append(warnings, fmt.Sprintf("whether a group reads %s is unknown: %s", r.Name, inspect.ErrText(r.Err)))
 		case r.Unread:
 			warnings = append(warnings, fmt.Sprintf("no group reads %s, so the records would lie there: "+

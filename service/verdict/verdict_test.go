@@ -15,6 +15,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/state"
@@ -100,7 +101,7 @@ var changes = map[string]struct {
 	"just due": {overdue(time.Second), OK, "Records are on time", ""},
 	"overdue":  {overdue(90 * time.Second), Bad, "Records are late", "3 records are overdue, the oldest by 1 min 30 s"},
 	"blocked":  {trouble(scheduler.DegradedHeld), Bad, "Some records are blocked or at risk", "[a] [{a orders/3 the detail}]"},
-	"degraded": {trouble(forward.DegradedQuota), Warn, "Records are on time, but something needs attention", ""},
+	"degraded": {trouble(kafkaio.DegradedQuota), Warn, "Records are on time, but something needs attention", ""},
 	"one member was late": {
 		func(v *status.View) { v.Members[1].Report.Recent.P99.Bound = time.Minute }, Warn, "Records were late in the last minute", "[b]",
 	},

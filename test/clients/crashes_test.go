@@ -18,10 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
-	"delay-scheduler/kafka"
 )
 
 func TestF95RecordThatKillsItsConsumerIsDeadLettered(t *testing.T) {
@@ -182,7 +183,7 @@ func (w workers) produceNumbered(t *testing.T, from, to int) {
 }
 
 func (w workers) requireNoSchedulerGroup(t *testing.T) {
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: w.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: w.Addrs()})
 	require.NoError(t, err)
 	defer admin.Close()
 	found, err := admin.SearchSchedulers(t.Context(), "scheduler", map[string][]int32{w.topic: {0, 1}})

@@ -12,8 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
@@ -210,15 +211,15 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 
 // knowsTime checks that the printed ACLs allow reading the brokers' clock.
 func knowsTime(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
-	login := kafka.SecurityOptions{
+	login := connection.SecurityOptions{
 		TLS: true, CAFile: c.Kafka.TLS.CAFile,
 		Mechanism: c.Kafka.SASL.Mechanism, Username: c.Kafka.SASL.Username, PasswordFile: c.Kafka.SASL.PasswordFile,
 	}
-	w, err := kafka.NewBrokerClock(kafka.Options{Brokers: c.Kafka.Brokers, Security: kafka.NewSecurity(login, zap.NewNop())}, c.Group.ID)
+	w, err := kafkaadmin.NewBrokerClock(connection.Options{Brokers: c.Kafka.Brokers, Security: connection.NewSecurity(login, zap.NewNop())}, c.Group.ID)
 	require.NoError(t, err)
 	defer w.Close()
 	_, err = w.Stamped(t.Context())
-	require.ErrorIs(t, err, kafka.ErrForbidden)
+	require.ErrorIs(t, err, connection.ErrForbidden)
 	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Checks: true})
 	require.NoError(t, err)
 	for _, r := range rules {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
@@ -48,7 +49,7 @@ func autoCarryAccess(t *testing.T, b *testkafka.Cluster) {
 			p := w.run(c)
 			if operation == kadm.OpWrite {
 				require.Eventually(t, func() bool {
-					return slices.ContainsFunc(p.health().Degraded, func(d admin.Trouble) bool { return d.Reason == "retention" })
+					return slices.ContainsFunc(p.health().Degraded, func(d kafkaio.Trouble) bool { return d.Reason == "retention" })
 				}, patience, 50*time.Millisecond)
 			}
 			w.delivers(1)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
@@ -49,7 +50,7 @@ func deliveryAccess(t *testing.T, b *testkafka.Cluster) {
 				if printed[i].TransactionalID != "" {
 					return !h.Ready && says(h.Why) && strings.Contains(h.Why, c.TransactionalIDPrefix())
 				}
-				return h.Ready && slices.ContainsFunc(h.Degraded, func(d admin.Trouble) bool { return d.Reason == "carry" && says(d.Detail) })
+				return h.Ready && slices.ContainsFunc(h.Degraded, func(d kafkaio.Trouble) bool { return d.Reason == "carry" && says(d.Detail) })
 			}, patience, 50*time.Millisecond)
 			t.Logf("health: %+v", p.health())
 			failures := failed(t, c)

@@ -15,9 +15,13 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -35,16 +39,16 @@ func (c *watchedConn) Write(request []byte) (int, error) {
 	if key == kmsg.SASLHandshake {
 		c.logins++
 	} else if c.logins > 2 {
-		c.seen.Store(fmt.Sprint(strings.TrimPrefix(clientID, kafka.DefaultClientID+"-"), " ", key.Name()), true)
+		c.seen.Store(fmt.Sprint(strings.TrimPrefix(clientID, connection.DefaultClientID+"-"), " ", key.Name()), true)
 	}
 	return c.Conn.Write(request)
 }
 
 type idleMember struct{}
 
-func (idleMember) Quiesce(context.Context)                     {}
-func (idleMember) Release(context.Context)                     {}
-func (idleMember) Assign(scheduler.Session, []scheduler.Claim) {}
+func (idleMember) Quiesce(context.Context)                 {}
+func (idleMember) Release(context.Context)                 {}
+func (idleMember) Assign(kafkaio.Session, []kafkaio.Claim) {}
 
 func reauthentication(t *testing.T, b *testkafka.Cluster, issuer *testkafka.Issuer) {
 	w := newWorld(t, b, "scheduler")
@@ -62,21 +66,21 @@ func reauthentication(t *testing.T, b *testkafka.Cluster, issuer *testkafka.Issu
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 
-	group, err := kafka.NewGroup(kafka.GroupOptions{
+	group, err := group.New(group.Options{
 		Options: o, ID: w.name, SessionTimeout: 30 * time.Second, RebalanceTimeout: time.Minute,
 		Match: func(topic string) bool { return topic == w.source() },
 	}, idleMember{}, zap.NewNop(), nil)
 	require.NoError(t, err)
 	running.Go(func() { require.NoError(t, group.Run(ctx)) })
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: o}, zap.NewNop(), nil)
+	fetcher, err := fetch.New(fetch.Options{Options: o}, zap.NewNop(), nil)
 	require.NoError(t, err)
 	defer fetcher.Close()
 	stream := fetcher.Open(w.source(), 0, 0)
 	defer stream.Close()
-	admin, err := kafka.NewAdmin(o)
+	admin, err := kafkaadmin.New(o)
 	require.NoError(t, err)
 	defer admin.Close()
-	writer, err := kafka.NewWriter(ctx, o, w.target(), 1)
+	writer, err := produce.NewWriter(ctx, o, w.target(), 1)
 	require.NoError(t, err)
 	defer writer.Close()
 

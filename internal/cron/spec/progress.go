@@ -109,7 +109,7 @@ func (p *Progress) Encode() string {
 	return ProgressPrefix + string(text)
 }
 
-// ProgressVariant returns commit metadata with n spaces at its end, which JSON ignores. It implements kafka.GroupOptions.Variant.
+// ProgressVariant returns commit metadata with n spaces at its end, which JSON ignores. It implements group.Options.Variant.
 func ProgressVariant(metadata string, n int) string {
 	if !strings.HasPrefix(metadata, ProgressPrefix+"{") {
 		return metadata

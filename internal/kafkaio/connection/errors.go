@@ -155,3 +155,6 @@ func Unreachable(err error) error {
 	}
 	return &transportError{text: text, hasHint: true, err: err}
 }
+
+// IsForbidden reports whether an ACL caused an error. Unlike errors.Is(err, ErrForbidden), it also works for a Fetcher's errors.
+func IsForbidden(err error) bool { return errors.Is(WrapForbidden(err), ErrForbidden) }

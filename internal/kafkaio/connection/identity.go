@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -97,13 +97,13 @@ func (c *Client) UntilReplaced(ctx context.Context) (context.Context, context.Ca
 }
 
 // OtherClusters lists the addresses at which another cluster has recently answered.
-func (c *Client) OtherClusters(now time.Time) (all []forward.Trouble) {
+func (c *Client) OtherClusters(now time.Time) (all []kafkaio.Trouble) {
 	i := c.identity
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.expire(now)
 	for _, addr := range slices.Sorted(maps.Keys(i.others)) {
-		all = append(all, forward.Trouble{Reason: forward.DegradedOtherCluster, Subject: addr, Detail: i.explain(i.others[addr].id)})
+		all = append(all, kafkaio.Trouble{Reason: kafkaio.DegradedOtherCluster, Subject: addr, Detail: i.explain(i.others[addr].id)})
 	}
 	return all
 }

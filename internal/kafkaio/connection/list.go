@@ -8,7 +8,7 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// Bounds are a partition's log start offset, high watermark and last stable offset, as in kafka.Bounds.
+// Bounds are a partition's log start offset, high watermark and last stable offset, as in kafkaadmin.Bounds.
 type Bounds struct{ Start, End, Stable int64 }
 
 // ListBounds returns the bounds of partitions that this broker leads, and the errors of the others. Start is the first offset

@@ -19,7 +19,7 @@ const OffsetsTimeout = 3 * time.Second
 type Committed struct {
 	Offset   int64
 	Metadata string
-	Epoch    offset.Epoch
+	Epoch    offset.Epoch // the leader epoch, with which a reader detects a truncation of the log
 }
 
 // Offsets fetches the group's committed offsets, without retrying.

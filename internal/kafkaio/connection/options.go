@@ -37,7 +37,7 @@ type Dialer interface {
 	Dial(network, address string) (net.Conn, error)
 }
 
-// Options mirrors kafka.Options, which documents the fields.
+// Options say how to reach a cluster. kafka.Options documents the fields that it shares.
 type Options struct {
 	Brokers              []string
 	ClientID             string
@@ -49,8 +49,11 @@ type Options struct {
 	ProduceTimeout       time.Duration
 	MaxRequestBytes      int
 	ConnectTimeout       time.Duration
-	Client               *Client
-	Background           bool
+	// Client is shared by the components of a process. Default: a client of the component's own.
+	Client *Client
+	// Background marks a component that delivery does not wait for. It shares a few of the Client's connections with its like, and
+	// delays no other component.
+	Background bool
 }
 
 // Validate reports all invalid options.

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -100,14 +100,14 @@ func (t *Throttling) Reported(addr string, now time.Time) bool {
 
 // Troubles lists the brokers that have throttled the client for a second or more, and have not
 // yet stopped.
-func (t *Throttling) Troubles(now time.Time) []forward.Trouble {
+func (t *Throttling) Troubles(now time.Time) []kafkaio.Trouble {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var all []forward.Trouble
+	var all []kafkaio.Trouble
 	for _, addr := range slices.Sorted(maps.Keys(t.brokers)) {
 		if b := t.brokers[addr]; b.reported(now) {
-			all = append(all, forward.Trouble{
-				Reason: forward.DegradedQuota, Subject: t.clientID + " at " + addr,
+			all = append(all, kafkaio.Trouble{
+				Reason: kafkaio.DegradedQuota, Subject: t.clientID + " at " + addr,
 				Detail: fmt.Sprintf("%s; records may be late (throttle time so far: %v)", t.Explanation(), b.total.Round(time.Second)),
 			})
 		}
@@ -149,7 +149,7 @@ func (c *Client) throttlingOf(clientID string) *Throttling {
 }
 
 // Troubles lists the brokers that throttle commits or pooled requests.
-func (c *Client) Troubles(now time.Time) (all []forward.Trouble) {
+func (c *Client) Troubles(now time.Time) (all []kafkaio.Trouble) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, clientID := range slices.Sorted(maps.Keys(c.throttling)) {

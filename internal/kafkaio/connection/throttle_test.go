@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 func TestLongQuotaThrottlingIsReportedAsHealthProblem(t *testing.T) {
@@ -25,7 +25,7 @@ func TestLongQuotaThrottlingIsReportedAsHealthProblem(t *testing.T) {
 	th.Observe("a:1", 20*time.Second, at(1))
 	th.Observe("a:1", 5*time.Second, at(2)) // as reported on another connection to the same broker
 	th.Observe("a:1", 20*time.Second, at(3))
-	require.Equal(t, []forward.Trouble{{
+	require.Equal(t, []kafkaio.Trouble{{
 		Reason: "quota", Subject: "app-produce at a:1",
 		Detail: "throttled by a broker quota: raise producer_byte_rate (or request_percentage) for the Kafka user or the client id app-produce; " +
 			"records may be late (throttle time so far: 23s)",

@@ -12,11 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // This test needs a real cluster: the embedded broker has no replication, and ends transactions at once.
@@ -59,7 +58,7 @@ func frozenPastTheTimeout(t *testing.T, c *testkafka.Cluster) {
 			return stopAt{conn, kmsg.TxnOffsetCommit, freeze}, nil
 		})
 	})
-	wait := m.call(scheduler.Commit{Offset: 1}, record(w.out, "a"))
+	wait := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "a"))
 	<-frozen
 	m.eventually(func() bool { return m.metric("produce_records_total", "") == 1 })
 	w.requireVisible(w.out) // This read blocks until the brokers have aborted the transaction.
@@ -91,7 +90,7 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 			for i := range fresh {
 				fresh[i].Tag = new(int)
 			}
-			return m.call(scheduler.Commit{Offset: 1}, fresh...)().err == nil
+			return m.call(kafkaio.Commit{Offset: 1}, fresh...)().err == nil
 		})
 	}
 	for range 2 { // Commit twice, because two transactional ids are used alternately.
@@ -104,9 +103,9 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 
 	requireRefused := func(topic string) {
 		t.Helper()
-		got := m.call(scheduler.Commit{Partition: 1, Offset: 1}, record(topic, "refused"))()
-		require.ErrorIs(t, got.err, scheduler.ErrAborted)
-		require.Equal(t, []forward.Class{forward.Transient}, classes(got.acks))
+		got := m.call(kafkaio.Commit{Partition: 1, Offset: 1}, record(topic, "refused"))()
+		require.ErrorIs(t, got.err, kafkaio.ErrAborted)
+		require.Equal(t, []kafkaio.Class{kafkaio.Transient}, classes(got.acks))
 		require.EqualValues(t, 1, got.acks[0].Err.Part.Of)
 	}
 	requireRefused(strict) // The cached metadata predates the failure, so the partition still joins the transaction.
@@ -115,7 +114,7 @@ func brokerFails(t *testing.T, c *testkafka.Cluster) {
 		requireRefused(topic)
 	}
 	require.ErrorContains(t, m.producer.Client().ResolvePart(t.Context(), strict, 0), "1 of 2 replicas are in sync and min.insync.replicas is 2")
-	require.Equal(t, []forward.Class{forward.Transient}, classes(m.probe(record(strict, "probe"))))
+	require.Equal(t, []kafkaio.Class{kafkaio.Transient}, classes(m.probe(record(strict, "probe"))))
 	commit(record(w.out, "b"))
 	m.eventually(func() bool { return m.metric("transactional_ids_blocked", "") <= 1 })
 

@@ -16,12 +16,11 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // longTimeout is a transaction timeout that no test can wait for.
@@ -92,10 +91,10 @@ type member struct {
 	stop     func()
 
 	mu      sync.Mutex // guards the fields below
-	session scheduler.Session
-	claims  map[int32]scheduler.Claim
+	session kafkaio.Session
+	claims  map[int32]kafkaio.Claim
 	assigns int
-	acks    []forward.Ack
+	acks    []kafkaio.Ack
 }
 
 func (w *world) start(change ...func(*settings)) *member {
@@ -144,29 +143,29 @@ func (m *member) Quiesce(context.Context) {}
 
 func (m *member) Release(context.Context) {}
 
-func (m *member) Assign(s scheduler.Session, claims []scheduler.Claim) {
+func (m *member) Assign(s kafkaio.Session, claims []kafkaio.Claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.session, m.claims = s, make(map[int32]scheduler.Claim)
+	m.session, m.claims = s, make(map[int32]kafkaio.Claim)
 	for _, c := range claims {
 		m.claims[c.Partition] = c
 	}
 	m.assigns++
 }
 
-func (m *member) sink(acks []forward.Ack) {
+func (m *member) sink(acks []kafkaio.Ack) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.acks = append(m.acks, acks...)
 }
 
-func (m *member) state() (scheduler.Session, map[int32]scheduler.Claim, int) {
+func (m *member) state() (kafkaio.Session, map[int32]kafkaio.Claim, int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.session, m.claims, m.assigns
 }
 
-func (m *member) awaitAssign(n int) map[int32]scheduler.Claim {
+func (m *member) awaitAssign(n int) map[int32]kafkaio.Claim {
 	m.t.Helper()
 	m.eventually(func() bool { _, _, k := m.state(); return k >= n })
 	_, claims, _ := m.state()
@@ -179,7 +178,7 @@ func (w *world) eventually(holds func() bool) {
 }
 
 // outcomes returns the acknowledgements of the given records, in the order of their arrival.
-func (m *member) outcomes(records []delay.Outgoing) (acks []forward.Ack) {
+func (m *member) outcomes(records []delay.Outgoing) (acks []kafkaio.Ack) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	own := make(map[any]bool)
@@ -196,11 +195,11 @@ func (m *member) outcomes(records []delay.Outgoing) (acks []forward.Ack) {
 
 type result struct {
 	err  error
-	acks []forward.Ack // acknowledgements that arrived before the transaction's result
+	acks []kafkaio.Ack // acknowledgements that arrived before the transaction's result
 }
 
 // classes returns the error class of each acknowledgement, or 0 for a success.
-func classes(acks []forward.Ack) (all []forward.Class) {
+func classes(acks []kafkaio.Ack) (all []kafkaio.Class) {
 	for _, a := range acks {
 		if a.Err == nil {
 			all = append(all, 0)
@@ -212,12 +211,12 @@ func classes(acks []forward.Ack) (all []forward.Class) {
 }
 
 // call starts a transaction for a partition of the source and returns a function that waits for it.
-func (m *member) call(c scheduler.Commit, records ...delay.Outgoing) func() result {
+func (m *member) call(c kafkaio.Commit, records ...delay.Outgoing) func() result {
 	s, claims, _ := m.state()
 	done := make(chan result, 1)
 	c.Topic, c.TopicID = m.in, claims[c.Partition].TopicID
 	c.Done = func(err error) { done <- result{err, m.outcomes(records)} }
-	s.(scheduler.Transactor).Transact(c, records)
+	s.(kafkaio.Transactor).Transact(c, records)
 	return func() (r result) {
 		m.t.Helper()
 		testkafka.RequireReturns(m.t, func() { r = <-done })
@@ -227,10 +226,10 @@ func (m *member) call(c scheduler.Commit, records ...delay.Outgoing) func() resu
 
 func (m *member) mustCommit(offset int64, records ...delay.Outgoing) {
 	m.t.Helper()
-	require.NoError(m.t, m.call(scheduler.Commit{Offset: offset}, records...)().err)
+	require.NoError(m.t, m.call(kafkaio.Commit{Offset: offset}, records...)().err)
 }
 
-func (m *member) probe(records ...delay.Outgoing) []forward.Ack {
+func (m *member) probe(records ...delay.Outgoing) []kafkaio.Ack {
 	m.t.Helper()
 	m.producer.Produce(records[0].Topic, records)
 	m.eventually(func() bool { return len(m.outcomes(records)) == len(records) })

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/produce"
-	"delay-scheduler/scheduler"
 )
 
 // overtaking is an empty transaction that repeats a stored commit while other transactions write their records.
@@ -17,7 +17,7 @@ type overtaking struct {
 
 // Overtake implements group.Overtaker. A partition's offset is never in two open transactions: Overtake refuses a partition whose
 // offset was sent, and reserveOffsets waits for the empty transaction.
-func (s *session) Overtake(commit scheduler.Commit) bool {
+func (s *session) Overtake(commit kafkaio.Commit) bool {
 	pool := s.producer.client.Current()
 	o := &overtaking{call: call{Call: produce.Call{Commit: commit}}, done: make(chan struct{})}
 	s.mu.Lock()
@@ -56,7 +56,7 @@ func (s *session) commitAlone(pool *produce.Pool, c *call) error {
 	case c.Failed():
 		return s.failure(c, map[topicKey]bool{})
 	case s.member.Lost():
-		return scheduler.ErrFenced
+		return kafkaio.ErrFenced
 	}
 	return unavailable(err)
 }
@@ -77,7 +77,7 @@ func (s *session) reserveOffsets(ctx context.Context, calls []*call) error {
 		}
 	}
 	if s.member.Lost() { // The empty transaction may be in doubt.
-		return scheduler.ErrFenced
+		return kafkaio.ErrFenced
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // delayRequest keeps the broker from handling the next request of a kind until release is called.
@@ -46,7 +46,7 @@ func joinForOvertaking(t *testing.T) (*testkafka.FakeCluster, *member) {
 func (m *member) overtake() (result <-chan error, accepted bool) {
 	s, _, _ := m.state()
 	done := make(chan error, 1)
-	return done, s.(group.Overtaker).Overtake(scheduler.Commit{Topic: m.in, Offset: 1, Metadata: "sign", Done: func(err error) { done <- err }})
+	return done, s.(group.Overtaker).Overtake(kafkaio.Commit{Topic: m.in, Offset: 1, Metadata: "sign", Done: func(err error) { done <- err }})
 }
 
 func (m *member) requireCommit(want testkafka.Commit) {
@@ -58,7 +58,7 @@ func TestSignOvertakesRecordsButNotTheirOffset(t *testing.T) {
 	t.Parallel()
 	b, m := joinForOvertaking(t)
 	awaitRecords, releaseRecords := delayRequest(t, b, kmsg.Produce)
-	slow := m.call(scheduler.Commit{Offset: 2}, record(m.out, "slow"))
+	slow := m.call(kafkaio.Commit{Offset: 2}, record(m.out, "slow"))
 	awaitRecords()
 	sign, accepted := m.overtake()
 	require.True(t, accepted)
@@ -81,7 +81,7 @@ func TestOffsetWaitsForTheSignThatOvertookIt(t *testing.T) {
 	b, m := joinForOvertaking(t)
 	offsets := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Count: -1, Observe: true})
 	awaitRecords, releaseRecords := delayRequest(t, b, kmsg.Produce)
-	slow := m.call(scheduler.Commit{Offset: 2}, record(m.out, "slow"))
+	slow := m.call(kafkaio.Commit{Offset: 2}, record(m.out, "slow"))
 	awaitRecords()
 	awaitSign, releaseSign := delayRequest(t, b, kmsg.AddOffsetsToTxn)
 	sign, accepted := m.overtake()

@@ -10,25 +10,25 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
 )
 
-// ackChunk is the most acknowledgements that are passed to the forward.Sink in one call.
+// ackChunk is the most acknowledgements that are passed to the kafkaio.Sink in one call.
 const ackChunk = 4096
 
 var (
 	errNoSession = errors.New("no transactional id is available outside the group")
-	aborted      = &forward.Error{Class: forward.Aborted, Err: errors.New("the transaction was aborted")}
-	ackBuffers   = sync.Pool{New: func() any { return new([ackChunk]forward.Ack) }}
+	aborted      = &kafkaio.Error{Class: kafkaio.Aborted, Err: errors.New("the transaction was aborted")}
+	ackBuffers   = sync.Pool{New: func() any { return new([ackChunk]kafkaio.Ack) }}
 )
 
-// Producer implements kafka.ExactlyOnce.
+// Producer implements exactlyonce.Producer.
 type Producer struct {
 	client  *produce.PoolClient
-	sink    forward.Sink
+	sink    kafkaio.Sink
 	recycle func([]delay.Outgoing) // may be nil
 	log     *zap.Logger
 
@@ -49,7 +49,9 @@ type Producer struct {
 var _ group.Transactions = (*Producer)(nil)
 
 // New returns a producer without waiting for a broker. o.ID is the prefix of all transactional ids.
-func New(o produce.TransactorOptions, sink forward.Sink, recycle func([]delay.Outgoing), log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+// o.ID begins every transactional id: all members of a group must use the same, and no other group may. recycle, if set, receives
+// the records of each Transact call once they are no longer used.
+func New(o produce.TransactorOptions, sink kafkaio.Sink, recycle func([]delay.Outgoing), log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	log = log.Named("transactions")
 	client, err := produce.NewPoolClient(o, log, reg)
 	if err != nil {
@@ -113,24 +115,24 @@ func (p *Producer) probe() {
 	if len(records) == 0 {
 		return
 	}
-	var refusals []*forward.Error
+	var refusals []*kafkaio.Error
 	err := errNoSession
 	if pool := p.client.Current(); pool != nil {
 		refusals, err = pool.Probe(p.ctx, records)
 	}
-	rest := forward.Ack{Err: aborted}
+	rest := kafkaio.Ack{Err: aborted}
 	if err != nil {
 		// The test write did not run, so report a Transient error. Aborted would be wrong: the forwarder takes it to mean that the
 		// test write succeeded and the topic has recovered.
-		rest.Err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("probe the target: %w", err)}
+		rest.Err = &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("probe the target: %w", err)}
 	}
 	p.report(records, refusals, rest)
 }
 
 // report tells the forwarder the outcome of each record. A rejected record i gets refusals[i], and every other record gets rest.
 // Rejections go first, so that the forwarder stops sending to a failing topic before it retries that topic's other records.
-func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, rest forward.Ack) {
-	buffer := ackBuffers.Get().(*[ackChunk]forward.Ack)
+func (p *Producer) report(records []delay.Outgoing, refusals []*kafkaio.Error, rest kafkaio.Ack) {
+	buffer := ackBuffers.Get().(*[ackChunk]kafkaio.Ack)
 	defer ackBuffers.Put(buffer)
 	acks := buffer[:0]
 	flush := func() {
@@ -140,7 +142,7 @@ func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, r
 			acks = acks[:0]
 		}
 	}
-	add := func(a forward.Ack) {
+	add := func(a kafkaio.Ack) {
 		acks = append(acks, a)
 		if len(acks) == ackChunk {
 			flush()
@@ -148,7 +150,7 @@ func (p *Producer) report(records []delay.Outgoing, refusals []*forward.Error, r
 	}
 	for i, err := range refusals {
 		if err != nil {
-			add(forward.Ack{Tag: records[i].Tag, Err: err})
+			add(kafkaio.Ack{Tag: records[i].Tag, Err: err})
 		}
 	}
 	flush()
@@ -170,3 +172,20 @@ func (p *Producer) Close() {
 	p.wg.Wait()
 	p.client.Close()
 }
+
+// Resolve implements kafkaio.Producer: it returns why a topic cannot be written, or nil.
+// Partitions below min.insync.replicas count as leaderless.
+func (p *Producer) Resolve(ctx context.Context, topic string) *kafkaio.Error {
+	return p.client.Resolve(ctx, topic)
+}
+
+// ResolvePart implements kafkaio.Producer: it returns why one partition cannot be written, or nil.
+func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *kafkaio.Error {
+	return p.client.ResolvePart(ctx, topic, partition)
+}
+
+// Troubles lists the brokers that are throttling this producer's requests because of a quota.
+func (p *Producer) Troubles() []kafkaio.Trouble { return p.client.Troubles() }
+
+// Throttled reports whether a quota is the only reason why records for a topic are unacknowledged.
+func (p *Producer) Throttled(topic string) bool { return p.client.Throttled(topic) }

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -44,7 +44,7 @@ func (s *session) takeSeat(ctx context.Context) error {
 	if s.seat < 0 {
 		// The group has dropped this member, so its transactional ids belong to another member now.
 		s.member.Lose(errNotMember)
-		return fmt.Errorf("%w: %w", scheduler.ErrFenced, errNotMember)
+		return fmt.Errorf("%w: %w", kafkaio.ErrFenced, errNotMember)
 	}
 	s.pool = s.producer.client.Open(strconv.Itoa(s.seat))
 	s.seatedAt = time.Now()

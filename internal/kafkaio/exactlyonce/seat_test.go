@@ -12,10 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestStartAbortsTxnLeftByKilledProcess(t *testing.T) {
@@ -95,7 +94,7 @@ func TestRemovedMemberCannotCommit(t *testing.T) {
 		static := func(s *settings) { s.group.InstanceID = "one" }
 		zombie := w.join(static)
 		successor := w.join(static)
-		require.ErrorIs(t, zombie.call(scheduler.Commit{Offset: 9}, record(w.out, "zombie"))().err, scheduler.ErrFenced)
+		require.ErrorIs(t, zombie.call(kafkaio.Commit{Offset: 9}, record(w.out, "zombie"))().err, kafkaio.ErrFenced)
 		successor.mustCommit(1, record(w.out, "a"))
 		w.requireVisible(w.out, "a")
 	})
@@ -140,12 +139,12 @@ func TestMissingTxnACLIsNotReportedAsTopicError(t *testing.T) {
 		Keys: keys(kmsg.InitProducerID, kmsg.AddOffsetsToTxn, kmsg.AddPartitionsToTxn, kmsg.EndTxn),
 		Err:  kerr.TransactionalIDAuthorizationFailed, Count: -1,
 	})
-	require.Equal(t, []forward.Class{forward.Transient}, classes(m.probe(record(w.out, "probe"))))
+	require.Equal(t, []kafkaio.Class{kafkaio.Transient}, classes(m.probe(record(w.out, "probe"))))
 	for range produce.PoolSize {
-		got := m.call(scheduler.Commit{Offset: 1}, record(w.out, "refused"))()
-		require.ErrorIs(t, got.err, scheduler.ErrUnavailable)
+		got := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "refused"))()
+		require.ErrorIs(t, got.err, kafkaio.ErrUnavailable)
 		require.ErrorContains(t, got.err, "grant Write and Describe")
-		require.Equal(t, []forward.Class{forward.Aborted}, classes(got.acks))
+		require.Equal(t, []kafkaio.Class{kafkaio.Aborted}, classes(got.acks))
 	}
 	m.eventually(func() bool { return m.producer.Err() != nil })
 	require.ErrorContains(t, m.producer.Err(), "grant Write and Describe")
@@ -173,7 +172,7 @@ func TestCommitUsesAnotherTransactionalIDIfOneStaysBusy(t *testing.T) {
 	require.NoError(t, m.producer.Err())
 
 	last := block(produce.PoolSize - 1)
-	waits := m.call(scheduler.Commit{Offset: 2})
+	waits := m.call(kafkaio.Commit{Offset: 2})
 	m.eventually(func() bool { return m.producer.Err() != nil })
 	require.ErrorContains(t, m.producer.Err(), "restore the partitions")
 	require.EqualValues(t, produce.PoolSize, m.metric("transactional_ids_blocked", ""))

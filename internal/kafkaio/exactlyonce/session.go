@@ -11,13 +11,12 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -101,19 +100,19 @@ func (p *Producer) Begin(ctx context.Context, m group.Membership) group.Transact
 	return s
 }
 
-// ID implements scheduler.Session.
+// ID implements kafkaio.Session.
 func (s *session) ID() string { return s.member.ID() }
 
-// Commit implements scheduler.Session. It commits the offsets in a transaction, although there are no records. A plain
+// Commit implements kafkaio.Session. It commits the offsets in a transaction, although there are no records. A plain
 // OffsetCommit is not safe here: if it arrived late, it could overwrite the offset of a newer transaction.
-func (s *session) Commit(commits []scheduler.Commit) {
+func (s *session) Commit(commits []kafkaio.Commit) {
 	for _, c := range commits {
 		s.Transact(c, nil)
 	}
 }
 
-// Transact queues one source partition's records and offset for the next transaction. It implements scheduler.Transactor.
-func (s *session) Transact(commit scheduler.Commit, records []delay.Outgoing) {
+// Transact queues one source partition's records and offset for the next transaction. It implements kafkaio.Transactor.
+func (s *session) Transact(commit kafkaio.Commit, records []delay.Outgoing) {
 	c := &call{Call: produce.Call{Commit: commit, Records: records}, since: time.Now()}
 	s.mu.Lock()
 	ended := s.ended
@@ -122,7 +121,7 @@ func (s *session) Transact(commit scheduler.Commit, records []delay.Outgoing) {
 	}
 	s.mu.Unlock()
 	if ended {
-		s.finish(c, scheduler.ErrFenced)
+		s.finish(c, kafkaio.ErrFenced)
 	}
 	wait.Signal(s.wake)
 }
@@ -132,7 +131,7 @@ func (s *session) End() {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
-	s.member.MarkFenced(scheduler.ErrFenced)
+	s.member.MarkFenced(kafkaio.ErrFenced)
 	wait.Signal(s.wake)
 	late := time.AfterFunc(endGrace, s.cancel)
 	defer late.Stop()
@@ -207,7 +206,7 @@ func (s *session) due() (since time.Time, ok bool) {
 
 func (s *session) begin(oldest time.Time) (*produce.Txn, error) {
 	if s.member.Lost() {
-		return nil, scheduler.ErrFenced
+		return nil, kafkaio.ErrFenced
 	}
 	// Each Transact call is retried for at most Budget. Wait only for what the oldest call has left of that, but at least half.
 	ctx, cancel := wait.WithTimeout(s.ctx, max(s.member.Budget-time.Since(oldest), s.member.Budget/2))
@@ -263,7 +262,7 @@ func (s *session) commit(txn *produce.Txn, calls []*call) error {
 	case errors.Is(err, produce.ErrInDoubt):
 		// Rejoin the group: the committed offsets that the next assignment reads will show whether the transaction committed.
 		s.producer.log.Warn("the outcome of a transaction is unknown: joining the group again to read it", zap.Error(err))
-		err = fmt.Errorf("%w: %w", scheduler.ErrInDoubt, err)
+		err = fmt.Errorf("%w: %w", kafkaio.ErrInDoubt, err)
 		m.Lose(err)
 	case !errors.Is(err, produce.ErrCallFailed):
 		s.producer.log.Info("a transaction was aborted", zap.Error(err))
@@ -282,7 +281,7 @@ func (s *session) settle(calls []*call, result error) {
 		switch {
 		case c.Failed():
 			s.finish(c, s.failure(c, deleted))
-		case result == nil, errors.Is(result, scheduler.ErrInDoubt):
+		case result == nil, errors.Is(result, kafkaio.ErrInDoubt):
 			s.finish(c, result)
 		default:
 			if err := s.giveUp(c, result); err != nil {
@@ -308,14 +307,14 @@ func (s *session) settle(calls []*call, result error) {
 func (s *session) giveUp(c *call, err error) error {
 	switch {
 	case s.member.Lost():
-		return scheduler.ErrFenced
+		return kafkaio.ErrFenced
 	case produce.Permanent(err), time.Since(c.since) >= s.member.Budget:
 		return unavailable(err)
 	}
 	return nil
 }
 
-func unavailable(err error) error { return fmt.Errorf("%w: %w", scheduler.ErrUnavailable, err) }
+func unavailable(err error) error { return fmt.Errorf("%w: %w", kafkaio.ErrUnavailable, err) }
 
 type topicKey struct {
 	name string
@@ -326,14 +325,14 @@ type topicKey struct {
 func (s *session) failure(c *call, deleted map[topicKey]bool) error {
 	switch {
 	case c.Err == nil:
-		first := slices.IndexFunc(c.Refusals, func(e *forward.Error) bool { return e != nil })
-		return fmt.Errorf("%w: %w", scheduler.ErrAborted, c.Refusals[first])
-	case errors.Is(c.Err, scheduler.ErrFenced):
+		first := slices.IndexFunc(c.Refusals, func(e *kafkaio.Error) bool { return e != nil })
+		return fmt.Errorf("%w: %w", kafkaio.ErrAborted, c.Refusals[first])
+	case errors.Is(c.Err, kafkaio.ErrFenced):
 		s.member.MarkFenced(c.Err)
 		return c.Err
-	case errors.Is(c.Err, scheduler.ErrMetadataTooLarge):
+	case errors.Is(c.Err, kafkaio.ErrMetadataTooLarge):
 		return c.Err
-	case errors.Is(c.Err, scheduler.ErrGone):
+	case errors.Is(c.Err, kafkaio.ErrGone):
 		key := topicKey{c.Topic, c.TopicID}
 		if _, asked := deleted[key]; !asked {
 			deleted[key] = s.member.Deleted(c.Topic, c.TopicID)
@@ -341,7 +340,7 @@ func (s *session) failure(c *call, deleted map[topicKey]bool) error {
 		if deleted[key] {
 			return c.Err
 		}
-		return fmt.Errorf("%w: it does not know topic %s yet", scheduler.ErrUnavailable, c.Topic)
+		return fmt.Errorf("%w: it does not know topic %s yet", kafkaio.ErrUnavailable, c.Topic)
 	}
 	return unavailable(c.Err)
 }
@@ -367,9 +366,9 @@ func (s *session) failQueued(cause error) {
 
 // finish completes a Transact call: it reports the records' outcomes to the forwarder, then the result to the source partition.
 func (s *session) finish(c *call, result error) {
-	var rest forward.Ack
+	var rest kafkaio.Ack
 	switch {
-	case errors.Is(result, scheduler.ErrInDoubt):
+	case errors.Is(result, kafkaio.ErrInDoubt):
 		rest.Uncertain = true
 	case result != nil:
 		rest.Err = aborted

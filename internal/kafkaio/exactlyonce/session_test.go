@@ -14,10 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func keys(k ...kmsg.Key) []kmsg.Key { return k }
@@ -27,9 +26,9 @@ func TestRecordsAndOffsetsCommitTogether(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		w := newWorld(t, b, 1)
 		m := w.join()
-		got := m.call(scheduler.Commit{Offset: 2, Metadata: "set", Epoch: offset.EpochOf(0)}, record(w.out, "a"), record(w.out, "b"))()
+		got := m.call(kafkaio.Commit{Offset: 2, Metadata: "set", Epoch: offset.EpochOf(0)}, record(w.out, "a"), record(w.out, "b"))()
 		require.NoError(t, got.err)
-		require.Equal(t, []forward.Class{0, 0}, classes(got.acks))
+		require.Equal(t, []kafkaio.Class{0, 0}, classes(got.acks))
 		require.EqualValues(t, 2, m.metric("produce_records_total", ""))
 		require.EqualValues(t, 1, m.metric("transactions_total", "committed"))
 		m.stop()
@@ -51,7 +50,7 @@ func TestQueuedCommitsShareOneTransaction(t *testing.T) {
 	s, _, _ := m.state()
 	done := make(chan error, partitions)
 	for p := range int32(partitions) {
-		s.Commit([]scheduler.Commit{{Topic: w.in, Partition: p, Offset: 1, Done: func(err error) { done <- err }}})
+		s.Commit([]kafkaio.Commit{{Topic: w.in, Partition: p, Offset: 1, Done: func(err error) { done <- err }}})
 	}
 	busy.Remove()
 	for range partitions {
@@ -70,15 +69,15 @@ func TestRejectedRecordAbortsOnlyItsSourcePartitionsCommit(t *testing.T) {
 		large.Value = make([]byte, 5000)
 		_, _ = rand.Read(large.Value)
 		m := w.join()
-		guilty := m.call(scheduler.Commit{Offset: 3}, record(w.out, "aborted"), large, record(w.name+"-missing", "x"))
-		innocent := m.call(scheduler.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
+		guilty := m.call(kafkaio.Commit{Offset: 3}, record(w.out, "aborted"), large, record(w.name+"-missing", "x"))
+		innocent := m.call(kafkaio.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
 
 		got := guilty()
-		require.ErrorIs(t, got.err, scheduler.ErrAborted)
-		require.Equal(t, []forward.Class{forward.TooLarge, forward.UnknownTopic, forward.Aborted}, classes(got.acks))
+		require.ErrorIs(t, got.err, kafkaio.ErrAborted)
+		require.Equal(t, []kafkaio.Class{kafkaio.TooLarge, kafkaio.UnknownTopic, kafkaio.Aborted}, classes(got.acks))
 		got = innocent()
 		require.NoError(t, got.err)
-		require.Equal(t, []forward.Class{0}, classes(got.acks))
+		require.Equal(t, []kafkaio.Class{0}, classes(got.acks))
 		m.stop()
 		claims := w.start().awaitAssign(1)
 		require.Equal(t, []int64{-1, 1}, []int64{claims[0].Committed, claims[1].Committed})
@@ -92,11 +91,11 @@ func TestTargetProbeIsWrittenInAbortedTransaction(t *testing.T) {
 		w := newWorld(t, b, 1)
 		m := w.join()
 		require.Nil(t, m.producer.Client().Resolve(t.Context(), w.out))
-		require.Equal(t, []forward.Class{forward.Aborted}, classes(m.probe(record(w.out, "probe"))))
-		require.Equal(t, []forward.Class{forward.UnknownTopic}, classes(m.probe(record(w.name+"-missing", "probe"))))
+		require.Equal(t, []kafkaio.Class{kafkaio.Aborted}, classes(m.probe(record(w.out, "probe"))))
+		require.Equal(t, []kafkaio.Class{kafkaio.UnknownTopic}, classes(m.probe(record(w.name+"-missing", "probe"))))
 		m.mustCommit(1, record(w.out, "a"))
 		m.stop()
-		require.Equal(t, []forward.Class{forward.Transient}, classes(m.probe(record(w.out, "closed"))))
+		require.Equal(t, []kafkaio.Class{kafkaio.Transient}, classes(m.probe(record(w.out, "closed"))))
 		w.requireVisible(w.out, "a")
 	})
 }
@@ -109,11 +108,11 @@ func TestHungTargetAbortsOnlySourcePartitionsThatWriteToIt(t *testing.T) {
 	// A timeout does not show whether the batch was written, so the producer would retry it forever.
 	b.Fault(kfake.Fault{Keys: keys(kmsg.Produce), Topic: "slow", Err: kerr.RequestTimedOut, Count: -1})
 	m := w.join()
-	guilty := m.call(scheduler.Commit{Offset: 2}, record(w.out, "aborted"), record("slow", "x"))
-	innocent := m.call(scheduler.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
+	guilty := m.call(kafkaio.Commit{Offset: 2}, record(w.out, "aborted"), record("slow", "x"))
+	innocent := m.call(kafkaio.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
 	got := guilty()
-	require.ErrorIs(t, got.err, scheduler.ErrAborted)
-	require.Equal(t, []forward.Class{forward.Transient, forward.Aborted}, classes(got.acks))
+	require.ErrorIs(t, got.err, kafkaio.ErrAborted)
+	require.Equal(t, []kafkaio.Class{kafkaio.Transient, kafkaio.Aborted}, classes(got.acks))
 	require.EqualValues(t, 1, got.acks[0].Err.Part.Of)
 	require.ErrorContains(t, got.acks[0].Err, "produce to slow/0")
 	require.NoError(t, innocent().err)
@@ -164,14 +163,14 @@ func TestMemberRejoinsGroupIfTxnCommitOutcomeIsUnknown(t *testing.T) {
 	b.Fault(kfake.Fault{Keys: keys(kmsg.EndTxn), Err: kerr.RequestTimedOut})
 	b.Fault(kfake.Fault{Keys: keys(kmsg.EndTxn), Err: kerr.ProducerFenced})
 	old, _, _ := m.state()
-	got := m.call(scheduler.Commit{Offset: 1}, record(w.out, "a"))()
-	require.ErrorIs(t, got.err, scheduler.ErrInDoubt)
+	got := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "a"))()
+	require.ErrorIs(t, got.err, kafkaio.ErrInDoubt)
 	require.Len(t, got.acks, 1)
 	require.True(t, got.acks[0].Uncertain)
 
 	done := make(chan error, 1)
-	old.Commit([]scheduler.Commit{{Topic: w.in, Done: func(err error) { done <- err }}})
-	require.ErrorIs(t, <-done, scheduler.ErrFenced, "it would rewind the transaction in doubt")
+	old.Commit([]kafkaio.Commit{{Topic: w.in, Done: func(err error) { done <- err }}})
+	require.ErrorIs(t, <-done, kafkaio.ErrFenced, "it would rewind the transaction in doubt")
 	if m.awaitAssign(2)[0].Committed == 1 {
 		w.requireVisible(w.out, "a")
 	} else {
@@ -196,16 +195,16 @@ func TestRebalanceAbortsOpenTransaction(t *testing.T) {
 	w := newWorld(t, b, 1)
 	m := w.join()
 	busy := b.Fault(kfake.Fault{Keys: keys(kmsg.TxnOffsetCommit), Err: kerr.CoordinatorLoadInProgress, Count: -1})
-	old := m.call(scheduler.Commit{Offset: 1}, record(w.out, "old"))
+	old := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "old"))
 	require.NoError(t, busy.Wait(t.Context(), 1))
 	b.Fault(kfake.Fault{Keys: keys(kmsg.Heartbeat), Err: kerr.RebalanceInProgress})
 	require.EqualValues(t, -1, m.awaitAssign(2)[0].Committed)
 	m.mu.Lock()
 	acks := classes(m.acks)
 	m.mu.Unlock()
-	require.Equal(t, []forward.Class{forward.Aborted}, acks, "the call must be over before the assignment")
+	require.Equal(t, []kafkaio.Class{kafkaio.Aborted}, acks, "the call must be over before the assignment")
 	busy.Remove()
-	require.ErrorIs(t, old().err, scheduler.ErrFenced)
+	require.ErrorIs(t, old().err, kafkaio.ErrFenced)
 	m.mustCommit(1, record(w.out, "new"))
 	w.requireVisible(w.out, "new")
 }
@@ -223,7 +222,7 @@ func TestStopAbortsOpenTxn(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	open := m.call(scheduler.Commit{Offset: 1}, record(w.out, "open"))
+	open := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "open"))
 	require.NoError(t, busy.Wait(t.Context(), 1))
 	m.stop()
 	require.Error(t, open().err)
@@ -234,11 +233,11 @@ func TestStopAbortsOpenTxn(t *testing.T) {
 func TestTxnOffsetCommitErrorCodesMapToSchedulerErrors(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[*kerr.Error]error{
-		kerr.IllegalGeneration:        scheduler.ErrFenced,
-		kerr.OffsetMetadataTooLarge:   scheduler.ErrMetadataTooLarge,
-		kerr.InvalidCommitOffsetSize:  scheduler.ErrMetadataTooLarge,
-		kerr.GroupAuthorizationFailed: scheduler.ErrUnavailable,
-		kerr.UnknownTopicOrPartition:  scheduler.ErrUnavailable, // not ErrGone, because the metadata still shows the topic
+		kerr.IllegalGeneration:        kafkaio.ErrFenced,
+		kerr.OffsetMetadataTooLarge:   kafkaio.ErrMetadataTooLarge,
+		kerr.InvalidCommitOffsetSize:  kafkaio.ErrMetadataTooLarge,
+		kerr.GroupAuthorizationFailed: kafkaio.ErrUnavailable,
+		kerr.UnknownTopicOrPartition:  kafkaio.ErrUnavailable, // not ErrGone, because the metadata still shows the topic
 	} {
 		t.Run(code.Message, func(t *testing.T) {
 			t.Parallel()
@@ -246,13 +245,13 @@ func TestTxnOffsetCommitErrorCodesMapToSchedulerErrors(t *testing.T) {
 			w := newWorld(t, b, 1)
 			m := w.join()
 			refusal := b.Fault(kfake.Fault{Keys: keys(kmsg.TxnOffsetCommit), Err: code, Count: -1})
-			got := m.call(scheduler.Commit{Offset: 1}, record(w.out, "aborted"))()
+			got := m.call(kafkaio.Commit{Offset: 1}, record(w.out, "aborted"))()
 			refusal.Remove()
 			require.ErrorIs(t, got.err, want)
-			require.NotErrorIs(t, got.err, scheduler.ErrGone)
-			require.Equal(t, []forward.Class{forward.Aborted}, classes(got.acks))
-			if next := m.call(scheduler.Commit{Offset: 2})().err; code == kerr.IllegalGeneration {
-				require.ErrorIs(t, next, scheduler.ErrFenced)
+			require.NotErrorIs(t, got.err, kafkaio.ErrGone)
+			require.Equal(t, []kafkaio.Class{kafkaio.Aborted}, classes(got.acks))
+			if next := m.call(kafkaio.Commit{Offset: 2})().err; code == kerr.IllegalGeneration {
+				require.ErrorIs(t, next, kafkaio.ErrFenced)
 			} else {
 				require.NoError(t, next)
 			}
@@ -267,7 +266,7 @@ func TestMemberWithFencedTransactionsJoinsAgainWhileItsHeartbeatsSucceed(t *test
 	w := newWorld(t, b, 1)
 	m := w.join()
 	refusal := b.Fault(kfake.Fault{Keys: keys(kmsg.TxnOffsetCommit), Err: kerr.UnknownMemberID, Count: -1})
-	require.ErrorIs(t, m.call(scheduler.Commit{Offset: 1}, record(w.out, "aborted"))().err, scheduler.ErrFenced)
+	require.ErrorIs(t, m.call(kafkaio.Commit{Offset: 1}, record(w.out, "aborted"))().err, kafkaio.ErrFenced)
 	refusal.Remove()
 
 	m.awaitAssign(2)
@@ -282,7 +281,7 @@ func TestOffsetCommitFailsIfSourceTopicWasRecreated(t *testing.T) {
 		m := w.join(func(s *settings) { s.group.MetadataRefresh = time.Hour })
 		b.DeleteTopic(w.in)
 		b.CreateTopic(w.in, 1, nil)
-		require.ErrorIs(t, m.call(scheduler.Commit{Offset: 1}, record(w.out, "a"))().err, scheduler.ErrGone)
+		require.ErrorIs(t, m.call(kafkaio.Commit{Offset: 1}, record(w.out, "a"))().err, kafkaio.ErrGone)
 		m.stop()
 		require.EqualValues(t, -1, w.start().awaitAssign(1)[0].Committed)
 		w.requireVisible(w.out)
@@ -301,7 +300,7 @@ func TestLargeOffsetCommitIsSplit(t *testing.T) {
 	busy := b.Fault(kfake.Fault{Keys: keys(kmsg.AddOffsetsToTxn), Err: kerr.CoordinatorLoadInProgress, Count: -1})
 	var calls []func() result
 	for p := range int32(partitions) {
-		calls = append(calls, m.call(scheduler.Commit{Partition: p, Offset: 1, Metadata: strings.Repeat("x", 4000)}))
+		calls = append(calls, m.call(kafkaio.Commit{Partition: p, Offset: 1, Metadata: strings.Repeat("x", 4000)}))
 	}
 	busy.Remove()
 	for _, wait := range calls {
@@ -319,9 +318,9 @@ func TestOversizeCommitMetadataFailsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, testkafka.Need(t), 2) // Use a real broker: the embedded one does not limit commit metadata.
 	m := w.join()
-	large := m.call(scheduler.Commit{Offset: 1, Metadata: strings.Repeat("x", 5000)}, record(w.out, "aborted"))
-	other := m.call(scheduler.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
-	require.ErrorIs(t, large().err, scheduler.ErrMetadataTooLarge)
+	large := m.call(kafkaio.Commit{Offset: 1, Metadata: strings.Repeat("x", 5000)}, record(w.out, "aborted"))
+	other := m.call(kafkaio.Commit{Partition: 1, Offset: 1}, record(w.out, "committed"))
+	require.ErrorIs(t, large().err, kafkaio.ErrMetadataTooLarge)
 	require.NoError(t, other().err)
 	w.requireVisible(w.out, "committed")
 }
@@ -366,7 +365,7 @@ func TestBurstIsDividedAmongTransactions(t *testing.T) {
 		for i := range records {
 			records[i] = record(w.out, "x")
 		}
-		calls = append(calls, m.call(scheduler.Commit{Partition: p, Offset: 1}, records...))
+		calls = append(calls, m.call(kafkaio.Commit{Partition: p, Offset: 1}, records...))
 	}
 	busy.Remove()
 	for _, call := range calls {
@@ -387,7 +386,7 @@ func TestTransactionsOfOneSourcePartitionCommitInOrder(t *testing.T) {
 		var calls []func() result
 		for i := range 10 {
 			values = append(values, strings.Repeat("x", i+1))
-			calls = append(calls, m.call(scheduler.Commit{Offset: int64(i + 1)}, record(w.out, values[i])))
+			calls = append(calls, m.call(kafkaio.Commit{Offset: int64(i + 1)}, record(w.out, values[i])))
 		}
 		for _, wait := range calls {
 			require.NoError(t, wait().err)

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // The broker responds as after compaction, which keeps a producer's last batch without its records.
@@ -38,7 +38,7 @@ func TestFetchSkipsEmptyBatches(t *testing.T) {
 
 	s := startFetcher(t, fake).Open("orders-delay", 0, 0)
 	var got []delay.Record
-	last := batchUntil(t, s, &got, func(b scheduler.Batch) bool { return b.Next == 12 })
+	last := batchUntil(t, s, &got, func(b kafkaio.Batch) bool { return b.Next == 12 })
 	require.NoError(t, last.Err)
 	require.Equal(t, []int64{9, 10, 11}, offsetsOf(got))
 }
@@ -58,11 +58,11 @@ func TestCorruptPartitionDoesNotBlockOthers(t *testing.T) {
 
 	f := startFetcher(t, fake)
 	bad := f.Open("orders-delay", 0, 0)
-	others := []scheduler.Stream{f.Open("orders-delay", 1, 0), f.Open("orders-delay", 2, 0)}
+	others := []kafkaio.Stream{f.Open("orders-delay", 1, 0), f.Open("orders-delay", 2, 0)}
 	for _, s := range others {
 		readN(t, s, 3)
 	}
-	told := batchUntil(t, bad, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+	told := batchUntil(t, bad, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	require.ErrorIs(t, told.Err, errUndecodable)
 	require.ErrorContains(t, told.Err, "at offset 0")
 	w.Write(testkafka.Numbered("orders-delay", 1, 3, 1)...)
@@ -70,7 +70,7 @@ func TestCorruptPartitionDoesNotBlockOthers(t *testing.T) {
 
 	healed.Store(true)
 	var got []delay.Record
-	batchUntil(t, bad, &got, func(b scheduler.Batch) bool { return b.Next == 3 })
+	batchUntil(t, bad, &got, func(b kafkaio.Batch) bool { return b.Next == 3 })
 	require.Len(t, got, 3)
 }
 
@@ -167,7 +167,7 @@ func TestFetchFailsOverFromHungBroker(t *testing.T) {
 	testkafka.NewWriter(t, testkafka.Addrs{fake.Addrs()[1]}, kgo.DisableIdempotentWrite(), kgo.RequestTimeoutOverhead(time.Second)).
 		Client.Produce(t.Context(), testkafka.Numbered("orders-delay", 0, 1, 1)[0], nil)
 	var got []delay.Record
-	batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+	batchUntil(t, s, &got, func(b kafkaio.Batch) bool {
 		require.False(t, connection.IsTimeout(b.Err), "the stream waited for the request to time out: %v", b.Err)
 		return len(got) > 0
 	})
@@ -186,10 +186,10 @@ func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 
 		b.DeleteTopic(topic)
 		// Wait until the stream sees the deletion. Fetch v11 has no topic ids, so a quick recreation would go unnoticed.
-		batchUntil(t, s, nil, func(b scheduler.Batch) bool { return errors.Is(b.Err, scheduler.ErrGone) })
+		batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return errors.Is(b.Err, kafkaio.ErrGone) })
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 100, 5)...)
-		batchUntil(t, s, nil, func(b scheduler.Batch) bool {
+		batchUntil(t, s, nil, func(b kafkaio.Batch) bool {
 			require.Empty(t, b.Records)
 			return errors.Is(b.Err, errRecreated)
 		})
@@ -203,7 +203,7 @@ func TestFetchReportsRecreatedTopicIfTopicIDDiffers(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 3)...)
-		batchUntil(t, startFetcher(t, b).OpenLog(topic, 0, offset.TopicID{1}, 0), nil, func(b scheduler.Batch) bool {
+		batchUntil(t, startFetcher(t, b).OpenLog(topic, 0, offset.TopicID{1}, 0), nil, func(b kafkaio.Batch) bool {
 			require.Empty(t, b.Records)
 			return errors.Is(b.Err, errRecreated)
 		})
@@ -225,7 +225,7 @@ func TestFetchSkipsCompactionGaps(t *testing.T) {
 
 	var got []delay.Record
 	s := startFetcher(t, fake).Open("orders-delay", 0, 0)
-	last := batchUntil(t, s, &got, func(b scheduler.Batch) bool { return b.Next == b.LogEnd })
+	last := batchUntil(t, s, &got, func(b kafkaio.Batch) bool { return b.Next == b.LogEnd })
 	require.Equal(t, want, valuesOf(got))
 	require.Equal(t, int64(30), last.Next)
 	require.Zero(t, last.Lost)

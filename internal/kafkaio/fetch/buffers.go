@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // decodeBuffer is reusable memory for the structs of decoded records and headers, which can be as large as the payloads.
@@ -62,12 +62,12 @@ func (l *sharedData) release() {
 	}
 }
 
-// batch wraps decoded records in a scheduler.Batch. The records point into the fetch response, whose memory is not reused until the
+// batch wraps decoded records in a kafkaio.Batch. The records point into the fetch response, whose memory is not reused until the
 // Batch's Release is called. Calling Release twice is harmless.
-func (l *sharedData) batch(s *decodePool, used *decodeBuffer, records []delay.Record) scheduler.Batch {
+func (l *sharedData) batch(s *decodePool, used *decodeBuffer, records []delay.Record) kafkaio.Batch {
 	l.refs.Add(1)
 	var once atomic.Bool
-	return scheduler.Batch{Records: records, Release: func() {
+	return kafkaio.Batch{Records: records, Release: func() {
 		if !once.Swap(true) {
 			s.put(used)
 			l.release()

@@ -16,8 +16,8 @@ import (
 	"pgregory.net/rapid"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 // written encodes records as a batch in the brokers' log format.
@@ -182,7 +182,7 @@ func TestDecompressFailsIfOutputExceedsMaxBytes(t *testing.T) {
 		for _, size := range []int64{1000, singlePass + 1000, 2000} {
 			in := packed(codec, plain[:size])
 			_, err := decompress(codec, in, size-1)
-			require.ErrorIs(t, err, scheduler.ErrBatchTooLarge, "codec %d", codec)
+			require.ErrorIs(t, err, kafkaio.ErrBatchTooLarge, "codec %d", codec)
 			got, err := decompress(codec, in, size)
 			require.NoError(t, err, "codec %d", codec)
 			require.True(t, bytes.Equal(plain[:size], got), "codec %d", codec)

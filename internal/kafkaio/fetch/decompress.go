@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // Compression codes in a batch's attributes.
@@ -189,5 +189,5 @@ func blockSize(block []byte) (int, error) {
 
 func batchTooLarge(limit int64) error {
 	return fmt.Errorf("%w of %g MiB: raise kafka.max_decompressed_batch (MaxDecompressedBatch in Go) and restart",
-		scheduler.ErrBatchTooLarge, float64(limit)/(1<<20))
+		kafkaio.ErrBatchTooLarge, float64(limit)/(1<<20))
 }

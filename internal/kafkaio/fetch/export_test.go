@@ -7,7 +7,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
-// For tiered_test.go, which is an external test because it also reads through kafka.Admin.
+// For tiered_test.go, which is an external test because it also reads through kafkaadmin.Admin.
 var (
 	StartFetcher = startFetcher
 	ReadN        = readN

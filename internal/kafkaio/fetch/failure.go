@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/tiered"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -83,7 +83,7 @@ func (s *stream) report(ctx context.Context, err error) {
 		return
 	}
 	s.failure.reported = err.Error()
-	s.deliver(ctx, scheduler.Batch{Err: err})
+	s.deliver(ctx, kafkaio.Batch{Err: err})
 }
 
 // fail counts and reports an error, then backs off.
@@ -97,7 +97,7 @@ func (s *stream) fail(ctx context.Context, err error) {
 }
 
 func (s *stream) handleRequestError(ctx context.Context, err error) {
-	if errors.Is(err, scheduler.ErrBatchTooLarge) {
+	if errors.Is(err, kafkaio.ErrBatchTooLarge) {
 		s.handleOversize(ctx, err)
 		return
 	}
@@ -141,7 +141,7 @@ func (s *stream) handleOutOfRange(ctx context.Context) {
 		if s.earliest {
 			lost = 0
 		}
-		s.resetPosition(ctx, bounds, bounds.Start, scheduler.Batch{Lost: lost})
+		s.resetPosition(ctx, bounds, bounds.Start, kafkaio.Batch{Lost: lost})
 	case s.next > bounds.End:
 		s.findTruncation(ctx)
 	default:
@@ -151,7 +151,7 @@ func (s *stream) handleOutOfRange(ctx context.Context) {
 }
 
 // resetPosition makes the stream continue at another offset, and sends b to the reader. b gives the reason, such as a truncation.
-func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to int64, b scheduler.Batch) {
+func (s *stream) resetPosition(ctx context.Context, bounds connection.Bounds, to int64, b kafkaio.Batch) {
 	s.next = to
 	s.start = bounds.Start
 	s.end = bounds.Stable
@@ -167,7 +167,7 @@ var failureCauses = []string{"connection", "leader", "missing", "refused", "unde
 func causeOf(err error) string {
 	var code sarama.KError
 	switch {
-	case errors.Is(err, scheduler.ErrGone), errors.Is(err, errRecreated):
+	case errors.Is(err, kafkaio.ErrGone), errors.Is(err, errRecreated):
 		return "missing"
 	case errors.Is(err, errUndecodable):
 		return "undecodable"

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // One partition goes through every kind of failure, while partitions on other brokers are written and read.
@@ -33,7 +33,7 @@ func TestFailingPartitionDoesNotBlockOthers(t *testing.T) {
 				nodes.Freeze(node)
 				return func() { nodes.Thaw(node) }
 			}},
-			{name: "of a deleted topic", is: scheduler.ErrGone, trouble: func(topic string) func() {
+			{name: "of a deleted topic", is: kafkaio.ErrGone, trouble: func(topic string) func() {
 				b.DeleteTopic(topic)
 				return nil
 			}},
@@ -76,7 +76,7 @@ func requireNewLeaderFollowed(t *testing.T, b testkafka.Nodes) {
 	require.Eventually(t, func() bool { return b.Leader(topic, 0) == ids[2] }, time.Minute, 100*time.Millisecond)
 	testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 3, 2)...)
 	var got []delay.Record
-	batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) == 2 })
+	batchUntil(t, s, &got, func(kafkaio.Batch) bool { return len(got) == 2 })
 	require.Equal(t, []int64{3, 4}, offsetsOf(got))
 }
 
@@ -86,8 +86,8 @@ type neighbours struct {
 	t         *testing.T
 	good, bad string
 	writer    testkafka.Writer
-	stream    scheduler.Stream
-	others    []scheduler.Stream
+	stream    kafkaio.Stream
+	others    []kafkaio.Stream
 }
 
 func startNeighbours(t *testing.T, b testkafka.Nodes) *neighbours {
@@ -98,7 +98,7 @@ func startNeighbours(t *testing.T, b testkafka.Nodes) *neighbours {
 	b.CreateTopicOn(n.bad, placed, nil)
 	f := startFetcher(t, testkafka.Only(b, ids[1])) // the leader of the failing partition
 	n.stream = f.Open(n.bad, 1, 0)
-	n.others = []scheduler.Stream{f.Open(n.good, 0, 0), f.Open(n.good, 2, 0)}
+	n.others = []kafkaio.Stream{f.Open(n.good, 0, 0), f.Open(n.good, 2, 0)}
 	n.writer.Write(testkafka.Numbered(n.bad, 1, 0, 1)...)
 	readN(t, n.stream, 1)
 	n.exchange(0)
@@ -115,7 +115,7 @@ func (n *neighbours) exchange(round int) {
 
 // exchangeUntilTold repeats exchange until the failing stream reports an error, and returns that error.
 func (n *neighbours) exchangeUntilTold() error {
-	told := make(chan scheduler.Batch, 1)
+	told := make(chan kafkaio.Batch, 1)
 	n.t.Cleanup(n.stream.Close)
 	ctx := n.t.Context()
 	go func() {
@@ -149,7 +149,7 @@ func (n *neighbours) exchangeUntilTold() error {
 func (n *neighbours) requireHealed() {
 	n.writer.Write(testkafka.Numbered(n.bad, 1, 1, 1)...)
 	var got []delay.Record
-	healed := batchUntil(n.t, n.stream, &got, func(scheduler.Batch) bool { return len(got) > 0 })
+	healed := batchUntil(n.t, n.stream, &got, func(kafkaio.Batch) bool { return len(got) > 0 })
 	require.NoError(n.t, healed.Err)
 	require.Equal(n.t, []int64{1}, offsetsOf(got))
 }

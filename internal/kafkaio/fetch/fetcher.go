@@ -13,23 +13,36 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
-// Options mirrors kafka.FetchOptions, which documents the fields.
+// Options configure a Fetcher.
 type Options struct {
 	connection.Options
-	MaxWait        time.Duration
-	MaxBytes       int32
+	// MaxWait is how long a broker holds a request for records to arrive. Default: 500 ms.
+	MaxWait time.Duration
+	// MaxBytes limits one response. Default: 16 MiB.
+	MaxBytes int32
+	// PartitionBytes limits one partition's share of a response. A larger batch is fetched
+	// alone. Default: 1 MiB.
 	PartitionBytes int32
-	HangingAfter   time.Duration
-	IdleInterval   time.Duration
-	PollInterval   time.Duration
-	BufferBytes    int64
-	RecallBytes    int32
+	// HangingAfter is how long a transaction may stay open before the fetcher reports it as hanging. Default: 30 s.
+	HangingAfter time.Duration
+	// IdleInterval is how often a stream without new records delivers an empty batch. The batch may come up
+	// to MaxWait later. Default and minimum: 3 s.
+	IdleInterval time.Duration
+	// PollInterval allows one long poll of a broker in each such interval of the clock. A longer one saves CPU time, but delays new
+	// records by up to that long. It does not apply to partitions that are catching up, and a call of HighWatermark starts the
+	// next poll at once. Default: none.
+	PollInterval time.Duration
+	// BufferBytes limits the memory of fetch responses for lagging partitions, summed over all brokers. A response counts from
+	// its request until its batches are released (Batch.Release), but for at most half a second. Responses for Recall have a
+	// separate limit of the same size, but of two to three times RecallBytes if that is set. Default: no limit.
+	BufferBytes int64
+	// RecallBytes limits one response for Recall. Default: MaxBytes.
+	RecallBytes int32
 }
 
 func (o Options) withDefaults() Options {
@@ -70,7 +83,8 @@ func (o Options) validate() error {
 	return errors.Join(errs...)
 }
 
-// Fetcher implements kafka.Fetcher.
+// Fetcher reads partitions with read_committed isolation. Each stream (an open partition) fetches one batch ahead
+// of its reader, within Options.BufferBytes.
 type Fetcher struct {
 	opts       Options
 	conf       *sarama.Config
@@ -132,16 +146,28 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) (*Fetcher, error
 	return f, nil
 }
 
+// Open starts reading a partition at an offset. Failures arrive as batches with an Err. The stream fetches
+// more only after the caller has received its last batch.
+func (f *Fetcher) Open(topic string, partition int32, from int64) kafkaio.Stream {
+	return f.OpenLog(topic, partition, offset.TopicID{}, from)
+}
+
+// OpenLog is like Open, but reads nothing if the topic's id differs from id, as it does after the topic was
+// recreated.
+func (f *Fetcher) OpenLog(topic string, partition int32, id offset.TopicID, from int64) kafkaio.Stream {
+	return f.Resume(topic, partition, id, from, offset.Position{})
+}
+
 // Resume starts a stream at offset from. The stream also checks that the log was not truncated below reached, the furthest
-// position that the caller has read before. It implements scheduler.Resumer.
-func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) scheduler.Stream {
+// position that the caller has read before. It implements kafkaio.Resumer.
+func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	return f.ResumeSparse(topic, partition, id, from, reached, nil)
 }
 
 // ResumeSparse is like Resume, but leaves out the offsets below reached that skipTo passes over.
 func (f *Fetcher) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position,
 	skipTo func(offset int64) int64,
-) scheduler.Stream {
+) kafkaio.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, from, cancel)
 	s.id = id
@@ -158,7 +184,7 @@ func (f *Fetcher) ResumeSparse(topic string, partition int32, id offset.TopicID,
 }
 
 // Troubles lists the brokers that throttle the fetcher because of a quota.
-func (f *Fetcher) Troubles() []forward.Trouble { return f.throttling.Troubles(time.Now()) }
+func (f *Fetcher) Troubles() []kafkaio.Trouble { return f.throttling.Troubles(time.Now()) }
 
 // Close ends all streams and connections and waits for their goroutines.
 func (f *Fetcher) Close() {

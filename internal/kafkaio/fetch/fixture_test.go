@@ -8,10 +8,9 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func startFetcher(t testing.TB, b testkafka.Endpoint, change ...func(*Options)) *Fetcher {
@@ -28,7 +27,7 @@ func startFetcher(t testing.TB, b testkafka.Endpoint, change ...func(*Options)) 
 
 // batchUntil reads batches until one satisfies ok, and returns that batch. It appends all records that it
 // reads to got, unless that is nil.
-func batchUntil(t testing.TB, s scheduler.Stream, got *[]delay.Record, ok func(scheduler.Batch) bool) scheduler.Batch {
+func batchUntil(t testing.TB, s kafkaio.Stream, got *[]delay.Record, ok func(kafkaio.Batch) bool) kafkaio.Batch {
 	t.Helper()
 	deadline := time.NewTimer(testkafka.Timeout)
 	defer deadline.Stop()
@@ -48,11 +47,11 @@ func batchUntil(t testing.TB, s scheduler.Stream, got *[]delay.Record, ok func(s
 }
 
 // readN reads until n records have come.
-func readN(t testing.TB, s scheduler.Stream, n int) []delay.Record {
+func readN(t testing.TB, s kafkaio.Stream, n int) []delay.Record {
 	t.Helper()
 	var got []delay.Record
 	if n > 0 {
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool {
 			require.NoError(t, b.Err)
 			return len(got) >= n
 		})
@@ -76,12 +75,4 @@ func valuesOf(records []delay.Record) []string {
 		values[i] = string(r.Value)
 	}
 	return values
-}
-
-func (f *Fetcher) Open(topic string, partition int32, from int64) scheduler.Stream {
-	return f.OpenLog(topic, partition, offset.TopicID{}, from)
-}
-
-func (f *Fetcher) OpenLog(topic string, partition int32, id offset.TopicID, from int64) scheduler.Stream {
-	return f.Resume(topic, partition, id, from, offset.Position{})
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func withLongWait(o *Options) { o.MaxWait = connection.RequestTimeout }
 
 // startLongPolling starts a fetcher whose long polls outlast the test, so that a test fails if it waits for one to
-// end. It sets MaxWait after the start, because NewFetcher would reject so long a wait.
+// end. It sets MaxWait after the start, because New would reject so long a wait.
 func startLongPolling(t testing.TB, b testkafka.Endpoint, change ...func(*Options)) *Fetcher {
 	t.Helper()
 	f := startFetcher(t, b, change...)
@@ -32,10 +32,10 @@ func startLongPolling(t testing.TB, b testkafka.Endpoint, change ...func(*Option
 }
 
 // idle reads the first, empty batch of each stream, so that the streams are in the long poll.
-func idle(t testing.TB, streams ...scheduler.Stream) {
+func idle(t testing.TB, streams ...kafkaio.Stream) {
 	t.Helper()
 	for _, s := range streams {
-		b := batchUntil(t, s, nil, func(scheduler.Batch) bool { return true })
+		b := batchUntil(t, s, nil, func(kafkaio.Batch) bool { return true })
 		require.NoError(t, b.Err)
 		require.Empty(t, b.Records)
 	}
@@ -46,7 +46,7 @@ func TestLongPollDeliversNewRecords(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 6, nil)
 		f := startFetcher(t, b)
-		var streams []scheduler.Stream
+		var streams []kafkaio.Stream
 		for p := range int32(6) {
 			streams = append(streams, f.Open(topic, p, 0))
 		}
@@ -151,11 +151,11 @@ func TestSlowReaderDoesNotBlockOtherPartitions(t *testing.T) {
 
 func TestBatchAwaitingSlowReaderReleasesFetchResponseBuffer(t *testing.T) {
 	response := []byte("kvh and all the rest of a response")
-	b := scheduler.Batch{Records: []delay.Record{
+	b := kafkaio.Batch{Records: []delay.Record{
 		{Offset: 3, Key: response[0:1], Value: response[1:2], Headers: []delay.Header{{Key: response[2:3], Value: []byte{}}, {Key: response[2:3]}}},
 		{Offset: 4, Key: []byte{}, Headers: nil},
 	}}
-	out, waited := make(chan scheduler.Batch), make(chan time.Time)
+	out, waited := make(chan kafkaio.Batch), make(chan time.Time)
 	go (&stream{out: out}).offer(t.Context(), b, waited)
 	waited <- time.Time{}
 	got := <-out
@@ -177,7 +177,7 @@ func TestFetchReadsBatchLargerThanFetchSize(t *testing.T) {
 			w.Write(&kgo.Record{Topic: topic, Partition: p, Value: large}, &kgo.Record{Topic: topic, Partition: p, Value: []byte("small")})
 		}
 		f := startFetcher(t, b, func(o *Options) { o.PartitionBytes, o.MaxBytes = 1000, 3000 })
-		streams := []scheduler.Stream{f.Open(topic, 0, 0), f.Open(topic, 1, 0), f.Open(topic, 2, 0)}
+		streams := []kafkaio.Stream{f.Open(topic, 0, 0), f.Open(topic, 1, 0), f.Open(topic, 2, 0)}
 		for _, s := range streams {
 			got := readN(t, s, 2)
 			require.Equal(t, large, got[0].Value)
@@ -197,7 +197,7 @@ func TestSmallFetchSizeStillReadsAllPartitionsInOrder(t *testing.T) {
 		}
 		testkafka.WriteBatch(t, b, records...)
 		f := startFetcher(t, b, func(o *Options) { o.PartitionBytes, o.MaxBytes = 200, 600 })
-		var streams []scheduler.Stream
+		var streams []kafkaio.Stream
 		for p := range int32(partitions) {
 			streams = append(streams, f.Open(topic, p, 0))
 		}
@@ -239,7 +239,7 @@ func TestFetchDecompressesResponseInSmallSteps(t *testing.T) {
 		s := startFetcher(t, b, func(o *Options) { o.PartitionBytes = share }).Open(topic, 0, 0)
 		var got []delay.Record
 		most := 0
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool {
 			require.NoError(t, b.Err)
 			require.Equal(t, int64(len(got)), b.Next)
 			most = max(most, len(b.Records))
@@ -269,7 +269,7 @@ func TestFetchErrorNamesBroker(t *testing.T) {
 	require.NoError(t, err)
 
 	s := startFetcher(t, testkafka.Addrs{addr}).Open("orders-delay", 0, 0)
-	b := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+	b := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	require.ErrorContains(t, b.Err, "connect to broker "+addr)
 	require.ErrorContains(t, b.Err, "connection refused")
 	require.ErrorContains(t, b.Err, "check kafka.brokers")
@@ -278,7 +278,7 @@ func TestFetchErrorNamesBroker(t *testing.T) {
 func TestCloseDoesNotWaitForHungBroker(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(3, "orders-delay"))
 	f := startLongPolling(t, fake)
-	var streams []scheduler.Stream
+	var streams []kafkaio.Stream
 	for p := range int32(3) {
 		streams = append(streams, f.Open("orders-delay", p, 0))
 	}

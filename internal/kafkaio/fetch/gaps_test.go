@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/scheduler"
 )
 
 func TestF33_SkipsTrailingTxnMarkers(t *testing.T) {
@@ -28,7 +28,7 @@ func TestF33_SkipsTrailingTxnMarkers(t *testing.T) {
 
 		s := startFetcher(t, b).Open(topic, 0, 0)
 		var got []delay.Record
-		last := batchUntil(t, s, &got, func(b scheduler.Batch) bool { return b.Next == 2*n })
+		last := batchUntil(t, s, &got, func(b kafkaio.Batch) bool { return b.Next == 2*n })
 		require.Equal(t, int64(2*n), last.LogEnd, "the last offset is a marker, and passed")
 		require.Len(t, got, n)
 		for i, r := range got {
@@ -46,7 +46,7 @@ func TestF33_OpenTxnHidesRecords(t *testing.T) {
 		w.Write(1)
 
 		s := startFetcher(t, b).Open(topic, 0, 0)
-		first := batchUntil(t, s, nil, func(scheduler.Batch) bool { return true })
+		first := batchUntil(t, s, nil, func(kafkaio.Batch) bool { return true })
 		require.Empty(t, first.Records)
 		require.Zero(t, first.LogEnd, "undecided records are beyond the stable end")
 		w.End(kgo.TryCommit)
@@ -88,7 +88,7 @@ func TestF33_AbortedRecordsAreNotRead(t *testing.T) {
 		want := readCommitted(t, b, topic, "last")
 		s := startFetcher(t, b).Open(topic, 0, 0)
 		var got []delay.Record
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool { return b.Next == b.LogEnd })
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool { return b.Next == b.LogEnd })
 		require.Equal(t, want, valuesOf(got))
 
 		// Starting at any offset gives the same records from there on.
@@ -110,7 +110,7 @@ func TestF33_DeletedRecordsAreCountedAsLost(t *testing.T) {
 
 		f := startFetcher(t, b)
 		s := f.Open(topic, 0, 2)
-		gap := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Lost > 0 })
+		gap := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Lost > 0 })
 		require.Equal(t, int64(4), gap.Lost)
 		require.Equal(t, int64(6), gap.Next)
 		require.Equal(t, int64(6), gap.LogStart)
@@ -120,7 +120,7 @@ func TestF33_DeletedRecordsAreCountedAsLost(t *testing.T) {
 		// A stream without an offset starts at the log start and reports no loss.
 		s = f.Open(topic, 0, -1)
 		var got []delay.Record
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool {
 			require.Zero(t, b.Lost)
 			return b.Next == 10
 		})
@@ -136,7 +136,7 @@ func TestF33_FetchResumesAtLogEndIfAllRecordsAreDeleted(t *testing.T) {
 		testkafka.DeleteRecords(t, b, topic, 10)
 
 		s := startFetcher(t, b).Open(topic, 0, 3)
-		gap := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Lost > 0 })
+		gap := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Lost > 0 })
 		require.Equal(t, int64(7), gap.Lost)
 		require.Equal(t, int64(10), gap.Next)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 10, 1)...)
@@ -151,7 +151,7 @@ func TestFetchPastEndReportsTruncation(t *testing.T) {
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 5)...)
 
 		s := startFetcher(t, b).Open(topic, 0, 1000)
-		cut := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Truncated })
+		cut := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Truncated })
 		require.Equal(t, int64(5), cut.Next)
 		require.Zero(t, cut.Lost)
 		require.Empty(t, cut.Records)
@@ -187,13 +187,13 @@ func TestLongOpenTransactionIsReportedWithProducerID(t *testing.T) {
 		require.NoError(t, err)
 
 		s := startFetcher(t, b, func(o *Options) { o.HangingAfter = 100 * time.Millisecond }).Open(topic, 0, 0)
-		batch := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Hanging != nil })
+		batch := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Hanging != nil })
 		hanging := batch.Hanging
 		require.EqualValues(t, 1, hanging.Offset)
 		require.Equal(t, id, hanging.ProducerID)
 		require.Positive(t, batch.HangingSince)
 		require.GreaterOrEqual(t, hanging.Open, 100*time.Millisecond)
 		w.End(kgo.TryAbort)
-		batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Hanging == nil })
+		batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Hanging == nil })
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // DefaultHangingAfter is how long a transaction may stay open before it is reported as hanging. Healthy transactions take a
@@ -31,11 +31,11 @@ func (h *openTxn) observe(p *partitionData, now time.Time) {
 }
 
 // transaction returns the partition's open transaction, or nil if there is none or it is younger than the given duration.
-func (h *openTxn) transaction(after time.Duration, now time.Time) *scheduler.Transaction {
+func (h *openTxn) transaction(after time.Duration, now time.Time) *kafkaio.Transaction {
 	if h.since.IsZero() || now.Sub(h.since) < after {
 		return nil
 	}
-	return &scheduler.Transaction{Offset: h.at, ProducerID: h.producer, Open: now.Sub(h.since)}
+	return &kafkaio.Transaction{Offset: h.at, ProducerID: h.producer, Open: now.Sub(h.since)}
 }
 
 // watchTransactions tracks the partition's open transaction. When the transaction counts as hanging, it looks up the

@@ -12,9 +12,9 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // leaderCache finds partition leaders. Concurrent lookups share a metadata request, so a broker failure that affects 500
@@ -121,7 +121,7 @@ func (a leaderEntry) leader(topic string, partition int32) (leader, error) {
 		return leader{}, fmt.Errorf("look up the leaders of topic %s: %w", topic, a.err)
 	}
 	if errors.Is(a.topic.Err, sarama.ErrUnknownTopicOrPartition) {
-		return leader{}, fmt.Errorf("topic %s: %w", topic, scheduler.ErrGone)
+		return leader{}, fmt.Errorf("topic %s: %w", topic, kafkaio.ErrGone)
 	}
 	if a.topic.Err != nil && !errors.Is(a.topic.Err, sarama.ErrLeaderNotAvailable) {
 		return leader{}, fmt.Errorf("read metadata of topic %s: %w", topic, a.topic.Err)

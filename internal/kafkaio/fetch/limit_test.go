@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestResponseMemoryIsFreedOnReleaseOrTimeout(t *testing.T) {
@@ -51,14 +51,14 @@ func TestStreamsDoNotLeakResponseMemory(t *testing.T) {
 		f.quickLimit.expiry, f.refetchLimit.expiry = time.Hour, time.Hour
 
 		lagging := f.Open(topic, 0, 0)
-		batch := batchUntil(t, lagging, nil, func(b scheduler.Batch) bool { return len(b.Records) > 0 })
+		batch := batchUntil(t, lagging, nil, func(b kafkaio.Batch) bool { return len(b.Records) > 0 })
 		batch.GiveBack()
 		empty := f.Open(topic, 1, 0)
 		batch = <-empty.Batches()
 		batch.GiveBack()
 		unread := f.Open(topic, 0, 0)
 		unread.Close()
-		for batch := range f.Recall(topic, 0, [16]byte{}, []scheduler.Range{{From: 2, Below: 5}}).Batches() {
+		for batch := range f.Recall(topic, 0, [16]byte{}, []kafkaio.Range{{From: 2, Below: 5}}).Batches() {
 			require.NoError(t, batch.Err)
 		}
 		require.Eventually(t, func() bool { return !used(f.quickLimit) && !used(f.refetchLimit) }, testkafka.Timeout, time.Millisecond)
@@ -85,9 +85,9 @@ func TestUnreadStreamsGiveUpTheirResponses(t *testing.T) {
 				return f.metrics.records.Write(&fetched) == nil && fetched.GetCounter().GetValue() > 0
 			}, testkafka.Timeout, time.Millisecond)
 
-			for _, s := range []scheduler.Stream{f.Open(topic, 0, 0), unread} {
+			for _, s := range []kafkaio.Stream{f.Open(topic, 0, 0), unread} {
 				next := 0
-				batchUntil(t, s, nil, func(b scheduler.Batch) bool {
+				batchUntil(t, s, nil, func(b kafkaio.Batch) bool {
 					for _, r := range b.Records {
 						require.Equal(t, value(next), r.Value)
 						next++

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func batchWithHeaders(first, n int, codec int16, headers []kmsg.Header) []byte {
@@ -69,8 +69,8 @@ func TestRefetchContinuesInsideBatchWithManyHeaders(t *testing.T) {
 			o.MaxBytes = 16 << 10
 			o.PartitionBytes = o.MaxBytes
 		})
-		for _, r := range []scheduler.Range{{From: 1, Below: 11}, {From: 7, Below: 8, Exact: true}, {From: 1, Below: 11, Deadline: time.Now().Add(time.Hour)}} {
-			_, got := refetchAll(t, f.Recall(topic, 0, anyTopic, []scheduler.Range{r}))
+		for _, r := range []kafkaio.Range{{From: 1, Below: 11}, {From: 7, Below: 8, Exact: true}, {From: 1, Below: 11, Deadline: time.Now().Add(time.Hour)}} {
+			_, got := refetchAll(t, f.Recall(topic, 0, anyTopic, []kafkaio.Range{r}))
 			require.Len(t, got, int(r.Below-r.From))
 		}
 	})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -43,12 +43,12 @@ type readAhead struct {
 }
 
 // newPrefetch returns nil if the ranges are to be read in full.
-func newPrefetch(ranges []scheduler.Range, now time.Time) *prefetch {
-	inFull := func(r scheduler.Range) bool { return r.Exact || r.Deadline.IsZero() }
+func newPrefetch(ranges []kafkaio.Range, now time.Time) *prefetch {
+	inFull := func(r kafkaio.Range) bool { return r.Exact || r.Deadline.IsZero() }
 	if len(ranges) == 0 || slices.ContainsFunc(ranges, inFull) {
 		return nil
 	}
-	earliest := slices.MinFunc(ranges, func(a, b scheduler.Range) int { return a.Deadline.Compare(b.Deadline) })
+	earliest := slices.MinFunc(ranges, func(a, b kafkaio.Range) int { return a.Deadline.Compare(b.Deadline) })
 	return &prefetch{began: now, allowance: earliest.Deadline.Sub(now) / allowanceDivisor}
 }
 
@@ -110,8 +110,8 @@ func (s *stream) deliverRound(ctx context.Context) bool {
 }
 
 // take joins the results that continue at an offset, up to the first wanted offset that none of them covers.
-func (p *prefetch) take(ranges []scheduler.Range, offset int64) scheduler.Batch {
-	b := scheduler.Batch{From: offset, Next: offset}
+func (p *prefetch) take(ranges []kafkaio.Range, offset int64) kafkaio.Batch {
+	b := kafkaio.Batch{From: offset, Next: offset}
 	for len(p.ahead) > 0 {
 		read := p.ahead[0]
 		wanted, _, ok := wantedFrom(ranges, b.Next)

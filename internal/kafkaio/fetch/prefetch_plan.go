@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 )
 
 // wantedFrom returns the first consecutive wanted offsets [from, below) at or after an offset.
-func wantedFrom(ranges []scheduler.Range, offset int64) (from, below int64, ok bool) {
+func wantedFrom(ranges []kafkaio.Range, offset int64) (from, below int64, ok bool) {
 	first := sort.Search(len(ranges), func(i int) bool { return ranges[i].Below > offset })
 	for _, r := range ranges[first:] {
 		if r.Only == nil {

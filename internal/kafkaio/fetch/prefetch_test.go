@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/scheduler"
 )
 
 // writeKilobytes appends records of 1 kB, in uncompressed batches of up to batchBytes.
@@ -30,12 +30,12 @@ func writeKilobytes(t *testing.T, b testkafka.Endpoint, batchBytes int32, record
 }
 
 // everyNth wants every n-th offset below end, within an hour.
-func everyNth(n, end int64) []scheduler.Range {
-	r := scheduler.Range{Below: end, Deadline: time.Now().Add(time.Hour)}
+func everyNth(n, end int64) []kafkaio.Range {
+	r := kafkaio.Range{Below: end, Deadline: time.Now().Add(time.Hour)}
 	for at := int64(0); at < end; at += n {
 		r.Only = append(r.Only, at)
 	}
-	return []scheduler.Range{r}
+	return []kafkaio.Range{r}
 }
 
 func TestPrefetchSkipsUnwantedBatchesAndSharesRequests(t *testing.T) {
@@ -57,7 +57,7 @@ func TestPrefetchSkipsUnwantedBatchesAndSharesRequests(t *testing.T) {
 		requests := f.metrics.requests.WithLabelValues("past")
 		alone := counted(requests)
 		require.NoError(t, f.refetchLimit.free.Acquire(t.Context(), 1<<20))
-		var streams []scheduler.Stream
+		var streams []kafkaio.Stream
 		for p := range int32(partitions) {
 			streams = append(streams, f.Recall(topic, p, anyTopic, ranges))
 		}
@@ -85,10 +85,10 @@ func queuedRefetches(f *Fetcher) (queued int) {
 }
 
 // randomRanges returns sparse and full ranges below end, and their wanted offsets.
-func randomRanges(r *rand.Rand, end int64) (ranges []scheduler.Range, wanted []int64) {
+func randomRanges(r *rand.Rand, end int64) (ranges []kafkaio.Range, wanted []int64) {
 	deadline := time.Now().Add(time.Duration(r.IntN(2)) * time.Hour)
 	for from := r.Int64N(50); from < end; {
-		next := scheduler.Range{From: from, Below: min(from+1+r.Int64N(600), end), Deadline: deadline}
+		next := kafkaio.Range{From: from, Below: min(from+1+r.Int64N(600), end), Deadline: deadline}
 		step := []int64{1, 10, 100, 200}[r.IntN(4)]
 		first := len(wanted)
 		for at := from; at < next.Below; at += 1 + r.Int64N(step) {
@@ -119,7 +119,7 @@ func TestPrefetchDeliversEachWantedRecordOnceInOrder(t *testing.T) {
 		f := startFetcher(t, b)
 		for range 15 {
 			ranges, wanted := randomRanges(r, end)
-			streams := []scheduler.Stream{f.Recall(topic, 0, anyTopic, ranges), f.Recall(topic, 1, anyTopic, ranges)}
+			streams := []kafkaio.Stream{f.Recall(topic, 0, anyTopic, ranges), f.Recall(topic, 1, anyTopic, ranges)}
 			for _, s := range streams {
 				all, got := refetchAll(t, s)
 				kept, _ := slices.BinarySearch(wanted, all[0].LogStart)
@@ -150,9 +150,9 @@ func TestPrefetchSurvivesLostConnectionsAndLeaderChanges(t *testing.T) {
 	ranges := everyNth(40, 4000)
 	s := startFetcher(t, fake).Recall("orders-delay", 0, anyTopic, ranges)
 	var got []delay.Record
-	batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) >= 30 })
+	batchUntil(t, s, &got, func(kafkaio.Batch) bool { return len(got) >= 30 })
 	testkafka.MoveLeader(t, fake, "orders-delay")
-	batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) >= 100 })
+	batchUntil(t, s, &got, func(kafkaio.Batch) bool { return len(got) >= 100 })
 	require.Equal(t, ranges[0].Only, offsetsOf(got))
 }
 
@@ -167,16 +167,16 @@ func TestPrefetchLeavesUnresponsiveBroker(t *testing.T) {
 
 	fake.Proxy(1).Pause()
 	s := f.Recall("orders-delay", 0, anyTopic, ranges)
-	batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+	batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	require.NoError(t, fake.MoveTopicPartition("orders-delay", 0, 0))
 	var got []delay.Record
-	batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) >= 25 })
+	batchUntil(t, s, &got, func(kafkaio.Batch) bool { return len(got) >= 25 })
 	require.Equal(t, ranges[0].Only, offsetsOf(got))
 }
 
 func TestPrefetchReadsThroughLargeGapsOnlyWhenBehind(t *testing.T) {
 	began := time.Now()
-	p := newPrefetch([]scheduler.Range{{Below: 1, Deadline: began.Add(4 * time.Second)}}, began)
+	p := newPrefetch([]kafkaio.Range{{Below: 1, Deadline: began.Add(4 * time.Second)}}, began)
 	p.sharing = 2
 	now := began.Add(time.Second / 2)
 	require.EqualValues(t, minGapBytes, p.gapBytes(0.5, 400<<10, now))
@@ -186,6 +186,6 @@ func TestPrefetchReadsThroughLargeGapsOnlyWhenBehind(t *testing.T) {
 
 func TestOverlappingReadProvesNoDeletion(t *testing.T) {
 	p := prefetch{ahead: []readAhead{{from: 0, page: page{next: 15}}, {from: 30, page: page{next: 45}}}}
-	require.Equal(t, scheduler.Batch{From: 0, Next: 15}, p.take(everyNth(10, 50), 10))
+	require.Equal(t, kafkaio.Batch{From: 0, Next: 15}, p.take(everyNth(10, 50), 10))
 	require.EqualValues(t, 20, p.take(everyNth(10, 50), 20).Next, "offset 20 needs an ordinary fetch")
 }

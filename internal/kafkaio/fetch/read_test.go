@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestFetchPreservesRecordBytes(t *testing.T) {
@@ -43,7 +43,7 @@ func TestFetchStartsMidBatch(t *testing.T) {
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 10)...) // one batch, which the broker returns whole
 
 		s := startFetcher(t, b).Open(topic, 0, 7)
-		batch := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return len(b.Records) > 0 })
+		batch := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return len(b.Records) > 0 })
 		require.Equal(t, []int64{7, 8, 9}, offsetsOf(batch.Records))
 		require.Equal(t, int64(10), batch.Next)
 		require.Equal(t, int64(10), batch.LogEnd)

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -23,13 +23,13 @@ const (
 type refetch struct {
 	logSizes
 
-	ranges   []scheduler.Range
+	ranges   []kafkaio.Range
 	at       int
 	prefetch *prefetch // nil unless the ranges have a deadline
 }
 
-// Recall starts a stream that reads the given offset ranges of a partition again. It implements scheduler.Recaller.
-func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+// Recall starts a stream that reads the given offset ranges of a partition again. It implements kafkaio.Recaller.
+func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, 0, cancel)
 	s.id = id
@@ -189,11 +189,11 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	}
 	from := s.next
 	s.next = s.refetch.usableEnd(p.next)
-	s.deliverRefetched(ctx, scheduler.Batch{From: from, Records: below(p.records, s.next), Passed: p.scanned})
+	s.deliverRefetched(ctx, kafkaio.Batch{From: from, Records: below(p.records, s.next), Passed: p.scanned})
 }
 
 // deliverRefetched delivers the wanted records below s.next, and moves on to the next ones.
-func (s *stream) deliverRefetched(ctx context.Context, b scheduler.Batch) {
+func (s *stream) deliverRefetched(ctx context.Context, b kafkaio.Batch) {
 	r := s.refetch
 	s.failure.clear()
 	s.deliver(ctx, b)
@@ -209,7 +209,7 @@ func (s *stream) skipDeleted(ctx context.Context, bounds connection.Bounds) {
 	s.end = bounds.Stable
 	s.next = bounds.Start
 	s.failure.clear()
-	s.deliver(ctx, scheduler.Batch{From: from, Lost: bounds.Start - from})
+	s.deliver(ctx, kafkaio.Batch{From: from, Lost: bounds.Start - from})
 	for !s.refetch.done() && s.refetch.ranges[s.refetch.at].Below <= bounds.Start {
 		s.refetch.at++
 	}

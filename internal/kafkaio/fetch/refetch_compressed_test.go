@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // A backlog in due order is refetched in many short passes. None of them may discard most of its first response.
@@ -36,7 +36,7 @@ func TestConsecutiveRefetchesReadCompressedLogOnce(t *testing.T) {
 			o.PartitionBytes = o.MaxBytes
 		})
 		for from := int64(0); from < records; from += perPass {
-			pass := []scheduler.Range{{From: from, Below: from + perPass, Deadline: time.Now().Add(time.Hour)}}
+			pass := []kafkaio.Range{{From: from, Below: from + perPass, Deadline: time.Now().Add(time.Hour)}}
 			_, got := refetchAll(t, f.Recall(topic, 0, anyTopic, pass))
 			require.Len(t, got, perPass)
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestRefetchesHaveTheirOwnResponseSize(t *testing.T) {
@@ -58,7 +58,7 @@ func TestRefetchOfCompressedLogComesInSmallBatches(t *testing.T) {
 				o.MaxBytes = responseBytes
 				o.PartitionBytes = responseBytes
 			})
-			batches, records := refetchAll(t, f.Recall(topic, 0, anyTopic, []scheduler.Range{{Below: n, Deadline: deadline}}))
+			batches, records := refetchAll(t, f.Recall(topic, 0, anyTopic, []kafkaio.Range{{Below: n, Deadline: deadline}}))
 			require.Len(t, records, n)
 			for _, batch := range batches {
 				require.LessOrEqual(t, len(batch.Records), responseBytes/valueBytes+1)

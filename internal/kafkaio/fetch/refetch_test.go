@@ -12,19 +12,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // anyTopic is the zero topic id, which matches every topic.
 var anyTopic offset.TopicID
 
 // single is the range of one offset.
-func single(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1} }
+func single(o int64) kafkaio.Range { return kafkaio.Range{From: o, Below: o + 1} }
 
 // refetchAll reads a refetch stream to its end.
-func refetchAll(t testing.TB, s scheduler.Stream) (all []scheduler.Batch, records []delay.Record) {
+func refetchAll(t testing.TB, s kafkaio.Stream) (all []kafkaio.Batch, records []delay.Record) {
 	t.Helper()
 	deadline := time.NewTimer(testkafka.Timeout)
 	defer deadline.Stop()
@@ -51,7 +51,7 @@ func TestRefetchReturnsOnlyTheRequestedOffsets(t *testing.T) {
 			w.Write(testkafka.Numbered(topic, 0, 100*i, 100)...) // ten batches
 		}
 		f := startFetcher(t, b)
-		ranges := []scheduler.Range{
+		ranges := []kafkaio.Range{
 			{From: 0, Below: 2},
 			single(50), single(51),
 			{From: 180, Below: 420},
@@ -86,9 +86,9 @@ func TestConcurrentRefetchesEachGetOnlyTheirOwnRecords(t *testing.T) {
 		w.Write(testkafka.Numbered("orders-dlq", 0, 10*i, 10)...)
 	}
 	f := startFetcher(t, fake)
-	streams := make([]scheduler.Stream, 400)
+	streams := make([]kafkaio.Stream, 400)
 	for i := range streams {
-		streams[i] = f.Recall("orders-dlq", 0, anyTopic, []scheduler.Range{single(int64(i))})
+		streams[i] = f.Recall("orders-dlq", 0, anyTopic, []kafkaio.Range{single(int64(i))})
 	}
 	for i, s := range streams {
 		_, records := refetchAll(t, s)
@@ -100,9 +100,9 @@ func TestConcurrentRefetchesEachGetOnlyTheirOwnRecords(t *testing.T) {
 func TestRefetchCanBeForcedToFetchEachOffsetSeparately(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 100)...)
-	exact := func(o int64) scheduler.Range { return scheduler.Range{From: o, Below: o + 1, Exact: true} }
+	exact := func(o int64) kafkaio.Range { return kafkaio.Range{From: o, Below: o + 1, Exact: true} }
 	all, records := refetchAll(t, startFetcher(t, fake).Recall("orders-delay", 0, anyTopic,
-		[]scheduler.Range{single(3), exact(10), exact(11), {From: 20, Below: 30}, exact(40)}))
+		[]kafkaio.Range{single(3), exact(10), exact(11), {From: 20, Below: 30}, exact(40)}))
 	from := map[int64]bool{}
 	for _, b := range all {
 		from[b.From] = true
@@ -115,7 +115,7 @@ func TestRefetchDeliversManyOffsetsInFewBatches(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	w := testkafka.NewWriter(t, fake)
 	w.Write(testkafka.Numbered("orders-delay", 0, 0, 20_000)...)
-	var ranges []scheduler.Range
+	var ranges []kafkaio.Range
 	for o := int64(0); o < 20_000; o += 2 {
 		ranges = append(ranges, single(o))
 	}
@@ -134,9 +134,9 @@ func TestRefetchReadsLargeCompressedBatch(t *testing.T) {
 			require.NoError(t, client.ProduceSync(t.Context(), testkafka.Numbered(topic, p, 0, 3000)...).FirstErr())
 		}
 		f := startFetcher(t, b)
-		streams := []scheduler.Stream{
-			f.Recall(topic, 0, anyTopic, []scheduler.Range{single(2999)}),
-			f.Recall(topic, 1, anyTopic, []scheduler.Range{single(1500), single(2998)}),
+		streams := []kafkaio.Stream{
+			f.Recall(topic, 0, anyTopic, []kafkaio.Range{single(2999)}),
+			f.Recall(topic, 1, anyTopic, []kafkaio.Range{single(1500), single(2998)}),
 		}
 		_, records := refetchAll(t, streams[0])
 		require.Equal(t, []string{"2999"}, valuesOf(records))
@@ -160,7 +160,7 @@ func TestRefetchSkipsAbortedRecords(t *testing.T) {
 		w.Write(2) // This record takes offset 4.
 		w.End(kgo.TryCommit)
 		readCommitted(t, b, topic, "2") // A real broker writes the last marker after its answer.
-		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{{From: 0, Below: 6}}))
+		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []kafkaio.Range{{From: 0, Below: 6}}))
 		require.Equal(t, []int64{0, 4}, offsetsOf(records))
 		require.EqualValues(t, 6, all[len(all)-1].Next)
 	})
@@ -172,7 +172,7 @@ func TestRefetchReportsDeletedRecords(t *testing.T) {
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 10)...)
 		testkafka.DeleteRecords(t, b, topic, 6)
-		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{single(1), single(3), single(7)}))
+		all, records := refetchAll(t, startFetcher(t, b).Recall(topic, 0, anyTopic, []kafkaio.Range{single(1), single(3), single(7)}))
 		require.EqualValues(t, 6, all[0].LogStart)
 		require.EqualValues(t, 1, all[0].From)
 		require.NotZero(t, all[0].Lost)
@@ -186,8 +186,8 @@ func TestRefetchRejectsWrongTopicID(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 3)...)
-		s := startFetcher(t, b).Recall(topic, 0, offset.TopicID{1}, []scheduler.Range{{From: 0, Below: 3}})
-		batchUntil(t, s, nil, func(b scheduler.Batch) bool {
+		s := startFetcher(t, b).Recall(topic, 0, offset.TopicID{1}, []kafkaio.Range{{From: 0, Below: 3}})
+		batchUntil(t, s, nil, func(b kafkaio.Batch) bool {
 			require.Empty(t, b.Records)
 			return errors.Is(b.Err, errRecreated)
 		})
@@ -200,11 +200,11 @@ func TestRefetchPastLogEndReportsErrorAndKeepsTrying(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 1, nil)
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 0, 3)...)
-		s := startFetcher(t, b).Recall(topic, 0, anyTopic, []scheduler.Range{single(3), single(100)})
-		batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+		s := startFetcher(t, b).Recall(topic, 0, anyTopic, []kafkaio.Range{single(3), single(100)})
+		batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 3, 1)...)
 		var got []delay.Record
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool { return len(got) > 0 })
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool { return len(got) > 0 })
 		require.Equal(t, []int64{3}, offsetsOf(got))
 	})
 }
@@ -216,16 +216,16 @@ func TestRefetchSurvivesLeaderChange(t *testing.T) {
 	for i := range 30 {
 		w.Write(testkafka.Numbered("orders-delay", 0, i, 1)...)
 	}
-	var ranges []scheduler.Range
+	var ranges []kafkaio.Range
 	for o := range int64(30) {
-		ranges = append(ranges, scheduler.Range{From: o, Below: o + 1, Exact: true})
+		ranges = append(ranges, kafkaio.Range{From: o, Below: o + 1, Exact: true})
 	}
 	s := startFetcher(t, fake).Recall("orders-delay", 0, anyTopic, ranges)
 	var got []delay.Record
 	for len(got) < 30 {
 		require.NoError(t, fake.MoveTopicPartition("orders-delay", 0, int32(len(got)%3)))
 		before := len(got)
-		batchUntil(t, s, &got, func(scheduler.Batch) bool { return len(got) > before })
+		batchUntil(t, s, &got, func(kafkaio.Batch) bool { return len(got) > before })
 	}
 	require.Equal(t, int64(29), got[29].Offset)
 }
@@ -237,7 +237,7 @@ func TestRefetchDoesNotDelayNewRecords(t *testing.T) {
 	w.Write(testkafka.Numbered("orders-delay", 0, 0, 1000)...)
 	f := startFetcher(t, fake, withLongWait)
 	tail := f.Open("orders-delay", 0, 1000)
-	f.Recall("orders-delay", 0, anyTopic, []scheduler.Range{{From: 0, Below: 1000}}) // The test never reads this stream.
+	f.Recall("orders-delay", 0, anyTopic, []kafkaio.Range{{From: 0, Below: 1000}}) // The test never reads this stream.
 	for i := range 20 {
 		w.Write(testkafka.Numbered("orders-delay", 0, 1000+i, 1)...)
 		require.Equal(t, []int64{int64(1000 + i)}, offsetsOf(readN(t, tail, 1)))
@@ -248,7 +248,7 @@ func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders-delay"))
 	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders-delay", 0, 0, 10)...)
 	f := startFetcher(t, fake)
-	s := f.Recall("orders-delay", 0, anyTopic, []scheduler.Range{single(1), {From: 5, Below: 6, Exact: true}})
+	s := f.Recall("orders-delay", 0, anyTopic, []kafkaio.Range{single(1), {From: 5, Below: 6, Exact: true}})
 	<-s.Batches()
 	s.Close()
 	s.Close()
@@ -261,7 +261,7 @@ func TestCancelledRefetchIsNotReportedAsComplete(t *testing.T) {
 }
 
 func TestRefetchSkipsOffsetRangesItHasAlreadyReadPast(t *testing.T) {
-	r := &refetch{logSizes: logSizes{recordBytes: 100}, ranges: []scheduler.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
+	r := &refetch{logSizes: logSizes{recordBytes: 100}, ranges: []kafkaio.Range{{From: 0, Below: 10}, single(20), {From: 30, Below: 31, Exact: true}, single(40)}}
 	require.EqualValues(t, 30, r.usableEnd(1000), "an exact range is not served by what was asked for before it")
 	require.EqualValues(t, 25, r.usableEnd(25))
 	r.advance(5)
@@ -274,5 +274,5 @@ func TestRefetchSkipsOffsetRangesItHasAlreadyReadPast(t *testing.T) {
 	require.True(t, r.done())
 	r.at = 0
 	require.Less(t, r.fetchSize(0, 1<<20), int32(8<<10))
-	require.EqualValues(t, 1<<20, (&refetch{logSizes: logSizes{recordBytes: 100}, ranges: []scheduler.Range{{From: 0, Below: 1 << 40}}}).fetchSize(0, 1<<20))
+	require.EqualValues(t, 1<<20, (&refetch{logSizes: logSizes{recordBytes: 100}, ranges: []kafkaio.Range{{From: 0, Below: 1 << 40}}}).fetchSize(0, 1<<20))
 }

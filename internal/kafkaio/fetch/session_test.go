@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // rareStatus turns off periodic empty batches, so that only a change in the log wakes an idle stream.
@@ -63,7 +63,7 @@ func TestIncrementalFetchSeesNewRecordsAndDeletedTopic(t *testing.T) {
 		topic := testkafka.UniqueName(t)
 		b.CreateTopic(topic, 2, nil)
 		f := startFetcher(t, b, rareStatus)
-		streams := []scheduler.Stream{f.Open(topic, 0, 0)}
+		streams := []kafkaio.Stream{f.Open(topic, 0, 0)}
 		idle(t, streams[0])
 		awaitLongPolls(t, f)
 		streams = append(streams, f.Open(topic, 1, 0))
@@ -75,7 +75,7 @@ func TestIncrementalFetchSeesNewRecordsAndDeletedTopic(t *testing.T) {
 		}
 		awaitLongPolls(t, f)
 		b.DeleteTopic(topic)
-		batchUntil(t, streams[0], nil, func(b scheduler.Batch) bool { return b.Err != nil })
+		batchUntil(t, streams[0], nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	})
 }
 
@@ -90,9 +90,9 @@ func TestFetchOfIdlePartitionReportsHungBroker(t *testing.T) {
 	idle(t, s)
 	awaitLongPolls(t, f)
 	c.Freeze(c.Leader("a", 0))
-	batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+	batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	c.Thaw(c.Leader("a", 0))
-	batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err == nil })
+	batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err == nil })
 }
 
 func TestIdleFetchReportsHighWatermarkIfTransactionIsOpen(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func multiplesOf(n int64) func(int64) int64 {
@@ -61,8 +61,8 @@ func TestSparseStreamsDeliverWantedAndNewRecords(t *testing.T) {
 			w.Write(records...)
 		}
 		f := startFetcher(t, b)
-		last := batchUntil(t, f.Open(topic, 0, 1001), nil, func(b scheduler.Batch) bool { return b.Next == 1002 })
-		var streams []scheduler.Stream
+		last := batchUntil(t, f.Open(topic, 0, 1001), nil, func(b kafkaio.Batch) bool { return b.Next == 1002 })
+		var streams []kafkaio.Stream
 		for n := range int32(partitions) {
 			streams = append(streams, f.ResumeSparse(topic, n, offset.TopicID{}, 1, last.Reached.Below(1000), multiplesOf(300)))
 		}
@@ -82,7 +82,7 @@ func TestSparseStreamLeavesOutNothingThatMayBeNew(t *testing.T) {
 	testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 5, 5)...)
 
 	truncated := startFetcher(t, b).ResumeSparse(topic, 0, offset.TopicID{}, 0, offset.Position{Next: 8, Epoch: before}, multiplesOf(8))
-	batchUntil(t, truncated, nil, func(b scheduler.Batch) bool { return b.Truncated })
+	batchUntil(t, truncated, nil, func(b kafkaio.Batch) bool { return b.Truncated })
 	require.Equal(t, []int64{5, 6, 7, 8, 9}, offsetsOf(readN(t, truncated, 5)))
 
 	withoutEpoch := startFetcher(t, b).ResumeSparse(topic, 0, offset.TopicID{}, 0, offset.Position{Next: 8}, multiplesOf(8))

@@ -9,8 +9,8 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -30,7 +30,7 @@ type stream struct {
 	fetcher   *Fetcher
 	topic     string
 	partition int32
-	out       chan scheduler.Batch
+	out       chan kafkaio.Batch
 	cancel    context.CancelFunc
 
 	next       int64 // next offset to fetch
@@ -61,15 +61,15 @@ func newStream(f *Fetcher, topic string, partition int32, from int64, cancel con
 	return &stream{
 		fetcher: f, topic: topic, partition: partition, cancel: cancel,
 		next: max(0, from), earliest: from < 0,
-		out:   make(chan scheduler.Batch),
+		out:   make(chan kafkaio.Batch),
 		bytes: f.opts.PartitionBytes,
 	}
 }
 
-// Batches implements scheduler.Stream.
-func (s *stream) Batches() <-chan scheduler.Batch { return s.out }
+// Batches implements kafkaio.Stream.
+func (s *stream) Batches() <-chan kafkaio.Batch { return s.out }
 
-// Close implements scheduler.Stream.
+// Close implements kafkaio.Stream.
 func (s *stream) Close() { s.cancel() }
 
 func (s *stream) run(ctx context.Context) {
@@ -262,7 +262,7 @@ func (s *stream) decodeNext(into *decodeBuffer, part *partitionData) (p page) {
 }
 
 // advance moves the stream past the decoded records, chooses how to fetch next, and delivers the batch.
-func (s *stream) advance(ctx context.Context, p page, b scheduler.Batch) {
+func (s *stream) advance(ctx context.Context, p page, b kafkaio.Batch) {
 	progress := p.next > s.next
 	s.next = p.next
 	if progress {
@@ -300,7 +300,7 @@ func (s *stream) handleEmpty(ctx context.Context, part *partitionData) {
 }
 
 // deliver sets the stream's position and the log's bounds in the batch, and blocks until the reader has received it.
-func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
+func (s *stream) deliver(ctx context.Context, b kafkaio.Batch) {
 	b.Next = s.next
 	b.LogStart = s.start
 	b.LogEnd = s.end
@@ -319,7 +319,7 @@ func (s *stream) deliver(ctx context.Context, b scheduler.Batch) {
 
 // offer sends a batch to the reader, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
 // copies the records, so that they no longer keep the whole fetch response in memory.
-func (s *stream) offer(ctx context.Context, b scheduler.Batch, waited <-chan time.Time) bool {
+func (s *stream) offer(ctx context.Context, b kafkaio.Batch, waited <-chan time.Time) bool {
 	for {
 		select {
 		case s.out <- b:

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -88,7 +89,7 @@ func TestFetchReadsTieredStorageOfKafka37(t *testing.T) {
 func readTiered(t *testing.T, b testkafka.Broker) {
 	t.Run("streams", func(t *testing.T) {
 		f := fetch.StartFetcher(t, b, func(o *fetch.Options) { o.PartitionBytes = 1024 }) // one batch for each fetch
-		var streams []scheduler.Stream
+		var streams []kafkaio.Stream
 		for p := range int32(tieredPartitions) {
 			streams = append(streams, f.Open(tieredTopic, p, 0))
 		}
@@ -100,9 +101,9 @@ func readTiered(t *testing.T, b testkafka.Broker) {
 	})
 	t.Run("payloads", func(t *testing.T) {
 		f := fetch.StartFetcher(t, b)
-		var streams []scheduler.Stream
+		var streams []kafkaio.Stream
 		for p := range int32(tieredPartitions) {
-			streams = append(streams, f.Recall(tieredTopic, p, fetch.AnyTopic, []scheduler.Range{fetch.Single(3), {From: 900, Below: 901, Exact: true}}))
+			streams = append(streams, f.Recall(tieredTopic, p, fetch.AnyTopic, []kafkaio.Range{fetch.Single(3), {From: 900, Below: 901, Exact: true}}))
 		}
 		for _, s := range streams {
 			_, got := fetch.RefetchAll(t, s)
@@ -139,7 +140,7 @@ func TestTieredStorageErrorIsNotDataLoss(t *testing.T) {
 		return false
 	}))
 	_, err := admin.ReadRecord(ctx, tieredTopic, 0, 5)
-	require.NotErrorIs(t, err, kafka.ErrNoRecord)
+	require.NotErrorIs(t, err, fetch.ErrNoRecord)
 	require.ErrorContains(t, err, "remote storage")
 	_, err = admin.FirstRecords(t.Context(), tieredTopic, map[int32]int64{0: 5})
 	require.ErrorContains(t, err, "remote storage")
@@ -172,15 +173,15 @@ func TestTieredStorageTimeoutIsRetried(t *testing.T) {
 		return ok.Load()
 	})
 	s := fetch.StartFetcher(t, fake).Open(tieredTopic, 0, 0)
-	failed := fetch.BatchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Err != nil })
+	failed := fetch.BatchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Err != nil })
 	require.ErrorContains(t, failed.Err, "remote storage")
 	close(recovered)
 	fetch.ReadN(t, s, tieredRecords)
 }
 
-func startAdmin(t *testing.T, b testkafka.Endpoint) *kafka.Admin {
+func startAdmin(t *testing.T, b testkafka.Endpoint) *kafkaadmin.Admin {
 	t.Helper()
-	a, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	a, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	t.Cleanup(a.Close)
 	return a

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // validation is a stream's state for detecting that the log was truncated below offsets that it has already read.
@@ -110,7 +110,7 @@ func (s *stream) findTruncation(ctx context.Context) {
 		v.reached = v.reached.Below(cut)
 		v.needed = false
 		s.sparse = nil // New records take the offsets that were to be left out.
-		s.resetPosition(ctx, bounds, cut, scheduler.Batch{Truncated: true})
+		s.resetPosition(ctx, bounds, cut, kafkaio.Batch{Truncated: true})
 	}
 }
 

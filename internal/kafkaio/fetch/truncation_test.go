@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // Records 5 to 7 are read and then lost in a truncation. New records take their offsets.
@@ -23,7 +23,7 @@ func TestTruncatedLogIsReread(t *testing.T) {
 	testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 5, 5)...)
 
 	s := startFetcher(t, b).Resume(topic, 0, offset.TopicID{}, 8, offset.Position{Next: 8, Epoch: offset.EpochOf(before)})
-	cut := batchUntil(t, s, nil, func(b scheduler.Batch) bool { return b.Truncated })
+	cut := batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return b.Truncated })
 	require.EqualValues(t, 5, cut.Next)
 	require.EqualValues(t, 10, cut.LogEnd)
 	require.Equal(t, []int64{5, 6, 7, 8, 9}, offsetsOf(readN(t, s, 5)))
@@ -58,7 +58,7 @@ func TestResumedStreamDetectsLogTruncation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var records []delay.Record
 			s := startFetcher(t, b).Resume(topic, 0, offset.TopicID{}, tt.from, tt.reached)
-			got := batchUntil(t, s, &records, func(b scheduler.Batch) bool { return b.Truncated || b.Err == nil && b.Next == 10 })
+			got := batchUntil(t, s, &records, func(b kafkaio.Batch) bool { return b.Truncated || b.Err == nil && b.Next == 10 })
 			require.Equal(t, tt.truncated, got.Truncated)
 			require.Equal(t, tt.want, got.Reached)
 			require.Equal(t, tt.want.Next, got.Next)
@@ -79,7 +79,7 @@ func TestCleanLeaderChangeIsNotSeenAsTruncation(t *testing.T) {
 	var got []delay.Record
 	for i := range 5 {
 		testkafka.WriteBatch(t, b, testkafka.Numbered(topic, 0, 3*i, 3)...)
-		batchUntil(t, s, &got, func(b scheduler.Batch) bool {
+		batchUntil(t, s, &got, func(b kafkaio.Batch) bool {
 			require.False(t, b.Truncated)
 			return len(got) == 3*(i+1)
 		})

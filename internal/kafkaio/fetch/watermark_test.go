@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestHighWatermarkIncludesOpenTxn(t *testing.T) {
@@ -43,7 +43,7 @@ func TestHighWatermarkIncludesOpenTxn(t *testing.T) {
 		_, err := f.HighWatermark(t.Context(), topic, 0, offset.TopicID{1})
 		require.ErrorIs(t, err, errRecreated)
 		_, err = f.HighWatermark(t.Context(), topic+"-missing", 0, offset.TopicID{})
-		require.ErrorIs(t, err, scheduler.ErrGone)
+		require.ErrorIs(t, err, kafkaio.ErrGone)
 	})
 }
 

@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/lookup"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/scheduler"
 )
 
 // claimLookups returns the lookups whose results the handler expects in its claims.
@@ -24,7 +24,7 @@ func (g *Group) claimLookups() (all []evidence.Lookup) {
 }
 
 // addFacts completes the claims of a handler that makes no lookups itself. All partitions wait, so each lookup gets little time.
-func (g *Group) addFacts(ctx context.Context, claims []scheduler.Claim) error {
+func (g *Group) addFacts(ctx context.Context, claims []kafkaio.Claim) error {
 	if len(g.lookups) == 0 && g.opts.FindCheckpoints == nil {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (g *Group) addFacts(ctx context.Context, claims []scheduler.Claim) error {
 	return context.Cause(ctx) // A search that a rebalance has cancelled is no evidence.
 }
 
-func (g *Group) lookUp(ctx context.Context, l evidence.Lookup, claims []scheduler.Claim, facts []evidence.Facts) {
+func (g *Group) lookUp(ctx context.Context, l evidence.Lookup, claims []kafkaio.Claim, facts []evidence.Facts) {
 	var partitions []evidence.Partition
 	var results []*evidence.Facts
 	for i := range claims {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestTimedOutCommitIsConfirmedByOffsetFetch(t *testing.T) {
@@ -33,7 +33,7 @@ func TestFailedCommitIsNotMistakenForIdenticalEarlierCommit(t *testing.T) {
 	_, s, topic := joinedMember(t, b, 1, shortLease)
 	require.NoError(t, commitOne(t, s, topic, 0, 5, "x"))
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.NotCoordinator, Count: -1})
-	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), scheduler.ErrUnavailable)
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), kafkaio.ErrUnavailable)
 }
 
 func TestFailedCommitIsNotMistakenForPreviousOwnersCommit(t *testing.T) {
@@ -46,7 +46,7 @@ func TestFailedCommitIsNotMistakenForPreviousOwnersCommit(t *testing.T) {
 	m.awaitClaims(1)
 	s, _ = m.generation()
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.NotCoordinator, Count: -1})
-	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), scheduler.ErrUnavailable)
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 5, "x"), kafkaio.ErrUnavailable)
 }
 
 func TestUnknownPartitionDoesNotBlockOtherCommits(t *testing.T) {
@@ -55,7 +55,7 @@ func TestUnknownPartitionDoesNotBlockOtherCommits(t *testing.T) {
 	fault := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Partitions: []int32{1}, Err: kerr.UnknownTopicOrPartition, Count: -1})
 	unknown := make(chan error, 2)
 	for o := range int64(2) {
-		s.Commit([]scheduler.Commit{{Topic: topic, Partition: 1, Offset: o, Done: func(err error) { unknown <- err }}})
+		s.Commit([]kafkaio.Commit{{Topic: topic, Partition: 1, Offset: o, Done: func(err error) { unknown <- err }}})
 	}
 	require.NoError(t, fault.Wait(t.Context(), 1))
 	for o := range int64(20) {

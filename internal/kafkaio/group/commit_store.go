@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // store sends a batch of commits, and retries until each has succeeded, failed or timed out.
@@ -29,7 +29,7 @@ func (c *committer) store(batch []pendingCommit) {
 			c.metrics.commitSeconds.Observe(time.Since(start).Seconds())
 			return
 		case s.Lost():
-			complete(batch, scheduler.ErrFenced)
+			complete(batch, kafkaio.ErrFenced)
 			return
 		case t.split:
 			t.split = false
@@ -99,21 +99,21 @@ func (c *committer) handleResponse(t *commitAttempt, batch []pendingCommit, resp
 			if t.session.markRejected(code) {
 				c.log.Info("the broker has ended the generation", zap.String("session", t.session.ID()), zap.Error(code))
 			}
-			p.Done(fmt.Errorf("%w: %w", scheduler.ErrFenced, code))
+			p.Done(fmt.Errorf("%w: %w", kafkaio.ErrFenced, code))
 		case connection.CommitGone:
 			unknown = append(unknown, p)
 		case connection.CommitTooLarge:
-			p.Done(fmt.Errorf("%w: %w", scheduler.ErrMetadataTooLarge, code))
+			p.Done(fmt.Errorf("%w: %w", kafkaio.ErrMetadataTooLarge, code))
 		case connection.CommitSplit:
 			if len(batch) == 1 {
-				p.Done(fmt.Errorf("%w: %w", scheduler.ErrMetadataTooLarge, code))
+				p.Done(fmt.Errorf("%w: %w", kafkaio.ErrMetadataTooLarge, code))
 				continue
 			}
 			t.split = true
 			t.limit = (len(batch) + 1) / 2
 			rest = append(rest, p)
 		case connection.CommitDenied:
-			p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
+			p.Done(fmt.Errorf("%w: %w", kafkaio.ErrUnavailable, code))
 		case connection.CommitRetry:
 			t.last = code
 			t.ambiguous = true
@@ -138,7 +138,7 @@ func (c *committer) handleUnknownTopics(batch []pendingCommit) {
 	gone := newDeletionCheck(c)
 	for _, p := range batch {
 		if gone.confirmed(p.Topic, p.TopicID) {
-			p.Done(fmt.Errorf("%w: %w", scheduler.ErrGone, sarama.ErrUnknownTopicOrPartition))
+			p.Done(fmt.Errorf("%w: %w", kafkaio.ErrGone, sarama.ErrUnknownTopicOrPartition))
 		} else {
 			c.postpone(p, sarama.ErrUnknownTopicOrPartition)
 		}
@@ -191,7 +191,7 @@ func (c *committer) shrink(batch []pendingCommit) {
 // expire fails a batch of commits whose time for retries is over, except those that OffsetFetch shows to be stored.
 // Queued commits that are equally old fail too, instead of each waiting for a timeout of its own.
 func (c *committer) expire(t *commitAttempt, batch []pendingCommit) {
-	err := fmt.Errorf("%w: %w", scheduler.ErrUnavailable, t.last)
+	err := fmt.Errorf("%w: %w", kafkaio.ErrUnavailable, t.last)
 	c.log.Debug("commits could not be stored", zap.Int("partitions", len(batch)), zap.String("session", t.session.ID()), zap.Error(t.last))
 	if t.ambiguous {
 		batch = c.confirm(t, batch)
@@ -214,7 +214,7 @@ func newCommittedState(offset int64, metadata string) committedState {
 }
 
 // initialStates returns the offset and metadata hash of each assigned partition's commit at the start of a generation.
-func initialStates(claims []scheduler.Claim) map[connection.TopicPartition]committedState {
+func initialStates(claims []kafkaio.Claim) map[connection.TopicPartition]committedState {
 	found := make(map[connection.TopicPartition]committedState, len(claims))
 	for _, c := range claims {
 		found[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = newCommittedState(c.Committed, c.Metadata)

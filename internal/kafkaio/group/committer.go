@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -52,7 +52,7 @@ type committer struct {
 }
 
 type pendingCommit struct {
-	scheduler.Commit
+	kafkaio.Commit
 	session   *Session
 	since     time.Time
 	backoff   time.Duration // wait before the next retry after UNKNOWN_TOPIC_OR_PARTITION; see postpone
@@ -72,7 +72,7 @@ func (c *committer) start() {
 	go c.run()
 }
 
-func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
+func (c *committer) enqueue(s *Session, commits []kafkaio.Commit) {
 	now := time.Now()
 	fresh := make([]pendingCommit, len(commits))
 	for i, commit := range commits {
@@ -87,7 +87,7 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 	c.mu.Unlock()
 	switch {
 	case lost:
-		complete(fresh, scheduler.ErrFenced)
+		complete(fresh, kafkaio.ErrFenced)
 	case closed:
 		complete(fresh, errLeft)
 	default:
@@ -95,7 +95,7 @@ func (c *committer) enqueue(s *Session, commits []scheduler.Commit) {
 	}
 }
 
-var errLeft = fmt.Errorf("%w: this member has left the group", scheduler.ErrUnavailable)
+var errLeft = fmt.Errorf("%w: this member has left the group", kafkaio.ErrUnavailable)
 
 func (c *committer) signal() { wait.Signal(c.wake) }
 
@@ -134,7 +134,7 @@ func (c *committer) len() int {
 // next dequeues the commits for the next OffsetCommit request. They belong to one session, and no partition appears twice.
 // Queued commits of sessions that are fenced or have ended are failed first.
 func (c *committer) next() []pendingCommit {
-	c.failQueued(func(p pendingCommit) bool { return p.session.Lost() }, scheduler.ErrFenced)
+	c.failQueued(func(p pendingCommit) bool { return p.session.Lost() }, kafkaio.ErrFenced)
 	if c.ctx.Err() != nil {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (c *committer) postpone(p pendingCommit, code error) {
 	p.backoff = min(max(2*p.backoff, minCommitBackoff), maxCommitBackoff)
 	p.notBefore = time.Now().Add(p.backoff)
 	if p.notBefore.Sub(p.since) > c.budget {
-		p.Done(fmt.Errorf("%w: %w", scheduler.ErrUnavailable, code))
+		p.Done(fmt.Errorf("%w: %w", kafkaio.ErrUnavailable, code))
 		return
 	}
 	c.mu.Lock()
@@ -217,7 +217,7 @@ func (c *committer) fence(s *Session) {
 	c.mu.Lock()
 	s.lost.Store(true)
 	c.mu.Unlock()
-	c.failQueued(func(p pendingCommit) bool { return p.session == s }, scheduler.ErrFenced)
+	c.failQueued(func(p pendingCommit) bool { return p.session == s }, kafkaio.ErrFenced)
 }
 
 // retire stops a session from committing: it fails the queued and future commits, and waits for the request in flight.

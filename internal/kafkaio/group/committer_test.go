@@ -16,13 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // commitAll commits partitions in one call and returns the results by partition.
-func commitAll(t testing.TB, s scheduler.Session, commits ...scheduler.Commit) map[connection.TopicPartition]error {
+func commitAll(t testing.TB, s kafkaio.Session, commits ...kafkaio.Commit) map[connection.TopicPartition]error {
 	t.Helper()
 	type answer struct {
 		connection.TopicPartition
@@ -51,7 +51,7 @@ func commitAll(t testing.TB, s scheduler.Session, commits ...scheduler.Commit) m
 
 // joinedMember starts a member of its own group that holds n partitions of a topic
 // named like the group.
-func joinedMember(t testing.TB, b testkafka.Broker, n int, change ...func(*Options)) (*member, scheduler.Session, string) {
+func joinedMember(t testing.TB, b testkafka.Broker, n int, change ...func(*Options)) (*member, kafkaio.Session, string) {
 	t.Helper()
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, n, nil)
@@ -78,9 +78,9 @@ func TestLargeCommitIsSplitIntoSeveralRequests(t *testing.T) {
 		}
 		_, s, topic := joinedMember(t, b, partitions)
 		metadata := strings.Repeat("m", 4000)
-		commits := make([]scheduler.Commit, partitions)
+		commits := make([]kafkaio.Commit, partitions)
 		for i := range commits {
-			commits[i] = scheduler.Commit{Topic: topic, Partition: int32(i), Offset: int64(i), Metadata: metadata}
+			commits[i] = kafkaio.Commit{Topic: topic, Partition: int32(i), Offset: int64(i), Metadata: metadata}
 		}
 		for p, err := range commitAll(t, s, commits...) {
 			require.NoError(t, err, p)
@@ -103,7 +103,7 @@ func TestConcurrentCommitsShareRequest(t *testing.T) {
 	before := gathered(t, m.group.metrics.commitRequests)
 	answers := make(chan error, 100)
 	for p := range 100 {
-		s.Commit([]scheduler.Commit{{Topic: topic, Partition: int32(p), Offset: 1, Done: func(err error) { answers <- err }}})
+		s.Commit([]kafkaio.Commit{{Topic: topic, Partition: int32(p), Offset: 1, Done: func(err error) { answers <- err }}})
 	}
 	for range 100 {
 		require.NoError(t, <-answers)
@@ -120,7 +120,7 @@ func TestPartitionCommitsStayInOrder(t *testing.T) {
 		}
 		answers := make(chan answer, 20)
 		for o := range int64(20) {
-			s.Commit([]scheduler.Commit{{Topic: topic, Offset: o, Metadata: fmt.Sprint(o), Done: func(err error) { answers <- answer{o, err} }}})
+			s.Commit([]kafkaio.Commit{{Topic: topic, Offset: o, Metadata: fmt.Sprint(o), Done: func(err error) { answers <- answer{o, err} }}})
 		}
 		for o := range int64(20) {
 			require.Equal(t, answer{o, nil}, <-answers)
@@ -136,15 +136,15 @@ func TestCommitIsRetriedOrFailedByErrorCode(t *testing.T) {
 		times int
 		want  error // nil: the commit is stored eventually
 	}{
-		"illegal generation":         {kerr.IllegalGeneration, 1, scheduler.ErrFenced},
-		"unknown member":             {kerr.UnknownMemberID, 1, scheduler.ErrFenced},
-		"fenced instance":            {kerr.FencedInstanceID, 1, scheduler.ErrFenced},
-		"rebalance in progress":      {kerr.RebalanceInProgress, 1, scheduler.ErrFenced},
+		"illegal generation":         {kerr.IllegalGeneration, 1, kafkaio.ErrFenced},
+		"unknown member":             {kerr.UnknownMemberID, 1, kafkaio.ErrFenced},
+		"fenced instance":            {kerr.FencedInstanceID, 1, kafkaio.ErrFenced},
+		"rebalance in progress":      {kerr.RebalanceInProgress, 1, kafkaio.ErrFenced},
 		"topic not heard of yet":     {kerr.UnknownTopicOrPartition, 2, nil},
-		"metadata too large":         {kerr.OffsetMetadataTooLarge, 1, scheduler.ErrMetadataTooLarge},
-		"alone and still too large":  {kerr.InvalidCommitOffsetSize, 1, scheduler.ErrMetadataTooLarge},
-		"not authorised":             {kerr.TopicAuthorizationFailed, 1, scheduler.ErrUnavailable},
-		"group not authorised":       {kerr.GroupAuthorizationFailed, 1, scheduler.ErrUnavailable},
+		"metadata too large":         {kerr.OffsetMetadataTooLarge, 1, kafkaio.ErrMetadataTooLarge},
+		"alone and still too large":  {kerr.InvalidCommitOffsetSize, 1, kafkaio.ErrMetadataTooLarge},
+		"not authorised":             {kerr.TopicAuthorizationFailed, 1, kafkaio.ErrUnavailable},
+		"group not authorised":       {kerr.GroupAuthorizationFailed, 1, kafkaio.ErrUnavailable},
 		"throttled":                  {kerr.PolicyViolation, 2, nil},
 		"loading":                    {kerr.CoordinatorLoadInProgress, 2, nil},
 		"coordinator not available":  {kerr.CoordinatorNotAvailable, 2, nil},
@@ -167,10 +167,10 @@ func TestCommitIsRetriedOrFailedByErrorCode(t *testing.T) {
 			var code sarama.KError
 			require.True(t, errors.As(err, &code), "the answer should say the broker's code")
 			require.Equal(t, tc.code.Code, int16(code))
-			require.Equal(t, errors.Is(tc.want, scheduler.ErrFenced), s.(*Session).Lost())
+			require.Equal(t, errors.Is(tc.want, kafkaio.ErrFenced), s.(*Session).Lost())
 			if s.(*Session).Lost() {
 				hits := watchKeys(b, keyOffsetCommit)
-				require.ErrorIs(t, commitOne(t, s, topic, 0, 6, ""), scheduler.ErrFenced)
+				require.ErrorIs(t, commitOne(t, s, topic, 0, 6, ""), kafkaio.ErrFenced)
 				require.Zero(t, hits.Hits(), "a lost session asks nobody")
 			}
 			_ = m
@@ -186,15 +186,15 @@ func TestCommitErrorFailsOnlyItsPartition(t *testing.T) {
 		kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Partitions: []int32{2}, Err: kerr.OffsetMetadataTooLarge},
 		kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Partitions: []int32{3}, Err: kerr.CoordinatorLoadInProgress, Count: 3},
 	)
-	var commits []scheduler.Commit
+	var commits []kafkaio.Commit
 	for p := range int32(5) {
-		commits = append(commits, scheduler.Commit{Topic: topic, Partition: p, Offset: 9})
+		commits = append(commits, kafkaio.Commit{Topic: topic, Partition: p, Offset: 9})
 	}
 	got := commitAll(t, s, commits...)
 	require.Equal(t, 5, fault.Hits())
 	require.NoError(t, got[connection.TopicPartition{Topic: topic, Partition: 0}])
-	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 1}], scheduler.ErrUnavailable)
-	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 2}], scheduler.ErrMetadataTooLarge)
+	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 1}], kafkaio.ErrUnavailable)
+	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 2}], kafkaio.ErrMetadataTooLarge)
 	require.NoError(t, got[connection.TopicPartition{Topic: topic, Partition: 3}])
 	require.NoError(t, got[connection.TopicPartition{Topic: topic, Partition: 4}])
 	require.NoError(t, commitOne(t, s, topic, 2, 10, ""))
@@ -206,9 +206,9 @@ func TestOversizeCommitRequestIsHalved(t *testing.T) {
 	refuse := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.InvalidCommitOffsetSize, Count: -1, When: func(r kmsg.Request) bool {
 		return len(r.(*kmsg.OffsetCommitRequest).Topics[0].Partitions) > 10
 	}})
-	var commits []scheduler.Commit
+	var commits []kafkaio.Commit
 	for p := range int32(64) {
-		commits = append(commits, scheduler.Commit{Topic: topic, Partition: p, Offset: 1, Metadata: strings.Repeat("m", 100)})
+		commits = append(commits, kafkaio.Commit{Topic: topic, Partition: p, Offset: 1, Metadata: strings.Repeat("m", 100)})
 	}
 	for p, err := range commitAll(t, s, commits...) {
 		require.NoError(t, err, p)
@@ -230,14 +230,14 @@ func TestFailingCommitTimesOut(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 2, shortLease)
 	fault := b.Fault(kfake.Fault{Keys: []kmsg.Key{keyOffsetCommit}, Topic: topic, Err: kerr.CoordinatorNotAvailable, Count: -1})
-	got := commitAll(t, s, scheduler.Commit{Topic: topic, Offset: 5}, scheduler.Commit{Topic: topic, Partition: 1, Offset: 5})
+	got := commitAll(t, s, kafkaio.Commit{Topic: topic, Offset: 5}, kafkaio.Commit{Topic: topic, Partition: 1, Offset: 5})
 	// Compute the most attempts that the backoff allows before the commit times out. A slow machine makes fewer.
 	most := 0
 	for spent, wait := time.Duration(0), minCommitBackoff; spent <= m.group.opts.commitBudget(); spent, wait = spent+wait, min(2*wait, maxCommitBackoff) {
 		most++
 	}
 	require.LessOrEqual(t, gathered(t, m.group.metrics.commitRequests), float64(most))
-	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 0}], scheduler.ErrUnavailable)
+	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 0}], kafkaio.ErrUnavailable)
 	require.ErrorIs(t, got[connection.TopicPartition{Topic: topic, Partition: 1}], sarama.ErrConsumerCoordinatorNotAvailable)
 	require.Greater(t, fault.Hits(), 1)
 	require.False(t, s.(*Session).Lost())
@@ -258,7 +258,7 @@ func TestTimedOutCommitReportsEarlierBrokerError(t *testing.T) {
 	try := &commitAttempt{session: s.(*Session), last: said}
 	expired, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
-	_, ok := m.group.committer.send(expired, try, []pendingCommit{{Commit: scheduler.Commit{Topic: topic}}})
+	_, ok := m.group.committer.send(expired, try, []pendingCommit{{Commit: kafkaio.Commit{Topic: topic}}})
 	require.False(t, ok)
 	require.ErrorIs(t, try.last, said)
 }
@@ -302,16 +302,16 @@ func TestStopFailsQueuedCommits(t *testing.T) {
 	})
 	answers := make(chan error, 30)
 	for i := range 30 {
-		s.Commit([]scheduler.Commit{{Topic: topic, Partition: int32(i % 3), Offset: int64(i), Done: func(err error) { answers <- err }}})
+		s.Commit([]kafkaio.Commit{{Topic: topic, Partition: int32(i % 3), Offset: int64(i), Done: func(err error) { answers <- err }}})
 	}
 	<-silent
 	m.stop()
 	require.Len(t, answers, 30)
 	for range 30 {
-		require.ErrorIs(t, <-answers, scheduler.ErrUnavailable)
+		require.ErrorIs(t, <-answers, kafkaio.ErrUnavailable)
 	}
-	s.Commit([]scheduler.Commit{{Topic: topic, Done: func(err error) { answers <- err }}})
-	require.ErrorIs(t, <-answers, scheduler.ErrUnavailable)
+	s.Commit([]kafkaio.Commit{{Topic: topic, Done: func(err error) { answers <- err }}})
+	require.ErrorIs(t, <-answers, kafkaio.ErrUnavailable)
 }
 
 func TestStaleGenerationCannotCommit(t *testing.T) {
@@ -319,9 +319,9 @@ func TestStaleGenerationCannotCommit(t *testing.T) {
 		m, s, topic := joinedMember(t, b, 1)
 		now := s.(*Session)
 		stale := &Session{committer: m.group.committer, Member: now.Member, Generation: now.Generation - 1}
-		require.ErrorIs(t, commitOne(t, stale, topic, 0, 3, ""), scheduler.ErrFenced)
+		require.ErrorIs(t, commitOne(t, stale, topic, 0, 3, ""), kafkaio.ErrFenced)
 		stranger := &Session{committer: m.group.committer, Member: "nobody", Generation: now.Generation}
-		require.ErrorIs(t, commitOne(t, stranger, topic, 0, 3, ""), scheduler.ErrFenced)
+		require.ErrorIs(t, commitOne(t, stranger, topic, 0, 3, ""), kafkaio.ErrFenced)
 		require.NoError(t, commitOne(t, s, topic, 0, 2, ""))
 		require.Equal(t, int64(2), testkafka.Committed(t, b, topic, topic)[0].Offset)
 	})
@@ -337,9 +337,9 @@ func TestCommitToDeletedTopicDoesNotFailOtherTopics(t *testing.T) {
 		s, _ := m.generation()
 		b.DeleteTopic(deleted)
 		require.Eventually(t, func() bool {
-			got := commitAll(t, s, scheduler.Commit{Topic: kept, Offset: 4}, scheduler.Commit{Topic: deleted, Offset: 4})
+			got := commitAll(t, s, kafkaio.Commit{Topic: kept, Offset: 4}, kafkaio.Commit{Topic: deleted, Offset: 4})
 			require.NoError(t, got[connection.TopicPartition{Topic: kept, Partition: 0}])
-			return errors.Is(got[connection.TopicPartition{Topic: deleted, Partition: 0}], scheduler.ErrGone)
+			return errors.Is(got[connection.TopicPartition{Topic: deleted, Partition: 0}], kafkaio.ErrGone)
 		}, testkafka.Timeout, 50*time.Millisecond)
 		require.False(t, s.(*Session).Lost())
 	})
@@ -351,7 +351,7 @@ func TestCommitRequestsKeepOrderAndNeverMixGenerations(t *testing.T) {
 	one, two := &Session{committer: c}, &Session{committer: c}
 	var fenced []int64
 	add := func(s *Session, partition int32, offset int64) {
-		c.enqueue(s, []scheduler.Commit{{Topic: "t", Partition: partition, Offset: offset, Done: func(error) { fenced = append(fenced, offset) }}})
+		c.enqueue(s, []kafkaio.Commit{{Topic: "t", Partition: partition, Offset: offset, Done: func(error) { fenced = append(fenced, offset) }}})
 	}
 	next := func() (offsets []int64) {
 		for _, p := range c.next() {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // network is a member's dialer, which a test can cut.
@@ -63,7 +63,7 @@ func TestMemberKeepsItsPartitionWhileARebalanceWaitsForADeadPeer(t *testing.T) {
 			return padded(metadata, n)
 		}
 		survivor := startMember(t, o, func(r *recorder) {
-			r.release = func(context.Context, scheduler.Session, []scheduler.Claim) { released.Store(true) }
+			r.release = func(context.Context, kafkaio.Session, []kafkaio.Claim) { released.Store(true) }
 		})
 		survivor.awaitClaims(2)
 
@@ -94,7 +94,7 @@ func TestMemberKeepsItsPartitionWhileARebalanceWaitsForADeadPeer(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, removed)
 		awaitOwners(t, 2, survivor, newcomer)
-		for _, claims := range []map[connection.TopicPartition]scheduler.Claim{survivor.held(), newcomer.held()} {
+		for _, claims := range []map[connection.TopicPartition]kafkaio.Claim{survivor.held(), newcomer.held()} {
 			for _, c := range claims {
 				require.Contains(t, []string{"survivor", "peer"}, c.Metadata, "a handler gets variant 0")
 			}

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // runningFailover connects a failover to sarama's callbacks. All its methods do nothing on nil, which stands for a member without
@@ -37,7 +37,7 @@ func (o Options) peerWait() time.Duration {
 }
 
 // prepareFailover returns the session for the handler, and changes the claims' commits to the variant that the handler wrote.
-func (g *Group) prepareFailover(s *Session, session scheduler.Session, claims []scheduler.Claim) scheduler.Session {
+func (g *Group) prepareFailover(s *Session, session kafkaio.Session, claims []kafkaio.Claim) kafkaio.Session {
 	if g.opts.Variant == nil {
 		return session
 	}
@@ -83,7 +83,7 @@ func (r *runningFailover) await(cause error, limit time.Duration) {
 // leaveIfMute removes this member from the group if the outcome of its last transaction is unknown. It can then give no sign of
 // life, so its peers would wait for it while it waits for them. It joins again at once. Call it after await.
 func (r *runningFailover) leaveIfMute(process context.Context, cause error) {
-	if r == nil || len(r.peers.byID) == 0 || !errors.Is(cause, scheduler.ErrInDoubt) {
+	if r == nil || len(r.peers.byID) == 0 || !errors.Is(cause, kafkaio.ErrInDoubt) {
 		return
 	}
 	ctx, cancel := wait.WithTimeout(process, removeTimeout)

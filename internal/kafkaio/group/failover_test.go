@@ -17,9 +17,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const simTopic = "orders-delay"
@@ -159,10 +159,10 @@ type simMember struct {
 
 func (m *simMember) ID() string { return m.id }
 
-func (m *simMember) Commit(commits []scheduler.Commit) {
+func (m *simMember) Commit(commits []kafkaio.Commit) {
 	m.g.change(func() { m.calls++ })
 	for _, c := range commits {
-		err := scheduler.ErrUnavailable
+		err := kafkaio.ErrUnavailable
 		m.g.change(func() {
 			if m.g.dropsEpochs {
 				c.Epoch = offset.Epoch{}
@@ -216,12 +216,12 @@ func (m *simMember) run() {
 		fast:  m.fast, transactional: m.exact, standby: m.standby, excused: m.excused, lost: func() bool { return false }, rejoin: learn,
 	}
 	if m.metadata != "" {
-		f.signer.Commit([]scheduler.Commit{{Topic: m.partition.Topic, Partition: m.partition.Partition, Metadata: m.metadata, Done: func(error) {}}})
+		f.signer.Commit([]kafkaio.Commit{{Topic: m.partition.Topic, Partition: m.partition.Partition, Metadata: m.metadata, Done: func(error) {}}})
 	}
 	for _, n := range m.placeholders {
 		go func() {
 			for wait.Sleep(process, 500*time.Millisecond) {
-				f.signer.Commit([]scheduler.Commit{{Topic: simTopic, Partition: n, Metadata: offset.Candidate, Done: func(error) {}}})
+				f.signer.Commit([]kafkaio.Commit{{Topic: simTopic, Partition: n, Metadata: offset.Candidate, Done: func(error) {}}})
 			}
 		}()
 	}
@@ -539,7 +539,7 @@ func TestStandbyEvictsASilentOwnerWhileAnotherCommits(t *testing.T) {
 			b.excused = true
 			go func() { // An excused member gives no signs. Without commits from the start, b could be evicted first.
 				for n := int64(1); wait.Sleep(g.t.Context(), signEvery); n++ {
-					b.Commit([]scheduler.Commit{{Topic: simTopic, Partition: b.partition.Partition, Offset: n, Metadata: "b", Done: func(error) {}}})
+					b.Commit([]kafkaio.Commit{{Topic: simTopic, Partition: b.partition.Partition, Offset: n, Metadata: "b", Done: func(error) {}}})
 				}
 			}()
 		})
@@ -551,7 +551,7 @@ func TestStandbyEvictsASilentOwnerWhileAnotherCommits(t *testing.T) {
 }
 
 func TestMemberLeavesBeforeRejoiningOnlyIfItCannotSign(t *testing.T) {
-	for cause, leaves := range map[error]bool{scheduler.ErrInDoubt: true, errTopicsChanged: false} {
+	for cause, leaves := range map[error]bool{kafkaio.ErrInDoubt: true, errTopicsChanged: false} {
 		simulate(t, cause.Error(), func(g *simGroup) {
 			g.members["a"] = &sarama.GroupMemberDescription{}
 			r := &runningFailover{failover: &failover{view: g, peers: peers{self: "a", byID: map[string]*peer{"b": {}}}}}

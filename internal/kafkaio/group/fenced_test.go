@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestMemberWithFencedCommitsJoinsAgainWhileItsHeartbeatsSucceed(t *testing.T) {
@@ -17,7 +17,7 @@ func TestMemberWithFencedCommitsJoinsAgainWhileItsHeartbeatsSucceed(t *testing.T
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1)
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.UnknownMemberID, Count: 1})
-	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrFenced)
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), kafkaio.ErrFenced)
 
 	m.awaitAssign(2)
 	s, _ = m.generation()
@@ -29,7 +29,7 @@ func TestMemberWithFencedCommitsEndsIfItsInstanceIDIsTaken(t *testing.T) {
 	b := testkafka.Fake(t)
 	m, s, topic := joinedMember(t, b, 1, func(o *Options) { o.InstanceID = "one" })
 	b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.FencedInstanceID, Count: 1})
-	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrFenced)
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), kafkaio.ErrFenced)
 
 	testkafka.RequireReturns(t, func() { <-m.done })
 	require.ErrorIs(t, m.err, ErrFencedInstance)

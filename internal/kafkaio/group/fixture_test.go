@@ -18,22 +18,22 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // recorder is a group handler that records its calls.
 type recorder struct {
 	t       testing.TB
 	busy    atomic.Bool
-	quiesce func()                                                                   // nil: nothing to do
-	release func(ctx context.Context, s scheduler.Session, claims []scheduler.Claim) // nil: nothing to do
+	quiesce func()                                                               // nil: nothing to do
+	release func(ctx context.Context, s kafkaio.Session, claims []kafkaio.Claim) // nil: nothing to do
 
 	mu      sync.Mutex // guards what follows
 	calls   []string
-	session scheduler.Session
-	claims  []scheduler.Claim
+	session kafkaio.Session
+	claims  []kafkaio.Claim
 	holding bool // between Assign and Release
 	assigns int
 }
@@ -55,7 +55,7 @@ func (r *recorder) Quiesce(context.Context) {
 	}
 }
 
-func (r *recorder) Assign(s scheduler.Session, claims []scheduler.Claim) {
+func (r *recorder) Assign(s kafkaio.Session, claims []kafkaio.Claim) {
 	defer r.enter("assign")()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,20 +80,20 @@ func (r *recorder) history() []string {
 	return slices.Clone(r.calls)
 }
 
-func (r *recorder) generation() (scheduler.Session, int) {
+func (r *recorder) generation() (kafkaio.Session, int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.session, r.assigns
 }
 
 // held returns the handler's claims between Assign and Release, and nil otherwise.
-func (r *recorder) held() map[connection.TopicPartition]scheduler.Claim {
+func (r *recorder) held() map[connection.TopicPartition]kafkaio.Claim {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.holding {
 		return nil
 	}
-	m := make(map[connection.TopicPartition]scheduler.Claim, len(r.claims))
+	m := make(map[connection.TopicPartition]kafkaio.Claim, len(r.claims))
 	for _, c := range r.claims {
 		m[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = c
 	}
@@ -137,10 +137,10 @@ func (m *member) awaitAssign(n int) {
 }
 
 // commitOne commits one partition and waits for the result.
-func commitOne(t testing.TB, s scheduler.Session, topic string, partition int32, offset int64, metadata string) error {
+func commitOne(t testing.TB, s kafkaio.Session, topic string, partition int32, offset int64, metadata string) error {
 	t.Helper()
 	answer := make(chan error, 1)
-	s.Commit([]scheduler.Commit{{Topic: topic, Partition: partition, Offset: offset, Metadata: metadata, Done: func(err error) { answer <- err }}})
+	s.Commit([]kafkaio.Commit{{Topic: topic, Partition: partition, Offset: offset, Metadata: metadata, Done: func(err error) { answer <- err }}})
 	select {
 	case err := <-answer:
 		return err

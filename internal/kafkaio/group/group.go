@@ -14,9 +14,9 @@ import (
 
 	"delay-scheduler/internal/base/instance"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/scheduler"
 )
 
 // ErrFencedInstance means that another process has joined with our instance id. Package kafka exports it.
@@ -34,10 +34,11 @@ const (
 	backoffResetAfter = 5 * time.Second
 )
 
-// Group implements kafka.Group.
+// Group is a consumer group membership; it reads no records. When a generation begins, it calls Quiesce and then
+// Assign on its kafkaio.Handler. When the generation ends, it calls Release. The calls are never concurrent.
 type Group struct {
 	opts      Options
-	handler   scheduler.Handler
+	handler   kafkaio.Handler
 	log       *zap.Logger
 	metrics   *metrics
 	client    *saramaClient
@@ -77,7 +78,7 @@ type Group struct {
 }
 
 // New returns a group member. It does not connect yet.
-func New(o Options, h scheduler.Handler, log *zap.Logger, reg prometheus.Registerer) (*Group, error) {
+func New(o Options, h kafkaio.Handler, log *zap.Logger, reg prometheus.Registerer) (*Group, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}

@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestMembersShareAndTakeOverPartitions(t *testing.T) {
@@ -63,7 +63,7 @@ func TestAssignmentHasTopicIDAndCommittedOffset(t *testing.T) {
 
 		again := startMember(t, o)
 		again.awaitClaims(2)
-		require.Equal(t, scheduler.Claim{Topic: topic, Partition: 1, TopicID: claim.TopicID, Committed: 42, Metadata: "what is done"}, again.held()[connection.TopicPartition{Topic: topic, Partition: 1}])
+		require.Equal(t, kafkaio.Claim{Topic: topic, Partition: 1, TopicID: claim.TopicID, Committed: 42, Metadata: "what is done"}, again.held()[connection.TopicPartition{Topic: topic, Partition: 1}])
 		require.Equal(t, int64(-1), again.held()[connection.TopicPartition{Topic: topic, Partition: 0}].Committed)
 	})
 }
@@ -143,7 +143,7 @@ func TestDuplicateInstanceIDFencesFirstMember(t *testing.T) {
 		second := startMember(t, o)
 		second.awaitClaims(2)
 
-		require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrFenced)
+		require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), kafkaio.ErrFenced)
 		select {
 		case <-first.done:
 		case <-time.After(testkafka.Timeout):
@@ -166,7 +166,7 @@ func TestHandlerCanCommitWhileReleasingPartitions(t *testing.T) {
 		var bound time.Duration
 
 		m := startMember(t, o, func(r *recorder) {
-			r.release = func(ctx context.Context, s scheduler.Session, claims []scheduler.Claim) {
+			r.release = func(ctx context.Context, s kafkaio.Session, claims []kafkaio.Claim) {
 				deadline, ok := ctx.Deadline()
 				require.True(t, ok)
 				bound, answers = time.Until(deadline), nil

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 // saramaHandler receives sarama's callbacks, one at a time, on Run's goroutine.
@@ -95,7 +95,7 @@ func (g *Group) quiesce() {
 }
 
 // claims reads the topic ids and committed offsets of the assigned partitions.
-func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]scheduler.Claim, error) {
+func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]kafkaio.Claim, error) {
 	var keys []connection.TopicPartition
 	for topic, partitions := range assigned {
 		for _, p := range partitions {
@@ -113,7 +113,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 	if err != nil {
 		return nil, err
 	}
-	claims := make([]scheduler.Claim, 0, len(keys))
+	claims := make([]kafkaio.Claim, 0, len(keys))
 	for _, p := range keys {
 		state, ok := states[p.Topic]
 		if !ok || state.Err != nil {
@@ -121,7 +121,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]sche
 			continue
 		}
 		at := found[p]
-		c := scheduler.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
+		c := kafkaio.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
 		claims = append(claims, c)
 	}
 	return claims, g.addFacts(ctx, claims)

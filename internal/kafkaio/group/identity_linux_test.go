@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/base/instance"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // deriving returns options for a member with a derived instance id, whose session outlasts the test.
@@ -155,7 +155,7 @@ func TestFencedMemberRejoinsWithoutInstanceID(t *testing.T) {
 		clone.InstanceID = *described(t, b, topic).Members[0].InstanceID
 		second := startMember(t, clone)
 		second.awaitAssign(1)
-		require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrFenced)
+		require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), kafkaio.ErrFenced)
 		member := second.status().Member
 
 		awaitOwners(t, 2, first, second)

@@ -1,10 +1,12 @@
 package group
 
-import "delay-scheduler/scheduler"
+import (
+	"delay-scheduler/internal/kafkaio"
+)
 
 // Under exactly-once, handlers look for a Transactor in their session, and the signer looks for an Overtaker.
 var (
-	_ scheduler.Transactor = (*transactingSigner)(nil)
-	_ scheduler.Transactor = TransactionalSession(nil)
-	_ Overtaker            = TransactionalSession(nil)
+	_ kafkaio.Transactor = (*transactingSigner)(nil)
+	_ kafkaio.Transactor = TransactionalSession(nil)
+	_ Overtaker          = TransactionalSession(nil)
 )

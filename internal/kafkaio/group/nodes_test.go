@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // These subtests each disturb a single broker, and share one cluster of three.
@@ -118,7 +118,7 @@ func coordinatorSilent(t *testing.T, b testkafka.Nodes) {
 	m.awaitClaims(n)
 	s, assigns := m.generation()
 	b.Freeze(node)
-	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), scheduler.ErrUnavailable)
+	require.ErrorIs(t, commitOne(t, s, topic, 0, 1, ""), kafkaio.ErrUnavailable)
 	b.Thaw(node)
 	require.Eventually(t, func() bool { return commitOne(t, s, topic, 0, 2, "") == nil }, testkafka.Timeout, 50*time.Millisecond)
 	_, now := m.generation()

@@ -8,9 +8,9 @@ import (
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -27,28 +27,57 @@ const (
 	joinAllowance = 10 * time.Second
 )
 
-// Options mirrors kafka.GroupOptions, which documents the fields.
+// Options configure a Group.
 type Options struct {
 	connection.Options
-	ID               string
-	InstanceID       string
+	// ID is the group id.
+	ID string
+	// InstanceID makes the membership static: a process that returns within the session timeout
+	// gets its partitions back without a rebalance. It must be unique in the group.
+	InstanceID string
+	// DeriveInstanceID makes a member without an InstanceID choose one itself. The id survives restarts on this host, and no other
+	// running process has it. The member still leaves the group when it stops, and joins without an id if none can be chosen.
 	DeriveInstanceID bool
-	SessionTimeout   time.Duration
+	// SessionTimeout is how long the group waits for a member's heartbeat.
+	SessionTimeout time.Duration
+	// RebalanceTimeout is how long the group waits for its members to rejoin.
 	RebalanceTimeout time.Duration
-	RebalanceDrain   time.Duration
-	Match            func(topic string) bool
-	Topics           []string
-	Listed           func(topics map[string]offset.TopicID)
-	Announce         map[string]string
-	Announcer        func(context.Context, bool) (map[string]string, <-chan struct{})
-	Joining          func(member string)
-	Joined           func()
-	OmitKeptFor      bool
-	FindOtherGroups  bool
-	FindCheckpoints  func(context.Context, []scheduler.Claim)
-	ExactlyOnce      Transactions
-	Variant          func(metadata string, n int) string
-	FastFailover     bool
+	// RebalanceDrain is how long this member delays a rebalance for records in flight.
+	RebalanceDrain time.Duration
+	// Match selects the topics to subscribe to. It must be false for dead-letter topics.
+	Match func(topic string) bool
+	// Topics, if set, are the only topics that Match can select. The member then never lists all topics of the cluster.
+	Topics []string
+	// Listed, if set, is called with the topics that Match selects, after each successful listing. It must not block.
+	Listed func(topics map[string]offset.TopicID)
+	// Announce holds key-value pairs that the member publishes to the group with every join. Read them with Admin.DescribeGroup.
+	Announce map[string]string
+	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
+	// It may block until ctx ends. Closing the channel that it returns makes the member join again.
+	// newGroup is true in the first call if the group has neither members nor commits.
+	Announcer func(ctx context.Context, newGroup bool) (pairs map[string]string, changed <-chan struct{})
+	// Joining, if set, is called with the member id before each assignment. It must not block.
+	Joining func(member string)
+	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.
+	Joined func()
+	// OmitKeptFor leaves Claim.KeptFor at 0, so that no assignment waits for the brokers' settings.
+	OmitKeptFor bool
+	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition.
+	// Claim.Traces has those groups' commits. If the partition has no commit, Claim.OtherGroup names one of them.
+	// All partitions wait for it, which scheduler.Options.Lookups avoids.
+	FindOtherGroups bool
+	// FindCheckpoints, if set, is called before each assignment to add what the progress topic knows to each Claim.Traces. All
+	// partitions wait for it.
+	FindCheckpoints func(ctx context.Context, claims []kafkaio.Claim)
+	// ExactlyOnce, if set, makes every offset commit a transaction. The Group's sessions then implement kafkaio.Transactor.
+	ExactlyOnce Transactions
+	// Variant, if set, lets the members see from each other's commits that they are alive. A member then keeps its partitions while
+	// a rebalance waits for a dead peer. Variant returns the n-th spelling of commit metadata, for n from 0 to 4, and is given any
+	// of them. All must mean the same, and the handler must write variant 0. See offset.Variant and LimitVariants.
+	Variant func(metadata string, n int) string
+	// FastFailover makes the members evict one that has not committed for EvictedAfter, unless it has an InstanceID. It needs
+	// Variant. Unless the handler uses transactions, it must stop sending before then: see scheduler.Options.EvictedAfter.
+	FastFailover bool
 }
 
 func (o Options) validate() error {
@@ -66,10 +95,10 @@ func (o Options) validate() error {
 		errs = append(errs, fmt.Errorf("rebalance drain %v is negative: check group.rebalance_drain", o.RebalanceDrain))
 	}
 	if o.Match == nil {
-		errs = append(errs, errors.New("no topic filter is given: set GroupOptions.Match"))
+		errs = append(errs, errors.New("no topic filter is given: set Options.Match"))
 	}
 	if o.FastFailover && o.Variant == nil {
-		errs = append(errs, errors.New("fast failover needs commits that can differ: set GroupOptions.Variant"))
+		errs = append(errs, errors.New("fast failover needs commits that can differ: set Options.Variant"))
 	}
 	if errors.Join(errs...) == nil {
 		// sarama validates the instance id.
@@ -134,4 +163,14 @@ func (o Options) saramaConfig() *sarama.Config {
 	g.ResetInvalidOffsets = true
 	c.Consumer.Return.Errors = true // Group.open logs these errors.
 	return c
+}
+
+// LimitVariants returns a function for Options.Variant that keeps to variant 0 where another would exceed limit characters.
+func LimitVariants(variant func(metadata string, n int) string, limit int) func(metadata string, n int) string {
+	return func(metadata string, n int) string {
+		if varied := variant(metadata, n); len(varied) <= limit {
+			return varied
+		}
+		return variant(metadata, 0)
+	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // staysIn checks that the member keeps its assignment for a few heartbeats.
@@ -104,7 +104,7 @@ func blockedPair(t *testing.T, b testkafka.Broker, change ...func(*recorder)) (f
 	first = startMember(t, o, change...)
 	first.awaitClaims(4)
 	second = startMember(t, o, func(r *recorder) {
-		r.release = func(ctx context.Context, _ scheduler.Session, _ []scheduler.Claim) {
+		r.release = func(ctx context.Context, _ kafkaio.Session, _ []kafkaio.Claim) {
 			select {
 			case <-gate:
 			case <-ctx.Done():
@@ -142,7 +142,7 @@ func TestOldGenerationCanCommitDuringRebalance(t *testing.T) {
 		awaitOwners(t, 4, first, second, third)
 		_, now := first.generation()
 		require.Equal(t, assigns+1, now)
-		require.ErrorIs(t, commitOne(t, old, o.ID, mine.Partition, 99, ""), scheduler.ErrFenced)
+		require.ErrorIs(t, commitOne(t, old, o.ID, mine.Partition, 99, ""), kafkaio.ErrFenced)
 		require.Equal(t, "old", testkafka.Committed(t, b, o.ID, o.ID)[mine.Partition].Metadata)
 	})
 }
@@ -152,7 +152,7 @@ func TestStopDuringRebalanceIsQuick(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		released := make(chan error, 16)
 		first, second, o, open := blockedPair(t, b, func(r *recorder) {
-			r.release = func(_ context.Context, s scheduler.Session, claims []scheduler.Claim) {
+			r.release = func(_ context.Context, s kafkaio.Session, claims []kafkaio.Claim) {
 				for _, c := range claims {
 					released <- commitOne(r.t, s, c.Topic, c.Partition, 1, "the last")
 				}
@@ -270,7 +270,7 @@ func TestFencedMemberRejoins(t *testing.T) {
 	second := startMember(t, groupOptions(b, topic, topic))
 	second.awaitClaims(2)
 	net.Thaw()
-	require.Eventually(t, func() bool { return errors.Is(commitOne(t, old, topic, 0, 1, ""), scheduler.ErrFenced) }, testkafka.Timeout, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return errors.Is(commitOne(t, old, topic, 0, 1, ""), kafkaio.ErrFenced) }, testkafka.Timeout, 50*time.Millisecond)
 	awaitOwners(t, 2, m, second)
 	require.NoError(t, m.err)
 }
@@ -306,7 +306,7 @@ func TestMemberCanCommitAfterAnotherMemberCrashes(t *testing.T) {
 		require.Eventually(t, func() bool {
 			joining := survivor.held() == nil
 			if err := commitOne(t, old, topic, mine.Partition, int64(commits), ""); err != nil {
-				require.ErrorIs(t, err, scheduler.ErrFenced)
+				require.ErrorIs(t, err, kafkaio.ErrFenced)
 				groups, err := admin.DescribeGroups(t.Context(), o.ID)
 				require.NoError(t, err)
 				for _, m := range groups[o.ID].Members {

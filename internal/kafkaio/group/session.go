@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 // Session is this process's membership in one generation of the group. It can still commit after sarama's own session has
@@ -19,12 +19,12 @@ type Session struct {
 	rejected   chan error // capacity 1: why the broker has fenced a commit
 }
 
-var _ scheduler.Session = (*Session)(nil)
+var _ kafkaio.Session = (*Session)(nil)
 
-// Commit implements scheduler.Session.
-func (s *Session) Commit(commits []scheduler.Commit) { s.committer.enqueue(s, commits) }
+// Commit implements kafkaio.Session.
+func (s *Session) Commit(commits []kafkaio.Commit) { s.committer.enqueue(s, commits) }
 
-// ID implements scheduler.Session.
+// ID implements kafkaio.Session.
 func (s *Session) ID() string { return fmt.Sprintf("%s/%d", s.Member, s.Generation) }
 
 // Lost reports whether the session has been fenced or ended, so that it can commit no more.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 // signer is a session whose commits can show the other members that this one is alive. While it signs, every commit has another
 // spelling than the last (Options.Variant), and a stored commit is repeated if the handler makes none.
 type signer struct {
-	session scheduler.Session
+	session kafkaio.Session
 	variant func(metadata string, n int) string
 
 	// order is held while a commit is passed to the session, so that a repeated commit never follows a newer one. It guards the
@@ -46,19 +46,19 @@ type signer struct {
 
 // commitHistory is what a signer knows of one partition's commits.
 type commitHistory struct {
-	last       scheduler.Commit // the last one that was stored, in variant 0
-	repeatable bool             // last is known to be the group's commit
+	last       kafkaio.Commit // the last one that was stored, in variant 0
+	repeatable bool           // last is known to be the group's commit
 	inFlight   int
 	variant    int
 }
 
-func newSigner(s scheduler.Session, variant func(string, int) string) *signer {
+func newSigner(s kafkaio.Session, variant func(string, int) string) *signer {
 	return &signer{session: s, variant: variant, partitions: map[connection.TopicPartition]*commitHistory{}}
 }
 
 // forHandler returns the signer as a session that has transactions if the underlying one has.
-func (s *signer) forHandler() scheduler.Session {
-	if transactor, ok := s.session.(scheduler.Transactor); ok {
+func (s *signer) forHandler() kafkaio.Session {
+	if transactor, ok := s.session.(kafkaio.Transactor); ok {
 		return &transactingSigner{s, transactor}
 	}
 	return s
@@ -66,24 +66,24 @@ func (s *signer) forHandler() scheduler.Session {
 
 type transactingSigner struct {
 	*signer
-	transactor scheduler.Transactor
+	transactor kafkaio.Transactor
 }
 
-// Transact implements scheduler.Transactor.
-func (s *transactingSigner) Transact(commit scheduler.Commit, records []delay.Outgoing) {
+// Transact implements kafkaio.Transactor.
+func (s *transactingSigner) Transact(commit kafkaio.Commit, records []delay.Outgoing) {
 	s.order.Lock()
 	defer s.order.Unlock()
 	s.transactor.Transact(s.track(commit), records)
 }
 
-// ID implements scheduler.Session.
+// ID implements kafkaio.Session.
 func (s *signer) ID() string { return s.session.ID() }
 
-// Commit implements scheduler.Session.
-func (s *signer) Commit(commits []scheduler.Commit) {
+// Commit implements kafkaio.Session.
+func (s *signer) Commit(commits []kafkaio.Commit) {
 	s.order.Lock()
 	defer s.order.Unlock()
-	tracked := make([]scheduler.Commit, len(commits))
+	tracked := make([]kafkaio.Commit, len(commits))
 	for i, commit := range commits {
 		tracked[i] = s.track(commit)
 	}
@@ -91,7 +91,7 @@ func (s *signer) Commit(commits []scheduler.Commit) {
 }
 
 // track returns the commit to send in place of the handler's. The caller holds order.
-func (s *signer) track(commit scheduler.Commit) scheduler.Commit {
+func (s *signer) track(commit kafkaio.Commit) kafkaio.Commit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := connection.TopicPartition{Topic: commit.Topic, Partition: commit.Partition}
@@ -113,7 +113,7 @@ func (s *signer) track(commit scheduler.Commit) scheduler.Commit {
 	return sent
 }
 
-func (s *signer) commitEnded(h *commitHistory, commit scheduler.Commit, err error) {
+func (s *signer) commitEnded(h *commitHistory, commit kafkaio.Commit, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.inFlight--
@@ -122,7 +122,7 @@ func (s *signer) commitEnded(h *commitHistory, commit scheduler.Commit, err erro
 		h.last = commit
 		h.repeatable = true
 		s.stored.succeed(time.Now())
-	case !errors.Is(err, scheduler.ErrAborted): // The commit may still arrive, and an older one must not replace it.
+	case !errors.Is(err, kafkaio.ErrAborted): // The commit may still arrive, and an older one must not replace it.
 		h.repeatable = false
 	}
 }
@@ -139,7 +139,7 @@ const (
 func (h *commitHistory) nextVariant() int { return h.variant%variants + 1 }
 
 // spell returns the commit in the partition's next variant, if the signer is signing. The caller holds order and mu.
-func (s *signer) spell(h *commitHistory, commit scheduler.Commit) (scheduler.Commit, signKind) {
+func (s *signer) spell(h *commitHistory, commit kafkaio.Commit) (kafkaio.Commit, signKind) {
 	if s.every == 0 {
 		return commit, noSign
 	}
@@ -214,7 +214,7 @@ func (s *signer) signIfDue() {
 }
 
 // repetition returns one partition's stored commit in its next variant, or nothing if no partition has one. The caller holds order.
-func (s *signer) repetition() []scheduler.Commit {
+func (s *signer) repetition() []kafkaio.Commit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for h := range s.repeatable() {
@@ -224,7 +224,7 @@ func (s *signer) repetition() []scheduler.Commit {
 		if again, kind := s.repeat(h); kind != noSign {
 			s.sending(h, kind)
 			s.signedAt = time.Now()
-			return []scheduler.Commit{again}
+			return []kafkaio.Commit{again}
 		}
 	}
 	return nil
@@ -264,7 +264,7 @@ func (s *signer) repeatable() iter.Seq[*commitHistory] {
 	}
 }
 
-func (s *signer) repeat(h *commitHistory) (scheduler.Commit, signKind) {
+func (s *signer) repeat(h *commitHistory) (kafkaio.Commit, signKind) {
 	again, kind := s.spell(h, h.last)
 	again.Done = func(err error) { s.repetitionEnded(h, err) }
 	return again, kind
@@ -277,7 +277,7 @@ func (s *signer) repetitionEnded(h *commitHistory, err error) {
 	switch {
 	case err == nil:
 		s.stored.succeed(time.Now())
-	case !errors.Is(err, scheduler.ErrUnavailable): // Trying again would not help.
+	case !errors.Is(err, kafkaio.ErrUnavailable): // Trying again would not help.
 		h.repeatable = false
 	}
 }

@@ -9,18 +9,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // heldSession keeps its commits for the test to answer.
 type heldSession struct {
 	mu      sync.Mutex
-	commits []scheduler.Commit
+	commits []kafkaio.Commit
 }
 
 func (s *heldSession) ID() string { return "held" }
 
-func (s *heldSession) Commit(commits []scheduler.Commit) {
+func (s *heldSession) Commit(commits []kafkaio.Commit) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.commits = append(s.commits, commits...)
@@ -41,31 +41,31 @@ func (s *heldSession) answer(err error) (metadata []string) {
 
 type heldTransactions struct{ heldSession }
 
-func (s *heldTransactions) Transact(c scheduler.Commit, _ []delay.Outgoing) {
-	s.Commit([]scheduler.Commit{c})
+func (s *heldTransactions) Transact(c kafkaio.Commit, _ []delay.Outgoing) {
+	s.Commit([]kafkaio.Commit{c})
 }
 
-func commitOf(metadata string) scheduler.Commit {
-	return scheduler.Commit{Topic: simTopic, Metadata: metadata, Done: func(error) {}}
+func commitOf(metadata string) kafkaio.Commit {
+	return kafkaio.Commit{Topic: simTopic, Metadata: metadata, Done: func(error) {}}
 }
 
 func TestSignerChangesCommitsOnlyWhileItSigns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		session := &heldSession{}
 		s := newSigner(session, padded)
-		s.Commit([]scheduler.Commit{commitOf("one")})
+		s.Commit([]kafkaio.Commit{commitOf("one")})
 		require.Equal(t, []string{"one"}, session.answer(nil))
 
 		s.start(time.Second)
 		require.Equal(t, []string{"one "}, session.answer(nil))
 		pass(900 * time.Millisecond)
-		s.Commit([]scheduler.Commit{commitOf("one")})
+		s.Commit([]kafkaio.Commit{commitOf("one")})
 		pass(900 * time.Millisecond)
 		require.Equal(t, []string{"one  "}, session.answer(nil), "the handler's commit is a sign, so none is added")
 
 		s.stop()
 		pass(time.Minute)
-		s.Commit([]scheduler.Commit{commitOf("two")})
+		s.Commit([]kafkaio.Commit{commitOf("two")})
 		require.Equal(t, []string{"two"}, session.answer(nil))
 	})
 }
@@ -76,17 +76,17 @@ func TestSignerNeverRepeatsACommitThatANewerOneMayHaveReplaced(t *testing.T) {
 		repeated []string
 	}{
 		"stored":     {nil, []string{"new "}},
-		"aborted":    {scheduler.ErrAborted, []string{"old "}},
-		"in doubt":   {scheduler.ErrInDoubt, nil},
-		"unanswered": {scheduler.ErrUnavailable, nil},
-		"fenced":     {scheduler.ErrFenced, nil},
+		"aborted":    {kafkaio.ErrAborted, []string{"old "}},
+		"in doubt":   {kafkaio.ErrInDoubt, nil},
+		"unanswered": {kafkaio.ErrUnavailable, nil},
+		"fenced":     {kafkaio.ErrFenced, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				session := &heldTransactions{}
 				s := newSigner(session, padded)
 				defer s.stop()
-				transactor := s.forHandler().(scheduler.Transactor)
+				transactor := s.forHandler().(kafkaio.Transactor)
 				transactor.Transact(commitOf("old"), nil)
 				session.answer(nil)
 				transactor.Transact(commitOf("new"), nil)
@@ -101,7 +101,7 @@ func TestSignerNeverRepeatsACommitThatANewerOneMayHaveReplaced(t *testing.T) {
 }
 
 func TestSignerHasTransactionsOnlyIfItsSessionHas(t *testing.T) {
-	require.NotImplements(t, (*scheduler.Transactor)(nil), newSigner(&heldSession{}, padded).forHandler())
+	require.NotImplements(t, (*kafkaio.Transactor)(nil), newSigner(&heldSession{}, padded).forHandler())
 }
 
 // overtakenTransactions keeps the commits that overtake apart from the others.
@@ -110,8 +110,8 @@ type overtakenTransactions struct {
 	ahead heldSession
 }
 
-func (s *overtakenTransactions) Overtake(c scheduler.Commit) bool {
-	s.ahead.Commit([]scheduler.Commit{c})
+func (s *overtakenTransactions) Overtake(c kafkaio.Commit) bool {
+	s.ahead.Commit([]kafkaio.Commit{c})
 	return true
 }
 
@@ -120,15 +120,15 @@ func TestSignsOvertakeASlowTransaction(t *testing.T) {
 		session := &overtakenTransactions{}
 		s := newSigner(session, padded)
 		defer s.stop()
-		s.Commit([]scheduler.Commit{commitOf("old")})
+		s.Commit([]kafkaio.Commit{commitOf("old")})
 		session.answer(nil)
-		s.Commit([]scheduler.Commit{commitOf("new")})
+		s.Commit([]kafkaio.Commit{commitOf("new")})
 		s.start(signEvery)
 		for _, sign := range []string{"old ", "old  "} {
 			pass(overtakeAfter)
 			require.Equal(t, []string{sign}, session.ahead.answer(nil))
 		}
-		require.Equal(t, []string{"new"}, session.answer(scheduler.ErrInDoubt))
+		require.Equal(t, []string{"new"}, session.answer(kafkaio.ErrInDoubt))
 		pass(time.Minute)
 		require.Empty(t, session.ahead.answer(nil), "the new commit may be stored")
 	})

@@ -10,15 +10,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// Status mirrors kafka.Status, which documents the fields.
+// Status is the state of a group membership.
 type Status struct {
-	Joined     bool
+	Joined     bool // the member is in a generation, and the coordinator responds
 	Member     string
 	Generation int32
-	Since      time.Time
-	LastError  string
-	Claims     int
-	Idle       bool
+	Since      time.Time // when Joined or Generation changed
+	LastError  string    // the current failure, if any
+	Claims     int       // number of assigned partitions
+	Idle       bool      // the member stays out of the group because no topic matches
 }
 
 type statusTracker struct {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestMemberJoinsAndCommitsWhileEveryRequestIsThrottled(t *testing.T) {
@@ -20,7 +20,7 @@ func TestMemberJoinsAndCommitsWhileEveryRequestIsThrottled(t *testing.T) {
 	m, s, topic := joinedMember(t, b, 1, func(o *Options) { o.SessionTimeout = 10 * time.Second })
 	for at, claim := range m.held() {
 		for next := range int64(3) {
-			require.NoError(t, commitAll(t, s, scheduler.Commit{Topic: topic, TopicID: claim.TopicID, Offset: next})[at])
+			require.NoError(t, commitAll(t, s, kafkaio.Commit{Topic: topic, TopicID: claim.TopicID, Offset: next})[at])
 		}
 	}
 	_, err := m.group.view.describe(t.Context())

@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 var errNoTopic = errors.New("no topic of the cluster matches the configured names and patterns: create them with scheduler topics create")
@@ -114,7 +114,7 @@ type topicBaseline struct {
 
 // baseline returns each topic's id and partition count at the start of this generation, for detecting later changes. The values
 // come from the metadata used for the join. Ids in claims, and counts that this member used as group leader, take precedence.
-func (g *Group) baseline(assigned map[string][]int32, claims []scheduler.Claim) map[string]topicBaseline {
+func (g *Group) baseline(assigned map[string][]int32, claims []kafkaio.Claim) map[string]topicBaseline {
 	base := make(map[string]topicBaseline, len(g.subscribed))
 	for name, state := range g.subscribed {
 		base[name] = topicBaseline{id: state.ID, count: len(state.Partitions)}

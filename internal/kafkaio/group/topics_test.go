@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 func TestF31_NewPartitionsAreAssigned(t *testing.T) {
@@ -208,7 +208,7 @@ func TestTopicThatReturnsWithoutAnIDIsAssignedAgain(t *testing.T) {
 	m.awaitClaims(1)
 	session, before := m.generation()
 	b.DeleteTopic("a")
-	require.ErrorIs(t, commitOne(t, session, "a", 0, 1, ""), scheduler.ErrGone)
+	require.ErrorIs(t, commitOne(t, session, "a", 0, 1, ""), kafkaio.ErrGone)
 	b.CreateTopic("a", 1, nil)
 	m.awaitAssign(before + 1)
 }

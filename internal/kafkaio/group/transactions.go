@@ -10,8 +10,8 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // Transactions commits offsets in Kafka transactions. Under exactly-once delivery it replaces plain offset commits.
@@ -26,8 +26,8 @@ type Transactions interface {
 
 // TransactionalSession is a session that commits only in transactions.
 type TransactionalSession interface {
-	scheduler.Session
-	scheduler.Transactor
+	kafkaio.Session
+	kafkaio.Transactor
 	Overtaker
 	// End ends the session. It returns once every Commit and Transact call has its result, and no further commit can be sent.
 	End()
@@ -38,7 +38,7 @@ type Overtaker interface {
 	// Overtake stores a partition's last commit again, before those that wait. It returns false, and drops the commit, if no
 	// records are being written, or if a newer commit was sent to the broker and its Done has not returned.
 	// It calls Done on another goroutine.
-	Overtake(scheduler.Commit) bool
+	Overtake(kafkaio.Commit) bool
 }
 
 // Membership is what a TransactionalSession needs to know about this member and its current group generation.
@@ -111,7 +111,7 @@ func (g *Group) awaitTransactions(ctx context.Context) bool {
 
 // beginTransactions returns the session to give to the handler: a transactional one under exactly-once, or else the plain session s.
 // The caller holds handlerMu.
-func (g *Group) beginTransactions(ctx context.Context, s *Session) scheduler.Session {
+func (g *Group) beginTransactions(ctx context.Context, s *Session) kafkaio.Session {
 	if g.opts.ExactlyOnce == nil {
 		return s
 	}

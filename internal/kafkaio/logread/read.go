@@ -1,5 +1,5 @@
 // Package logread has helpers for reading a partition's records outside the scheduler's own partition loop. The types that it
-// works on, such as scheduler.Stream, are public API and therefore stay in package scheduler.
+// works on, such as kafkaio.Stream, are public API and therefore stay in package scheduler.
 package logread
 
 import (
@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // These errors are returned by the function Next.
@@ -21,7 +21,7 @@ var (
 // Next waits for the next batch of s, which the caller may release. It returns ErrEnd after the
 // last batch of a stream that reads fixed ranges, ErrTimeout if timeout fires first, or the cause
 // of a cancelled ctx. A nil timeout never fires. A failed fetch is reported in Batch.Err instead.
-func Next(ctx context.Context, s scheduler.Stream, timeout <-chan time.Time) (scheduler.Batch, error) {
+func Next(ctx context.Context, s kafkaio.Stream, timeout <-chan time.Time) (kafkaio.Batch, error) {
 	select {
 	case b, open := <-s.Batches():
 		if !open {
@@ -29,22 +29,22 @@ func Next(ctx context.Context, s scheduler.Stream, timeout <-chan time.Time) (sc
 		}
 		return b, nil
 	case <-timeout:
-		return scheduler.Batch{}, ErrTimeout
+		return kafkaio.Batch{}, ErrTimeout
 	case <-ctx.Done():
-		return scheduler.Batch{}, context.Cause(ctx)
+		return kafkaio.Batch{}, context.Cause(ctx)
 	}
 }
 
 // Batches yields the batches of s, and closes s when the loop ends. A batch and its records are valid
 // only for one iteration. If ctx is cancelled, the last iteration has a nil batch and the cause.
-func Batches(ctx context.Context, s scheduler.Stream) iter.Seq2[*scheduler.Batch, error] {
-	return batches(s, func() (scheduler.Batch, error) { return Next(ctx, s, nil) })
+func Batches(ctx context.Context, s kafkaio.Stream) iter.Seq2[*kafkaio.Batch, error] {
+	return batches(s, func() (kafkaio.Batch, error) { return Next(ctx, s, nil) })
 }
 
-func batches(s scheduler.Stream, next func() (scheduler.Batch, error)) iter.Seq2[*scheduler.Batch, error] {
-	return func(yield func(*scheduler.Batch, error) bool) {
+func batches(s kafkaio.Stream, next func() (kafkaio.Batch, error)) iter.Seq2[*kafkaio.Batch, error] {
+	return func(yield func(*kafkaio.Batch, error) bool) {
 		defer s.Close()
-		var b scheduler.Batch
+		var b kafkaio.Batch
 		for more := true; more; b.GiveBack() {
 			var err error
 			b, err = next()
@@ -72,12 +72,12 @@ func Below(records []delay.Record, end int64) []delay.Record {
 const maxGap = 1000
 
 // Ranges merges ascending offsets into ranges to fetch. Each Range.Only shares its memory with offsets.
-func Ranges(offsets []int64) []scheduler.Range {
-	var ranges []scheduler.Range
+func Ranges(offsets []int64) []kafkaio.Range {
+	var ranges []kafkaio.Range
 	start := 0
 	for i, at := range offsets {
 		if end := i + 1; end == len(offsets) || offsets[end]-at > maxGap {
-			ranges = append(ranges, scheduler.Range{From: offsets[start], Below: at + 1, Only: offsets[start:end:end]})
+			ranges = append(ranges, kafkaio.Range{From: offsets[start], Below: at + 1, Only: offsets[start:end:end]})
 			start = end
 		}
 	}

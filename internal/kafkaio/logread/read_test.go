@@ -9,25 +9,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 type fakeStream struct {
-	out      chan scheduler.Batch
+	out      chan kafkaio.Batch
 	released int
 	closed   bool
 }
 
 func newStream(positions ...int64) *fakeStream {
-	s := &fakeStream{out: make(chan scheduler.Batch, len(positions))}
+	s := &fakeStream{out: make(chan kafkaio.Batch, len(positions))}
 	for _, next := range positions {
-		s.out <- scheduler.Batch{Next: next, Release: func() { s.released++ }}
+		s.out <- kafkaio.Batch{Next: next, Release: func() { s.released++ }}
 	}
 	return s
 }
 
-func (s *fakeStream) Batches() <-chan scheduler.Batch { return s.out }
-func (s *fakeStream) Close()                          { s.closed = true }
+func (s *fakeStream) Batches() <-chan kafkaio.Batch { return s.out }
+func (s *fakeStream) Close()                        { s.closed = true }
 
 func TestBatchIteratorReadsToEndOfStream(t *testing.T) {
 	s := newStream(1, 2)
@@ -76,7 +76,7 @@ func TestRecordsAtOrAboveEndOffsetAreCutFromBatch(t *testing.T) {
 }
 
 func TestOffsetsFarApartAreReadInSeparateRanges(t *testing.T) {
-	require.Equal(t, []scheduler.Range{
+	require.Equal(t, []kafkaio.Range{
 		{From: 0, Below: 1001, Only: []int64{0, 1000}},
 		{From: 2001, Below: 2002, Only: []int64{2001}},
 	}, Ranges([]int64{0, 1000, 2001}))

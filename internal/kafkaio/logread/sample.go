@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // sampleBytes is how many bytes of keys, values and headers Sample reads before it stops. That is about one fetch response.
@@ -12,7 +12,7 @@ const sampleBytes = 1 << 20
 
 // Sample calls yield with the first records of s, a stream that reads fixed ranges, and closes s. A record is
 // valid only during its call.
-func Sample(ctx context.Context, s scheduler.Stream, yield func(*delay.Record)) error {
+func Sample(ctx context.Context, s kafkaio.Stream, yield func(*delay.Record)) error {
 	size := 0
 	for b, err := range Batches(ctx, s) {
 		if err != nil {

@@ -6,12 +6,12 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/lookup"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // Search calls each for the records of a stream of fixed ranges, and reports its progress and failures to package lookup. The
 // stream retries a failed fetch, unless its error is final. A record is valid only during the call.
-func Search(ctx context.Context, s scheduler.Stream, final func(error) bool, each func(*delay.Record)) error {
+func Search(ctx context.Context, s kafkaio.Stream, final func(error) bool, each func(*delay.Record)) error {
 	var failure error
 	for b, err := range Batches(ctx, s) {
 		if err != nil {

@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/tiered"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // UntilFailure is like Batches, but ends with the error of a failed fetch. Tiered storage that withholds records is a failure only
 // after tiered.RetryFor without a batch.
-func UntilFailure(ctx context.Context, s scheduler.Stream) iter.Seq2[*scheduler.Batch, error] {
-	return batches(s, func() (scheduler.Batch, error) { return nextFetched(ctx, s) })
+func UntilFailure(ctx context.Context, s kafkaio.Stream) iter.Seq2[*kafkaio.Batch, error] {
+	return batches(s, func() (kafkaio.Batch, error) { return nextFetched(ctx, s) })
 }
 
-func nextFetched(ctx context.Context, s scheduler.Stream) (scheduler.Batch, error) {
+func nextFetched(ctx context.Context, s kafkaio.Stream) (kafkaio.Batch, error) {
 	var giveUp <-chan time.Time // nil until records are withheld
 	for {
 		b, err := Next(ctx, s, giveUp)

@@ -6,29 +6,29 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
-// acknowledger counts the unacknowledged records and reports their outcomes to the forward.Sink.
+// acknowledger counts the unacknowledged records and reports their outcomes to the kafkaio.Sink.
 type acknowledger struct {
 	*loopEnv
-	sink      forward.Sink
+	sink      kafkaio.Sink
 	onWritten func(*batch) // optional; called before a written batch is acknowledged
 
-	queued   []forward.Ack // acknowledgements that the next flush passes to the sink
+	queued   []kafkaio.Ack // acknowledgements that the next flush passes to the sink
 	pending  int           // records accepted and not yet acknowledged
 	bytes    int           // size of the unacknowledged records, except those that still wait for topic metadata
 	reported int           // this event loop's contribution to the shared metric of bytes in flight
 }
 
-func (ak *acknowledger) ack(records []delay.Outgoing, err *forward.Error, uncertain bool) {
+func (ak *acknowledger) ack(records []delay.Outgoing, err *kafkaio.Error, uncertain bool) {
 	for i := range records {
-		ak.queued = append(ak.queued, forward.Ack{Tag: records[i].Tag, Err: err, Uncertain: uncertain})
+		ak.queued = append(ak.queued, kafkaio.Ack{Tag: records[i].Tag, Err: err, Uncertain: uncertain})
 	}
 	ak.pending -= len(records)
 }
 
-func (ak *acknowledger) complete(b *batch, err *forward.Error, uncertain bool) {
+func (ak *acknowledger) complete(b *batch, err *kafkaio.Error, uncertain bool) {
 	if ak.transaction != nil && (b.ambiguous || b.attempts > 0) {
 		ak.transaction.repeated.Store(true)
 	}
@@ -61,7 +61,7 @@ func (ak *acknowledger) reportBytes(bytes int) {
 	}
 }
 
-func (ak *acknowledger) failUnassigned(t *topicState, err *forward.Error) {
+func (ak *acknowledger) failUnassigned(t *topicState, err *kafkaio.Error) {
 	if n := len(t.unassigned); n > 0 {
 		ak.ack(t.unassigned, err, false)
 		ak.metrics.returned.Add(float64(n))

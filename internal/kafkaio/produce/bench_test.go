@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -91,7 +91,7 @@ func benchOwn(b *testing.B, broker testkafka.Broker, compression string) {
 	free := make(chan struct{}, room/benchChunk)
 	acked, failed := 0, 0
 	done := make(chan struct{})
-	sink := func(acks []forward.Ack) {
+	sink := func(acks []kafkaio.Ack) {
 		for i := range acks {
 			if acks[i].Err != nil {
 				failed++

@@ -5,7 +5,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 type action uint8
@@ -26,14 +26,14 @@ const (
 type outcome struct {
 	action action
 	// class is the kind of error that is reported for the batch's records if the batch fails.
-	class forward.Class
+	class kafkaio.Class
 	// ambiguous means that the broker may have written the batch despite the error. The batch must be retried, never failed.
 	ambiguous bool
 	// stale means that the error suggests outdated metadata, which must be refreshed.
 	stale bool
 }
 
-// classify decides what to do with a batch after a produce error, and which forward.Class to report if the batch fails. No
+// classify decides what to do with a batch after a produce error, and which kafkaio.Class to report if the batch fails. No
 // other code interprets produce errors.
 func classify(err error) outcome {
 	var code sarama.KError
@@ -50,20 +50,20 @@ func classify(err error) outcome {
 		return outcome{action: actionAck}
 	case sarama.ErrMessageSizeTooLarge, sarama.ErrMessageSetSizeTooLarge:
 		// The batch exceeds the topic's or the segment's size limit. Brokers check this before the append.
-		return outcome{action: actionSplit, class: forward.TooLarge}
+		return outcome{action: actionSplit, class: kafkaio.TooLarge}
 	case sarama.ErrInvalidRecord, sarama.ErrInvalidTimestamp:
 		// A record has no key on a compacted topic, or a timestamp out of range. Brokers check this before
 		// the append.
-		return outcome{action: actionSplit, class: forward.Rejected}
+		return outcome{action: actionSplit, class: kafkaio.Rejected}
 	case sarama.ErrInvalidMessage:
 		// The network may have caused the bad checksum, so resend the batch. After corruptTries such errors, the batch is
 		// split instead.
-		return outcome{action: actionResend, class: forward.Rejected}
+		return outcome{action: actionResend, class: kafkaio.Rejected}
 	case sarama.ErrOutOfOrderSequenceNumber, sarama.ErrUnknownProducerID, sarama.ErrInvalidProducerEpoch,
 		sarama.ErrProducerFenced, sarama.ErrInvalidTxnState, sarama.ErrInvalidProducerIDMapping:
 		// The batch was not written: the broker has lost its state for this producer (expiry, truncation, unclean election), or expects
 		// another sequence or epoch. Resend under a new producer id or epoch; a transaction aborts instead.
-		return outcome{action: actionResequence, class: forward.Transient}
+		return outcome{action: actionResequence, class: kafkaio.Transient}
 	default:
 		return classifyTargetError(code)
 	}
@@ -89,42 +89,42 @@ func classifyTargetError(code sarama.KError) outcome {
 	switch code {
 	case sarama.ErrUnknownTopicOrPartition:
 		// The batch may have been written: a broker also returns this code if the partition is reassigned just after the append.
-		return outcome{action: actionResend, class: forward.UnknownTopic, ambiguous: true, stale: true}
+		return outcome{action: actionResend, class: kafkaio.UnknownTopic, ambiguous: true, stale: true}
 	case sarama.ErrInvalidTopic:
 		// The topic name is illegal or names an internal topic.
-		return outcome{action: actionFail, class: forward.UnknownTopic}
+		return outcome{action: actionFail, class: kafkaio.UnknownTopic}
 	case sarama.ErrTopicAuthorizationFailed, sarama.ErrClusterAuthorizationFailed,
 		sarama.ErrTransactionalIDAuthorizationFailed, sarama.ErrGroupAuthorizationFailed:
 		// Brokers check authorization first, so nothing was appended.
-		return outcome{action: actionFail, class: forward.NotAuthorized}
+		return outcome{action: actionFail, class: kafkaio.NotAuthorized}
 	case sarama.ErrNotLeaderForPartition, sarama.ErrFencedLeaderEpoch, sarama.ErrUnknownLeaderEpoch,
 		sarama.ErrKafkaStorageError, sarama.ErrReplicaNotAvailable:
 		// The broker may have lost leadership or its disk after the append, and the new leader may have the batch.
-		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
+		return outcome{action: actionResend, class: kafkaio.Transient, ambiguous: true, stale: true}
 	case sarama.ErrLeaderNotAvailable, sarama.ErrBrokerNotAvailable, sarama.ErrListenerNotFound:
 		// The partition has no leader, so nothing was appended.
-		return outcome{action: actionResend, class: forward.Transient, stale: true}
+		return outcome{action: actionResend, class: kafkaio.Transient, stale: true}
 	case sarama.ErrNotEnoughReplicas:
 		// The batch was rejected before the append; afterwards the code would be
 		// NOT_ENOUGH_REPLICAS_AFTER_APPEND.
-		return outcome{action: actionResend, class: forward.Transient}
+		return outcome{action: actionResend, class: kafkaio.Transient}
 	case sarama.ErrPolicyViolation:
 		// Azure Event Hubs uses this error code for throttling, so it does not mean that the record is bad.
-		return outcome{action: actionResend, class: forward.Transient}
+		return outcome{action: actionResend, class: kafkaio.Transient}
 	case sarama.ErrThrottlingQuotaExceeded, sarama.ErrOffsetsLoadInProgress,
 		sarama.ErrConsumerCoordinatorNotAvailable, sarama.ErrNotCoordinatorForConsumer,
 		sarama.ErrConcurrentTransactions:
 		// InitProducerId gets these codes from a busy or moving coordinator.
-		return outcome{action: actionResend, class: forward.Transient}
+		return outcome{action: actionResend, class: kafkaio.Transient}
 	case sarama.ErrSASLAuthenticationFailed, sarama.ErrUnsupportedSASLMechanism, sarama.ErrIllegalSASLState,
 		sarama.ErrUnsupportedVersion, sarama.ErrUnsupportedForMessageFormat, sarama.ErrInvalidRequiredAcks,
 		sarama.ErrUnsupportedCompressionType, sarama.ErrInvalidRequest:
 		// The producer's settings do not suit the cluster. The records are not at fault, so use the class Transient, which
 		// keeps them from being dead-lettered.
-		return outcome{action: actionFail, class: forward.Transient}
+		return outcome{action: actionFail, class: kafkaio.Transient}
 	default:
 		// After REQUEST_TIMED_OUT, NOT_ENOUGH_REPLICAS_AFTER_APPEND or an unknown code, the batch may have been written.
-		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
+		return outcome{action: actionResend, class: kafkaio.Transient, ambiguous: true, stale: true}
 	}
 }
 
@@ -134,13 +134,13 @@ func classifyClient(err error) outcome {
 	switch {
 	case errors.As(err, &unencodable):
 		// The request exceeds sarama.MaxRequestSize.
-		return outcome{action: actionSplit, class: forward.TooLarge}
+		return outcome{action: actionSplit, class: kafkaio.TooLarge}
 	case errors.Is(err, sarama.ErrNotConnected), errors.Is(err, errNotSent):
 		// No byte of the request was sent.
-		return outcome{action: actionResend, class: forward.Transient, stale: true}
+		return outcome{action: actionResend, class: kafkaio.Transient, stale: true}
 	default:
 		// EOF, timeout, a response that cannot be read: the request may have arrived.
-		return outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
+		return outcome{action: actionResend, class: kafkaio.Transient, ambiguous: true, stale: true}
 	}
 }
 

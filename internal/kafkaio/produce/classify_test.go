@@ -10,19 +10,19 @@ import (
 	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 func TestProduceErrorDecidesIfBatchIsResentSplitOrFailed(t *testing.T) {
 	written := outcome{action: actionAck}
-	unsure := outcome{action: actionResend, class: forward.Transient, ambiguous: true, stale: true}
-	election := outcome{action: actionResend, class: forward.Transient, stale: true}
-	busy := outcome{action: actionResend, class: forward.Transient}
-	misfit := outcome{action: actionFail, class: forward.Transient}
-	forbidden := outcome{action: actionFail, class: forward.NotAuthorized}
-	renumber := outcome{action: actionResequence, class: forward.Transient}
-	large := outcome{action: actionSplit, class: forward.TooLarge}
-	bad := outcome{action: actionSplit, class: forward.Rejected}
+	unsure := outcome{action: actionResend, class: kafkaio.Transient, ambiguous: true, stale: true}
+	election := outcome{action: actionResend, class: kafkaio.Transient, stale: true}
+	busy := outcome{action: actionResend, class: kafkaio.Transient}
+	misfit := outcome{action: actionFail, class: kafkaio.Transient}
+	forbidden := outcome{action: actionFail, class: kafkaio.NotAuthorized}
+	renumber := outcome{action: actionResequence, class: kafkaio.Transient}
+	large := outcome{action: actionSplit, class: kafkaio.TooLarge}
+	bad := outcome{action: actionSplit, class: kafkaio.Rejected}
 	for _, c := range []struct {
 		err  error
 		want outcome
@@ -38,15 +38,15 @@ func TestProduceErrorDecidesIfBatchIsResentSplitOrFailed(t *testing.T) {
 		{fmt.Errorf("%w: no key", sarama.ErrInvalidRecord), bad},
 		{sarama.ErrInvalidTimestamp, bad},
 		{sarama.ErrPolicyViolation, busy},
-		{sarama.ErrInvalidMessage, outcome{action: actionResend, class: forward.Rejected}},
+		{sarama.ErrInvalidMessage, outcome{action: actionResend, class: kafkaio.Rejected}},
 		{sarama.ErrOutOfOrderSequenceNumber, renumber},
 		{sarama.ErrUnknownProducerID, renumber},
 		{sarama.ErrInvalidProducerEpoch, renumber},
 		{sarama.ErrProducerFenced, renumber},
 		{sarama.ErrInvalidTxnState, renumber},
 		{sarama.ErrInvalidProducerIDMapping, renumber},
-		{sarama.ErrUnknownTopicOrPartition, outcome{action: actionResend, class: forward.UnknownTopic, ambiguous: true, stale: true}},
-		{sarama.ErrInvalidTopic, outcome{action: actionFail, class: forward.UnknownTopic}},
+		{sarama.ErrUnknownTopicOrPartition, outcome{action: actionResend, class: kafkaio.UnknownTopic, ambiguous: true, stale: true}},
+		{sarama.ErrInvalidTopic, outcome{action: actionFail, class: kafkaio.UnknownTopic}},
 		{sarama.ErrTopicAuthorizationFailed, forbidden},
 		{sarama.ErrClusterAuthorizationFailed, forbidden},
 		{sarama.ErrNotLeaderForPartition, unsure},

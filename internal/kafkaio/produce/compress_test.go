@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -28,7 +28,7 @@ func TestOversizeRecordIsRetriedCompressed(t *testing.T) {
 			{Key: []byte("k"), Value: []byte("after")},
 		}
 		acks := produceAll(t, b, topic, records, nil)
-		require.Equal(t, map[forward.Class]int{0: 4, forward.TooLarge: 1}, classes(acks))
+		require.Equal(t, map[kafkaio.Class]int{0: 4, kafkaio.TooLarge: 1}, classes(acks))
 		got := testkafka.ReadExactly(t, b, topic, 4)
 		requireSameBytes(t, records[1:], got)
 		for i, codec := range []sarama.CompressionCodec{sarama.CompressionNone, sarama.CompressionGZIP, sarama.CompressionZSTD, sarama.CompressionNone} {
@@ -53,6 +53,6 @@ func TestOnlyOversizeRecordFailsIfBrokerRejectsCompression(t *testing.T) {
 			return resp, err, b.Attributes&0x07 != 0 // compressed
 		})
 		acks := produceAll(t, c, "plain", []delay.Outgoing{{Value: make([]byte, 5000)}, {Value: []byte("small")}}, nil)
-		require.Equal(t, map[forward.Class]int{0: 1, forward.TooLarge: 1}, classes(acks), refusal.Message)
+		require.Equal(t, map[kafkaio.Class]int{0: 1, kafkaio.TooLarge: 1}, classes(acks), refusal.Message)
 	}
 }

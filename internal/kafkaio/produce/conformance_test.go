@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -44,7 +44,7 @@ func TestProducerBehavesSameOnFakeAndRealBroker(t *testing.T) {
 }
 
 // produceAll produces records and returns their acknowledgements in order of tags.
-func produceAll(t *testing.T, b testkafka.Broker, topic string, records []delay.Outgoing, change func(*Options)) []forward.Ack {
+func produceAll(t *testing.T, b testkafka.Broker, topic string, records []delay.Outgoing, change func(*Options)) []kafkaio.Ack {
 	t.Helper()
 	p, acks := testProducer(t, b, change)
 	require.Nil(t, p.Resolve(t.Context(), topic))
@@ -54,7 +54,7 @@ func produceAll(t *testing.T, b testkafka.Broker, topic string, records []delay.
 	p.Produce(topic, records)
 	got := acks.wait(t, len(records))
 	require.Len(t, got, len(records))
-	sorted := make([]forward.Ack, len(records))
+	sorted := make([]kafkaio.Ack, len(records))
 	for _, a := range got {
 		require.Nil(t, sorted[a.Tag.(int)].Tag, "acknowledged twice")
 		sorted[a.Tag.(int)] = a
@@ -70,7 +70,7 @@ func manyRecords(t *testing.T, b testkafka.Broker) {
 	p, acks := testProducer(t, b, func(o *Options) { o.Linger = time.Millisecond })
 	produceNumbered(p, topic, 0, n, keys)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, keys)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
 }
@@ -118,7 +118,7 @@ func everyByte(t *testing.T, b testkafka.Broker) {
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 1, nil)
 	acks := produceAll(t, b, topic, oddRecords(), nil)
-	require.Equal(t, map[forward.Class]int{0: len(acks)}, classes(acks))
+	require.Equal(t, map[kafkaio.Class]int{0: len(acks)}, classes(acks))
 	requireSameBytes(t, oddRecords(), testkafka.ReadExactly(t, b, topic, len(acks)))
 }
 
@@ -131,7 +131,7 @@ func everyCompression(t *testing.T, b testkafka.Broker) {
 			records = append(records, delay.Outgoing{Key: []byte("k"), Value: bytes.Repeat([]byte("abc"), 20)})
 		}
 		acks := produceAll(t, b, topic, records, func(o *Options) { o.Compression = codec })
-		require.Equal(t, map[forward.Class]int{0: len(acks)}, classes(acks), codec)
+		require.Equal(t, map[kafkaio.Class]int{0: len(acks)}, classes(acks), codec)
 		requireSameBytes(t, records, testkafka.ReadExactly(t, b, topic, len(acks)))
 	}
 }
@@ -205,7 +205,7 @@ func oversize(t *testing.T, b testkafka.Broker) {
 			require.Nil(t, a.Err, "record %d", i)
 		}
 	}
-	require.Equal(t, forward.TooLarge, acks[large].Err.Class)
+	require.Equal(t, kafkaio.TooLarge, acks[large].Err.Class)
 	require.False(t, acks[large].Uncertain)
 	testkafka.ReadExactly(t, b, topic, n-1)
 }
@@ -231,7 +231,7 @@ func oversizeFollowed(t *testing.T, b testkafka.Broker) {
 		require.Equal(t, i >= provenRecords && i%97 == 0, a.Err != nil, "record %d: %v", i, a.Err)
 	}
 	refused := (n - 1) / 97
-	require.Equal(t, map[forward.Class]int{0: n - refused, forward.TooLarge: refused}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n - refused, kafkaio.TooLarge: refused}, classes(got))
 	last := -1
 	for _, r := range testkafka.ReadExactly(t, b, topic, n-refused) {
 		i, err := strconv.Atoi(string(r.Value))
@@ -252,7 +252,7 @@ func oversizeCompressed(t *testing.T, b testkafka.Broker) {
 	}
 	acks := produceAll(t, b, topic, records, func(o *Options) { o.Compression = "lz4" })
 	require.Nil(t, acks[0].Err)
-	require.Equal(t, forward.TooLarge, acks[1].Err.Class)
+	require.Equal(t, kafkaio.TooLarge, acks[1].Err.Class)
 	require.Nil(t, acks[2].Err)
 	requireSameBytes(t, []delay.Outgoing{records[0], records[2]}, testkafka.ReadExactly(t, b, topic, 2))
 }
@@ -260,13 +260,13 @@ func oversizeCompressed(t *testing.T, b testkafka.Broker) {
 func unknownTopic(t *testing.T, b testkafka.Broker) {
 	topic := testkafka.UniqueName(t)
 	p, acks := testProducer(t, b, nil)
-	require.Equal(t, forward.UnknownTopic, p.Resolve(t.Context(), topic).Class)
+	require.Equal(t, kafkaio.UnknownTopic, p.Resolve(t.Context(), topic).Class)
 	produceNumbered(p, topic, 0, 50, 5)
-	require.Equal(t, map[forward.Class]int{forward.UnknownTopic: 50}, classes(acks.wait(t, 50)))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 50)))
 	b.CreateTopic(topic, 3, nil)
 	require.Nil(t, p.Resolve(t.Context(), topic))
 	produceNumbered(p, topic, 0, 50, 5)
-	require.Equal(t, map[forward.Class]int{0: 50, forward.UnknownTopic: 50}, classes(acks.wait(t, 100)))
+	require.Equal(t, map[kafkaio.Class]int{0: 50, kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 100)))
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, 50), 50)
 }
 
@@ -279,12 +279,12 @@ func madeAgain(t *testing.T, b testkafka.Broker) {
 	setPatience(p, time.Second)
 	b.DeleteTopic(topic)
 	produceNumbered(p, topic, 0, 50, 10)
-	require.Equal(t, map[forward.Class]int{0: 50, forward.UnknownTopic: 50}, classes(acks.wait(t, 100)))
+	require.Equal(t, map[kafkaio.Class]int{0: 50, kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 100)))
 	setPatience(p, time.Minute)
 	b.CreateTopic(topic, 2, nil)
 	require.Nil(t, p.Resolve(t.Context(), topic))
 	produceNumbered(p, topic, 0, 50, 10)
-	require.Equal(t, map[forward.Class]int{0: 100, forward.UnknownTopic: 50}, classes(acks.wait(t, 150)))
+	require.Equal(t, map[kafkaio.Class]int{0: 100, kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 150)))
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, 50), 50)
 }
 
@@ -325,7 +325,7 @@ func missingKey(t *testing.T, b testkafka.Broker) {
 			continue
 		}
 		require.NotNil(t, a.Err, "record %d", i)
-		require.Equal(t, forward.Rejected, a.Err.Class)
+		require.Equal(t, kafkaio.Rejected, a.Err.Class)
 	}
 	testkafka.ReadExactly(t, b, topic, len(records)-3)
 }
@@ -341,7 +341,7 @@ func refusedTimestamp(t *testing.T, b testkafka.Broker) {
 	for i, a := range produceAll(t, b, topic, records, nil) {
 		require.Equal(t, i == 7, a.Err != nil, "record %d: %v", i, a.Err)
 		if i == 7 {
-			require.Equal(t, forward.Rejected, a.Err.Class)
+			require.Equal(t, kafkaio.Rejected, a.Err.Class)
 		}
 	}
 	testkafka.ReadExactly(t, b, topic, 19)
@@ -360,7 +360,7 @@ func wrap(t *testing.T, b testkafka.Broker) {
 	testkafka.Produce(t, b, &kgo.Record{Topic: topic, Key: []byte("other"), Value: []byte("0")})
 	p.loop.inbox.post(func(time.Time) { p.loop.topics.byName[topic].parts[0].next = math.MaxInt32 - n/2 })
 	produceNumbered(p, topic, 1, n, 1)
-	require.Equal(t, map[forward.Class]int{0: n - 1}, classes(acks.wait(t, n-1)))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 1}, classes(acks.wait(t, n-1)))
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
 	// The records went in many batches of seven, so several batches were in flight when the sequence number wrapped.

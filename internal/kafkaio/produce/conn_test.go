@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -20,7 +20,7 @@ func TestRecordsAreNotSentOnClosedIdleConnection(t *testing.T) {
 	c.Proxy(0).Refuse()
 	produceNumbered(p, "idle", 1, 10, 1)
 	got := acks.wait(t, 10)
-	require.Equal(t, map[forward.Class]int{0: 1, forward.Transient: 9}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: 1, kafkaio.Transient: 9}, classes(got))
 	setPatience(p, time.Minute)
 	c.Proxy(0).Resume()
 	require.Eventually(t, func() bool { return p.Resolve(t.Context(), "idle") == nil }, testkafka.Timeout, 10*time.Millisecond)

@@ -9,7 +9,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -33,7 +33,7 @@ type loopEnv struct {
 	wg   sync.WaitGroup
 }
 
-func newLoopEnv(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *loopEnv {
+func newLoopEnv(o Options, sink kafkaio.Sink, log *zap.Logger, m *metrics) *loopEnv {
 	config := o.Config("produce")
 	config.Net.MaxOpenRequests = maxInFlight
 	config.Net.ReadTimeout = o.RequestTimeout + min(readMargin, o.RequestTimeout)
@@ -52,7 +52,7 @@ func (e *loopEnv) refreshMetadata(t *topicState, now time.Time) {
 }
 
 // failFastAfter returns how a topic or partition treats new records after a failure.
-func (e *loopEnv) failFastAfter(err *forward.Error, now time.Time) failFast {
+func (e *loopEnv) failFastAfter(err *kafkaio.Error, now time.Time) failFast {
 	if e.synchronous {
 		return failFast{}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -32,7 +32,7 @@ func TestLeaderMovesKeepOrder(t *testing.T) {
 		acks.wait(t, i*n/20)
 	}
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, keys)
 	requireOnce(t, testkafka.ReadExactly(t, c, "moving", n), n)
 	require.Positive(t, counter(t, p.loop.metrics.retries), "nothing was sent again: the leaders did not move in time")
@@ -54,7 +54,7 @@ func TestRetriableErrorsCauseNoDuplicates(t *testing.T) {
 			p, acks := testProducer(t, c, func(o *Options) { o.MaxBatchRecords = 100 })
 			produceNumbered(p, "faulty", 0, n, keys)
 			got := acks.wait(t, n)
-			require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+			require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 			requireTagsInOrder(t, got, n, keys)
 			requireOnce(t, testkafka.ReadExactly(t, c, "faulty", n), n)
 			require.Equal(t, 2, h.Hits())
@@ -74,7 +74,7 @@ func TestDisconnectsLoseNoRecords(t *testing.T) {
 	p, acks := testProducer(t, c, func(o *Options) { o.MaxBatchRecords = 50 })
 	produceNumbered(p, "dropped", 0, n, keys)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, keys)
 	requireOnce(t, testkafka.ReadExactly(t, c, "dropped", n), n)
 	require.Positive(t, counter(t, p.loop.metrics.disconnected))
@@ -89,7 +89,7 @@ func TestRecordsFailInOrderWhenRetriesTimeOut(t *testing.T) {
 	require.NoError(t, h.Wait(t.Context(), 1))
 	setPatience(p, 300*time.Millisecond)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{forward.Transient: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Transient: n}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	require.ErrorContains(t, got[0].Err, "short/0")
 	for _, a := range got {
@@ -98,14 +98,14 @@ func TestRecordsFailInOrderWhenRetriesTimeOut(t *testing.T) {
 
 	// Until Resolve is called, new records fail too.
 	produceNumbered(p, "short", n, n+10, 1)
-	require.Equal(t, map[forward.Class]int{forward.Transient: n + 10}, classes(acks.wait(t, n+10)))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Transient: n + 10}, classes(acks.wait(t, n+10)))
 
 	setPatience(p, time.Minute)
 	h.Remove()
 	require.Nil(t, p.Resolve(t.Context(), "short"))
 	produceNumbered(p, "short", 0, n, 1)
 	got = acks.wait(t, 2*n+10)
-	require.Equal(t, map[forward.Class]int{forward.Transient: n + 10, 0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Transient: n + 10, 0: n}, classes(got))
 	requireOnce(t, testkafka.ReadExactly(t, c, "short", n), n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced), "the sequence had a gap")
 }
@@ -128,18 +128,18 @@ func TestPossiblyWrittenBatchIsRetriedBeyondRetryTimeout(t *testing.T) {
 	require.NoError(t, refused.Wait(ctx, 5)) // Five retries take twice as long as Patience.
 	require.Empty(t, acks.all())
 	refused.Remove()
-	require.Equal(t, map[forward.Class]int{0: n}, classes(acks.wait(t, n)))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(acks.wait(t, n)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "unsure", n), n)
 }
 
 func TestPermanentTopicErrorFailsOnlyThatTopicsRecords(t *testing.T) {
 	for _, c := range []struct {
 		fault *kerr.Error
-		class forward.Class
+		class kafkaio.Class
 	}{
-		{kerr.TopicAuthorizationFailed, forward.NotAuthorized},
-		{kerr.UnsupportedCompressionType, forward.Transient},
-		{kerr.InvalidTopicException, forward.UnknownTopic},
+		{kerr.TopicAuthorizationFailed, kafkaio.NotAuthorized},
+		{kerr.UnsupportedCompressionType, kafkaio.Transient},
+		{kerr.InvalidTopicException, kafkaio.UnknownTopic},
 	} {
 		t.Run(c.fault.Message, func(t *testing.T) {
 			cluster := testkafka.Fake(t, kfake.SeedTopics(2, "refused", "open"))
@@ -148,7 +148,7 @@ func TestPermanentTopicErrorFailsOnlyThatTopicsRecords(t *testing.T) {
 			produceNumbered(p, "refused", 0, 100, 5)
 			produceNumbered(p, "open", 0, 100, 5)
 			got := acks.wait(t, 200)
-			require.Equal(t, map[forward.Class]int{0: 100, c.class: 100}, classes(got))
+			require.Equal(t, map[kafkaio.Class]int{0: 100, c.class: 100}, classes(got))
 			requireOnce(t, testkafka.ReadExactly(t, cluster, "open", 100), 100)
 		})
 	}
@@ -159,18 +159,18 @@ func TestProduceToMissingTopicFailsUntilTopicIsCreated(t *testing.T) {
 	p, acks := testProducer(t, c, nil)
 	refusal := p.Resolve(t.Context(), "later")
 	require.NotNil(t, refusal)
-	require.Equal(t, forward.UnknownTopic, refusal.Class)
+	require.Equal(t, kafkaio.UnknownTopic, refusal.Class)
 	require.ErrorContains(t, refusal, "later")
 
 	produceNumbered(p, "later", 0, 50, 5)
 	produceNumbered(p, "known", 0, 50, 5)
 	got := acks.wait(t, 100)
-	require.Equal(t, map[forward.Class]int{0: 50, forward.UnknownTopic: 50}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: 50, kafkaio.UnknownTopic: 50}, classes(got))
 
 	c.CreateTopic("later", 3, nil)
 	require.Nil(t, p.Resolve(t.Context(), "later"))
 	produceNumbered(p, "later", 0, 50, 5)
-	require.Equal(t, map[forward.Class]int{0: 100, forward.UnknownTopic: 50}, classes(acks.wait(t, 150)))
+	require.Equal(t, map[kafkaio.Class]int{0: 100, kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 150)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "later", 50), 50)
 }
 
@@ -184,13 +184,13 @@ func TestProduceResumesAfterTopicIsRecreated(t *testing.T) {
 	c.DeleteTopic("deleted")
 	produceNumbered(p, "deleted", 0, 50, 10)
 	got := acks.wait(t, 100)
-	require.Equal(t, map[forward.Class]int{0: 50, forward.UnknownTopic: 50}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: 50, kafkaio.UnknownTopic: 50}, classes(got))
 
 	setPatience(p, time.Minute)
 	c.CreateTopic("deleted", 2, nil)
 	require.Nil(t, p.Resolve(t.Context(), "deleted"))
 	produceNumbered(p, "deleted", 0, 50, 10)
-	require.Equal(t, map[forward.Class]int{0: 100, forward.UnknownTopic: 50}, classes(acks.wait(t, 150)))
+	require.Equal(t, map[kafkaio.Class]int{0: 100, kafkaio.UnknownTopic: 50}, classes(acks.wait(t, 150)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "deleted", 50), 50)
 }
 
@@ -209,7 +209,7 @@ func TestOversizeRecordDoesNotFailItsBatch(t *testing.T) {
 	}
 	p.Produce("limited", records)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n - 1, forward.TooLarge: 1}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 1, kafkaio.TooLarge: 1}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	require.NotNil(t, got[large].Err)
 	require.Len(t, testkafka.ReadExactly(t, c, "limited", n-1), n-1)
@@ -249,7 +249,7 @@ func TestOutcomesKeepSendOrderIfBrokerRejectsSomeRecords(t *testing.T) {
 	for i, a := range got {
 		require.Equal(t, i == 0 || i == 5 || i == 6 || i == n-1, a.Err != nil, i)
 	}
-	require.Equal(t, map[forward.Class]int{0: n - 4, forward.Rejected: 4}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 4, kafkaio.Rejected: 4}, classes(got))
 	require.Len(t, testkafka.ReadExactly(t, c, "checked", n-4), n-4)
 }
 
@@ -270,7 +270,7 @@ func TestRejectedBatchIsSplitUntilOnlyInvalidRecordFails(t *testing.T) {
 	}
 	p.Produce("halved", records)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n - 1, forward.Rejected: 1}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 1, kafkaio.Rejected: 1}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	require.NotNil(t, got[21].Err)
 	require.Len(t, testkafka.ReadExactly(t, c, "halved", n-1), n-1)
@@ -281,11 +281,11 @@ func TestProducerTopicLookupReportsMissingOrForbiddenTopic(t *testing.T) {
 	c.Fault(kfake.Fault{Keys: []kmsg.Key{3}, Topic: "forbidden", Err: kerr.TopicAuthorizationFailed, Count: -1})
 	p, _ := testProducer(t, c, nil)
 	require.Nil(t, p.Resolve(t.Context(), "there"))
-	require.Equal(t, forward.NotAuthorized, p.Resolve(t.Context(), "forbidden").Class)
-	require.Equal(t, forward.UnknownTopic, p.Resolve(t.Context(), "missing").Class)
+	require.Equal(t, kafkaio.NotAuthorized, p.Resolve(t.Context(), "forbidden").Class)
+	require.Equal(t, kafkaio.UnknownTopic, p.Resolve(t.Context(), "missing").Class)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Equal(t, forward.Transient, p.Resolve(ended, "there").Class)
+	require.Equal(t, kafkaio.Transient, p.Resolve(ended, "there").Class)
 }
 
 func TestProducerTopicLookupConnectsOnlyToPartitionLeaders(t *testing.T) {
@@ -318,7 +318,7 @@ func TestInitProducerIDIsRetried(t *testing.T) {
 	h := c.Fault(kfake.Fault{Keys: []kmsg.Key{22}, Err: kerr.CoordinatorLoadInProgress, Count: 3})
 	p, acks := testProducer(t, c, nil)
 	produceNumbered(p, "numbered", 0, 10, 1)
-	require.Equal(t, map[forward.Class]int{0: 10}, classes(acks.wait(t, 10)))
+	require.Equal(t, map[kafkaio.Class]int{0: 10}, classes(acks.wait(t, 10)))
 	require.Equal(t, 3, h.Hits())
 }
 
@@ -330,7 +330,7 @@ func TestRecordsFailAsUnauthorizedIfProducerIDIsDenied(t *testing.T) {
 	require.NoError(t, refused.Wait(t.Context(), 2)) // The second request shows that the first response has arrived.
 	setPatience(p, 200*time.Millisecond)
 	got := acks.wait(t, 10)
-	require.Equal(t, map[forward.Class]int{forward.NotAuthorized: 10}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.NotAuthorized: 10}, classes(got))
 	require.ErrorContains(t, got[0].Err, "producer id")
 }
 
@@ -347,7 +347,7 @@ func TestRecordsAreWrittenOnceAfterProducerForgetsIdleTopic(t *testing.T) {
 	produceNumbered(p, "idle", 10, 20, 1)
 	acks.wait(t, 30)
 	produceNumbered(p, "busy", 10, 20, 1)
-	require.Equal(t, map[forward.Class]int{0: 40}, classes(acks.wait(t, 40)))
+	require.Equal(t, map[kafkaio.Class]int{0: 40}, classes(acks.wait(t, 40)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "idle", 20), 20)
 	requireOnce(t, testkafka.ReadExactly(t, c, "busy", 20), 20)
 }

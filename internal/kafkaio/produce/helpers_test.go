@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -23,13 +23,13 @@ import (
 // ackLog is a sink that stores all acknowledgements.
 type ackLog struct {
 	mu    sync.Mutex
-	acks  []forward.Ack
+	acks  []kafkaio.Ack
 	grown chan struct{} // capacity 1
 }
 
 func newAckLog() *ackLog { return &ackLog{grown: make(chan struct{}, 1)} }
 
-func (a *ackLog) sink(acks []forward.Ack) {
+func (a *ackLog) sink(acks []kafkaio.Ack) {
 	a.mu.Lock()
 	a.acks = append(a.acks, acks...)
 	a.mu.Unlock()
@@ -39,7 +39,7 @@ func (a *ackLog) sink(acks []forward.Ack) {
 	}
 }
 
-func (a *ackLog) all() []forward.Ack {
+func (a *ackLog) all() []kafkaio.Ack {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.acks)
@@ -52,7 +52,7 @@ func (a *ackLog) reset() {
 }
 
 // wait returns the acknowledgements as soon as there are n.
-func (a *ackLog) wait(t testing.TB, n int) []forward.Ack {
+func (a *ackLog) wait(t testing.TB, n int) []kafkaio.Ack {
 	t.Helper()
 	timer := time.NewTimer(testkafka.Timeout)
 	defer timer.Stop()
@@ -69,8 +69,8 @@ func (a *ackLog) wait(t testing.TB, n int) []forward.Ack {
 }
 
 // classes counts the acknowledgements by class; 0 is success.
-func classes(acks []forward.Ack) map[forward.Class]int {
-	m := make(map[forward.Class]int)
+func classes(acks []kafkaio.Ack) map[kafkaio.Class]int {
+	m := make(map[kafkaio.Class]int)
 	for _, a := range acks {
 		if a.Err == nil {
 			m[0]++
@@ -142,7 +142,7 @@ func requireOnce(t testing.TB, records []*kgo.Record, n int) {
 }
 
 // requireTagsInOrder checks that each record was acknowledged once, and in order for each key.
-func requireTagsInOrder(t testing.TB, acks []forward.Ack, n, keys int) {
+func requireTagsInOrder(t testing.TB, acks []kafkaio.Ack, n, keys int) {
 	t.Helper()
 	require.Len(t, acks, n)
 	last := make(map[int]int)

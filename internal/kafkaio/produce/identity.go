@@ -10,8 +10,8 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -194,9 +194,9 @@ func (sq *sequencer) handleIdentity(resp *sarama.InitProducerIDResponse, err err
 	sq.onIdentity(now)
 }
 
-func (sq *sequencer) identityError() (forward.Class, error) {
+func (sq *sequencer) identityError() (kafkaio.Class, error) {
 	if sq.identityErr == nil {
-		return forward.Transient, errNoIdentity
+		return kafkaio.Transient, errNoIdentity
 	}
 	return classify(sq.identityErr).class, sq.identityErr
 }

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -89,7 +89,7 @@ func TestSequenceIsNotReusedWhenTopicIDChanges(t *testing.T) {
 		l.brokers.handleResponse(r, taken("t", int64(i)), testTime)
 		l.flush(testTime)
 	}
-	require.Equal(t, map[forward.Class]int{0: 4}, classes(acks.all()))
+	require.Equal(t, map[kafkaio.Class]int{0: 4}, classes(acks.all()))
 }
 
 // taken returns a response that acknowledges a batch of partition 0 at an offset.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // inboxKeep is the capacity, in records, of the largest buffer that the inbox keeps for reuse: about 7 MiB.
@@ -20,7 +20,7 @@ const yieldRecords = 512
 // inbox carries records and events from other goroutines to the event loop, in the order of their arrival.
 type inbox struct {
 	wake chan struct{} // capacity 1
-	sink forward.Sink  // receives the errors of records that arrive after close
+	sink kafkaio.Sink  // receives the errors of records that arrive after close
 
 	mu      sync.Mutex // guards the fields below; held for copying only
 	items   []inboxItem
@@ -40,7 +40,7 @@ type inboxItem struct {
 	ms    int64 // Unix ms when Produce was called
 }
 
-func newInbox(sink forward.Sink) *inbox {
+func newInbox(sink kafkaio.Sink) *inbox {
 	return &inbox{wake: make(chan struct{}, 1), sink: sink}
 }
 
@@ -63,12 +63,12 @@ func (in *inbox) add(topic string, records []delay.Outgoing, ms int64) {
 }
 
 // reject fails records with ErrClosed.
-// It reports them on a new goroutine, because the caller may hold a lock that the forward.Sink needs.
+// It reports them on a new goroutine, because the caller may hold a lock that the kafkaio.Sink needs.
 func (in *inbox) reject(records []delay.Outgoing) {
-	acks := make([]forward.Ack, 0, len(records))
+	acks := make([]kafkaio.Ack, 0, len(records))
 	for i := range records {
-		err := &forward.Error{Class: forward.Transient, Err: ErrClosed}
-		acks = append(acks, forward.Ack{Tag: records[i].Tag, Err: err})
+		err := &kafkaio.Error{Class: kafkaio.Transient, Err: ErrClosed}
+		acks = append(acks, kafkaio.Ack{Tag: records[i].Tag, Err: err})
 	}
 	go in.sink(acks)
 }

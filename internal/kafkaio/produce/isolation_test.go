@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -68,7 +68,7 @@ func TestStuckTopicDoesNotBlockOthers(t *testing.T) {
 	release()
 	const all = (stuck + 1) * rounds * 10
 	got := acks.wait(t, all)
-	require.Equal(t, map[forward.Class]int{0: all}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: all}, classes(got))
 	for _, name := range append(names, "well") {
 		requireOnce(t, testkafka.ReadExactly(t, c, name, rounds*10), rounds*10)
 	}
@@ -126,7 +126,7 @@ func TestManyStuckTopicsDoNotBlockOthers(t *testing.T) {
 	}
 	require.Len(t, acks.all(), n)
 	released.Store(true)
-	require.Equal(t, map[forward.Class]int{0: stuck + n}, classes(acks.wait(t, stuck+n)))
+	require.Equal(t, map[kafkaio.Class]int{0: stuck + n}, classes(acks.wait(t, stuck+n)))
 	for _, name := range names {
 		require.Len(t, testkafka.ReadExactly(t, c, name, 1), 1)
 	}
@@ -191,13 +191,13 @@ func TestCloseReportsOutcomeOfUnackedRecords(t *testing.T) {
 	requireTagsInOrder(t, got, n, 1)
 	for i, a := range got {
 		require.NotNil(t, a.Err)
-		require.Equal(t, forward.Transient, a.Err.Class)
+		require.Equal(t, kafkaio.Transient, a.Err.Class)
 		require.Equal(t, i < 10, a.Uncertain, "only what was sent is uncertain: %d", i)
 	}
 	// Records produced after Close fail, and a second Close is harmless.
 	p.Produce("well", []delay.Outgoing{outgoing("well", "k", 0)})
 	late := acks.wait(t, 2*n+1)[2*n]
-	require.Equal(t, forward.Transient, late.Err.Class)
+	require.Equal(t, kafkaio.Transient, late.Err.Class)
 	require.False(t, late.Uncertain)
 	require.NotNil(t, p.Resolve(t.Context(), "well"))
 	_ = closeProducer(t, p, time.Second)
@@ -209,7 +209,7 @@ func TestCloseWaitsForRecordsInFlight(t *testing.T) {
 	p, acks := testProducer(t, c, func(o *Options) { o.Linger = time.Hour })
 	produceNumbered(p, "last", 0, n, 10)
 	require.NoError(t, closeProducer(t, p, 10*time.Second), "nothing may wait for company any more")
-	require.Equal(t, map[forward.Class]int{0: n}, classes(acks.all()))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(acks.all()))
 	requireOnce(t, testkafka.ReadExactly(t, c, "last", n), n)
 }
 
@@ -217,9 +217,9 @@ func TestUnreachableBrokersFailRecordsAsTransient(t *testing.T) {
 	p, acks := testProducer(t, testkafka.Addrs{"127.0.0.1:1"}, func(o *Options) { o.Patience = 100 * time.Millisecond })
 	produceNumbered(p, "any", 0, 10, 1)
 	got := acks.wait(t, 10)
-	require.Equal(t, map[forward.Class]int{forward.Transient: 10}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Transient: 10}, classes(got))
 	requireTagsInOrder(t, got, 10, 1)
-	require.Equal(t, forward.Transient, p.Resolve(t.Context(), "any").Class)
+	require.Equal(t, kafkaio.Transient, p.Resolve(t.Context(), "any").Class)
 	require.NoError(t, closeProducer(t, p, time.Second))
 }
 

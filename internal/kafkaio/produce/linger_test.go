@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -57,7 +57,7 @@ func TestBatchesWaitingForBusyBrokerAreSentInOneRequest(t *testing.T) {
 	produceLingering(t, p, "a", 10)
 	produceLingering(t, p, "b", 10)
 	release()
-	require.Equal(t, map[forward.Class]int{0: 21}, classes(acks.wait(t, 21)))
+	require.Equal(t, map[kafkaio.Class]int{0: 21}, classes(acks.wait(t, 21)))
 	require.Equal(t, 2, counter(t, p.loop.metrics.requests))
 }
 

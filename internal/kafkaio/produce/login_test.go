@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -41,6 +41,6 @@ func TestRecordsAreWrittenOnceDespiteFailedReauthentication(t *testing.T) {
 		produce()
 	}
 
-	require.Equal(t, map[forward.Class]int{0: n}, classes(acks.all()))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(acks.all()))
 	requireOnce(t, testkafka.ReadExactly(t, c, "orders", n), n)
 }

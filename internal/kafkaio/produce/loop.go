@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 var (
@@ -46,7 +46,7 @@ type eventLoop struct {
 	ended       chan struct{} // closed after the last acknowledgement
 }
 
-func newEventLoop(o Options, sink forward.Sink, log *zap.Logger, m *metrics) *eventLoop {
+func newEventLoop(o Options, sink kafkaio.Sink, log *zap.Logger, m *metrics) *eventLoop {
 	env := newLoopEnv(o, sink, log, m)
 	byName := make(map[string]*topicState)
 	l := &eventLoop{loopEnv: env, ended: make(chan struct{})}
@@ -173,8 +173,8 @@ func (l *eventLoop) beginClose(time.Time) { l.closing = true }
 func (l *eventLoop) abandon(now time.Time) {
 	l.closing = true
 	l.abandoned = l.acks.pending
-	refused := &forward.Error{Class: forward.Transient, Err: l.withQuota(ErrClosed, now)}
-	unanswered := &forward.Error{Class: forward.Transient, Err: l.withQuota(errUnacknowledged, now)}
+	refused := &kafkaio.Error{Class: kafkaio.Transient, Err: l.withQuota(ErrClosed, now)}
+	unanswered := &kafkaio.Error{Class: kafkaio.Transient, Err: l.withQuota(errUnacknowledged, now)}
 	for _, t := range l.topics.byName {
 		l.acks.failUnassigned(t, refused)
 		for _, p := range t.parts {
@@ -195,7 +195,7 @@ func (l *eventLoop) shutdown() {
 func (l *eventLoop) accept(name string, records []delay.Outgoing, ms int64, now time.Time) {
 	l.acks.pending += len(records)
 	if l.closing {
-		l.acks.ack(records, &forward.Error{Class: forward.Transient, Err: ErrClosed}, false)
+		l.acks.ack(records, &kafkaio.Error{Class: kafkaio.Transient, Err: ErrClosed}, false)
 		return
 	}
 	l.topics.add(name, records, ms, now)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -45,19 +45,19 @@ type metadataUpdate struct {
 }
 
 // writeError returns why no partition of the topic can be written, or nil if at least one can.
-func (v *topicMetadata) writeError() *forward.Error {
+func (v *topicMetadata) writeError() *kafkaio.Error {
 	switch {
 	case v.err != nil:
-		return &forward.Error{Class: classify(v.err).class, Err: fmt.Errorf("look up topic %s: %w", v.name, v.err)}
+		return &kafkaio.Error{Class: classify(v.err).class, Err: fmt.Errorf("look up topic %s: %w", v.name, v.err)}
 	case v.forbidden:
-		return &forward.Error{Class: forward.NotAuthorized, Err: fmt.Errorf("write to topic %s: %w", v.name, sarama.ErrTopicAuthorizationFailed)}
+		return &kafkaio.Error{Class: kafkaio.NotAuthorized, Err: fmt.Errorf("write to topic %s: %w", v.name, sarama.ErrTopicAuthorizationFailed)}
 	case !slices.ContainsFunc(v.parts, func(p partitionMetadata) bool { return p.leader >= 0 }):
-		return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("topic %s: %w", v.name, v.parts[0].leaderError())}
+		return &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("topic %s: %w", v.name, v.parts[0].leaderError())}
 	}
 	return nil
 }
 
-func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
+func (v *topicMetadata) partitionWriteError(partition int32) *kafkaio.Error {
 	if r := v.writeError(); r != nil {
 		return r
 	}
@@ -68,7 +68,7 @@ func (v *topicMetadata) partitionWriteError(partition int32) *forward.Error {
 	if p.leader >= 0 {
 		return nil
 	}
-	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, p.leaderError())}
+	return &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("partition %s/%d: %w", v.name, partition, p.leaderError())}
 }
 
 // metadataFetcher combines the lookups of several topics into one metadata request. Sharing a request is safe: brokers answer

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -20,5 +20,5 @@ func TestMissingTopicIsCheckedWithSecondBroker(t *testing.T) {
 	p, acks := testProducer(t, testkafka.Addrs{c.Proxy(0).Addr()}, nil)
 	require.Nil(t, p.Resolve(t.Context(), "here")) // The first broker is connected.
 	produceNumbered(p, "there", 0, 10, 1)
-	require.Equal(t, map[forward.Class]int{0: 10}, classes(acks.wait(t, 10)))
+	require.Equal(t, map[kafkaio.Class]int{0: 10}, classes(acks.wait(t, 10)))
 }

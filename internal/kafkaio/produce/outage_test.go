@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -73,7 +73,7 @@ func answerLost(t *testing.T, b proxied) {
 	require.Len(t, acks.all(), n)
 	b.Proxy(1).Resume()
 	got := acks.wait(t, 2*n)
-	require.Equal(t, map[forward.Class]int{0: 2 * n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: 2 * n}, classes(got))
 	requireTagsInOrder(t, got, 2*n, 10)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, 2*n), 2*n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
@@ -92,7 +92,7 @@ func connectionsBreak(t *testing.T, b proxied) {
 		}
 	}
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, keys)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
 	require.Positive(t, counter(t, p.loop.metrics.disconnected))
@@ -151,7 +151,7 @@ func offlinePartition(t *testing.T, b proxied) {
 	for _, a := range acks.all() {
 		if a.Err != nil {
 			require.True(t, offline(a.Tag.(numberedTag).number), "record %d is not for the partition without a leader", a.Tag)
-			require.Equal(t, forward.Transient, a.Err.Class)
+			require.Equal(t, kafkaio.Transient, a.Err.Class)
 			require.Equal(t, delay.Part{Index: 1, Of: 3}, a.Err.Part)
 			require.False(t, a.Uncertain)
 		}
@@ -194,7 +194,7 @@ func frozenFollower(t *testing.T, b *testkafka.Cluster) {
 	require.Eventually(t, func() bool { return counter(t, p.loop.metrics.retries) >= 2 }, testkafka.Timeout, 10*time.Millisecond)
 	b.Thaw(1)
 	got := acks.wait(t, 2*n)
-	require.Equal(t, map[forward.Class]int{0: 2 * n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: 2 * n}, classes(got))
 	requireOnce(t, testkafka.ReadExactly(t, b, slow, n), n)
 	requireOnce(t, testkafka.ReadExactly(t, b, well, n), n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
@@ -222,7 +222,7 @@ func throttles(t *testing.T, b *testkafka.Cluster) {
 	p.Produce(topic, large(topic, provenRecords, n))
 	require.Eventually(t, func() bool { return throttled(p) }, testkafka.Timeout, 10*time.Millisecond)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
@@ -281,7 +281,7 @@ func leaderStops(t *testing.T, b *testkafka.Cluster) {
 		}
 	}
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, keys)
 	b.Restart(2)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
@@ -307,7 +307,7 @@ func tooFewReplicas(t *testing.T, b *testkafka.Cluster) {
 			t.Logf("still taken: %d in the log", n)
 			return false
 		}
-		require.Equal(t, forward.Transient, last.Err.Class)
+		require.Equal(t, kafkaio.Transient, last.Err.Class)
 		require.False(t, last.Uncertain)
 		return true
 	}, testkafka.Timeout, 10*time.Millisecond)
@@ -346,11 +346,11 @@ func TestMissingWriteACLFailsRecords(t *testing.T) {
 	describeOnly(forbidden)
 	require.Eventually(t, func() bool {
 		err := p.Resolve(t.Context(), forbidden)
-		return err != nil && err.Class == forward.NotAuthorized
+		return err != nil && err.Class == kafkaio.NotAuthorized
 	}, testkafka.Timeout, 50*time.Millisecond)
 	produceNumbered(p, forbidden, 0, 20, 5)
 	produceNumbered(p, allowed, 0, 20, 5)
-	require.Equal(t, map[forward.Class]int{0: 20, forward.NotAuthorized: 20}, classes(acks.wait(t, 40)))
+	require.Equal(t, map[kafkaio.Class]int{0: 20, kafkaio.NotAuthorized: 20}, classes(acks.wait(t, 40)))
 	requireOnce(t, testkafka.ReadExactly(t, b, allowed, 20), 20)
 
 	require.Nil(t, p.Resolve(t.Context(), later))
@@ -359,6 +359,6 @@ func TestMissingWriteACLFailsRecords(t *testing.T) {
 		n := len(acks.all())
 		produceNumbered(p, later, 0, 1, 1)
 		last := acks.wait(t, n+1)[n]
-		return last.Err != nil && last.Err.Class == forward.NotAuthorized && !last.Uncertain
+		return last.Err != nil && last.Err.Class == kafkaio.NotAuthorized && !last.Uncertain
 	}, testkafka.Timeout, 50*time.Millisecond)
 }

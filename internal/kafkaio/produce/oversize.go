@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -58,7 +58,7 @@ func (ps *partitionScheduler) abandonOversized(p *partitionState, now time.Time)
 	if b.large.closes < oversizeCloses || b.awaited() {
 		return
 	}
-	err := partitionError(p, forward.TooLarge, p.waitReason())
+	err := partitionError(p, kafkaio.TooLarge, p.waitReason())
 	ps.log.Warn("produce outcome unknown: the record is not sent again", zap.Error(err))
 	ps.acks.complete(p.pop(), err, true)
 	ps.clearFailure(p)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -35,7 +35,7 @@ func TestBatchesQueuedBehindStuckBatchTimeOut(t *testing.T) {
 	produceNumbered(p, "unsure", n, 2*n, 1)
 	for _, a := range acks.wait(t, n) {
 		require.GreaterOrEqual(t, a.Tag.(numberedTag).number, n)
-		require.Equal(t, forward.Transient, a.Err.Class)
+		require.Equal(t, kafkaio.Transient, a.Err.Class)
 		require.Equal(t, delay.Part{Index: 0, Of: 1}, a.Err.Part)
 		require.False(t, a.Uncertain)
 	}
@@ -44,7 +44,7 @@ func TestBatchesQueuedBehindStuckBatchTimeOut(t *testing.T) {
 	require.Nil(t, p.ResolvePart(t.Context(), "unsure", 0))
 	produceNumbered(p, "unsure", n, 2*n, 1)
 	got := acks.wait(t, 3*n)
-	require.Equal(t, map[forward.Class]int{forward.Transient: n, 0: 2 * n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Transient: n, 0: 2 * n}, classes(got))
 	requireTagsInOrder(t, got[n:], 2*n, 1)
 	requireOnce(t, testkafka.ReadExactly(t, c, "unsure", 2*n), 2*n)
 }
@@ -55,9 +55,9 @@ func TestLeaderlessPartitionGivesTransientWriteError(t *testing.T) {
 	require.Nil(t, v.partitionWriteError(0))
 	for _, none := range []int32{1, 2} {
 		refusal := v.partitionWriteError(none)
-		require.Equal(t, forward.Transient, refusal.Class)
+		require.Equal(t, kafkaio.Transient, refusal.Class)
 		require.ErrorContains(t, refusal, fmt.Sprint("some/", none))
 	}
 	v.forbidden = true
-	require.Equal(t, forward.NotAuthorized, v.partitionWriteError(0).Class)
+	require.Equal(t, kafkaio.NotAuthorized, v.partitionWriteError(0).Class)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -81,7 +81,7 @@ func TestKeylessRecordsPreferSlowToFailingPartition(t *testing.T) {
 	topic.parts[0].isolation.slow, topic.parts[2].isolation.slow = true, true
 	for range 50 {
 		topic.sticky = topic.parts[1]
-		topic.parts[1].failFast.err = &forward.Error{Class: forward.Transient, Err: connection.ErrNoLeader}
+		topic.parts[1].failFast.err = &kafkaio.Error{Class: kafkaio.Transient, Err: connection.ErrNoLeader}
 		require.NotSame(t, topic.parts[1], topic.keyless())
 	}
 }

@@ -3,7 +3,7 @@ package produce
 import (
 	"sync"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // ackCounter counts the acknowledgements of one transaction's records. It stores only the failures, so that a successful
@@ -11,7 +11,7 @@ import (
 type ackCounter struct {
 	mu        sync.Mutex // guards the fields below
 	remaining int
-	failed    map[any]*forward.Error // by tag
+	failed    map[any]*kafkaio.Error // by tag
 	done      chan struct{}          // closed when remaining is 0
 }
 
@@ -19,12 +19,12 @@ func (a *ackCounter) expect(n int) <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.remaining = n
-	a.failed = make(map[any]*forward.Error)
+	a.failed = make(map[any]*kafkaio.Error)
 	a.done = make(chan struct{})
 	return a.done
 }
 
-func (a *ackCounter) add(acks []forward.Ack) {
+func (a *ackCounter) add(acks []kafkaio.Ack) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range acks {
@@ -44,7 +44,7 @@ func (a *ackCounter) left() int {
 	return a.remaining
 }
 
-func (a *ackCounter) takeFailed() map[any]*forward.Error {
+func (a *ackCounter) takeFailed() map[any]*kafkaio.Error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	failed := a.failed

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -86,9 +86,9 @@ func (c *PoolClient) share(v metadataUpdate) {
 	}
 }
 
-// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil.
+// Resolve implements kafkaio.Producer: it returns why a topic cannot be written, or nil.
 // Unlike Producer.Resolve, it does not clear the topic's earlier failure, because each transaction does that when it starts.
-func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
+func (c *PoolClient) Resolve(ctx context.Context, topic string) *kafkaio.Error {
 	view, err := c.metadata.await(ctx, topic)
 	if err != nil {
 		return lookupError(topic, err)
@@ -96,8 +96,8 @@ func (c *PoolClient) Resolve(ctx context.Context, topic string) *forward.Error {
 	return view.writeError()
 }
 
-// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
-func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+// ResolvePart implements kafkaio.Producer: it returns why one partition cannot be written, or nil.
+func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition int32) *kafkaio.Error {
 	view, err := c.metadata.await(ctx, topic)
 	if err != nil {
 		return lookupError(topic, err)
@@ -106,7 +106,7 @@ func (c *PoolClient) ResolvePart(ctx context.Context, topic string, partition in
 }
 
 // Troubles lists the brokers that are throttling the pool's producers because of a quota.
-func (c *PoolClient) Troubles() []forward.Trouble { return c.throttling.Troubles(time.Now()) }
+func (c *PoolClient) Troubles() []kafkaio.Trouble { return c.throttling.Troubles(time.Now()) }
 
 // Throttled reports whether a topic's records wait only because of a quota.
 func (c *PoolClient) Throttled(topic string) bool {

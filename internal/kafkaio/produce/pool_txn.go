@@ -10,11 +10,10 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -31,16 +30,16 @@ const (
 // Each Call without an error of its own may be retried.
 var ErrCallFailed = errors.New("a record or offset was refused")
 
-var errOutOfTime = fmt.Errorf("%w: %w", errTooSlow, scheduler.ErrBatchTooSlow)
+var errOutOfTime = fmt.Errorf("%w: %w", errTooSlow, kafkaio.ErrBatchTooSlow)
 
 // Call is the records and the offset that one source partition contributes to a transaction.
 type Call struct {
-	scheduler.Commit
+	kafkaio.Commit
 	// Records are the records to write. Their tags must be distinct and comparable.
 	Records []delay.Outgoing
 	// Refusals is nil if no record was rejected. Otherwise Refusals[i] is the error of Records[i], or nil.
-	Refusals []*forward.Error
-	// Err is why the offset was rejected, or nil. scheduler.ErrGone means that one broker reports the source topic as deleted.
+	Refusals []*kafkaio.Error
+	// Err is why the offset was rejected, or nil. kafkaio.ErrGone means that one broker reports the source topic as deleted.
 	// That broker's metadata may be stale, so the caller must confirm the deletion.
 	Err error
 }
@@ -153,7 +152,7 @@ func (x *Txn) commit(ctx context.Context) error {
 
 // Probe tests whether records would be accepted: it writes them in a transaction under a spare transactional id, and aborts.
 // It returns each record's error by index, or nil if no record was rejected.
-func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*forward.Error, error) {
+func (p *Pool) Probe(ctx context.Context, records []delay.Outgoing) ([]*kafkaio.Error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.client.opts.Timeout*3/4, errTooSlow)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
@@ -262,13 +261,13 @@ func (s *slot) awaitAcks(ctx context.Context, done, offsets <-chan struct{}) err
 
 // blame stores each failed record's error in Call.Refusals. If the records failed because the transactional id is fenced or
 // not authorized, blame returns that error instead.
-func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*forward.Error) error {
+func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*kafkaio.Error) error {
 	for _, err := range failed {
 		if isFenced(err.Err) || errors.Is(err.Err, sarama.ErrTransactionalIDAuthorizationFailed) {
 			return err.Err
 		}
 	}
-	var last *forward.Error
+	var last *kafkaio.Error
 	for _, c := range calls {
 		for i := range c.Records {
 			err := failed[c.Records[i].Tag]
@@ -279,11 +278,11 @@ func (p *Pool) blame(s *slot, calls []*Call, failed map[any]*forward.Error) erro
 				p.client.writability.suspect(s, c.Records[i].Topic, err)
 				last = err
 			}
-			if err.Class == forward.Fatal { // The broker lost our sequence numbers; a new producer epoch repairs that.
-				err = &forward.Error{Class: forward.Transient, Err: err.Err, Part: err.Part}
+			if err.Class == kafkaio.Fatal { // The broker lost our sequence numbers; a new producer epoch repairs that.
+				err = &kafkaio.Error{Class: kafkaio.Transient, Err: err.Err, Part: err.Part}
 			}
 			if c.Refusals == nil {
-				c.Refusals = make([]*forward.Error, len(c.Records))
+				c.Refusals = make([]*kafkaio.Error, len(c.Records))
 			}
 			c.Refusals[i] = err
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -44,8 +44,8 @@ type suspect struct {
 }
 
 // suspect records that a write to a partition failed, so that other transactions avoid that partition for now.
-func (w *writability) suspect(s *slot, topic string, err *forward.Error) {
-	if err.Class != forward.Transient || err.Part.Of == 0 {
+func (w *writability) suspect(s *slot, topic string, err *kafkaio.Error) {
+	if err.Class != kafkaio.Transient || err.Part.Of == 0 {
 		return
 	}
 	w.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -80,14 +80,14 @@ var codecs = map[string]sarama.CompressionCodec{
 	"zstd":   sarama.CompressionZSTD,
 }
 
-// Producer implements kafka.Producer.
+// Producer is an idempotent producer with acks=all.
 type Producer struct {
 	loop *eventLoop
 	once sync.Once // Close starts the shutdown only once
 }
 
 // New starts a producer without waiting for a broker.
-func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+func New(o Options, sink kafkaio.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	p, err := newProducer(o, sink, log, reg)
 	if err == nil {
 		p.loop.start()
@@ -95,7 +95,7 @@ func New(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registere
 	return p, err
 }
 
-func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
+func newProducer(o Options, sink kafkaio.Sink, log *zap.Logger, reg prometheus.Registerer) (*Producer, error) {
 	o = o.withDefaults()
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("create producer: %w", err)
@@ -103,17 +103,17 @@ func newProducer(o Options, sink forward.Sink, log *zap.Logger, reg prometheus.R
 	return &Producer{loop: newEventLoop(o, sink, log.Named("producer"), newMetrics(reg))}, nil
 }
 
-// Produce implements forward.Producer.
+// Produce implements kafkaio.Producer.
 func (p *Producer) Produce(topic string, records []delay.Outgoing) {
 	if len(records) > 0 {
 		p.loop.inbox.add(topic, records, time.Now().UnixMilli())
 	}
 }
 
-// Resolve implements forward.Producer: it returns why a topic cannot be written, or nil. It also connects to the topic's
+// Resolve implements kafkaio.Producer: it returns why a topic cannot be written, or nil. It also connects to the topic's
 // leaders, and makes a topic that was rejecting records after a failure accept them again. The forwarder calls Resolve before
 // it starts or resumes sending to a topic.
-func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
+func (p *Producer) Resolve(ctx context.Context, topic string) *kafkaio.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
 		return lookupError(topic, err)
@@ -126,9 +126,9 @@ func (p *Producer) Resolve(ctx context.Context, topic string) *forward.Error {
 	return view.writeError()
 }
 
-// ResolvePart implements forward.Producer: it returns why one partition cannot be written, or nil.
+// ResolvePart implements kafkaio.Producer: it returns why one partition cannot be written, or nil.
 // If the partition can be written, it accepts records again after an earlier failure.
-func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *forward.Error {
+func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int32) *kafkaio.Error {
 	view, err := p.loop.metadata.await(ctx, topic)
 	if err != nil {
 		return lookupError(topic, err)
@@ -144,11 +144,12 @@ func (p *Producer) ResolvePart(ctx context.Context, topic string, partition int3
 	return nil
 }
 
-func lookupError(topic string, err error) *forward.Error {
-	return &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
+func lookupError(topic string, err error) *kafkaio.Error {
+	return &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("look up topic %s: %w", topic, err)}
 }
 
-// Close implements kafka.Producer.Close.
+// Close rejects new records, and waits until the accepted ones are acknowledged or ctx ends. If ctx ends first, records in
+// flight are reported as uncertain, and unsent ones as failed. Close is idempotent.
 func (p *Producer) Close(ctx context.Context) error {
 	l := p.loop
 	p.once.Do(func() { l.inbox.post(l.beginClose) })
@@ -166,7 +167,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	return nil
 }
 
-// Result is the outcome of writing one record, as in kafka.Written.
+// Result is the outcome of writing one record, as in produce.Written.
 type Result struct {
 	Tag               any
 	Partition         int32
@@ -177,7 +178,7 @@ type Result struct {
 // NewTracking returns a producer that reports where each record was written. Each record's Tag must be a *Result.
 // The producer fills in the partition, offset and timestamp there before it acknowledges the record.
 // To choose the partition yourself, set Result.Partition to 0 or more.
-func NewTracking(o Options, sink forward.Sink) (*Producer, error) {
+func NewTracking(o Options, sink kafkaio.Sink) (*Producer, error) {
 	p, err := newProducer(o, sink, zap.NewNop(), nil)
 	if err == nil {
 		p.loop.acks.onWritten = fillResults

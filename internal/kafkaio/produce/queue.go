@@ -8,7 +8,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 type topicState struct {
@@ -24,7 +24,7 @@ type topicState struct {
 	unassigned      []delay.Outgoing
 	unassignedSince time.Time
 	unassignedMS    int64 // Unix ms when Produce was called for the latest record in unassigned
-	lookupErr       *forward.Error
+	lookupErr       *kafkaio.Error
 
 	sticky *partitionState // where records without a key go
 	limit  int             // batch size in bytes, lowered when the topic rejects larger batches
@@ -39,13 +39,13 @@ type topicState struct {
 type absence struct {
 	since     time.Time
 	responses int
-	err       *forward.Error
+	err       *kafkaio.Error
 }
 
 // failFast makes a topic or partition reject new records for a while after a failure. That preserves order: otherwise a new
 // record could be written before the caller has had the chance to retry the earlier, failed records.
 type failFast struct {
-	err   *forward.Error
+	err   *kafkaio.Error
 	until time.Time
 }
 
@@ -103,7 +103,7 @@ type partitionState struct {
 type failure struct {
 	since   time.Time // when the failures began; zero if there are none
 	err     error
-	class   forward.Class
+	class   kafkaio.Class
 	count   int // consecutive error responses
 	retryAt time.Time
 	logged  bool // the "outcome unknown" warning has been logged for this failure
@@ -139,7 +139,7 @@ type batch struct {
 	completed  bool // the outcome has been reported, or the batch was split into smaller ones
 
 	// rejected, if set, means that the batch is never sent. It fails with this error once all earlier batches are complete.
-	rejected *forward.Error
+	rejected *kafkaio.Error
 }
 
 var batchPool = sync.Pool{New: func() any { return new(batch) }}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
 )
@@ -69,7 +69,7 @@ func settleRound(t *testing.T, p *Producer, acks *ackLog, topics []string, from,
 		expected = 0
 		for _, a := range got {
 			if tag := a.Tag.(numberedTag); a.Err != nil {
-				require.Equal(t, forward.Transient, a.Err.Class, a.Err)
+				require.Equal(t, kafkaio.Transient, a.Err.Class, a.Err)
 				require.False(t, a.Uncertain)
 				waiting[tag.topic] = append(waiting[tag.topic], tag.number)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // corruptTries is the number of checksum errors after which the batch itself is assumed to be corrupt,
@@ -78,7 +78,7 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 		ps.schedule(p, now)
 		return
 	}
-	if s.class == forward.Rejected && s.action == actionResend {
+	if s.class == kafkaio.Rejected && s.action == actionResend {
 		b.corrupt++
 		if b.corrupt >= corruptTries {
 			s.action = actionSplit
@@ -86,8 +86,8 @@ func (ps *partitionScheduler) handleFailure(p *partitionState, b *batch, s *defe
 	}
 	if s.action == actionResend {
 		p.skipped = 0 // Resend from the oldest batch, because the retry may go to another leader.
-		if s.class == forward.Rejected {
-			s.class = forward.Transient // A checksum error is transient until corruptTries is reached.
+		if s.class == kafkaio.Rejected {
+			s.class = kafkaio.Transient // A checksum error is transient until corruptTries is reached.
 		}
 		ps.resend(p, s.err, s.outcome, now)
 		return
@@ -133,13 +133,13 @@ func (ps *partitionScheduler) resend(p *partitionState, err error, v outcome, no
 //
 // The parts can reuse the batch's sequence numbers, because the batch was never written: brokers check size and validity before
 // they append. No later batch was written either, because brokers accept batches only in sequence.
-func (ps *partitionScheduler) split(p *partitionState, b *batch, err *forward.Error, block *sarama.ProduceResponseBlock, now time.Time) {
+func (ps *partitionScheduler) split(p *partitionState, b *batch, err *kafkaio.Error, block *sarama.ProduceResponseBlock, now time.Time) {
 	ps.sequencer.rewindSequence(p)
 	p.pop()
 	p.failure = failure{}
 	ps.metrics.splits.Inc()
 	single := len(b.records) == 1
-	large := err.Class == forward.TooLarge
+	large := err.Class == kafkaio.TooLarge
 	if single && (!large || b.fallback == len(fallbackCodecs)) {
 		ps.acks.complete(b, err, false)
 		ps.schedule(p, now)
@@ -184,7 +184,7 @@ func badRecords(block *sarama.ProduceResponseBlock, n int) []int {
 
 // splitAround splits a batch into consecutive parts that hold either only good or only rejected records. The rejected parts
 // are not sent, but keep their place in the queue, so that outcomes are reported in the records' order.
-func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *forward.Error) []*batch {
+func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *kafkaio.Error) []*batch {
 	var parts []*batch
 	from := 0
 	for len(bad) > 0 {
@@ -205,7 +205,7 @@ func (ps *partitionScheduler) splitAround(b *batch, bad []int, err *forward.Erro
 	return parts
 }
 
-func (ps *partitionScheduler) subBatch(b *batch, records []delay.Outgoing, refused *forward.Error) *batch {
+func (ps *partitionScheduler) subBatch(b *batch, records []delay.Outgoing, refused *kafkaio.Error) *batch {
 	n := newBatch(b.part, b.first)
 	n.stampMS = b.stampMS
 	n.large = b.large
@@ -233,11 +233,11 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 	p.deferred = nil
 	switch b := p.window[0]; {
 	case ps.transaction != nil && s.action == actionResequence:
-		ps.failAll(p, partitionError(p, forward.Fatal, s.err), now)
+		ps.failAll(p, partitionError(p, kafkaio.Fatal, s.err), now)
 	case s.action == actionSplit && b.ambiguous && ps.synchronous:
 		ps.abandonRejected(p, s, now)
 	case s.action == actionSplit && b.restamp(s.err, now):
-		ps.resend(p, s.err, outcome{class: forward.Transient}, now)
+		ps.resend(p, s.err, outcome{class: kafkaio.Transient}, now)
 	case s.action == actionSplit:
 		ps.split(p, b, partitionError(p, s.class, s.err), s.block, now)
 	case s.action == actionFail && p.allUnwritten():
@@ -258,7 +258,7 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 // topic, before an epoch bump, or before the broker lost the sequence numbers. With new numbers, it could be written twice.
 // Calls produce the unwritten records behind it again.
 func (ps *partitionScheduler) abandonRejected(p *partitionState, s *deferredAction, now time.Time) {
-	ps.dropBatches(p, partitionError(p, forward.Transient, errNotSent), partitionError(p, s.class, s.err))
+	ps.dropBatches(p, partitionError(p, kafkaio.Transient, errNotSent), partitionError(p, s.class, s.err))
 	ps.sequencer.fence(p, now)
 }
 

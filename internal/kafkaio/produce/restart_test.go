@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -30,7 +30,7 @@ func TestBrokerRestartWritesNoDuplicate(t *testing.T) {
 	b.Proxy(0).Resume()
 	b.Restart(0)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	requireOnce(t, testkafka.ReadExactly(t, b, topic, n), n)
 }
@@ -54,7 +54,7 @@ func TestBatchesThatBrokerLacksAreResentWithNewSequenceNumbers(t *testing.T) {
 	awaitWindow(t, p, "lost")
 	close(full)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	requireOnce(t, testkafka.ReadExactly(t, c, "lost", n), n)
 	require.Greater(t, refused.Hits(), 1, "one refusal says nothing of what follows")
@@ -94,9 +94,9 @@ func passingOver(t *testing.T) (l *eventLoop, next func(response) *request, acks
 func TestUnackedBatchIsResentToRecreatedTopic(t *testing.T) {
 	_, next, acks := passingOver(t)
 	next(taken("t", 1)) // the response to the second batch in doubt
-	require.Equal(t, []forward.Ack{{Tag: numberedTag{"t", 0}}, {Tag: numberedTag{"t", 2}}}, acks.all())
+	require.Equal(t, []kafkaio.Ack{{Tag: numberedTag{"t", 0}}, {Tag: numberedTag{"t", 2}}}, acks.all())
 	require.Zero(t, next(taken("t", 2)).parts[0].seq)
-	require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
+	require.Equal(t, map[kafkaio.Class]int{0: 3}, classes(acks.all()))
 }
 
 // The acknowledged record has offset 100. The skipped batch is in the log if an offset is free for it before the accepted one.
@@ -108,7 +108,7 @@ func TestSkippedBatchIsResentOnlyIfLogHasNoRoomForIt(t *testing.T) {
 		if resent {
 			next(taken("t", acceptedAt+1))
 		}
-		require.Equal(t, map[forward.Class]int{0: 3}, classes(acks.all()))
+		require.Equal(t, map[kafkaio.Class]int{0: 3}, classes(acks.all()))
 	}
 }
 
@@ -154,7 +154,7 @@ func TestBatchRejectedForTimestampIsResentOnceWithCurrentTime(t *testing.T) {
 	require.Equal(t, seq, same, "the broker would not know it again")
 	require.Equal(t, testTime.Add(time.Hour).UnixMilli(), later)
 	l.flush(now)
-	require.Equal(t, map[forward.Class]int{forward.Rejected: 1}, classes(acks.all()), "it is sent once more only")
+	require.Equal(t, map[kafkaio.Class]int{kafkaio.Rejected: 1}, classes(acks.all()), "it is sent once more only")
 }
 
 // Some brokers track one producer epoch for all partitions. After an epoch bump, they would reject another
@@ -173,7 +173,7 @@ func TestNoEpochBumpWhileBatchOutcomeIsUnknown(t *testing.T) {
 	produceNumbered(p, "forgotten", 10, 20, 1)
 	acks.wait(t, 30)
 	unsure.Remove()
-	require.Equal(t, map[forward.Class]int{0: 40}, classes(acks.wait(t, 40)))
+	require.Equal(t, map[kafkaio.Class]int{0: 40}, classes(acks.wait(t, 40)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "doubt", 20), 20)
 	requireOnce(t, testkafka.ReadExactly(t, c, "forgotten", 20), 20)
 }

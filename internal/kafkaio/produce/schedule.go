@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -151,25 +151,25 @@ func (ps *partitionScheduler) endCoalescing(now time.Time) {
 	}
 }
 
-func (ps *partitionScheduler) blockedBy(p *partitionState, b *batch, now time.Time) (forward.Class, error) {
+func (ps *partitionScheduler) blockedBy(p *partitionState, b *batch, now time.Time) (kafkaio.Class, error) {
 	switch {
 	case p.node == nil && p.topic.absent.err != nil:
-		return forward.UnknownTopic, p.topic.absent.err.Err
+		return kafkaio.UnknownTopic, p.topic.absent.err.Err
 	case p.node == nil:
-		return forward.Transient, cmp.Or(p.unwritable, connection.ErrNoLeader)
+		return kafkaio.Transient, cmp.Or(p.unwritable, connection.ErrNoLeader)
 	case p.needsFence:
-		return forward.Transient, errAwaitsEpoch
+		return kafkaio.Transient, errAwaitsEpoch
 	case now.Before(p.failure.retryAt):
 		return p.failure.class, p.failure.err
 	case ps.transaction != nil && p.addedIn != ps.transaction.number:
-		return forward.Transient, ps.transaction.admit(p, now)
+		return kafkaio.Transient, ps.transaction.admit(p, now)
 	case !b.sequenced && p.id.generation == 0 && ps.sequencer.identity.generation == 0:
 		return ps.sequencer.identityError()
 	}
 	return 0, nil
 }
 
-func (ps *partitionScheduler) block(p *partitionState, err error, class forward.Class, now time.Time) {
+func (ps *partitionScheduler) block(p *partitionState, err error, class kafkaio.Class, now time.Time) {
 	ps.blocked[p] = struct{}{}
 	p.failure.record(err, class, now)
 	if p.node == nil {
@@ -177,7 +177,7 @@ func (ps *partitionScheduler) block(p *partitionState, err error, class forward.
 	}
 }
 
-func (t *failure) record(err error, class forward.Class, now time.Time) {
+func (t *failure) record(err error, class kafkaio.Class, now time.Time) {
 	if t.since.IsZero() {
 		t.since = now
 	}
@@ -210,9 +210,9 @@ func (ps *partitionScheduler) expireUnconnected(n *node, waiting []*partitionSta
 		switch {
 		case now.Sub(since) < ps.opts.Patience:
 		case p.allUnwritten():
-			ps.failAll(p, partitionError(p, forward.Transient, err), now)
+			ps.failAll(p, partitionError(p, kafkaio.Transient, err), now)
 		default:
-			ps.failUnsent(p, partitionError(p, forward.Transient, err), now)
+			ps.failUnsent(p, partitionError(p, kafkaio.Transient, err), now)
 		}
 	}
 }
@@ -249,7 +249,7 @@ func (p *partitionState) allUnwritten() bool {
 }
 
 // failAll fails a partition's batches in order and rewinds its sequence. Nothing may be in flight.
-func (ps *partitionScheduler) failAll(p *partitionState, err *forward.Error, now time.Time) {
+func (ps *partitionScheduler) failAll(p *partitionState, err *kafkaio.Error, now time.Time) {
 	n := 0
 	ps.sequencer.rewindSequence(p)
 	for b := p.pop(); b != nil; b = p.pop() {
@@ -265,7 +265,7 @@ func (ps *partitionScheduler) failAll(p *partitionState, err *forward.Error, now
 }
 
 // dropBatches reports all of a partition's batches at once, even those in flight. It leaves a gap in the sequence numbers.
-func (ps *partitionScheduler) dropBatches(p *partitionState, unwritten, uncertain *forward.Error) {
+func (ps *partitionScheduler) dropBatches(p *partitionState, unwritten, uncertain *kafkaio.Error) {
 	for b := p.pop(); b != nil; b = p.pop() {
 		switch {
 		case b.written:
@@ -291,7 +291,7 @@ func (ps *partitionScheduler) clearFailure(p *partitionState) {
 
 // failUnsent fails a partition's batches that were never sent, and that wait behind a batch whose outcome is unknown. If they
 // kept waiting, they would use up the forwarder's in-flight limit for the topic, and so block the topic's other partitions.
-func (ps *partitionScheduler) failUnsent(p *partitionState, err *forward.Error, now time.Time) {
+func (ps *partitionScheduler) failUnsent(p *partitionState, err *kafkaio.Error, now time.Time) {
 	if ps.transaction != nil {
 		return
 	}
@@ -312,7 +312,7 @@ func (ps *partitionScheduler) failUnsent(p *partitionState, err *forward.Error, 
 }
 
 // startFailFast makes the partition reject new records, and logs that n records have failed.
-func (ps *partitionScheduler) startFailFast(p *partitionState, n int, err *forward.Error, now time.Time) {
+func (ps *partitionScheduler) startFailFast(p *partitionState, n int, err *kafkaio.Error, now time.Time) {
 	p.failFast = ps.failFastAfter(err, now)
 	if n > 0 {
 		ps.metrics.returned.Add(float64(n))
@@ -321,8 +321,8 @@ func (ps *partitionScheduler) startFailFast(p *partitionState, n int, err *forwa
 	}
 }
 
-func partitionError(p *partitionState, class forward.Class, err error) *forward.Error {
-	return &forward.Error{
+func partitionError(p *partitionState, class kafkaio.Class, err error) *kafkaio.Error {
+	return &kafkaio.Error{
 		Class: class, Err: fmt.Errorf("produce to %s/%d: %w", p.topic.name, p.index, err),
 		Part: delay.Part{Index: p.index, Of: int32(p.topic.count)},
 	}
@@ -384,7 +384,7 @@ func (ps *partitionScheduler) appendRecord(p *partitionState, r *delay.Outgoing,
 		p.open.large.size = size // It is above the limit of a batch, and therefore alone.
 	}
 	if impossible {
-		p.open.rejected = partitionError(p, forward.TooLarge,
+		p.open.rejected = partitionError(p, kafkaio.TooLarge,
 			fmt.Errorf("a record of %d bytes does not fit into a request: %w", size, sarama.ErrMessageSizeTooLarge))
 		p.closeBatch()
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -70,7 +70,7 @@ func TestRequestsStayWithinSizeLimit(t *testing.T) {
 				records[i].Headers = []delay.Header{{Key: []byte("noise"), Value: noise[i*size:][:size]}}
 			}
 			p.Produce(topic, records)
-			require.Equal(t, map[forward.Class]int{0: n}, classes(acks.wait(t, n)), codec)
+			require.Equal(t, map[kafkaio.Class]int{0: n}, classes(acks.wait(t, n)), codec)
 			require.Zero(t, counter(t, p.loop.metrics.splits), codec)
 			require.NoError(t, closeProducer(t, p, testkafka.Timeout))
 			require.LessOrEqual(t, w.largest, limit, codec)
@@ -95,7 +95,7 @@ func TestOnlyRecordLargerThanMaxRequestSizeFails(t *testing.T) {
 		}
 		w := new(wire)
 		acks := produceAll(t, b, topic, records, func(o *Options) { o.Dialer, o.MaxRequestBytes = w, limit })
-		require.Equal(t, map[forward.Class]int{0: 4, forward.TooLarge: 1}, classes(acks))
+		require.Equal(t, map[kafkaio.Class]int{0: 4, kafkaio.TooLarge: 1}, classes(acks))
 		require.ErrorContains(t, acks[1].Err, "exceeds forward.max_request_size (100000)")
 		require.False(t, acks[1].Uncertain)
 		requireSameBytes(t, append(records[:1:1], records[2:]...), testkafka.ReadExactly(t, b, topic, 4))
@@ -137,5 +137,5 @@ func TestProducerFindsNewLeaderBeforeRequestTimesOut(t *testing.T) {
 	produceNumbered(p, "a", 0, 1, 1)
 	<-arrived
 	testkafka.MoveLeader(t, c, "a")
-	require.Equal(t, map[forward.Class]int{0: 1}, classes(acks.wait(t, 1)))
+	require.Equal(t, map[kafkaio.Class]int{0: 1}, classes(acks.wait(t, 1)))
 }

@@ -10,9 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -31,17 +31,17 @@ type SyncProducer struct {
 }
 
 // call is the Tag of a SyncProducer's record. It has room for one outcome.
-type call chan forward.Ack
+type call chan kafkaio.Ack
 
 // answer reports an outcome. It never blocks, not even for endedCall.
-func (c call) answer(ack forward.Ack) {
+func (c call) answer(ack kafkaio.Ack) {
 	select {
 	case c <- ack:
 	default:
 	}
 }
 
-func answerCalls(acks []forward.Ack) {
+func answerCalls(acks []kafkaio.Ack) {
 	for _, ack := range acks {
 		ack.Tag.(call).answer(ack)
 	}
@@ -61,7 +61,7 @@ func NewSync(o Options, log *zap.Logger) (*SyncProducer, error) {
 // Send writes a record, and retries temporary failures until ctx ends. The record's bytes must never change.
 // Unless the error wraps ErrUncertain, the record is not written and never will be.
 func (s *SyncProducer) Send(ctx context.Context, rec delay.Outgoing) error {
-	failure := &forward.Error{Class: forward.Transient, Err: errNotSent}
+	failure := &kafkaio.Error{Class: kafkaio.Transient, Err: errNotSent}
 	for ctx.Err() == nil {
 		ack := s.attempt(ctx, rec)
 		switch {
@@ -80,16 +80,16 @@ func (s *SyncProducer) Send(ctx context.Context, rec delay.Outgoing) error {
 
 // isTemporary reports whether a call should wait for a failure to end. A topic that has existed may only seem to be missing:
 // a broker with ZooKeeper answers before it has learned of its topics.
-func (s *SyncProducer) isTemporary(topic string, err *forward.Error) bool {
+func (s *SyncProducer) isTemporary(topic string, err *kafkaio.Error) bool {
 	if errors.Is(err, sarama.ErrUnknownTopicOrPartition) {
 		_, seen := s.producer.loop.topics.seen.Load(topic)
 		return seen
 	}
-	return err.Class == forward.Transient && !errors.Is(err, ErrClosed)
+	return err.Class == kafkaio.Transient && !errors.Is(err, ErrClosed)
 }
 
 // attempt produces a record once. When ctx ends, it waits only for the event loop, which never waits for a broker.
-func (s *SyncProducer) attempt(ctx context.Context, rec delay.Outgoing) forward.Ack {
+func (s *SyncProducer) attempt(ctx context.Context, rec delay.Outgoing) kafkaio.Ack {
 	c := make(call, 1)
 	rec.Tag = c
 	s.producer.Produce(rec.Topic, []delay.Outgoing{rec})
@@ -129,11 +129,11 @@ func withContextError(ctx context.Context, err error) error {
 }
 
 // explainFailure returns the error of an unwritten record as package kafka documents it.
-func explainFailure(topic string, err *forward.Error) error {
+func explainFailure(topic string, err *kafkaio.Error) error {
 	switch {
-	case err.Class == forward.UnknownTopic, errors.Is(err, sarama.ErrUnknownTopicOrPartition):
+	case err.Class == kafkaio.UnknownTopic, errors.Is(err, sarama.ErrUnknownTopicOrPartition):
 		return fmt.Errorf("%w: create it with scheduler topics create", connection.ErrUnknownTopic)
-	case err.Class == forward.NotAuthorized:
+	case err.Class == kafkaio.NotAuthorized:
 		return acl.Name(connection.WrapForbidden(err), acl.Write, acl.Topic, topic)
 	case errors.As(err, new(requestSizeError)):
 		return fmt.Errorf("%w, which is Options.MaxRequestBytes in Go", err)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // stalledAfter is how long a batch may go unacknowledged, without a quota to explain it, before it counts as stuck.
@@ -13,7 +13,7 @@ import (
 const stalledAfter = 5 * time.Second
 
 // Troubles lists the brokers that throttle the producer because of a quota.
-func (p *Producer) Troubles() []forward.Trouble { return p.loop.throttling.Troubles(time.Now()) }
+func (p *Producer) Troubles() []kafkaio.Trouble { return p.loop.throttling.Troubles(time.Now()) }
 
 // Throttled reports whether a quota is the only reason why a topic's records are unacknowledged.
 func (p *Producer) Throttled(topic string) bool {

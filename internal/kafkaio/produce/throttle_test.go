@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -74,7 +74,7 @@ func TestThrottledConnectionStaysOpen(t *testing.T) {
 	require.Eventually(t, func() bool { return p.Throttled("b") }, testkafka.Timeout, 10*time.Millisecond)
 	require.Contains(t, p.Troubles()[0].Detail, "raise producer_byte_rate")
 	require.EqualValues(t, throttle.Seconds(), counter(t, p.loop.metrics.throttled))
-	require.Equal(t, map[forward.Class]int{0: 2}, classes(acks.wait(t, 2)))
+	require.Equal(t, map[kafkaio.Class]int{0: 2}, classes(acks.wait(t, 2)))
 	require.Zero(t, counter(t, p.loop.metrics.disconnected))
 	require.Zero(t, counter(t, p.loop.metrics.isolated))
 	require.EqualValues(t, 2, seen.Load(), "requests")

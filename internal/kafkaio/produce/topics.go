@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -78,7 +78,7 @@ func (tt *topicTable) assignPartitions(t *topicState, records []delay.Outgoing, 
 		size := recordSize(r)
 		var p *partitionState
 		if n := tt.partitionOf(r, t.count); n >= t.count {
-			tt.acks.ack(records[i:i+1], &forward.Error{Class: forward.Transient, Err: fmt.Errorf("partition %d does not exist: the topic has %d", n, t.count)}, false)
+			tt.acks.ack(records[i:i+1], &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("partition %d does not exist: the topic has %d", n, t.count)}, false)
 			continue
 		} else if n >= 0 {
 			p = t.parts[n]
@@ -137,9 +137,9 @@ func (tt *topicTable) handleTopic(t *topicState, v *topicMetadata, now time.Time
 			tt.seen.Store(t.name, true)
 		}
 		tt.assignWaiting(t, now)
-	case class == forward.UnknownTopic:
+	case class == kafkaio.UnknownTopic:
 		tt.handleAbsent(t, v.writeError(), now)
-	case class == forward.NotAuthorized:
+	case class == kafkaio.NotAuthorized:
 		tt.failTopic(t, v.writeError(), now)
 	default:
 		t.lookupErr = v.writeError()
@@ -150,7 +150,7 @@ func (tt *topicTable) handleTopic(t *topicState, v *topicMetadata, now time.Time
 // records fail. Batches that may have been written fail only after the retry timeout (Options.Patience). By then the topic
 // counts as deleted, so it no longer matters whether they were written. A SyncProducer keeps those batches: its caller would
 // repeat a record that is in the log if the topic was only hidden, as by a broker that has just started.
-func (tt *topicTable) handleAbsent(t *topicState, err *forward.Error, now time.Time) {
+func (tt *topicTable) handleAbsent(t *topicState, err *kafkaio.Error, now time.Time) {
 	if t.absent.responses == 0 {
 		t.absent.since = now
 	}
@@ -172,7 +172,7 @@ func (tt *topicTable) handleAbsent(t *topicState, err *forward.Error, now time.T
 }
 
 // failTopic fails a topic's records that are certainly unwritten, and rejects new ones for a while.
-func (tt *topicTable) failTopic(t *topicState, err *forward.Error, now time.Time) {
+func (tt *topicTable) failTopic(t *topicState, err *kafkaio.Error, now time.Time) {
 	t.failFast = tt.failFastAfter(err, now)
 	tt.acks.failUnassigned(t, err)
 	for _, p := range t.parts {
@@ -203,7 +203,7 @@ func (tt *topicTable) scanTopic(t *topicState, now time.Time) {
 	if len(t.unassigned) > 0 && now.Sub(t.unassignedSince) >= tt.opts.Patience {
 		err := t.lookupErr
 		if err == nil {
-			err = &forward.Error{Class: forward.Transient, Err: fmt.Errorf("look up topic %s: no answer yet", t.name)}
+			err = &kafkaio.Error{Class: kafkaio.Transient, Err: fmt.Errorf("look up topic %s: no answer yet", t.name)}
 		}
 		t.failFast = tt.failFastAfter(err, now)
 		tt.acks.failUnassigned(t, err)
@@ -259,7 +259,7 @@ func (tt *topicTable) dropDeleted(now time.Time) {
 			continue
 		}
 		for _, p := range t.parts {
-			tt.partitions.dropBatches(p, t.absent.err, &forward.Error{Class: forward.Transient, Err: errUnacknowledged})
+			tt.partitions.dropBatches(p, t.absent.err, &kafkaio.Error{Class: kafkaio.Transient, Err: errUnacknowledged})
 			p.requireFence(now)
 		}
 	}
@@ -268,7 +268,7 @@ func (tt *topicTable) dropDeleted(now time.Time) {
 // failMisplaced ends the batches of a topic that has returned with another number of partitions. Their keys were hashed with
 // the old number, so cancels would miss them. Calls produce the unwritten records again. The others are reported as uncertain.
 func (tt *topicTable) failMisplaced(t *topicState, now time.Time) {
-	err := &forward.Error{Class: forward.Transient, Err: errors.New("the topic has returned with another number of partitions")}
+	err := &kafkaio.Error{Class: kafkaio.Transient, Err: errors.New("the topic has returned with another number of partitions")}
 	for _, p := range t.parts {
 		sent := len(p.window) > 0
 		tt.partitions.dropBatches(p, err, err)

@@ -13,9 +13,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -29,10 +29,15 @@ var (
 	ErrInDoubt  = errors.New("the transaction may or may not be committed")
 )
 
-// TransactorOptions mirrors kafka.TransactorOptions, which documents the fields.
+// TransactorOptions configure a Transactor.
 type TransactorOptions struct {
+	// Options configure the writes. Its field Linger is ignored, and Patience also limits retries at the coordinator.
 	Options
-	ID      string
+	// ID is the transactional id. Taking it aborts the previous owner's open transaction and
+	// fences that owner, so it must be unique to a process and stable across restarts.
+	ID string
+	// Timeout is how long a transaction may stay open before the brokers abort it. Until then it blocks
+	// read_committed consumers of its topics. Default: 30 s.
 	Timeout time.Duration
 }
 
@@ -59,16 +64,20 @@ func (o TransactorOptions) validate() error {
 	return errors.Join(errs...)
 }
 
-// GroupOffsets mirrors kafka.GroupOffsets, which documents the fields.
+// GroupOffsets are the offsets that a transaction commits for a consumer group.
 type GroupOffsets struct {
-	Group      string
+	Group string
+	// Member, Instance and Generation identify the group member that read the records; Instance is empty for a dynamic member.
+	// The transaction fails if that membership is stale. Leave all three empty for a group without members.
 	Member     string
 	Instance   string
 	Generation int32
-	Offsets    map[string]map[int32]connection.Committed
+	// Offsets are the offsets to commit, by topic and partition.
+	Offsets map[string]map[int32]connection.Committed
 }
 
-// Transactor implements kafka.Transactor.
+// Transactor writes records and commits offsets atomically. Concurrent calls share a
+// transaction; if one is rejected, the others are retried without it.
 type Transactor struct {
 	*txnDriver // used only by the goroutine of Transactor.run
 	log        *zap.Logger
@@ -111,14 +120,27 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 	return t, nil
 }
 
-// Transact implements kafka.Transactor.Transact.
+// Transact commits records and offsets in one transaction. Either may be empty. It is safe for concurrent use. The records'
+// bytes must not be changed afterwards. If the transaction commits, a Tag of type *delay.Position holds its record's
+// position, or zero if the broker gave none.
+//
+// Any error except ErrInDoubt means that nothing was committed. The error's kafkaio.Class says when a retry can succeed:
+//
+//   - Transient: at any time.
+//   - UnknownTopic, NotAuthorized: after an operator's fix.
+//   - Fatal: with a new Transactor.
+//   - TooLarge, Rejected: never (see RecordError).
+//
+// Offsets that can never be committed give kafkaio.ErrFenced, ErrGone or ErrMetadataTooLarge instead.
+//
+// If ctx ends before the commit is requested, the error is its cause. If ctx ends after that, the error is ErrInDoubt.
 func (t *Transactor) Transact(ctx context.Context, records []delay.Outgoing, offsets GroupOffsets) error {
 	c := newTxnCall(ctx, records, offsets)
 	switch {
 	case len(c.records)+len(c.offsets) == 0:
 		return nil
 	case len(c.offsets) > 0 && c.session.group == "":
-		return &forward.Error{Class: forward.Rejected, Err: errors.New("offsets have no group: set GroupOffsets.Group")}
+		return &kafkaio.Error{Class: kafkaio.Rejected, Err: errors.New("offsets have no group: set GroupOffsets.Group")}
 	}
 	return t.nameACL(t.call(c), offsets.Group)
 }
@@ -135,7 +157,7 @@ func (t *Transactor) nameACL(err error, group string) error {
 
 func (t *Transactor) call(c *txnCall) error {
 	if !t.enqueue(c) {
-		return &forward.Error{Class: forward.Transient, Err: ErrClosed}
+		return &kafkaio.Error{Class: kafkaio.Transient, Err: ErrClosed}
 	}
 	select {
 	case err := <-c.done:
@@ -148,7 +170,9 @@ func (t *Transactor) call(c *txnCall) error {
 	return <-c.done // These records are already in a transaction, whose result will arrive soon after the cancellation.
 }
 
-// Close implements kafka.Transactor.Close.
+// Close rejects new calls and waits for running ones. When ctx ends it aborts the transaction, within a
+// second. An error means that a transaction may stay open until it times out or the id gets a new owner.
+// Close is idempotent.
 func (t *Transactor) Close(ctx context.Context) error {
 	t.mu.Lock()
 	t.closed = true

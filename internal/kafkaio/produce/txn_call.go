@@ -10,18 +10,19 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // maxTxnRecords limits the records of the Transact calls that share a transaction. A single call may exceed it.
 const maxTxnRecords = 10_000
 
-// RecordError mirrors kafka.RecordError, which documents the fields.
+// RecordError says which record of a Transact call was rejected, and why.
 type RecordError struct {
-	Index  int
-	Err    *forward.Error
+	Index int
+	Err   *kafkaio.Error
+	// Others are further rejected records of the call.
 	Others []*RecordError
 }
 
@@ -74,7 +75,7 @@ func (c *txnCall) reply(err error) {
 
 func (c *txnCall) failed() bool { return c.err != nil }
 
-func (c *txnCall) rejectRecord(index int, err *forward.Error) {
+func (c *txnCall) rejectRecord(index int, err *kafkaio.Error) {
 	refused := &RecordError{Index: index, Err: err}
 	if first, ok := errors.AsType[*RecordError](c.err); ok {
 		first.Others = append(first.Others, refused)
@@ -150,7 +151,7 @@ type deliveredRecord struct {
 	delivery *delivery
 	call     *txnCall
 	index    int            // index of the record in its call
-	err      *forward.Error // set before remaining is decremented
+	err      *kafkaio.Error // set before remaining is decremented
 }
 
 func newDelivery(calls []*txnCall) *delivery {
@@ -185,8 +186,8 @@ func reportPositions(b *batch) {
 	}
 }
 
-// deliver is the forward.Sink of a Transactor's producer. It passes each acknowledgement to the record's transaction.
-func deliver(acks []forward.Ack) {
+// deliver is the kafkaio.Sink of a Transactor's producer. It passes each acknowledgement to the record's transaction.
+func deliver(acks []kafkaio.Ack) {
 	for i := range acks {
 		r := acks[i].Tag.(*deliveredRecord)
 		r.err = acks[i].Err
@@ -203,7 +204,7 @@ func (d *delivery) reportErrors() error {
 		r := &d.records[i]
 		switch {
 		case r.err == nil:
-		case r.err.Class == forward.Fatal:
+		case r.err.Class == kafkaio.Fatal:
 			broken = r.err.Err
 		default:
 			r.call.rejectRecord(r.index, r.err)

@@ -15,10 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // These cases must pass on both the embedded and the real broker. Cases that need broker failures are in
@@ -102,7 +101,7 @@ func refusedRecord(t *testing.T, b testkafka.Broker) {
 	var refused *RecordError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, 42, refused.Index)
-	require.Equal(t, forward.TooLarge, refused.Err.Class)
+	require.Equal(t, kafkaio.TooLarge, refused.Err.Class)
 	require.Len(t, refused.Others, 1)
 	require.Equal(t, 60, refused.Others[0].Index)
 	requireStored(t, b, topics[0], topics[0], 1)
@@ -139,9 +138,9 @@ func failAlone(t *testing.T, b testkafka.Broker) {
 			want = append(want, i)
 			continue
 		}
-		var refused *forward.Error
+		var refused *kafkaio.Error
 		require.ErrorAs(t, err, &refused, "caller %d", i)
-		require.Equal(t, forward.TooLarge, refused.Class)
+		require.Equal(t, kafkaio.TooLarge, refused.Class)
 	}
 	for _, r := range testkafka.ReadAll(t, b, out, len(want), 60*time.Second, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {
 		i, err := strconv.Atoi(string(r.Value))
@@ -181,7 +180,7 @@ func oldGeneration(t *testing.T, b testkafka.Broker) {
 	static.Instance = "nobody"
 	for i, o := range []GroupOffsets{old, stranger, static} {
 		err := x.Transact(t.Context(), []delay.Outgoing{nth(topics[1], 100+i)}, o)
-		require.ErrorIs(t, err, scheduler.ErrFenced)
+		require.ErrorIs(t, err, kafkaio.ErrFenced)
 	}
 	requireStored(t, b, topics[0], topics[0], -1)
 	require.NoError(t, x.Transact(t.Context(), []delay.Outgoing{nth(topics[1], 0)}, present))
@@ -199,7 +198,7 @@ func largeMetadata(t *testing.T, b testkafka.Broker) {
 		o := GroupOffsets{Group: topics[0], Offsets: map[string]map[int32]connection.Committed{topics[0]: {0: {Offset: 1, Metadata: strings.Repeat("m", size)}}}}
 		return x.Transact(t.Context(), []delay.Outgoing{nth(topics[1], size)}, o)
 	}
-	require.ErrorIs(t, store(4097), scheduler.ErrMetadataTooLarge)
+	require.ErrorIs(t, store(4097), kafkaio.ErrMetadataTooLarge)
 	require.NoError(t, store(4096))
 	requireVisible(t, b, topics[1], 4096)
 }
@@ -210,9 +209,9 @@ func unknownTransactTopic(t *testing.T, b testkafka.Broker) {
 	x := testTransactor(t, b, topics[0], nil)
 	both := func(i int) []delay.Outgoing { return []delay.Outgoing{nth(topics[1], i), nth(later, i)} }
 	for i := range 2 {
-		var refused *forward.Error
+		var refused *kafkaio.Error
 		require.ErrorAs(t, x.Transact(t.Context(), both(i), upTo(topics[0], topics[0], 1)), &refused)
-		require.Equal(t, forward.UnknownTopic, refused.Class)
+		require.Equal(t, kafkaio.UnknownTopic, refused.Class)
 	}
 	b.CreateTopic(later, 1, nil)
 	require.NoError(t, x.Transact(t.Context(), both(2), upTo(topics[0], topics[0], 1)))
@@ -237,9 +236,9 @@ func shutOut(t *testing.T, b testkafka.Broker) {
 	require.NoError(t, busy.commit(t.Context()))
 	requireReplaced := func(err error) {
 		t.Helper()
-		var refused *forward.Error
+		var refused *kafkaio.Error
 		require.ErrorAs(t, err, &refused)
-		require.Equal(t, forward.Fatal, refused.Class)
+		require.Equal(t, kafkaio.Fatal, refused.Class)
 		require.ErrorIs(t, err, ErrReplaced)
 	}
 	requireReplaced(<-calls[0].done)
@@ -300,9 +299,9 @@ func closeAborts(t *testing.T, b testkafka.Broker) {
 	require.NoError(t, closeTransactor(t, x, 30*time.Second))
 	requireStored(t, b, topics[0], topics[0], -1)
 	requireVisible(t, b, topics[1])
-	var refused *forward.Error
+	var refused *kafkaio.Error
 	require.ErrorAs(t, x.Transact(t.Context(), []delay.Outgoing{nth(topics[1], 101)}, GroupOffsets{}), &refused)
-	require.Equal(t, forward.Transient, refused.Class)
+	require.Equal(t, kafkaio.Transient, refused.Class)
 	require.NoError(t, closeTransactor(t, x, time.Second))
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -106,10 +106,10 @@ func (e *pendingCommit) reply(err error) {
 }
 
 func (d *txnDriver) classified(err error) error {
-	if errors.As(err, new(*forward.Error)) {
+	if errors.As(err, new(*kafkaio.Error)) {
 		return err
 	}
-	return &forward.Error{Class: classify(err).class, Err: fmt.Errorf("transaction of %q: %w", d.opts.ID, err)}
+	return &kafkaio.Error{Class: classify(err).class, Err: fmt.Errorf("transaction of %q: %w", d.opts.ID, err)}
 }
 
 // ensureReady ends the previous transaction and renews the producer epoch if needed.
@@ -199,7 +199,7 @@ func (d *txnDriver) handleEndError(err error) error {
 func (d *txnDriver) fence(err error) error {
 	s := &d.state
 	s.markClosed()
-	s.fenced = &forward.Error{Class: forward.Fatal, Err: fmt.Errorf("transactional id %q: %w: %w", d.opts.ID, ErrReplaced, err)}
+	s.fenced = &kafkaio.Error{Class: kafkaio.Fatal, Err: fmt.Errorf("transactional id %q: %w: %w", d.opts.ID, ErrReplaced, err)}
 	return s.fenced
 }
 

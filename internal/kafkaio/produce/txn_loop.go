@@ -9,7 +9,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -129,7 +129,7 @@ func (l *eventLoop) handleAdded(parts []*partitionState, codes map[connection.To
 			p.closeBatch() // A transaction's records arrive together, so the last batch need not wait for more.
 			l.partitions.schedule(p, now)
 		case code == sarama.ErrTopicAuthorizationFailed:
-			l.partitions.failAll(p, partitionError(p, forward.NotAuthorized, code), now)
+			l.partitions.failAll(p, partitionError(p, kafkaio.NotAuthorized, code), now)
 		default:
 			// The topic is unknown, or another partition made the request fail. Try again later, unless new metadata shows
 			// that the topic is missing.
@@ -144,10 +144,10 @@ func (l *eventLoop) handleAdded(parts []*partitionState, codes map[connection.To
 func (l *eventLoop) discardTxn(cause error) {
 	l.brokers.closeBusy()
 	for _, t := range l.topics.byName {
-		l.acks.failUnassigned(t, &forward.Error{Class: forward.Transient, Err: cause})
+		l.acks.failUnassigned(t, &kafkaio.Error{Class: kafkaio.Transient, Err: cause})
 		for _, p := range t.parts {
 			if p.busy() {
-				err := partitionError(p, forward.Transient, withLastError(cause, p.failure.err))
+				err := partitionError(p, kafkaio.Transient, withLastError(cause, p.failure.err))
 				for b := p.pop(); b != nil; b = p.pop() {
 					l.acks.complete(b, err, false)
 				}

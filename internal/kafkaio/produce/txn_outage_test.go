@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -61,9 +61,9 @@ func tookTooLong(t *testing.T, b proxied) {
 	x.state.committing = newPendingCommit(late, time.Now())
 	require.NoError(t, x.commit(t.Context()))
 	err := <-late[0].done
-	var refused *forward.Error
+	var refused *kafkaio.Error
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, forward.Transient, refused.Class, err)
+	require.Equal(t, kafkaio.Transient, refused.Class, err)
 	require.ErrorIs(t, err, errExpired)
 
 	next := newTxnCall(t.Context(), []delay.Outgoing{nth(topics[0], 0)}, upTo(topics[0], topics[0], 1))

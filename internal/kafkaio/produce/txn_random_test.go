@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
@@ -108,8 +108,8 @@ func handOver(t *testing.T, x *Transactor, caller int, over <-chan struct{}) (wr
 }
 
 func isTransient(err error) bool {
-	var refused *forward.Error
-	return errors.As(err, &refused) && refused.Class == forward.Transient
+	var refused *kafkaio.Error
+	return errors.As(err, &refused) && refused.Class == kafkaio.Transient
 }
 
 // requireWhole checks that exactly the committed records are visible, each once, and that a caller's records

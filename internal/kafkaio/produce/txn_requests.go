@@ -8,10 +8,9 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -261,17 +260,17 @@ func offsetError(p connection.TopicPartition, code sarama.KError) error {
 	var reason error
 	switch connection.ClassifyCommit(code) {
 	case connection.CommitFenced:
-		reason = scheduler.ErrFenced
+		reason = kafkaio.ErrFenced
 	case connection.CommitGone:
-		reason = scheduler.ErrGone
+		reason = kafkaio.ErrGone
 	case connection.CommitTooLarge, connection.CommitSplit:
-		reason = scheduler.ErrMetadataTooLarge
+		reason = kafkaio.ErrMetadataTooLarge
 	case connection.CommitStored, connection.CommitRetry, connection.CommitDenied:
-		return &forward.Error{Class: classify(code).class, Err: fmt.Errorf("store the offset of %s/%d: %w", p.Topic, p.Partition, code)}
+		return &kafkaio.Error{Class: classify(code).class, Err: fmt.Errorf("store the offset of %s/%d: %w", p.Topic, p.Partition, code)}
 	}
 	return fmt.Errorf("store the offset of %s/%d: %w: %w", p.Topic, p.Partition, reason, code)
 }
 
 func groupError(group string, err error) error {
-	return &forward.Error{Class: classify(err).class, Err: fmt.Errorf("store offsets of group %q: %w", group, err)}
+	return &kafkaio.Error{Class: classify(err).class, Err: fmt.Errorf("store offsets of group %q: %w", group, err)}
 }

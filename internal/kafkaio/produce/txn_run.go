@@ -10,7 +10,7 @@ import (
 	"github.com/IBM/sarama"
 	"go.uber.org/zap"
 
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -85,7 +85,7 @@ func (t *Transactor) shutdown() {
 	}
 	for calls, _ := t.take(); len(calls) > 0; calls, _ = t.take() {
 		for _, c := range calls {
-			c.reply(&forward.Error{Class: forward.Transient, Err: ErrClosed})
+			c.reply(&kafkaio.Error{Class: kafkaio.Transient, Err: ErrClosed})
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -81,7 +81,7 @@ func TestFirstBatchOfPartitionIsNotPipelined(t *testing.T) {
 	c.Fault(kfake.Fault{Keys: []kmsg.Key{produceKey}, Err: kerr.NotEnoughReplicas, Count: 1})
 	p, acks := testProducer(t, c, func(o *Options) { o.MaxBatchRecords = 10 })
 	produceNumbered(p, "fresh", 1, n, 1)
-	require.Equal(t, map[forward.Class]int{0: n - 1}, classes(acks.wait(t, n-1)))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 1}, classes(acks.wait(t, n-1)))
 	requireOnce(t, testkafka.ReadExactly(t, c, "fresh", n), n)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
 }
@@ -134,7 +134,7 @@ func TestOrderIsKeptWhenOnePipelinedBatchFails(t *testing.T) {
 				}})
 				produceNumbered(p, "busy", provenRecords, n, 1)
 				got := acks.wait(t, n)
-				require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+				require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 				requireTagsInOrder(t, got, n, 1)
 				requireOnce(t, testkafka.ReadExactly(t, c, "busy", n), n)
 				require.Equal(t, 1, h.Hits())
@@ -154,7 +154,7 @@ func TestProducerRecoversWhenBrokerForgetsSequenceNumbers(t *testing.T) {
 	produceNumbered(p, "forgotten", provenRecords, n, 1)
 	got := acks.wait(t, n)
 	requireTagsInOrder(t, got, n, 1)
-	require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 	requireOnce(t, testkafka.ReadExactly(t, c, "forgotten", n), n)
 	require.Equal(t, 5, h.Hits())
 	require.Positive(t, counter(t, p.loop.metrics.resequenced))
@@ -188,7 +188,7 @@ func TestDisconnectWithBatchesInFlightLosesNoRecords(t *testing.T) {
 			}
 			c.Proxy(0).Resume()
 			got := acks.wait(t, n)
-			require.Equal(t, map[forward.Class]int{0: n}, classes(got))
+			require.Equal(t, map[kafkaio.Class]int{0: n}, classes(got))
 			requireTagsInOrder(t, got, n, 1)
 			requireOnce(t, testkafka.ReadExactly(t, c, "cut", n), n)
 			require.Zero(t, counter(t, p.loop.metrics.resequenced))
@@ -205,7 +205,7 @@ func TestFailuresOfPipelinedBatchesAreReportedInSendOrder(t *testing.T) {
 	require.NoError(t, h.Wait(t.Context(), 1))
 	setPatience(p, 300*time.Millisecond)
 	got := acks.wait(t, n)
-	require.Equal(t, map[forward.Class]int{0: provenRecords, forward.Transient: n - provenRecords}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: provenRecords, kafkaio.Transient: n - provenRecords}, classes(got))
 	requireTagsInOrder(t, got, n, 1)
 	setPatience(p, time.Minute)
 	h.Remove()
@@ -296,7 +296,7 @@ func TestOnlyRejectedRecordsFailWhenPipelining(t *testing.T) {
 	produceNumbered(p, "checked", provenRecords, n, 1)
 	got := acks.wait(t, n)
 	requireTagsInOrder(t, got, n, 1)
-	require.Equal(t, map[forward.Class]int{0: n - 3, forward.Rejected: 3}, classes(got))
+	require.Equal(t, map[kafkaio.Class]int{0: n - 3, kafkaio.Rejected: 3}, classes(got))
 	require.Len(t, testkafka.ReadExactly(t, c, "checked", n-3), n-3)
 	require.Zero(t, counter(t, p.loop.metrics.resequenced))
 }
@@ -308,6 +308,6 @@ func TestSingleCorruptMessageErrorIsNotPermanentFailure(t *testing.T) {
 	p, acks := testProducer(t, c, func(o *Options) { o.Patience = time.Millisecond })
 	produceNumbered(p, "wire", 0, 10, 1)
 	for _, a := range acks.wait(t, 10) {
-		require.True(t, a.Err == nil || a.Err.Class == forward.Transient, a.Err)
+		require.True(t, a.Err == nil || a.Err.Class == kafkaio.Transient, a.Err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 )
 
 var errNoAnswer = errors.New("no answer from the brokers yet")
@@ -24,7 +24,7 @@ func (b *batch) awaited() bool {
 // reported as uncertain, and keeps its place: it is never written after a later record of its partition.
 func (l *eventLoop) withdraw(calls map[call]bool, now time.Time) {
 	for _, t := range l.topics.byName {
-		err := cmp.Or(t.lookupErr, &forward.Error{Class: forward.Transient, Err: errNoAnswer})
+		err := cmp.Or(t.lookupErr, &kafkaio.Error{Class: kafkaio.Transient, Err: errNoAnswer})
 		t.unassigned = l.failWithdrawn(t.unassigned, calls, err)
 		for _, p := range t.parts {
 			if p.busy() {
@@ -35,9 +35,9 @@ func (l *eventLoop) withdraw(calls map[call]bool, now time.Time) {
 }
 
 func (l *eventLoop) withdrawFrom(p *partitionState, calls map[call]bool, now time.Time) {
-	class := forward.Transient
-	if p.failure.class == forward.NotAuthorized { // A call's deadline may be shorter than the retry timeout.
-		class = forward.NotAuthorized
+	class := kafkaio.Transient
+	if p.failure.class == kafkaio.NotAuthorized { // A call's deadline may be shorter than the retry timeout.
+		class = kafkaio.NotAuthorized
 	}
 	err := partitionError(p, class, l.withQuota(p.waitReason(), now))
 	for _, b := range slices.Concat(p.window, p.queue) {
@@ -57,7 +57,7 @@ func (l *eventLoop) withdrawFrom(p *partitionState, calls map[call]bool, now tim
 }
 
 // withdrawFromBatch may leave the batch empty. The caller must then drop it.
-func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *forward.Error) {
+func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *kafkaio.Error) {
 	for i := range b.records {
 		r := &b.records[i]
 		c := r.Tag.(call)
@@ -65,7 +65,7 @@ func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *forwar
 		case !calls[c]:
 		case b.tries > 0:
 			r.Tag = endedCall
-			c.answer(forward.Ack{Err: err, Uncertain: true})
+			c.answer(kafkaio.Ack{Err: err, Uncertain: true})
 		default:
 			b.headers -= len(r.Headers)
 			b.bytes -= recordSize(r)
@@ -82,7 +82,7 @@ func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *forwar
 }
 
 // failWithdrawn fails the records of the given calls, and returns the others.
-func (l *eventLoop) failWithdrawn(records []delay.Outgoing, calls map[call]bool, err *forward.Error) []delay.Outgoing {
+func (l *eventLoop) failWithdrawn(records []delay.Outgoing, calls map[call]bool, err *kafkaio.Error) []delay.Outgoing {
 	kept := records[:0]
 	for i, r := range records {
 		if calls[r.Tag.(call)] {

@@ -1,122 +1,190 @@
 package produce
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"io"
+	"sync"
 	"time"
 
 	"github.com/IBM/sarama"
 
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
-// requestWriter encodes and writes produce requests, on one goroutine for each connection. It has no
-// mutable state, and reports to the brokerTable only through the inbox.
-type requestWriter struct {
-	*loopEnv
-	brokers   *brokerTable
-	codec     sarama.CompressionCodec
-	handshake time.Duration // timeout for opening a connection
+var errNoOffset = errors.New("the record was written, but the broker returned no offset")
+
+const (
+	writeRetryTimeout = 5 * time.Second
+	// writeDrainTimeout is the minimum timeout with which Writer.Finish waits for outstanding acknowledgements.
+	writeDrainTimeout = 30 * time.Second
+	// writeBytes and maxPendingWrites limit the size and number of records whose result the caller has not received yet.
+	writeBytes       = 32 << 20
+	maxPendingWrites = 10_000
+)
+
+// Written is the result of writing one record. A nil Err means that all in-sync replicas have the record.
+type Written struct {
+	Tag       any
+	Partition int32
+	Offset    int64
+	Timestamp int64 // set by the broker if the topic uses LogAppendTime
+	Err       error
 }
 
-func newRequestWriter(env *loopEnv, brokers *brokerTable) *requestWriter {
-	return &requestWriter{
-		loopEnv: env, brokers: brokers, codec: codecs[env.opts.Compression],
-		handshake: min(connection.DialTimeout, env.config.Net.ReadTimeout*4/5),
-	}
+// Writer produces to one topic and reports each record's offset. It is meant for tools: it bounds the
+// records in flight and gives up after a few seconds. One goroutine writes while another reads
+// Results.
+type Writer struct {
+	topic    string
+	drain    time.Duration // how long Finish waits; long enough for one request timeout and a resend
+	producer *Producer
+	slots    chan struct{} // a semaphore with one token for each record in flight
+	acked    chan *Result  // has the capacity of slots, so the producer never blocks on reporting a result
+	stopped  chan struct{} // closed when the producer has ended
+	results  chan Written
+
+	finish  sync.Once
+	abandon sync.Once
+	closing chan struct{}
 }
 
-func (w *requestWriter) runConn(c *conn) {
-	err := c.link.Open(w.handshake)
-	if err == nil {
-		w.metrics.connections.Inc()
-		defer w.metrics.connections.Dec()
+// NewWriter returns a writer after checking that the topic exists. largest is the size in bytes of the
+// largest record that will be written.
+func NewWriter(ctx context.Context, o connection.Options, topic string, largest int) (*Writer, error) {
+	cluster := o.WithClient()
+	if err := cluster.Validate(); err != nil {
+		return nil, err
 	}
-	w.inbox.post(func(now time.Time) { w.brokers.handleOpen(c, err, now) })
-	for open := true; open; {
-		select {
-		case r := <-c.requests:
-			w.transmit(c, r)
-		case <-c.quit:
-			open = false
-		}
+	if err := topicExists(ctx, cluster, topic); err != nil {
+		return nil, err
 	}
-	c.link.Close()
-	// Drain the queued requests, so that each gets a result. The event loop adds none after it has closed quit.
-	for len(c.requests) > 0 {
-		w.transmit(c, <-c.requests)
+	room := min(max(writeBytes/(largest+RecordOverhead), 1), maxPendingWrites)
+	w := &Writer{
+		topic: topic, slots: make(chan struct{}, room), acked: make(chan *Result, room),
+		stopped: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
+		drain: max(writeDrainTimeout, 2*o.ProduceTimeout),
 	}
+	producer, err := NewTracking(Options{Options: cluster, Patience: writeRetryTimeout}, w.sink)
+	if err != nil {
+		return nil, err
+	}
+	w.producer = producer
+	go w.collect()
+	return w, nil
 }
 
-// transmit writes one produce request, and reports its result to the event loop exactly once. sarama's AsyncProduce has finished
-// encoding when it returns, so transmit can release the encoding buffers before the response arrives.
-func (w *requestWriter) transmit(c *conn, r *request) {
-	faultBeforeWrite(w.ctx)
-	if !r.state.CompareAndSwap(requestWaiting, requestTaken) {
-		return
+func topicExists(ctx context.Context, o connection.Options, topic string) error {
+	h := o.Open(connection.Delivery)
+	defer h.Close()
+	m, err := h.Metadata(ctx, topic)
+	if err != nil {
+		return err
 	}
-	if r.alone && c.link.PeerClosed() {
-		w.postResponse(r, response{err: io.EOF})
-		return
+	switch err := m.Topics[topic].Err; {
+	case errors.Is(err, sarama.ErrUnknownTopicOrPartition):
+		return fmt.Errorf("topic %s: %w", topic, connection.ErrUnknownTopic)
+	case err != nil:
+		return fmt.Errorf("look up topic %s: %w", topic, connection.Needs(err, acl.Write, acl.Topic, topic))
 	}
-	slab := recordSlabs.Get().(*recordSlab)
-	before := c.link.BytesWritten()
-	err := c.link.Broker.AsyncProduce(w.encode(r, slab), func(resp *sarama.ProduceResponse, err error) {
-		if resp != nil && resp.ThrottleTime > 0 {
-			now := time.Now()
-			c.socket.mute(now.Add(resp.ThrottleTime))
-			w.throttling.Observe(c.link.Addr, resp.ThrottleTime, now)
-		}
-		w.postResponse(r, response{resp: resp, err: err, written: true})
-	})
-	slab.release()
-	if refused := c.link.ReauthenticationError(err); refused != nil {
-		w.postResponse(r, response{err: refused})
-	} else if err != nil {
-		w.postResponse(r, response{err: err, written: c.link.BytesWritten() != before})
-	}
+	return nil
 }
 
-func (w *requestWriter) postResponse(r *request, a response) {
-	if a.err != nil && !a.written {
-		a.err = fmt.Errorf("%w: %w", errNotSent, a.err)
-	}
-	w.inbox.post(func(now time.Time) { w.brokers.handleResponse(r, a, now) })
-}
+// Write queues a record for the writer's topic, and blocks while the queue is full. It must not be
+// called after Finish or Close.
+func (w *Writer) Write(ctx context.Context, r delay.Outgoing) error { return w.WriteTo(ctx, -1, r) }
 
-func (w *requestWriter) encode(r *request, slab *recordSlab) *sarama.ProduceRequest {
-	req := &sarama.ProduceRequest{
-		RequiredAcks: sarama.WaitForAll,
-		Timeout:      int32(w.opts.RequestTimeout / time.Millisecond),
-		Version:      produceVersion(w.config.Version),
-	}
-	if w.transaction != nil {
-		req.TransactionalID = &w.transaction.id
-	}
-	records := 0
-	headers := 0
-	for i := range r.parts {
-		records += len(r.parts[i].batch.records)
-		headers += r.parts[i].batch.headers
-	}
-	slab.grow(records, headers)
-	for i := range r.parts {
-		b := r.parts[i].batch
-		req.AddBatch(b.part.topic.name, b.part.index, b.applyFallback(slab.build(&r.parts[i], w.codec)))
-	}
-	return req
-}
-
-// produceVersion is the newest Produce version for the configured protocol. A broker may lower it.
-func produceVersion(v sarama.KafkaVersion) int16 {
-	switch {
-	case v.IsAtLeast(sarama.V2_8_0_0):
-		return 9
-	case v.IsAtLeast(sarama.V2_4_0_0):
-		return 8
-	case v.IsAtLeast(sarama.V2_1_0_0):
-		return 7
+// WriteTo is like Write, but writes to the given partition. If partition is negative, the record's key chooses it.
+func (w *Writer) WriteTo(ctx context.Context, partition int32, r delay.Outgoing) error {
+	select {
+	case <-w.closing:
+		return ErrClosed
 	default:
-		return 3
 	}
+	select {
+	case w.slots <- struct{}{}:
+	case <-w.closing:
+		return ErrClosed
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	r.Topic = w.topic
+	r.Tag = &Result{Tag: r.Tag, Partition: max(partition, -1), Offset: NoOffset}
+	w.producer.Produce(w.topic, []delay.Outgoing{r})
+	return nil
+}
+
+func (w *Writer) sink(acks []kafkaio.Ack) {
+	for _, a := range acks {
+		r := a.Tag.(*Result)
+		switch {
+		case a.Uncertain:
+			r.Err = fmt.Errorf("write to topic %s: it may or may not have been written: %w", w.topic, a.Err)
+		case a.Err != nil && a.Err.Class == kafkaio.NotAuthorized:
+			// A principal that may write no topic at all is refused its producer id, with the cluster's error code.
+			r.Err = acl.Name(connection.WrapForbidden(a.Err), acl.Write, acl.Topic, w.topic)
+		case a.Err != nil:
+			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, a.Err)
+		case r.Offset == NoOffset:
+			r.Err = fmt.Errorf("write to topic %s: %w", w.topic, errNoOffset)
+		}
+		w.acked <- r
+	}
+}
+
+// Finish ends writing without blocking. Results closes after the last record's result.
+func (w *Writer) Finish() { w.finish.Do(func() { go w.closeProducer(w.drain) }) }
+
+func (w *Writer) closeProducer(within time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), within)
+	defer cancel()
+	stop := make(chan struct{})
+	defer close(stop)
+	go func() {
+		select {
+		case <-w.closing:
+			cancel()
+		case <-stop:
+		}
+	}()
+	_ = w.producer.Close(ctx) // Failed records are reported through Results.
+	close(w.stopped)
+}
+
+// Results yields one result per record, and closes after Finish or Close.
+func (w *Writer) Results() <-chan Written { return w.results }
+
+// Close stops at once. Unacknowledged records may or may not be written. Close is idempotent.
+func (w *Writer) Close() {
+	w.abandon.Do(func() { close(w.closing) })
+	w.Finish()
+	for range w.results {
+		continue // Drop the unread result.
+	}
+}
+
+func (w *Writer) collect() {
+	defer close(w.results)
+	for {
+		select {
+		case r := <-w.acked:
+			w.emit(r)
+		case <-w.stopped:
+			for len(w.acked) > 0 {
+				w.emit(<-w.acked)
+			}
+			return
+		}
+	}
+}
+
+func (w *Writer) emit(r *Result) {
+	select {
+	case w.results <- Written(*r):
+	case <-w.closing:
+	}
+	<-w.slots
 }

@@ -59,8 +59,8 @@ func (f *failures) choose(v *view, start uint32) (best int32, ok bool) {
 	return best, ok
 }
 
-// Append writes one record to the progress topic and returns its address. See kafka.ProgressLog.AppendProgress.
-func (l *Log) Append(ctx context.Context, source string, partition int32, key, value []byte) (offset.Address, error) {
+// AppendProgress writes one record to the progress topic and returns its address. See progresslog.Log.AppendProgress.
+func (l *Log) AppendProgress(ctx context.Context, source string, partition int32, key, value []byte) (offset.Address, error) {
 	ctx, cancel := l.scope(ctx)
 	defer cancel()
 	// Derive the preferred partition from the source partition, so that one source partition's progress records normally stay

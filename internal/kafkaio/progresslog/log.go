@@ -24,13 +24,16 @@ import (
 // If the failure lasts longer, the caller gets the error, reports it and retries.
 var retryPauses = [...]time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond}
 
-// Options mirrors kafka.ProgressOptions, which documents the fields.
+// Options configure a ProgressLog.
 type Options struct {
 	connection.Options
-	Topic, DefaultTopic string
+	// Topic is the progress topic that is written to.
+	Topic string
+	// DefaultTopic is the topic that is read when an offset.Address has no topic name.
+	DefaultTopic string
 }
 
-// Log implements kafka.ProgressLog.
+// Log implements progresslog.Log.
 type Log struct {
 	opts     Options
 	metadata *metadataCache

@@ -17,8 +17,8 @@ import (
 // batchLimit bounds a decompressed batch. A larger one cannot be a progress record.
 const batchLimit = 4 * offset.MaxProgressRecord
 
-// Read returns the value of the progress record at an address. See kafka.ProgressLog.ReadProgress.
-func (l *Log) Read(ctx context.Context, at offset.Address) ([]byte, error) {
+// ReadProgress returns the value of the progress record at an address. See progresslog.Log.ReadProgress.
+func (l *Log) ReadProgress(ctx context.Context, at offset.Address) ([]byte, error) {
 	ctx, cancel := l.scope(ctx)
 	defer cancel()
 	at.Topic = cmp.Or(at.Topic, l.opts.DefaultTopic)

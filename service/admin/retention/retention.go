@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -119,7 +120,7 @@ func Change(ctx context.Context, s Source, to, margin time.Duration, report func
 		return nil
 	}
 	switch err := s.Set(ctx, "segment.ms", segment); {
-	case errors.Is(err, kafka.ErrConfigRefused):
+	case errors.Is(err, kafkaadmin.ErrConfigRefused):
 		report(fmt.Sprintf("left out segment.ms=%d, which only saves disk: %v", segment.Milliseconds(), err))
 	case err != nil:
 		return fmt.Errorf("the retention is lowered, but segment.ms is not (scheduler topics create --fix-drift sets it): %w", err)
@@ -142,7 +143,7 @@ func (c *change) current() time.Duration { return c.values[len(c.values)-1] }
 
 func (c *change) set(ctx context.Context, to time.Duration) error {
 	err := c.source.Set(ctx, "retention.ms", to)
-	if !errors.Is(err, kafka.ErrForbidden) && !errors.Is(err, kafka.ErrConfigRefused) {
+	if !errors.Is(err, connection.ErrForbidden) && !errors.Is(err, kafkaadmin.ErrConfigRefused) {
 		c.values = append(c.values, to) // Remember the value even after an error: a timed-out request may still take effect.
 	}
 	if err == nil {

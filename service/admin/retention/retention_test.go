@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 const day = 24 * time.Hour
@@ -116,8 +117,8 @@ func TestErrorSaysWhichRetentionToSetIfRollbackFails(t *testing.T) {
 		m.onSet = func(string) error { return errors.New("no answer") }
 		require.ErrorContains(t, m.change(t.Context(), day), "set retention.ms=1209600000 at once")
 
-		m.onSet = func(string) error { return kafka.ErrForbidden }
-		require.Equal(t, kafka.ErrForbidden, m.change(t.Context(), day), "nothing was changed")
+		m.onSet = func(string) error { return connection.ErrForbidden }
+		require.Equal(t, connection.ErrForbidden, m.change(t.Context(), day), "nothing was changed")
 	})
 }
 
@@ -138,7 +139,7 @@ func TestStepwiseLoweringStopsIfAnotherClientSetsRetention(t *testing.T) {
 func TestRetentionIsLoweredEvenIfBrokerRefusesSegmentMs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newModel(t, 14*day, 0)
-		m.onSet = func(key string) error { return map[string]error{"segment.ms": kafka.ErrConfigRefused}[key] }
+		m.onSet = func(key string) error { return map[string]error{"segment.ms": kafkaadmin.ErrConfigRefused}[key] }
 		var last string
 		require.NoError(t, Change(t.Context(), m, day, time.Hour, func(s string) { last = s }))
 		require.Equal(t, day, m.retention)

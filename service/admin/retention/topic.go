@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -19,7 +19,7 @@ const readTimeout = 10 * time.Minute
 
 // Topic implements Source for a topic in a Kafka cluster. Name must be a source of Config.
 type Topic struct {
-	Admin  *kafka.Admin
+	Admin  *kafkaadmin.Admin
 	Config *config.Config
 	Name   string
 }
@@ -50,7 +50,7 @@ func (t Topic) Facts(ctx context.Context) (Facts, error) {
 	return f, nil
 }
 
-func duration(v kafka.ConfigValue) (_ time.Duration, ok bool) {
+func duration(v kafkaadmin.ConfigValue) (_ time.Duration, ok bool) {
 	d, limited, ok := preflight.Retention(map[string]string{"retention.ms": v.Value})
 	if ok && !limited {
 		return Unlimited, true

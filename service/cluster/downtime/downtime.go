@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 )
 
 const (
@@ -52,7 +52,7 @@ type limit struct {
 }
 
 // Log says by when a member must run again, and why.
-func (s *Stop) Log(ctx context.Context, admin *kafka.Admin, log *zap.Logger) {
+func (s *Stop) Log(ctx context.Context, admin *kafkaadmin.Admin, log *zap.Logger) {
 	if len(s.Partitions) == 0 && !s.Schedules {
 		return
 	}
@@ -78,7 +78,7 @@ func (s *Stop) fields() (fields []zap.Field) {
 	return fields
 }
 
-func (s *Stop) lookUp(ctx context.Context, admin *kafka.Admin) {
+func (s *Stop) lookUp(ctx context.Context, admin *kafkaadmin.Admin) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var running sync.WaitGroup

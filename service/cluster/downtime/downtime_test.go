@@ -10,8 +10,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 func TestEarliestLimitComesFirst(t *testing.T) {
@@ -48,7 +49,7 @@ func TestLogSaysThatItsDeadlineIsAssumed(t *testing.T) {
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.ClusterAuthorizationFailed.Code}}
 		return resp, nil, true
 	})
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: fake.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: fake.Addrs()})
 	require.NoError(t, err)
 	defer admin.Close()
 	for _, retention := range []time.Duration{30 * 24 * time.Hour, 0} {

@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -48,7 +48,7 @@ func Find(ctx context.Context, c *config.Config) []string {
 }
 
 // candidates returns the partitions with records of the other delay and retry topics that may be read.
-func candidates(ctx context.Context, admin *kafka.Admin, c *config.Config) map[string]map[int32]kafka.Bounds {
+func candidates(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config) map[string]map[int32]kafkaadmin.Bounds {
 	all, _ := admin.Topics(ctx)
 	var names []string
 	for _, t := range all {
@@ -68,7 +68,7 @@ func candidates(ctx context.Context, admin *kafka.Admin, c *config.Config) map[s
 	}
 	bounds, _, _ := admin.AllBounds(ctx, names...)
 	for topic, partitions := range bounds {
-		maps.DeleteFunc(partitions, func(_ int32, b kafka.Bounds) bool { return b.Start >= b.Stable })
+		maps.DeleteFunc(partitions, func(_ int32, b kafkaadmin.Bounds) bool { return b.Start >= b.Stable })
 		if len(partitions) == 0 {
 			delete(bounds, topic)
 		}
@@ -82,7 +82,7 @@ func mayBeOwn(c *config.Config, topic string) bool {
 }
 
 // withoutReader returns those of the topics that no group reads, or nil unless every group was seen.
-func withoutReader(ctx context.Context, admin *kafka.Admin, own string, topics []string) []string {
+func withoutReader(ctx context.Context, admin *kafkaadmin.Admin, own string, topics []string) []string {
 	// Without Describe on the cluster, the brokers list only some groups, and do not say so.
 	allowed, _ := admin.ClusterOperations(ctx)
 	if !slices.Contains(allowed, "DESCRIBE") {
@@ -110,7 +110,7 @@ func withoutReader(ctx context.Context, admin *kafka.Admin, own string, topics [
 
 // mayRead returns the topics that a group subscribes to or has committed, or all of them if that is unknown. The commits
 // of our own group do not count, because they outlast a topic's removal from sources.
-func mayRead(ctx context.Context, admin *kafka.Admin, group string, own bool, topics []string) []string {
+func mayRead(ctx context.Context, admin *kafkaadmin.Admin, group string, own bool, topics []string) []string {
 	state, err := admin.DescribeGroup(ctx, group)
 	if err != nil {
 		return topics
@@ -143,7 +143,7 @@ func mayRead(ctx context.Context, admin *kafka.Admin, group string, own bool, to
 }
 
 // withOurHeaders returns those of the topics in which the oldest or a newest record of a few partitions is meant for a scheduler.
-func withOurHeaders(ctx context.Context, admin *kafka.Admin, topics []string, bounds map[string]map[int32]kafka.Bounds) []string {
+func withOurHeaders(ctx context.Context, admin *kafkaadmin.Admin, topics []string, bounds map[string]map[int32]kafkaadmin.Bounds) []string {
 	oldest := map[string]map[int32]int64{}
 	newest := map[string]map[int32]int64{}
 	for _, topic := range topics {

@@ -8,7 +8,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -57,8 +59,8 @@ func (g *gatherer) changeAccess(ctx context.Context) error {
 	}
 	g.need(topicRights(states[name]), acl.Read, acl.Topic, name, "no pause is in force on members with this principal")
 	g.need(topicRights(states[name]), acl.Write, acl.Topic, name, cannot+"pause or resume a target")
-	missing := errors.Is(states[name].Err, kafka.ErrUnknownTopic)
-	if missing && kafka.IsForbidden(g.admin.ValidateTopic(ctx, name, 1, -1, nil)) {
+	missing := errors.Is(states[name].Err, connection.ErrUnknownTopic)
+	if missing && connection.IsForbidden(g.admin.ValidateTopic(ctx, name, 1, -1, nil)) {
 		g.need(noRights, acl.Create, acl.Topic, name, cannot+"pause a target until the topic exists (scheduler topics create --pause)")
 	}
 	return nil
@@ -89,18 +91,18 @@ func (g *gatherer) replayAccess(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	prefix := setup.ReplayGroup(c) + "."
-	err = g.admin.ProbeTransactions(ctx, prefix+probeSuffix, kafka.DefaultTransactionTimeout)
+	err = g.admin.ProbeTransactions(ctx, prefix+probeSuffix, produce.DefaultTransactionTimeout)
 	if err != nil {
-		g.need(preflight.Rights{Known: kafka.IsForbidden(err), Err: ErrText(err)}, acl.Write, acl.TransactionalID, prefix+"*", noReplay)
+		g.need(preflight.Rights{Known: connection.IsForbidden(err), Err: ErrText(err)}, acl.Write, acl.TransactionalID, prefix+"*", noReplay)
 	}
 	return nil
 }
 
 var noRights = preflight.Rights{Known: true}
 
-func topicRights(state kafka.TopicState) preflight.Rights {
+func topicRights(state kafkaadmin.TopicState) preflight.Rights {
 	switch {
-	case errors.Is(state.Err, kafka.ErrForbidden):
+	case errors.Is(state.Err, connection.ErrForbidden):
 		return noRights
 	case state.Err != nil:
 		return preflight.Rights{}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -41,7 +41,7 @@ type Partition struct {
 }
 
 // ReadAssignment reads the group and the offsets of all sources. It reads no records.
-func ReadAssignment(ctx context.Context, admin *kafka.Admin, c *config.Config) (Assignment, error) {
+func ReadAssignment(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config) (Assignment, error) {
 	topics, err := SourceTopics(ctx, admin, c, nil)
 	if err != nil {
 		return Assignment{}, err
@@ -50,7 +50,7 @@ func ReadAssignment(ctx context.Context, admin *kafka.Admin, c *config.Config) (
 	if err != nil {
 		return Assignment{}, err
 	}
-	topics = slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Partitions == 0 })
+	topics = slices.DeleteFunc(topics, func(t kafkaadmin.TopicInfo) bool { return t.Partitions == 0 })
 	committed, err := admin.LastCommitted(ctx, c.Group.ID, TopicNames(topics)...)
 	if err != nil {
 		return Assignment{}, err
@@ -81,7 +81,7 @@ func ReadAssignment(ctx context.Context, admin *kafka.Admin, c *config.Config) (
 	return all, nil
 }
 
-func membersOf(group kafka.GroupState, rules map[string]string) (members []Member, owners map[string]map[int32]string) {
+func membersOf(group kafkaadmin.GroupState, rules map[string]string) (members []Member, owners map[string]map[int32]string) {
 	owners = map[string]map[int32]string{}
 	for _, m := range group.Members {
 		member := Member{ID: m.ID, InstanceID: m.InstanceID, Host: m.Host}

@@ -5,8 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -19,7 +20,7 @@ func TestAssignmentListsOffsetsOfEvenUnassignedPartitions(t *testing.T) {
 		admin, err := setup.Admin(c)
 		require.NoError(t, err)
 		defer admin.Close()
-		require.NoError(t, admin.Commit(t.Context(), c.Group.ID, map[string]map[int32]kafka.Committed{topic: {1: {Offset: 2}}}))
+		require.NoError(t, admin.Commit(t.Context(), c.Group.ID, map[string]map[int32]connection.Committed{topic: {1: {Offset: 2}}}))
 
 		got, err := ReadAssignment(t.Context(), admin, c)
 		require.NoError(t, err)
@@ -32,11 +33,11 @@ func TestAssignmentListsSettingsInWhichEachMemberDiffers(t *testing.T) {
 	c := settings(t)
 	ours := setup.Announcement(c)
 	c.Targets.MaxHops++
-	members, owners := membersOf(kafka.GroupState{Members: []kafka.GroupMember{
+	members, owners := membersOf(kafkaadmin.GroupState{Members: []kafkaadmin.GroupMember{
 		{ID: "d"},
-		{ID: "c", Subscription: &kafka.Subscription{}},
-		{ID: "b", Subscription: &kafka.Subscription{Announced: setup.Announcement(c), Assigned: map[string][]int32{"t": {1}}}},
-		{ID: "a", Subscription: &kafka.Subscription{Announced: ours, Assigned: map[string][]int32{"t": {0, 2}}}},
+		{ID: "c", Subscription: &kafkaadmin.Subscription{}},
+		{ID: "b", Subscription: &kafkaadmin.Subscription{Announced: setup.Announcement(c), Assigned: map[string][]int32{"t": {1}}}},
+		{ID: "a", Subscription: &kafkaadmin.Subscription{Announced: ours, Assigned: map[string][]int32{"t": {0, 2}}}},
 	}}, setup.AnnouncedRules(ours))
 	require.Equal(t, []Member{
 		{ID: "a", Partitions: 2, Known: true, Upgraded: true},

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/setup"
@@ -69,7 +71,7 @@ func (g *gatherer) collect(ctx context.Context, joined bool) error {
 			return fmt.Errorf("check the cluster: %w", cause)
 		}
 		g.facts.Unreachable = err.Error()
-		g.facts.LoginFailed = errors.Is(err, kafka.ErrLogin)
+		g.facts.LoginFailed = errors.Is(err, connection.ErrLogin)
 	}
 	return nil
 }
@@ -116,14 +118,14 @@ func Settings(c *config.Config) preflight.Settings {
 // gatherer itself fails only if the cluster cannot be queried at all.
 type gatherer struct {
 	config  *config.Config
-	admin   *kafka.Admin
-	fetcher *kafka.Fetcher
+	admin   *kafkaadmin.Admin
+	fetcher *fetch.Fetcher
 	sources *setup.Sources
 	facts   preflight.Facts
-	listed  []kafka.TopicInfo
-	states  map[string]kafka.TopicState
-	bounds  map[string]map[int32]kafka.Bounds // of the sources
-	commits map[string][]ownCommit            // the scheduler group's decoded commits, by source topic
+	listed  []kafkaadmin.TopicInfo
+	states  map[string]kafkaadmin.TopicState
+	bounds  map[string]map[int32]kafkaadmin.Bounds // of the sources
+	commits map[string][]ownCommit                 // the scheduler group's decoded commits, by source topic
 	starts  map[progress.Source]*evidence.Facts
 	pauses  state.Pauses
 	resumes map[string]state.Resume
@@ -248,11 +250,11 @@ func (g *gatherer) lacksDescribeConfigs(ctx context.Context) bool {
 		return false
 	}
 	_, err := g.admin.TopicConfigs(ctx, g.facts.Sources[i].Name)
-	return errors.Is(err, kafka.ErrUnsupported)
+	return errors.Is(err, connection.ErrUnsupported)
 }
 
 // broker also reports whether access to the broker's settings is denied.
-func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) (b preflight.Broker, denied bool) {
+func (g *gatherer) broker(ctx context.Context, info kafkaadmin.BrokerInfo) (b preflight.Broker, denied bool) {
 	b = preflight.Broker{ID: info.ID, Addr: info.Addr, Err: ErrText(info.Err)}
 	if info.Err != nil {
 		return b, false
@@ -266,7 +268,7 @@ func (g *gatherer) broker(ctx context.Context, info kafka.BrokerInfo) (b preflig
 	}
 	b.Configs, err = g.admin.BrokerConfigs(ctx, info, brokerSettings...)
 	b.ConfigsErr = ErrText(err)
-	return b, errors.Is(err, kafka.ErrForbidden)
+	return b, errors.Is(err, connection.ErrForbidden)
 }
 
 // security finds out whether the cluster has access control. SASL, TLS, an authorizer or a denied
@@ -298,7 +300,7 @@ func (g *gatherer) security() preflight.Security {
 }
 
 // patterns lists the topics that each source pattern selects.
-func (g *gatherer) patterns(topics []kafka.TopicInfo) {
+func (g *gatherer) patterns(topics []kafkaadmin.TopicInfo) {
 	for i := range g.config.Sources {
 		for k, pattern := range g.config.Sources[i].Topics {
 			g.facts.Patterns = append(g.facts.Patterns, preflight.Pattern{
@@ -327,7 +329,7 @@ func searchContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, limit)
 }
 
-func rights(ops kafka.Operations, err error) preflight.Rights {
+func rights(ops kafkaadmin.Operations, err error) preflight.Rights {
 	return preflight.Rights{Known: ops != nil && err == nil, Operations: ops, Err: ErrText(err)}
 }
 

@@ -7,8 +7,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -27,7 +28,7 @@ type ownCommit struct {
 
 // keepCommit decodes a partition's commit and saves it in g.commits for later checks. It skips a commit that cannot be decoded,
 // and a partition that has no records left to read.
-func (g *gatherer) keepCommit(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
+func (g *gatherer) keepCommit(topic string, partition int32, c connection.Committed, b kafkaadmin.Bounds) {
 	set, err := offset.Decode(c.Metadata, g.states[topic].ID, c.Offset)
 	start := max(c.Offset, b.Start)
 	if err != nil || start >= b.Stable {

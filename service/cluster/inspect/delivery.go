@@ -5,7 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -35,8 +36,8 @@ func (g *gatherer) delivery(ctx context.Context) error {
 		err := g.admin.ProbeTransactions(limited, t.Prefix+probeSuffix, t.Timeout)
 		t.Probed = true
 		t.Err = ErrText(err)
-		t.Forbidden = errors.Is(err, kafka.ErrForbidden)
-		t.TooLong = errors.Is(err, kafka.ErrTransactionTimeout)
+		t.Forbidden = errors.Is(err, connection.ErrForbidden)
+		t.TooLong = errors.Is(err, kafkaadmin.ErrTransactionTimeout)
 	}
 	// If __transaction_state cannot be described, package preflight checks the brokers' settings for that topic instead.
 	if states, err := g.admin.DescribeTopics(ctx, transactionLog); err == nil {

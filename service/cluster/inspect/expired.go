@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/setup"
@@ -76,7 +76,7 @@ func (g *gatherer) useRestored(at progress.Source, f *evidence.Facts) (from int6
 	s := g.sourceNamed(at.Topic)
 	s.Pending = slices.DeleteFunc(s.Pending, func(p preflight.Pending) bool { return p.Partition == at.Partition })
 	f.FirstWritten = time.Time{}
-	commit := kafka.Committed{Offset: f.Committed, Metadata: f.Metadata}
+	commit := connection.Committed{Offset: f.Committed, Metadata: f.Metadata}
 	g.keepCommit(at.Topic, at.Partition, commit, g.bounds[at.Topic][at.Partition])
 	return max(inspectCommit(s, at.Partition, f.TopicID, commit), f.LogStart)
 }

@@ -5,16 +5,16 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/sourcelog"
 )
 
-// EachOldest is like kafka.Admin.EachFirstRecord, but yield may read the progress that Pending needs. A refused record is
+// EachOldest is like kafkaadmin.Admin.EachFirstRecord, but yield may read the progress that Pending needs. A refused record is
 // therefore read again at the end, and yielded while no connection is in use.
-func EachOldest(ctx context.Context, admin *kafka.Admin, sources *setup.Sources, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
+func EachOldest(ctx context.Context, admin *kafkaadmin.Admin, sources *setup.Sources, from map[string]map[int32]int64, yield func(delay.Record)) (why map[string]error) {
 	var refused []delay.Position
 	why = admin.EachFirstRecord(ctx, from, func(rec delay.Record) {
 		if !needsProgress(&rec, sources.Of(rec.Topic)) {

@@ -6,13 +6,15 @@ import (
 	"maps"
 	"slices"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
 
 // Group describes a consumer group.
-func Group(ctx context.Context, admin *kafka.Admin, id string) preflight.Group {
+func Group(ctx context.Context, admin *kafkaadmin.Admin, id string) preflight.Group {
 	return groupOf(admin.DescribeGroup(ctx, id))
 }
 
@@ -27,9 +29,9 @@ func (g *gatherer) ownGroup(ctx context.Context) preflight.Group {
 	return group
 }
 
-func groupOf(state kafka.GroupState, err error) preflight.Group {
+func groupOf(state kafkaadmin.GroupState, err error) preflight.Group {
 	group := preflight.Group{Err: ErrText(err), State: state.State, Type: state.Type, Protocol: state.Protocol, Next: state.Next}
-	group.Forbidden = errors.Is(err, kafka.ErrForbidden)
+	group.Forbidden = errors.Is(err, connection.ErrForbidden)
 	group.Rights = rights(state.Operations, err)
 	for _, m := range state.Members {
 		member := preflight.Member{ID: m.ID, ClientID: m.ClientID, InstanceID: m.InstanceID, Host: m.Host}
@@ -50,14 +52,14 @@ func groupOf(state kafka.GroupState, err error) preflight.Group {
 }
 
 // SearchGroups looks for other scheduler groups that have committed offsets for the given partitions.
-func SearchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) *preflight.GroupSearch {
+func SearchGroups(ctx context.Context, admin *kafkaadmin.Admin, own string, partitions map[string][]int32) *preflight.GroupSearch {
 	search, _ := searchGroups(ctx, admin, own, partitions)
 	return search
 }
 
-func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partitions map[string][]int32) (*preflight.GroupSearch, *kafka.SchedulerSearch) {
+func searchGroups(ctx context.Context, admin *kafkaadmin.Admin, own string, partitions map[string][]int32) (*preflight.GroupSearch, *group.SchedulerSearch) {
 	found, err := admin.SearchSchedulers(ctx, own, partitions)
-	search := &preflight.GroupSearch{Searched: found.Searched, Err: ErrText(err), Forbidden: errors.Is(err, kafka.ErrForbidden)}
+	search := &preflight.GroupSearch{Searched: found.Searched, Err: ErrText(err), Forbidden: errors.Is(err, connection.ErrForbidden)}
 	for _, g := range found.Groups {
 		state := Group(ctx, admin, g.ID)
 		other := preflight.OtherGroup{ID: g.ID, Err: state.Err}
@@ -76,7 +78,7 @@ func searchGroups(ctx context.Context, admin *kafka.Admin, own string, partition
 	return search, found
 }
 
-func (g *gatherer) otherGroups(ctx context.Context) (found *kafka.SchedulerSearch) {
+func (g *gatherer) otherGroups(ctx context.Context) (found *group.SchedulerSearch) {
 	partitions := map[string][]int32{}
 	for _, s := range g.facts.Sources {
 		for _, p := range s.Partitions {

@@ -10,7 +10,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -19,7 +20,7 @@ import (
 
 // Hidden returns the sorted topics among names that the caller may not describe. It skips patterns, and sends no request if all
 // are among the visible ones.
-func Hidden(ctx context.Context, admin *kafka.Admin, names, visible []string) ([]string, error) {
+func Hidden(ctx context.Context, admin *kafkaadmin.Admin, names, visible []string) ([]string, error) {
 	seen := make(map[string]bool, len(visible))
 	for _, name := range visible {
 		seen[name] = true
@@ -27,7 +28,7 @@ func Hidden(ctx context.Context, admin *kafka.Admin, names, visible []string) ([
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	names = slices.DeleteFunc(names, func(name string) bool { return seen[name] || !delay.ValidTopic(name) })
 	states, err := admin.DescribeTopics(ctx, names...)
-	return slices.DeleteFunc(names, func(name string) bool { return !errors.Is(states[name].Err, kafka.ErrForbidden) }), err
+	return slices.DeleteFunc(names, func(name string) bool { return !errors.Is(states[name].Err, connection.ErrForbidden) }), err
 }
 
 // example turns a pattern into the name of a topic that it would match.
@@ -35,7 +36,7 @@ var example = strings.NewReplacer("*", "acl-probe", "?", "x")
 
 // RequireVisible returns an error with the missing ACL if a reader of the wanted names and patterns cannot trust what a listing
 // found: a named topic is hidden, or nothing was found and the ACLs would hide a pattern's topics.
-func RequireVisible(ctx context.Context, admin *kafka.Admin, wanted, found []string) error {
+func RequireVisible(ctx context.Context, admin *kafkaadmin.Admin, wanted, found []string) error {
 	hidden, err := Hidden(ctx, admin, wanted, found)
 	switch {
 	case err != nil:
@@ -68,7 +69,7 @@ func SourcePatterns(c *config.Config) (all []string) {
 }
 
 // RequireSources is RequireVisible for the sources that match one of the selected names or patterns, or for all if none is selected.
-func RequireSources(ctx context.Context, admin *kafka.Admin, c *config.Config, selected []string, found []kafka.TopicInfo) error {
+func RequireSources(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, selected []string, found []kafkaadmin.TopicInfo) error {
 	wanted := slices.DeleteFunc(slices.Concat(SourcePatterns(c), selected), func(name string) bool {
 		if !delay.ValidTopic(name) {
 			return false
@@ -84,7 +85,7 @@ func RequireSources(ctx context.Context, admin *kafka.Admin, c *config.Config, s
 }
 
 // AllSourceTopics is like SourceTopics, but fails if the ACLs hide sources. It is for answers that would otherwise look complete.
-func AllSourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, named []string) ([]kafka.TopicInfo, error) {
+func AllSourceTopics(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, named []string) ([]kafkaadmin.TopicInfo, error) {
 	found, err := SourceTopics(ctx, admin, c, named)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,7 @@ func AllSourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, 
 }
 
 // SubscribedSources returns the sources that the group's members read. That reveals the hidden topics of a pattern.
-func SubscribedSources(c *config.Config, group kafka.GroupState) (topics []string) {
+func SubscribedSources(c *config.Config, group kafkaadmin.GroupState) (topics []string) {
 	for _, m := range group.Members {
 		if m.Subscription != nil {
 			topics = append(topics, m.Subscription.Topics...)

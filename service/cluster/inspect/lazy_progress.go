@@ -7,8 +7,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/setup"
@@ -77,12 +77,12 @@ func LatestProgress(ctx context.Context, c *config.Config, source scheduler.Sour
 func (g *gatherer) progressOf(ctx context.Context, topic string, partition int32) *LazyProgress {
 	return newLazyProgress(g.sources.Of(topic), func() (*offset.Set, error) {
 		f := g.starts[progress.Source{Topic: topic, Partition: partition}]
-		return loadSet(ctx, g.config, decodeCommit(f.TopicID, kafka.Committed{Offset: f.Committed, Metadata: f.Metadata}))
+		return loadSet(ctx, g.config, decodeCommit(f.TopicID, connection.Committed{Offset: f.Committed, Metadata: f.Metadata}))
 	})
 }
 
 // decodeCommit returns nil for metadata that cannot be decoded. A scheduler ignores that too.
-func decodeCommit(id offset.TopicID, c kafka.Committed) *offset.Set {
+func decodeCommit(id offset.TopicID, c connection.Committed) *offset.Set {
 	set, _ := offset.Decode(c.Metadata, id, c.Offset)
 	return set
 }

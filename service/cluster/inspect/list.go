@@ -7,20 +7,21 @@ import (
 	"slices"
 	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // Topics returns those of the named topics that exist and are visible, sorted by name. If names is nil, it lists all topics.
-func Topics(ctx context.Context, admin *kafka.Admin, names []string) ([]kafka.TopicInfo, error) {
+func Topics(ctx context.Context, admin *kafkaadmin.Admin, names []string) ([]kafkaadmin.TopicInfo, error) {
 	if names == nil {
 		return admin.Topics(ctx)
 	}
 	states, err := admin.DescribeTopics(ctx, slices.Compact(slices.Sorted(slices.Values(names)))...)
-	var found []kafka.TopicInfo
+	var found []kafkaadmin.TopicInfo
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		s := states[name]
-		if !errors.Is(s.Err, kafka.ErrUnknownTopic) && !errors.Is(s.Err, kafka.ErrForbidden) {
-			found = append(found, kafka.TopicInfo{Name: name, ID: s.ID, Partitions: len(s.Partitions), Err: s.Err})
+		if !errors.Is(s.Err, connection.ErrUnknownTopic) && !errors.Is(s.Err, connection.ErrForbidden) {
+			found = append(found, kafkaadmin.TopicInfo{Name: name, ID: s.ID, Partitions: len(s.Partitions), Err: s.Err})
 		}
 	}
 	return found, err
@@ -47,7 +48,7 @@ func NewTopicList(named []string, wanted func(topic string) bool) *TopicList {
 }
 
 // Read returns the topics that exist, and possibly others. hints are topics that may be newer than the last search.
-func (l *TopicList) Read(ctx context.Context, admin *kafka.Admin, hints ...string) ([]kafka.TopicInfo, error) {
+func (l *TopicList) Read(ctx context.Context, admin *kafkaadmin.Admin, hints ...string) ([]kafkaadmin.TopicInfo, error) {
 	if l == nil {
 		return admin.Topics(ctx)
 	}
@@ -68,7 +69,7 @@ func (l *TopicList) Read(ctx context.Context, admin *kafka.Admin, hints ...strin
 }
 
 // Bounds returns the bounds of all topics, or the error of the first that has none.
-func Bounds(ctx context.Context, admin *kafka.Admin, topics []string) (map[string]map[int32]kafka.Bounds, error) {
+func Bounds(ctx context.Context, admin *kafkaadmin.Admin, topics []string) (map[string]map[int32]kafkaadmin.Bounds, error) {
 	all, _, err := admin.AllBounds(ctx, topics...)
 	for _, name := range topics {
 		if err == nil && all[name] == nil {

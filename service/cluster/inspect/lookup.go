@@ -9,14 +9,15 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/topicadmin"
 )
 
 // SourceTopics returns the named topics, or all sources if none is named.
-func SourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, named []string) ([]kafka.TopicInfo, error) {
+func SourceTopics(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, named []string) ([]kafkaadmin.TopicInfo, error) {
 	names := named
 	if len(named) == 0 {
 		names = setup.SourceNames(c)
@@ -25,7 +26,7 @@ func SourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, nam
 	if err != nil {
 		return nil, err
 	}
-	var found []kafka.TopicInfo
+	var found []kafkaadmin.TopicInfo
 	for _, t := range all {
 		if _, source := c.SourceFor(t.Name); slices.Contains(named, t.Name) || len(named) == 0 && source {
 			found = append(found, t)
@@ -35,8 +36,8 @@ func SourceTopics(ctx context.Context, admin *kafka.Admin, c *config.Config, nam
 		return nil, err
 	}
 	for _, name := range named {
-		if !slices.ContainsFunc(found, func(t kafka.TopicInfo) bool { return t.Name == name }) {
-			return nil, fmt.Errorf("topic %s: %w", name, kafka.ErrUnknownTopic)
+		if !slices.ContainsFunc(found, func(t kafkaadmin.TopicInfo) bool { return t.Name == name }) {
+			return nil, fmt.Errorf("topic %s: %w", name, connection.ErrUnknownTopic)
 		}
 	}
 	return found, nil
@@ -78,11 +79,11 @@ func SourcePath(c *config.Config, src *config.Source) string {
 }
 
 // TopicConfigs returns each topic's settings, or why they could not be read.
-func TopicConfigs(ctx context.Context, admin *kafka.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
+func TopicConfigs(ctx context.Context, admin *kafkaadmin.Admin, names []string) (settings map[string]map[string]string, why map[string]string) {
 	return configTexts(admin.AllTopicConfigs(ctx, names...))
 }
 
-func configTexts(all map[string]map[string]kafka.ConfigValue, failed map[string]error) (settings map[string]map[string]string, why map[string]string) {
+func configTexts(all map[string]map[string]kafkaadmin.ConfigValue, failed map[string]error) (settings map[string]map[string]string, why map[string]string) {
 	settings = map[string]map[string]string{}
 	why = map[string]string{}
 	for name, values := range all {
@@ -95,16 +96,16 @@ func configTexts(all map[string]map[string]kafka.ConfigValue, failed map[string]
 }
 
 // ExistingConfigs is like TopicConfigs, but asks only about the topics that were described without an error.
-func ExistingConfigs(ctx context.Context, admin *kafka.Admin, states map[string]kafka.TopicState) (settings map[string]map[string]string, why map[string]string) {
+func ExistingConfigs(ctx context.Context, admin *kafkaadmin.Admin, states map[string]kafkaadmin.TopicState) (settings map[string]map[string]string, why map[string]string) {
 	return TopicConfigs(ctx, admin, existing(states))
 }
 
-func existing(states map[string]kafka.TopicState) []string {
+func existing(states map[string]kafkaadmin.TopicState) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(name string) bool { return states[name].Err != nil })
 }
 
 // TopicNames returns the names of topics.
-func TopicNames(topics []kafka.TopicInfo) (names []string) {
+func TopicNames(topics []kafkaadmin.TopicInfo) (names []string) {
 	for _, t := range topics {
 		names = append(names, t.Name)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -18,14 +18,14 @@ var ErrRebalancing = errors.New("the group is rebalancing: try again when it is 
 
 // OldMembers names the group's members that run an old scheduler version, which ignores cancels, expiry, pauses and rate limits.
 // OldMembers waits for a rebalance to end, so ctx needs a deadline.
-func OldMembers(ctx context.Context, admin *kafka.Admin, groupID string) ([]string, error) {
+func OldMembers(ctx context.Context, admin *kafkaadmin.Admin, groupID string) ([]string, error) {
 	group, err := StableGroup(ctx, admin, groupID)
 	return group.OldMembers(), err
 }
 
 // StableGroup waits until a group is not rebalancing, and describes it. During a rebalance, brokers omit the
 // members' metadata.
-func StableGroup(ctx context.Context, admin *kafka.Admin, id string) (preflight.Group, error) {
+func StableGroup(ctx context.Context, admin *kafkaadmin.Admin, id string) (preflight.Group, error) {
 	for waited := false; ; waited = true {
 		state, err := admin.DescribeGroup(ctx, id)
 		if err != nil && (!waited || ctx.Err() == nil) {

@@ -12,8 +12,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -29,7 +29,7 @@ type Backlog struct {
 
 // ReadBacklog reads the record at each committed offset, or at the log start if there is no usable commit. It
 // fails if any partition's first record cannot be determined.
-func ReadBacklog(ctx context.Context, admin *kafka.Admin, group, topic string) (Backlog, error) {
+func ReadBacklog(ctx context.Context, admin *kafkaadmin.Admin, group, topic string) (Backlog, error) {
 	states, err := admin.DescribeTopics(ctx, topic)
 	if err != nil {
 		return Backlog{}, err

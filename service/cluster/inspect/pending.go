@@ -10,8 +10,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 )
@@ -27,7 +28,7 @@ func (g *gatherer) progress(ctx context.Context) error {
 			names = append(names, s.Name)
 		}
 	}
-	g.bounds = map[string]map[int32]kafka.Bounds{}
+	g.bounds = map[string]map[int32]kafkaadmin.Bounds{}
 	for batch := range slices.Chunk(names, sourcesPerBatch) {
 		why, err := g.readProgress(ctx, batch)
 		for _, name := range batch {
@@ -72,7 +73,7 @@ func (g *gatherer) readProgress(ctx context.Context, topics []string) (why map[s
 }
 
 // keepCommits saves a source's commits, and returns the first and last offset that may be pending in each partition.
-func (g *gatherer) keepCommits(s *preflight.Source, committed map[int32]kafka.Committed) (first, last map[int32]int64) {
+func (g *gatherer) keepCommits(s *preflight.Source, committed map[int32]connection.Committed) (first, last map[int32]int64) {
 	first = map[int32]int64{}
 	last = map[int32]int64{}
 	for p, b := range g.bounds[s.Name] {
@@ -139,7 +140,7 @@ func (g *gatherer) findTargets(ctx context.Context) error {
 // inspectCommit returns the offset from which a partition's records may be pending, or -1 for the log start. It also notes three
 // problems in s: records that wait for "scheduler offsets accept", a commit by another program, and a commit that was copied from
 // another topic (as by mirroring).
-func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c kafka.Committed) int64 {
+func inspectCommit(s *preflight.Source, partition int32, id offset.TopicID, c connection.Committed) int64 {
 	if c.Offset < 0 || c.Metadata == offset.Candidate {
 		return c.Offset
 	}

@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/placement"
@@ -37,10 +38,10 @@ func (g *gatherer) sampleSource(ctx context.Context, s *preflight.Source) error 
 	source := g.sources.Of(s.Name)
 	sample := keySample{source: source, parser: delay.NewParser(s.Name, source.Rules), now: wall.Now().UnixMilli(), pending: map[placedName]bool{}}
 	for _, oldest := range s.Pending[:min(len(s.Pending), placementPartitions)] {
-		r := scheduler.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, g.bounds[s.Name][oldest.Partition].Stable)}
+		r := kafkaio.Range{From: oldest.Offset, Below: min(oldest.Offset+placementOffsets, g.bounds[s.Name][oldest.Partition].Stable)}
 		if r.From < r.Below {
 			sample.progress = g.progressOf(ctx, s.Name, oldest.Partition)
-			_ = logread.Sample(ctx, g.fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []scheduler.Range{r}), sample.add)
+			_ = logread.Sample(ctx, g.fetcher.Recall(s.Name, oldest.Partition, g.states[s.Name].ID, []kafkaio.Range{r}), sample.add)
 		}
 	}
 	sample.describe(s)

@@ -11,7 +11,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -19,7 +20,7 @@ import (
 
 // PreviousStates reads the pauses of the groups that may have come before the configured one, as after a change of group.id. It
 // examines the visible state topics with a default name, and those of the given groups. list may be nil.
-func PreviousStates(ctx context.Context, admin *kafka.Admin, list *TopicList, c *config.Config, sources *setup.Sources, groups ...string) ([]preflight.PreviousState, error) {
+func PreviousStates(ctx context.Context, admin *kafkaadmin.Admin, list *TopicList, c *config.Config, sources *setup.Sources, groups ...string) ([]preflight.PreviousState, error) {
 	topics, err := list.Read(ctx, admin)
 	if err != nil {
 		return nil, err
@@ -85,7 +86,7 @@ func defaultStateTopic(group string) string {
 }
 
 type previousSearch struct {
-	admin        *kafka.Admin
+	admin        *kafkaadmin.Admin
 	config       *config.Config
 	sources      *setup.Sources
 	sourceTopics []string
@@ -107,7 +108,7 @@ func (s *previousSearch) examine(ctx context.Context, id, topic string) (previou
 	if err == nil {
 		committed, err = s.hasCommits(ctx, id)
 	}
-	if err != nil && !kafka.IsForbidden(err) {
+	if err != nil && !connection.IsForbidden(err) {
 		return previous, err
 	}
 	elsewhere := len(group.Members) > 0 && !slices.ContainsFunc(group.Members, s.readsOurSources)
@@ -119,8 +120,8 @@ func (s *previousSearch) examine(ctx context.Context, id, topic string) (previou
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	pauses, err := state.Topic{Name: topic, Cluster: setup.Cluster(s.config, zap.NewNop()), Admin: s.admin, Log: zap.NewNop()}.Pauses(ctx)
-	foreign := !committed && (errors.Is(err, state.ErrLayout) || kafka.IsForbidden(err))
-	if err != nil && !foreign && !errors.Is(err, kafka.ErrUnknownTopic) {
+	foreign := !committed && (errors.Is(err, state.ErrLayout) || connection.IsForbidden(err))
+	if err != nil && !foreign && !errors.Is(err, connection.ErrUnknownTopic) {
 		previous.Err = ErrText(err)
 	}
 	for _, p := range pausedTargets(pauses) {
@@ -146,7 +147,7 @@ func (s *previousSearch) hasCommits(ctx context.Context, group string) (bool, er
 	return false, err
 }
 
-func (s *previousSearch) readsOurSources(m kafka.GroupMember) bool {
+func (s *previousSearch) readsOurSources(m kafkaadmin.GroupMember) bool {
 	return m.Subscription != nil && slices.ContainsFunc(m.Subscription.Topics, s.sources.IsSource)
 }
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 )
@@ -32,7 +32,7 @@ func (g *gatherer) progressTopic(ctx context.Context) error {
 	}
 	settings, why := g.configs(ctx, states)
 	p.Topic = topicOf(name, states[name], settings[name], why[name])
-	p.Hidden = errors.Is(states[name].Err, kafka.ErrForbidden)
+	p.Hidden = errors.Is(states[name].Err, connection.ErrForbidden)
 	if p.Missing {
 		p.NotCreated = g.notCreated(ctx, wanted.Topic(name))
 	}

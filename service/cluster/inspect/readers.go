@@ -6,7 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -78,7 +79,7 @@ func (g *gatherer) isSchedulerGroup(id string) bool {
 // readBy returns an entry for each of the topics that a group reads. Subscriptions decide if they are known, because
 // a group has no commit before the first retry, and keeps its commits after it has left a topic. For delay topics, commits
 // never count.
-func readBy(ctx context.Context, admin *kafka.Admin, group string, retries, delays []string) ([]preflight.Reader, error) {
+func readBy(ctx context.Context, admin *kafkaadmin.Admin, group string, retries, delays []string) ([]preflight.Reader, error) {
 	state, err := admin.DescribeGroup(ctx, group)
 	if err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func readBy(ctx context.Context, admin *kafka.Admin, group string, retries, dela
 			subscribed[topic] = true
 		}
 	}
-	var commits map[string]map[int32]kafka.Committed
+	var commits map[string]map[int32]connection.Committed
 	if !known && len(retries) > 0 {
 		commits, err = admin.LastCommitted(ctx, group, retries...)
 	}
@@ -116,7 +117,7 @@ func readBy(ctx context.Context, admin *kafka.Admin, group string, retries, dela
 	return readers, err
 }
 
-func hasCommit(partitions map[int32]kafka.Committed) bool {
+func hasCommit(partitions map[int32]connection.Committed) bool {
 	for _, c := range partitions {
 		if c.Offset >= 0 {
 			return true

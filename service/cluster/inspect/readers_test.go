@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -39,7 +39,7 @@ func TestCheckReportsRetryTopicThatAnotherGroupReads(t *testing.T) {
 		require.NoError(t, err)
 		defer admin.Close()
 		commit := func(group string) {
-			require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]kafka.Committed{retry: {0: {}}}))
+			require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]connection.Committed{retry: {0: {}}}))
 		}
 		warnings := func() (found []string) {
 			for _, f := range findingsOf(t, c) {

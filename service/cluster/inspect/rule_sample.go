@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
@@ -149,7 +150,7 @@ type affected struct {
 	listed  bool // the commit lists the record as pending
 }
 
-func (s *ruleSample) read(ctx context.Context, stream scheduler.Stream, wanted []int64) (why string) {
+func (s *ruleSample) read(ctx context.Context, stream kafkaio.Stream, wanted []int64) (why string) {
 	for b, err := range logread.Batches(ctx, stream) {
 		if err != nil {
 			return "timed out"

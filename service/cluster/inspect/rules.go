@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/scheduler"
@@ -51,7 +52,7 @@ func rulesDiffer(set *offset.Set, source scheduler.Source, tracker *offset.Track
 
 // run reads the records that the commit covers. It stops at the first record for which the commit
 // cannot tell whether it was sent.
-func (s *ruleScan) run(ctx context.Context, stream scheduler.Stream) (unsure bool, why string) {
+func (s *ruleScan) run(ctx context.Context, stream kafkaio.Stream) (unsure bool, why string) {
 	reached := s.set.Reached()
 	why = readStream(ctx, stream, func(rec *delay.Record) bool {
 		unsure = rec.Offset < reached && s.unsure(rec)

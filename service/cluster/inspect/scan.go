@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler"
@@ -108,7 +109,7 @@ type SourcePartition struct {
 
 // Risk reads the partition's records from a stream, and counts those that a retention would delete before they are due.
 // It never counts too few, so a retention may be lowered on its result.
-func (p SourcePartition) Risk(ctx context.Context, stream scheduler.Stream, retention time.Duration) preflight.Risk {
+func (p SourcePartition) Risk(ctx context.Context, stream kafkaio.Stream, retention time.Duration) preflight.Risk {
 	s := newScan(p, retention)
 	s.upperBound = true
 	s.run(ctx, stream)
@@ -143,7 +144,7 @@ func newScan(p SourcePartition, retention time.Duration) *scan {
 	}
 }
 
-func (s *scan) run(ctx context.Context, stream scheduler.Stream) {
+func (s *scan) run(ctx context.Context, stream kafkaio.Stream) {
 	s.risk.Err = readStream(ctx, stream, func(rec *delay.Record) bool {
 		s.add(rec)
 		return true
@@ -153,7 +154,7 @@ func (s *scan) run(ctx context.Context, stream scheduler.Stream) {
 
 // readStream calls yield for each record, until yield returns false or the read reaches the log end
 // offset that the first batch reported. It closes the stream, and returns why the read failed, or "".
-func readStream(ctx context.Context, stream scheduler.Stream, yield func(*delay.Record) bool) (why string) {
+func readStream(ctx context.Context, stream kafkaio.Stream, yield func(*delay.Record) bool) (why string) {
 	end := int64(-1)
 	read := 0
 	for b, err := range logread.Batches(ctx, stream) {

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -62,6 +62,6 @@ func (g *gatherer) unreadSchedules(ctx context.Context) error {
 		}
 	}
 	found, err := Topics(ctx, g.admin, names)
-	g.facts.UnreadSchedules = TopicNames(slices.DeleteFunc(found, func(t kafka.TopicInfo) bool { return t.Err != nil }))
+	g.facts.UnreadSchedules = TopicNames(slices.DeleteFunc(found, func(t kafkaadmin.TopicInfo) bool { return t.Err != nil }))
 	return err
 }

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -29,7 +29,7 @@ func TestRateLimitIsSharedOnlyWithMembersThatMayLimitTheSameTargets(t *testing.T
 		"an old member with limits": {map[string]string{"a": "sms", "b": "", "old": "sms"}, "a b old"},
 		"too many to announce":      {map[string]string{"a": "sms", "b": many, "c": ""}, "a b"},
 	} {
-		var state kafka.GroupState
+		var state kafkaadmin.GroupState
 		limited := map[string][]string{}
 		for id, patterns := range c.limits {
 			conf := config.Default()
@@ -41,7 +41,7 @@ func TestRateLimitIsSharedOnlyWithMembersThatMayLimitTheSameTargets(t *testing.T
 				maps.DeleteFunc(pairs, func(key, _ string) bool { return key == "limited" })
 			}
 			limited[id] = setup.LimitedPatterns(conf)
-			state.Members = append(state.Members, kafka.GroupMember{ID: id, Subscription: &kafka.Subscription{Announced: pairs}})
+			state.Members = append(state.Members, kafkaadmin.GroupMember{ID: id, Subscription: &kafkaadmin.Subscription{Announced: pairs}})
 		}
 		want := strings.Fields(c.want)
 		for i, id := range want {

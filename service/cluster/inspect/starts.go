@@ -12,10 +12,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/progress"
 	"delay-scheduler/service/cluster/sourcelog"
@@ -25,7 +26,7 @@ import (
 const parallelHeads = 32
 
 // keepStart saves what is known so far of how a scheduler would start a partition.
-func (g *gatherer) keepStart(topic string, partition int32, c kafka.Committed, b kafka.Bounds) {
+func (g *gatherer) keepStart(topic string, partition int32, c connection.Committed, b kafkaadmin.Bounds) {
 	g.starts[progress.Source{Topic: topic, Partition: partition}] = &evidence.Facts{
 		TopicID: g.states[topic].ID, Committed: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch, ExactlyOnce: g.config.ExactlyOnce(),
 		LogStart: b.Start, LogEnd: b.Stable, Now: time.Now(), KeptFor: g.keptFor(),

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -36,7 +36,7 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 		return errOutOfTime
 	}
 	s.Hidden = errors.Is(err, state.ErrHidden)
-	s.Missing = errors.Is(err, kafka.ErrUnknownTopic)
+	s.Missing = errors.Is(err, connection.ErrUnknownTopic)
 	s.ReadErr = ErrText(err)
 	g.pauses = pauses
 	g.resumes = resumes

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/topicadmin"
 )
@@ -21,7 +21,7 @@ func (g *gatherer) statusTopic(ctx context.Context) error {
 		return err
 	}
 	settings, why := g.configs(ctx, states)
-	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, kafka.ErrForbidden)}
+	s := &preflight.StatusTopic{Topic: topicOf(name, states[name], settings[name], why[name]), Hidden: errors.Is(states[name].Err, connection.ErrForbidden)}
 	g.facts.Status = s
 	if s.Missing {
 		s.NotCreated = g.notCreated(ctx, preflight.PlanStatusTopic(name, len(g.facts.Brokers), nil))
@@ -37,7 +37,7 @@ func (g *gatherer) notCreated(ctx context.Context, t preflight.PlannedTopic) str
 	switch err := topicadmin.Validate(ctx, g.admin, t); {
 	case err == nil:
 		return ""
-	case errors.Is(err, kafka.ErrForbidden):
+	case errors.Is(err, connection.ErrForbidden):
 		return "CREATE on it is not allowed"
 	default:
 		return "it cannot be created (" + ErrText(err) + ")"

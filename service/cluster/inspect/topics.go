@@ -8,13 +8,15 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 )
 
 // topics describes the source topics, their dead-letter topics, and the targets that are listed by name or are redelivery topics.
-func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error) {
+func (g *gatherer) topics(ctx context.Context, all []kafkaadmin.TopicInfo) (err error) {
 	var sources, deadLetters []string
 	of := map[string][]string{}
 	for _, t := range all {
@@ -60,10 +62,10 @@ func (g *gatherer) topics(ctx context.Context, all []kafka.TopicInfo) (err error
 
 // configs is like ExistingConfigs. In a running scheduler, a temporary failure leaves the check unfinished, so that it is soon
 // repeated. A wrong setting would otherwise count as corrected.
-func (g *gatherer) configs(ctx context.Context, states map[string]kafka.TopicState) (settings map[string]map[string]string, why map[string]string) {
+func (g *gatherer) configs(ctx context.Context, states map[string]kafkaadmin.TopicState) (settings map[string]map[string]string, why map[string]string) {
 	all, failed := g.admin.AllTopicConfigs(ctx, existing(states)...)
 	for topic, err := range failed {
-		if !g.full && kafka.Unanswered(err) {
+		if !g.full && group.Unanswered(err) {
 			g.facts.Unchecked = append(g.facts.Unchecked, "the settings of "+topic)
 			break
 		}
@@ -87,9 +89,9 @@ func (g *gatherer) targets(sources []string) []string {
 	return names
 }
 
-func topicOf(name string, state kafka.TopicState, configs map[string]string, why string) preflight.Topic {
+func topicOf(name string, state kafkaadmin.TopicState, configs map[string]string, why string) preflight.Topic {
 	t := preflight.Topic{Name: name, Configs: configs, ConfigsErr: why, Rights: rights(state.Operations, nil)}
-	if errors.Is(state.Err, kafka.ErrUnknownTopic) {
+	if errors.Is(state.Err, connection.ErrUnknownTopic) {
 		t.Missing = true
 	} else {
 		t.Err = ErrText(state.Err)

@@ -11,7 +11,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/typo"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // maxTypos is the most typos in a near name.
@@ -25,10 +26,10 @@ type Topic struct {
 	Near   string `json:"near,omitempty"`   // for a source, a similar topic that is not read
 }
 
-// Cluster is the part of kafka.Admin that this package uses.
+// Cluster is the part of kafkaadmin.Admin that this package uses.
 type Cluster interface {
-	DescribeTopics(ctx context.Context, names ...string) (map[string]kafka.TopicState, error)
-	Topics(ctx context.Context) ([]kafka.TopicInfo, error)
+	DescribeTopics(ctx context.Context, names ...string) (map[string]kafkaadmin.TopicState, error)
+	Topics(ctx context.Context) ([]kafkaadmin.TopicInfo, error)
 }
 
 // SourceNames returns the topics that the sources list by name, sorted.
@@ -56,8 +57,8 @@ func Sources(ctx context.Context, cluster Cluster, c *config.Config) ([]Topic, e
 func find(ctx context.Context, cluster Cluster, c *config.Config, names []string) (found []Topic, err error) {
 	states, err := cluster.DescribeTopics(ctx, names...)
 	for _, name := range names {
-		denied := errors.Is(states[name].Err, kafka.ErrForbidden)
-		if denied || errors.Is(states[name].Err, kafka.ErrUnknownTopic) {
+		denied := errors.Is(states[name].Err, connection.ErrForbidden)
+		if denied || errors.Is(states[name].Err, connection.ErrUnknownTopic) {
 			found = append(found, Topic{Name: name, Source: c.Names(name), Denied: denied})
 		}
 	}
@@ -69,7 +70,7 @@ var separators = strings.NewReplacer("-", "", "_", "", ".", "")
 func fold(name string) string { return separators.Replace(strings.ToLower(name)) }
 
 // nearName returns the most similar topic that is no source and no dead-letter topic, or "". Case and separators do not count.
-func nearName(c *config.Config, name string, all []kafka.TopicInfo) (near string) {
+func nearName(c *config.Config, name string, all []kafkaadmin.TopicInfo) (near string) {
 	name = fold(name)
 	allowed := maxTypos
 	for _, t := range all {

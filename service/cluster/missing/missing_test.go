@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 type fakeCluster struct {
@@ -20,25 +21,25 @@ type fakeCluster struct {
 	describes, lists int
 }
 
-func (f *fakeCluster) DescribeTopics(_ context.Context, names ...string) (map[string]kafka.TopicState, error) {
+func (f *fakeCluster) DescribeTopics(_ context.Context, names ...string) (map[string]kafkaadmin.TopicState, error) {
 	f.describes++
 	if f.err != nil {
 		return nil, f.err
 	}
-	states := map[string]kafka.TopicState{}
+	states := map[string]kafkaadmin.TopicState{}
 	for _, name := range names {
 		if !slices.Contains(f.topics, name) {
-			states[name] = kafka.TopicState{Err: kafka.ErrUnknownTopic}
+			states[name] = kafkaadmin.TopicState{Err: connection.ErrUnknownTopic}
 		}
 	}
-	states["secret"] = kafka.TopicState{Err: kafka.ErrForbidden}
+	states["secret"] = kafkaadmin.TopicState{Err: connection.ErrForbidden}
 	return states, nil
 }
 
-func (f *fakeCluster) Topics(context.Context) (all []kafka.TopicInfo, err error) {
+func (f *fakeCluster) Topics(context.Context) (all []kafkaadmin.TopicInfo, err error) {
 	f.lists++
 	for _, name := range f.topics {
-		all = append(all, kafka.TopicInfo{Name: name})
+		all = append(all, kafkaadmin.TopicInfo{Name: name})
 	}
 	return all, nil
 }

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 )
 
 // decisionMonitor reads the decisions that operators make with "scheduler offsets accept", and passes them to this process's
@@ -22,7 +22,7 @@ type decisionMonitor struct {
 }
 
 // run polls for operators' decisions until ctx ends. It sends no request unless some records are waiting for a decision.
-func (m decisionMonitor) run(ctx context.Context, admin *kafka.Admin) {
+func (m decisionMonitor) run(ctx context.Context, admin *kafkaadmin.Admin) {
 	var lastErr string
 	for wait.Sleep(ctx, time.Second) {
 		err := m.poll(ctx, admin)
@@ -37,7 +37,7 @@ func (m decisionMonitor) run(ctx context.Context, admin *kafka.Admin) {
 	}
 }
 
-func (m decisionMonitor) poll(ctx context.Context, admin *kafka.Admin) error {
+func (m decisionMonitor) poll(ctx context.Context, admin *kafkaadmin.Admin) error {
 	var topics []string
 	for st := range m.scheduler.EachPartition {
 		if st.Held != nil {

@@ -10,7 +10,8 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
@@ -39,7 +40,7 @@ type groupMonitor struct {
 	oldMembers    string    // the last logged message about members of an old version
 
 	mu                    sync.Mutex // guards what follows
-	mismatch, old, others []scheduler.Trouble
+	mismatch, old, others []kafkaio.Trouble
 }
 
 func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionStatus, anyPaused func() bool, log *zap.Logger) *groupMonitor {
@@ -51,7 +52,7 @@ func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionSt
 
 // watch sends DescribeGroups requests until ctx ends. It passes each response to members, and checks the response for schedulers
 // with an old version or a different configuration.
-func (m *groupMonitor) watch(ctx context.Context, admin *kafka.Admin, members *Members) {
+func (m *groupMonitor) watch(ctx context.Context, admin *kafkaadmin.Admin, members *Members) {
 	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
 		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
 		defer cancel()
@@ -74,7 +75,7 @@ func (m *groupMonitor) settings() preflight.Settings {
 	return s
 }
 
-func (m *groupMonitor) search(ctx context.Context, admin *kafka.Admin) {
+func (m *groupMonitor) search(ctx context.Context, admin *kafkaadmin.Admin) {
 	var nextSearch time.Time
 	for wait.Sleep(ctx, m.grace/3) {
 		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
@@ -106,18 +107,18 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 	if group.Err != "" {
 		return
 	}
-	var mismatch, old []scheduler.Trouble
+	var mismatch, old []kafkaio.Trouble
 	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: m.settings(), Group: group}) {
 		switch {
 		case f.ID == preflight.IDOldMembers && f.Severity == preflight.Fail:
-			old = append(old, scheduler.Trouble{Reason: reasonOldMember, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+			old = append(old, kafkaio.Trouble{Reason: reasonOldMember, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		case f.ID == preflight.IDOldMembers && f.Found != m.oldMembers:
 			m.oldMembers = f.Found
 			m.log.Info(f.Found)
 		case f.ID == preflight.IDRules && f.Severity == preflight.Unknown:
 			return
 		case f.Severity == preflight.Fail:
-			mismatch = append(mismatch, scheduler.Trouble{Reason: reasonRules, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+			mismatch = append(mismatch, kafkaio.Trouble{Reason: reasonRules, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
 	m.mu.Lock()
@@ -139,10 +140,10 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 
 // observeOthers records the other scheduler groups that a search found. A group that it could not examine keeps its last result.
 func (m *groupMonitor) observeOthers(search *preflight.GroupSearch) {
-	var others []scheduler.Trouble
+	var others []kafkaio.Trouble
 	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: inspect.Settings(m.config), OtherGroups: search}) {
 		if f.Severity == preflight.Fail {
-			others = append(others, scheduler.Trouble{Reason: scheduler.DegradedOtherGroup, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+			others = append(others, kafkaio.Trouble{Reason: scheduler.DegradedOtherGroup, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 		}
 	}
 	m.mu.Lock()
@@ -165,7 +166,7 @@ func examined(search *preflight.GroupSearch, group string) bool {
 	return search.Err == "" || search.Forbidden
 }
 
-func (m *groupMonitor) troubles() []scheduler.Trouble {
+func (m *groupMonitor) troubles() []kafkaio.Trouble {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Concat(m.mismatch, m.old, m.others)

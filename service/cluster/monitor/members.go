@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -28,7 +28,7 @@ const (
 
 // Members tracks the size of the consumer group and which features its members support. No exported method blocks.
 type Members struct {
-	membership func() kafka.Status
+	membership func() group.Status
 	pinned     bool     // commit.format is set to the old format ds1, so the group is always treated as not upgraded
 	limited    []string // the patterns of this process's rate limits
 	wake       chan struct{}
@@ -53,7 +53,7 @@ type verdict struct {
 }
 
 // NewMembers returns an empty Members. Pass it in Options.Members, and Set.Run keeps it up to date.
-func NewMembers(c *config.Config, membership func() kafka.Status) *Members {
+func NewMembers(c *config.Config, membership func() group.Status) *Members {
 	return &Members{membership: membership, pinned: c.Commit.Format == "ds1", limited: setup.LimitedPatterns(c), wake: make(chan struct{}, 1)}
 }
 
@@ -106,7 +106,7 @@ func (m *Members) current() *verdict {
 	return v
 }
 
-func (m *Members) verdictFor(st kafka.Status) *verdict {
+func (m *Members) verdictFor(st group.Status) *verdict {
 	if v := m.verdict.Load(); v != nil && v.member == st.Member && v.generation == st.Generation {
 		return v
 	}
@@ -134,19 +134,19 @@ func (m *Members) run(ctx context.Context, usual time.Duration, describe func(co
 }
 
 // mayLag reports whether this member can do with an old description: it has no partitions in a large and healthy group.
-func (m *Members) mayLag(st kafka.Status) bool {
+func (m *Members) mayLag(st group.Status) bool {
 	standby := st.Joined && st.Claims == 0
 	return standby && m.Size() > smallGroup && !m.troubled.Load()
 }
 
 // needsVerdict reports whether the current generation must be described now. With rate limits, a standby follows the owners too.
-func (m *Members) needsVerdict(st kafka.Status) bool {
+func (m *Members) needsVerdict(st group.Status) bool {
 	unknown := st.Joined && m.verdictFor(st) == nil
 	return unknown && (len(m.limited) > 0 || !m.mayLag(st))
 }
 
 // interval returns the time between two descriptions. A standby's grows like their size, so that its cost stays the same.
-func (m *Members) interval(st kafka.Status, usual time.Duration) time.Duration {
+func (m *Members) interval(st group.Status, usual time.Duration) time.Duration {
 	if m.mayLag(st) {
 		return usual * time.Duration(m.Size()) / smallGroup
 	}
@@ -158,7 +158,7 @@ func (m *Members) interval(st kafka.Status, usual time.Duration) time.Duration {
 
 // observe stores the consumer group's size and its members' capabilities from a DescribeGroups response. st is this
 // process's member id and generation when the request was sent.
-func (m *Members) observe(st kafka.Status, group preflight.Group) {
+func (m *Members) observe(st group.Status, group preflight.Group) {
 	if len(group.Members) == 0 {
 		return
 	}

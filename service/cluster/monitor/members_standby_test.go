@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -44,17 +44,17 @@ func TestStandbyDescribesALargerGroupLessOften(t *testing.T) {
 			if c.limited {
 				conf.Targets.Limits = []config.TargetLimit{{Topics: []string{"sms"}, Rate: 100}}
 			}
-			group := groupWithOneOwner(c.size)
+			members := groupWithOneOwner(c.size)
 			if c.differs {
-				group.Members[2].Subscription.Rules = map[string]string{"delivery": "other"}
+				members.Members[2].Subscription.Rules = map[string]string{"delivery": "other"}
 			}
 			var generation, described atomic.Int32
-			m := NewMembers(conf, func() kafka.Status {
-				return kafka.Status{Joined: true, Member: strconv.Itoa(1 - c.claims), Generation: generation.Load(), Claims: c.claims}
+			m := NewMembers(conf, func() group.Status {
+				return group.Status{Joined: true, Member: strconv.Itoa(1 - c.claims), Generation: generation.Load(), Claims: c.claims}
 			})
 			go m.run(t.Context(), 10*time.Second, func(context.Context) preflight.Group {
 				described.Add(1)
-				return group
+				return members
 			})
 			wait.Sleep(t.Context(), 301*time.Second)
 			require.Equal(t, 1+c.idle, described.Swap(0), name)
@@ -67,8 +67,8 @@ func TestStandbyDescribesALargerGroupLessOften(t *testing.T) {
 }
 
 func TestOwnersAreTakenOnlyFromAFinishedAssignment(t *testing.T) {
-	st := kafka.Status{Joined: true, Member: "1"}
-	m := NewMembers(config.Default(), func() kafka.Status { return st })
+	st := group.Status{Joined: true, Member: "1"}
+	m := NewMembers(config.Default(), func() group.Status { return st })
 	owners := func(group preflight.Group) []string {
 		m.observe(st, group)
 		_, found, _, _ := m.Seats()

@@ -12,7 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 )
@@ -28,25 +28,25 @@ func groupWith(upgraded ...bool) *preflight.Group {
 func TestMemberVersionsAreRecheckedAfterRebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var generation atomic.Int32
-		var group atomic.Pointer[preflight.Group]
-		m := NewMembers(config.Default(), func() kafka.Status { return kafka.Status{Joined: true, Member: "m", Generation: generation.Load()} })
+		var described atomic.Pointer[preflight.Group]
+		m := NewMembers(config.Default(), func() group.Status { return group.Status{Joined: true, Member: "m", Generation: generation.Load()} })
 		upgraded := func() [2]bool { all, known := m.Upgraded(); return [2]bool{all, known} }
-		group.Store(groupWith(true))
+		described.Store(groupWith(true))
 		require.Equal(t, [2]bool{false, false}, upgraded())
-		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group { return *group.Load() })
+		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group { return *described.Load() })
 		synctest.Wait()
 		require.Equal(t, [2]bool{true, true}, upgraded())
 
-		group.Store(&preflight.Group{Members: make([]preflight.Member, 2)}) // rebalancing
+		described.Store(&preflight.Group{Members: make([]preflight.Member, 2)}) // rebalancing
 		generation.Add(1)
 		wait.Sleep(t.Context(), time.Second)
 		require.Equal(t, [2]bool{false, false}, upgraded())
 		require.Equal(t, 2, m.Size())
-		group.Store(groupWith(true, false))
+		described.Store(groupWith(true, false))
 		wait.Sleep(t.Context(), 2*describeGap)
 		require.Equal(t, [2]bool{false, true}, upgraded())
 
-		group.Store(groupWith(true, true)) // a static member was upgraded
+		described.Store(groupWith(true, true)) // a static member was upgraded
 		wait.Sleep(t.Context(), time.Minute+time.Second)
 		require.Equal(t, [2]bool{true, true}, upgraded())
 	})
@@ -112,7 +112,7 @@ func TestStaticMemberThatRestartsWithOtherLimitsIsNoticedBeforeItSends(t *testin
 	synctest.Test(t, func(t *testing.T) {
 		c := config.Default()
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"sms"}, Rate: 100}}
-		m := NewMembers(c, func() kafka.Status { return kafka.Status{Joined: true, Member: "a"} })
+		m := NewMembers(c, func() group.Status { return group.Status{Joined: true, Member: "a"} })
 		var other atomic.Pointer[preflight.Subscription]
 		other.Store(&preflight.Subscription{}) // of release 0.3.0, with limits
 		own := &preflight.Subscription{Limited: []string{"sms"}, LimitedKnown: true}

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/scheduler"
 )
@@ -44,7 +45,7 @@ type namedRecords interface {
 // Only the goroutine of run may use the fields, except for wake and reported.
 type missedMonitor struct {
 	records  namedRecords
-	appender scheduler.Appender
+	appender kafkaio.Appender
 	source   func(topic string) scheduler.Source
 	log      *zap.Logger
 	wake     chan struct{} // capacity 1; records have begun to wait
@@ -52,7 +53,7 @@ type missedMonitor struct {
 	reader   sourceReader
 	topics   map[string]*watchedTopic
 	polls    int
-	reported atomic.Pointer[[]scheduler.Trouble]
+	reported atomic.Pointer[[]kafkaio.Trouble]
 }
 
 // watchedTopic is a source topic in which this process has, or may soon have, pending records with a delay-name.
@@ -89,11 +90,11 @@ type ownPartition struct {
 	suspects   []*suspect
 }
 
-func newMissedMonitor(records namedRecords, appender scheduler.Appender, source func(string) scheduler.Source, log *zap.Logger) *missedMonitor {
+func newMissedMonitor(records namedRecords, appender kafkaio.Appender, source func(string) scheduler.Source, log *zap.Logger) *missedMonitor {
 	return &missedMonitor{records: records, appender: appender, source: source, log: log, wake: make(chan struct{}, 1), topics: map[string]*watchedTopic{}}
 }
 
-func (m *missedMonitor) troubles() []scheduler.Trouble {
+func (m *missedMonitor) troubles() []kafkaio.Trouble {
 	if list := m.reported.Load(); list != nil {
 		return *list
 	}

@@ -15,8 +15,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/decide"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/sourcelog"
 )
@@ -55,7 +56,7 @@ func withWritableSource(t *testing.T, partitions int, test func(*testing.T, *fak
 			<-time.After(2 * (missedInterval + missedSettle))
 			synctest.Wait()
 			for _, trouble := range f.monitor.troubles() {
-				require.Equal(t, scheduler.Trouble{Reason: "missed_cancel", Subject: "a-delay", Detail: trouble.Detail}, trouble)
+				require.Equal(t, kafkaio.Trouble{Reason: "missed_cancel", Subject: "a-delay", Detail: trouble.Detail}, trouble)
 				return trouble.Detail
 			}
 			return ""
@@ -197,8 +198,8 @@ func (f *fakeSource) Append(_ context.Context, _ string, partition int32, record
 	return 0, err
 }
 
-func (f *fakeSource) bounds(_ context.Context, since time.Time, _ []string) (map[string]map[int32]kafka.Bounds, error) {
-	all := map[int32]kafka.Bounds{}
+func (f *fakeSource) bounds(_ context.Context, since time.Time, _ []string) (map[string]map[int32]kafkaadmin.Bounds, error) {
+	all := map[int32]kafkaadmin.Bounds{}
 	f.do(func() {
 		f.calls++
 		for p, log := range f.logs {
@@ -206,10 +207,10 @@ func (f *fakeSource) bounds(_ context.Context, since time.Time, _ []string) (map
 			if start < 0 {
 				start = len(log)
 			}
-			all[int32(p)] = kafka.Bounds{Start: int64(start), End: int64(len(log)), Stable: int64(len(log))}
+			all[int32(p)] = kafkaadmin.Bounds{Start: int64(start), End: int64(len(log)), Stable: int64(len(log))}
 		}
 	})
-	return map[string]map[int32]kafka.Bounds{"a-delay": all}, nil
+	return map[string]map[int32]kafkaadmin.Bounds{"a-delay": all}, nil
 }
 
 func (f *fakeSource) access(context.Context, string) (a access, _ error) {
@@ -222,13 +223,13 @@ func (f *fakeSource) progress(context.Context, scheduler.Source, delay.Position)
 }
 
 func (f *fakeSource) sample(ctx context.Context, topic string, partition int32, from, below int64, yield func(*delay.Record)) error {
-	return f.read(ctx, topic, partition, []scheduler.Range{{From: from, Below: below}}, func(rec *delay.Record) bool {
+	return f.read(ctx, topic, partition, []kafkaio.Range{{From: from, Below: below}}, func(rec *delay.Record) bool {
 		yield(rec)
 		return true
 	})
 }
 
-func (f *fakeSource) read(ctx context.Context, _ string, partition int32, ranges []scheduler.Range, yield func(*delay.Record) bool) error {
+func (f *fakeSource) read(ctx context.Context, _ string, partition int32, ranges []kafkaio.Range, yield func(*delay.Record) bool) error {
 	var log []delay.Record
 	var failing bool
 	var perRecord time.Duration

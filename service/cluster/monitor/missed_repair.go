@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/sourcelog"
 )
@@ -222,7 +222,7 @@ func (m *missedMonitor) repair(ctx context.Context, t *watchedTopic, p *ownParti
 	if err != nil && proved[0].failure == nil {
 		m.log.Warn("missed cancels cannot be repaired", zap.Error(err))
 	}
-	if kafka.IsForbidden(err) { // Not every broker reports what a client may do.
+	if connection.IsForbidden(err) { // Not every broker reports what a client may do.
 		t.access.denied = true
 		t.accessAt = time.Now()
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset/decide"
-	"delay-scheduler/kafka"
 )
 
 const (
@@ -328,7 +328,7 @@ func TestNoRecordWaitsIfNoRepairIsPossible(t *testing.T) {
 
 func TestRefusedWriteEndsTheWait(t *testing.T) {
 	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
-		f.do(func() { f.writeErr = kafka.ErrForbidden })
+		f.do(func() { f.writeErr = connection.ErrForbidden })
 		f.write(0, nameHeader, "k", "n")
 		<-time.After(time.Second)
 		f.write(1, cancelHeader, "k", "n")

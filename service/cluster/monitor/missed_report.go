@@ -7,7 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/placement"
 )
 
@@ -51,10 +51,10 @@ func (t *watchedTopic) missed() []*suspect {
 }
 
 func (m *missedMonitor) report() {
-	var list []scheduler.Trouble
+	var list []kafkaio.Trouble
 	for _, t := range m.topics {
 		if detail := t.describe(); detail != "" {
-			list = append(list, scheduler.Trouble{Reason: reasonMissedCancel, Subject: t.name, Detail: detail})
+			list = append(list, kafkaio.Trouble{Reason: reasonMissedCancel, Subject: t.name, Detail: detail})
 		}
 	}
 	m.reported.Store(&list)

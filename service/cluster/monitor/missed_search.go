@@ -13,8 +13,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/decide"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 )
 
@@ -55,7 +56,7 @@ type sample struct {
 	incomplete bool // a partition has failed, or was never sampled
 }
 
-func (t *watchedTopic) observeBounds(bounds map[int32]kafka.Bounds) {
+func (t *watchedTopic) observeBounds(bounds map[int32]kafkaadmin.Bounds) {
 	t.count = int32(len(bounds))
 	t.observe(t.read)
 	t.read = decide.Placements{}
@@ -92,7 +93,7 @@ func (t *watchedTopic) requestOf(rec *delay.Record) (_ request, ok bool) {
 }
 
 // readTails samples the topics that are not followed. It begins with the partitions that were read longest ago.
-func (m *missedMonitor) readTails(ctx context.Context, bounds map[string]map[int32]kafka.Bounds) map[string]sample {
+func (m *missedMonitor) readTails(ctx context.Context, bounds map[string]map[int32]kafkaadmin.Bounds) map[string]sample {
 	var unread []delay.Position
 	waiting := map[string]bool{}
 	for name, partitions := range bounds {
@@ -173,7 +174,7 @@ func (m *missedMonitor) askOthers(ctx context.Context, t *watchedTopic) {
 }
 
 // follow reads on in all partitions of a topic, and repairs what it finds. When it has reached bounds, it releases the waiting records.
-func (m *missedMonitor) follow(ctx context.Context, t *watchedTopic, bounds map[int32]kafka.Bounds) {
+func (m *missedMonitor) follow(ctx context.Context, t *watchedTopic, bounds map[int32]kafkaadmin.Bounds) {
 	if !t.behind { // A pass is finished first, or constant rewinds would keep it from the newest cancels.
 		rewound := m.rewind(ctx, t, bounds)
 		if !rewound {
@@ -205,7 +206,7 @@ func (p *ownPartition) awaitsRepair(s *suspect) bool {
 }
 
 // rewind moves the search back to the time of the oldest record that it has not covered. It reports whether that has succeeded.
-func (m *missedMonitor) rewind(ctx context.Context, t *watchedTopic, bounds map[int32]kafka.Bounds) bool {
+func (m *missedMonitor) rewind(ctx context.Context, t *watchedTopic, bounds map[int32]kafkaadmin.Bounds) bool {
 	var unsearched decide.Placements
 	var covered []*ownPartition
 	for _, p := range t.own {
@@ -250,14 +251,14 @@ type followPass struct {
 func (f *followPass) isOver() bool { return !time.Now().Before(f.until) }
 
 // read reads a partition from its tail, and reports whether it has reached the last stable offset.
-func (f *followPass) read(ctx context.Context, partition int32, b kafka.Bounds) (reached bool) {
+func (f *followPass) read(ctx context.Context, partition int32, b kafkaadmin.Bounds) (reached bool) {
 	t := f.topic
 	for next := max(t.tails[partition].next, b.Start); next < b.Stable; {
 		if f.isOver() {
 			return false
 		}
 		stopped := false
-		err := f.reader.read(ctx, t.name, partition, []scheduler.Range{{From: next, Below: b.Stable}}, func(rec *delay.Record) bool {
+		err := f.reader.read(ctx, t.name, partition, []kafkaio.Range{{From: next, Below: b.Stable}}, func(rec *delay.Record) bool {
 			next = rec.Offset + 1
 			req, ok := t.requestOf(rec)
 			if ok {

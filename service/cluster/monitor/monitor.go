@@ -14,8 +14,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
@@ -57,8 +59,8 @@ type Options struct {
 	Sources    *setup.Sources
 	Retention  *RetentionCache
 	Scheduler  Scheduler
-	Appender   scheduler.Appender
-	Membership func() kafka.Status
+	Appender   kafkaio.Appender
+	Membership func() group.Status
 	Members    *Members
 	AnyPaused  func() bool
 	Targets    func() []string // the topics to which the member has sent lately; may be nil
@@ -118,15 +120,15 @@ func (s *Set) Run(ctx context.Context, skipPreflight bool) {
 		return
 	}
 	defer admin.Close()
-	start := func(run func(context.Context, *kafka.Admin)) { running.Go(func() { run(ctx, admin) }) }
+	start := func(run func(context.Context, *kafkaadmin.Admin)) { running.Go(func() { run(ctx, admin) }) }
 	start(s.retention.run)
 	start(s.group.search)
-	start(func(ctx context.Context, a *kafka.Admin) { s.group.watch(ctx, a, s.o.Members) })
+	start(func(ctx context.Context, a *kafkaadmin.Admin) { s.group.watch(ctx, a, s.o.Members) })
 	start(s.Stages.Run)
 	start(s.unread.run)
-	start(func(ctx context.Context, a *kafka.Admin) { s.missed.runOn(ctx, a, s.o.Config) })
+	start(func(ctx context.Context, a *kafkaadmin.Admin) { s.missed.runOn(ctx, a, s.o.Config) })
 	start(decisionMonitor{s.o.DecisionGroup, s.o.Scheduler, s.log}.run)
-	start(func(ctx context.Context, a *kafka.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })
+	start(func(ctx context.Context, a *kafkaadmin.Admin) { s.o.Retention.run(ctx, a, s.o.Config, s.retention.log) })
 	if skipPreflight {
 		s.preflight.runOnDemand(ctx)
 	} else {
@@ -157,7 +159,7 @@ func (s *Set) RetentionMargin(topic string, partition int32, now time.Time) (mar
 }
 
 // Troubles lists why the process is degraded.
-func (s *Set) Troubles() []scheduler.Trouble {
+func (s *Set) Troubles() []kafkaio.Trouble {
 	return slices.Concat(outageTroubles(s.o.Sources.Guards, s.o.Scheduler), s.preflight.troubles(), s.retention.troubles(time.Now()), s.group.troubles(),
 		s.missed.troubles(), s.o.Members.unassigned.troubles(), s.unread.troubles())
 }

@@ -11,10 +11,12 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -41,7 +43,7 @@ func (s *fakeScheduler) Decide(_ string, _ int32, d offset.Decision) bool {
 }
 
 // runSet monitors a scheduler whose topic has a retention of one hour.
-func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafka.Admin) {
+func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafkaadmin.Admin) {
 	t.Helper()
 	b := testkafka.Fake(t)
 	b.CreateTopic(s.partition.Topic, 1, map[string]string{"retention.ms": "3600000"})
@@ -55,7 +57,7 @@ func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafka.Admin) {
 	t.Cleanup(admin.Close)
 	set := New(Options{
 		Config: c, Sources: sources, Retention: NewRetentionCache(), Scheduler: s, DecisionGroup: "decisions",
-		Members: NewMembers(c, func() kafka.Status { return kafka.Status{} }), AnyPaused: func() bool { return false },
+		Members: NewMembers(c, func() group.Status { return group.Status{} }), AnyPaused: func() bool { return false },
 	}, zap.NewNop(), prometheus.NewRegistry())
 	t.Cleanup(start(t, func(ctx context.Context) { set.Run(ctx, true) }))
 	return set, admin
@@ -76,7 +78,7 @@ func TestOperatorDecisionOnHeldRecordsIsPassedToScheduler(t *testing.T) {
 	s := &fakeScheduler{partition: scheduler.PartitionStatus{Topic: "a-delay", Held: &scheduler.Held{}}}
 	_, admin := runSet(t, s)
 	want := offset.Decision{Below: 5, Due: 2000, Since: 1000}
-	require.NoError(t, admin.Commit(t.Context(), "decisions", map[string]map[int32]kafka.Committed{"a-delay": {0: {Offset: 5, Metadata: want.String()}}}))
+	require.NoError(t, admin.Commit(t.Context(), "decisions", map[string]map[int32]connection.Committed{"a-delay": {0: {Offset: 5, Metadata: want.String()}}}))
 	require.Eventually(t, func() bool { return s.decision.Load() != nil }, timeout, 10*time.Millisecond)
 	require.Equal(t, want, *s.decision.Load())
 }

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
 )
@@ -30,7 +31,7 @@ func Outages(breakers []*retry.Breaker, partitions []scheduler.PartitionStatus, 
 		}
 	}
 	var all []Outage
-	boot := kafka.BootTime()
+	boot := boottime.Now()
 	for _, g := range breakers {
 		for _, o := range g.Outages(boot) {
 			since := now.Add(o.Since - boot).Truncate(time.Millisecond)
@@ -45,14 +46,14 @@ func Outages(breakers []*retry.Breaker, partitions []scheduler.PartitionStatus, 
 	return all
 }
 
-func outageTroubles(breakers []*retry.Breaker, s Scheduler) (out []scheduler.Trouble) {
-	boot := kafka.BootTime()
+func outageTroubles(breakers []*retry.Breaker, s Scheduler) (out []kafkaio.Trouble) {
+	boot := boottime.Now()
 	if !slices.ContainsFunc(breakers, func(g *retry.Breaker) bool { return len(g.Outages(boot)) > 0 }) {
 		return nil
 	}
 	for _, o := range Outages(breakers, s.Partitions(), wall.Now()) {
 		if o.Out {
-			out = append(out, scheduler.Trouble{Reason: reasonOutage, Subject: o.Target, Detail: fmt.Sprintf(
+			out = append(out, kafkaio.Trouble{Reason: reasonOutage, Subject: o.Target, Detail: fmt.Sprintf(
 				"%.0f %% of the retries fail again: %d records wait, and periodic probes do not count as attempts (retry.outage)", 100*o.Share, o.Waiting)})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
 )
@@ -14,7 +14,7 @@ import (
 func TestCircuitBreakerStatusSumsWaitingRecordsPerTarget(t *testing.T) {
 	g, err := retry.NewBreaker(retry.Rules{Share: 0.5, Samples: 4, Window: time.Hour})
 	require.NoError(t, err)
-	boot := kafka.BootTime()
+	boot := boottime.Now()
 	g.Take("pay", 5, boot)
 	g.Take("mail", 100, boot)
 	for range 4 {

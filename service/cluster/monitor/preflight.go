@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 )
@@ -196,7 +197,7 @@ func needsAttention(f preflight.Finding) bool { return f.Severity == preflight.F
 var monitoredElsewhere = []string{preflight.IDPending, preflight.IDRules, preflight.IDOldMembers, preflight.IDUnassigned}
 
 // troubles returns the failed and unfinished checks as reasons why the process is degraded.
-func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
+func (m *preflightMonitor) troubles() (out []kafkaio.Trouble) {
 	for _, f := range m.current() {
 		if !needsAttention(f) || slices.Contains(monitoredElsewhere, f.ID) {
 			continue
@@ -205,7 +206,7 @@ func (m *preflightMonitor) troubles() (out []scheduler.Trouble) {
 		if f.Do != "" {
 			detail += ": " + f.Do
 		}
-		out = append(out, scheduler.Trouble{Reason: reasonPreflight, Subject: f.Subject, Detail: detail})
+		out = append(out, kafkaio.Trouble{Reason: reasonPreflight, Subject: f.Subject, Detail: detail})
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 )
@@ -158,7 +159,7 @@ func TestFailedClusterCheckIsWarningUntilOneSucceeds(t *testing.T) {
 	})
 }
 
-func subjects(troubles []scheduler.Trouble) (all []string) {
+func subjects(troubles []kafkaio.Trouble) (all []string) {
 	for _, trouble := range troubles {
 		all = append(all, trouble.Subject)
 	}

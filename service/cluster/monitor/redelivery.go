@@ -9,8 +9,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/redelivery"
 )
@@ -37,7 +38,7 @@ type unreadTopic struct {
 	first, last time.Time // when it was found unread
 }
 
-func (m *redeliveryMonitor) run(ctx context.Context, admin *kafka.Admin) {
+func (m *redeliveryMonitor) run(ctx context.Context, admin *kafkaadmin.Admin) {
 	for pause := m.interval; wait.Sleep(ctx, pause); {
 		results := redelivery.Examine(ctx, admin, m.topics()) // Each request has a timeout, so slow brokers only slow the poll.
 		m.observe(results, time.Now())
@@ -59,7 +60,7 @@ func (m *redeliveryMonitor) observe(results []redelivery.Result, now time.Time) 
 		switch {
 		case r.Err != nil:
 			m.log.Debug("cannot tell whether a group reads the topic", zap.String("topic", r.Name), zap.Error(r.Err))
-			if known && !kafka.IsForbidden(r.Err) {
+			if known && !connection.IsForbidden(r.Err) {
 				next[r.Name] = before
 			}
 		case r.Unread && known:
@@ -82,10 +83,10 @@ func (m *redeliveryMonitor) confirmed() (all []redelivery.Result) {
 	return all
 }
 
-func (m *redeliveryMonitor) troubles() (out []scheduler.Trouble) {
+func (m *redeliveryMonitor) troubles() (out []kafkaio.Trouble) {
 	for _, r := range m.confirmed() {
 		f := inspect.RedeliveryBacklog(r).Finding()
-		out = append(out, scheduler.Trouble{Reason: reasonRedelivery, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+		out = append(out, kafkaio.Trouble{Reason: reasonRedelivery, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 	}
 	return out
 }

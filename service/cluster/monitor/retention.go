@@ -14,8 +14,9 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
@@ -57,7 +58,7 @@ type oldestRecord struct {
 	record preflight.Pending
 }
 
-func (m *retentionMonitor) run(ctx context.Context, admin *kafka.Admin) {
+func (m *retentionMonitor) run(ctx context.Context, admin *kafkaadmin.Admin) {
 	var all time.Time // when all topics were last polled
 	polled := map[string]time.Time{}
 	for pause := retentionFirstPoll; wait.Sleep(ctx, pause); pause = m.pollInterval() {
@@ -96,7 +97,7 @@ func (m *retentionMonitor) pollInterval() time.Duration {
 
 // poll fetches the oldest pending record of each assigned partition. A partition keeps its previous result if
 // due(topic) is false or its offset is unchanged. One that cannot be read loses it.
-func (m *retentionMonitor) poll(ctx context.Context, admin *kafka.Admin, due func(topic string) bool) {
+func (m *retentionMonitor) poll(ctx context.Context, admin *kafkaadmin.Admin, due func(topic string) bool) {
 	from := map[string]map[int32]int64{}
 	for st := range m.partitions {
 		first := st.Watermark
@@ -176,7 +177,7 @@ func (m *retentionMonitor) oldestOf(st *scheduler.PartitionStatus) *preflight.Pe
 
 // troubles lists the partitions whose records may be deleted before they are sent, and the sources with carry
 // whose retention cannot be read.
-func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
+func (m *retentionMonitor) troubles(now time.Time) (out []kafkaio.Trouble) {
 	carried := map[string]bool{}
 	for st := range m.partitions {
 		if st.Deleted() {
@@ -188,14 +189,14 @@ func (m *retentionMonitor) troubles(now time.Time) (out []scheduler.Trouble) {
 			carry = m.carried(st.Topic)
 			carried[st.Topic] = carry
 			if why := m.cache.unreadable(st.Topic, now); carry && why != "" {
-				out = append(out, scheduler.Trouble{Reason: scheduler.DegradedCarry, Subject: st.Topic, Detail: why + ": grant DescribeConfigs on the topic (scheduler topics acls)"})
+				out = append(out, kafkaio.Trouble{Reason: scheduler.DegradedCarry, Subject: st.Topic, Detail: why + ": grant DescribeConfigs on the topic (scheduler topics acls)"})
 			}
 		}
 		if retention == 0 {
 			continue
 		}
 		if why := m.risk(&st, carry, retention, now); why != "" {
-			out = append(out, scheduler.Trouble{
+			out = append(out, kafkaio.Trouble{
 				Reason: reasonRetention, Subject: fmt.Sprintf("%s/%d", st.Topic, st.Partition),
 				Detail: why + "; a deleted record is lost at the next restart",
 			})

@@ -11,7 +11,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -93,7 +93,7 @@ func (r *RetentionCache) unreadable(topic string, now time.Time) string {
 	return ""
 }
 
-func (r *RetentionCache) run(ctx context.Context, admin *kafka.Admin, c *config.Config, log *zap.Logger) {
+func (r *RetentionCache) run(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, log *zap.Logger) {
 	// Load each source's retention.ms while the group forms, so that the partitions know from the start which
 	// records Kafka may delete. If this fails, each topic's value is loaded when the topic is assigned.
 	topics, _ := inspect.SourceTopics(ctx, admin, c, nil)
@@ -113,7 +113,7 @@ func (r *RetentionCache) run(ctx context.Context, admin *kafka.Admin, c *config.
 }
 
 // readRights finds out which of the topics carry: auto protects. A topic that cannot be described keeps its last result.
-func (r *RetentionCache) readRights(ctx context.Context, admin *kafka.Admin, c *config.Config, topics []string) {
+func (r *RetentionCache) readRights(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, topics []string) {
 	auto := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !carriesAuto(c, topic) })
 	states, err := admin.DescribeTopics(ctx, auto...)
 	if err != nil {

@@ -14,9 +14,11 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -144,12 +146,12 @@ func TestRetentionWarningClearsSoonAfterCarry(t *testing.T) {
 	m.partitions = func(yield func(scheduler.PartitionStatus) bool) {
 		yield(scheduler.PartitionStatus{Topic: "a-delay", Pending: 1, Watermark: watermark.Load()})
 	}
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
 	t.Cleanup(start(t, func(ctx context.Context) { m.run(ctx, admin) }))
 	behind := func() bool {
-		return slices.ContainsFunc(m.troubles(time.Now()), func(t scheduler.Trouble) bool { return t.Reason == reasonRetention })
+		return slices.ContainsFunc(m.troubles(time.Now()), func(t kafkaio.Trouble) bool { return t.Reason == reasonRetention })
 	}
 
 	require.Eventually(t, behind, timeout, 10*time.Millisecond)
@@ -175,7 +177,7 @@ func TestMetricShowsTimeUntilDeletionIfCarryFallsBehind(t *testing.T) {
 	b.CreateTopic("a-delay", 1, nil)
 	old := time.Now().Add(-90 * time.Hour)
 	testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay", Timestamp: old}, &kgo.Record{Topic: "a-delay", Timestamp: time.Now().Add(-60 * time.Hour)})
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
 	for name, c := range map[string]struct {

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -16,7 +16,7 @@ const unassignedGrace = 3 * time.Second
 type unassignedMonitor struct {
 	mu      sync.Mutex // guards what follows
 	since   time.Time  // when partitions were first found without an owner; zero if all have one
-	current []scheduler.Trouble
+	current []kafkaio.Trouble
 }
 
 // observe checks a description of the group. During a rebalance it keeps the last result.
@@ -24,9 +24,9 @@ func (m *unassignedMonitor) observe(group preflight.Group, now time.Time) {
 	if !group.Settled() {
 		return
 	}
-	var found []scheduler.Trouble
+	var found []kafkaio.Trouble
 	for _, f := range group.Unassigned() {
-		found = append(found, scheduler.Trouble{Reason: reasonUnassigned, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
+		found = append(found, kafkaio.Trouble{Reason: reasonUnassigned, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,7 +41,7 @@ func (m *unassignedMonitor) observe(group preflight.Group, now time.Time) {
 	}
 }
 
-func (m *unassignedMonitor) troubles() []scheduler.Trouble {
+func (m *unassignedMonitor) troubles() []kafkaio.Trouble {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.current

@@ -14,7 +14,7 @@ type Listings struct {
 	always map[string]offset.TopicID
 }
 
-// Add takes a listing, for kafka.GroupOptions.Listed.
+// Add takes a listing, for group.Options.Listed.
 func (l *Listings) Add(listed map[string]offset.TopicID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,15 +17,16 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/progress"
 )
 
 type cluster interface {
-	DescribeTopics(ctx context.Context, names ...string) (map[string]kafka.TopicState, error)
-	DescribeGroup(ctx context.Context, group string) (kafka.GroupState, error)
-	LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
+	DescribeTopics(ctx context.Context, names ...string) (map[string]kafkaadmin.TopicState, error)
+	DescribeGroup(ctx context.Context, group string) (kafkaadmin.GroupState, error)
+	LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]connection.Committed, error)
 }
 
 // finder applies the rule for one consumer group.
@@ -40,7 +41,7 @@ type finder struct {
 }
 
 // Sources returns the search for other scheduler groups on the source topics. It also sets Facts.LeftTo. listings may be nil.
-func Sources(c *config.Config, admin *kafka.Admin, listings *Listings, log *zap.Logger) evidence.Lookup {
+func Sources(c *config.Config, admin *kafkaadmin.Admin, listings *Listings, log *zap.Logger) evidence.Lookup {
 	lookup := admin.OtherGroupsLookup(c.Group.ID, log)
 	f := &finder{
 		cluster: admin, group: c.Group.ID, named: c.Names, listings: listings,
@@ -51,7 +52,7 @@ func Sources(c *config.Config, admin *kafka.Admin, listings *Listings, log *zap.
 }
 
 // Schedules returns the lookup that sets Facts.LeftTo for schedule topics. listings may be nil.
-func Schedules(c *config.Config, admin *kafka.Admin, listings *Listings) evidence.Lookup {
+func Schedules(c *config.Config, admin *kafkaadmin.Admin, listings *Listings) evidence.Lookup {
 	f := &finder{
 		cluster: admin, group: c.ScheduleGroup(), listings: listings,
 		named:        func(topic string) bool { return slices.Contains(c.Schedules.Topics, topic) },

@@ -11,9 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 )
 
 const topic = "orders-delay"
@@ -25,9 +26,9 @@ type fakeCluster struct {
 	id       offset.TopicID
 	named    bool
 	listings Listings
-	own      kafka.Committed
+	own      connection.Committed
 	traces   evidence.Traces
-	members  []kafka.GroupMember
+	members  []kafkaadmin.GroupMember
 
 	topicErr, groupErr, searchErr error
 	searches                      int
@@ -35,29 +36,29 @@ type fakeCluster struct {
 
 func newCluster() *fakeCluster {
 	return &fakeCluster{
-		id: offset.TopicID{1}, own: kafka.Committed{Offset: -1},
+		id: offset.TopicID{1}, own: connection.Committed{Offset: -1},
 		traces:  evidence.Traces{Others: []evidence.OtherCommit{{Group: "production"}}},
-		members: []kafka.GroupMember{{Subscription: &kafka.Subscription{Topics: []string{topic}}}},
+		members: []kafkaadmin.GroupMember{{Subscription: &kafkaadmin.Subscription{Topics: []string{topic}}}},
 	}
 }
 
-func (c *fakeCluster) DescribeTopics(_ context.Context, names ...string) (map[string]kafka.TopicState, error) {
-	states := map[string]kafka.TopicState{}
+func (c *fakeCluster) DescribeTopics(_ context.Context, names ...string) (map[string]kafkaadmin.TopicState, error) {
+	states := map[string]kafkaadmin.TopicState{}
 	for _, name := range names {
-		states[name] = kafka.TopicState{ID: c.id, Partitions: []kafka.PartitionState{{ID: 0}, {ID: 1}}}
+		states[name] = kafkaadmin.TopicState{ID: c.id, Partitions: []kafkaadmin.PartitionState{{ID: 0}, {ID: 1}}}
 	}
 	return states, c.topicErr
 }
 
-func (c *fakeCluster) DescribeGroup(context.Context, string) (kafka.GroupState, error) {
+func (c *fakeCluster) DescribeGroup(context.Context, string) (kafkaadmin.GroupState, error) {
 	if c.groupErr != nil {
-		return kafka.GroupState{}, c.groupErr
+		return kafkaadmin.GroupState{}, c.groupErr
 	}
-	return kafka.GroupState{Members: c.members}, nil
+	return kafkaadmin.GroupState{Members: c.members}, nil
 }
 
-func (c *fakeCluster) LastCommitted(context.Context, string, ...string) (map[string]map[int32]kafka.Committed, error) {
-	return map[string]map[int32]kafka.Committed{topic: {0: {Offset: -1}, 1: c.own}}, nil
+func (c *fakeCluster) LastCommitted(context.Context, string, ...string) (map[string]map[int32]connection.Committed, error) {
+	return map[string]map[int32]connection.Committed{topic: {0: {Offset: -1}, 1: c.own}}, nil
 }
 
 type fakeSearch struct {
@@ -102,7 +103,7 @@ func TestWhichTopicIsLeftAlone(t *testing.T) {
 	}{
 		"a running group's":           {func(*fakeCluster) {}, true},
 		"its group rebalances":        {func(c *fakeCluster) { c.members[0].Subscription = nil }, true},
-		"our placeholder":             {func(c *fakeCluster) { c.own = kafka.Committed{Metadata: offset.Candidate} }, true},
+		"our placeholder":             {func(c *fakeCluster) { c.own = connection.Committed{Metadata: offset.Candidate} }, true},
 		"checkpoint of another topic": {func(c *fakeCluster) { c.traces.Checkpoint = &evidence.Checkpoint{TopicID: offset.TopicID{2}} }, true},
 		"further groups are unknown":  {func(c *fakeCluster) { c.searchErr = errDown }, true},
 		"named":                       {func(c *fakeCluster) { c.named = true }, false},
@@ -111,7 +112,7 @@ func TestWhichTopicIsLeftAlone(t *testing.T) {
 		"no other commit":             {func(c *fakeCluster) { c.traces.Others = nil }, false},
 		"no members":                  {func(c *fakeCluster) { c.members = nil }, false},
 		"handed over":                 {func(c *fakeCluster) { c.members[0].Subscription.Topics = []string{"other-delay"} }, false},
-		"members are hidden":          {func(c *fakeCluster) { c.groupErr = kafka.ErrForbidden }, false},
+		"members are hidden":          {func(c *fakeCluster) { c.groupErr = connection.ErrForbidden }, false},
 		"members are unknown":         {func(c *fakeCluster) { c.groupErr = errDown }, false},
 	} {
 		c := newCluster()
@@ -174,7 +175,7 @@ func TestTopicIsTakenAfterTenMinutesWithoutMembers(t *testing.T) {
 }
 
 func TestRefusedDescriptionOfGroupEndsTheSearch(t *testing.T) {
-	for failure, want := range map[error]error{kafka.ErrForbidden: nil, kafka.ErrUnsupported: nil, errDown: errDown} {
+	for failure, want := range map[error]error{connection.ErrForbidden: nil, connection.ErrUnsupported: nil, errDown: errDown} {
 		c := newCluster()
 		c.groupErr = failure
 		_, err := Find(t.Context(), c.lookup(), []string{topic})

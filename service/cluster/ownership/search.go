@@ -8,8 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
 )
 
 // search extends a search for other groups' commits to whole topics, and applies the rule to what it finds.
@@ -22,9 +23,9 @@ type search struct {
 	others evidence.Search
 
 	planned  bool
-	states   map[string]kafka.TopicState
+	states   map[string]kafkaadmin.TopicState
 	searched []evidence.Partition
-	members  map[string][]kafka.GroupMember // by group, in the current attempt
+	members  map[string][]kafkaadmin.GroupMember // by group, in the current attempt
 }
 
 func (f *finder) begin(partitions []evidence.Partition) evidence.Search {
@@ -42,7 +43,7 @@ func (f *finder) begin(partitions []evidence.Partition) evidence.Search {
 
 // Continue implements evidence.Search. A group that was found counts even if others cannot be searched.
 func (s *search) Continue(ctx context.Context) error {
-	s.members = map[string][]kafka.GroupMember{}
+	s.members = map[string][]kafkaadmin.GroupMember{}
 	if !s.planned {
 		if err := s.plan(ctx); err != nil {
 			return err
@@ -95,7 +96,7 @@ func (s *search) review(ctx context.Context) {
 			subscribes, err := s.subscribes(ctx, group, topic)
 			failed[group] = err != nil
 			if err == nil {
-				deleted := errors.Is(s.states[topic].Err, kafka.ErrUnknownTopic) // Members keep such a topic until they rebalance.
+				deleted := errors.Is(s.states[topic].Err, connection.ErrUnknownTopic) // Members keep such a topic until they rebalance.
 				s.left.observe(topic, s.states[topic].ID, subscribes && !deleted, time.Now())
 			}
 		}
@@ -156,13 +157,13 @@ func (s *search) runningGroups(ctx context.Context) (map[string]string, error) {
 func (s *search) subscribes(ctx context.Context, group, topic string) (bool, error) {
 	if _, known := s.members[group]; !known {
 		state, err := s.cluster.DescribeGroup(ctx, group)
-		refused := errors.Is(err, kafka.ErrForbidden) || errors.Is(err, kafka.ErrUnsupported)
+		refused := errors.Is(err, connection.ErrForbidden) || errors.Is(err, connection.ErrUnsupported)
 		if err != nil && !refused {
 			return false, err
 		}
 		s.members[group] = state.Members
 	}
-	return slices.ContainsFunc(s.members[group], func(m kafka.GroupMember) bool {
+	return slices.ContainsFunc(s.members[group], func(m kafkaadmin.GroupMember) bool {
 		rebalancing := m.Subscription == nil
 		return rebalancing || slices.Contains(m.Subscription.Topics, topic)
 	}), nil

@@ -14,9 +14,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -72,7 +72,7 @@ type Member struct {
 }
 
 // NewMember returns a Member that checks nothing until Run is called.
-func NewMember(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, group Group, log *zap.Logger) *Member {
+func NewMember(c *config.Config, admin *kafkaadmin.Admin, client offset.ProgressLog, group Group, log *zap.Logger) *Member {
 	log = log.Named("progress").With(zap.String("topic", c.ProgressTopic()))
 	t := newTopic(c, admin, client, log)
 	m := &Member{
@@ -87,7 +87,7 @@ func NewMember(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, 
 
 // Announcement returns this member's JoinGroup metadata, which includes whether it can use the progress topic. Changing that
 // later costs a rebalance, so the first call waits until the topic has been checked. With progress.enabled: true, it waits until
-// the topic can be used. It implements kafka.GroupOptions.Announcer.
+// the topic can be used. It implements group.Options.Announcer.
 //
 // A new group has no commit that needs the topic, and no member that a rebalance would disturb. So unless the topic is required,
 // its first member assumes that it can use the topic, and joins while the topic is being created.
@@ -295,9 +295,9 @@ func (m *Member) Ready() (ok bool, why string) {
 
 // Troubles lists why the process is degraded. A process that never had access to the progress topic is not
 // degraded.
-func (m *Member) Troubles() []scheduler.Trouble {
+func (m *Member) Troubles() []kafkaio.Trouble {
 	if detail := m.trouble(); detail != "" {
-		return []scheduler.Trouble{{Reason: Reason, Subject: m.config.ProgressTopic(), Detail: detail}}
+		return []kafkaio.Trouble{{Reason: Reason, Subject: m.config.ProgressTopic(), Detail: detail}}
 	}
 	return nil
 }
@@ -340,7 +340,7 @@ func (m *Member) AppendProgress(ctx context.Context, source string, partition in
 }
 
 func (m *Member) notice(err error) {
-	if err != nil && m.capable.Load() && kafka.Refused(err) {
+	if err != nil && m.capable.Load() && kafkaadmin.Refused(err) {
 		wait.Signal(m.failed)
 	}
 }

@@ -14,13 +14,13 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/setup"
 )
 
 var (
-	errDenied = refusal{kafka.ErrForbidden}
+	errDenied = refusal{connection.ErrForbidden}
 	errOutage = errors.New("no partition has a leader")
 )
 
@@ -109,7 +109,7 @@ func (w *world) require(want state) {
 type failingLog struct{ offset.ProgressReader }
 
 func (failingLog) AppendProgress(context.Context, string, int32, []byte, []byte) (offset.Address, error) {
-	return offset.Address{}, kafka.ErrForbidden
+	return offset.Address{}, connection.ErrForbidden
 }
 
 func TestMemberAnnouncesProgressTopicSupportAtFirstJoin(t *testing.T) {

@@ -11,10 +11,11 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -34,7 +35,7 @@ type Source struct {
 
 // FindTraces searches the group's progress topic for the latest checkpoints of the source partitions, and stores what it finds
 // in their Traces. After an error they mean nothing.
-func FindTraces(ctx context.Context, c *config.Config, admin *kafka.Admin, wanted map[Source]*evidence.Traces) error {
+func FindTraces(ctx context.Context, c *config.Config, admin *kafkaadmin.Admin, wanted map[Source]*evidence.Traces) error {
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (m *Member) CheckpointLookup() evidence.Lookup {
 }
 
 // CheckpointLookup returns the search for checkpoints, for a process outside the group.
-func CheckpointLookup(c *config.Config, admin *kafka.Admin) evidence.Lookup {
+func CheckpointLookup(c *config.Config, admin *kafkaadmin.Admin) evidence.Lookup {
 	return evidence.Lookup{
 		Name:   "the search of the progress topic",
 		Needed: func(p evidence.Partition) bool { return p.Commit.NeedsCheckpoint() },
@@ -63,7 +64,7 @@ func (m *Member) needsCheckpoint(p evidence.Partition) bool {
 	return p.Commit.NeedsCheckpoint() && !beingCreated
 }
 
-func beginSearch(c *config.Config, admin *kafka.Admin, partitions []evidence.Partition) evidence.Search {
+func beginSearch(c *config.Config, admin *kafkaadmin.Admin, partitions []evidence.Partition) evidence.Search {
 	s := &search{config: c, admin: admin, wanted: map[Source]*evidence.Traces{}, written: map[Source]int64{}}
 	for _, p := range partitions {
 		s.wanted[Source{p.Topic, p.ID}] = &evidence.Traces{}
@@ -73,7 +74,7 @@ func beginSearch(c *config.Config, admin *kafka.Admin, partitions []evidence.Par
 
 type search struct {
 	config  *config.Config
-	admin   *kafka.Admin
+	admin   *kafkaadmin.Admin
 	wanted  map[Source]*evidence.Traces
 	written map[Source]int64 // the timestamp of each checkpoint found so far
 }
@@ -81,7 +82,7 @@ type search struct {
 // Continue implements evidence.Search. A topic that is missing or forbidden has no traces, because the group has then worked
 // without it. Once it reads records, it retries by itself.
 func (s *search) Continue(ctx context.Context) error {
-	if err := s.run(ctx); !kafka.Refused(err) {
+	if err := s.run(ctx); !kafkaadmin.Refused(err) {
 		return err
 	}
 	return nil
@@ -106,7 +107,7 @@ func (s *search) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := states[topic].Err; errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, kafka.ErrForbidden) {
+	if err := states[topic].Err; errors.Is(err, connection.ErrUnknownTopic) || errors.Is(err, connection.ErrForbidden) {
 		return nil
 	}
 	bounds, err := s.admin.Bounds(ctx, topic)
@@ -119,8 +120,8 @@ func (s *search) run(ctx context.Context) error {
 	}
 	defer fetcher.Close()
 	for _, partition := range slices.Sorted(maps.Keys(bounds)) {
-		read := func(r scheduler.Range) scheduler.Stream {
-			return fetcher.Recall(topic, partition, states[topic].ID, []scheduler.Range{r})
+		read := func(r kafkaio.Range) kafkaio.Stream {
+			return fetcher.Recall(topic, partition, states[topic].ID, []kafkaio.Range{r})
 		}
 		if err := s.backwards(ctx, bounds[partition], read); err != nil {
 			return fmt.Errorf("read %s/%d: %w", topic, partition, err)
@@ -130,12 +131,12 @@ func (s *search) run(ctx context.Context) error {
 }
 
 // backwards reads one partition from its end, until older records cannot change the result.
-func (s *search) backwards(ctx context.Context, b kafka.Bounds, read func(scheduler.Range) scheduler.Stream) error {
+func (s *search) backwards(ctx context.Context, b kafkaadmin.Bounds, read func(kafkaio.Range) kafkaio.Stream) error {
 	from := max(b.Start, b.Stable-searchRecords)
 	size := 0
 	below := b.Stable
 	for n := int64(firstWindow); below > from && size < searchBytes; n = min(2*n, maxWindow) {
-		r := scheduler.Range{From: max(below-n, from), Below: below}
+		r := kafkaio.Range{From: max(below-n, from), Below: below}
 		w, err := readWindow(ctx, read(r), s.config.Group.ID)
 		if err != nil {
 			return err
@@ -191,9 +192,9 @@ type stampedCheckpoint struct {
 	appended time.Time // zero unless the broker has set the timestamp
 }
 
-func readWindow(ctx context.Context, stream scheduler.Stream, group string) (*window, error) {
+func readWindow(ctx context.Context, stream kafkaio.Stream, group string) (*window, error) {
 	w := &window{checkpoints: map[Source]stampedCheckpoint{}, progress: map[string]bool{}}
-	err := logread.Search(ctx, stream, kafka.Refused, func(rec *delay.Record) { w.add(rec, group) })
+	err := logread.Search(ctx, stream, kafkaadmin.Refused, func(rec *delay.Record) { w.add(rec, group) })
 	return w, err
 }
 

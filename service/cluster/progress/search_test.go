@@ -8,24 +8,24 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
-type oneBatch chan scheduler.Batch
+type oneBatch chan kafkaio.Batch
 
-func (s oneBatch) Batches() <-chan scheduler.Batch { return s }
+func (s oneBatch) Batches() <-chan kafkaio.Batch { return s }
 
 func (oneBatch) Close() {}
 
 // searchIn searches one partition of a progress topic, and returns how many of its records were read.
 func searchIn(ctx context.Context, t *testing.T, s *search, records []delay.Record) (read int64) {
 	end := int64(len(records))
-	require.NoError(t, s.backwards(ctx, kafka.Bounds{End: end, Stable: end}, func(r scheduler.Range) scheduler.Stream {
+	require.NoError(t, s.backwards(ctx, kafkaadmin.Bounds{End: end, Stable: end}, func(r kafkaio.Range) kafkaio.Stream {
 		read += r.Below - r.From
 		stream := make(oneBatch, 1)
-		stream <- scheduler.Batch{Records: records[r.From:r.Below]}
+		stream <- kafkaio.Batch{Records: records[r.From:r.Below]}
 		close(stream)
 		return stream
 	}))

@@ -13,8 +13,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/topicadmin"
 )
@@ -32,7 +34,7 @@ func (r refusal) Unwrap() error { return r.error }
 func isRefusal(err error) bool { return errors.As(err, new(refusal)) }
 
 func classify(err error) error {
-	if kafka.Refused(err) {
+	if kafkaadmin.Refused(err) {
 		return refusal{err}
 	}
 	return err
@@ -40,7 +42,7 @@ func classify(err error) error {
 
 type topic struct {
 	config *config.Config
-	admin  *kafka.Admin
+	admin  *kafkaadmin.Admin
 	client offset.ProgressLog
 	log    *zap.Logger
 	probes int32 // the number of probe records written so far
@@ -48,7 +50,7 @@ type topic struct {
 	isNew atomic.Bool // a check has found the topic missing
 }
 
-func newTopic(c *config.Config, admin *kafka.Admin, client offset.ProgressLog, log *zap.Logger) *topic {
+func newTopic(c *config.Config, admin *kafkaadmin.Admin, client offset.ProgressLog, log *zap.Logger) *topic {
 	return &topic{config: c, admin: admin, client: client, log: log}
 }
 
@@ -65,20 +67,20 @@ func (t *topic) check(ctx context.Context, r request) (retention time.Duration, 
 	switch state := states[name]; {
 	case err != nil:
 		return 0, err
-	case errors.Is(state.Err, kafka.ErrForbidden):
+	case errors.Is(state.Err, connection.ErrForbidden):
 		return 0, refusal{fmt.Errorf("access to topic %s is denied; grant Read and Write on it, and Create if it does not exist (scheduler topics acls prints the command)", name)}
-	case errors.Is(state.Err, kafka.ErrUnknownTopic):
+	case errors.Is(state.Err, connection.ErrUnknownTopic):
 		t.isNew.Store(true)
 		// The topic may exist although one broker's stale metadata lacks it. So if creating it fails and r.confirm is set,
 		// try a write, which asks every broker, before reporting the topic as missing.
-		if err := t.create(ctx); err != nil && (!r.confirm || errors.Is(t.probe(ctx), kafka.ErrUnknownTopic)) {
+		if err := t.create(ctx); err != nil && (!r.confirm || errors.Is(t.probe(ctx), connection.ErrUnknownTopic)) {
 			return 0, err
 		}
 		r.probe = true
 	}
 	if r.probe {
 		switch err := t.probe(ctx); {
-		case errors.Is(err, kafka.ErrUnknownTopic):
+		case errors.Is(err, connection.ErrUnknownTopic):
 			return 0, err // The topic is being created or deleted; the next check shows which.
 		case err != nil:
 			return 0, classify(err)
@@ -103,12 +105,12 @@ func (t *topic) create(ctx context.Context) error {
 }
 
 // Plan returns the progress topic to create for the sources that exist.
-func Plan(ctx context.Context, c *config.Config, admin *kafka.Admin) (preflight.PlannedTopic, error) {
+func Plan(ctx context.Context, c *config.Config, admin *kafkaadmin.Admin) (preflight.PlannedTopic, error) {
 	cluster, err := describeCluster(ctx, c, admin)
 	return Wanted(cluster).Topic(c.ProgressTopic()), err
 }
 
-func describeCluster(ctx context.Context, conf *config.Config, admin *kafka.Admin) (c Cluster, err error) {
+func describeCluster(ctx context.Context, conf *config.Config, admin *kafkaadmin.Admin) (c Cluster, err error) {
 	info, err := admin.Cluster(ctx)
 	if err != nil {
 		return c, err
@@ -119,7 +121,7 @@ func describeCluster(ctx context.Context, conf *config.Config, admin *kafka.Admi
 		if b.Err == nil {
 			// After a refusal, such as a missing DescribeConfigs ACL, the progress topic gets its default retention.
 			values, err := admin.BrokerConfigs(ctx, b, key)
-			if kafka.Unanswered(err) {
+			if group.Unanswered(err) {
 				return c, err
 			}
 			c.OffsetsRetentionMinutes, _ = strconv.ParseInt(values[key], 10, 32)
@@ -171,7 +173,7 @@ func (t *topic) probe(ctx context.Context) error {
 func (t *topic) settings(ctx context.Context) (time.Duration, error) {
 	name := t.config.ProgressTopic()
 	all, err := topicadmin.Settings(ctx, t.admin, name)
-	if kafka.Unanswered(err) {
+	if group.Unanswered(err) {
 		return 0, err
 	}
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"strings"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -40,7 +40,7 @@ func Split(name string, businesses []string) (business, group string) {
 }
 
 // List returns the redelivery topics of the sources' business topics.
-func List(ctx context.Context, admin *kafka.Admin, sources *setup.Sources) ([]Topic, error) {
+func List(ctx context.Context, admin *kafkaadmin.Admin, sources *setup.Sources) ([]Topic, error) {
 	all, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err

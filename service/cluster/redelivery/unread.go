@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 const (
@@ -34,17 +35,17 @@ type Result struct {
 }
 
 // Examine looks for records that no group reads. It returns a result for each topic.
-func Examine(ctx context.Context, admin *kafka.Admin, topics []Topic) []Result {
+func Examine(ctx context.Context, admin *kafkaadmin.Admin, topics []Topic) []Result {
 	return examiner{admin: admin}.all(ctx, topics)
 }
 
 // ExamineTargets is like Examine for topics that are about to get records, so a topic in which none waits can be Unread too.
-func ExamineTargets(ctx context.Context, admin *kafka.Admin, topics []Topic) []Result {
+func ExamineTargets(ctx context.Context, admin *kafkaadmin.Admin, topics []Topic) []Result {
 	return examiner{admin: admin, targets: true}.all(ctx, topics)
 }
 
 type examiner struct {
-	admin   *kafka.Admin
+	admin   *kafkaadmin.Admin
 	targets bool
 }
 
@@ -56,7 +57,7 @@ func (e examiner) all(ctx context.Context, topics []Topic) []Result {
 		running.Go(func() error {
 			r := &results[i]
 			r.Topic = t
-			if err := e.examine(ctx, r); !errors.Is(err, kafka.ErrUnknownTopic) {
+			if err := e.examine(ctx, r); !errors.Is(err, connection.ErrUnknownTopic) {
 				r.Err = err
 			}
 			return nil
@@ -130,16 +131,16 @@ func (e examiner) decide(ctx context.Context, t Topic, groups []string) (Result,
 	return r, err
 }
 
-func exists(g kafka.GroupState) bool {
+func exists(g kafkaadmin.GroupState) bool {
 	dead := g.State == "" || g.State == "Dead"
 	return g.Next || !dead
 }
 
-func hadMembers(g kafka.GroupState) bool { return g.Next || g.Type != "" }
+func hadMembers(g kafkaadmin.GroupState) bool { return g.Next || g.Type != "" }
 
 // subscribes reports whether a member may subscribe to the topic. Brokers omit the subscriptions during a rebalance.
-func subscribes(g kafka.GroupState, topic string) bool {
-	return slices.Contains(g.NextTopics, topic) || slices.ContainsFunc(g.Members, func(m kafka.GroupMember) bool {
+func subscribes(g kafkaadmin.GroupState, topic string) bool {
+	return slices.Contains(g.NextTopics, topic) || slices.ContainsFunc(g.Members, func(m kafkaadmin.GroupMember) bool {
 		return m.Subscription == nil || slices.Contains(m.Subscription.Topics, topic)
 	})
 }
@@ -152,7 +153,7 @@ func (e examiner) otherGroups(ctx context.Context, r *Result) ([]string, error) 
 	}
 	search, err := e.admin.SearchCommits(ctx, r.Group, map[string][]int32{r.Name: slices.Sorted(maps.Keys(bounds))}, "")
 	r.Searched = search.Searched
-	if err != nil && !kafka.Refused(err) {
+	if err != nil && !kafkaadmin.Refused(err) {
 		return nil, err
 	}
 	groups := map[string]bool{}
@@ -219,7 +220,7 @@ func (e examiner) firstUnread(ctx context.Context, topic string, groups []string
 	why := e.admin.EachFirstRecord(ctx, map[string]map[int32]int64{topic: next}, func(rec delay.Record) {
 		first[rec.Partition] = position{offset: rec.Offset}
 	})
-	if !kafka.IsForbidden(why[topic]) {
+	if !connection.IsForbidden(why[topic]) {
 		return first, why[topic]
 	}
 	for p, at := range next {

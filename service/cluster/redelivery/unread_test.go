@@ -11,9 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/kafka"
 )
 
 func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
@@ -23,12 +24,12 @@ type fixture struct {
 
 	t      *testing.T
 	broker testkafka.Broker
-	admin  *kafka.Admin
+	admin  *kafkaadmin.Admin
 }
 
 func newFixture(t *testing.T, b testkafka.Broker) *fixture {
 	name := testkafka.UniqueName(t)
-	admin, err := kafka.NewAdmin(kafka.Options{Brokers: b.Addrs()})
+	admin, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
 	b.CreateTopic(name, 1, nil)

@@ -6,19 +6,21 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // Cluster returns the Kafka options for commands and background work. Reloads of credential files are logged to log.
-func Cluster(c *config.Config, log *zap.Logger) kafka.Options {
+func Cluster(c *config.Config, log *zap.Logger) connection.Options {
 	o := Delivery(c, log)
 	o.Background = true
 	return o
 }
 
-// Delivery is like Cluster, for components that records wait for. Both share the process's kafka.Client.
-func Delivery(c *config.Config, log *zap.Logger) kafka.Options {
-	o := kafka.Options{
+// Delivery is like Cluster, for components that records wait for. Both share the process's connection.Client.
+func Delivery(c *config.Config, log *zap.Logger) connection.Options {
+	o := connection.Options{
 		Brokers: c.Kafka.Brokers, ClientID: c.Kafka.ClientID, Version: c.Kafka.Version,
 		MetadataRefresh: c.Kafka.MetadataRefresh, Security: security(c.Kafka, log),
 		MaxDecompressedBatch: int64(c.Kafka.MaxDecompressedBatch),
@@ -30,11 +32,13 @@ func Delivery(c *config.Config, log *zap.Logger) kafka.Options {
 }
 
 // Admin returns an admin client that does not log.
-func Admin(c *config.Config) (*kafka.Admin, error) { return kafka.NewAdmin(Cluster(c, zap.NewNop())) }
+func Admin(c *config.Config) (*kafkaadmin.Admin, error) {
+	return kafkaadmin.New(Cluster(c, zap.NewNop()))
+}
 
 // Fetcher returns a fetcher without logs or metrics.
-func Fetcher(c *config.Config) (*kafka.Fetcher, error) {
-	return kafka.NewFetcher(kafka.FetchOptions{Options: Cluster(c, zap.NewNop())}, zap.NewNop(), nil)
+func Fetcher(c *config.Config) (*fetch.Fetcher, error) {
+	return fetch.New(fetch.Options{Options: Cluster(c, zap.NewNop())}, zap.NewNop(), nil)
 }
 
 // DLQGroup is the consumer group of the DLQ service.

@@ -5,13 +5,14 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/progresslog"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
 )
 
 // ProgressLog returns the client of the group's progress topic. reg may be nil.
-func ProgressLog(c *config.Config, cluster kafka.Options, reg prometheus.Registerer) (*kafka.ProgressLog, error) {
-	return kafka.NewProgressLog(kafka.ProgressOptions{Options: cluster, Topic: c.ProgressTopic(), DefaultTopic: c.DefaultProgressTopic()}, reg)
+func ProgressLog(c *config.Config, cluster connection.Options, reg prometheus.Registerer) (*progresslog.Log, error) {
+	return progresslog.New(progresslog.Options{Options: cluster, Topic: c.ProgressTopic(), DefaultTopic: c.DefaultProgressTopic()}, reg)
 }
 
 // ProgressReadCloser is a reader of the progress topic that must be closed.

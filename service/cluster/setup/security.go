@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // securities caches the credentials for each combination of TLS and SASL settings, so that all Kafka clients of the process share
@@ -22,18 +22,18 @@ type securityKey struct {
 }
 
 type sharedSecurity struct {
-	security *kafka.Security
+	security *connection.Security
 	log      *latestCore
 }
 
 // security returns the TLS and SASL credentials for k, which all clients of the process share. From now on they write their log
 // messages to log, unless log is a no-op logger.
-func security(k config.Kafka, log *zap.Logger) *kafka.Security {
+func security(k config.Kafka, log *zap.Logger) *connection.Security {
 	key := securityKey{k.TLS, k.SASL}
 	found, ok := securities.Load(key)
 	if !ok {
 		core := &latestCore{Core: zapcore.NewNopCore()}
-		s := kafka.NewSecurity(securityOptions(k.TLS, k.SASL), zap.New(core))
+		s := connection.NewSecurity(securityOptions(k.TLS, k.SASL), zap.New(core))
 		if s == nil || s.Err() != nil {
 			return s
 		}
@@ -46,13 +46,13 @@ func security(k config.Kafka, log *zap.Logger) *kafka.Security {
 	return shared.security
 }
 
-func securityOptions(t config.KafkaTLS, s config.SASL) kafka.SecurityOptions {
-	o := kafka.SecurityOptions{
+func securityOptions(t config.KafkaTLS, s config.SASL) connection.SecurityOptions {
+	o := connection.SecurityOptions{
 		TLS: t.Enabled, CAFile: t.CAFile, CertFile: t.CertFile, KeyFile: t.KeyFile, ServerName: t.ServerName, Stores: t.Files().Stores,
 		AllowCommonName: t.AllowCommonName,
 		Mechanism:       s.Mechanism, Username: s.Username, PasswordFile: s.PasswordFile, LoginTimeout: s.Timeout,
 		Tokens: tokens(s), TokenFile: s.OAuth.TokenFile, Extensions: s.OAuth.Extensions,
-		Kerberos: kafka.KerberosOptions(s.Kerberos),
+		Kerberos: connection.KerberosOptions(s.Kerberos),
 	}
 	if s.PasswordFile == "" {
 		o.Password = s.Password.Reveal

@@ -5,12 +5,12 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/auth/token"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // tokens returns a source of SASL tokens. It returns nil if the mechanism uses no tokens,
 // or reads them from a file.
-func tokens(s config.SASL) kafka.TokenSource {
+func tokens(s config.SASL) connection.TokenSource {
 	var fetch token.Fetch
 	switch o := s.OAuth; {
 	case s.Mechanism == "aws-msk-iam":

@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/redelivery"
@@ -69,7 +69,7 @@ func newTopicList(c *config.Config, sources *setup.Sources) *inspect.TopicList {
 }
 
 // Run polls until ctx ends.
-func (m *Monitor) Run(ctx context.Context, admin *kafka.Admin) {
+func (m *Monitor) Run(ctx context.Context, admin *kafkaadmin.Admin) {
 	pause := min(firstPoll, m.interval)
 	for wait.Sleep(ctx, pause) {
 		limited, cancel := wait.WithTimeout(ctx, pollTimeout)
@@ -90,7 +90,7 @@ func (m *Monitor) Run(ctx context.Context, admin *kafka.Admin) {
 	}
 }
 
-func (m *Monitor) poll(ctx context.Context, admin *kafka.Admin) ([]Stage, error) {
+func (m *Monitor) poll(ctx context.Context, admin *kafkaadmin.Admin) ([]Stage, error) {
 	if time.Since(m.listedAt) >= m.config.Kafka.MetadataRefresh {
 		var sentTo []string
 		if m.targets != nil {

@@ -7,15 +7,16 @@ import (
 	"slices"
 
 	"delay-scheduler/internal/base/acl"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 type offsets struct {
-	bounds map[string]map[int32]kafka.Bounds
+	bounds map[string]map[int32]kafkaadmin.Bounds
 	next   map[string]map[int32]int64 // by topic and partition, the offsets of the consumer group with the most lag
 }
 
-func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups []string) (offsets, error) {
+func readOffsets(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage, groups []string) (offsets, error) {
 	v := offsets{next: map[string]map[int32]int64{}}
 	var topics []string
 	for i := range stages {
@@ -28,11 +29,11 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 	if v.bounds, why, err = admin.AllBounds(ctx, topics...); err != nil {
 		return v, err
 	}
-	read := map[string]map[int32]kafka.Bounds{}
+	read := map[string]map[int32]kafkaadmin.Bounds{}
 	for i := range stages {
 		s := &stages[i]
 		bounds, ok := v.bounds[s.Topic]
-		s.Missing = errors.Is(why[s.Topic], kafka.ErrUnknownTopic)
+		s.Missing = errors.Is(why[s.Topic], connection.ErrUnknownTopic)
 		if !ok {
 			s.Fail(s.lookupError(why[s.Topic]))
 			continue
@@ -55,14 +56,14 @@ func readOffsets(ctx context.Context, admin *kafka.Admin, stages []Stage, groups
 
 // lookupError asks for Read on a hidden topic whose records are read too, so that one grant is enough.
 func (s *Stage) lookupError(err error) error {
-	if kafka.IsForbidden(err) && s.Stage != Business {
+	if connection.IsForbidden(err) && s.Stage != Business {
 		return acl.Missing(acl.Read, acl.Topic, s.Topic)
 	}
-	return cmp.Or(err, kafka.ErrUnknownTopic)
+	return cmp.Or(err, connection.ErrUnknownTopic)
 }
 
 // lags fills in the lag of the given consumer groups on each topic in stages. It skips a group whose offsets cannot be read.
-func (v *offsets) lags(ctx context.Context, admin *kafka.Admin, stages []Stage, groups []string, read map[string]map[int32]kafka.Bounds) error {
+func (v *offsets) lags(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage, groups []string, read map[string]map[int32]kafkaadmin.Bounds) error {
 	for _, group := range groups {
 		lags, err := admin.Lags(ctx, group, read)
 		if cause := context.Cause(ctx); cause != nil {

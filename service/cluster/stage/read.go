@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -56,7 +56,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 
 // listWithHidden returns the visible topics, and the hidden ones that the configuration, the group's members or the caller name.
 // It fails if the ACLs leave no source to report on.
-func listWithHidden(ctx context.Context, admin *kafka.Admin, c *config.Config, sources *setup.Sources, selected []string) ([]string, error) {
+func listWithHidden(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, sources *setup.Sources, selected []string) ([]string, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func filter(stages []Stage, topics []string) ([]Stage, error) {
 
 // candidateGroups lists the consumer groups for which lag is reported. Groups with a redelivery
 // topic come first. The cluster's other groups follow, until the list has maxGroups entries.
-func candidateGroups(ctx context.Context, admin *kafka.Admin, stages []Stage) []string {
+func candidateGroups(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage) []string {
 	groups := redeliveryGroups(stages)
 	others, err := admin.Groups(ctx)
 	if err != nil {
@@ -122,16 +122,16 @@ func candidateGroups(ctx context.Context, admin *kafka.Admin, stages []Stage) []
 }
 
 // readRecords adds the time of each stage's oldest waiting record, and its newest error.
-func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []Stage, mask *deadletter.Mask) {
+func (v *offsets) readRecords(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage, mask *deadletter.Mask) {
 	next := maps.Clone(v.next)
-	failures := map[string]map[int32]kafka.Bounds{}
+	failures := map[string]map[int32]kafkaadmin.Bounds{}
 	for i := range stages {
 		s := &stages[i]
 		if s.Stage == DeadLetters || s.Stage == Retry {
 			failures[s.Topic] = v.bounds[s.Topic]
 		}
 		if s.Stage == DeadLetters {
-			next[s.Topic] = nonEmpty(v.bounds[s.Topic], func(b kafka.Bounds) int64 { return b.Start })
+			next[s.Topic] = nonEmpty(v.bounds[s.Topic], func(b kafkaadmin.Bounds) int64 { return b.Start })
 		}
 	}
 	maps.DeleteFunc(next, func(_ string, offsets map[int32]int64) bool { return len(offsets) == 0 })
@@ -151,7 +151,7 @@ func (v *offsets) readRecords(ctx context.Context, admin *kafka.Admin, stages []
 }
 
 // nonEmpty returns an offset of each partition that has records.
-func nonEmpty(bounds map[int32]kafka.Bounds, offset func(kafka.Bounds) int64) map[int32]int64 {
+func nonEmpty(bounds map[int32]kafkaadmin.Bounds, offset func(kafkaadmin.Bounds) int64) map[int32]int64 {
 	offsets := map[int32]int64{}
 	for p, b := range bounds {
 		if b.Start < b.Stable {
@@ -175,11 +175,11 @@ type stampedError struct {
 
 // newestErrors searches backwards from each partition's end for a failed record, because the last offsets may be transaction
 // markers or cancels. It adds the errors of reading to why.
-func newestErrors(ctx context.Context, admin *kafka.Admin, bounds map[string]map[int32]kafka.Bounds, why map[string]error, mask *deadletter.Mask) map[string]stampedError {
+func newestErrors(ctx context.Context, admin *kafkaadmin.Admin, bounds map[string]map[int32]kafkaadmin.Bounds, why map[string]error, mask *deadletter.Mask) map[string]stampedError {
 	newest := map[string]stampedError{}
 	left := map[string]map[int32]int64{}
 	for topic, partitions := range bounds {
-		left[topic] = nonEmpty(partitions, func(b kafka.Bounds) int64 { return b.Stable })
+		left[topic] = nonEmpty(partitions, func(b kafkaadmin.Bounds) int64 { return b.Stable })
 	}
 	for range newestTries {
 		for topic, offsets := range left {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/redelivery"
 	"delay-scheduler/service/cluster/setup"
@@ -46,7 +46,7 @@ type Stage struct {
 // Fail notes why the stage's waiting records cannot be counted.
 func (s *Stage) Fail(err error) {
 	s.Unknown = inspect.ErrText(err)
-	s.Denied = kafka.IsForbidden(err)
+	s.Denied = connection.IsForbidden(err)
 }
 
 // GroupLag is a consumer group's lag on a topic.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -22,7 +22,7 @@ type Survey struct {
 
 // Read returns the backlog of each topic, but does not count the pending records of source topics. From the second call on, it
 // also sets Stage.Rate.
-func (v *Survey) Read(ctx context.Context, admin *kafka.Admin, sources *setup.Sources) ([]Stage, error) {
+func (v *Survey) Read(ctx context.Context, admin *kafkaadmin.Admin, sources *setup.Sources) ([]Stage, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 type fixture struct {
@@ -21,8 +22,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, b testkafka.Broker) *fixture {
-	cluster := kafka.Options{Brokers: b.Addrs()}
-	admin, err := kafka.NewAdmin(cluster)
+	cluster := connection.Options{Brokers: b.Addrs()}
+	admin, err := kafkaadmin.New(cluster)
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
 	f := &fixture{Topic: Topic{Name: testkafka.UniqueName(t), Cluster: cluster, Admin: admin, Log: zap.NewNop()}, t: t, broker: b, now: time.Now().Add(-3 * time.Hour)}

@@ -10,15 +10,17 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 // ErrHidden means that the DESCRIBE ACL on the state topic is missing, so it is unknown whether the topic
 // exists.
-var ErrHidden = fmt.Errorf("%w: grant READ and WRITE on it (scheduler topics acls --pause)", kafka.ErrForbidden)
+var ErrHidden = fmt.Errorf("%w: grant READ and WRITE on it (scheduler topics acls --pause)", connection.ErrForbidden)
 
 // ErrLayout means that the state topic has several partitions, so its records have no total order.
 var ErrLayout = errors.New("delete it, and create it again with one (scheduler topics create --pause)")
@@ -26,18 +28,18 @@ var ErrLayout = errors.New("delete it, and create it again with one (scheduler t
 // Topic is the state topic's name with the clients that reach it.
 type Topic struct {
 	Name    string
-	Cluster kafka.Options
-	Admin   *kafka.Admin
+	Cluster connection.Options
+	Admin   *kafkaadmin.Admin
 	Log     *zap.Logger // gets warnings about invalid records
 }
 
 // Reader loads the state topic and then follows it. Call Load first. It is not safe for concurrent use.
 type Reader struct {
 	topic   Topic
-	id      offset.TopicID // zero if the brokers report none; checkpoints are then not used
-	bounds  kafka.Bounds   // when the reader was opened
-	fetcher *kafka.Fetcher
-	stream  scheduler.Stream
+	id      offset.TopicID    // zero if the brokers report none; checkpoints are then not used
+	bounds  kafkaadmin.Bounds // when the reader was opened
+	fetcher *fetch.Fetcher
+	stream  kafkaio.Stream
 	// Position is the offset after the last record read.
 	Position int64
 
@@ -49,11 +51,11 @@ type Reader struct {
 }
 
 // Bounds returns the topic's start and end offsets, and checks that it has one partition. The error wraps
-// kafka.ErrUnknownTopic if the topic is missing, and ErrHidden if it may not be described.
-func (t Topic) Bounds(ctx context.Context) (kafka.Bounds, error) {
+// connection.ErrUnknownTopic if the topic is missing, and ErrHidden if it may not be described.
+func (t Topic) Bounds(ctx context.Context) (kafkaadmin.Bounds, error) {
 	bounds, err := t.Admin.Bounds(ctx, t.Name)
 	switch {
-	case errors.Is(err, kafka.ErrForbidden):
+	case errors.Is(err, connection.ErrForbidden):
 		err = fmt.Errorf("read the state topic %s: %w", t.Name, ErrHidden)
 	case err == nil && len(bounds) != 1:
 		err = fmt.Errorf("the state topic %s has %d partitions: %w", t.Name, len(bounds), ErrLayout)
@@ -95,7 +97,7 @@ func (t Topic) Decisions(ctx context.Context) (Pauses, map[string]Resume, error)
 // seek starts reading at an offset. It uses a new connection, because the previous one may be in a long poll.
 func (r *Reader) seek(from int64) (err error) {
 	r.Close()
-	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: r.topic.Cluster}, zap.NewNop(), nil); err != nil {
+	if r.fetcher, err = fetch.New(fetch.Options{Options: r.topic.Cluster}, zap.NewNop(), nil); err != nil {
 		return err
 	}
 	r.stream = r.fetcher.Open(r.topic.Name, 0, from)

@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // Writer appends entries to the state topic, one at a time. It connects on first use and again after an error.
 // It is not safe for concurrent use.
 type Writer struct {
 	Topic Topic
-	open  *kafka.Writer
+	open  *produce.Writer
 }
 
 // Write appends an entry, and returns its offset once all in-sync replicas have it.
@@ -22,7 +22,7 @@ func (w *Writer) Write(ctx context.Context, e Entry) (offset int64, err error) {
 		}
 	}()
 	if w.open == nil {
-		if w.open, err = kafka.NewWriter(ctx, w.Topic.Cluster, w.Topic.Name, maxValue); err != nil {
+		if w.open, err = produce.NewWriter(ctx, w.Topic.Cluster, w.Topic.Name, maxValue); err != nil {
 			return 0, err
 		}
 	}

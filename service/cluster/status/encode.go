@@ -11,7 +11,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // These constants limit the lengths of the lists in a report. Encode halves the limits until the report fits.
@@ -94,7 +94,7 @@ func bodyOf(r *Report, shrink int) *body {
 
 // addTroubles adds the reasons why the process is degraded. It keeps at most limit entries for each reason, so that a frequent
 // reason does not crowd out the others.
-func (b *body) addTroubles(all []scheduler.Trouble, limit int) {
+func (b *body) addTroubles(all []kafkaio.Trouble, limit int) {
 	seen := map[string]int{}
 	for _, t := range all {
 		seen[t.Reason]++

@@ -7,7 +7,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/state"
@@ -57,7 +57,7 @@ type body struct {
 	Ready        bool                  `json:"ready"`
 	NotReady     string                `json:"not_ready,omitempty"`
 	NoSources    bool                  `json:"no_sources,omitempty"`
-	Troubles     []scheduler.Trouble   `json:"degraded,omitempty"`
+	Troubles     []kafkaio.Trouble     `json:"degraded,omitempty"`
 	Used         int64                 `json:"used_bytes"`
 	Budget       int64                 `json:"budget_bytes"`
 	Recent       []int64               `json:"recent"` // the counts of the most recent period, encoded by periodRow

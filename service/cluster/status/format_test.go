@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/state"
@@ -49,7 +50,7 @@ func fullReport() *Report {
 	return &Report{
 		Group: "g", Process: "p", Member: "m", Generation: 3, Host: "h", Listen: ":1", Version: "1", Started: at.Add(-time.Hour), At: at,
 		Store: "s", DeadLetters: &DeadLetters{Open: 2, Groups: 1, Err: "e", Behind: "b"}, NotReady: "why", NoSources: true,
-		Troubles: []scheduler.Trouble{{Reason: "fetch", Subject: "a-delay/0", Detail: "<b>"}}, Used: 1, Budget: 2,
+		Troubles: []kafkaio.Trouble{{Reason: "fetch", Subject: "a-delay/0", Detail: "<b>"}}, Used: 1, Budget: 2,
 		Partitions: []Partition{{Topic: "a-delay", Phase: "running", Progress: "exact"}, {
 			Topic: "a-delay", Partition: 1, Phase: "held", Progress: "loading", Pending: 7, Overdue: 2, OverdueFor: time.Minute, Limited: 1, Bytes: 9,
 			Committed: -1, LogEnd: 8, AtRisk: 1, Refused: 2, Margin: -time.Hour, MarginKnown: true, Rebuilding: true, RebuildShare: 0.5, RebuildRecords: 6,
@@ -75,11 +76,11 @@ func TestOversizeStatusReportIsTruncatedAndSaysSo(t *testing.T) {
 	for i := range 5000 {
 		target := fmt.Sprint(strings.Repeat("t", 240), i)
 		r.Partitions = append(r.Partitions, Partition{Topic: "a-delay", Partition: int32(i), Pending: 1e6, Bytes: 1e8, Committed: 1e10, LogEnd: 1e10, Overdue: 1e5, OverdueFor: time.Hour})
-		r.Troubles = append(r.Troubles, scheduler.Trouble{Reason: "fetch", Detail: strings.Repeat("x", 2000)})
+		r.Troubles = append(r.Troubles, kafkaio.Trouble{Reason: "fetch", Detail: strings.Repeat("x", 2000)})
 		r.Lanes = append(r.Lanes, forward.LaneStatus{Target: target, LastError: strings.Repeat("x", 2000)})
 		r.Forecast.Targets = append(r.Forecast.Targets, figures.Backlog{Target: target, Pending: i})
 	}
-	r.Troubles = append(r.Troubles, scheduler.Trouble{Reason: "held"})
+	r.Troubles = append(r.Troubles, kafkaio.Trouble{Reason: "held"})
 	got, err := parse(encode(t, r))
 	require.NoError(t, err)
 	require.Equal(t, r.Partitions, got.Partitions)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -21,7 +21,7 @@ const (
 
 // description is the last DescribeGroups response for the scheduler's consumer group, with the sizes of the source topics.
 type description struct {
-	kafka.GroupState
+	kafkaadmin.GroupState
 	asked   time.Time       // when the DescribeGroups request was sent; zero until one has succeeded
 	sources map[string]int  // the number of partitions of each source topic
 	missing []missing.Topic // see View.MissingSources

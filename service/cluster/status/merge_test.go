@@ -14,9 +14,9 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/testing/testseed"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -68,9 +68,9 @@ func (w *world) inputs() inputs {
 		d.State = "Stable"
 	}
 	for id, owned := range w.assigned {
-		m := kafka.GroupMember{ID: id}
+		m := kafkaadmin.GroupMember{ID: id}
 		if w.stable {
-			m.Subscription = &kafka.Subscription{Assigned: map[string][]int32{source: owned}, Announced: announcement}
+			m.Subscription = &kafkaadmin.Subscription{Assigned: map[string][]int32{source: owned}, Announced: announcement}
 			if id == "old" {
 				m.Subscription.Announced = nil
 			}
@@ -328,7 +328,7 @@ func TestGroupStatusSumsCountsAndRatesOfAllMembers(t *testing.T) {
 		a.Recent, b.Recent = period(time.Minute, 600, 0), period(30*time.Second, 300, 12)
 		a.Lanes = []forward.LaneStatus{{Target: "a/3", Error: "no leader"}}
 		b.Lanes = []forward.LaneStatus{{Target: "a", Error: "missing"}}
-		service := &Report{Group: "g", Process: "d", DLQOnly: true, Host: "dlq", Troubles: []scheduler.Trouble{{Reason: "store"}}}
+		service := &Report{Group: "g", Process: "d", DLQOnly: true, Host: "dlq", Troubles: []kafkaio.Trouble{{Reason: "store"}}}
 		for _, r := range []*Report{a, b, service} {
 			w.send(r)
 		}

@@ -11,7 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -59,12 +60,12 @@ func (r *Report) ignores(target string, pause state.Pause) bool {
 }
 
 // watchPauses keeps w.stored current until ctx ends.
-func (w *watch) watchPauses(ctx context.Context, admin *kafka.Admin) {
+func (w *watch) watchPauses(ctx context.Context, admin *kafkaadmin.Admin) {
 	topic := state.Topic{Name: w.config.StateTopic(), Cluster: setup.Cluster(w.config, zap.NewNop()), Admin: admin, Log: zap.NewNop()}
 	for ctx.Err() == nil {
 		err := w.followPauses(ctx, topic)
-		stored := StoredPauses{Topic: topic.Name, Denied: kafka.IsForbidden(err)}
-		if !errors.Is(err, kafka.ErrUnknownTopic) {
+		stored := StoredPauses{Topic: topic.Name, Denied: connection.IsForbidden(err)}
+		if !errors.Is(err, connection.ErrUnknownTopic) {
 			stored.Err = inspect.ErrText(err)
 		}
 		w.update(func() { w.stored = stored })

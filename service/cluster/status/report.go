@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/monitor"
@@ -42,7 +43,7 @@ type Report struct {
 	Ready     bool
 	NotReady  string // why Ready is false, as in /readyz
 	NoSources bool   // no topic matches the configured sources
-	Troubles  []scheduler.Trouble
+	Troubles  []kafkaio.Trouble
 
 	Used, Budget int64 // the use of memory.budget and its limit, in bytes
 	Partitions   []Partition

@@ -9,9 +9,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 func service(process string) *Report {
@@ -46,11 +46,11 @@ type storedLog struct {
 	read    int
 }
 
-func (l *storedLog) Recall(_ string, _ int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (l *storedLog) Recall(_ string, _ int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	records := l.records[ranges[0].From:ranges[0].Below]
 	l.read += len(records)
 	stream := make(slowLog, 1)
-	stream <- scheduler.Batch{Records: records}
+	stream <- kafkaio.Batch{Records: records}
 	close(stream)
 	return stream
 }
@@ -67,7 +67,7 @@ func TestNewReaderFindsDLQServiceThatDiedLongAgo(t *testing.T) {
 		log.records[590].Value = encode(t, service("replaced"))
 		log.records[600].Value = encode(t, service("dead"))
 		reader := watch{config: config.Default(), recentOnly: true}
-		require.NoError(t, reader.load(w.t.Context(), &log, newInbox("g", reports), kafka.Bounds{End: reports}))
+		require.NoError(t, reader.load(w.t.Context(), &log, newInbox("g", reports), kafkaadmin.Bounds{End: reports}))
 		w.inbox = reader.inbox
 		v := w.view()
 		require.Len(t, v.Services, 1)

@@ -9,7 +9,9 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/topicadmin"
@@ -25,9 +27,9 @@ func explain(topic string, err error) error {
 	switch {
 	case err == nil, errors.As(err, new(refusal)):
 		return err
-	case kafka.IsForbidden(err):
+	case connection.IsForbidden(err):
 		return refusal{fmt.Errorf("access to the status topic %s is denied; grant Read and Write on it, and Create if it does not exist (scheduler topics acls prints the commands)", topic)}
-	case errors.Is(err, kafka.ErrUnknownTopic):
+	case errors.Is(err, connection.ErrUnknownTopic):
 		return fmt.Errorf("the status topic %s does not exist; create it (scheduler topics create)", topic)
 	}
 	return fmt.Errorf("the status topic %s is unavailable: %w", topic, err)
@@ -37,7 +39,7 @@ func explain(topic string, err error) error {
 type topicWriter struct {
 	config *config.Config
 	log    *zap.Logger
-	open   *kafka.Writer
+	open   *produce.Writer
 }
 
 func (t *topicWriter) append(ctx context.Context, key, value []byte) error {
@@ -65,13 +67,13 @@ func (t *topicWriter) connect(ctx context.Context) (err error) {
 	}
 	cluster := setup.Cluster(t.config, zap.NewNop())
 	name := t.config.StatusTopic()
-	if t.open, err = kafka.NewWriter(ctx, cluster, name, MaxReport); !errors.Is(err, kafka.ErrUnknownTopic) {
+	if t.open, err = produce.NewWriter(ctx, cluster, name, MaxReport); !errors.Is(err, connection.ErrUnknownTopic) {
 		return err
 	}
 	if err := t.create(ctx); err != nil {
 		return err
 	}
-	t.open, err = kafka.NewWriter(ctx, cluster, name, MaxReport)
+	t.open, err = produce.NewWriter(ctx, cluster, name, MaxReport)
 	return err
 }
 
@@ -90,7 +92,7 @@ func (t *topicWriter) create(ctx context.Context) error {
 		return err
 	}
 	err = topicadmin.Ensure(ctx, admin, preflight.PlanStatusTopic(name, len(cluster.Brokers), nil), t.log)
-	if kafka.Refused(err) {
+	if kafkaadmin.Refused(err) {
 		return refusal{fmt.Errorf("%w; create the status topic (scheduler topics create), grant Create on it, or choose another status.topic", err)}
 	}
 	return err

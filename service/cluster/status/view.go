@@ -196,5 +196,5 @@ type Target struct {
 // Trouble is a reason for which a process is degraded.
 type Trouble struct {
 	Member                  string // Member.Name
-	Reason, Subject, Detail string // as in scheduler.Trouble
+	Reason, Subject, Detail string // as in kafkaio.Trouble
 }

@@ -14,10 +14,11 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/setup"
@@ -109,8 +110,8 @@ func (w *watch) run(ctx context.Context) {
 }
 
 // describe keeps the group's description current.
-func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
-	var topics []kafka.TopicInfo
+func (w *watch) describe(ctx context.Context, admin *kafkaadmin.Admin) {
+	var topics []kafkaadmin.TopicInfo
 	var absent []missing.Topic
 	var listed time.Time
 	var subscribed map[string]bool
@@ -145,17 +146,17 @@ func (w *watch) describe(ctx context.Context, admin *kafka.Admin) {
 	}
 }
 
-func (w *watch) sources(ctx context.Context, admin *kafka.Admin, subscribed map[string]bool) ([]kafka.TopicInfo, error) {
+func (w *watch) sources(ctx context.Context, admin *kafkaadmin.Admin, subscribed map[string]bool) ([]kafkaadmin.TopicInfo, error) {
 	if subscribed == nil {
 		return inspect.SourceTopics(ctx, admin, w.config, nil)
 	}
 	return inspect.Topics(ctx, admin, slices.Collect(maps.Keys(subscribed)))
 }
 
-func subscriptions(members []kafka.GroupMember) map[string]bool {
+func subscriptions(members []kafkaadmin.GroupMember) map[string]bool {
 	topics := map[string]bool{}
 	for _, m := range members {
-		for _, topic := range cmp.Or(m.Subscription, &kafka.Subscription{}).Topics {
+		for _, topic := range cmp.Or(m.Subscription, &kafkaadmin.Subscription{}).Topics {
 			topics[topic] = true
 		}
 	}
@@ -164,7 +165,7 @@ func subscriptions(members []kafka.GroupMember) map[string]bool {
 
 // follow loads the status topic into a new inbox, and keeps reading new records. It returns nil if the log was truncated, so that
 // the caller starts over.
-func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
+func (w *watch) follow(ctx context.Context, admin *kafkaadmin.Admin) error {
 	name := w.config.StatusTopic()
 	limited, cancel := wait.WithTimeout(ctx, readTimeout)
 	bounds, err := admin.Bounds(limited, name)
@@ -172,7 +173,7 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 	if err != nil {
 		return err
 	}
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: setup.Cluster(w.config, zap.NewNop()), MaxBytes: 2 * MaxReport}, zap.NewNop(), nil)
+	fetcher, err := fetch.New(fetch.Options{Options: setup.Cluster(w.config, zap.NewNop()), MaxBytes: 2 * MaxReport}, zap.NewNop(), nil)
 	if err != nil {
 		return err
 	}
@@ -209,14 +210,14 @@ func (w *watch) follow(ctx context.Context, admin *kafka.Admin) error {
 			stalled.Reset(readTimeout)
 			w.add(in, b)
 			load()
-		case kafka.Refused(b.Err):
+		case kafkaadmin.Refused(b.Err):
 			return b.Err
 		}
 	}
 	return logread.ErrEnd
 }
 
-func (w *watch) add(in *inbox, b *scheduler.Batch) {
+func (w *watch) add(in *inbox, b *kafkaio.Batch) {
 	for i := range b.Records {
 		w.update(func() { in.add(&b.Records[i]) })
 	}
@@ -224,8 +225,8 @@ func (w *watch) add(in *inbox, b *scheduler.Batch) {
 
 // load reads the status records that existed before the watch began. It reads the recent ones, searches for the last report of
 // a DLQ service, and publishes the inbox. It then reads older records for the history charts.
-func (w *watch) load(ctx context.Context, fetcher scheduler.Recaller, in *inbox, bounds kafka.Bounds) error {
-	log := backwardReader{fetcher: fetcher, topic: w.config.StatusTopic(), bounds: bounds, chunk: firstChunk, each: func(b *scheduler.Batch) { w.add(in, b) }}
+func (w *watch) load(ctx context.Context, fetcher kafkaio.Recaller, in *inbox, bounds kafkaadmin.Bounds) error {
+	log := backwardReader{fetcher: fetcher, topic: w.config.StatusTopic(), bounds: bounds, chunk: firstChunk, each: func(b *kafkaio.Batch) { w.add(in, b) }}
 	if err := log.read(ctx, recentFor, recentBytes); err != nil {
 		return err
 	}
@@ -255,11 +256,11 @@ func (w *watch) load(ctx context.Context, fetcher scheduler.Recaller, in *inbox,
 
 // backwardReader reads a partition in chunks, from its end towards its start.
 type backwardReader struct {
-	fetcher scheduler.Recaller
+	fetcher kafkaio.Recaller
 	topic   string
-	bounds  kafka.Bounds // the offsets that are not read yet
+	bounds  kafkaadmin.Bounds // the offsets that are not read yet
 	chunk   int64
-	each    func(*scheduler.Batch)
+	each    func(*kafkaio.Batch)
 
 	bytes          int
 	oldest, newest int64 // the range of the timestamps read so far
@@ -276,7 +277,7 @@ func (r *backwardReader) readUntil(ctx context.Context, span time.Duration, size
 		if r.newest-r.oldest >= span.Milliseconds() || r.bytes >= size {
 			break
 		}
-		chunk := scheduler.Range{From: max(r.bounds.End-r.chunk, r.bounds.Start), Below: r.bounds.End}
+		chunk := kafkaio.Range{From: max(r.bounds.End-r.chunk, r.bounds.Start), Below: r.bounds.End}
 		if err := r.readChunk(ctx, chunk, size); err != nil {
 			return err
 		}
@@ -286,13 +287,13 @@ func (r *backwardReader) readUntil(ctx context.Context, span time.Duration, size
 	return nil
 }
 
-func (r *backwardReader) readChunk(ctx context.Context, chunk scheduler.Range, size int) error {
+func (r *backwardReader) readChunk(ctx context.Context, chunk kafkaio.Range, size int) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	stalled := time.AfterFunc(readTimeout, func() { stop(errStalled) })
 	defer stalled.Stop()
-	for b, err := range logread.Batches(ctx, r.fetcher.Recall(r.topic, 0, offset.TopicID{}, []scheduler.Range{chunk})) {
-		if err == nil && kafka.Refused(b.Err) {
+	for b, err := range logread.Batches(ctx, r.fetcher.Recall(r.topic, 0, offset.TopicID{}, []kafkaio.Range{chunk})) {
+		if err == nil && kafkaadmin.Refused(b.Err) {
 			err = b.Err
 		}
 		if err != nil {

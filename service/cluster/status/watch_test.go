@@ -7,17 +7,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 // slowLog is a stream whose batches the test sends.
-type slowLog chan scheduler.Batch
+type slowLog chan kafkaio.Batch
 
-func (l slowLog) Recall(string, int32, offset.TopicID, []scheduler.Range) scheduler.Stream { return l }
+func (l slowLog) Recall(string, int32, offset.TopicID, []kafkaio.Range) kafkaio.Stream { return l }
 
-func (l slowLog) Batches() <-chan scheduler.Batch { return l }
+func (l slowLog) Batches() <-chan kafkaio.Batch { return l }
 
 func (slowLog) Close() {}
 
@@ -29,10 +29,10 @@ func TestLoadingReportsFailsOnlyIfFetchesStop(t *testing.T) {
 				defer close(log)
 				for range cap(log) {
 					pass(pause)
-					log <- scheduler.Batch{}
+					log <- kafkaio.Batch{}
 				}
 			}()
-			r := backwardReader{fetcher: log, bounds: kafka.Bounds{End: firstChunk}, chunk: firstChunk, each: func(*scheduler.Batch) {}}
+			r := backwardReader{fetcher: log, bounds: kafkaadmin.Bounds{End: firstChunk}, chunk: firstChunk, each: func(*kafkaio.Batch) {}}
 			err := r.read(t.Context(), recentFor, recentBytes)
 			pass(time.Hour)
 			require.Equal(t, loads, err == nil, err)

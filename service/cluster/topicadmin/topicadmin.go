@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -32,18 +32,18 @@ var optionalSettings = []optionalSetting{
 }
 
 // Create creates a topic unless it exists. It returns a warning for each setting that it has left out.
-func Create(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic) (created bool, warnings []string, err error) {
+func Create(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic) (created bool, warnings []string, err error) {
 	warnings, err = withoutRefused(t.Configs, optionalSettings, func(configs map[string]string) error {
 		return admin.CreateTopic(ctx, t.Name, t.Partitions, t.Replication, configs)
 	})
-	if errors.Is(err, kafka.ErrTopicExists) {
+	if errors.Is(err, kafkaadmin.ErrTopicExists) {
 		return false, nil, nil
 	}
 	return err == nil, warnings, err
 }
 
 // Ensure is like Create, but logs what it has done.
-func Ensure(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, log *zap.Logger) error {
+func Ensure(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic, log *zap.Logger) error {
 	created, warnings, err := Create(ctx, admin, t)
 	if created {
 		log.Info("created the "+t.Role+" topic", zap.String("name", t.Name), zap.Int32("partitions", t.Partitions), zap.Int16("replication", t.Replication))
@@ -55,18 +55,18 @@ func Ensure(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic, l
 }
 
 // Validate returns the error that Create would return, and creates nothing.
-func Validate(ctx context.Context, admin *kafka.Admin, t preflight.PlannedTopic) error {
+func Validate(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic) error {
 	_, err := withoutRefused(t.Configs, optionalSettings, func(configs map[string]string) error {
 		return admin.ValidateTopic(ctx, t.Name, t.Partitions, t.Replication, configs)
 	})
-	if errors.Is(err, kafka.ErrTopicExists) {
+	if errors.Is(err, kafkaadmin.ErrTopicExists) {
 		return nil
 	}
 	return err
 }
 
 // Alter changes settings of a topic. It returns a warning for each setting that it has left out.
-func Alter(ctx context.Context, admin *kafka.Admin, name string, configs map[string]string) (warnings []string, err error) {
+func Alter(ctx context.Context, admin *kafkaadmin.Admin, name string, configs map[string]string) (warnings []string, err error) {
 	optional := slices.DeleteFunc(slices.Clone(optionalSettings), func(s optionalSetting) bool { return s.newOnly })
 	return withoutRefused(configs, optional, func(configs map[string]string) error {
 		if len(configs) == 0 {
@@ -95,7 +95,7 @@ func withoutRefused(configs map[string]string, optional []optionalSetting, apply
 		if err == nil {
 			return warnings, nil
 		}
-		if !errors.Is(err, kafka.ErrConfigRefused) {
+		if !errors.Is(err, kafkaadmin.ErrConfigRefused) {
 			break
 		}
 		refusals = append(refusals, err)
@@ -105,14 +105,14 @@ func withoutRefused(configs map[string]string, optional []optionalSetting, apply
 
 // MarkRefused marks a topic's differences from the plan as optional if the scheduler can work with them and the cluster
 // would refuse to change them. It changes nothing in the cluster.
-func MarkRefused(ctx context.Context, admin *kafka.Admin, t *preflight.PlannedTopic) {
+func MarkRefused(ctx context.Context, admin *kafkaadmin.Admin, t *preflight.PlannedTopic) {
 	for i := range t.Drift {
 		d := &t.Drift[i]
 		k := slices.IndexFunc(optionalSettings, func(s optionalSetting) bool { return s.key == d.Setting && !s.newOnly })
 		if k < 0 || d.Optional {
 			continue
 		}
-		if err := admin.ValidateAlter(ctx, t.Name, map[string]string{d.Setting: d.Want}); errors.Is(err, kafka.ErrConfigRefused) {
+		if err := admin.ValidateAlter(ctx, t.Name, map[string]string{d.Setting: d.Want}); errors.Is(err, kafkaadmin.ErrConfigRefused) {
 			d.Optional = true
 			d.Fixable = false
 			d.Do = "the cluster refuses it, so " + optionalSettings[k].effect
@@ -120,8 +120,8 @@ func MarkRefused(ctx context.Context, admin *kafka.Admin, t *preflight.PlannedTo
 	}
 }
 
-// Settings returns the values of the topics' settings, by topic. See kafka.Admin.TopicConfigs for its errors.
-func Settings(ctx context.Context, admin *kafka.Admin, names ...string) (map[string]map[string]string, error) {
+// Settings returns the values of the topics' settings, by topic. See kafkaadmin.Admin.TopicConfigs for its errors.
+func Settings(ctx context.Context, admin *kafkaadmin.Admin, names ...string) (map[string]map[string]string, error) {
 	all, err := admin.TopicConfigs(ctx, names...)
 	settings := make(map[string]map[string]string, len(all))
 	for name, values := range all {
@@ -131,7 +131,7 @@ func Settings(ctx context.Context, admin *kafka.Admin, names ...string) (map[str
 }
 
 // Values returns the values of one topic's settings.
-func Values(configs map[string]kafka.ConfigValue) map[string]string {
+func Values(configs map[string]kafkaadmin.ConfigValue) map[string]string {
 	values := make(map[string]string, len(configs))
 	for key, v := range configs {
 		values[key] = v.Value
@@ -140,7 +140,7 @@ func Values(configs map[string]kafka.ConfigValue) map[string]string {
 }
 
 // RequireCompacted returns an error if the state topic is known not to be compacted. Reading its settings needs an optional ACL.
-func RequireCompacted(ctx context.Context, admin *kafka.Admin, name string) error {
+func RequireCompacted(ctx context.Context, admin *kafkaadmin.Admin, name string) error {
 	settings, _ := Settings(ctx, admin, name)
 	if policy, known := settings[name]["cleanup.policy"]; known && policy != "compact" {
 		return fmt.Errorf("the state topic %s has cleanup.policy=%s, so pauses would expire: set cleanup.policy=compact", name, policy)

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/cached"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
@@ -106,7 +107,7 @@ func TestUnhealthyPartitionsAreFlagged(t *testing.T) {
 			p.remote.Partitions, p.Assignment.Value.Partitions[1].Owner = nil, ""
 		},
 		"fetch <no leader>": func(_ *status.Partition, p *process) {
-			p.remote.Troubles = []scheduler.Trouble{{Reason: "fetch", Subject: "orders-delay/1", Detail: "<no leader>"}}
+			p.remote.Troubles = []kafkaio.Trouble{{Reason: "fetch", Subject: "orders-delay/1", Detail: "<no leader>"}}
 		},
 	} {
 		p := twoMembers()

@@ -16,10 +16,10 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
@@ -65,7 +65,7 @@ func (f *fixture) hold(due int64) {
 	tracker := offset.New(offset.Options{TopicID: topics[0].ID, Nonce: 1})
 	tracker.SetHold(&offset.Hold{Below: 4, Due: due})
 	e := tracker.Encode(4096)
-	require.NoError(f.t, a.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]kafka.Committed{"orders-delay": {0: {Offset: e.Offset, Metadata: e.Metadata}}}))
+	require.NoError(f.t, a.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{"orders-delay": {0: {Offset: e.Offset, Metadata: e.Metadata}}}))
 }
 
 func (f *fixture) CountHeld(ctx context.Context, c pendingservice.Caller, held []admin.HeldPartition, choice admin.Choice) (pendingservice.HeldCounts, error) {

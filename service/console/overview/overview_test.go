@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/cached"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/stage"
@@ -98,7 +99,7 @@ func TestHeadlineSaysWhetherRecordsAreOnTime(t *testing.T) {
 	}
 	trouble := func(reason string) func(*process) {
 		return func(p *process) {
-			p.own.Troubles = []scheduler.Trouble{{Reason: reason, Subject: "orders/3", Detail: "<b>`detail`"}}
+			p.own.Troubles = []kafkaio.Trouble{{Reason: reason, Subject: "orders/3", Detail: "<b>`detail`"}}
 		}
 	}
 	limited := func(p *process, n int) { p.own.Partitions[0].Limited, p.own.Limited = n, map[string]int{"orders": n} }
@@ -110,7 +111,7 @@ func TestHeadlineSaysWhetherRecordsAreOnTime(t *testing.T) {
 		"just due": {overdue(time.Second), "ok", "Records are on time", ""},
 		"overdue":  {overdue(90 * time.Second), "bad", "Records are late", "Lateness 1 min 30 s The oldest unsent record"},
 		"blocked":  {trouble(scheduler.DegradedHeld), "bad", "Some records are blocked or at risk", "orders/3 <b>`detail`"},
-		"degraded": {trouble(forward.DegradedQuota), "warn", "Records are on time, but something needs attention", ""},
+		"degraded": {trouble(kafkaio.DegradedQuota), "warn", "Records are on time, but something needs attention", ""},
 		"late":     {func(p *process) { p.own.Recent = forwarded(750, time.Minute) }, "warn", "Records were late in the last minute", "≤ 1 min"},
 		"rebuilding": {func(p *process) {
 			p.own.Partitions[0].Rebuilding, p.own.Partitions[0].RebuildShare, p.own.Forecast.Incomplete = true, 0.4, 1
@@ -157,7 +158,7 @@ func TestOverviewShowsEveryMember(t *testing.T) {
 	other := p.Add("pod-1", 300)
 	other.Recent, other.Forecast.Hour.Counts[3] = forwarded(60, time.Millisecond), 300
 	other.Partitions[0].Overdue, other.Partitions[0].OverdueFor = 300, time.Minute
-	other.Troubles = []scheduler.Trouble{{Reason: forward.DegradedLane, Subject: "mail", Detail: "no such topic"}}
+	other.Troubles = []kafkaio.Trouble{{Reason: forward.DegradedLane, Subject: "mail", Detail: "no such topic"}}
 	p.AddService("dlq-0", 9)
 	requireText(t, get(t, p, ""), "Records are late", "pod-1 mail no such topic", "the oldest by 1 min", "On pod-1", "Pending 1,534 In 3 partitions Forwarded 13.5",
 		"Open dead letters 9 In 2 error groups, on another process", "302 records", "orders-delay 1,534 pending",
@@ -198,7 +199,7 @@ func TestOverviewHidesLagAndHealthyStatusWhileKafkaIsDown(t *testing.T) {
 	p := healthy() // idle, and still a member as far as it knows
 	p.Add("pod-1").Recent = forwarded(600, time.Millisecond)
 	p.Kafka = monitor.Contact{Lost: true, Last: time.Now().Add(-7 * time.Minute), Why: "connection refused"}
-	p.own.Troubles = []scheduler.Trouble{{Reason: scheduler.DegradedFetch}, {Reason: scheduler.DegradedLease}}
+	p.own.Troubles = []kafkaio.Trouble{{Reason: scheduler.DegradedFetch}, {Reason: scheduler.DegradedLease}}
 	r := get(t, p, "")
 	requireText(t, r, "Kafka does not answer No broker has answered for 7 min", "connection refused", "2 more problems follow from the outage", "orders-delay 1,234 pending")
 	for _, stale := range []string{"are on time", "consumer lag", "12.5", "99 in the topic", "20 ms", "healthy"} {
@@ -250,7 +251,7 @@ func TestOverviewTruncatesProblemListAndPaginatesTopics(t *testing.T) {
 	p.Survey.Value = nil
 	for i := range 1000 {
 		name := fmt.Sprintf("t%03d", i)
-		p.own.Troubles = append(p.own.Troubles, scheduler.Trouble{Reason: scheduler.DegradedFetch, Subject: name})
+		p.own.Troubles = append(p.own.Troubles, kafkaio.Trouble{Reason: scheduler.DegradedFetch, Subject: name})
 		p.Survey.Value = append(p.Survey.Value, stage.Stage{Business: name, Stage: stage.Delay, Topic: name + "-delay"})
 	}
 	r := get(t, p, "?page=2&range=day")

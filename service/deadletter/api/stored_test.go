@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/store"
 )
@@ -62,10 +62,10 @@ func (calm) Look(_ context.Context, names ...string) (map[string]deadletter.Topi
 	return facts, nil
 }
 
-func (calm) Recall(_ string, _ int32, _ offset.TopicID, ranges []scheduler.Range) scheduler.Stream {
+func (calm) Recall(_ string, _ int32, _ offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {
 	out := make(batches, len(ranges))
 	for _, r := range ranges {
-		b := scheduler.Batch{From: r.From, Next: r.Below}
+		b := kafkaio.Batch{From: r.From, Next: r.Below}
 		for at := r.From; at < r.Below; at++ {
 			b.Records = append(b.Records, *letter(at))
 		}
@@ -75,10 +75,10 @@ func (calm) Recall(_ string, _ int32, _ offset.TopicID, ranges []scheduler.Range
 	return out
 }
 
-type batches chan scheduler.Batch
+type batches chan kafkaio.Batch
 
-func (b batches) Batches() <-chan scheduler.Batch { return b }
-func (batches) Close()                            {}
+func (b batches) Batches() <-chan kafkaio.Batch { return b }
+func (batches) Close()                          {}
 
 func (calm) Open(string) (deadletter.Producer, error) { return calm{}, nil }
 

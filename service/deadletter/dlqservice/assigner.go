@@ -11,8 +11,10 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -30,24 +32,24 @@ const (
 // partitions through a consumer group. A process with its own store reads them all, so that the store is complete.
 type assigner struct {
 	config  *config.Config
-	admin   *kafka.Admin
+	admin   *kafkaadmin.Admin
 	reader  *deadletter.Reader
 	store   deadletter.IngestStore
 	history *deadLetterHistory
-	group   *kafka.Group // nil with SQLite
+	group   *group.Group // nil with SQLite
 	log     *zap.Logger
 
-	alone atomic.Pointer[kafka.Status] // non-nil while this process reads all partitions without a consumer group
+	alone atomic.Pointer[group.Status] // non-nil while this process reads all partitions without a consumer group
 }
 
 // Status returns the status of the consumer group membership. A process that reads all partitions without a group
 // reports itself as joined, or its last metadata error.
-func (a *assigner) Status() kafka.Status {
+func (a *assigner) Status() group.Status {
 	if s := a.alone.Load(); s != nil {
 		return *s
 	}
 	if a.group == nil {
-		return kafka.Status{}
+		return group.Status{}
 	}
 	return a.group.Status()
 }
@@ -139,24 +141,24 @@ func (a *assigner) behindGroup(ctx context.Context) ([]storePosition, error) {
 
 // readAll assigns every dead-letter partition to the reader, and adds new topics and partitions as they appear.
 func (a *assigner) readAll(ctx context.Context) {
-	session := &lagSession{admin: a.admin, group: setup.DLQGroup(a.config), queue: make(chan []scheduler.Commit, 4)}
+	session := &lagSession{admin: a.admin, group: setup.DLQGroup(a.config), queue: make(chan []kafkaio.Commit, 4)}
 	var commits sync.WaitGroup
 	commits.Go(func() { session.run(ctx) })
-	var assigned []kafka.TopicInfo
+	var assigned []kafkaadmin.TopicInfo
 	for ctx.Err() == nil {
 		topics, err := deadLetterTopics(ctx, a.admin, a.config)
 		if err != nil {
-			a.alone.Store(&kafka.Status{LastError: err.Error()})
+			a.alone.Store(&group.Status{LastError: err.Error()})
 			wait.Sleep(ctx, minBackoff)
 			continue
 		}
 		// Reassign only if a topic or partition was added. A deleted topic stays assigned, so that reading it reports an error.
-		if slices.ContainsFunc(topics, func(t kafka.TopicInfo) bool { return !slices.Contains(assigned, t) }) {
+		if slices.ContainsFunc(topics, func(t kafkaadmin.TopicInfo) bool { return !slices.Contains(assigned, t) }) {
 			assigned = topics
 			a.reader.Quiesce(ctx)
 			a.reader.Assign(session, allPartitions(topics))
 		}
-		a.alone.Store(&kafka.Status{Joined: true})
+		a.alone.Store(&group.Status{Joined: true})
 		pause := a.config.Kafka.MetadataRefresh / 2
 		if len(topics) == 0 {
 			pause = min(pause, 2*time.Second)
@@ -168,10 +170,10 @@ func (a *assigner) readAll(ctx context.Context) {
 	commits.Wait()
 }
 
-func allPartitions(topics []kafka.TopicInfo) (claims []scheduler.Claim) {
+func allPartitions(topics []kafkaadmin.TopicInfo) (claims []kafkaio.Claim) {
 	for _, t := range topics {
 		for p := range int32(t.Partitions) {
-			claims = append(claims, scheduler.Claim{Topic: t.Name, Partition: p, TopicID: t.ID, Committed: -1})
+			claims = append(claims, kafkaio.Claim{Topic: t.Name, Partition: p, TopicID: t.ID, Committed: -1})
 		}
 	}
 	return claims
@@ -179,33 +181,33 @@ func allPartitions(topics []kafka.TopicInfo) (claims []scheduler.Claim) {
 
 // lagSession commits offsets without joining the consumer group. The commits only feed lag monitoring.
 type lagSession struct {
-	admin *kafka.Admin
+	admin *kafkaadmin.Admin
 	group string
-	queue chan []scheduler.Commit
+	queue chan []kafkaio.Commit
 }
 
-// ID implements scheduler.Session.
+// ID implements kafkaio.Session.
 func (s *lagSession) ID() string { return "all partitions" }
 
-// Commit implements scheduler.Session.
-func (s *lagSession) Commit(commits []scheduler.Commit) {
+// Commit implements kafkaio.Session.
+func (s *lagSession) Commit(commits []kafkaio.Commit) {
 	select {
 	case s.queue <- commits:
 	default:
 		for _, c := range commits {
-			c.Done(scheduler.ErrUnavailable)
+			c.Done(kafkaio.ErrUnavailable)
 		}
 	}
 }
 
 func (s *lagSession) run(ctx context.Context) {
 	for commits := range s.queue {
-		offsets := map[string]map[int32]kafka.Committed{}
+		offsets := map[string]map[int32]connection.Committed{}
 		for _, c := range commits {
 			if offsets[c.Topic] == nil {
-				offsets[c.Topic] = map[int32]kafka.Committed{}
+				offsets[c.Topic] = map[int32]connection.Committed{}
 			}
-			offsets[c.Topic][c.Partition] = kafka.Committed{Offset: c.Offset}
+			offsets[c.Topic][c.Partition] = connection.Committed{Offset: c.Offset}
 		}
 		err := s.admin.Commit(ctx, s.group, offsets)
 		for _, c := range commits {

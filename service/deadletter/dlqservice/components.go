@@ -15,7 +15,10 @@ import (
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/textfile"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/alert"
@@ -68,7 +71,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	cluster := setup.Delivery(c, log)
-	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes, BufferBytes: setup.FetchResponses * maxFetchBytes}, log)
+	clients, err := newClients(fetch.Options{Options: cluster, MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes, BufferBytes: setup.FetchResponses * maxFetchBytes}, log)
 	if err != nil {
 		return p, err
 	}
@@ -98,7 +101,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	if sqlitePath(c) != "" {
 		return p, nil
 	}
-	p.assigner.group, err = kafka.NewGroup(kafka.GroupOptions{
+	p.assigner.group, err = group.New(group.Options{
 		// Join without a static instance id. A rebalance is cheap here, because the incident store keeps the read offsets.
 		Options: cluster, ID: setup.DLQGroup(c),
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout,
@@ -108,10 +111,10 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 }
 
 // troubles lists the failures that keep dead letters from being read into the store.
-func (p *components) troubles() []deadletter.Degradation {
+func (p *components) troubles() []kafkaio.Trouble {
 	all := p.reader.Degradations()
 	if st := p.assigner.Status(); !st.Joined && !st.Idle && st.LastError != "" {
-		all = append(all, deadletter.Degradation{Reason: deadletter.DegradedUnread, Subject: "group " + setup.DLQGroup(p.assigner.config), Detail: st.LastError})
+		all = append(all, kafkaio.Trouble{Reason: deadletter.DegradedUnread, Subject: "group " + setup.DLQGroup(p.assigner.config), Detail: st.LastError})
 	}
 	return all
 }
@@ -135,7 +138,7 @@ func (p *components) ready() (bool, string) {
 }
 
 // clusterID returns a function that looks up the cluster's id and caches the first success.
-func clusterID(admin *kafka.Admin) func(ctx context.Context) (string, error) {
+func clusterID(admin *kafkaadmin.Admin) func(ctx context.Context) (string, error) {
 	var mu sync.Mutex // guards the variables below; held during the lookup, so that only one runs
 	var known bool
 	var id string

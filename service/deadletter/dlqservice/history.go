@@ -7,27 +7,27 @@ import (
 	"sync"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
 )
 
-func deadLetterTopics(ctx context.Context, admin *kafka.Admin, c *config.Config) ([]kafka.TopicInfo, error) {
+func deadLetterTopics(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config) ([]kafkaadmin.TopicInfo, error) {
 	topics, err := inspect.Topics(ctx, admin, setup.DeadLetterNames(c))
-	return slices.DeleteFunc(topics, func(t kafka.TopicInfo) bool { return t.Err != nil || t.Partitions == 0 || !c.IsDeadLetter(t.Name) }), err
+	return slices.DeleteFunc(topics, func(t kafkaadmin.TopicInfo) bool { return t.Err != nil || t.Partitions == 0 || !c.IsDeadLetter(t.Name) }), err
 }
 
 // deadLetterHistory remembers the end offsets of the dead-letter topics when the service started, to tell old dead
 // letters from new arrivals.
 type deadLetterHistory struct {
-	admin  *kafka.Admin
+	admin  *kafkaadmin.Admin
 	config *config.Config
 
 	mu     sync.Mutex // guards the fields below; held during the lookup, so that only one runs
 	loaded bool
-	topics []kafka.TopicInfo
-	bounds map[string]map[int32]kafka.Bounds
+	topics []kafkaadmin.TopicInfo
+	bounds map[string]map[int32]kafkaadmin.Bounds
 }
 
 // end returns a partition's end offset at the start of the service. It implements
@@ -40,7 +40,7 @@ func (h *deadLetterHistory) end(ctx context.Context, log deadletter.Log) (int64,
 			return 0, fmt.Errorf("list the end offsets of dead-letter topics: %w", err)
 		}
 	}
-	if !slices.ContainsFunc(h.topics, func(t kafka.TopicInfo) bool { return t.Name == log.Topic && t.ID.Matches(log.TopicID) }) {
+	if !slices.ContainsFunc(h.topics, func(t kafkaadmin.TopicInfo) bool { return t.Name == log.Topic && t.ID.Matches(log.TopicID) }) {
 		return 0, nil // The topic was created after the service started.
 	}
 	if bounds, ok := h.bounds[log.Topic]; ok {

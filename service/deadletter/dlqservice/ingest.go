@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/cached"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -15,12 +16,12 @@ const ingestInterval = 2 * time.Second
 // ingestCheck tells the API and the console whether the store has all dead letters. It queries the brokers only on demand.
 type ingestCheck struct {
 	lag      *cached.Value[deadletter.IngestStatus]
-	troubles func() []deadletter.Degradation
+	troubles func() []kafkaio.Trouble
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
 }
 
-func startIngestCheck(store deadletter.IngestChecker, troubles func() []deadletter.Degradation) *ingestCheck {
+func startIngestCheck(store deadletter.IngestChecker, troubles func() []kafkaio.Trouble) *ingestCheck {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &ingestCheck{troubles: troubles, cancel: cancel}
 	c.lag = cached.New(ingestInterval, deadletter.IngestCheckTimeout, func(ctx context.Context) (deadletter.IngestStatus, error) {

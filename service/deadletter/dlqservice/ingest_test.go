@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/deadletter"
 )
@@ -63,14 +64,14 @@ func (f checkerFunc) CheckIngest(ctx context.Context) deadletter.IngestStatus { 
 func TestOnlyFirstDLQIngestStatusCallBlocksInKafkaOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down atomic.Bool
-		var troubles []deadletter.Degradation
+		var troubles []kafkaio.Trouble
 		c := startIngestCheck(checkerFunc(func(ctx context.Context) deadletter.IngestStatus {
 			if down.Load() {
 				<-ctx.Done()
 				return deadletter.IngestStatus{State: deadletter.IngestUnknown}
 			}
 			return deadletter.IngestStatus{State: deadletter.IngestCurrent}
-		}), func() []deadletter.Degradation { return troubles })
+		}), func() []kafkaio.Trouble { return troubles })
 		defer c.stop()
 		request := func(want deadletter.IngestState, takes time.Duration) {
 			t.Helper()
@@ -84,7 +85,7 @@ func TestOnlyFirstDLQIngestStatusCallBlocksInKafkaOutage(t *testing.T) {
 		down.Store(true)
 		request(deadletter.IngestUnknown, deadletter.IngestCheckTimeout)
 		request(deadletter.IngestUnknown, 0)
-		troubles = []deadletter.Degradation{{Detail: "no room"}}
+		troubles = []kafkaio.Trouble{{Detail: "no room"}}
 		request(deadletter.IngestFailing, 0)
 	})
 }

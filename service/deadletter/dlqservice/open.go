@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/store"
@@ -47,7 +47,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 		return nil, err
 	}
 	closeReplay := cluster.Close
-	scan, err := newClients(kafka.FetchOptions{Options: setup.Cluster(c, log), MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
+	scan, err := newClients(fetch.Options{Options: setup.Cluster(c, log), MaxBytes: maxFetchBytes, PartitionBytes: maxPartitionBytes}, log)
 	if err != nil {
 		closeReplay()
 		return nil, err

@@ -11,11 +11,14 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -25,7 +28,7 @@ import (
 // replayCluster returns the Kafka clients that a replay uses. They connect on first use.
 func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.Cluster, error) {
 	cluster := setup.Cluster(c, log)
-	clients, err := newClients(kafka.FetchOptions{Options: cluster, MaxBytes: maxFetchBytes}, log)
+	clients, err := newClients(fetch.Options{Options: cluster, MaxBytes: maxFetchBytes}, log)
 	if err != nil {
 		return deadletter.Cluster{}, err
 	}
@@ -46,7 +49,7 @@ func replayCluster(c *config.Config, group string, log *zap.Logger) (deadletter.
 		Topics:  metadata{clients.admin},
 		Chart:   lister{metadata{clients.admin}, c},
 		Outlets: replayProducers{
-			options: kafka.ProducerOptions{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
+			options: produce.Options{Options: setup.Delivery(c, log), Compression: c.Forward.Compression},
 			admin:   clients.admin, name: setup.ReplayGroup(c), group: group, log: log,
 		},
 		Checkpoints: func(ctx context.Context, topic string) ([]deadletter.Checkpoint, error) {
@@ -81,8 +84,8 @@ func dueTimeRules(c *config.Config) func(topic string) *delay.Rules {
 }
 
 type replayProducers struct {
-	options kafka.ProducerOptions
-	admin   *kafka.Admin
+	options produce.Options
+	admin   *kafkaadmin.Admin
 	name    string // prefix of the transactional ids
 	group   string // the consumer group whose committed offsets are the replay checkpoints
 	log     *zap.Logger
@@ -90,10 +93,10 @@ type replayProducers struct {
 
 // Open implements deadletter.Producers.
 func (o replayProducers) Open(topic string) (deadletter.Producer, error) {
-	x, err := kafka.NewTransactor(kafka.TransactorOptions{
-		ProducerOptions: o.options, ID: o.name + "." + topic,
+	x, err := produce.NewTransactor(produce.TransactorOptions{
+		Options: o.options, ID: o.name + "." + topic,
 		// The transaction timeout must be longer than one slow produce request.
-		Timeout: max(kafka.DefaultTransactionTimeout, 2*o.options.ProduceTimeout),
+		Timeout: max(produce.DefaultTransactionTimeout, 2*o.options.ProduceTimeout),
 	}, o.log, nil)
 	if err != nil {
 		return nil, err
@@ -108,7 +111,7 @@ func (o replayProducers) KeptFor(ctx context.Context) (time.Duration, error) {
 		switch {
 		case err == nil:
 			return kept, nil
-		case ctx.Err() == nil && !kafka.Unanswered(err):
+		case ctx.Err() == nil && !group.Unanswered(err):
 			return 0, nil
 		case !wait.Sleep(ctx, time.Second):
 			return 0, err
@@ -118,7 +121,7 @@ func (o replayProducers) KeptFor(ctx context.Context) (time.Duration, error) {
 
 type replayProducer struct {
 	checkpointReader
-	transactor *kafka.Transactor
+	transactor *produce.Transactor
 }
 
 // Own implements deadletter.Producer.
@@ -131,18 +134,18 @@ func (o *replayProducer) Own(ctx context.Context) ([]deadletter.Checkpoint, erro
 
 // checkpointReader reads the replay checkpoints of one topic.
 type checkpointReader struct {
-	admin        *kafka.Admin
+	admin        *kafkaadmin.Admin
 	group, topic string
 }
 
-type offsetFetch func(ctx context.Context, group string, topics ...string) (map[string]map[int32]kafka.Committed, error)
+type offsetFetch func(ctx context.Context, group string, topics ...string) (map[string]map[int32]connection.Committed, error)
 
 func (o checkpointReader) read(ctx context.Context, fetch offsetFetch) ([]deadletter.Checkpoint, error) {
 	stored, err := fetch(ctx, o.group, o.topic)
-	if errors.Is(err, kafka.ErrUnknownTopic) {
+	if errors.Is(err, connection.ErrUnknownTopic) {
 		return nil, nil // The checkpoints were deleted with the topic.
 	}
-	if errors.Is(err, kafka.ErrForbidden) {
+	if errors.Is(err, connection.ErrForbidden) {
 		return nil, fmt.Errorf("%w: %w", deadletter.ErrStuck, o.missingACL(ctx))
 	}
 	if err != nil {
@@ -168,11 +171,11 @@ func (o checkpointReader) missingACL(ctx context.Context) error {
 
 // Send implements deadletter.Producer.
 func (o *replayProducer) Send(ctx context.Context, records []delay.Outgoing, m deadletter.Checkpoint) error {
-	err := o.transactor.Transact(ctx, records, kafka.GroupOffsets{
+	err := o.transactor.Transact(ctx, records, produce.GroupOffsets{
 		Group:   o.group,
-		Offsets: map[string]map[int32]kafka.Committed{o.topic: {m.Partition: {Offset: m.Below, Metadata: m.Text()}}},
+		Offsets: map[string]map[int32]connection.Committed{o.topic: {m.Partition: {Offset: m.Below, Metadata: m.Text()}}},
 	})
-	if refused, ok := errors.AsType[*kafka.RecordError](err); ok && kafka.IsForbidden(refused.Err) {
+	if refused, ok := errors.AsType[*produce.RecordError](err); ok && connection.IsForbidden(refused.Err) {
 		err = fmt.Errorf("%w: %w", err, acl.Missing(acl.Write, acl.Topic, records[refused.Index].Topic))
 	}
 	return replayError(err)
@@ -183,40 +186,40 @@ func (o *replayProducer) Close(ctx context.Context) error { return o.transactor.
 
 // replayError maps the error of a Kafka transaction to the errors of package deadletter.
 func replayError(err error) error {
-	var recordErr *kafka.RecordError
-	var refused *forward.Error
+	var recordErr *produce.RecordError
+	var refused *kafkaio.Error
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, kafka.ErrInDoubt):
+	case errors.Is(err, produce.ErrInDoubt):
 		return fmt.Errorf("%w: %w", deadletter.ErrInDoubt, err)
-	case errors.Is(err, kafka.ErrReplaced):
+	case errors.Is(err, produce.ErrReplaced):
 		return fmt.Errorf("%w: %w", deadletter.ErrReplaced, err)
-	case errors.Is(err, scheduler.ErrGone):
+	case errors.Is(err, kafkaio.ErrGone):
 		return fmt.Errorf("%w: %w", deadletter.ErrNoTopic, err)
-	case errors.Is(err, scheduler.ErrFenced), errors.Is(err, scheduler.ErrMetadataTooLarge):
+	case errors.Is(err, kafkaio.ErrFenced), errors.Is(err, kafkaio.ErrMetadataTooLarge):
 		return fmt.Errorf("%w: %w", deadletter.ErrStuck, err)
 	case errors.As(err, &recordErr):
 		if why := permanentRejections(recordErr); len(why) > 0 {
 			return &deadletter.RefusedError{Why: why}
 		}
 	}
-	if errors.As(err, &refused) && (refused.Class == forward.UnknownTopic || refused.Class == forward.NotAuthorized) {
+	if errors.As(err, &refused) && (refused.Class == kafkaio.UnknownTopic || refused.Class == kafkaio.NotAuthorized) {
 		return fmt.Errorf("%w: %w", deadletter.ErrStuck, err)
 	}
 	return err
 }
 
 // permanentRejections returns, by record index, the rejections that a retry cannot fix.
-func permanentRejections(e *kafka.RecordError) map[int]string {
+func permanentRejections(e *produce.RecordError) map[int]string {
 	why := map[int]string{}
-	for _, r := range append([]*kafka.RecordError{e}, e.Others...) {
+	for _, r := range append([]*produce.RecordError{e}, e.Others...) {
 		switch r.Err.Class {
-		case forward.TooLarge:
+		case kafkaio.TooLarge:
 			why[r.Index] = "the record exceeds the target's size limit: " + r.Err.Error()
-		case forward.Rejected:
+		case kafkaio.Rejected:
 			why[r.Index] = "the target rejected the record: " + r.Err.Error()
-		case forward.Transient, forward.UnknownTopic, forward.NotAuthorized, forward.Fatal, forward.Aborted:
+		case kafkaio.Transient, kafkaio.UnknownTopic, kafkaio.NotAuthorized, kafkaio.Fatal, kafkaio.Aborted:
 		}
 	}
 	return why

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/api"
@@ -95,9 +96,9 @@ func (s *Service) open(ctx context.Context) (*components, error) {
 }
 
 // Troubles lists why the service is degraded.
-func (s *Service) Troubles() (out []deadletter.Degradation) {
+func (s *Service) Troubles() (out []kafkaio.Trouble) {
 	if why := s.failure.Load(); why != nil {
-		out = append(out, deadletter.Degradation{Reason: deadletter.DegradedStore, Detail: *why})
+		out = append(out, kafkaio.Trouble{Reason: deadletter.DegradedStore, Detail: *why})
 	}
 	if c := s.current.Load(); c != nil {
 		out = append(out, c.troubles()...)

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/deadletter"
 )
@@ -36,7 +37,7 @@ type Service interface {
 
 // Check holds the result of the latest comparison. The zero value is ready to use.
 type Check struct {
-	found atomic.Pointer[[]deadletter.Degradation] // nil until the first comparison
+	found atomic.Pointer[[]kafkaio.Trouble] // nil until the first comparison
 }
 
 // Run periodically compares this process's store id with those in the group's status reports, until ctx ends. While the reports
@@ -71,14 +72,14 @@ func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (
 }
 
 // Troubles returns a health warning if another process of the group uses a different incident store, and otherwise nil.
-func (c *Check) Troubles() []deadletter.Degradation {
+func (c *Check) Troubles() []kafkaio.Trouble {
 	if found := c.found.Load(); found != nil {
 		return *found
 	}
 	return nil
 }
 
-func compare(v *status.View, own string) []deadletter.Degradation {
+func compare(v *status.View, own string) []kafkaio.Trouble {
 	var others []string
 	for _, m := range slices.Concat(v.Members, v.Services) {
 		if m.State == status.Reporting && m.Report.Store != "" && m.Report.Store != own {
@@ -91,7 +92,7 @@ func compare(v *status.View, own string) []deadletter.Degradation {
 	if more := len(others) - maxNamed; more > 0 {
 		others = append(others[:maxNamed], fmt.Sprintf("and %d more differ", more))
 	}
-	return []deadletter.Degradation{{Reason: deadletter.DegradedSeparateStores, Detail: fmt.Sprintf(
+	return []kafkaio.Trouble{{Reason: deadletter.DegradedSeparateStores, Detail: fmt.Sprintf(
 		"this process has the incident store %q, but %s. Each store knows only its own replays and decisions: "+
 			"give all the same dead_letters.store_file, or run the DLQ service in one process", own, strings.Join(others, ", "))}}
 }

@@ -98,7 +98,7 @@ func (s *delayDemo) run(ctx context.Context, brokers string) (Result, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(s.produced)
-		err := withSender(ctx, brokers, func(w *load.Sender) error { return produce(ctx, w, &s.o, s.ready, s.requests) })
+		err := withSender(ctx, brokers, func(w *load.Sender) error { return writeOrders(ctx, w, &s.o, s.ready, s.requests) })
 		if err != nil {
 			return err
 		}

@@ -9,15 +9,17 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/devbroker"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/dev/load"
 )
 
 // read passes every committed record of the topics, with its arrival time, to the callback until ctx ends. Each
 // partition has its own goroutine. A record is valid only during the callback.
 func read(ctx context.Context, brokers string, topics []devbroker.Topic, each func(context.Context, *delay.Record, time.Time)) error {
-	f, err := kafka.NewFetcher(kafka.FetchOptions{Options: kafka.Options{Brokers: []string{brokers}}, MaxWait: 20 * time.Millisecond}, zap.NewNop(), nil)
+	f, err := fetch.New(fetch.Options{Options: connection.Options{Brokers: []string{brokers}}, MaxWait: 20 * time.Millisecond}, zap.NewNop(), nil)
 	if err != nil {
 		return err
 	}
@@ -44,7 +46,7 @@ func read(ctx context.Context, brokers string, topics []devbroker.Topic, each fu
 
 // withSender calls write with a new sender, and then waits until its records are acknowledged.
 func withSender(ctx context.Context, brokers string, write func(*load.Sender) error) error {
-	s, err := load.NewSender(kafka.ProducerOptions{Options: kafka.Options{Brokers: []string{brokers}}})
+	s, err := load.NewSender(produce.Options{Options: connection.Options{Brokers: []string{brokers}}})
 	if err != nil {
 		return err
 	}

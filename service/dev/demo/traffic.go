@@ -29,9 +29,9 @@ type request struct {
 // probeID is the id of the first record, whose delivery shows that the scheduler is ready. It is not counted.
 const probeID = -1
 
-// produce writes one test record, and waits until ready is closed to signal its delivery. It then writes o.Records
+// writeOrders writes one test record, and waits until ready is closed to signal its delivery. It then writes o.Records
 // records with random delays. Before writing a record, it sends the record's id and due time on the channel.
-func produce(ctx context.Context, s *load.Sender, o *Options, ready <-chan struct{}, each chan<- request) error {
+func writeOrders(ctx context.Context, s *load.Sender, o *Options, ready <-chan struct{}, each chan<- request) error {
 	if err := s.Send(ctx, source, []delay.Outgoing{record(probeID, time.Now(), 0)}); err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 // Sender writes records through the scheduler's producer, with at most InFlight bytes unacknowledged. Send may be
 // called by several goroutines.
 type Sender struct {
-	producer *kafka.Producer
+	producer *produce.Producer
 	inFlight *semaphore.Weighted
 
 	mu     sync.Mutex // guards failed
@@ -42,10 +42,10 @@ type batch struct {
 }
 
 // NewSender returns a Sender, which connects when it is first used.
-func NewSender(o kafka.ProducerOptions) (*Sender, error) {
+func NewSender(o produce.Options) (*Sender, error) {
 	s := &Sender{inFlight: semaphore.NewWeighted(InFlight)}
 	var err error
-	s.producer, err = kafka.NewProducer(o, s.acks, zap.NewNop(), nil)
+	s.producer, err = produce.New(o, s.acks, zap.NewNop(), nil)
 	return s, err
 }
 
@@ -68,7 +68,7 @@ func (s *Sender) Send(ctx context.Context, topic string, records []delay.Outgoin
 	return s.firstError()
 }
 
-func (s *Sender) acks(acks []forward.Ack) {
+func (s *Sender) acks(acks []kafkaio.Ack) {
 	for i := range acks {
 		if err := acks[i].Err; err != nil {
 			s.mu.Lock()
@@ -92,7 +92,7 @@ func (s *Sender) firstError() error {
 // Resolve waits until a topic can be written to.
 func (s *Sender) Resolve(ctx context.Context, topic string) error {
 	if err := s.producer.Resolve(ctx, topic); err != nil {
-		return err // A nil *forward.Error would not be a nil error.
+		return err // A nil *kafkaio.Error would not be a nil error.
 	}
 	return nil
 }

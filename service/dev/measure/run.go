@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 // Options configure Run.
 type Options struct {
-	Cluster kafka.Options
+	Cluster connection.Options
 	// Compression and Linger configure the producer. They should match the scheduler's.
 	Compression string
 	Linger      time.Duration
@@ -72,7 +74,7 @@ type run struct {
 	reporting sync.Mutex // serialises the calls of Progress
 
 	Options
-	admin  *kafka.Admin
+	admin  *kafkaadmin.Admin
 	result Result
 	tally  *tally
 
@@ -88,7 +90,7 @@ type run struct {
 //
 // Cancelling hurry aborts the deletion of the topics. The error then names the topics that remain.
 func Run(ctx, hurry context.Context, o Options) (result Result, err error) {
-	admin, err := kafka.NewAdmin(o.Cluster)
+	admin, err := kafkaadmin.New(o.Cluster)
 	if err != nil {
 		return result, err
 	}
@@ -183,7 +185,7 @@ func cancelled() context.Context {
 }
 
 func (r *run) sender() (*Sender, error) {
-	return NewSender(kafka.ProducerOptions{Options: r.Cluster, Compression: r.Compression, Linger: r.Linger})
+	return NewSender(produce.Options{Options: r.Cluster, Compression: r.Compression, Linger: r.Linger})
 }
 
 // sample reads the scheduler's memory every second. The returned function stops it and returns the peak.

@@ -16,9 +16,12 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -29,7 +32,7 @@ func TestMain(m *testing.M) {
 
 // toy is a minimal scheduler that can be told to misbehave.
 type toy struct {
-	cluster kafka.Options
+	cluster connection.Options
 	topics  Topics
 	// copies returns how often a record is delivered. A correct scheduler delivers it once.
 	copies func(number uint64) int
@@ -43,7 +46,7 @@ type toy struct {
 }
 
 func (s *toy) start(ctx context.Context) (stop func() error, err error) {
-	admin, err := kafka.NewAdmin(s.cluster)
+	admin, err := kafkaadmin.New(s.cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -52,11 +55,11 @@ func (s *toy) start(ctx context.Context) (stop func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	fetcher, err := kafka.NewFetcher(kafka.FetchOptions{Options: s.cluster}, zap.NewNop(), nil)
+	fetcher, err := fetch.New(fetch.Options{Options: s.cluster}, zap.NewNop(), nil)
 	if err != nil {
 		return nil, err
 	}
-	sender, err := NewSender(kafka.ProducerOptions{Options: s.cluster})
+	sender, err := NewSender(produce.Options{Options: s.cluster})
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +76,7 @@ func (s *toy) start(ctx context.Context) (stop func() error, err error) {
 	}, nil
 }
 
-func (s *toy) read(ctx context.Context, fetcher *kafka.Fetcher, sender *Sender, partition int32) {
+func (s *toy) read(ctx context.Context, fetcher *fetch.Fetcher, sender *Sender, partition int32) {
 	stream := fetcher.Open(s.topics.Source, partition, 0)
 	defer stream.Close()
 	for {
@@ -131,7 +134,7 @@ func (s *toy) forward(ctx context.Context, sender *Sender, r *delay.Record) erro
 // small returns options for a benchmark of a second or two against the toy scheduler s. The timeouts are generous, for a
 // busy machine.
 func small(t *testing.T, b testkafka.Broker, s *toy) Options {
-	s.cluster = kafka.Options{Brokers: b.Addrs()}
+	s.cluster = connection.Options{Brokers: b.Addrs()}
 	s.topics = NewTopics(testkafka.UniqueName(t), "-delay", 2, time.Now()) // Parallel tests can start in one millisecond.
 	return Options{
 		Cluster: s.cluster, Topics: s.topics, Partitions: 2, Replication: -1,
@@ -144,7 +147,7 @@ func small(t *testing.T, b testkafka.Broker, s *toy) Options {
 // requireNoTopicsOf requires that a run has deleted all its topics.
 func requireNoTopicsOf(t *testing.T, o Options) {
 	t.Helper()
-	admin, err := kafka.NewAdmin(o.Cluster)
+	admin, err := kafkaadmin.New(o.Cluster)
 	require.NoError(t, err)
 	defer admin.Close()
 	require.Eventually(t, func() bool {
@@ -306,14 +309,14 @@ func TestBenchmarkFailsOnExistingTopicAndDoesNotDeleteIt(t *testing.T) {
 
 	_, err := Run(t.Context(), t.Context(), o)
 
-	require.ErrorIs(t, err, kafka.ErrTopicExists)
-	admin, err := kafka.NewAdmin(o.Cluster)
+	require.ErrorIs(t, err, kafkaadmin.ErrTopicExists)
+	admin, err := kafkaadmin.New(o.Cluster)
 	require.NoError(t, err)
 	defer admin.Close()
 	_, err = admin.Bounds(t.Context(), o.Topics.Targets[1])
 	require.NoError(t, err)
 	_, err = admin.Bounds(t.Context(), o.Topics.Targets[0])
-	require.ErrorIs(t, err, kafka.ErrUnknownTopic)
+	require.ErrorIs(t, err, connection.ErrUnknownTopic)
 }
 
 func TestBenchmarkOptionsSetRateCountAndDurationOfLoad(t *testing.T) {

@@ -10,18 +10,20 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
 )
 
 // Scan reads a topic from its start to its current end, and returns the time of its first fetch. It calls visit
 // from one goroutine for each partition. A record that visit keeps pins its whole fetch response in memory.
-func Scan(ctx context.Context, admin *kafka.Admin, o kafka.Options, topic string, visit func(partition int32, records []delay.Record) error) (began time.Time, err error) {
+func Scan(ctx context.Context, admin *kafkaadmin.Admin, o connection.Options, topic string, visit func(partition int32, records []delay.Record) error) (began time.Time, err error) {
 	ends, err := admin.Bounds(ctx, topic)
 	if err != nil {
 		return began, err
 	}
-	f, err := kafka.NewFetcher(kafka.FetchOptions{Options: o}, zap.NewNop(), nil)
+	f, err := fetch.New(fetch.Options{Options: o}, zap.NewNop(), nil)
 	if err != nil {
 		return began, err
 	}
@@ -39,7 +41,7 @@ func Scan(ctx context.Context, admin *kafka.Admin, o kafka.Options, topic string
 	return began, nil
 }
 
-func scanPartition(ctx context.Context, f *kafka.Fetcher, topic string, partition int32, bounds kafka.Bounds, visit func(int32, []delay.Record) error) error {
+func scanPartition(ctx context.Context, f *fetch.Fetcher, topic string, partition int32, bounds kafkaadmin.Bounds, visit func(int32, []delay.Record) error) error {
 	var fetchErr error // The stream retries failed fetches, so the last error is reported only if ctx ends.
 	for batch, err := range logread.Batches(ctx, f.Open(topic, partition, bounds.Start)) {
 		if err != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/dev/load"
 )
 
@@ -15,7 +15,7 @@ const InFlight = load.InFlight
 type Sender struct{ sender *load.Sender }
 
 // NewSender returns a Sender, which connects when it is first used.
-func NewSender(o kafka.ProducerOptions) (*Sender, error) {
+func NewSender(o produce.Options) (*Sender, error) {
 	s, err := load.NewSender(o)
 	return &Sender{s}, err
 }

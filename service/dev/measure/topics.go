@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 )
 
 // ErrLeft reports that a topic of the run could not be deleted.
@@ -46,7 +47,7 @@ func (t Topics) All() []string {
 
 // create creates the topics, and returns a function that deletes them. Call that function even if create fails. The
 // deletion ignores ctx and is aborted only by the second context, hurry; its error then names the remaining topics.
-func (t Topics) create(ctx, hurry context.Context, admin *kafka.Admin, partitions int32, replication int16) (remove func() error, err error) {
+func (t Topics) create(ctx, hurry context.Context, admin *kafkaadmin.Admin, partitions int32, replication int16) (remove func() error, err error) {
 	var made []string
 	remove = func() error {
 		var errs []error
@@ -59,7 +60,7 @@ func (t Topics) create(ctx, hurry context.Context, admin *kafka.Admin, partition
 		// Remember the name before the request: the topic may be created even if the request times out.
 		made = append(made, name)
 		if err := createTopic(ctx, admin, name, partitions, replication); err != nil {
-			if errors.Is(err, kafka.ErrTopicExists) {
+			if errors.Is(err, kafkaadmin.ErrTopicExists) {
 				made = made[:len(made)-1]
 			}
 			return remove, err
@@ -68,7 +69,7 @@ func (t Topics) create(ctx, hurry context.Context, admin *kafka.Admin, partition
 	return remove, nil
 }
 
-func createTopic(ctx context.Context, admin *kafka.Admin, name string, partitions int32, replication int16) error {
+func createTopic(ctx context.Context, admin *kafkaadmin.Admin, name string, partitions int32, replication int16) error {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
 	return admin.CreateTopic(ctx, name, partitions, replication, map[string]string{
@@ -79,11 +80,11 @@ func createTopic(ctx context.Context, admin *kafka.Admin, name string, partition
 	})
 }
 
-func deleteTopic(ctx context.Context, admin *kafka.Admin, name string) error {
+func deleteTopic(ctx context.Context, admin *kafkaadmin.Admin, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, adminWait)
 	defer cancel()
 	err := admin.DeleteTopic(ctx, name)
-	if err == nil || errors.Is(err, kafka.ErrUnknownTopic) {
+	if err == nil || errors.Is(err, connection.ErrUnknownTopic) {
 		return nil
 	}
 	return fmt.Errorf("%w: delete %s by hand: %w", ErrLeft, name, err)

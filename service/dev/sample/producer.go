@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/kafka"
 )
 
@@ -21,9 +21,9 @@ type sendFunc func(ctx context.Context, records ...delay.Outgoing) error
 type producer struct{ kafka *kafka.Producer }
 
 func newProducer(cluster kafka.Options, log *zap.Logger) (producer, error) {
-	p, err := kafka.NewProducer(kafka.ProducerOptions{Options: cluster, Patience: sendTimeout}, func(acks []forward.Ack) {
+	p, err := kafka.NewProducer(kafka.ProducerOptions{Options: cluster, Patience: sendTimeout}, func(acks []kafkaio.Ack) {
 		for _, ack := range acks {
-			ack.Tag.(chan *forward.Error) <- ack.Err
+			ack.Tag.(chan *kafkaio.Error) <- ack.Err
 		}
 	}, log, nil)
 	return producer{p}, err
@@ -32,7 +32,7 @@ func newProducer(cluster kafka.Options, log *zap.Logger) (producer, error) {
 func (p producer) send(ctx context.Context, records ...delay.Outgoing) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	acks := make(chan *forward.Error, len(records))
+	acks := make(chan *kafkaio.Error, len(records))
 	byTopic := map[string][]delay.Outgoing{}
 	for _, r := range records {
 		r.Tag = acks

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"delay-scheduler/devbroker"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/http/httpapi"
 )
@@ -46,7 +46,7 @@ type System struct {
 	// LogEnds returns the ends of the source and schedule topics.
 	LogEnds func() []devbroker.LogEnd
 	// Failures returns the targets to which nothing can be written.
-	Failures func() []forward.Trouble
+	Failures func() []kafkaio.Trouble
 	// CheckIngest compares the incident store with the dead-letter topics, without a cache. It is nil if there is no store.
 	CheckIngest func(context.Context) deadletter.IngestStatus
 	Tally       *Tally

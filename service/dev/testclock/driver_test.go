@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/devbroker"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -27,7 +27,7 @@ func systemOf(s schedulerFunc) System {
 	return System{
 		Scheduler: s, Tally: &Tally{}, IsSchedule: func(string) bool { return false },
 		LogEnds:  func() []devbroker.LogEnd { return nil },
-		Failures: func() []forward.Trouble { return []forward.Trouble{{Subject: "broken", Detail: "no leader"}} },
+		Failures: func() []kafkaio.Trouble { return []kafkaio.Trouble{{Subject: "broken", Detail: "no leader"}} },
 	}
 }
 

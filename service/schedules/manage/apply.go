@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/produce"
 	"delay-scheduler/service/http/httpapi"
 )
 
@@ -154,7 +154,7 @@ func (s *Service) write(ctx context.Context, topic string, writes ...write) (off
 	for _, w := range writes {
 		largest = max(largest, len(w.record.Key)+len(w.record.Value))
 	}
-	writer, err := kafka.NewWriter(ctx, s.cluster, topic, largest)
+	writer, err := produce.NewWriter(ctx, s.cluster, topic, largest)
 	if err != nil {
 		return 0, err
 	}

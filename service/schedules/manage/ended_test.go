@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 func endsIn(d time.Duration) string {
@@ -32,7 +32,7 @@ func TestDeletingEndedSchedulesKeepsThoseWithARunLeft(t *testing.T) {
 	info, _, err := f.oneTopic(t.Context(), "")
 	require.NoError(t, err)
 	stopped := spec.Progress{TopicID: info.ID.String(), Began: 1, Time: time.Now().Add(-24 * time.Hour).UnixMilli()}
-	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]kafka.Committed{testTopic: {0: {Metadata: stopped.Encode()}}}))
+	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: stopped.Encode()}}}))
 
 	p := f.must(Request{Action: DeleteEnded})
 	require.Contains(t, fmt.Sprint(p.Warnings), "1 ended schedule is kept")

@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
 	"delay-scheduler/service/cluster/topicadmin"
 )
 
@@ -77,7 +77,7 @@ type topic struct {
 }
 
 // load reads all schedules of a topic. It keeps a schedule's value and headers only if whole returns true for its name.
-func (s *Service) load(ctx context.Context, info kafka.TopicInfo, whole func(name string) bool) (*topic, error) {
+func (s *Service) load(ctx context.Context, info kafkaadmin.TopicInfo, whole func(name string) bool) (*topic, error) {
 	bounds, err := s.admin.Bounds(ctx, info.Name)
 	if err != nil {
 		return nil, err

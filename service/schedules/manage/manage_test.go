@@ -14,8 +14,8 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
 )
 
 const testTopic = "orders-schedule"
@@ -236,7 +236,7 @@ func TestScheduleListTakesLastRunTimeFromOffsetCommit(t *testing.T) {
 	info, _, err := f.oneTopic(t.Context(), "")
 	require.NoError(t, err)
 	progress := spec.Progress{TopicID: info.ID.String(), Time: time.Now().Add(time.Hour).UnixMilli()}
-	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]kafka.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
+	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
 	require.Eventually(t, func() bool { return !f.list(Query{}).Schedules[0].LastRun.IsZero() }, time.Minute, 200*time.Millisecond)
 }
 
@@ -247,7 +247,7 @@ func TestScheduleListCountsAndWarnsOfRunsThatALostCommitLeftOut(t *testing.T) {
 	require.NoError(t, err)
 	from := time.Now().UnixMilli()
 	progress := spec.Progress{TopicID: info.ID.String(), Began: from + 60_000, Time: from + 60_000, Gap: &spec.Gap{From: from, To: from + 60_000}}
-	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]kafka.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
+	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
 	require.Contains(t, f.list(Query{}).Warnings[0], "may be missing")
 	loaded, err := f.load(t.Context(), info, func(string) bool { return false })
 	require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
 )
 
 // commit stores a runner's progress, with the time and topic id filled in.
@@ -17,7 +17,7 @@ func (f *fixture) commit(offset int64, progress spec.Progress) {
 	info, _, err := f.oneTopic(f.t.Context(), "")
 	require.NoError(f.t, err)
 	progress.TopicID, progress.Time = info.ID.String(), time.Now().UnixMilli()
-	commits := map[string]map[int32]kafka.Committed{testTopic: {0: {Offset: offset, Metadata: progress.Encode()}}}
+	commits := map[string]map[int32]connection.Committed{testTopic: {0: {Offset: offset, Metadata: progress.Encode()}}}
 	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.ScheduleGroup(), commits))
 }
 

@@ -12,7 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -39,9 +41,9 @@ type Service struct {
 	limits  config.Schedules
 	sources *setup.Sources
 	mask    *deadletter.Mask
-	cluster kafka.Options
-	admin   *kafka.Admin
-	fetcher *kafka.Fetcher
+	cluster connection.Options
+	admin   *kafkaadmin.Admin
+	fetcher *fetch.Fetcher
 	// beforeWrite is a test hook that runs before each write, so that a test can make a concurrent change.
 	beforeWrite func()
 }
@@ -55,10 +57,10 @@ func New(c *config.Config, log *zap.Logger) (_ *Service, err error) {
 	if s.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
 	}
-	if s.admin, err = kafka.NewAdmin(s.cluster); err != nil {
+	if s.admin, err = kafkaadmin.New(s.cluster); err != nil {
 		return nil, err
 	}
-	if s.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: s.cluster}, zap.NewNop(), nil); err != nil {
+	if s.fetcher, err = fetch.New(fetch.Options{Options: s.cluster}, zap.NewNop(), nil); err != nil {
 		s.admin.Close()
 		return nil, err
 	}
@@ -78,7 +80,7 @@ func (s *Service) Close() {
 }
 
 // topics returns the schedule topic with the given name, or all of them for "", and the set of all topics.
-func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicInfo, exists map[string]bool, err error) {
+func (s *Service) topics(ctx context.Context, name string) (found []kafkaadmin.TopicInfo, exists map[string]bool, err error) {
 	if name != "" && !s.config.IsScheduleTopic(name) {
 		return nil, nil, invalidf("%.60q is not a schedule topic: want a name that ends in %s and matches schedules.topics (%s)",
 			name, config.ScheduleSuffix, strings.Join(s.limits.Topics, ", "))
@@ -104,7 +106,7 @@ func (s *Service) topics(ctx context.Context, name string) (found []kafka.TopicI
 	if name != "" && len(found) == 0 {
 		return nil, nil, httpapi.Mark(fmt.Errorf("topic %s does not exist: %s", name, createTopic), ErrNotFound)
 	}
-	slices.SortFunc(found, func(a, b kafka.TopicInfo) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(found, func(a, b kafkaadmin.TopicInfo) int { return strings.Compare(a.Name, b.Name) })
 	return found, exists, nil
 }
 
@@ -112,15 +114,15 @@ const createTopic = "create it with scheduler topics create"
 
 // oneTopic returns the schedule topic with the given name, and the set of all topics. The name may be "" if there is only one
 // schedule topic.
-func (s *Service) oneTopic(ctx context.Context, name string) (kafka.TopicInfo, map[string]bool, error) {
+func (s *Service) oneTopic(ctx context.Context, name string) (kafkaadmin.TopicInfo, map[string]bool, error) {
 	found, exists, err := s.topics(ctx, name)
 	switch {
 	case err != nil:
-		return kafka.TopicInfo{}, nil, err
+		return kafkaadmin.TopicInfo{}, nil, err
 	case len(found) == 0:
-		return kafka.TopicInfo{}, nil, httpapi.Mark(errors.New("no schedule topic exists: "+createTopic), ErrNotFound)
+		return kafkaadmin.TopicInfo{}, nil, httpapi.Mark(errors.New("no schedule topic exists: "+createTopic), ErrNotFound)
 	case len(found) > 1:
-		return kafka.TopicInfo{}, nil, invalidf("there are %d schedule topics, such as %s and %s: name one as the schedule topic (scheduler schedules takes --topic)", len(found), found[0].Name, found[1].Name)
+		return kafkaadmin.TopicInfo{}, nil, invalidf("there are %d schedule topics, such as %s and %s: name one as the schedule topic (scheduler schedules takes --topic)", len(found), found[0].Name, found[1].Name)
 	}
 	return found[0], exists, nil
 }

@@ -11,7 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 const (
@@ -86,7 +87,7 @@ func (c *clock) check(ctx context.Context, topic string, partition int32) error 
 	c.checked = time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.failed = err != nil && !errors.Is(err, kafka.ErrForbidden)
+	c.failed = err != nil && !errors.Is(err, connection.ErrForbidden)
 	if err != nil {
 		return err
 	}
@@ -108,10 +109,10 @@ func (p *partition) checkClock(ctx context.Context) {
 }
 
 // brokerTime returns a function that reads the brokers' time, as the timestamp that a schedule topic gives a new record.
-// kafka.BrokerClock would need an optional ACL and a commit, which a first start does not have yet.
-func brokerTime(cluster kafka.Options) func(context.Context, string, int32) (time.Time, error) {
+// kafkaadmin.BrokerClock would need an optional ACL and a commit, which a first start does not have yet.
+func brokerTime(cluster connection.Options) func(context.Context, string, int32) (time.Time, error) {
 	return func(ctx context.Context, topic string, partition int32) (time.Time, error) {
-		writer, err := kafka.NewWriter(ctx, cluster, topic, len(spec.ClockKey))
+		writer, err := produce.NewWriter(ctx, cluster, topic, len(spec.ClockKey))
 		if err != nil {
 			return time.Time{}, err
 		}

@@ -15,11 +15,12 @@ import (
 	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
 	starts "delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 )
 
 const (
@@ -40,7 +41,7 @@ type otherCommit struct {
 }
 
 // gather collects the evidence for decideStart.
-func (p *partition) gather(ctx context.Context, c scheduler.Claim, now int64) (*evidence, error) {
+func (p *partition) gather(ctx context.Context, c kafkaio.Claim, now int64) (*evidence, error) {
 	own, err := spec.ReadProgress(c.Metadata, p.topicID.String())
 	if err != nil {
 		return nil, err
@@ -195,7 +196,7 @@ func (p *partition) findOffsets(ctx context.Context, from, firstRunsFrom, repair
 	if err != nil {
 		return o, err
 	}
-	rest := scheduler.Range{From: max(from, bounds[p.id].Start), Below: bounds[p.id].Stable}
+	rest := kafkaio.Range{From: max(from, bounds[p.id].Start), Below: bounds[p.id].Stable}
 	err = p.readRange(ctx, p.topic, p.id, rest, anyError, func(rec *delay.Record) {
 		if rec.Timestamp < firstRunsFrom {
 			o.First = rec.Offset + 1
@@ -246,7 +247,7 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 	}
 	h := &history{versions: map[uint64]version{}}
 	parser := &spec.Parser{}
-	err = p.readRange(ctx, p.topic, p.id, scheduler.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
+	err = p.readRange(ctx, p.topic, p.id, kafkaio.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
 		if rec.Offset == 0 {
 			h.since = rec.Timestamp
 		}
@@ -306,12 +307,12 @@ type runSearch struct {
 	since   int64 // the search must go back to this time
 	known   int64 // runs up to this time are known to be written, so finding one does not end the search
 
-	ends    map[int32]kafka.Bounds // the source's at the first attempt
+	ends    map[int32]kafkaadmin.Bounds // the source's at the first attempt
 	lastRun int64
 }
 
 // checkVisible returns an error while an open transaction hides records that the source had when the search began.
-func (s *runSearch) checkVisible(now map[int32]kafka.Bounds) error {
+func (s *runSearch) checkVisible(now map[int32]kafkaadmin.Bounds) error {
 	if s.ends == nil {
 		s.ends = now
 	}
@@ -326,7 +327,7 @@ func (s *runSearch) checkVisible(now map[int32]kafka.Bounds) error {
 // run reports whether it has seen all that the source ever had since s.since, or since the run that it found.
 func (s *runSearch) run(ctx context.Context) (complete bool, err error) {
 	all, err := s.admin.Bounds(ctx, s.source)
-	if errors.Is(err, kafka.ErrUnknownTopic) {
+	if errors.Is(err, connection.ErrUnknownTopic) {
 		return true, nil
 	} else if err != nil {
 		return false, err
@@ -357,7 +358,7 @@ func (s *runSearch) run(ctx context.Context) (complete bool, err error) {
 func (s *runSearch) searchBack(ctx context.Context, id int32, from, below int64) error {
 	var found int64
 	for size := int64(searchWindow); from < below && found <= s.known; size *= 2 {
-		window := scheduler.Range{From: max(below-size, from), Below: below}
+		window := kafkaio.Range{From: max(below-size, from), Below: below}
 		err := s.readRange(ctx, s.source, id, window, isUnreadable, func(rec *delay.Record) {
 			at := s.history.timeOfRun(rec)
 			s.lastRun = max(s.lastRun, at)
@@ -374,16 +375,16 @@ func (s *runSearch) searchBack(ctx context.Context, id int32, from, below int64)
 }
 
 // readRange calls each for the committed records in a range of offsets. See logread.Search.
-func (c *clients) readRange(ctx context.Context, topic string, id int32, r scheduler.Range, final func(error) bool, each func(*delay.Record)) error {
+func (c *clients) readRange(ctx context.Context, topic string, id int32, r kafkaio.Range, final func(error) bool, each func(*delay.Record)) error {
 	if r.From >= r.Below {
 		return nil
 	}
-	return logread.Search(ctx, c.fetcher.Recall(topic, id, offset.TopicID{}, []scheduler.Range{r}), final, each)
+	return logread.Search(ctx, c.fetcher.Recall(topic, id, offset.TopicID{}, []kafkaio.Range{r}), final, each)
 }
 
 func anyError(error) bool { return true }
 
 // isUnreadable reports whether reading again would fail in the same way.
 func isUnreadable(err error) bool {
-	return kafka.Refused(err) || errors.Is(err, scheduler.ErrBatchTooLarge)
+	return kafkaadmin.Refused(err) || errors.Is(err, kafkaio.ErrBatchTooLarge)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // Carry appends the runs that have waited longest, so the end of the source can have only old runs.
@@ -32,7 +32,7 @@ func TestCarriedCopiesOfOldRunsHideNoLaterRun(t *testing.T) {
 		var gap string
 		require.Eventually(f, func() bool {
 			troubles := f.runner.Troubles()
-			if i := slices.IndexFunc(troubles, func(t scheduler.Trouble) bool { return t.Reason == ReasonGap }); i >= 0 {
+			if i := slices.IndexFunc(troubles, func(t kafkaio.Trouble) bool { return t.Reason == ReasonGap }); i >= 0 {
 				gap = troubles[i].Detail
 			}
 			return gap != ""

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 	starts "delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/scheduler"
 )
 
 // awaitOwnership waits while the topic is left to another group. Runs of ours would go to that group's source, and be sent twice.
-func (p *partition) awaitOwnership(ctx context.Context, c scheduler.Claim) error {
+func (p *partition) awaitOwnership(ctx context.Context, c kafkaio.Claim) error {
 	at := starts.Partition{Topic: p.topic, ID: p.id, Commit: starts.Classify(c.TopicID, c.Committed, c.Metadata)}
 	if !p.ownership.Needed(at) {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -87,7 +87,7 @@ func (p *partition) deadLetterRejected(ctx context.Context, again, rejected []de
 		queue := false
 		switch {
 		case r.Topic != p.source:
-			queue = t.err.Class != forward.Aborted
+			queue = t.err.Class != kafkaio.Aborted
 		case isPermanent(t.err):
 			r = p.runLetter(&r)
 			queue = !usable
@@ -106,7 +106,7 @@ func (p *partition) deadLetterRejected(ctx context.Context, again, rejected []de
 func (p *partition) runLetter(run *delay.Outgoing) delay.Outgoing {
 	t := run.Tag.(*ticket)
 	why := delay.Refusal{Reason: delay.ReasonTargetRefused, Detail: p.source + " rejects the run: " + t.err.Error()}
-	if t.err.Class == forward.TooLarge {
+	if t.err.Class == kafkaio.TooLarge {
 		why.Reason = delay.ReasonRecordTooLarge
 	}
 	p.log.Error("the source rejects a run", zap.Int64("version_offset", t.offset), zap.Int64("due", t.due), zap.Error(t.err))
@@ -196,6 +196,6 @@ func (p *partition) attemptLetters(ctx context.Context, topic string) error {
 	return err
 }
 
-func isPermanent(err *forward.Error) bool {
-	return err.Class == forward.TooLarge || err.Class == forward.Rejected
+func isPermanent(err *kafkaio.Error) bool {
+	return err.Class == kafkaio.TooLarge || err.Class == kafkaio.Rejected
 }

@@ -11,20 +11,20 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // limitedSession rejects commit metadata above a limit.
 type limitedSession struct {
-	scheduler.Session
+	kafkaio.Session
 	limit, rejected int
 	stored          string
 }
 
-func (s *limitedSession) Commit(commits []scheduler.Commit) {
+func (s *limitedSession) Commit(commits []kafkaio.Commit) {
 	if len(commits[0].Metadata) > s.limit {
 		s.rejected++
-		commits[0].Done(scheduler.ErrMetadataTooLarge)
+		commits[0].Done(kafkaio.ErrMetadataTooLarge)
 		return
 	}
 	s.stored = commits[0].Metadata
@@ -66,7 +66,7 @@ func TestScheduleCommitFitsMetadataLimit(t *testing.T) {
 				kept := stored.Refusals.Ranges
 				require.GreaterOrEqual(t, len(kept), tt.refusals)
 				require.True(t, slices.Equal(full.Refusals.Ranges[64-len(kept):], kept), "the latest are kept")
-				require.True(t, p.continues(scheduler.Claim{Metadata: session.stored}))
+				require.True(t, p.continues(kafkaio.Claim{Metadata: session.stored}))
 			})
 		})
 	}

@@ -11,8 +11,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -47,9 +47,9 @@ type partition struct {
 	visits  chan func() // a function sent here starts a round, and is called after it
 	visitor func()
 
-	session scheduler.Session
+	session kafkaio.Session
 	stop    <-chan struct{} // closing it makes the method run return after the current batch
-	stream  scheduler.Stream
+	stream  kafkaio.Stream
 
 	table     *table // nil until the first load
 	letters   letters
@@ -62,12 +62,12 @@ type partition struct {
 
 // continues reports whether a new assignment of the partition can reuse the schedules in memory. It can if the assignment's
 // commit matches the progress in memory.
-func (p *partition) continues(c scheduler.Claim) bool {
+func (p *partition) continues(c kafkaio.Claim) bool {
 	return p.table != nil && p.table.step == nil && c.TopicID == p.topicID && c.Committed == p.committed && c.Metadata == p.metadata()
 }
 
 // run reads the partition's schedules and writes their runs, until stop is closed or the consumer group's generation ends.
-func (p *partition) run(ctx context.Context, c scheduler.Claim) {
+func (p *partition) run(ctx context.Context, c kafkaio.Claim) {
 	defer p.stopRepairs()
 	err := p.start(ctx, c)
 	for err == nil {
@@ -246,7 +246,7 @@ func (p *partition) read(ctx context.Context, timeout <-chan time.Time) (bool, e
 	}
 }
 
-func (p *partition) apply(ctx context.Context, b *scheduler.Batch) error {
+func (p *partition) apply(ctx context.Context, b *kafkaio.Batch) error {
 	switch {
 	case b.Truncated:
 		p.log.Warn("the log was truncated: reading it again", zap.Int64("offset", b.Next))

@@ -12,7 +12,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/kafka"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/produce"
 )
 
 const (
@@ -115,9 +116,9 @@ func (s *state) describeRepairs() string {
 }
 
 // appender returns a function that writes records to a partition, outside any transaction, and returns the first error.
-func appender(cluster kafka.Options) func(context.Context, string, int32, []delay.Outgoing) error {
+func appender(cluster connection.Options) func(context.Context, string, int32, []delay.Outgoing) error {
 	return func(ctx context.Context, topic string, partition int32, records []delay.Outgoing) error {
-		writer, err := kafka.NewWriter(ctx, cluster, topic, repairBytes/repairRecords)
+		writer, err := produce.NewWriter(ctx, cluster, topic, repairBytes/repairRecords)
 		if err != nil {
 			return err
 		}

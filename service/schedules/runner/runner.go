@@ -16,12 +16,16 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/exactlyonce"
+	"delay-scheduler/internal/kafkaio/fetch"
+	"delay-scheduler/internal/kafkaio/group"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/kafkaio/produce"
 	starts "delay-scheduler/internal/offset/evidence"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/ownership"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
@@ -35,10 +39,10 @@ type clients struct {
 	config   *config.Config
 	limits   config.Schedules
 	clock    *clock
-	admin    *kafka.Admin
-	watcher  *kafka.Admin // for the periodic checks, which runs must not wait for
-	fetcher  *kafka.Fetcher
-	producer forward.Producer
+	admin    *kafkaadmin.Admin
+	watcher  *kafkaadmin.Admin // for the periodic checks, which runs must not wait for
+	fetcher  *fetch.Fetcher
+	producer kafkaio.Producer
 	// appendTo writes repairs to a schedule topic. Unlike producer, it chooses the partition.
 	appendTo func(ctx context.Context, topic string, partition int32, records []delay.Outgoing) error
 	metrics  *metrics
@@ -55,14 +59,14 @@ func (c *clients) now() int64 { return c.clock.now().UnixMilli() }
 type Runner struct {
 	clients
 	sources *setup.Sources
-	group   *kafka.Group
+	group   *group.Group
 	log     *zap.Logger
 
 	mu         sync.Mutex   // guards the fields below
 	partitions []*partition // the slice is replaced on each assignment, never modified in place
 	current    *generation  // nil before the first assignment
 	draining   bool
-	missing    []scheduler.Trouble
+	missing    []kafkaio.Trouble
 }
 
 // generation controls the goroutines that run the partitions of one assignment.
@@ -74,14 +78,14 @@ type generation struct {
 
 // New returns a runner that is not connected yet, and adds its clients to closers, even if it fails.
 // now is the clock by which records fall due.
-func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now func() time.Time, closers *lifecycle.Closers, log *zap.Logger) (*Runner, error) {
+func New(c *config.Config, cluster connection.Options, sources *setup.Sources, now func() time.Time, closers *lifecycle.Closers, log *zap.Logger) (*Runner, error) {
 	log = log.Named("schedules")
 	r := &Runner{sources: sources, log: log, clients: clients{
 		config: c, limits: c.ScheduleLimits(), clock: &clock{local: now, ask: brokerTime(cluster)}, metrics: newMetrics(), started: time.Now(),
 		appendTo: appender(cluster),
 	}}
 	var err error
-	if r.admin, err = kafka.NewAdmin(cluster); err != nil {
+	if r.admin, err = kafkaadmin.New(cluster); err != nil {
 		return nil, err
 	}
 	closers.AddFunc("schedules' admin client", r.admin.Close)
@@ -89,31 +93,33 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 	r.ownership = ownership.Schedules(c, r.admin, listings)
 	background := cluster
 	background.Background = true
-	if r.watcher, err = kafka.NewAdmin(background); err != nil {
+	if r.watcher, err = kafkaadmin.New(background); err != nil {
 		return nil, err
 	}
 	closers.AddFunc("schedules' topic watcher", r.watcher.Close)
 	// Pass no Prometheus registerer to these clients: their metric names would clash with those of the scheduler's main clients.
-	if r.fetcher, err = kafka.NewFetcher(kafka.FetchOptions{Options: cluster, MaxBytes: fetchBytes, HangingAfter: stalledAfter}, log, nil); err != nil {
+	if r.fetcher, err = fetch.New(fetch.Options{Options: cluster, MaxBytes: fetchBytes, HangingAfter: stalledAfter}, log, nil); err != nil {
 		return nil, err
 	}
 	closers.AddFunc("schedules' fetcher", r.fetcher.Close)
-	group := kafka.GroupOptions{
+	member := group.Options{
 		Options: cluster, ID: c.ScheduleGroup(), InstanceID: c.Group.InstanceID, DeriveInstanceID: c.Group.DeriveInstanceID,
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, RebalanceDrain: c.Group.RebalanceDrain,
 		Match: c.IsScheduleTopic, Topics: setup.Named(c.Schedules.Topics), Listed: listings.Add, OmitKeptFor: true,
-		Variant: kafka.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
+		Variant: group.LimitVariants(spec.ProgressVariant, c.Commit.MetadataLimit), FastFailover: c.Group.FastFailover,
 	}
-	o := kafka.ProducerOptions{Options: cluster, Compression: c.Forward.Compression}
+	o := produce.Options{Options: cluster, Compression: c.Forward.Compression}
 	if c.ExactlyOnce() {
-		exact := kafka.ExactlyOnceOptions{ProducerOptions: o, IDPrefix: c.ScheduleTransactionalIDPrefix(), Timeout: c.Transaction.Timeout}
-		if group.ExactlyOnce, err = kafka.NewExactlyOnce(exact, acknowledge, log, nil); err != nil {
+		transactions := produce.TransactorOptions{Options: o, ID: c.ScheduleTransactionalIDPrefix(), Timeout: c.Transaction.Timeout}
+		exact, err := exactlyonce.New(transactions, acknowledge, nil, log, nil)
+		if err != nil {
 			return nil, err
 		}
-		r.producer = group.ExactlyOnce
-		closers.AddFunc("schedules' producer", group.ExactlyOnce.Close)
+		member.ExactlyOnce = exact
+		r.producer = exact
+		closers.AddFunc("schedules' producer", exact.Close)
 	} else {
-		plain, err := kafka.NewProducer(o, acknowledge, log, nil)
+		plain, err := produce.New(o, acknowledge, log, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +130,7 @@ func New(c *config.Config, cluster kafka.Options, sources *setup.Sources, now fu
 			_ = plain.Close(over) // Do not wait: runs in flight are not committed, so the next owner writes them again.
 		})
 	}
-	r.group, err = kafka.NewGroup(group, (*handler)(r), log, nil)
+	r.group, err = group.New(member, (*handler)(r), log, nil)
 	return r, err
 }
 
@@ -150,8 +156,8 @@ func (r *Runner) Run(ctx, hurry context.Context) error {
 // handler receives the group's events.
 type handler Runner
 
-// Assign implements scheduler.Handler.
-func (h *handler) Assign(s scheduler.Session, claims []scheduler.Claim) {
+// Assign implements kafkaio.Handler.
+func (h *handler) Assign(s kafkaio.Session, claims []kafkaio.Claim) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.draining {
@@ -181,7 +187,7 @@ func (h *handler) Assign(s scheduler.Session, claims []scheduler.Claim) {
 
 // partition returns the state for an assigned partition. It reuses the state from the previous assignment if that
 // is still up to date.
-func (h *handler) partition(c scheduler.Claim) *partition {
+func (h *handler) partition(c kafkaio.Claim) *partition {
 	i := slices.IndexFunc(h.partitions, func(p *partition) bool { return p.topic == c.Topic && p.id == c.Partition })
 	if i >= 0 && h.partitions[i].continues(c) {
 		return h.partitions[i]
@@ -197,7 +203,7 @@ func (h *handler) partition(c scheduler.Claim) *partition {
 	}
 }
 
-// Release implements scheduler.Handler.
+// Release implements kafkaio.Handler.
 func (h *handler) Release(ctx context.Context) {
 	h.mu.Lock()
 	g := h.current
@@ -214,7 +220,7 @@ func (h *handler) Release(ctx context.Context) {
 	<-g.done
 }
 
-// Quiesce implements scheduler.Handler.
+// Quiesce implements kafkaio.Handler.
 func (h *handler) Quiesce(ctx context.Context) {
 	now, cancel := context.WithCancel(ctx)
 	cancel()

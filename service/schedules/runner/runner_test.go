@@ -21,9 +21,9 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -76,7 +76,7 @@ func (f *fixture) start() (stop func()) {
 	appendTo := f.runner.appendTo
 	f.runner.appendTo = func(ctx context.Context, topic string, partition int32, records []delay.Outgoing) error {
 		if f.denyRepairs.Load() {
-			return kafka.ErrForbidden
+			return connection.ErrForbidden
 		}
 		return appendTo(ctx, topic, partition, records)
 	}
@@ -121,7 +121,7 @@ func (f *fixture) awaitRun(name string) {
 
 func (f *fixture) awaitTrouble(reason, detail string) {
 	require.Eventually(f, func() bool {
-		return slices.ContainsFunc(f.runner.Troubles(), func(t scheduler.Trouble) bool { return t.Reason == reason && strings.Contains(t.Detail, detail) })
+		return slices.ContainsFunc(f.runner.Troubles(), func(t kafkaio.Trouble) bool { return t.Reason == reason && strings.Contains(t.Detail, detail) })
 	}, testkafka.Timeout, 50*time.Millisecond, "%s: %s", reason, detail)
 }
 

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // evidence is what is known, when a partition is assigned, about the runs that were written before.
@@ -76,7 +76,7 @@ func decideStart(e *evidence) startAction {
 
 // start restores the partition's progress. Progress that is not the group's own is committed before any run is written.
 // Otherwise, after a crash, the next owner would start at its own later time and miss the runs in between.
-func (p *partition) start(ctx context.Context, c scheduler.Claim) error {
+func (p *partition) start(ctx context.Context, c kafkaio.Claim) error {
 	if err := p.awaitTopic(ctx); err != nil || p.table != nil {
 		return err
 	}

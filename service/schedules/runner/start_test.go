@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/scheduler"
 )
 
 // withTick creates the topics, and a schedule that runs every second and makes up for all missed runs.
@@ -49,7 +49,7 @@ func (f *fixture) runAs(group string) (times []int64, gap string) {
 		}
 	}
 	troubles := f.runner.Troubles()
-	if i := slices.IndexFunc(troubles, func(t scheduler.Trouble) bool { return t.Reason == ReasonGap }); i >= 0 {
+	if i := slices.IndexFunc(troubles, func(t kafkaio.Trouble) bool { return t.Reason == ReasonGap }); i >= 0 {
 		gap = troubles[i].Detail
 	}
 	stop()

@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/internal/base/lifecycle"
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 	starts "delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/scheduler"
 )
@@ -97,13 +98,13 @@ func (s *status) fail(err error) {
 }
 
 // Troubles lists the reasons why schedules may not run as they should.
-func (r *Runner) Troubles() []scheduler.Trouble {
+func (r *Runner) Troubles() []kafkaio.Trouble {
 	r.mu.Lock()
 	all := slices.Clone(r.missing)
 	partitions := r.partitions
 	r.mu.Unlock()
 	add := func(applies bool, reason, subject, detail string) {
-		if t := (scheduler.Trouble{Reason: reason, Subject: subject, Detail: detail}); applies && !slices.Contains(all, t) {
+		if t := (kafkaio.Trouble{Reason: reason, Subject: subject, Detail: detail}); applies && !slices.Contains(all, t) {
 			all = append(all, t)
 		}
 	}

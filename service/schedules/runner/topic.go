@@ -13,9 +13,9 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/logread"
-	"delay-scheduler/kafka"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/topicadmin"
 )
 
@@ -48,11 +48,11 @@ func (p *partition) watchTopic(ctx context.Context) {
 func (p *partition) checkSettings(ctx context.Context) bool {
 	defer wait.Signal(p.status.checked)
 	all, err := topicadmin.Settings(ctx, p.watcher, p.topic)
-	forbidden := errors.Is(err, kafka.ErrForbidden)
-	unsupported := errors.Is(err, kafka.ErrUnsupported)
+	forbidden := errors.Is(err, connection.ErrForbidden)
+	unsupported := errors.Is(err, connection.ErrUnsupported)
 	if err != nil && !forbidden && !unsupported {
 		p.status.update(func(s *state) {
-			s.deleted = errors.Is(err, kafka.ErrUnknownTopic)
+			s.deleted = errors.Is(err, connection.ErrUnknownTopic)
 			if !s.usable && s.err == nil {
 				s.err = err
 			}
@@ -119,7 +119,7 @@ func (n *placements) read(ctx context.Context, p *partition) {
 		if part.next >= b.End {
 			continue
 		}
-		for batch, err := range logread.Batches(ctx, p.fetcher.Recall(p.topic, id, p.topicID, []scheduler.Range{{From: part.next, Below: b.End}})) {
+		for batch, err := range logread.Batches(ctx, p.fetcher.Recall(p.topic, id, p.topicID, []kafkaio.Range{{From: part.next, Below: b.End}})) {
 			if err != nil || batch.Err != nil {
 				return
 			}
@@ -166,11 +166,11 @@ func (r *Runner) watchNamed(ctx context.Context) {
 		if err != nil {
 			continue // Ignore the error: Troubles already reports an unreachable cluster.
 		}
-		var missing []scheduler.Trouble
+		var missing []kafkaio.Trouble
 		for _, name := range named {
-			if err := topics[name].Err; errors.Is(err, kafka.ErrUnknownTopic) || errors.Is(err, kafka.ErrForbidden) {
+			if err := topics[name].Err; errors.Is(err, connection.ErrUnknownTopic) || errors.Is(err, connection.ErrForbidden) {
 				detail := fmt.Sprintf("%s does not exist, or Describe is not granted on it: run scheduler topics create", name)
-				missing = append(missing, scheduler.Trouble{Reason: ReasonTopic, Subject: name, Detail: detail})
+				missing = append(missing, kafkaio.Trouble{Reason: ReasonTopic, Subject: name, Detail: detail})
 			}
 		}
 		r.mu.Lock()

@@ -10,9 +10,8 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -27,7 +26,7 @@ type ticket struct {
 	offset int64 // the offset of the schedule's record in the schedule topic
 	due    int64
 	// When the write finishes, acknowledge sets err and then decrements acks.pending.
-	err  *forward.Error
+	err  *kafkaio.Error
 	acks *acks
 }
 
@@ -36,13 +35,13 @@ type acks struct {
 	done    chan struct{}
 }
 
-// acknowledge is the producer's forward.Sink.
-func acknowledge(all []forward.Ack) {
+// acknowledge is the producer's kafkaio.Sink.
+func acknowledge(all []kafkaio.Ack) {
 	for _, a := range all {
 		t := a.Tag.(*ticket)
 		t.err = a.Err
 		if a.Uncertain {
-			t.err = &forward.Error{Class: forward.Transient, Err: errUncertain}
+			t.err = &kafkaio.Error{Class: kafkaio.Transient, Err: errUncertain}
 		}
 		if waiting := t.acks; waiting.pending.Add(-1) == 0 {
 			close(waiting.done)
@@ -61,11 +60,11 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 		t.acks = waiting
 	}
 	result := make(chan error, 1)
-	commit := scheduler.Commit{
+	commit := kafkaio.Commit{
 		Topic: p.topic, Partition: p.id, TopicID: p.topicID, Offset: offset, Metadata: p.metadata(),
 		Done: func(err error) { result <- err },
 	}
-	if transactor, ok := p.session.(scheduler.Transactor); ok {
+	if transactor, ok := p.session.(kafkaio.Transactor); ok {
 		transactor.Transact(commit, records)
 	} else {
 		if len(records) > 0 {
@@ -79,7 +78,7 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 				return again, rejected, err
 			}
 		}
-		p.session.Commit([]scheduler.Commit{commit})
+		p.session.Commit([]kafkaio.Commit{commit})
 	}
 	select {
 	case err = <-result:
@@ -90,7 +89,7 @@ func (p *partition) send(ctx context.Context, records []delay.Outgoing, offset i
 		p.committed = offset
 		return nil, nil, nil
 	}
-	if errors.Is(err, scheduler.ErrMetadataTooLarge) {
+	if errors.Is(err, kafkaio.ErrMetadataTooLarge) {
 		p.limit.bytes = len(commit.Metadata) / 2
 	}
 	again, rejected, _ = failures(records)
@@ -130,7 +129,7 @@ func failures(records []delay.Outgoing) (again, rejected []delay.Outgoing, first
 
 // ended reports whether ctx or err shows that nothing more can be committed until the partition is assigned again.
 func ended(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || errors.Is(err, scheduler.ErrFenced) || errors.Is(err, scheduler.ErrInDoubt) || errors.Is(err, scheduler.ErrGone)
+	return ctx.Err() != nil || errors.Is(err, kafkaio.ErrFenced) || errors.Is(err, kafkaio.ErrInDoubt) || errors.Is(err, kafkaio.ErrGone)
 }
 
 // write writes a batch of runs and commits the progress. It retries until that succeeds or the consumer group's

@@ -14,32 +14,31 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/forward"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/scheduler"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/service/cluster/setup"
 )
 
 // fakeCluster is a producer and a group session. It lists the topic of each written record, and each commit, in events.
 type fakeCluster struct {
-	forward.Producer
-	scheduler.Session
-	failing map[string]*forward.Error
+	kafkaio.Producer
+	kafkaio.Session
+	failing map[string]*kafkaio.Error
 	events  []string
 }
 
-func (*fakeCluster) Resolve(context.Context, string) *forward.Error { return nil }
+func (*fakeCluster) Resolve(context.Context, string) *kafkaio.Error { return nil }
 
 func (c *fakeCluster) Produce(topic string, records []delay.Outgoing) {
 	for _, r := range records {
 		if c.failing[topic] == nil {
 			c.events = append(c.events, topic)
 		}
-		acknowledge([]forward.Ack{{Tag: r.Tag, Err: c.failing[topic]}})
+		acknowledge([]kafkaio.Ack{{Tag: r.Tag, Err: c.failing[topic]}})
 	}
 }
 
-func (c *fakeCluster) Commit(commits []scheduler.Commit) {
+func (c *fakeCluster) Commit(commits []kafkaio.Commit) {
 	c.events = append(c.events, "commit")
 	commits[0].Done(nil)
 }
@@ -49,7 +48,7 @@ const oversizeRuns = 12
 
 func oversizePartition(t *testing.T) (*partition, *fakeCluster) {
 	t.Helper()
-	c := &fakeCluster{failing: map[string]*forward.Error{"a-delay": {Class: forward.TooLarge, Err: errors.New("too large")}}}
+	c := &fakeCluster{failing: map[string]*kafkaio.Error{"a-delay": {Class: kafkaio.TooLarge, Err: errors.New("too large")}}}
 	sources, err := setup.NewSources(config.Default())
 	require.NoError(t, err)
 	p := &partition{
@@ -80,7 +79,7 @@ func TestRejectedRunIsDeadLetteredBeforeTheCommit(t *testing.T) {
 func TestRejectedRunsWaitForFailingDLQWithoutBlockingCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := oversizePartition(t)
-		c.failing["a-dlq"] = &forward.Error{Class: forward.Transient, Err: errors.New("no leader")}
+		c.failing["a-dlq"] = &kafkaio.Error{Class: kafkaio.Transient, Err: errors.New("no leader")}
 		require.NoError(t, p.advance(t.Context(), epoch, farFuture))
 		require.Contains(t, c.events, "commit")
 

@@ -11,9 +11,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 )
 
 // sparseRatio defines a sparse fetch: one whose offset range is more than this many times the number of wanted records. A
@@ -32,7 +32,7 @@ var ErrRecreated = errors.New(WhyRecreated)
 
 // Reader fetches records of one partition by offset. It calls its callbacks on the caller's goroutine.
 type Reader struct {
-	Records       scheduler.Recaller
+	Records       kafkaio.Recaller
 	Topic         string
 	Partition     int32
 	TopicID       offset.TopicID
@@ -64,7 +64,7 @@ func (r *Reader) Read(ctx context.Context, offsets []int64, exactly bool) error 
 
 // nextBatch waits for the next batch without a fetch error. Streams retry by themselves, so an error is
 // returned only after Timeout, unless an ACL is missing.
-func (r *Reader) nextBatch(ctx context.Context, stream scheduler.Stream) (*scheduler.Batch, error) {
+func (r *Reader) nextBatch(ctx context.Context, stream kafkaio.Stream) (*kafkaio.Batch, error) {
 	limit := time.NewTimer(r.Timeout)
 	defer limit.Stop()
 	lastErr := r.ErrNoResponse
@@ -90,7 +90,7 @@ func (r *Reader) nextBatch(ctx context.Context, stream scheduler.Stream) (*sched
 }
 
 // match calls Found or Missing for the offsets that a batch covers, and returns the remaining offsets.
-func (r *Reader) match(ctx context.Context, offsets []int64, b *scheduler.Batch, exactly bool) ([]int64, error) {
+func (r *Reader) match(ctx context.Context, offsets []int64, b *kafkaio.Batch, exactly bool) ([]int64, error) {
 	records := b.Records
 	for len(offsets) > 0 && offsets[0] < b.Next {
 		at := offsets[0]
@@ -136,10 +136,10 @@ func (r *Reader) absent(ctx context.Context, offsets []int64, logStart int64, ex
 }
 
 // rangesOf merges nearby offsets into ranges to fetch. If the parameter "exactly" is true, each offset gets its own range.
-func rangesOf(offsets []int64, exactly bool) (ranges []scheduler.Range) {
+func rangesOf(offsets []int64, exactly bool) (ranges []kafkaio.Range) {
 	if exactly {
 		for _, at := range offsets {
-			ranges = append(ranges, scheduler.Range{From: at, Below: at + 1, Exact: true})
+			ranges = append(ranges, kafkaio.Range{From: at, Below: at + 1, Exact: true})
 		}
 		return ranges
 	}

@@ -1,0 +1,2 @@
+// Package kafkaadmin inspects a cluster, and manages its topics, groups and offsets.
+package kafkaadmin
