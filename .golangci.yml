@@ -25,302 +25,203 @@ linters:
     - unused
     - usetesting
   settings:
-    # The import rules of docs/internals/architecture.md. A list that is strict names all that may be
-    # imported; the others name what may not.
+    # The tree of docs/internals/architecture.md. A strict list names all that may be imported, and a lax one what may not.
     depguard:
       rules:
-        leaf:
-          list-mode: strict
-          files:
-            - "**/delay/internal/**/*.go"
-            - "**/offset/*.go"
-            # The checker uses it, and must stay independent of the product.
-            - "**/internal/dev/proc/*.go"
-            - "!$test"
+        service:
+          list-mode: lax
+          files: ["${config-path}/service/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/cmd
+            - pkg: delay-scheduler/test
+            - pkg: delay-scheduler/bench
+        service-app:
+          list-mode: lax
+          files: ["${config-path}/service/app/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+        service-console:
+          list-mode: lax
+          files: ["${config-path}/service/console/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+        service-pendingapi:
+          list-mode: lax
+          files: ["${config-path}/service/pendingapi/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+        service-admin:
+          list-mode: lax
+          files: ["${config-path}/service/admin/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+            - pkg: delay-scheduler/service/pendingapi
+        service-dev:
+          list-mode: lax
+          files: ["${config-path}/service/dev/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+            - pkg: delay-scheduler/service/pendingapi
+            - pkg: delay-scheduler/service/admin
+        service-pending:
+          list-mode: lax
+          files: ["${config-path}/service/pending/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+            - pkg: delay-scheduler/service/pendingapi
+            - pkg: delay-scheduler/service/admin
+            - pkg: delay-scheduler/service/dev
+        service-verdict:
+          list-mode: lax
+          files: ["${config-path}/service/verdict/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+            - pkg: delay-scheduler/service/pendingapi
+            - pkg: delay-scheduler/service/admin
+            - pkg: delay-scheduler/service/dev
+            - pkg: delay-scheduler/service/pending
+        service-schedules:
+          list-mode: lax
+          files: ["${config-path}/service/schedules/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-        credential:
-          list-mode: strict
-          files:
-            - "**/credential/*.go"
-            - "!$test"
+            - delay-scheduler/service/schedules
+            - delay-scheduler/service/deadletter
+            - delay-scheduler/service/targets
+            - delay-scheduler/service/http
+            - delay-scheduler/service/cluster
+            - delay-scheduler/service/recordview
+        service-deadletter:
+          list-mode: lax
+          files: ["${config-path}/service/deadletter/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-            - delay-scheduler/internal/auth/credential/internal/
-            - delay-scheduler/internal/base/textfile$
-        delay:
-          list-mode: strict
-          files:
-            - "**/delay/*.go"
-            - "!$test"
+            - delay-scheduler/service/deadletter
+            - delay-scheduler/service/targets
+            - delay-scheduler/service/http
+            - delay-scheduler/service/cluster
+            - delay-scheduler/service/recordview
+        service-targets:
+          list-mode: lax
+          files: ["${config-path}/service/targets/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-            - delay-scheduler/delay/internal/
-        base:
-          list-mode: strict
-          files:
-            - "**/internal/{base,figures}/**"
-            - "!$test"
+            - delay-scheduler/service/targets
+            - delay-scheduler/service/http
+            - delay-scheduler/service/cluster
+            - delay-scheduler/service/recordview
+        service-http:
+          list-mode: lax
+          files: ["${config-path}/service/http/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-            - go.uber.org/zap
-            - golang.org/x/
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/base/
-        bucket:
-          list-mode: strict
-          files:
-            - "**/bucket/*.go"
-            - "!$test"
+            - delay-scheduler/service/http
+            - delay-scheduler/service/cluster
+            - delay-scheduler/service/recordview
+        service-cluster:
+          list-mode: lax
+          files: ["${config-path}/service/cluster/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-            - delay-scheduler/delay$
-        evidence:
-          list-mode: strict
-          files:
-            - "**/internal/evidence/*.go"
-            - "!$test"
+            - delay-scheduler/service/cluster
+            - delay-scheduler/service/recordview
+        service-recordview:
+          list-mode: lax
+          files: ["${config-path}/service/recordview/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/
           allow:
-            - $gostd
-            - delay-scheduler/internal/offset$
-        decide:
-          list-mode: strict
-          files:
-            - "**/internal/decide/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/internal/offset/evidence$
-        preflight:
-          list-mode: strict
-          files:
-            - "**/preflight/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset/decide$
-        retry:
-          list-mode: strict
-          files:
-            - "**/retry/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - go.uber.org/zap
-            - github.com/prometheus/client_golang
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
+            - delay-scheduler/service/recordview
+        # A program that only sends a timer must not import the loop.
+        kafka:
+          list-mode: lax
+          files: ["${config-path}/kafka/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/cmd
+            - pkg: delay-scheduler/test
+            - pkg: delay-scheduler/bench
+            - pkg: delay-scheduler/service
+            - pkg: delay-scheduler/scheduler
+            - pkg: delay-scheduler/forward
+            - pkg: delay-scheduler/bucket
         # Users' tests import the kit, and must not have to compile the server.
         schedulertest:
           list-mode: strict
-          files:
-            - "**/schedulertest/**"
-            - "!$test"
+          files: ["${config-path}/schedulertest/**", "!$test"]
           allow:
             - $gostd
             - github.com/testcontainers/testcontainers-go
             - delay-scheduler/retry$
             - delay-scheduler/schedulertest/internal/
+        # What depends on time must compile and be tested without a Kafka client.
         core:
-          list-mode: strict
-          files:
-            - "**/scheduler/*.go"
-            - "**/scheduler/internal/**/*.go"
-            - "**/forward/*.go"
-            # **/scheduler also matches cmd/scheduler.
-            - "!**/cmd/scheduler/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - go.uber.org/zap
-            - github.com/prometheus/client_golang
-            - delay-scheduler/internal/base/clone$
-            - delay-scheduler/internal/base/lookup$
-            - delay-scheduler/internal/base/notation$
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/delay$
-            - delay-scheduler/bucket$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/scheduler/internal/
-            - delay-scheduler/internal/offset/decide$
-            - delay-scheduler/internal/offset/evidence$
-            - delay-scheduler/internal/figures$
-            - github.com/prometheus/client_model/go$
-        deadletter:
-          list-mode: strict
-          files:
-            - "**/deadletter/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - go.uber.org/zap
-            - github.com/prometheus/client_golang
-            - golang.org/x/sync
-            - delay-scheduler/internal/base/acl$
-            - delay-scheduler/internal/base/clone$
-            - delay-scheduler/internal/base/notation$
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/internal/base/wall$
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/forward$
-            - delay-scheduler/scheduler$
-            - delay-scheduler/service/deadletter/internal
-            - delay-scheduler/internal/kafkaio/logread$
-            - delay-scheduler/service/recordview/contentfilter$
-            - delay-scheduler/service/recordview/schemaregistry$
-        deadletter-internal:
-          list-mode: strict
-          files:
-            - "**/deadletter/internal/**/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/scheduler$
-            - delay-scheduler/service/deadletter/internal/display$
-            - delay-scheduler/service/deadletter/internal/edit$
-            - delay-scheduler/service/deadletter/internal/fingerprint$
-            - delay-scheduler/service/deadletter/internal/mask$
-            - delay-scheduler/service/deadletter/internal/pgdetail$
-            - delay-scheduler/internal/base/acl$
-            - delay-scheduler/service/recordview/schemaregistry$
-            - delay-scheduler/internal/kafkaio/logread$
-        # The subpackages of deadletter import it, the data packages and their own libraries.
-        deadletter-store:
-          list-mode: strict
-          files:
-            - "**/deadletter/store/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - go.uber.org/zap
-            - github.com/jackc/pgx
-            - github.com/pressly/goose
-            - github.com/axiomhq/hyperloglog
-            - modernc.org/sqlite
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/internal/base/wall$
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/service/deadletter$
-        deadletter-edge:
-          list-mode: strict
-          files:
-            - "**/deadletter/api/*.go"
-            - "**/deadletter/alert/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - go.uber.org/zap
-            - github.com/prometheus/client_golang
-            - golang.org/x/sync
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/internal/base/wall$
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/service/deadletter$
-            - delay-scheduler/internal/base/notation$
-            - delay-scheduler/service/deadletter/dlqfilter$
-            - delay-scheduler/service/deadletter/dlqops$
-            - delay-scheduler/service/http/httpapi$
-        measure:
-          list-mode: strict
-          files:
-            - "**/measure/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - github.com/HdrHistogram/hdrhistogram-go
-            - go.uber.org/zap
-            - golang.org/x/sync
-            - delay-scheduler/internal/base/wait$
-            - delay-scheduler/delay$
-            - delay-scheduler/forward$
-            - delay-scheduler/kafka$
-            - delay-scheduler/internal/kafkaio/logread$
-            - delay-scheduler/service/dev/load$
-        config:
-          list-mode: strict
-          files:
-            - "**/config/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - delay-scheduler/delay$
-            - delay-scheduler/internal/offset$
-            - delay-scheduler/internal/auth/credential$
-            - delay-scheduler/internal/auth/kerberos$
-            - delay-scheduler/internal/base/notation$
-            - delay-scheduler/internal/base/bearer$
-            - delay-scheduler/internal/base/tracelink$
-            - delay-scheduler/internal/base/textfile$
-            - delay-scheduler/internal/base/yamltext$
-            - delay-scheduler/config/internal/
-            - github.com/spf13/viper
-            - github.com/spf13/pflag
-            - go.yaml.in/yaml
-        cli-terminal:
-          list-mode: strict
-          files:
-            - "**/internal/cli/terminal/*.go"
-            - "!$test"
-          allow:
-            - $gostd
-            - github.com/jedib0t/go-pretty
-            - golang.org/x/term
-            - delay-scheduler/internal/base/notation$
-            - delay-scheduler/service/cluster/preflight$
-        cli:
           list-mode: lax
-          files:
-            - "**/*.go"
-            - "!**/internal/cli/**"
-            - "!**/cmd/scheduler/*.go"
+          files: ["${config-path}/scheduler/**", "${config-path}/forward/**", "${config-path}/retry/**", "${config-path}/config/**", "${config-path}/devbroker/**", "!$test"]
           deny:
-            - pkg: delay-scheduler/service/cli
-              desc: "only cmd/scheduler imports the command line"
-        kafka-clients:
-          list-mode: lax
-          files:
-            - "**/kafka/internal/produce/*.go"
-            - "**/kafka/internal/fetch/*.go"
-            - "**/kafka/internal/group/*.go"
-            - "!$test"
-          allow:
-            - delay-scheduler/internal/kafkaio/connection$
-          deny:
+            - pkg: delay-scheduler/cmd
+            - pkg: delay-scheduler/test
+            - pkg: delay-scheduler/bench
+            - pkg: delay-scheduler/service
             - pkg: delay-scheduler/kafka
-              desc: "produce, fetch and group share only connection; package kafka combines them"
+            - pkg: delay-scheduler/schedulertest
+            - pkg: delay-scheduler/scheduler$
+            - pkg: delay-scheduler/forward$
+            - pkg: delay-scheduler/retry$
+            - pkg: delay-scheduler/config$
+            - pkg: delay-scheduler/devbroker$
+            - pkg: delay-scheduler/internal/kafkaio/
+        internal:
+          list-mode: lax
+          files: ["${config-path}/internal/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/
+          allow:
+            - delay-scheduler/internal/
+            - delay-scheduler/delay
+        bucket:
+          list-mode: strict
+          files: ["${config-path}/bucket/**", "!$test"]
+          allow:
+            - $gostd
+            - delay-scheduler/delay$
+        delay:
+          list-mode: strict
+          files: ["${config-path}/delay/**", "!$test"]
+          allow:
+            - $gostd
+            - delay-scheduler/delay/internal/
+        # The stored formats depend on nothing, and the checker, which uses proc, must stay independent of the product.
+        leaf:
+          list-mode: strict
+          files: ["${config-path}/internal/offset/*.go", "${config-path}/internal/base/proc/*.go", "!$test"]
+          allow:
+            - $gostd
+        # The benchmark compares us with a copy through the library's own producer.
         sarama:
           list-mode: lax
-          files:
-            - "**/*.go"
-            - "!**/kafka/*.go"
-            - "!**/kafka/internal/*/*.go"
-            - "!**/internal/testing/testkafka/**/*.go"
-            # It compares us with a copy through the library's own producer.
-            - "!**/bench/*.go"
+          files: ["$all", "!${config-path}/internal/kafkaio/*/**", "!${config-path}/internal/testing/testkafka/**", "!${config-path}/bench/**", "!$test"]
           deny:
             - pkg: github.com/IBM/sarama
-              desc: "only kafka knows the client: what depends on time must compile and be tested without it"
-        below-app:
-          list-mode: lax
-          files:
-            - "**/internal/{admin,auth,base,cluster,dev,dlq,http,pending,targets}/**"
-          deny:
-            - pkg: delay-scheduler/service/app
-              desc: "app wires these packages; they never import it"
+              desc: "only the subpackages of internal/kafkaio know the client"
         viper:
           list-mode: lax
-          files:
-            - "**/*.go"
-            - "!**/config/*.go"
+          files: ["$all", "!${config-path}/config/*.go"]
           deny:
             - pkg: github.com/spf13/viper
               desc: "only config knows where settings come from"
