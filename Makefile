@@ -16,7 +16,7 @@ GOVULNCHECK_VERSION := v1.9.0
 
 # PKG narrows a target to some packages: make test PKG=./bucket/...
 PKG ?= ./...
-# EXCEPT leaves packages out of test and test-integration: make test EXCEPT=./kafka/...
+# EXCEPT leaves packages out of test and test-integration: make test EXCEPT=./internal/kafkaio/...
 EXCEPT ?=
 # RACE=1 gives test and test-models the race detector.
 RACE ?=
@@ -70,7 +70,7 @@ WITH_BROKER := $(TOOLS)/broker --
 TAGS := chaos,clients,compat,fault,long,screenshot,soak,ui
 
 # The slowest packages start first.
-FIRST := ./test/cases ./service/app ./service/cli ./service/schedules/runner ./test/checker ./test/tutorial ./test/security ./kafka/... ./scheduler
+FIRST := ./test/cases ./service/app ./service/cli ./service/schedules/runner ./test/checker ./test/tutorial ./test/security ./kafka ./internal/kafkaio/... ./scheduler
 # PKG without EXCEPT. With -e, a wrong name is passed on for go test to report.
 PACKAGES = $(filter-out $(if $(EXCEPT),$(shell $(GO) list $(EXCEPT))),$(shell $(GO) list -e $(if $(filter ./...,$(PKG)),$(FIRST)) $(PKG)))
 # $(call narrowed,LIST) is PKG if that is given, or else the list.
