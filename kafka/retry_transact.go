@@ -40,7 +40,7 @@ func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing
 }
 
 func transactError(ctx context.Context, err error) error {
-	var rejected *produce.RecordError
+	var rejected *kafkaio.RecordError
 	var refused *kafkaio.Error
 	switch {
 	case err == nil:
@@ -59,7 +59,7 @@ func transactError(ctx context.Context, err error) error {
 	return commitError(err)
 }
 
-func recordError(e *produce.RecordError) *retry.RecordError {
+func recordError(e *kafkaio.RecordError) *retry.RecordError {
 	refused := &retry.RecordError{Index: e.Index, Err: produceError(e.Err, false)}
 	for _, other := range e.Others {
 		refused.Others = append(refused.Others, recordError(other))

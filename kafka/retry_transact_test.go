@@ -44,7 +44,7 @@ func TestTransactReportsEveryRejectedRecord(t *testing.T) {
 	defer x.Close(t.Context())
 	records := []delay.Outgoing{{Topic: "a"}, {Topic: "small", Value: make([]byte, 1000)}, {Topic: "strict"}}
 
-	var public *produce.RecordError
+	var public *kafkaio.RecordError
 	require.ErrorAs(t, x.Transact(t.Context(), records, produce.GroupOffsets{}), &public)
 	require.Len(t, public.Others, 1)
 	require.Equal(t, []int{1, 2}, []int{public.Index, public.Others[0].Index})

@@ -3,6 +3,7 @@ package kafkaio
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"delay-scheduler/delay"
 )
@@ -42,6 +43,20 @@ func (e *Error) Error() string { return e.Err.Error() }
 
 // Unwrap returns the Kafka client's error.
 func (e *Error) Unwrap() error { return e.Err }
+
+// RecordError says which record of a transaction was rejected, and why.
+type RecordError struct {
+	Index int
+	Err   *Error
+	// Others are further rejected records of the same call.
+	Others []*RecordError
+}
+
+// Error implements error.
+func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Index, e.Err) }
+
+// Unwrap returns the record's error.
+func (e *RecordError) Unwrap() error { return e.Err }
 
 // Ack is the result of producing one record. A nil Err means that all in-sync replicas have the record.
 // Otherwise the record was certainly not written, unless Uncertain is set.

@@ -129,7 +129,7 @@ func newTransactor(o TransactorOptions, log *zap.Logger, reg prometheus.Register
 //   - Transient: at any time.
 //   - UnknownTopic, NotAuthorized: after an operator's fix.
 //   - Fatal: with a new Transactor.
-//   - TooLarge, Rejected: never (see RecordError).
+//   - TooLarge, Rejected: never (see kafkaio.RecordError).
 //
 // Offsets that can never be committed give kafkaio.ErrFenced, ErrGone or ErrMetadataTooLarge instead.
 //

@@ -3,7 +3,6 @@ package produce
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -17,18 +16,6 @@ import (
 
 // maxTxnRecords limits the records of the Transact calls that share a transaction. A single call may exceed it.
 const maxTxnRecords = 10_000
-
-// RecordError says which record of a Transact call was rejected, and why.
-type RecordError struct {
-	Index int
-	Err   *kafkaio.Error
-	// Others are further rejected records of the call.
-	Others []*RecordError
-}
-
-func (e *RecordError) Error() string { return fmt.Sprintf("record %d: %v", e.Index, e.Err) }
-
-func (e *RecordError) Unwrap() error { return e.Err }
 
 type txnCall struct {
 	ctx     context.Context //nolint:containedctx // the waiting caller's
@@ -76,8 +63,8 @@ func (c *txnCall) reply(err error) {
 func (c *txnCall) failed() bool { return c.err != nil }
 
 func (c *txnCall) rejectRecord(index int, err *kafkaio.Error) {
-	refused := &RecordError{Index: index, Err: err}
-	if first, ok := errors.AsType[*RecordError](c.err); ok {
+	refused := &kafkaio.RecordError{Index: index, Err: err}
+	if first, ok := errors.AsType[*kafkaio.RecordError](c.err); ok {
 		first.Others = append(first.Others, refused)
 		return
 	}

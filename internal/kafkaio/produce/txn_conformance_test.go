@@ -98,7 +98,7 @@ func refusedRecord(t *testing.T, b testkafka.Broker) {
 	}
 	records[42].Value, records[60].Value = incompressible(40_000), incompressible(40_000)
 	err := x.Transact(t.Context(), records, upTo(topics[0], topics[0], 2))
-	var refused *RecordError
+	var refused *kafkaio.RecordError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, 42, refused.Index)
 	require.Equal(t, kafkaio.TooLarge, refused.Err.Class)

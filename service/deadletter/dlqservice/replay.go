@@ -175,7 +175,7 @@ func (o *replayProducer) Send(ctx context.Context, records []delay.Outgoing, m d
 		Group:   o.group,
 		Offsets: map[string]map[int32]connection.Committed{o.topic: {m.Partition: {Offset: m.Below, Metadata: m.Text()}}},
 	})
-	if refused, ok := errors.AsType[*produce.RecordError](err); ok && connection.IsForbidden(refused.Err) {
+	if refused, ok := errors.AsType[*kafkaio.RecordError](err); ok && connection.IsForbidden(refused.Err) {
 		err = fmt.Errorf("%w: %w", err, acl.Missing(acl.Write, acl.Topic, records[refused.Index].Topic))
 	}
 	return replayError(err)
@@ -186,7 +186,7 @@ func (o *replayProducer) Close(ctx context.Context) error { return o.transactor.
 
 // replayError maps the error of a Kafka transaction to the errors of package deadletter.
 func replayError(err error) error {
-	var recordErr *produce.RecordError
+	var recordErr *kafkaio.RecordError
 	var refused *kafkaio.Error
 	switch {
 	case err == nil:
@@ -211,9 +211,9 @@ func replayError(err error) error {
 }
 
 // permanentRejections returns, by record index, the rejections that a retry cannot fix.
-func permanentRejections(e *produce.RecordError) map[int]string {
+func permanentRejections(e *kafkaio.RecordError) map[int]string {
 	why := map[int]string{}
-	for _, r := range append([]*produce.RecordError{e}, e.Others...) {
+	for _, r := range append([]*kafkaio.RecordError{e}, e.Others...) {
 		switch r.Err.Class {
 		case kafkaio.TooLarge:
 			why[r.Index] = "the record exceeds the target's size limit: " + r.Err.Error()
