@@ -69,7 +69,7 @@ type RetryConsumer struct {
 	log        *zap.Logger
 	engine     *retry.Consumer
 	group      *group.Group
-	reader     *retryLog
+	fetcher    *fetch.Fetcher
 	producer   *produce.Producer
 	transactor *produce.Transactor // nil unless ExactlyOnce
 	topics     *retryTopics
@@ -101,14 +101,13 @@ func NewRetryConsumer(o RetryConsumerOptions, h retry.Handler, log *zap.Logger, 
 
 func (c *RetryConsumer) wire(cluster connection.Options, h retry.Handler, log *zap.Logger, reg prometheus.Registerer) (err error) {
 	o := c.opts
-	fetcher, err := fetch.New(fetch.Options{Options: cluster, HangingAfter: o.HangingAfter}, log, nil)
+	c.fetcher, err = fetch.New(fetch.Options{Options: cluster, HangingAfter: o.HangingAfter}, log, nil)
 	if err != nil {
 		return err
 	}
-	c.reader = &retryLog{fetcher: fetcher}
 	member := o.forGroup(cluster)
 	parts := retry.Parts{
-		Log: c.reader, Outlet: retryOutlet{c.producer}, Boot: boottime.Now,
+		Log: c.fetcher, Outlet: retryOutlet{c.producer}, Boot: boottime.Now,
 		Lease: time.Duration(retryLease * float64(min(member.SessionTimeout, member.RebalanceTimeout))),
 	}
 	if o.ExactlyOnce {
@@ -121,7 +120,7 @@ func (c *RetryConsumer) wire(cluster connection.Options, h retry.Handler, log *z
 	if c.engine, err = retry.NewConsumer(o.ConsumerOptions, parts, h, log, reg); err != nil {
 		return err
 	}
-	c.group, err = group.New(member, retryHandler{c.engine}, log, nil)
+	c.group, err = group.New(member, c.engine, log, nil)
 	return err
 }
 
@@ -164,8 +163,8 @@ func (c *RetryConsumer) close() {
 	if c.engine != nil {
 		c.engine.Close()
 	}
-	if c.reader != nil {
-		c.reader.close()
+	if c.fetcher != nil {
+		c.fetcher.Close()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), retryCloseTime)
 	defer cancel()

@@ -30,8 +30,8 @@ func (o RetryConsumerOptions) transactionalID() string {
 }
 
 // Transact implements retry.Transactor.
-func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing, s retry.Session, c retry.Commit) error {
-	of := s.(*retrySession).Session.(*group.Session) // This package created the session, so the types are known.
+func (t *retryTransactor) Transact(ctx context.Context, records []delay.Outgoing, s kafkaio.Session, c kafkaio.Commit) error {
+	of := s.(*group.Session) // This package created the group, so the type is known.
 	err := t.transactor.Transact(ctx, records, produce.GroupOffsets{
 		Group: t.group, Member: of.Member, Instance: t.instance, Generation: of.Generation,
 		Offsets: map[string]map[int32]connection.Committed{c.Topic: {c.Partition: {Offset: c.Offset, Metadata: c.Metadata, Epoch: c.Epoch}}},
@@ -52,17 +52,9 @@ func transactError(ctx context.Context, err error) error {
 	case errors.Is(err, produce.ErrInDoubt):
 		return fmt.Errorf("%w: %w", retry.ErrUncertain, err)
 	case errors.As(err, &rejected):
-		return recordError(rejected)
+		return rejected
 	case errors.As(err, &refused):
-		return produceError(refused, false)
+		return retry.ProduceError(refused, false)
 	}
-	return commitError(err)
-}
-
-func recordError(e *kafkaio.RecordError) *retry.RecordError {
-	refused := &retry.RecordError{Index: e.Index, Err: produceError(e.Err, false)}
-	for _, other := range e.Others {
-		refused.Others = append(refused.Others, recordError(other))
-	}
-	return refused
+	return err
 }

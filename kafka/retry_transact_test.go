@@ -50,13 +50,13 @@ func TestTransactReportsEveryRejectedRecord(t *testing.T) {
 	require.Equal(t, []int{1, 2}, []int{public.Index, public.Others[0].Index})
 	require.Equal(t, kafkaio.TooLarge, public.Err.Class)
 
-	r := &retryTransactor{transactor: (*produce.Transactor)(x), group: "g"}
-	err = r.Transact(t.Context(), records, &retrySession{&group.Session{}}, retry.Commit{Topic: "a"})
-	var refused *retry.RecordError
+	r := &retryTransactor{transactor: x, group: "g"}
+	err = r.Transact(t.Context(), records, &group.Session{}, kafkaio.Commit{Topic: "a"})
+	var refused *kafkaio.RecordError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, 1, refused.Index)
-	require.ErrorIs(t, refused, retry.ErrTooLarge)
+	require.ErrorIs(t, retry.ProduceError(refused.Err, false), retry.ErrTooLarge)
 	require.Len(t, refused.Others, 1)
 	require.Equal(t, 2, refused.Others[0].Index)
-	require.ErrorIs(t, refused.Others[0], retry.ErrRejected)
+	require.ErrorIs(t, retry.ProduceError(refused.Others[0].Err, false), retry.ErrRejected)
 }

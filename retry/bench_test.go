@@ -10,15 +10,16 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
 // endless is a fake Log that returns batches for ever.
 type endless struct{ batch []delay.Record }
 
-func (e endless) Open(_ string, _ int32, _ int64) Stream {
+func (e endless) Resume(string, int32, offset.TopicID, int64, offset.Position) kafkaio.Stream {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &fakeStream{out: make(chan Batch), cancel: cancel}
+	s := &fakeStream{out: make(chan kafkaio.Batch), cancel: cancel}
 	go func() {
 		for next := int64(0); ; next += int64(len(e.batch)) {
 			records := make([]delay.Record, len(e.batch))
@@ -27,7 +28,7 @@ func (e endless) Open(_ string, _ int32, _ int64) Stream {
 				records[i].Offset = next + int64(i)
 			}
 			select {
-			case s.out <- Batch{Records: records, Next: next + int64(len(records))}:
+			case s.out <- kafkaio.Batch{Records: records, Next: next + int64(len(records))}:
 			case <-ctx.Done():
 				return
 			}
@@ -40,7 +41,7 @@ func (e endless) Open(_ string, _ int32, _ int64) Stream {
 type acceptingSession struct{}
 
 func (acceptingSession) ID() string { return "bench" }
-func (acceptingSession) Commit(commits []Commit) {
+func (acceptingSession) Commit(commits []kafkaio.Commit) {
 	for _, c := range commits {
 		c.Done(nil)
 	}
@@ -67,7 +68,7 @@ func BenchmarkConsumer(b *testing.B) {
 			require.NoError(b, err)
 			b.ReportAllocs()
 			b.ResetTimer()
-			c.Assign(acceptingSession{}, []Claim{{Topic: "orders", TopicID: offset.TopicID{1}, Committed: -1}})
+			c.Assign(acceptingSession{}, []kafkaio.Claim{{Topic: "orders", TopicID: offset.TopicID{1}, Committed: -1}})
 			<-done
 			b.StopTimer()
 			c.Close()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -24,7 +25,7 @@ type cluster struct {
 	mu         sync.Mutex // guards the fields below
 	logs       map[topicPartition][]delay.Record
 	grown      chan struct{} // closed when a log grows
-	commits    map[topicPartition]Commit
+	commits    map[topicPartition]kafkaio.Commit
 	generation int
 	done       map[topicPartition]map[int64]bool // offsets that were handled, or written to a retry or dead-letter topic
 	taken      map[string][]delay.Outgoing
@@ -40,7 +41,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	return &cluster{
-		t: t, logs: map[topicPartition][]delay.Record{}, grown: make(chan struct{}), commits: map[topicPartition]Commit{},
+		t: t, logs: map[topicPartition][]delay.Record{}, grown: make(chan struct{}), commits: map[topicPartition]kafkaio.Commit{},
 		done: map[topicPartition]map[int64]bool{}, taken: map[string][]delay.Outgoing{}, slow: time.Millisecond,
 	}
 }
@@ -102,16 +103,16 @@ func (k *cluster) set(change func(*cluster)) {
 
 // store saves a commit, and fails the test if it covers an incomplete record. A record counts as complete if
 // the same transaction writes its retry or dead letter.
-func (k *cluster) store(generation int, c Commit, with ...delay.Outgoing) error {
+func (k *cluster) store(generation int, c kafkaio.Commit, with ...delay.Outgoing) error {
 	at := topicPartition{c.Topic, c.Partition}
 	if generation != k.generation {
-		return ErrFenced
+		return kafkaio.ErrFenced
 	}
 	if k.deaf != nil {
 		return k.deaf
 	}
 	if k.short && c.Metadata != "" {
-		return ErrMetadataTooLarge
+		return kafkaio.ErrMetadataTooLarge
 	}
 	for _, rec := range with {
 		if p, at, ok := readAt(rec); ok {
@@ -152,7 +153,7 @@ type process struct {
 }
 
 // commitLocked stores a commit of this process.
-func (x *process) commitLocked(generation int, c Commit, with ...delay.Outgoing) error {
+func (x *process) commitLocked(generation int, c kafkaio.Commit, with ...delay.Outgoing) error {
 	err := x.store(generation, c, with...)
 	if err == nil {
 		x.heard = time.Now()
@@ -171,10 +172,10 @@ func (x *process) checkLease(rec *delay.Record) {
 
 var errCut = errors.New("the process is dead")
 
-// Open implements Log.
-func (x *process) Open(topic string, partition int32, from int64) Stream {
+// Resume implements Log.
+func (x *process) Resume(topic string, partition int32, _ offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &fakeStream{out: make(chan Batch), cancel: cancel}
+	s := &fakeStream{out: make(chan kafkaio.Batch), cancel: cancel}
 	go x.read(ctx, s, topicPartition{topic, partition}, from)
 	return s
 }
@@ -186,7 +187,7 @@ func (x *process) read(ctx context.Context, s *fakeStream, at topicPartition, fr
 		x.mu.Lock()
 		log, grown := x.logs[at], x.grown
 		x.mu.Unlock()
-		b := Batch{}
+		b := kafkaio.Batch{}
 		if end := int64(len(log)); next > end {
 			b.Truncated, next = true, end
 		} else {
@@ -212,12 +213,12 @@ func (x *process) read(ctx context.Context, s *fakeStream, at topicPartition, fr
 }
 
 type fakeStream struct {
-	out    chan Batch
+	out    chan kafkaio.Batch
 	cancel context.CancelFunc
 }
 
-func (s *fakeStream) Batches() <-chan Batch { return s.out }
-func (s *fakeStream) Close()                { s.cancel() }
+func (s *fakeStream) Batches() <-chan kafkaio.Batch { return s.out }
+func (s *fakeStream) Close()                        { s.cancel() }
 
 // Send implements Outlet.
 func (x *process) Send(rec delay.Outgoing, done func(error)) {
@@ -287,7 +288,7 @@ func header(headers []delay.Header, name string) string {
 }
 
 // Transact implements Transactor.
-func (x *process) Transact(ctx context.Context, records []delay.Outgoing, s Session, c Commit) error {
+func (x *process) Transact(ctx context.Context, records []delay.Outgoing, s kafkaio.Session, c kafkaio.Commit) error {
 	timer := time.NewTimer(10 * time.Millisecond)
 	defer timer.Stop()
 	select {
@@ -301,7 +302,7 @@ func (x *process) Transact(ctx context.Context, records []delay.Outgoing, s Sess
 		return errCut
 	}
 	if s.(*fakeSession).generation != x.generation {
-		return ErrFenced
+		return kafkaio.ErrFenced
 	}
 	if refused := x.refusedLocked(records); refused != nil {
 		return refused
@@ -316,13 +317,13 @@ func (x *process) Transact(ctx context.Context, records []delay.Outgoing, s Sess
 }
 
 func (x *process) refusedLocked(records []delay.Outgoing) error {
-	var all []*RecordError
+	var all []*kafkaio.RecordError
 	for i, rec := range records {
 		if x.refuse == nil {
 			break
 		}
 		if err := x.refuse(rec); err != nil {
-			all = append(all, &RecordError{Index: i, Err: err})
+			all = append(all, &kafkaio.RecordError{Index: i, Err: classified(err)})
 		}
 	}
 	if len(all) == 0 {
@@ -330,6 +331,17 @@ func (x *process) refusedLocked(records []delay.Outgoing) error {
 	}
 	all[0].Others = all[1:]
 	return all[0]
+}
+
+// classified returns an injected error as the producer would report it.
+func classified(err error) *kafkaio.Error {
+	switch {
+	case errors.Is(err, ErrTooLarge):
+		return &kafkaio.Error{Class: kafkaio.TooLarge, Err: errors.New("MESSAGE_TOO_LARGE")}
+	case errors.Is(err, ErrRejected):
+		return &kafkaio.Error{Class: kafkaio.Rejected, Err: errors.New("INVALID_RECORD")}
+	}
+	return &kafkaio.Error{Class: kafkaio.Transient, Err: err}
 }
 
 // fakeSession is a Session for one generation of the fake cluster.
@@ -341,7 +353,7 @@ type fakeSession struct {
 func (s *fakeSession) ID() string { return fmt.Sprintf("member/%d", s.generation) }
 
 // Commit implements Session.
-func (s *fakeSession) Commit(commits []Commit) {
+func (s *fakeSession) Commit(commits []kafkaio.Commit) {
 	time.AfterFunc(time.Millisecond, func() {
 		for _, c := range commits {
 			s.x.mu.Lock()

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"go.uber.org/zap"
 )
 
@@ -15,14 +17,14 @@ type sentCommit struct {
 	offset   int64
 	metadata string
 	at       time.Time
-	lease    int64   // if this commit succeeds, the consumer is sure to own the partition until this time (ns on leaseClock)
-	session  Session // nil if no commit was sent
+	lease    int64           // if this commit succeeds, the consumer is sure to own the partition until this time (ns on leaseClock)
+	session  kafkaio.Session // nil if no commit was sent
 
 	mark      crashMark
 	completed int64 // progress.completed when it was sent
 }
 
-func (c *sentCommit) is(claim *Claim) bool {
+func (c *sentCommit) is(claim *kafkaio.Claim) bool {
 	return c.session != nil && c.offset == claim.Committed && c.metadata == claim.Metadata
 }
 
@@ -34,7 +36,7 @@ type committer struct {
 	lease    *lease
 	log      *zap.Logger
 
-	session        Session
+	session        kafkaio.Session
 	fenced         bool // the session's generation has ended
 	limit          int  // maximum metadata length
 	dirty          bool // progress has changed since the last commit
@@ -47,7 +49,7 @@ type committer struct {
 
 // begin starts committing in a new group generation. The partition has just been assigned, so begin also
 // renews the lease: the time for which this consumer is sure to own the partition.
-func (c *committer) begin(s Session) {
+func (c *committer) begin(s kafkaio.Session) {
 	c.session = s
 	c.fenced = false
 	c.errors = 0
@@ -136,9 +138,9 @@ func (c *committer) finish(sent sentCommit, err error, now time.Time) error {
 	c.dirty = true
 	switch {
 	case sent.session != c.session: // The commit was from an old generation; the next commit covers its progress.
-	case errors.Is(err, ErrFenced), errors.Is(err, ErrGone):
+	case errors.Is(err, kafkaio.ErrFenced), errors.Is(err, kafkaio.ErrGone):
 		return err
-	case errors.Is(err, ErrMetadataTooLarge):
+	case errors.Is(err, kafkaio.ErrMetadataTooLarge):
 		c.limit = len(sent.metadata) / 2 // halve the limit at each rejection, down to no metadata at all
 		c.log.Warn("the broker rejected the commit metadata as too large; lowering the limit", zap.Int("limit", c.limit))
 	default:
@@ -173,22 +175,22 @@ func (p *partition) maybeCommit() (next time.Time) {
 	sent := c.prepare(p.now, nil)
 	commit := p.commitFor(sent)
 	commit.Done = func(err error) { p.box.post(func() { p.committed(sent, err) }) }
-	c.session.Commit([]Commit{commit})
+	c.session.Commit([]kafkaio.Commit{commit})
 	return time.Time{}
 }
 
-func (p *partition) commitFor(sent sentCommit) Commit {
-	return Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata, Epoch: p.reader.reached.Epoch}
+func (p *partition) commitFor(sent sentCommit) kafkaio.Commit {
+	return kafkaio.Commit{Topic: p.claim.Topic, Partition: p.claim.Partition, Offset: sent.offset, Metadata: sent.metadata, Epoch: p.reader.reached.Epoch}
 }
 
 func (p *partition) committed(sent sentCommit, err error) {
 	err = p.commits.finish(sent, err, p.now)
 	switch {
-	case errors.Is(err, ErrFenced):
+	case errors.Is(err, kafkaio.ErrFenced):
 		p.fence(sent.session)
 		p.c.fenced(sent.session)
 		p.log.Info("the commit was fenced: the generation has ended", zap.String("session", sent.session.ID()))
-	case errors.Is(err, ErrGone):
+	case errors.Is(err, kafkaio.ErrGone):
 		p.log.Warn("the topic was deleted: its pending records are dropped")
 		p.leave(p.c.opts.abandonAfter())
 	}

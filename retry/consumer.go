@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 )
@@ -63,7 +65,7 @@ type Consumer struct {
 	mu       sync.Mutex // guards the fields below; never held while waiting for a partition
 	assigned map[topicPartition]*partition
 	all      map[*partition]struct{} // includes revoked partitions that are still shutting down
-	ended    Session                 // the last group generation that is known to have ended
+	ended    kafkaio.Session         // the last group generation that is known to have ended
 	stopping bool
 	drained  bool
 }
@@ -118,7 +120,7 @@ func (c *Consumer) fail(err error) {
 }
 
 // fenced tells all partitions that the group generation s has ended, so that they stop their handlers and commits.
-func (c *Consumer) fenced(s Session) {
+func (c *Consumer) fenced(s kafkaio.Session) {
 	c.mu.Lock()
 	known := c.ended == s
 	c.ended = s
@@ -250,7 +252,7 @@ func (c *Consumer) owned() []*partition {
 // Assign sets the partitions of a new generation, after Quiesce. Partitions not in claims are revoked. A partition that
 // stays assigned keeps its state and running handlers if the group's latest commit is from this consumer. Otherwise the
 // partition is restarted. No new partition starts during a shutdown.
-func (c *Consumer) Assign(session Session, claims []Claim) {
+func (c *Consumer) Assign(session kafkaio.Session, claims []kafkaio.Claim) {
 	kept := map[topicPartition]bool{}
 	for _, claim := range claims {
 		at := topicPartition{claim.Topic, claim.Partition}
@@ -299,7 +301,7 @@ func (c *Consumer) ask(p *partition, question func() bool) bool {
 	}
 }
 
-func (c *Consumer) begin(at topicPartition, session Session, claim Claim) {
+func (c *Consumer) begin(at topicPartition, session kafkaio.Session, claim kafkaio.Claim) {
 	p := newPartition(c, claim)
 	p.beginSession(session)
 	c.mu.Lock()

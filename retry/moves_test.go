@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -27,12 +28,12 @@ func (k *cluster) rebalance(members []*service, patience time.Duration, partitio
 	for _, s := range members {
 		s.c.Quiesce(context.Background())
 	}
-	claims := make([][]Claim, len(members))
+	claims := make([][]kafkaio.Claim, len(members))
 	k.mu.Lock()
 	k.generation++
 	for p := range partitions {
 		at := topicPartition{"orders", int32(p)}
-		claim := Claim{Topic: "orders", Partition: int32(p), TopicID: offset.TopicID{1}, Committed: -1}
+		claim := kafkaio.Claim{Topic: "orders", Partition: int32(p), TopicID: offset.TopicID{1}, Committed: -1}
 		if c, ok := k.commits[at]; ok {
 			claim.Committed, claim.Metadata = c.Offset, c.Metadata
 		}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 // atomic fields.
 type partition struct {
 	c       *Consumer
-	claim   Claim
+	claim   kafkaio.Claim
 	log     *zap.Logger
 	metrics *partitionMetrics
 	box     mailbox
@@ -71,7 +72,7 @@ type partition struct {
 	finished bool      // the loop ends after this iteration
 }
 
-func newPartition(c *Consumer, claim Claim) *partition {
+func newPartition(c *Consumer, claim kafkaio.Claim) *partition {
 	known, reached := restore(&claim)
 	log := c.log.With(zap.String("topic", claim.Topic), zap.Int32("partition", claim.Partition))
 	m := c.metrics.of(claim.Topic)
@@ -128,7 +129,7 @@ func (p *partition) run() {
 }
 
 // warnOfHistory logs once that a business partition without a commit begins with records from before the consumer's start.
-func (p *partition) warnOfHistory(b *Batch) {
+func (p *partition) warnOfHistory(b *kafkaio.Batch) {
 	business := p.claim.Topic == p.retrier.route.business
 	if !business || p.reader.positioned() || len(b.Records) == 0 {
 		return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // sendFailed produces the queued retries and dead letters that may be sent now, in a transaction if ExactlyOnce is set.
@@ -110,18 +111,18 @@ func (p *partition) transacted(items []transactionItem, sent sentCommit, err err
 
 // refusals returns the errors of individual records, by their index in the transaction.
 func refusals(err error) map[int]error {
-	first, ok := errors.AsType[*RecordError](err)
+	first, ok := errors.AsType[*kafkaio.RecordError](err)
 	if !ok {
 		return nil
 	}
-	refused := map[int]error{first.Index: first.Err}
+	refused := map[int]error{first.Index: ProduceError(first.Err, false)}
 	for _, r := range first.Others {
-		refused[r.Index] = r.Err
+		refused[r.Index] = ProduceError(r.Err, false)
 	}
 	return refused
 }
 
 // isCommitError reports whether err concerns the offset commit rather than the records.
 func isCommitError(err error) bool {
-	return errors.Is(err, ErrFenced) || errors.Is(err, ErrGone) || errors.Is(err, ErrMetadataTooLarge)
+	return errors.Is(err, kafkaio.ErrFenced) || errors.Is(err, kafkaio.ErrGone) || errors.Is(err, kafkaio.ErrMetadataTooLarge)
 }

@@ -7,13 +7,15 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
 // restore decodes the commit of a newly assigned partition. It returns the completed records above the
 // committed offset, and the furthest position read, for detecting log truncation. It corrects
 // claim.Committed if the commit was made for another topic id, as when it is mirrored from another cluster.
-func restore(claim *Claim) (*offset.Set, offset.Position) {
+func restore(claim *kafkaio.Claim) (*offset.Set, offset.Position) {
 	known, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
 	if err == nil {
 		return known, offset.Position{Next: known.Reached(), Epoch: claim.Epoch}
@@ -28,14 +30,14 @@ func restore(claim *Claim) (*offset.Set, offset.Position) {
 // reader fetches a partition's batches and hands out their records. It detects log truncation and blocked fetching.
 type reader struct {
 	source   Log
-	claim    *Claim
+	claim    *kafkaio.Claim
 	progress *progress
 	commits  *committer
 	log      *zap.Logger
 	metrics  *partitionMetrics
 
-	stream  Stream
-	batch   Batch                 // the current batch
+	stream  kafkaio.Stream
+	batch   kafkaio.Batch         // the current batch
 	at      int                   // index of the next record in batch
 	have    bool                  // the current batch still has unread records
 	started bool                  // the stream has delivered a record or a position
@@ -49,9 +51,9 @@ func (r *reader) start(atEnd bool) {
 	switch {
 	case from >= 0:
 	case atEnd:
-		from = FromEnd
+		from = fromEnd
 	default:
-		from = FromStart
+		from = fromStart
 	}
 	r.stream = r.open(from)
 }
@@ -62,7 +64,7 @@ func (r *reader) close() {
 }
 
 // batches returns the stream's channel, or nil while the current batch has unread records.
-func (r *reader) batches() <-chan Batch {
+func (r *reader) batches() <-chan kafkaio.Batch {
 	if r.have {
 		return nil
 	}
@@ -88,7 +90,7 @@ func (r *reader) endBatch() {
 		r.commits.dirty = true
 	}
 	r.progress.advance(r.batch.Next)
-	r.batch = Batch{}
+	r.batch = kafkaio.Batch{}
 	r.have = false
 }
 
@@ -97,7 +99,9 @@ func (r *reader) endBatch() {
 func (r *reader) positioned() bool { return r.started || r.claim.Committed >= 0 }
 
 // accept makes b the current batch, unless it only reports an error.
-func (r *reader) accept(b Batch) {
+func (r *reader) accept(b kafkaio.Batch) {
+	b.Records = clone.Records(b.Records) // A handler may keep its record, and the fetch buffer is reused.
+	b.GiveBack()
 	r.noteStall(&b)
 	if b.Err != nil {
 		return
@@ -112,16 +116,12 @@ func (r *reader) accept(b Batch) {
 	r.have = true
 }
 
-// open starts reading at the given offset. If the Log is a Resumer, it first checks whether records read earlier were truncated.
-func (r *reader) open(from int64) Stream {
-	c := r.claim
-	if log, ok := r.source.(Resumer); ok {
-		return log.Resume(c.Topic, c.Partition, c.TopicID, from, r.reached)
-	}
-	return r.source.Open(c.Topic, c.Partition, from)
+// open starts reading at the given offset, after a check that the records read earlier were not truncated.
+func (r *reader) open(from int64) kafkaio.Stream {
+	return r.source.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, from, r.reached)
 }
 
-func (r *reader) notePosition(b *Batch) {
+func (r *reader) notePosition(b *kafkaio.Batch) {
 	switch {
 	case !b.Truncated:
 		r.commits.dirty = r.commits.dirty || b.Reached.Epoch != r.reached.Epoch
@@ -147,7 +147,7 @@ func (r *reader) truncate() {
 		r.progress.advance(end)
 	}
 	r.reached = offset.Position{Next: end, Epoch: r.batch.Reached.Epoch}
-	r.batch = Batch{}
+	r.batch = kafkaio.Batch{}
 	r.have = false
 	r.started = true
 	r.commits.dirty = true

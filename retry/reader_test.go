@@ -1,28 +1,30 @@
 package retry
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
-// resumingLog is a fake Resumer whose log was truncated. It reports the truncation to a reader that had read beyond it.
+// resumingLog is a fake Log that was truncated. It reports the truncation to a reader that had read beyond it.
 type resumingLog struct {
 	*process
 	cut int64
 }
 
-func (l resumingLog) Resume(topic string, partition int32, _ offset.TopicID, from int64, reached offset.Position) Stream {
+func (l resumingLog) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	if reached.Next <= l.cut {
-		return l.Open(topic, partition, from)
+		return l.process.Resume(topic, partition, id, from, reached)
 	}
 	batches := make(scriptedLog, 1)
-	batches <- Batch{Truncated: true, Next: l.cut, Reached: offset.Position{Next: l.cut, Epoch: offset.EpochOf(1)}}
-	return batches.Open(topic, partition, from)
+	batches <- kafkaio.Batch{Truncated: true, Next: l.cut, Reached: offset.Position{Next: l.cut, Epoch: offset.EpochOf(1)}}
+	return batches.Resume(topic, partition, id, from, reached)
 }
 
 // truncate drops the records of orders/0 from an offset on.
@@ -81,11 +83,33 @@ func TestLogTruncationDoesNotMoveCommitPastUnfinishedRecord(t *testing.T) {
 	})
 }
 
+func TestHandlerKeepsRecordAfterFetchBufferIsReused(t *testing.T) {
+	bubble(t, func(t *testing.T, k *cluster) {
+		k.append("orders", 0, "a")
+		kept := make(chan *delay.Record, 1)
+		s := k.start(options(), func(_ context.Context, rec *delay.Record) error {
+			kept <- rec
+			return nil
+		})
+		defer s.stop()
+		batches := make(scriptedLog)
+		s.c.parts.Log = batches
+		s.join(0)
+
+		buffer := []byte("1250")
+		batches <- kafkaio.Batch{Records: []delay.Record{{Topic: "orders", Value: buffer}}, Next: 1, Release: func() { clear(buffer) }}
+		after(time.Second)
+
+		require.Equal(t, "1250", string((<-kept).Value))
+		require.Equal(t, make([]byte, 4), buffer)
+	})
+}
+
 func TestCommitFromAnotherClusterIsIgnoredIfOffsetIsUntranslated(t *testing.T) {
 	g := newProgress(offset.TopicID{9}, 1, 500, nil)
 	metadata := g.encode(metadataLimit, nil).Metadata
 	for committed, want := range map[int64]int64{480: 480, 500: -1} {
-		claim := Claim{TopicID: offset.TopicID{1}, Committed: committed, Metadata: metadata, Epoch: offset.EpochOf(3)}
+		claim := kafkaio.Claim{TopicID: offset.TopicID{1}, Committed: committed, Metadata: metadata, Epoch: offset.EpochOf(3)}
 		known, reached := restore(&claim)
 		require.Nil(t, known)
 		require.False(t, reached.Epoch.Known())

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -102,7 +103,7 @@ func (p *partition) linger() {
 func (p *partition) leased() bool { return !p.commits.fenced && p.lease.valid(p.now) }
 
 // fence stops handler calls and commits under session s, whose generation has ended.
-func (p *partition) fence(s Session) {
+func (p *partition) fence(s kafkaio.Session) {
 	if p.commits.session == s {
 		p.commits.fenced = true
 		p.workers.halt()
@@ -123,7 +124,7 @@ func (p *partition) quiesce() {
 
 // adopt lets the partition keep its state in a new group generation, and reports whether it could. The group's
 // latest commit must be this consumer's, which proves that no other member has worked on the partition.
-func (p *partition) adopt(s Session, claim Claim) bool {
+func (p *partition) adopt(s kafkaio.Session, claim kafkaio.Claim) bool {
 	c := &p.commits
 	ours := c.accepted.is(&claim) || c.sent.is(&claim) || p.wrote(&claim)
 	unchanged := c.accepted.session == nil && claim.Committed == p.claim.Committed && claim.Metadata == p.claim.Metadata
@@ -137,7 +138,7 @@ func (p *partition) adopt(s Session, claim Claim) bool {
 
 // wrote reports whether this consumer made the group's current commit, by looking for its own random nonce in the commit metadata.
 // Comparing with the last commit sent or acknowledged is not enough: a response can be lost, and later commits may fail.
-func (p *partition) wrote(claim *Claim) bool {
+func (p *partition) wrote(claim *kafkaio.Claim) bool {
 	set, err := offset.Decode(claim.Metadata, claim.TopicID, claim.Committed)
 	if err != nil || p.commits.sent.session == nil {
 		return false
@@ -147,7 +148,7 @@ func (p *partition) wrote(claim *Claim) bool {
 }
 
 // beginSession starts work under a new group generation. During a shutdown the partition only commits, and starts no handler.
-func (p *partition) beginSession(s Session) {
+func (p *partition) beginSession(s kafkaio.Session) {
 	switch {
 	case p.drains.active():
 		p.phase = draining

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 )
 
 // slowHandler returns a handler that takes d for records with the key, and stores how the call ended.
@@ -163,7 +164,7 @@ func TestCrashRepeatsOnlyUncommitted(t *testing.T) {
 func TestConsumerResumesFromAnotherClientsCommit(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "a", "b", "c")
-		k.commits[topicPartition{"orders", 0}] = Commit{Offset: 2, Metadata: "spring"}
+		k.commits[topicPartition{"orders", 0}] = kafkaio.Commit{Offset: 2, Metadata: "spring"}
 		k.done[topicPartition{"orders", 0}] = map[int64]bool{0: true, 1: true}
 		s := k.start(options(), nil)
 		s.join(0)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"delay-scheduler/internal/kafkaio"
+
 	"go.uber.org/zap"
 )
 
@@ -36,20 +38,20 @@ func (c *Consumer) Stalled() []Stall {
 	return stalls
 }
 
-// stall returns why the partition cannot be read beyond this batch, or "".
-func (b *Batch) stall() (reason, detail string) {
+// stallOf returns why the partition cannot be read beyond b, or "".
+func stallOf(b *kafkaio.Batch) (reason, detail string) {
 	switch {
-	case errors.Is(b.Err, ErrBatchTooLarge):
+	case errors.Is(b.Err, kafkaio.ErrBatchTooLarge):
 		return StallBatchTooLarge, b.Err.Error()
 	case b.Err != nil:
 		return StallFetch, b.Err.Error()
 	case b.Hanging != nil:
-		return StallHangingTransaction, b.Hanging.describe()
+		return StallHangingTransaction, describeHanging(b.Hanging)
 	}
 	return "", ""
 }
 
-func (t *Transaction) describe() string {
+func describeHanging(t *kafkaio.Transaction) string {
 	producer := "an unknown producer"
 	if t.ProducerID >= 0 {
 		producer = fmt.Sprintf("producer id %d", t.ProducerID)
@@ -59,8 +61,8 @@ func (t *Transaction) describe() string {
 }
 
 // noteStall records whether batch b shows that the partition cannot be read further, and logs when the reason changes.
-func (r *reader) noteStall(b *Batch) {
-	reason, detail := b.stall()
+func (r *reader) noteStall(b *kafkaio.Batch) {
+	reason, detail := stallOf(b)
 	if reason == "" {
 		if r.swapStall(nil) != "" {
 			r.log.Info("partition can be read again")

@@ -8,17 +8,22 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/offset"
 )
 
 // scriptedLog is a fake Log that returns the batches that a test sends on the channel.
-type scriptedLog chan Batch
+type scriptedLog chan kafkaio.Batch
 
-func (l scriptedLog) Open(string, int32, int64) Stream { return &fakeStream{out: l, cancel: func() {}} }
+func (l scriptedLog) Resume(string, int32, offset.TopicID, int64, offset.Position) kafkaio.Stream {
+	return &fakeStream{out: l, cancel: func() {}}
+}
 
 func TestUnreadablePartitionSetsStalledGaugeAndWarnsOnce(t *testing.T) {
-	for reason, batch := range map[string]Batch{
-		StallHangingTransaction: {Hanging: &Transaction{ProducerID: 7, Open: time.Minute}},
-		StallBatchTooLarge:      {Err: ErrBatchTooLarge},
+	for reason, batch := range map[string]kafkaio.Batch{
+		StallHangingTransaction: {Hanging: &kafkaio.Transaction{ProducerID: 7, Open: time.Minute}},
+		StallBatchTooLarge:      {Err: kafkaio.ErrBatchTooLarge},
 		StallFetch:              {Err: errDown},
 	} {
 		bubble(t, func(t *testing.T, k *cluster) {
@@ -40,7 +45,7 @@ func TestUnreadablePartitionSetsStalledGaugeAndWarnsOnce(t *testing.T) {
 			batches <- batch
 			requireStalled(1)
 			require.Equal(t, 1, warnings.FilterField(zap.String("reason", reason)).Len())
-			batches <- Batch{}
+			batches <- kafkaio.Batch{}
 			requireStalled(0)
 			batches <- batch
 			requireStalled(1)

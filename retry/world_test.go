@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
 
@@ -85,14 +86,14 @@ func (s *service) join(partitions ...int32) {
 	s.x.mu.Lock()
 	s.x.generation++
 	generation := s.x.generation
-	var claims []Claim
+	var claims []kafkaio.Claim
 	for _, topic := range s.c.opts.Reads() {
 		for _, p := range partitions {
 			at := topicPartition{topic, p}
 			if s.x.logs[at] == nil {
 				continue
 			}
-			claim := Claim{Topic: topic, Partition: p, TopicID: offset.TopicID{1}, Committed: -1}
+			claim := kafkaio.Claim{Topic: topic, Partition: p, TopicID: offset.TopicID{1}, Committed: -1}
 			if c, ok := s.x.commits[at]; ok {
 				claim.Committed, claim.Metadata = c.Offset, c.Metadata
 			}
@@ -103,7 +104,7 @@ func (s *service) join(partitions ...int32) {
 	s.assign(generation, claims)
 }
 
-func (s *service) assign(generation int, claims []Claim) {
+func (s *service) assign(generation int, claims []kafkaio.Claim) {
 	s.x.mu.Lock()
 	s.x.heard = time.Now()
 	s.x.mu.Unlock()
