@@ -72,7 +72,7 @@ func (b *bench) awaitRuns(ctx context.Context, f *fixture, n int, last time.Time
 	sleep(ctx, time.Until(last))
 	b.awaitAppended(ctx, f.target, n)
 	return b.cluster.readWith(ctx, f.target, func(r *delay.Record) (int64, error) {
-		return strconv.ParseInt(string(delay.Find(r.Headers, spec.HeaderTime)), 10, 64)
+		return strconv.ParseInt(string(delay.Find(r.Headers, delay.HeaderScheduleTime)), 10, 64)
 	})
 }
 

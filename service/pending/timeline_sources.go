@@ -7,7 +7,6 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
-	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/service/cluster/sourcelog"
 )
 
@@ -165,7 +164,7 @@ func (r *keyReader) versionOf(ctx context.Context, rec *delay.Record) version {
 	v := version{
 		Record: r.k.describe(ctx, r.w.match(*r.w.find(rec.Offset)), r.parser, rec),
 		origin: eff.Origin, verdict: eff.verdict, of: eff.Of, written: rec.Timestamp, appendTime: rec.AppendTime,
-		change: r.k.lastChange(rec), failure: r.k.mask.Letter(rec), follows: delayIDOf(rec), isRun: delay.Find(rec.Headers, spec.HeaderTime) != nil,
+		change: r.k.lastChange(rec), failure: r.k.mask.Letter(rec), follows: delayIDOf(rec), isRun: delay.Find(rec.Headers, delay.HeaderScheduleTime) != nil,
 	}
 	v.route = routeOf(&v.Record, rec, r.w.p.source.Rules)
 	if c, err := delay.ReadCopy(rec); err == nil {

@@ -9,24 +9,6 @@ import (
 	"delay-scheduler/delay"
 )
 
-// The headers that define a schedule. Its runs do not have them.
-const (
-	HeaderCron   = "schedule-cron"
-	HeaderEvery  = "schedule-every"
-	HeaderZone   = "schedule-zone"
-	HeaderStart  = "schedule-start"
-	HeaderEnd    = "schedule-end"
-	HeaderMissed = "schedule-missed"
-	HeaderJitter = "schedule-jitter"
-	HeaderPaused = "schedule-paused"
-)
-
-// The headers that a run gets.
-const (
-	HeaderTime    = "schedule-time"
-	HeaderSkipped = "schedule-skipped"
-)
-
 // Notice is the time that a schedule change needs to take effect. The change is sure to apply to a run if Kafka acknowledged it
 // at least this long before the run's scheduled time.
 const Notice = 2 * time.Second
@@ -80,14 +62,14 @@ func (d *Definition) Record(topic string) delay.Outgoing {
 		}
 	}
 	add(d.Target != "", delay.HeaderTargetTopic, d.Target)
-	add(d.Cron != "", HeaderCron, d.Cron)
-	add(d.Every != 0, HeaderEvery, d.Every.String())
-	add(d.Zone != "", HeaderZone, d.Zone)
-	add(d.Start != 0, HeaderStart, strconv.FormatInt(d.Start, 10))
-	add(d.End != 0, HeaderEnd, strconv.FormatInt(d.End, 10))
-	add(d.Missed != "", HeaderMissed, string(d.Missed))
-	add(d.Jitter != 0, HeaderJitter, d.Jitter.String())
-	add(d.Paused, HeaderPaused, "true")
+	add(d.Cron != "", delay.HeaderScheduleCron, d.Cron)
+	add(d.Every != 0, delay.HeaderScheduleEvery, d.Every.String())
+	add(d.Zone != "", delay.HeaderScheduleZone, d.Zone)
+	add(d.Start != 0, delay.HeaderScheduleStart, strconv.FormatInt(d.Start, 10))
+	add(d.End != 0, delay.HeaderScheduleEnd, strconv.FormatInt(d.End, 10))
+	add(d.Missed != "", delay.HeaderScheduleMissed, string(d.Missed))
+	add(d.Jitter != 0, delay.HeaderScheduleJitter, d.Jitter.String())
+	add(d.Paused, delay.HeaderSchedulePaused, "true")
 	out.Headers = append(out.Headers, d.Headers...)
 	return out
 }
@@ -141,6 +123,6 @@ func (d *Definition) Run(source string, nominal, due, skipped int64) delay.Outgo
 var (
 	keyTarget    = []byte(delay.HeaderTargetTopic)
 	keyDeliverAt = []byte(delay.HeaderDeliverAt)
-	keyTime      = []byte(HeaderTime)
-	keySkipped   = []byte(HeaderSkipped)
+	keyTime      = []byte(delay.HeaderScheduleTime)
+	keySkipped   = []byte(delay.HeaderScheduleSkipped)
 )

@@ -22,16 +22,19 @@ const (
 	maxShared = 1 << 14
 )
 
-var settings = []string{delay.HeaderTargetTopic, HeaderCron, HeaderEvery, HeaderZone, HeaderStart, HeaderEnd, HeaderMissed, HeaderJitter, HeaderPaused}
+var settings = []string{
+	delay.HeaderTargetTopic, delay.HeaderScheduleCron, delay.HeaderScheduleEvery, delay.HeaderScheduleZone, delay.HeaderScheduleStart,
+	delay.HeaderScheduleEnd, delay.HeaderScheduleMissed, delay.HeaderScheduleJitter, delay.HeaderSchedulePaused,
+}
 
 // dropped lists the headers of a schedule record that are ignored: they are not settings, and are not copied to its runs.
-var dropped = []string{HeaderTime, HeaderSkipped, delay.HeaderDelayChange}
+var dropped = []string{delay.HeaderScheduleTime, delay.HeaderScheduleSkipped, delay.HeaderDelayChange}
 
 // misspelt maps likely misspellings to the right header names. They are rejected, because otherwise the setting would be
 // silently ignored and the schedule would run at the wrong times.
 var misspelt = map[string]string{
-	"schedule-timezone": HeaderZone, "schedule-time-zone": HeaderZone, "schedule-tz": HeaderZone,
-	"schedule-interval": HeaderEvery, "schedule-pause": HeaderPaused,
+	"schedule-timezone": delay.HeaderScheduleZone, "schedule-time-zone": delay.HeaderScheduleZone, "schedule-tz": delay.HeaderScheduleZone,
+	"schedule-interval": delay.HeaderScheduleEvery, "schedule-pause": delay.HeaderSchedulePaused,
 }
 
 // Parser reads schedule records. Schedules with equal settings share one Timing. The zero value is ready, and is
@@ -75,7 +78,7 @@ func checkOther(h delay.Header) error {
 	}
 	switch name := string(h.Key); name {
 	case delay.HeaderDelayMS, delay.HeaderDeliverAt, delay.HeaderNextRetryTime, delay.HeaderOriginTime:
-		return fmt.Errorf("a schedule cannot have %s, because it sets the time of each run itself: remove the header, or use %s", name, HeaderStart)
+		return fmt.Errorf("a schedule cannot have %s, because it sets the time of each run itself: remove the header, or use %s", name, delay.HeaderScheduleStart)
 	case delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDelayControl, delay.HeaderDelayCarry, delay.HeaderDelayRescheduled:
 		return fmt.Errorf("a schedule cannot have %s, because its runs would cancel or replace records: remove the header", name)
 	}
@@ -95,26 +98,26 @@ func (d *Definition) set(name string, v []byte) (err error) {
 	switch name {
 	case delay.HeaderTargetTopic:
 		d.Target = text
-	case HeaderCron:
+	case delay.HeaderScheduleCron:
 		d.Cron = text
-	case HeaderZone:
+	case delay.HeaderScheduleZone:
 		d.Zone = text
-	case HeaderEvery:
+	case delay.HeaderScheduleEvery:
 		if d.Every, err = readDuration(name, text); err == nil && d.Every < time.Second {
 			err = fmt.Errorf("%s %q is below a second: want 1s or more", name, text)
 		}
-	case HeaderJitter:
+	case delay.HeaderScheduleJitter:
 		d.Jitter, err = readDuration(name, text)
-	case HeaderStart:
+	case delay.HeaderScheduleStart:
 		d.Start, err = readTime(name, v)
-	case HeaderEnd:
+	case delay.HeaderScheduleEnd:
 		d.End, err = readTime(name, v)
-	case HeaderMissed:
+	case delay.HeaderScheduleMissed:
 		d.Missed = Missed(strings.ToLower(text))
 		if d.Missed != MissedLatest && d.Missed != MissedAll && d.Missed != MissedNone {
 			err = fmt.Errorf("%s %q is unknown: want latest, all or none", name, text)
 		}
-	case HeaderPaused:
+	case delay.HeaderSchedulePaused:
 		d.Paused = strings.EqualFold(text, "true")
 		if !d.Paused && !strings.EqualFold(text, "false") {
 			err = fmt.Errorf("%s %q is unknown: want true or false", name, text)
@@ -151,11 +154,11 @@ func readTime(name string, v []byte) (int64, error) {
 func (d *Definition) check() error {
 	switch {
 	case d.Cron != "" && d.Every != 0:
-		return fmt.Errorf("the schedule has both %s and %s: remove one", HeaderCron, HeaderEvery)
+		return fmt.Errorf("the schedule has both %s and %s: remove one", delay.HeaderScheduleCron, delay.HeaderScheduleEvery)
 	case d.Cron == "" && d.Every == 0:
-		return fmt.Errorf("the schedule has neither %s nor %s: add one", HeaderCron, HeaderEvery)
+		return fmt.Errorf("the schedule has neither %s nor %s: add one", delay.HeaderScheduleCron, delay.HeaderScheduleEvery)
 	case d.End != 0 && d.End < d.Start:
-		return fmt.Errorf("%s %s is before %s %s", HeaderEnd, utc(d.End), HeaderStart, utc(d.Start))
+		return fmt.Errorf("%s %s is before %s %s", delay.HeaderScheduleEnd, utc(d.End), delay.HeaderScheduleStart, utc(d.Start))
 	case d.Target == "":
 		return fmt.Errorf("the schedule has no %s: add the topic that gets its runs", delay.HeaderTargetTopic)
 	case !delay.ValidTopic(d.Target):

@@ -80,14 +80,14 @@ func (f *Form) definition() (d spec.Definition, err error) {
 	}
 	for _, h := range [][2]string{
 		{delay.HeaderTargetTopic, f.Target},
-		{spec.HeaderCron, cron},
-		{spec.HeaderEvery, f.Every},
-		{spec.HeaderZone, zoneName},
-		{spec.HeaderStart, start},
-		{spec.HeaderEnd, end},
-		{spec.HeaderMissed, f.Missed},
-		{spec.HeaderJitter, f.Jitter},
-		{spec.HeaderPaused, paused},
+		{delay.HeaderScheduleCron, cron},
+		{delay.HeaderScheduleEvery, f.Every},
+		{delay.HeaderScheduleZone, zoneName},
+		{delay.HeaderScheduleStart, start},
+		{delay.HeaderScheduleEnd, end},
+		{delay.HeaderScheduleMissed, f.Missed},
+		{delay.HeaderScheduleJitter, f.Jitter},
+		{delay.HeaderSchedulePaused, paused},
 	} {
 		if delay.Find(rec.Headers, h[0]) != nil {
 			return d, fmt.Errorf("%s is among the headers: use its own field or flag", h[0])

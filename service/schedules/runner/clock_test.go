@@ -43,7 +43,7 @@ func TestMemberWithFastClockSkipsNoRun(t *testing.T) {
 }
 
 func scheduleTime(r *kgo.Record) int64 {
-	at, _ := strconv.ParseInt(header(r, spec.HeaderTime), 10, 64)
+	at, _ := strconv.ParseInt(header(r, delay.HeaderScheduleTime), 10, 64)
 	return at
 }
 

@@ -288,7 +288,7 @@ func (h *history) noteRuns(v version, until int64) {
 
 // timeOfRun returns the scheduled time of a source record that is a regular run of one of the schedules, or else 0.
 func (h *history) timeOfRun(rec *delay.Record) int64 {
-	at, err := strconv.ParseInt(string(delay.Find(rec.Headers, spec.HeaderTime)), 10, 64)
+	at, err := strconv.ParseInt(string(delay.Find(rec.Headers, delay.HeaderScheduleTime)), 10, 64)
 	if err != nil {
 		return 0
 	}

@@ -60,7 +60,7 @@ func TestFirstRun(t *testing.T) {
 				table := tableOf(modelLimits, progress, logOf(tt.log...))
 				for table.step != nil || table.begin(epoch+tt.now, farFuture) {
 					for _, r := range table.take(batchRuns).runs {
-						at, _ := strconv.ParseInt(string(delay.Find(r.Headers, spec.HeaderTime)), 10, 64)
+						at, _ := strconv.ParseInt(string(delay.Find(r.Headers, delay.HeaderScheduleTime)), 10, 64)
 						got = append(got, at-epoch)
 					}
 				}
