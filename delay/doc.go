@@ -1,6 +1,7 @@
 // Package delay defines the header protocol. It parses the headers that request a delay or a retry
 // (Parser), packs a pending record into memory (Message), builds the records for target, retry and
-// dead-letter topics (Message, Failure, Replay), and reads dead letters (Letter, Envelope).
+// dead-letter topics (Message, Failure, Replay), and reads dead letters (Letter, Envelope). Delayed builds
+// the records that request or cancel a delay.
 //
 // Other frameworks' failure headers are in internal/dialect, stack trace parsing is in
 // internal/stacktrace, and the key hashes are in internal/partitioner.

@@ -7,6 +7,25 @@ import (
 	"delay-scheduler/delay"
 )
 
+// A producer on another Kafka client builds its timers with Delayed, and writes them with the murmur2 partitioner.
+func ExampleDelayed() {
+	timer := delay.Delayed{Key: []byte("order-7"), Name: "close-order-7", Value: []byte("close")}
+	out, err := timer.RecordAfter("orders", 30*time.Minute)
+	if err != nil {
+		panic(err)
+	}
+	fmt.Printf("%s %s %s\n", out.Topic, out.Key, out.Headers)
+
+	out, err = timer.CancelRecord("orders")
+	if err != nil {
+		panic(err)
+	}
+	fmt.Printf("%s %s %s\n", out.Topic, out.Key, out.Headers)
+	// Output:
+	// orders-delay order-7 [{target-topic orders} {delay-ms 1800000} {delay-name close-order-7}]
+	// orders-delay order-7 [{delay-cancel close-order-7}]
+}
+
 // A consumer on another Kafka client builds its retries with Failure, and produces them itself.
 func ExampleFailure_Retry() {
 	failed := &delay.Record{Topic: "payments", Partition: 2, Offset: 41, Key: []byte("pay-1"), Value: []byte("1250")}

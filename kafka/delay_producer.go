@@ -22,6 +22,9 @@ const callLinger = 5 * time.Millisecond
 // or arrive there later, but not behind the producer's later records with that key. Test for it with errors.Is.
 var ErrUncertain = produce.ErrUncertain
 
+// Delayed is a record to deliver later. All fields are optional.
+type Delayed = delay.Delayed
+
 // DelayProducer sends, replaces and cancels delayed records, and writes schedules. Goroutines should share one, which batches
 // their records. It hashes keys with murmur2, as the Java and Python libraries do.
 //
@@ -70,7 +73,7 @@ func (p *DelayProducer) SendAt(ctx context.Context, target string, at time.Time,
 
 // ReplaceAfter is like SendAfter, but requires the key and name of the record to replace. It sends d even if none is pending.
 func (p *DelayProducer) ReplaceAfter(ctx context.Context, target string, after time.Duration, d Delayed) error {
-	if err := d.checkName(); err != nil {
+	if err := d.CheckName(); err != nil {
 		return err
 	}
 	return p.SendAfter(ctx, target, after, d)
@@ -78,7 +81,7 @@ func (p *DelayProducer) ReplaceAfter(ctx context.Context, target string, after t
 
 // ReplaceAt is like ReplaceAfter, with a time.
 func (p *DelayProducer) ReplaceAt(ctx context.Context, target string, at time.Time, d Delayed) error {
-	if err := d.checkName(); err != nil {
+	if err := d.CheckName(); err != nil {
 		return err
 	}
 	return p.SendAt(ctx, target, at, d)

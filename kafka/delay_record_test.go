@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -70,11 +69,4 @@ func TestDelayRecordsRefuseBadInput(t *testing.T) {
 	} {
 		require.ErrorContains(t, err, want)
 	}
-}
-
-func TestDelayRecordRoundsTheLongestDelayUpAndAnExpiryDown(t *testing.T) {
-	rec, err := Delayed{ExpiresAt: time.UnixMicro(1790000000000999)}.RecordAfter("orders", math.MaxInt64)
-	require.NoError(t, err)
-	require.Equal(t, "9223372036855", string(delay.Find(rec.Headers, delay.HeaderDelayMS)))
-	require.Equal(t, "1790000000000", string(delay.Find(rec.Headers, delay.HeaderDelayExpiresAt)))
 }

@@ -53,9 +53,9 @@ func (s Schedule) DeleteRecord(target string) (delay.Outgoing, error) {
 func (s Schedule) compile(target string) (delay.Outgoing, *spec.Timing, error) {
 	h := s.headers(target)
 	value := append([]byte{}, s.Value...) // A null value would delete the schedule.
-	rec := delay.Outgoing{Topic: s.source(target), Key: []byte(s.Name), Value: value, Headers: h.headers}
+	rec := delay.Outgoing{Topic: s.source(target), Key: []byte(s.Name), Value: value, Headers: h.Headers}
 	_, timing, err := new(spec.Parser).Parse(&delay.Record{Key: rec.Key, Value: rec.Value, Headers: rec.Headers})
-	err = cmp.Or(s.checkNames(target), h.err, err)
+	err = cmp.Or(s.checkNames(target), h.Err, err)
 	if err != nil {
 		return delay.Outgoing{}, nil, fmt.Errorf("put the schedule %q: %w", s.Name, err)
 	}
@@ -63,26 +63,26 @@ func (s Schedule) compile(target string) (delay.Outgoing, *spec.Timing, error) {
 }
 
 // headers has the order and spelling of the other libraries, which differ from those of spec.Definition.Record.
-func (s Schedule) headers(target string) headerBuilder {
-	h := ownHeaders(s.Headers, nil)
-	h.addText(delay.HeaderTargetTopic, target)
-	h.addText(spec.HeaderCron, s.Cron)
+func (s Schedule) headers(target string) delay.HeaderBuilder {
+	h := delay.NewHeaderBuilder(s.Headers, nil)
+	h.AddText(delay.HeaderTargetTopic, target)
+	h.AddText(delay.HeaderScheduleCron, s.Cron)
 	if s.Every != 0 {
-		h.addDuration(spec.HeaderEvery, s.Every, "ms")
+		h.AddDuration(delay.HeaderScheduleEvery, s.Every, "ms")
 	}
-	h.addText(spec.HeaderZone, s.Zone)
+	h.AddText(delay.HeaderScheduleZone, s.Zone)
 	if !s.Start.IsZero() {
-		h.addTime(spec.HeaderStart, roundUp(s.Start))
+		h.AddTimeRoundedUp(delay.HeaderScheduleStart, s.Start)
 	}
 	if !s.End.IsZero() {
-		h.addTime(spec.HeaderEnd, s.End)
+		h.AddTime(delay.HeaderScheduleEnd, s.End)
 	}
-	h.addText(spec.HeaderMissed, s.Missed)
+	h.AddText(delay.HeaderScheduleMissed, s.Missed)
 	if s.Jitter != 0 {
-		h.addDuration(spec.HeaderJitter, s.Jitter, "ms")
+		h.AddDuration(delay.HeaderScheduleJitter, s.Jitter, "ms")
 	}
 	if s.Paused {
-		h.addText(spec.HeaderPaused, "true")
+		h.AddText(delay.HeaderSchedulePaused, "true")
 	}
 	return h
 }
@@ -93,5 +93,5 @@ func (s Schedule) checkNames(target string) error {
 	if s.Name == "" {
 		return errors.New("the name is empty: set Name, which identifies the schedule in its topic")
 	}
-	return checkTopics(target, s.source(target))
+	return delay.CheckTopics(target, s.source(target))
 }
