@@ -129,9 +129,6 @@ func (p Partitioner) ID() uint32 {
 // Part identifies a partition by its number, Index, and its topic's partition count, Of. The zero value means no partition.
 type Part struct{ Index, Of int32 }
 
-// Takes reports whether Murmur2 assigns a key with this KeyHash to the partition.
-func (p Part) Takes(hash int32) bool { return hash >= 0 && hash%p.Of == p.Index }
-
 // KeyHash returns the Java producer's hash of a key; the partition is the hash modulo the partition
 // count. It returns -1 for a null key, which may go to any partition.
 func KeyHash(key []byte) int32 {

@@ -180,7 +180,7 @@ func (o *owner) offer(target string, es []bucket.Entry) []bucket.Entry {
 	groups := map[delay.Part][]bucket.Entry{}
 	for _, e := range es {
 		var to delay.Part
-		if i := slices.IndexFunc(parts, func(p delay.Part) bool { return p.Takes(delay.KeyHash(e.Message.Key())) }); i >= 0 {
+		if i := slices.IndexFunc(parts, func(p delay.Part) bool { return takes(p, e.Message.Key()) }); i >= 0 {
 			to = parts[i]
 		}
 		groups[to] = append(groups[to], e)
@@ -264,3 +264,6 @@ func requireAscending(t *testing.T, log []arrival) {
 func pass(d time.Duration) {
 	time.Sleep(d) //nolint:forbidigo // in a bubble it waits for all the others, not for the wall
 }
+
+// takes reports whether murmur2 assigns a key to the partition.
+func takes(p delay.Part, key []byte) bool { return key != nil && delay.KeyHash(key)%p.Of == p.Index }

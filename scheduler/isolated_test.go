@@ -17,7 +17,8 @@ var noLeader = delay.Part{Index: 3, Of: 12}
 
 // isFor says whether the record at an offset is for a partition.
 func (w *harness) isFor(part delay.Part, offset int64) bool {
-	return part.Takes(delay.KeyHash(w.topic.key(offset)))
+	hash := delay.KeyHash(w.topic.key(offset))
+	return hash >= 0 && hash%part.Of == part.Index
 }
 
 // isolate makes the given partitions of the target a fail, and all others healthy.
