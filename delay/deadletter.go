@@ -71,7 +71,7 @@ func (m Message) Pointer(o Origin, topic string, ref Refusal, now int64) Outgoin
 	}
 	var past history
 	room := maxPointerHeaders
-	headers := make([]Header, 0, AddedHeaders+1)
+	headers := make([]Header, 0, addedHeaders+1)
 	for p.headers > 0 {
 		h := p.header()
 		past.add(&h)
@@ -105,7 +105,7 @@ func isOriginHeader(key []byte) bool {
 // isDLQHeader reports whether key is a dlq-* header that is replaced each time the record is dead-lettered.
 func isDLQHeader(key []byte) bool {
 	switch string(key) {
-	case HeaderDLQReason, HeaderDLQDetail, HeaderDLQTime, HeaderDLQPointer:
+	case HeaderDLQReason, HeaderDLQDetail, HeaderDLQTime, headerDLQPointer:
 		return true
 	}
 	return false

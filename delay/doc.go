@@ -3,6 +3,15 @@
 // dead-letter topics (Message, Failure, Replay), and reads dead letters (Letter, Envelope). Delayed builds
 // the records that request or cancel a delay.
 //
+// Applications can rely on these names, with the types, fields and constants that they lead to:
+//
+//   - [Record], [Header], [Outgoing], [Find], [HeaderCarrier], [DeliveryID] and [DeadlineOf].
+//   - [Delayed], [Failure], [ReadLetter], [Letter], [Position] and [ReasonNonRetryable].
+//   - [Layout], [DefaultLayout], [RetryTopic] and [RedeliveryTopic].
+//   - [HeaderTargetTopic], [HeaderDelayMS] and [HeaderRetryAttempt].
+//
+// The other names are exported for the scheduler's own packages, and may change in any release.
+//
 // Other frameworks' failure headers are in internal/dialect, stack trace parsing is in
 // internal/stacktrace, and the key hashes are in internal/partitioner.
 //

@@ -16,7 +16,7 @@ const (
 	HeaderDLQName      = "dlq-name"
 	HeaderDLQCancel    = "dlq-cancel"
 	HeaderDLQExpiresAt = "dlq-expires-at"
-	HeaderDLQControl   = "dlq-control"
+	headerDLQControl   = "dlq-control"
 )
 
 // MaxName is the length limit of a delay-name or delay-cancel header's value, in bytes.
@@ -165,7 +165,7 @@ func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" || isChange(
 // The key is normally dlq-cancel or dlq-control, but dead letters of release 0.1.0 keep delay-cancel or delay-control.
 func isCommand(key []byte) bool {
 	switch string(key) {
-	case HeaderDLQCancel, HeaderDLQControl, HeaderDelayCancel, HeaderDelayControl:
+	case HeaderDLQCancel, headerDLQControl, HeaderDelayCancel, HeaderDelayControl:
 		return true
 	}
 	return false
@@ -181,11 +181,11 @@ func deadLetterKey(key []byte) string {
 	case HeaderDelayExpiresAt:
 		return HeaderDLQExpiresAt
 	case HeaderDelayControl:
-		return HeaderDLQControl
+		return headerDLQControl
 	case HeaderDelayCarry:
-		return HeaderDLQCarry
+		return headerDLQCarry
 	case HeaderDelayRescheduled:
-		return HeaderDLQRescheduled
+		return headerDLQRescheduled
 	}
 	return ""
 }

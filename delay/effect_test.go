@@ -130,7 +130,7 @@ func TestNameCancelAndExpiryHeadersAreNotPassedOn(t *testing.T) {
 			requireHeader(t, out.Headers, "mine", "1")
 		})
 	}
-	require.Equal(t, rec.Headers, m.Headers(nil), "renaming changed the message")
+	require.Equal(t, rec.Headers, m.Record().Headers, "renaming changed the message")
 }
 
 // FuzzEffect checks that EffectOf and Parse agree with the test's own reading of the name, cancel and expiry headers.
@@ -184,7 +184,7 @@ func FuzzEffect(f *testing.F) {
 		require.Equal(t, q.Expires, m.Expires())
 		require.Equal(t, ref, m.Refusal())
 		require.Equal(t, rec.Key, m.Key())
-		require.Equal(t, rec.Headers, m.Headers(nil))
+		require.Equal(t, rec.Headers, m.Record().Headers)
 		require.Equal(t, len(m), cap(m))
 	})
 }

@@ -239,14 +239,11 @@ func (m Message) Timestamp() int64 { return m.parts().timestamp }
 // Record unpacks the record, without its position. The result shares memory with m, and its timestamp is m.Timestamp().
 func (m Message) Record() Record {
 	p := m.parts()
-	return Record{Timestamp: p.timestamp, AppendTime: p.appendTime, Key: p.key, Value: p.value, Headers: m.Headers(nil)}
+	return Record{Timestamp: p.timestamp, AppendTime: p.appendTime, Key: p.key, Value: p.value, Headers: m.headers()}
 }
 
 // Attempt returns the number of this retry, or 0 if the record is not a retry.
 func (m Message) Attempt() int32 { return m.parts().attempt }
-
-// Hops returns the delay-hops value for the forwarded record, or 0 if it gets no such header.
-func (m Message) Hops() int32 { return m.parts().hops }
 
 // Key returns the record's key, or nil for a null key.
 func (m Message) Key() []byte { return m.parts().key }
@@ -254,7 +251,7 @@ func (m Message) Key() []byte { return m.parts().key }
 // Value returns the record's value, or nil for a null value.
 func (m Message) Value() []byte { return m.parts().value }
 
-// HeaderCount returns the number of headers. An outgoing record has at most AddedHeaders more.
+// HeaderCount returns the number of headers. An outgoing record has at most addedHeaders more.
 func (m Message) HeaderCount() int {
 	if len(m) == 0 {
 		return 0
@@ -270,10 +267,9 @@ func (m Message) HeaderCount() int {
 	return int(count >> 2)
 }
 
-// Headers appends the record's headers to dst.
-func (m Message) Headers(dst []Header) []Header {
+func (m Message) headers() []Header {
 	p := m.parts()
-	dst = slices.Grow(dst, p.headers)
+	dst := slices.Grow([]Header(nil), p.headers)
 	for p.headers > 0 {
 		dst = append(dst, p.header())
 	}
@@ -311,6 +307,3 @@ func (m Message) Refusal() *Refusal {
 	p := m.parts()
 	return &Refusal{Reason: Reason(p.reason), Detail: string(p.detail), FromRules: p.flags&flagFromRules != 0}
 }
-
-// Size returns the message's length in bytes.
-func (m Message) Size() int { return len(m) }

@@ -35,7 +35,6 @@ func TestSerializedRecordReadsBackByteForByte(t *testing.T) {
 	require.Equal(t, int32(2), m.Hops())
 	require.Nil(t, m.Refusal())
 	require.False(t, m.Refused())
-	require.Equal(t, len(m), m.Size())
 }
 
 func requireSame(t require.TestingT, rec *delay.Record, m delay.Message) {
@@ -43,7 +42,7 @@ func requireSame(t require.TestingT, rec *delay.Record, m delay.Message) {
 	require.Equal(t, rec.Key, m.Key())
 	require.Equal(t, rec.Value, m.Value())
 	require.Equal(t, len(rec.Headers), m.HeaderCount())
-	require.Equal(t, rec.Headers, m.Headers(nil))
+	require.Equal(t, rec.Headers, m.Record().Headers)
 	require.Equal(t, len(m), cap(m), "the allocation is exact")
 }
 
@@ -53,7 +52,7 @@ func TestSerializedRecordTellsNullKeyAndValueFromEmpty(t *testing.T) {
 			m := delay.Pack(&delay.Record{Key: k, Value: v}, nil, nil)
 			require.Equal(t, k, m.Key())
 			require.Equal(t, v, m.Value())
-			require.Empty(t, m.Headers(nil))
+			require.Empty(t, m.Record().Headers)
 		}
 	}
 }
@@ -77,7 +76,7 @@ func TestSerializedRecordSharesNoBytesWithFetchBuffer(t *testing.T) {
 	clear(buffer)
 	require.Equal(t, "key", string(m.Key()))
 	require.Equal(t, "value", string(m.Value()))
-	require.Equal(t, headers("name", "content"), m.Headers(nil))
+	require.Equal(t, headers("name", "content"), m.Record().Headers)
 }
 
 func TestSerializedRecordKeepsDeadLetterReason(t *testing.T) {
@@ -112,8 +111,7 @@ func TestNilSerializedRecordHasNoKeyHeadersOrSize(t *testing.T) {
 	var m delay.Message
 	require.Nil(t, m.Refusal())
 	require.Nil(t, m.Key())
-	require.Nil(t, m.Headers(nil))
-	require.Zero(t, m.Size())
+	require.Nil(t, m.Record().Headers)
 }
 
 func TestRefusalErrorHasReasonAndDetail(t *testing.T) {

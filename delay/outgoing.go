@@ -17,9 +17,9 @@ type Origin struct {
 	Due       int64 // epoch ms
 }
 
-// AddedHeaders is the maximum number of headers that Forward and DeadLetter add to a record; use it to size a Space.
+// addedHeaders is the maximum number of headers that Forward and DeadLetter add to a record; use it to size a Space.
 // Most forwarded records get two and most dead letters six. The rest of the limit is for other frameworks' headers.
-const AddedHeaders = 20
+const addedHeaders = 20
 
 // maxCounter is the maximum length of an attempt number in decimal.
 const maxCounter = len("2147483647")
@@ -40,8 +40,8 @@ func (s *Space) freeHeaders(n int) (free []Header) {
 	if s != nil {
 		free = s.Headers[len(s.Headers):]
 	}
-	if n > manyHeaders && n+AddedHeaders > cap(free) {
-		return make([]Header, 0, n+AddedHeaders)
+	if n > manyHeaders && n+addedHeaders > cap(free) {
+		return make([]Header, 0, n+addedHeaders)
 	}
 	return free
 }
@@ -71,13 +71,13 @@ func (s *Space) bytes(size int) []byte {
 var (
 	keyDelayID           = []byte(HeaderDelayID)
 	keyDelayDue          = []byte(HeaderDelayDue)
-	keyDelayHops         = []byte(HeaderDelayHops)
+	keyDelayHops         = []byte(headerDelayHops)
 	keyRetryAttempt      = []byte(HeaderRetryAttempt)
 	keyRetryExcused      = []byte(HeaderRetryExcused)
 	keyDLQReason         = []byte(HeaderDLQReason)
 	keyDLQDetail         = []byte(HeaderDLQDetail)
 	keyDLQTime           = []byte(HeaderDLQTime)
-	keyDLQPointer        = []byte(HeaderDLQPointer)
+	keyDLQPointer        = []byte(headerDLQPointer)
 	keyOriginalTopic     = []byte(HeaderOriginalTopic)
 	keyOriginalPartition = []byte(HeaderOriginalPartition)
 	keyOriginalOffset    = []byte(HeaderOriginalOffset)
@@ -122,7 +122,7 @@ func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoi
 // such as delay-id, are always removed first, so that a producer cannot forge them.
 func consumed(key []byte, r *Rules) bool {
 	switch string(key) {
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderRetryAttempt, HeaderRetryExcused, HeaderDelayDeadline, HeaderDelayDeadlineFor:
+	case HeaderDelayID, HeaderDelayDue, headerDelayHops, HeaderRetryAttempt, HeaderRetryExcused, HeaderDelayDeadline, headerDelayDeadlineFor:
 		return true
 	case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.KeepSchedulingHeaders

@@ -147,11 +147,6 @@ func TestRetryTargetComesFromHeadersOrTopicName(t *testing.T) {
 			require.True(t, ref.FromRules)
 		}
 	})
-	t.Run("an explicit suffix", func(t *testing.T) {
-		r := retryRules()
-		r.Suffix = ".failed"
-		require.Equal(t, "a", accept(t, r, record("a.failed", headers("retry-count", "1"))).Target)
-	})
 	t.Run("on a delay source nothing is derived", func(t *testing.T) {
 		ref := refuse(t, delayRules(), record("a-delay", headers("delay-ms", "1", "original-topic", "o", "target-group", "g")))
 		require.Equal(t, "the record has no target-topic", ref.Detail)

@@ -22,8 +22,8 @@ type Replay struct {
 	Source *Rules
 }
 
-// ErrNoRecord is the error for a dead letter that has no payload to replay, such as one made by Message.Pointer.
-var ErrNoRecord = errors.New("the dead letter does not contain the original record")
+// errNoRecord is the error for a dead letter that has no payload to replay, such as one made by Message.Pointer.
+var errNoRecord = errors.New("the dead letter does not contain the original record")
 
 // replayHeaders is the maximum number of headers that a replay adds.
 const replayHeaders = 7
@@ -36,7 +36,7 @@ var (
 )
 
 // Make builds the record to replay. It keeps the key, the value, the application's headers and the original position. It
-// removes the failure and dead-letter headers of all frameworks, so attempts count from zero. Any error wraps ErrNoRecord.
+// removes the failure and dead-letter headers of all frameworks, so attempts count from zero. Any error wraps errNoRecord.
 func (r Replay) Make(rec *Record) (Outgoing, error) {
 	var h history
 	h.read(rec.Headers)
@@ -47,7 +47,7 @@ func (r Replay) Make(rec *Record) (Outgoing, error) {
 	headers := make([]Header, 0, len(rec.Headers)+replayHeaders)
 	for _, header := range rec.Headers {
 		if isCommand(header.Key) && header.Value != nil { // Refuse to replay a cancel: consumers would get it as an ordinary record.
-			return Outgoing{}, fmt.Errorf("%w: it is a rejected cancel (%s); cancel the record again", ErrNoRecord, header.Key)
+			return Outgoing{}, fmt.Errorf("%w: it is a rejected cancel (%s); cancel the record again", errNoRecord, header.Key)
 		}
 		if r.keeps(header.Key, &h) {
 			headers = append(headers, header)
@@ -88,15 +88,15 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return false
 	}
 	switch string(key) {
-	case HeaderOriginalTimestamp:
+	case headerOriginalTimestamp:
 		return !h.HasForeignOrigin() // A library writes it with original-topic, so without that it is another record's.
 	case HeaderTargetTopic:
 		return r.Retry || h.neverForwarded(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.neverForwarded(r.To)
-	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry, HeaderDLQRescheduled:
+	case HeaderDelayID, HeaderDelayDue, headerDelayHops, HeaderDLQName, HeaderDLQExpiresAt, headerDLQCarry, headerDLQRescheduled:
 		return false
-	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Drop the deadline: an operator who replays a record wants it delivered even if it has expired.
+	case HeaderDelayDeadline, headerDelayDeadlineFor: // Drop the deadline: an operator who replays a record wants it delivered even if it has expired.
 		return false
 	}
 	return !isLifecycle(key)
@@ -122,17 +122,17 @@ func (h *history) appendNativeOrigin(headers []Header) []Header {
 	return appendOrigin(headers, Origin{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset})
 }
 
-// checkReplayable returns ErrNoRecord if the dead letter holds only the position of a record stored
+// checkReplayable returns errNoRecord if the dead letter holds only the position of a record stored
 // elsewhere. Consumers would read a replay of its null value as a tombstone.
 func (h *history) checkReplayable(rec *Record) error {
 	if rec.Value != nil {
 		return nil
 	}
 	if t := h.Get(dialect.DLQPointer); t != nil {
-		return fmt.Errorf("%w: the record was too large for the dead-letter topic and is at %s", ErrNoRecord, show(t.Bytes))
+		return fmt.Errorf("%w: the record was too large for the dead-letter topic and is at %s", errNoRecord, show(t.Bytes))
 	}
 	if ref := checkPayload(&h.History, rec); ref != nil {
-		return fmt.Errorf("%w: %s", ErrNoRecord, ref.Detail)
+		return fmt.Errorf("%w: %s", errNoRecord, ref.Detail)
 	}
 	return nil
 }

@@ -6,10 +6,10 @@ import (
 )
 
 // HeaderDelayRescheduled marks a copy of a pending record that has a new due time. It comes just before delay-carry,
-// and holds the offset of the record that was rescheduled. On a dead letter it is renamed HeaderDLQRescheduled.
+// and holds the offset of the record that was rescheduled. On a dead letter it is renamed headerDLQRescheduled.
 const (
 	HeaderDelayRescheduled = "delay-rescheduled"
-	HeaderDLQRescheduled   = "dlq-rescheduled"
+	headerDLQRescheduled   = "dlq-rescheduled"
 )
 
 // verdictRequest is both the key and the delay-cancel value of the record that VerdictRequest builds.

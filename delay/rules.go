@@ -30,9 +30,6 @@ type Rules struct {
 	IsSource func(topic string) bool
 	// Retry makes this a retry source. AcceptBare lets it accept records without any scheduling or failure header.
 	Retry, AcceptBare bool
-	// Suffix is removed from the source's name to get the business topic. If it is empty, -delay, -retry and
-	// the like are removed.
-	Suffix string
 	// BusinessTopic overrides the business topic that is derived from the source's name.
 	BusinessTopic string
 	// DeadLetterTopic overrides the dead-letter topic that is derived from the source's name.
@@ -61,8 +58,8 @@ func (r *Rules) Business(topic string) string {
 	return base
 }
 
-// DelayOf returns the fixed delay for records in topic that have no delay or due time header.
-func (r *Rules) DelayOf(topic string) time.Duration {
+// delayOf returns the fixed delay for records in topic that have no delay or due time header.
+func (r *Rules) delayOf(topic string) time.Duration {
 	if d, ok := r.Ladder[topic]; ok {
 		return d
 	}
@@ -74,15 +71,12 @@ func (r *Rules) baseName(topic string) (string, bool) {
 	if r.BusinessTopic != "" {
 		return r.BusinessTopic, true
 	}
-	if base, ok := cutSuffix(topic, r.Suffix); ok {
-		return base, true
-	}
 	base, role := Locate(topic)
 	return base, role != RoleBusiness
 }
 
 func cutSuffix(topic, suffix string) (string, bool) {
-	if suffix == "" || len(topic) <= len(suffix) {
+	if len(topic) <= len(suffix) {
 		return topic, false
 	}
 	return strings.CutSuffix(topic, suffix)

@@ -182,8 +182,7 @@ func TestDeadLetterTopicIsDerivedFromSourceName(t *testing.T) {
 		require.Equal(t, want, delayRules().DeadLetter(topic), topic)
 	}
 	require.Equal(t, "graveyard", (&delay.Rules{DeadLetterTopic: "graveyard"}).DeadLetter("a-delay"))
-	require.Equal(t, "a-dlq", (&delay.Rules{Suffix: ".later"}).DeadLetter("a.later"))
 	require.Equal(t, "a", (&delay.Rules{DeadLetterTopic: "graveyard"}).Business("a.retry.30s"))
 	require.Equal(t, "a", (&delay.Rules{}).Business("a"))
-	require.Equal(t, "a-dlq", (&delay.Rules{Suffix: ".later"}).DeadLetter("a-retry"))
+	require.Equal(t, "a-dlq", (&delay.Rules{}).DeadLetter("a-retry"))
 }

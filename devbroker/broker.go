@@ -7,7 +7,8 @@
 //
 // A Broker is safe for concurrent use. Close ends its goroutines.
 //
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
+// Applications can rely on [Start], [Options], [Topic], [Broker.Addr] and [Broker.Close]. The other names are exported for the
+// service, and may change in any release.
 package devbroker
 
 import (

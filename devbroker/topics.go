@@ -29,11 +29,7 @@ func internal(name string) bool { return strings.HasPrefix(name, "__") }
 // them before it creates them, and stops if they then have another partition count than it needs.
 var repartitionName = regexp.MustCompile(`(?i)-(repartition|subscription-(registration|response)(-\d+)?-topic)$`)
 
-// CreateTopic creates a topic unless it exists. With 0 partitions it gets the broker's default.
-func (b *Broker) CreateTopic(name string, partitions int) error {
-	return b.createTopic(Topic{name, partitions}, nil)
-}
-
+// createTopic creates a topic unless it exists. With 0 partitions it gets the broker's default.
 func (b *Broker) createTopic(t Topic, configs map[string]string) error {
 	if !legal(t.Name) {
 		return fmt.Errorf("create topic %q: a name has 1 to 249 of a-z A-Z 0-9 . _ -: %w", t.Name, kerr.InvalidTopicException)

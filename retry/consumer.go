@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrHandlersHang is the error with which a Consumer fails when more than MaxAbandoned handler calls hang.
-var ErrHandlersHang = errors.New("too many handlers do not return, although their contexts have ended")
+// errHandlersHang is the error with which a Consumer fails when more than MaxAbandoned handler calls hang.
+var errHandlersHang = errors.New("too many handlers do not return, although their contexts have ended")
 
 // Parts are the Kafka adapters and clocks that a Consumer needs.
 type Parts struct {
@@ -136,7 +136,7 @@ func (c *Consumer) fenced(s kafkaio.Session) {
 func (c *Consumer) noteAbandoned() {
 	c.calls.abandoned.Add(1)
 	if n := c.abandoned.Add(1); n > int64(c.opts.MaxAbandoned) {
-		c.fail(fmt.Errorf("%w: %d", ErrHandlersHang, n))
+		c.fail(fmt.Errorf("%w: %d", errHandlersHang, n))
 	}
 }
 

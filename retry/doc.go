@@ -2,6 +2,15 @@
 // Consumer for services written in Go. It imports no Kafka client; kafka.NewRetryConsumer supplies the
 // interfaces in contract.go.
 //
+// Applications can rely on these names, with the types, fields and constants that they lead to:
+//
+//   - [ConsumerOptions], [Policy], [New] and [Stall].
+//   - [Handler], [JSON] and [Simulate].
+//   - [Permanent], [Temporary], [Undecodable], [After], [Rule] and [When].
+//   - [BusinessTopic], [ReadFrom] and [OriginalTimestamp].
+//
+// The other names, such as Consumer and Breaker, are exported for package kafka and the service, and may change in any release.
+//
 // A Policy is a pure function of the record, so every process computes the same due time.
 //
 // A Consumer calls a Handler for each record and writes failures to the retry topic or the DLQ. An

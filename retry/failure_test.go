@@ -100,7 +100,7 @@ func TestRecordGoesToRetryTopicIfItsHandlerHangs(t *testing.T) {
 		})
 		s.join(0)
 		after(34 * time.Second)
-		require.Equal(t, DefaultHandlerTimeout, ended)
+		require.Equal(t, defaultHandlerTimeout, ended)
 		require.Len(t, s.called(), 1)
 		after(2 * time.Second)
 		require.Len(t, s.called(), 2, "the others go on after the grace")
@@ -123,7 +123,7 @@ func TestTooManyHungHandlersFailConsumer(t *testing.T) {
 		o.MaxAbandoned = 2
 		s := k.start(o, func(context.Context, *delay.Record) error { <-free; return nil })
 		s.join(0)
-		require.ErrorIs(t, <-s.c.Failed(), ErrHandlersHang)
+		require.ErrorIs(t, <-s.c.Failed(), errHandlersHang)
 		s.stop()
 		close(free)
 	})

@@ -120,11 +120,11 @@ func TestWaitForKeyIsNotPartOfHandlerTimeout(t *testing.T) {
 		for p := range int32(4) {
 			k.append("orders", p, "a")
 		}
-		s := k.start(options(), takes(DefaultHandlerTimeout-time.Second))
+		s := k.start(options(), takes(defaultHandlerTimeout-time.Second))
 		s.join(0, 1, 2, 3)
-		after(3 * DefaultHandlerTimeout)
+		after(3 * defaultHandlerTimeout)
 		require.Len(t, s.called(), 4)
-		after(DefaultHandlerTimeout)
+		after(defaultHandlerTimeout)
 		s.stop()
 		require.Len(t, s.called(), 4)
 		require.Empty(t, k.in("orders-retry"))
@@ -172,7 +172,7 @@ func TestKeyIsFreeAfterAnyEndOfItsCall(t *testing.T) {
 				s.join(0)
 				after(time.Second)
 				k.append(ordersRedelivery, 0, "a")
-				after(o.WithDefaults().HandlerTimeout + DefaultHandlerGrace + 2*time.Second)
+				after(o.WithDefaults().HandlerTimeout + defaultHandlerGrace + 2*time.Second)
 				require.EqualValues(t, 2, k.committed(ordersRedelivery, 0))
 				s.stop()
 			})

@@ -12,14 +12,14 @@ import (
 
 // Defaults of ConsumerOptions.
 const (
-	DefaultQuickAttempts  = 2
-	DefaultQuickPause     = 300 * time.Millisecond
-	DefaultHandlerTimeout = 30 * time.Second
-	DefaultHandlerGrace   = 5 * time.Second
-	DefaultStopTimeout    = 20 * time.Second
-	DefaultCommitInterval = time.Second
-	DefaultMaxWaiting     = 1000
-	DefaultMaxAbandoned   = 16
+	defaultQuickAttempts  = 2
+	defaultQuickPause     = 300 * time.Millisecond
+	defaultHandlerTimeout = 30 * time.Second
+	defaultHandlerGrace   = 5 * time.Second
+	defaultStopTimeout    = 20 * time.Second
+	defaultCommitInterval = time.Second
+	defaultMaxWaiting     = 1000
+	defaultMaxAbandoned   = 16
 )
 
 // DefaultBackoff is the scheduler's default retry policy. A Consumer uses it if KeepOrder is set and Backoff is nil.
@@ -59,7 +59,7 @@ type ConsumerOptions struct {
 	HandlerTimeout time.Duration
 	HandlerGrace   time.Duration
 	// MaxAbandoned is how many handler calls may keep running after their timeout and grace period. One more
-	// fails the consumer with ErrHandlersHang, because only a restart can stop those goroutines.
+	// fails the consumer with errHandlersHang, because only a restart can stop those goroutines.
 	MaxAbandoned int
 	// MaxCrashes dead-letters a record that ends the process, as by exhausting its memory. After two crashes at one place,
 	// the consumer handles one record at a time. It dead-letters a record that alone was with a handler at MaxCrashes more
@@ -116,18 +116,18 @@ func (o ConsumerOptions) WithDefaults() ConsumerOptions {
 	for _, n := range []struct {
 		at  *int
 		def int
-	}{{&o.QuickAttempts, DefaultQuickAttempts}, {&o.MaxAbandoned, DefaultMaxAbandoned}, {&o.MaxWaiting, DefaultMaxWaiting}} {
+	}{{&o.QuickAttempts, defaultQuickAttempts}, {&o.MaxAbandoned, defaultMaxAbandoned}, {&o.MaxWaiting, defaultMaxWaiting}} {
 		*n.at = cmp.Or(*n.at, n.def)
 	}
 	for _, d := range []struct {
 		at  *time.Duration
 		def time.Duration
 	}{
-		{&o.QuickPause, DefaultQuickPause},
-		{&o.HandlerTimeout, DefaultHandlerTimeout},
-		{&o.HandlerGrace, DefaultHandlerGrace},
-		{&o.StopTimeout, DefaultStopTimeout},
-		{&o.CommitInterval, DefaultCommitInterval},
+		{&o.QuickPause, defaultQuickPause},
+		{&o.HandlerTimeout, defaultHandlerTimeout},
+		{&o.HandlerGrace, defaultHandlerGrace},
+		{&o.StopTimeout, defaultStopTimeout},
+		{&o.CommitInterval, defaultCommitInterval},
 	} {
 		*d.at = cmp.Or(*d.at, d.def)
 	}

@@ -127,7 +127,7 @@ func TestShutdownWaitsForHandlersAndCancelsThemAfterTimeout(t *testing.T) {
 				start := time.Now()
 				s.stop()
 				require.Equal(t, tt.ended, ended.Load())
-				require.Less(t, time.Since(start), DefaultStopTimeout+2*time.Second)
+				require.Less(t, time.Since(start), defaultStopTimeout+2*time.Second)
 				require.Equal(t, tt.after, max(k.committed("orders", 0), 0))
 				require.Empty(t, k.in("orders-retry"))
 			})

@@ -156,7 +156,7 @@ func TestSlowHandlerDoesNotAbortTransactionAtStop(t *testing.T) {
 		o.ExactlyOnce, o.Workers, o.QuickAttempts = true, 2, 1
 		s := k.start(o, func(ctx context.Context, rec *delay.Record) error {
 			if string(rec.Key) == "bad" {
-				<-time.After(DefaultStopTimeout - 5*time.Millisecond)
+				<-time.After(defaultStopTimeout - 5*time.Millisecond)
 				return errDown
 			}
 			<-ctx.Done()
