@@ -43,8 +43,8 @@ func TestF52HeadersNamingTwoOriginalTopicsAreFlaggedAsConflict(t *testing.T) {
 			rules := retryRules()
 			rec := record(c.business+"-retry", fieldsOf(c.headers+" original-offset=7 delay-ms=5000"))
 			q := accept(t, rules, rec)
-			// Conflicting headers must not change the target or due time, because commits written by
-			// earlier releases identify delivered records by those two values.
+			// Conflicting headers must not change the target or due time, because stored commits
+			// identify delivered records by those two values.
 			require.Equal(t, "orders", q.Target)
 			require.Equal(t, base+5000, q.Due)
 			m := delay.Pack(rec, &q, nil)

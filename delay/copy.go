@@ -34,7 +34,6 @@ const (
 	maxCarry        = 160
 
 	// heldMark is added to the partition number in the delay-carry header of a copy that waits for an operator (Copy.Held).
-	// Release 0.2.0 does not know Copy.Held, but it does not send a copy whose partition number is wrong.
 	heldMark = 1_000_000_000
 
 	// carrySkew is how far, in ms, an original's timestamp may be ahead of its copy's before the copy is suspected of forgery.

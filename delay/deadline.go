@@ -50,7 +50,7 @@ type deliveredDeadline struct {
 }
 
 // readDeadline parses a record's deadline headers, and returns false if they are unreadable. That must not get
-// the record dead-lettered: older releases forward it, and this release would otherwise misread their commits.
+// the record dead-lettered: stored commits count it as a record to forward, and would be misread.
 func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
 	owner := bytes.Trim(Find(headers, headerDelayDeadlineFor), `" `)
 	topic, sums, _ := bytes.Cut(owner, []byte("/"))

@@ -44,7 +44,7 @@ const (
 type Effect struct {
 	Kind EffectKind
 	Name []byte // the value of delay-name or delay-cancel; it shares the record's memory
-	// Extended is set if the record has a header that release 0.1.0 ignores: delay-name, delay-cancel,
+	// Extended is set if the record has a header that the original reading (see Parser.Released) ignores: delay-name, delay-cancel,
 	// delay-expires-at, delay-control or delay-carry.
 	Extended bool
 	// Copy is set if the record is an earlier pending record appended again, as a valid delay-carry header
@@ -134,7 +134,7 @@ func (f *lifecycleFields) effect(rec *Record) (e Effect, problem string) {
 }
 
 // read returns whether the record has a delay-name and when it expires, or why those headers are invalid. For a malformed header
-// it sets Refusal.FromRules, which says that another process may accept the record. Release 0.1.0 would: it ignores these headers.
+// it sets Refusal.FromRules, which says that another process may accept the record. The original reading ignores these headers.
 func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires int64, ref *Refusal) {
 	e, problem := f.effect(rec)
 	named = e.Kind == Replaces
@@ -162,7 +162,7 @@ func (f *lifecycleFields) read(rec *Record, order Integers) (named bool, expires
 func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" || isChange(key) }
 
 // isCommand reports whether a header key marks a dead letter as a rejected cancel record or control record.
-// The key is normally dlq-cancel or dlq-control, but dead letters of release 0.1.0 keep delay-cancel or delay-control.
+// The key is normally dlq-cancel or dlq-control, but a stored dead letter can also have delay-cancel or delay-control.
 func isCommand(key []byte) bool {
 	switch string(key) {
 	case HeaderDLQCancel, headerDLQControl, HeaderDelayCancel, HeaderDelayControl:

@@ -79,7 +79,7 @@ func TestInvalidRecordStillReplacesRecordWithSameDelayName(t *testing.T) {
 	}
 }
 
-// commandHeaders mark a cancel or a control record in a DLQ. Release 0.1.0 leaves the delay-* names there unchanged.
+// commandHeaders mark a cancel or a control record in a DLQ. Stored dead letters can also have the delay-* names.
 var commandHeaders = []string{delay.HeaderDLQCancel, delay.HeaderDLQControl, delay.HeaderDelayCancel, delay.HeaderDelayControl}
 
 func TestDeadLetteredCancelRecordCannotBeReplayed(t *testing.T) {

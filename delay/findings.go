@@ -2,7 +2,7 @@ package delay
 
 // Findings are diagnostics about the last record that a Parser read.
 type Findings struct {
-	// Reread is set if release 0.1.0 may parse the record differently. See Parser.Released.
+	// Reread is set if the original reading may parse the record differently. See Parser.Released.
 	Reread bool
 	// Swapped is the name of a header that was read as big-endian but looks little-endian, or "" if there is
 	// none. LittleEndian is that header's value, read as little-endian.
@@ -22,8 +22,9 @@ func (f Findings) SwappedHint() string {
 // Last returns diagnostics about the record that was last passed to Parse.
 func (p *Parser) Last() Findings { return p.numbers.Findings }
 
-// Released returns a parser that computes due times and targets as release 0.1.0 does, which is needed to read that release's
-// commits. It accepts only plain digits or binary as numbers, and it ignores failure times and Kafka Streams headers.
+// Released returns a parser with the original reading of headers, that of release 0.1.0. A commit without the mark of
+// offset.Tracker.MarkReread describes due times and targets by that reading. It accepts only plain digits or binary as numbers,
+// and it ignores failure times and Kafka Streams headers.
 func (p *Parser) Released() *Parser {
 	if p.released == nil {
 		p.released = NewParser(p.topic, p.rules)

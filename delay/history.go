@@ -12,8 +12,8 @@ type history struct{ dialect.History }
 
 func (h *history) read(headers []Header) { h.readAs(headers, new(numbers)) }
 
-// readAs collects a record's failure headers into h. Release 0.1.0 ignores Kafka Streams headers, so they are skipped if the
-// number parser n is set to emulate that release. Otherwise such a header sets n.Reread: 0.1.0 may parse the record differently.
+// readAs collects a record's failure headers into h. The original reading (see Parser.Released) skips Kafka Streams headers. In
+// the current reading, such a header sets n.Reread.
 func (h *history) readAs(headers []Header, n *numbers) {
 	*h = history{}
 	for i := range headers {

@@ -29,7 +29,7 @@ func appendPosition(b []byte, topic string, partition int32, offset int64) []byt
 func RetryIdentity(rec *Record) uint64 { return retryIdentity(rec, new(numbers)) }
 
 // RetryIdentity returns the hash that seeds a record's retry jitter, as the package-level RetryIdentity
-// does. If p emulates release 0.1.0 (see Parser.Released), headers unknown to that release are not hashed.
+// does. The original reading (see Parser.Released) does not hash the headers that it ignores.
 func (p *Parser) RetryIdentity(rec *Record) uint64 {
 	return retryIdentity(rec, &numbers{released: p.numbers.released, keepsNulls: p.KeepsNulls(rec)})
 }

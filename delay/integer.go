@@ -46,9 +46,9 @@ const (
 
 // numbers parses the numeric and time headers of one record, and collects diagnostics (Findings) about those headers.
 type numbers struct {
-	keepsNulls bool // a null header is read as an empty one, as in release 0.2.0; see Parser.KeepNullsBelow
+	keepsNulls bool // a null header is read as an empty one; see Parser.KeepNullsBelow
 	order      Integers
-	released   bool // parse numbers and times as release 0.1.0 does
+	released   bool // use the original reading; see Parser.Released
 	binary     bool // a binary value was seen, so the result depends on the byte order
 	Findings
 }

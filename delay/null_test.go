@@ -93,7 +93,7 @@ func TestNullCancelHeaderIsRefusedOnlyBelowUpgradeOffset(t *testing.T) {
 	}
 }
 
-// refuseKeepingNulls returns the refusal of a record that release 0.2.0 has judged.
+// refuseKeepingNulls returns the refusal of a record below the offset of KeepNullsBelow.
 func refuseKeepingNulls(t *testing.T, rec *delay.Record) *delay.Refusal {
 	t.Helper()
 	p := delay.NewParser(rec.Topic, delayRules())

@@ -84,7 +84,7 @@ type Request struct {
 	// FromRules is set if the due time or target depends on the configuration.
 	FromRules bool
 	// Conflict is set if the record's headers disagree about its original topic. Such a record is dead-lettered at its due time. Due
-	// and Target are still set: older releases forward the record, and their commits say what was sent by due time and target.
+	// and Target are still set: a stored commit may say, by due time and target, that the record was sent.
 	// The scheduler also sets it for a pending record that changed rules refuse.
 	Conflict *Refusal
 	// Named is set if the record has a valid delay-name, even if the record is invalid for another reason.

@@ -75,7 +75,7 @@ func saturated(n int64, kind integerKind) int64 {
 	return min(n, math.MaxInt32)
 }
 
-// readFirstFailure sets q.FirstFailure from the headers. It ignores an unreadable time, unless p emulates release 0.1.0.
+// readFirstFailure sets q.FirstFailure from the headers. It ignores an unreadable time, except in the original reading.
 func (p *Parser) readFirstFailure(f *fields, q *Request) *Refusal {
 	t := f.history.Get(dialect.FirstFailure)
 	if t == nil {

@@ -71,8 +71,7 @@ func (m Message) Place(p Partitioner, target string) Placement {
 	return h.placeAtOrigin(target)
 }
 
-// placeKeepingNulls finds a record's original partition as release 0.2.0 does, treating null headers as
-// empty values. That is needed to read the commits of 0.2.0.
+// placeKeepingNulls finds a record's original partition, treating null headers as empty values. See Parser.KeepNullsBelow.
 func placeKeepingNulls(target string, headers []Header) Placement {
 	var h history
 	h.readAs(headers, &numbers{keepsNulls: true})

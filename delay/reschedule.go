@@ -56,7 +56,7 @@ func (c Copy) ChangesDue(rec *Record) bool {
 
 // VerdictRequest returns a record that makes the scheduler commit its partition at once. Later commits then
 // also say whether each copy of a pending record has replaced its original (see offset.Set.Answers). The
-// record looks like a cancel of a reserved name, so that it has no effect in release 0.2.0.
+// record is a cancel of a reserved name, so it has no other effect.
 func VerdictRequest(topic string) Outgoing {
 	return Outgoing{Topic: topic, Key: []byte(verdictRequest), Headers: appendText(nil, HeaderDelayCancel, verdictRequest)}
 }

@@ -380,7 +380,7 @@ func FuzzCrashMarkNamesNoOtherRecord(f *testing.F) {
 	})
 }
 
-// Releases up to 0.5.0 can leave a random nonce that looks like a mark. Its suspect is millions of offsets ahead.
+// A stored commit can have a wholly random nonce that looks like a mark. Its suspect is millions of offsets ahead.
 func TestSuspectThatIsolationDoesNotReachIsForgotten(t *testing.T) {
 	o := crashOptions().WithDefaults()
 	for next, blamed := range map[int64]bool{crashRecords: false, 1e6 + 1: true} {

@@ -59,7 +59,7 @@ func (c *crashCount) review(now time.Time, g *progress) {
 	if c.crashes == 0 || !c.passed(now, g) {
 		return
 	}
-	// No crash is that far ahead of its commit. Releases up to 0.5.0 can leave a random nonce that reads as such a suspect.
+	// No crash is that far ahead of its commit. A stored commit can have a wholly random nonce that reads as such a suspect.
 	if c.suspect.offset >= g.next {
 		c.suspect = suspect{}
 	}
