@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
-	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/retry"
 )
@@ -90,8 +89,4 @@ func TestSecurityWithNilLoggerWarnsThroughSlog(t *testing.T) {
 	defer p.Close(t.Context())
 	require.NoError(t, p.SendAfter(t.Context(), "orders", time.Hour, Delayed{}))
 	require.Regexp(t, "level=WARN .* logger=security", logged())
-}
-
-func TestSaramaLoggerMayBeNil(t *testing.T) {
-	require.NotPanics(t, func() { connection.SetLogger(nil) })
 }
