@@ -13,10 +13,10 @@ import (
 )
 
 // HeaderDelayCarry is the last header of a copy: a pending record that was appended to its source again, to
-// outlive the topic's retention or to change its due time. On a dead letter the header is renamed headerDLQCarry.
+// outlive the topic's retention or to change its due time. On a dead letter the header is renamed HeaderDLQCarry.
 const (
 	HeaderDelayCarry = "delay-carry"
-	headerDLQCarry   = "dlq-carry"
+	HeaderDLQCarry   = "dlq-carry"
 )
 
 // The parts of a delay-carry header's value, which looks like this:

@@ -105,7 +105,7 @@ func isOriginHeader(key []byte) bool {
 // isDLQHeader reports whether key is a dlq-* header that is replaced each time the record is dead-lettered.
 func isDLQHeader(key []byte) bool {
 	switch string(key) {
-	case HeaderDLQReason, HeaderDLQDetail, HeaderDLQTime, headerDLQPointer:
+	case HeaderDLQReason, HeaderDLQDetail, HeaderDLQTime, HeaderDLQPointer:
 		return true
 	}
 	return false

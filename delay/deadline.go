@@ -17,12 +17,12 @@ import (
 // to unrelated records, so delay-deadline-for identifies the record that the deadline belongs to.
 const (
 	HeaderDelayDeadline    = "delay-deadline"     // epoch ms
-	headerDelayDeadlineFor = "delay-deadline-for" // topic/checksums
+	HeaderDelayDeadlineFor = "delay-deadline-for" // topic/checksums
 )
 
 var (
 	keyDelayDeadline    = []byte(HeaderDelayDeadline)
-	keyDelayDeadlineFor = []byte(headerDelayDeadlineFor)
+	keyDelayDeadlineFor = []byte(HeaderDelayDeadlineFor)
 )
 
 // checksums identifies a record by its content: 16 bits of its key's CRC-32, then 16 bits of its value's.
@@ -52,7 +52,7 @@ type deliveredDeadline struct {
 // readDeadline parses a record's deadline headers, and returns false if they are unreadable. That must not get
 // the record dead-lettered: stored commits count it as a record to forward, and would be misread.
 func readDeadline(headers []Header) (d deliveredDeadline, ok bool) {
-	owner := bytes.Trim(Find(headers, headerDelayDeadlineFor), `" `)
+	owner := bytes.Trim(Find(headers, HeaderDelayDeadlineFor), `" `)
 	topic, sums, _ := bytes.Cut(owner, []byte("/"))
 	if len(topic) == 0 || len(sums) != hex.EncodedLen(len(d.sums)) {
 		return d, false

@@ -8,7 +8,7 @@
 //   - [Record], [Header], [Outgoing], [Find], [HeaderCarrier], [DeliveryID] and [DeadlineOf].
 //   - [Delayed], [Failure], [ReadLetter], [Letter], [Position] and [ReasonNonRetryable].
 //   - [Layout], [DefaultLayout], [RetryTopic] and [RedeliveryTopic].
-//   - [HeaderTargetTopic], [HeaderDelayMS] and [HeaderRetryAttempt].
+//   - The names of the headers, such as [HeaderTargetTopic].
 //
 // The other names are exported for the scheduler's own packages, and may change in any release.
 //

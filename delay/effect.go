@@ -16,7 +16,7 @@ const (
 	HeaderDLQName      = "dlq-name"
 	HeaderDLQCancel    = "dlq-cancel"
 	HeaderDLQExpiresAt = "dlq-expires-at"
-	headerDLQControl   = "dlq-control"
+	HeaderDLQControl   = "dlq-control"
 )
 
 // MaxName is the length limit of a delay-name or delay-cancel header's value, in bytes.
@@ -165,7 +165,7 @@ func isLifecycle(key []byte) bool { return deadLetterKey(key) != "" || isChange(
 // The key is normally dlq-cancel or dlq-control, but a stored dead letter can also have delay-cancel or delay-control.
 func isCommand(key []byte) bool {
 	switch string(key) {
-	case HeaderDLQCancel, headerDLQControl, HeaderDelayCancel, HeaderDelayControl:
+	case HeaderDLQCancel, HeaderDLQControl, HeaderDelayCancel, HeaderDelayControl:
 		return true
 	}
 	return false
@@ -181,11 +181,11 @@ func deadLetterKey(key []byte) string {
 	case HeaderDelayExpiresAt:
 		return HeaderDLQExpiresAt
 	case HeaderDelayControl:
-		return headerDLQControl
+		return HeaderDLQControl
 	case HeaderDelayCarry:
-		return headerDLQCarry
+		return HeaderDLQCarry
 	case HeaderDelayRescheduled:
-		return headerDLQRescheduled
+		return HeaderDLQRescheduled
 	}
 	return ""
 }

@@ -1,15 +1,8 @@
 package delay
 
 // The names that the tests in delay_test need.
-const (
-	HeaderDLQCarry         = headerDLQCarry
-	HeaderDLQControl       = headerDLQControl
-	AddedHeaders           = addedHeaders
-	HeaderDelayHops        = headerDelayHops
-	HeaderPreviousTopic    = headerPreviousTopic
-	HeaderFirstFailureTime = headerFirstFailureTime
-	HeaderDLQPointer       = headerDLQPointer
-)
+
+const AddedHeaders = addedHeaders
 
 var ErrNoRecord = errNoRecord
 

@@ -139,7 +139,7 @@ func isCopiedDeadLetter(headers []Header) bool {
 func (m *priorFailures) readAttempts(h *fields) {
 	m.failed = max(lenientCount(h.count), lenientCount(h.attempt))
 	if h.firstFailure != nil {
-		if at, kind, ref := readTime(headerFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
+		if at, kind, ref := readTime(HeaderFirstFailureTime, h.firstFailure.Value); ref == nil && kind == whole {
 			m.first = at
 		}
 	}
@@ -181,11 +181,11 @@ func (m *priorFailures) appendTo(headers []Header, f *Failure, rec *Record) []He
 	headers = appendText(headers, HeaderLastErrorClass, shorten(f.Class, stacktrace.MaxClass))
 	headers = appendText(headers, HeaderLastErrorMsg, shorten(f.Message, stacktrace.MaxMessage))
 	headers = appendText(headers, HeaderErrorStack, shorten(f.Stack, stacktrace.MaxStack))
-	headers = appendText(headers, headerPreviousTopic, rec.Topic)
+	headers = appendText(headers, HeaderPreviousTopic, rec.Topic)
 	first := cmp.Or(m.first, f.Since, f.At)
-	headers, _ = appendNumber(headers, nil, []byte(headerFirstFailureTime), first)
+	headers, _ = appendNumber(headers, nil, []byte(HeaderFirstFailureTime), first)
 	if at := OriginalTimestamp(rec, rec.Topic); at > 0 {
-		headers, _ = appendNumber(headers, nil, []byte(headerOriginalTimestamp), at)
+		headers, _ = appendNumber(headers, nil, []byte(HeaderOriginalTimestamp), at)
 	}
 	return appendText(headers, HeaderTargetGroup, f.Group)
 }
@@ -238,7 +238,7 @@ func isRequest(key []byte) bool {
 func isFailure(key []byte) bool {
 	switch string(key) {
 	case HeaderRetryCount, HeaderRetryAttempt, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack,
-		headerPreviousTopic, headerFirstFailureTime, headerOriginalTimestamp, HeaderTargetGroup:
+		HeaderPreviousTopic, HeaderFirstFailureTime, HeaderOriginalTimestamp, HeaderTargetGroup:
 		return true
 	}
 	return false

@@ -9,8 +9,8 @@ import (
 // consumerHeaders are the headers that consumers write on a failed record.
 var consumerHeaders = [...]string{
 	HeaderRetryCount, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
-	HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, headerPreviousTopic,
-	headerFirstFailureTime, headerOriginalTimestamp, HeaderTargetGroup,
+	HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic,
+	HeaderFirstFailureTime, HeaderOriginalTimestamp, HeaderTargetGroup,
 }
 
 // keepNewest keeps only the last value of each failure header, drops null ones, and truncates error texts. Without this,

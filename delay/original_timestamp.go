@@ -10,10 +10,10 @@ func OriginalTimestamp(rec *Record, readFrom string) int64 {
 	if !hasReturned(rec, readFrom) {
 		return rec.Timestamp
 	}
-	if at, kind := readInteger(Find(rec.Headers, headerOriginalTimestamp)); kind == whole && at > 0 {
+	if at, kind := readInteger(Find(rec.Headers, HeaderOriginalTimestamp)); kind == whole && at > 0 {
 		return at
 	}
-	if at, kind, ref := readTime(headerFirstFailureTime, Find(rec.Headers, headerFirstFailureTime)); ref == nil && kind == whole {
+	if at, kind, ref := readTime(HeaderFirstFailureTime, Find(rec.Headers, HeaderFirstFailureTime)); ref == nil && kind == whole {
 		return at
 	}
 	return rec.Timestamp
@@ -29,4 +29,4 @@ func hasReturned(rec *Record, readFrom string) bool {
 	return !routed && string(Find(rec.Headers, HeaderOriginalTopic)) == readFrom
 }
 
-func isOriginalTimestamp(key []byte) bool { return string(key) == headerOriginalTimestamp }
+func isOriginalTimestamp(key []byte) bool { return string(key) == HeaderOriginalTimestamp }

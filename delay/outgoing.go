@@ -71,13 +71,13 @@ func (s *Space) bytes(size int) []byte {
 var (
 	keyDelayID           = []byte(HeaderDelayID)
 	keyDelayDue          = []byte(HeaderDelayDue)
-	keyDelayHops         = []byte(headerDelayHops)
+	keyDelayHops         = []byte(HeaderDelayHops)
 	keyRetryAttempt      = []byte(HeaderRetryAttempt)
 	keyRetryExcused      = []byte(HeaderRetryExcused)
 	keyDLQReason         = []byte(HeaderDLQReason)
 	keyDLQDetail         = []byte(HeaderDLQDetail)
 	keyDLQTime           = []byte(HeaderDLQTime)
-	keyDLQPointer        = []byte(headerDLQPointer)
+	keyDLQPointer        = []byte(HeaderDLQPointer)
 	keyOriginalTopic     = []byte(HeaderOriginalTopic)
 	keyOriginalPartition = []byte(HeaderOriginalPartition)
 	keyOriginalOffset    = []byte(HeaderOriginalOffset)
@@ -122,7 +122,7 @@ func (m Message) Forward(r *Rules, o Origin, target string, space *Space) Outgoi
 // such as delay-id, are always removed first, so that a producer cannot forge them.
 func consumed(key []byte, r *Rules) bool {
 	switch string(key) {
-	case HeaderDelayID, HeaderDelayDue, headerDelayHops, HeaderRetryAttempt, HeaderRetryExcused, HeaderDelayDeadline, headerDelayDeadlineFor:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderRetryAttempt, HeaderRetryExcused, HeaderDelayDeadline, HeaderDelayDeadlineFor:
 		return true
 	case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.KeepSchedulingHeaders

@@ -22,7 +22,7 @@ const (
 const (
 	HeaderDelayID      = "delay-id"
 	HeaderDelayDue     = "delay-due"
-	headerDelayHops    = "delay-hops"
+	HeaderDelayHops    = "delay-hops"
 	HeaderRetryAttempt = "retry-attempt"
 	HeaderRetryExcused = "retry-excused"
 )
@@ -37,19 +37,19 @@ const (
 	HeaderOriginalTopic     = "original-topic"
 	HeaderOriginalPartition = "original-partition"
 	HeaderOriginalOffset    = "original-offset"
-	headerOriginalTimestamp = "original-timestamp"
-	headerPreviousTopic     = "previous-topic"
-	headerFirstFailureTime  = "first-failure-time"
+	HeaderOriginalTimestamp = "original-timestamp"
+	HeaderPreviousTopic     = "previous-topic"
+	HeaderFirstFailureTime  = "first-failure-time"
 	HeaderTargetGroup       = "target-group"
 )
 
-// The headers of a dead letter. headerDLQPointer marks the substitute for a record that was too large
+// The headers of a dead letter. HeaderDLQPointer marks the substitute for a record that was too large
 // for the dead-letter topic. Its value is that record's topic/partition/offset.
 const (
 	HeaderDLQReason  = "dlq-reason"
 	HeaderDLQDetail  = "dlq-detail"
 	HeaderDLQTime    = "dlq-time"
-	headerDLQPointer = "dlq-pointer"
+	HeaderDLQPointer = "dlq-pointer"
 )
 
 // The headers of a replayed record. They are kept if it is dead-lettered again.
@@ -302,13 +302,13 @@ func (f *fields) collect(headers []Header, keepsNulls bool) {
 			f.count = h
 		case HeaderRetryAttempt:
 			f.attempt = h
-		case headerFirstFailureTime:
+		case HeaderFirstFailureTime:
 			f.firstFailure = h
 		case HeaderTargetGroup:
 			f.group = h
 		case HeaderOriginalTopic:
 			f.originalTopic = h
-		case headerDelayHops:
+		case HeaderDelayHops:
 			f.hops = h
 			continue // delay-hops neither requests a delay nor reports a failure, so it does not set f.native
 		case HeaderRetryExcused:
@@ -318,7 +318,7 @@ func (f *fields) collect(headers []Header, keepsNulls bool) {
 			f.deadline = h
 			continue // The scheduler adds this header, so it does not show that a producer asked for a delay or retry.
 		case HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderInitialOffset,
-			HeaderOriginalPartition, HeaderOriginalOffset, headerPreviousTopic:
+			HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 		default:
 			f.lifecycle.take(h)
 			continue
@@ -472,8 +472,8 @@ func (r *Rules) MeantForUs(headers []Header) bool {
 		case dialect.SpringAttempts, dialect.SmallRyeCount:
 			return false
 		case HeaderTargetTopic, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt, HeaderDelayName, HeaderDelayCancel,
-			HeaderRetryCount, headerFirstFailureTime, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderTargetGroup,
-			HeaderInitialOffset, HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, headerPreviousTopic:
+			HeaderRetryCount, HeaderFirstFailureTime, HeaderLastErrorClass, HeaderLastErrorMsg, HeaderErrorStack, HeaderTargetGroup,
+			HeaderInitialOffset, HeaderOriginalTopic, HeaderOriginalPartition, HeaderOriginalOffset, HeaderPreviousTopic:
 			ours = true
 		default: // accept a wrongly cased target-topic, so that the record is dead-lettered rather than ignored
 			ours = ours || bytes.EqualFold(headers[i].Key, []byte(HeaderTargetTopic))

@@ -21,7 +21,7 @@ const protocolMismatch = "list A is the constants, list B is docs/reference/prot
 func TestProtocolPageListsEveryHeader(t *testing.T) {
 	t.Parallel()
 	documented := protocolRows(t, "| Header | Format | Writer | Reader | Meaning |")
-	require.ElementsMatch(t, stringConstants(t, "Header", "../internal/cron/spec/definition.go"), documented, protocolMismatch)
+	require.ElementsMatch(t, stringConstants(t, "Header"), documented, protocolMismatch)
 }
 
 func TestProtocolPageListsEveryReason(t *testing.T) {
@@ -53,13 +53,13 @@ func protocolRows(t *testing.T, head string) (names []string) {
 	return names
 }
 
-// stringConstants returns the values of the constants whose names have the prefix, in this package and the other files.
+// stringConstants returns the values of the constants whose names have the prefix, in this package.
 // It reads the source, so that a new constant is found without being added to a list.
-func stringConstants(t *testing.T, prefix string, others ...string) (values []string) {
+func stringConstants(t *testing.T, prefix string) (values []string) {
 	t.Helper()
 	paths, err := filepath.Glob("*.go")
 	require.NoError(t, err)
-	for _, path := range append(paths, others...) {
+	for _, path := range paths {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		require.NoError(t, err)
 		for node := range ast.Preorder(file) {

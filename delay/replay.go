@@ -88,15 +88,15 @@ func (r *Replay) keeps(key []byte, h *history) bool {
 		return false
 	}
 	switch string(key) {
-	case headerOriginalTimestamp:
+	case HeaderOriginalTimestamp:
 		return !h.HasForeignOrigin() // A library writes it with original-topic, so without that it is another record's.
 	case HeaderTargetTopic:
 		return r.Retry || h.neverForwarded(r.To)
 	case HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt:
 		return !r.Retry && h.neverForwarded(r.To)
-	case HeaderDelayID, HeaderDelayDue, headerDelayHops, HeaderDLQName, HeaderDLQExpiresAt, headerDLQCarry, headerDLQRescheduled:
+	case HeaderDelayID, HeaderDelayDue, HeaderDelayHops, HeaderDLQName, HeaderDLQExpiresAt, HeaderDLQCarry, HeaderDLQRescheduled:
 		return false
-	case HeaderDelayDeadline, headerDelayDeadlineFor: // Drop the deadline: an operator who replays a record wants it delivered even if it has expired.
+	case HeaderDelayDeadline, HeaderDelayDeadlineFor: // Drop the deadline: an operator who replays a record wants it delivered even if it has expired.
 		return false
 	}
 	return !isLifecycle(key)

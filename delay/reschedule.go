@@ -6,10 +6,10 @@ import (
 )
 
 // HeaderDelayRescheduled marks a copy of a pending record that has a new due time. It comes just before delay-carry,
-// and holds the offset of the record that was rescheduled. On a dead letter it is renamed headerDLQRescheduled.
+// and holds the offset of the record that was rescheduled. On a dead letter it is renamed HeaderDLQRescheduled.
 const (
 	HeaderDelayRescheduled = "delay-rescheduled"
-	headerDLQRescheduled   = "dlq-rescheduled"
+	HeaderDLQRescheduled   = "dlq-rescheduled"
 )
 
 // verdictRequest is both the key and the delay-cancel value of the record that VerdictRequest builds.

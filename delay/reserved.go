@@ -10,8 +10,8 @@ const HeaderReplayEdited = "replay-edited"
 func IsReserved(name string) bool {
 	key := []byte(name)
 	switch name {
-	case HeaderReplayEdited, HeaderOriginTime, headerOriginalTimestamp,
-		HeaderDLQName, HeaderDLQCancel, HeaderDLQExpiresAt, headerDLQControl, headerDLQCarry, headerDLQRescheduled:
+	case HeaderReplayEdited, HeaderOriginTime, HeaderOriginalTimestamp,
+		HeaderDLQName, HeaderDLQCancel, HeaderDLQExpiresAt, HeaderDLQControl, HeaderDLQCarry, HeaderDLQRescheduled:
 		return true
 	}
 	return dialect.Lookup(key) != nil || consumed(key, &Rules{})

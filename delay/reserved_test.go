@@ -1,6 +1,7 @@
 package delay_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,9 @@ import (
 
 func TestIsReservedCoversAllSchedulerHeaders(t *testing.T) {
 	t.Parallel()
-	for _, name := range append(stringConstants(t, "Header"), "kafka_dlt-original-topic") {
+	schedules := stringConstants(t, "HeaderSchedule") // They mean something only in a schedule topic.
+	names := slices.DeleteFunc(stringConstants(t, "Header"), func(name string) bool { return slices.Contains(schedules, name) })
+	for _, name := range append(names, "kafka_dlt-original-topic") {
 		require.True(t, delay.IsReserved(name), name)
 	}
 	for _, name := range []string{"type", "traceparent", "delay-reason", ""} {

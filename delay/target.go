@@ -103,13 +103,13 @@ func (p *Parser) readHops(f *fields, q *Request) *Refusal {
 	var hops int64
 	if f.hops != nil {
 		var ref *Refusal
-		if hops, ref = p.numbers.saturated(headerDelayHops, f.hops.Value); ref != nil {
+		if hops, ref = p.numbers.saturated(HeaderDelayHops, f.hops.Value); ref != nil {
 			ref.FromRules = true
 			return ref
 		}
 	}
 	if hops >= int64(p.rules.MaxHops) {
-		return &Refusal{Reason: ReasonLoop, FromRules: true, Detail: headerDelayHops + " " + decimal(hops) +
+		return &Refusal{Reason: ReasonLoop, FromRules: true, Detail: HeaderDelayHops + " " + decimal(hops) +
 			": sent to a source as often as targets.max_hops " + decimal(int64(p.rules.MaxHops)) + " allows, now to " + q.Target}
 	}
 	q.Hops = int32(min(hops+1, math.MaxInt32))
