@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
 	"path/filepath"
 	"reflect"
@@ -33,7 +32,7 @@ func (d *decoder) readProperties(c *Config) bool {
 		return false
 	}
 	r, err := clientprops.Translate(clientprops.Input{
-		Text: propertiesText(text), Format: c.Kafka.PropertiesFormat, Dir: filepath.Dir(path),
+		Text: string(text), Format: c.Kafka.PropertiesFormat, Dir: filepath.Dir(path),
 		Own: func(key string) string { return d.own(c, key) },
 	})
 	if err != nil {
@@ -62,14 +61,6 @@ func (d *decoder) readProperties(c *Config) bool {
 		}
 	}
 	return len(r.Problems) == 0
-}
-
-// propertiesText returns a properties file as text. A byte order mark stays, because it tells the parser that the file is not Latin-1.
-func propertiesText(text []byte) string {
-	if decoded := textfile.Decode(text); !bytes.Equal(decoded, text) {
-		return "\ufeff" + string(decoded)
-	}
-	return string(text)
 }
 
 func notesAt(file string, notes []clientprops.Note) (p problems) {
@@ -154,7 +145,7 @@ func nestedPropertyAdvice(path string, n *yaml.Node, budget *int) string {
 // mistakenProperties is called for an invalid configuration file. It returns an error with advice if the
 // file looks like a Kafka client's properties file instead of YAML, and otherwise nil.
 func mistakenProperties(file string, text []byte) error {
-	line := clientprops.FirstLine(propertiesText(text))
+	line := clientprops.FirstLine(string(textfile.Decode(text)))
 	if line == 0 && filepath.Ext(file) != ".properties" {
 		return nil
 	}

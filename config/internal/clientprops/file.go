@@ -12,6 +12,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/magiconair/properties"
+	"golang.org/x/text/encoding/charmap"
+
+	"delay-scheduler/internal/base/textfile"
 )
 
 // The formats of a client properties file.
@@ -30,19 +33,18 @@ type Property struct {
 	latin1 bool
 }
 
-const (
-	byteOrderMark = "\ufeff"
-	blanks        = " \t\f"
-)
+const blanks = " \t\f"
 
 var lineEnd = regexp.MustCompile("\r\n|\r|\n")
 
 // parse reads a properties file in the given format. If format is empty, it is detected from the property names.
-func parse(text, format string) ([]Property, error) {
+func parse(file, format string) ([]Property, error) {
+	text := string(textfile.Decode([]byte(file)))
+	hasByteOrderMark := text != file
 	if strings.ContainsRune(text, 0) {
 		return nil, errors.New("the file is not text: check the path, or save it as UTF-8")
 	}
-	java, javaErr := parseJava(text)
+	java, javaErr := parseJava(text, hasByteOrderMark)
 	native, nativeErr := parseLibrdkafka(text)
 	if format == "" {
 		format = formatOf(native)
@@ -95,7 +97,7 @@ func trim(s string) string { return strings.TrimFunc(s, func(c rune) bool { retu
 
 // parseLibrdkafka reads lines of name=value, without escapes or quoting. It returns the valid lines even with an error.
 func parseLibrdkafka(text string) (list []Property, err error) {
-	for i, line := range lineEnd.Split(strings.TrimPrefix(text, byteOrderMark), -1) {
+	for i, line := range lineEnd.Split(text, -1) {
 		line = trim(line)
 		name, value, found := strings.Cut(line, "=")
 		name = trim(name)
@@ -111,13 +113,12 @@ func parseLibrdkafka(text string) (list []Property, err error) {
 	return list, err
 }
 
-// parseJava reads a properties file as Kafka's Java tools do, in ISO 8859-1. Unlike them, it accepts a byte
-// order mark, and then reads UTF-8.
+// parseJava reads a properties file as Kafka's Java tools do, in ISO 8859-1. Unlike them, it reads UTF-8 if
+// unicode is set.
 //
 // It joins continued lines itself, because the properties library gives no line numbers, and wrongly ends a
 // value at a backslash before CR LF.
-func parseJava(text string) (list []Property, err error) {
-	text, unicode := strings.CutPrefix(text, byteOrderMark)
+func parseJava(text string, unicode bool) (list []Property, err error) {
 	lines := lineEnd.Split(text, -1)
 	for i := 0; i < len(lines); i++ {
 		first := i + 1
@@ -157,11 +158,7 @@ func javaProperty(line string, unicode bool) (p Property, ok bool) {
 	}
 	if !unicode {
 		p.latin1 = utf8.ValidString(line) && utf8.RuneCountInString(line) != len(line)
-		runes := make([]rune, len(line))
-		for i := range len(line) {
-			runes[i] = rune(line[i])
-		}
-		line = string(runes)
+		line, _ = charmap.ISO8859_1.NewDecoder().String(line) // Every byte is a character.
 	}
 	line = escape.ReplaceAllStringFunc(line, func(s string) string {
 		m := escape.FindStringSubmatch(s)

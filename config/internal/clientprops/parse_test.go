@@ -48,7 +48,7 @@ var jaasConfigs = map[string]entries{
 }
 
 func readJava(text string) entries {
-	list, err := parseJava(text)
+	list, err := parseJava(text, false)
 	if err != nil {
 		return nil
 	}
@@ -151,4 +151,19 @@ func FuzzJAAS(f *testing.F) {
 			require.Equal(t, entries{"a": text, "b": "1"}, readJAAS(`M required a="`+quote.Replace(text)+`" b="1";`))
 		}
 	})
+}
+
+func TestByteOrderMarkChoosesTheEncoding(t *testing.T) {
+	for _, tt := range []struct{ format, file, want string }{
+		{Java, "a=\x80\xe4", "\u0080ä"},
+		{Java, "\ufeffa=ä", "ä"},
+		{Java, "\xff\xfea\x00=\x00\xe4\x00", "ä"},
+		{Librdkafka, "a=ä", "ä"},
+		{Librdkafka, "\ufeffa=ä", "ä"},
+		{Librdkafka, "\xfe\xff\x00a\x00=\x00\xe4", "ä"},
+	} {
+		list, err := parse(tt.file, tt.format)
+		require.NoError(t, err)
+		require.Equal(t, []Property{{Name: "a", Line: 1, value: tt.want}}, list, "%s: %q", tt.format, tt.file)
+	}
 }

@@ -13,7 +13,7 @@ import (
 
 // Input is a client properties file, together with the scheduler's configuration, which overrides the file.
 type Input struct {
-	Text   string
+	Text   string // the file's bytes, with any byte order mark
 	Format string // Java, Librdkafka, or empty to detect it
 	Dir    string // the file's directory
 	// Own returns the value that the user has set for a key in the scheduler's own configuration, or "".

@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"unicode"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
+	"golang.org/x/text/encoding/charmap"
 )
 
 func decodeJKS(data []byte, password string) (store, error) {
@@ -65,12 +65,9 @@ func wrongDigest(err error) bool { return err.Error() == "got invalid digest" }
 
 // latin1 encodes a JKS password with one byte for each character, because the JKS library turns each byte into one Java char.
 func latin1(password string) ([]byte, error) {
-	var encoded []byte
-	for _, c := range password {
-		if c > unicode.MaxLatin1 {
-			return nil, errors.New("a JKS password with characters outside Latin-1 is not supported: change it with keytool")
-		}
-		encoded = append(encoded, byte(c))
+	encoded, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
+	if err != nil {
+		return nil, errors.New("a JKS password with characters outside Latin-1 is not supported: change it with keytool")
 	}
 	return encoded, nil
 }
