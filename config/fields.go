@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/base/typo"
 )
 
 // field describes one configuration key: a struct field and its tags.
@@ -152,7 +154,7 @@ func nearest(path string) string {
 	least := 1 << 30
 	for _, known := range keys(configType, "") {
 		p, n := splitPath(known)
-		cost := 4 * distance(name, n)
+		cost := 4 * typo.Distance(name, n)
 		switch {
 		case p != generic:
 			cost += 3
@@ -182,29 +184,5 @@ var listIndex = regexp.MustCompile(`\[[^\]]*`)
 
 // withoutIndexes removes list indexes from a path: sources[3] becomes sources[].
 func withoutIndexes(path string) string { return listIndex.ReplaceAllString(path, "[") }
-
-// distance returns the Levenshtein distance from a to b, or 64 if a is longer than any key.
-func distance(a, b string) int {
-	if len(a) > 64 {
-		return 64
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		corner := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			change := corner
-			if a[i] != b[j] {
-				change++
-			}
-			corner = row[j+1]
-			row[j+1] = min(change, corner+1, row[j]+1)
-		}
-	}
-	return row[len(b)]
-}
 
 func valueOf(c *Config) reflect.Value { return reflect.ValueOf(c).Elem() }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/viper"
 
+	"delay-scheduler/internal/base/typo"
 	"delay-scheduler/internal/base/yamltext"
 )
 
@@ -308,7 +309,7 @@ func nearestVariable(name string, known []string) string {
 	best := ""
 	least := 1 << 30
 	for _, path := range known {
-		if d := distance(name, envName(path)); d < least {
+		if d := typo.Distance(name, envName(path)); d < least {
 			best = envName(path)
 			least = d
 		}

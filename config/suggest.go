@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"delay-scheduler/internal/base/typo"
 )
 
 // synonyms maps names that other products use, without separators, to our keys. The first key is the default.
@@ -63,11 +65,11 @@ func misspelled(text string, candidates []string, part func(key string) string) 
 	text = plainName(text)
 	least := 1
 	if len(text) > 4 {
-		least = 2 // Two swapped letters are two edits.
+		least = 2 // A shorter name would be two typos from another by chance.
 	}
 	var best []string
 	for _, key := range candidates {
-		d := distance(text, plainName(part(key)))
+		d := typo.Distance(text, plainName(part(key)))
 		if d < least {
 			least = d
 			best = nil
