@@ -1,4 +1,4 @@
-// Package wait provides a cancellable sleep, a wake-up signal and a timer reset for event loops, and
+// Package wait provides a cancellable sleep, backoff, a wake-up signal and a timer reset for event loops, and
 // an alarm that makes timers punctual.
 package wait
 
