@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -67,7 +66,7 @@ func (s *session) backOff(ctx context.Context) {
 		s.backoff = 0
 	}
 	s.backoff = min(max(2*s.backoff, minSeatBackoff), maxSeatBackoff)
-	wait.Sleep(ctx, s.backoff/2+rand.N(s.backoff/2))
+	wait.Sleep(ctx, wait.Jitter(s.backoff))
 }
 
 func (s *session) leaveSeat() {

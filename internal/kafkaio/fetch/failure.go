@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -63,9 +62,9 @@ func (t *failure) clear() bool {
 }
 
 func (t *failure) backoff() time.Duration {
-	d := min(maxFetchBackoff, minFetchBackoff<<min(t.tries, 10))
+	d := wait.Backoff(minFetchBackoff, maxFetchBackoff, t.tries)
 	t.tries++
-	return d/2 + rand.N(d/2)
+	return wait.Jitter(d)
 }
 
 // pauseAfter returns the wait before the next fetch. At first it stays short for withheld records, to get a share of the quota.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -161,7 +160,7 @@ func (g *Group) loop(ctx context.Context) error {
 			continue
 		}
 		g.reportJoinError(g.explain(err))
-		wait.Sleep(ctx, backoff/2+rand.N(backoff/2))
+		wait.Sleep(ctx, wait.Jitter(backoff))
 		backoff = min(2*backoff, maxRejoinBackoff)
 	}
 	return nil

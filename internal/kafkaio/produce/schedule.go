@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
@@ -186,7 +187,7 @@ func (t *failure) record(err error, class kafkaio.Class, now time.Time) {
 }
 
 func retryAfter(failed int) time.Duration {
-	return min(minBackoff<<min(failed, 10), maxBackoff)
+	return wait.Backoff(minBackoff, maxBackoff, failed)
 }
 
 // expireUnconnected fails the records of partitions that have waited too long for a connection to open.
