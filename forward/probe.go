@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,10 +74,7 @@ func (pr *prober) park(l *lane, err *kafkaio.Error, at time.Duration) {
 // missing or forbidden target gets an extra probe when Options.GiveUpAfter expires. Its records are dead-lettered only once it has
 // failed again after that time.
 func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
-	backoff := pr.opts.ProbeMax
-	if l.failed < 30 {
-		backoff = min(backoff, pr.opts.ProbeMin<<l.failed)
-	}
+	backoff := wait.Backoff(pr.opts.ProbeMin, pr.opts.ProbeMax, l.failed)
 	l.failed++
 	l.nextProbe = at + pr.opts.ProbeMin + rand.N(backoff-pr.opts.ProbeMin+1)
 	if r := &l.refused; r.ongoing() && r.reason == nil {
