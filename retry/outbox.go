@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 )
 
 const (
@@ -161,7 +162,7 @@ func (b *outbox) backOff(w *destination, err error, now time.Time) {
 	if w.failed > 0 && now.Before(w.notBefore) {
 		return // Already backing off: several records in flight failed together.
 	}
-	w.notBefore = now.Add(min(firstPause<<min(w.failed, 10), lastPause))
+	w.notBefore = now.Add(wait.Backoff(firstPause, lastPause, w.failed))
 	w.failed++
 	if !w.logged {
 		w.logged = true
