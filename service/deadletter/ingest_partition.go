@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -84,7 +83,7 @@ func (p *partitionReader) run(ctx context.Context) {
 		if errors.Is(err, ErrMoved) {
 			p.log.Debug("another process advanced the stored position, reloading it")
 		}
-		if !wait.Sleep(ctx, pause/2+rand.N(pause/2)) {
+		if !wait.Sleep(ctx, wait.Jitter(pause)) {
 			return
 		}
 	}

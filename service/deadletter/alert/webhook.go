@@ -9,13 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 // The HTTP headers of a webhook request. The signature is the hexadecimal HMAC-SHA256 of the timestamp, a dot
@@ -64,8 +65,7 @@ type attempt struct {
 
 // pause returns the wait before the next attempt: the backoff with jitter, or Retry-After if that is longer.
 func (a attempt) pause(tries int) time.Duration {
-	d := min(maxPause, minPause<<min(tries, 10))
-	return max(a.after, d/2+rand.N(d/2))
+	return max(a.after, wait.Jitter(wait.Backoff(minPause, maxPause, tries)))
 }
 
 // post sends one request. Its error contains no part of the URL, which may be a secret.
