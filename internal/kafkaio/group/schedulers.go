@@ -48,7 +48,7 @@ func (s *SchedulerSearch) CommitsOf(topic string, partition int32) []evidence.Ot
 }
 
 // FindSchedulers finds the scheduler groups, other than own, that have commits for any of the partitions.
-// See kafkaadmin.Admin.SchedulerGroups.
+// See kafkaadmin.Admin.SearchSchedulers.
 func FindSchedulers(ctx context.Context, h *connection.Handle, own string, partitions map[string][]int32) (*SchedulerSearch, error) {
 	return NewCommitSearch(h, own, partitions, writtenByScheduler).Once(ctx)
 }

@@ -189,17 +189,11 @@ func (a *Admin) RemoveInstance(ctx context.Context, group, instance string) erro
 	return nil
 }
 
-// SchedulerGroups finds other schedulers' consumer groups that have commits for any of the partitions; own is the caller's group.
-// It also returns how many groups it searched. With an error the result is partial.
+// SearchSchedulers finds other schedulers' consumer groups that have commits for any of the partitions; own is the caller's group.
+// The result is never nil. With an error it is partial.
 //
 // The search may miss groups without an error: brokers do not list a group that the caller may not describe. A caller that may
-// describe the cluster sees all groups, and gets ErrForbidden for those whose offsets it may not read.
-func (a *Admin) SchedulerGroups(ctx context.Context, own string, partitions map[string][]int32) (found []group.SchedulerGroup, searched int, err error) {
-	search, err := a.SearchSchedulers(ctx, own, partitions)
-	return search.Groups, search.Searched, err
-}
-
-// SearchSchedulers is like SchedulerGroups, and also returns the groups' commits. The result is never nil.
+// describe the cluster sees all groups, and gets connection.ErrForbidden for those whose offsets it may not read.
 func (a *Admin) SearchSchedulers(ctx context.Context, own string, partitions map[string][]int32) (*group.SchedulerSearch, error) {
 	return group.FindSchedulers(ctx, a.handle, own, partitions)
 }

@@ -55,12 +55,12 @@ func TestSchedulerGroupsOmitsOrdinaryConsumerGroups(t *testing.T) {
 			for p := range n {
 				partitions = append(partitions, p)
 			}
-			found, _, err := admin.SchedulerGroups(t.Context(), name, map[string][]int32{name: partitions})
+			search, err := admin.SearchSchedulers(t.Context(), name, map[string][]int32{name: partitions})
 			require.NoError(t, err)
 			require.Equal(t, []group.SchedulerGroup{
 				{ID: name + "-candidate", Topics: map[string][]int32{name: nil}},
 				{ID: name + "-scheduler", Topics: map[string][]int32{name: {0}}},
-			}, found)
+			}, search.Groups)
 		}
 	}
 	testkafka.Each(t, test)
@@ -83,10 +83,10 @@ func TestSearchForSchedulerGroupsBatchesOffsetFetches(t *testing.T) {
 		requests.Add(1)
 		return nil, nil, false
 	})
-	found, searched, err := admin.SchedulerGroups(t.Context(), "own", map[string][]int32{"a": {0}})
+	search, err := admin.SearchSchedulers(t.Context(), "own", map[string][]int32{"a": {0}})
 	require.NoError(t, err)
-	require.Len(t, found, 1)
-	require.Equal(t, 150, searched)
+	require.Len(t, search.Groups, 1)
+	require.Equal(t, 150, search.Searched)
 	require.EqualValues(t, 2, requests.Load())
 }
 
