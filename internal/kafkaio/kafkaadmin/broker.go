@@ -3,6 +3,7 @@ package kafkaadmin
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/IBM/sarama"
 
@@ -72,4 +73,9 @@ func (a *Admin) BrokerConfigs(ctx context.Context, b BrokerInfo, names ...string
 		return nil, fmt.Errorf("read the settings of broker %d: %w", b.ID, err)
 	}
 	return values, nil
+}
+
+// OffsetsRetention returns the brokers' offsets.retention.minutes. Unanswered tells whether an error may pass.
+func (a *Admin) OffsetsRetention(ctx context.Context) (time.Duration, error) {
+	return a.handle.OffsetsRetention(ctx)
 }
