@@ -5,7 +5,8 @@
 //
 // docs/reference/configuration.md and DefaultYAML are generated from the comments of the Config fields.
 //
-// This package is a part of the service. An application needs it only to share the scheduler's topic names, through Load.
+// An application needs this package only to share the scheduler's topic names and brokers. It may rely on Load, Config.Layout
+// and Config.Kafka.Brokers. The other names are exported for the service, and may change in any release.
 package config
 
 //go:generate go test . -run TestGeneratedFilesAreUpToDate -update

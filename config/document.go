@@ -21,7 +21,7 @@ const maxNodes = 100_000
 // maxProblems limits the problems reported for one file. A file with more is probably not a configuration.
 const maxProblems = 100
 
-// wholeFile is the FieldError.Path of a problem that concerns no single key.
+// wholeFile is the fieldError.Path of a problem that concerns no single key.
 const wholeFile = "the file"
 
 const nullTag = "!!null"
@@ -62,7 +62,7 @@ func parseDocument(file string, text []byte) (*document, error) {
 	}
 	d.lookalikes = d.located(yamltext.Lookalikes(yamltext.CodeLines(text)))
 	if file != "" && !setsAnything(d.values) {
-		d.warnings = append(d.warnings, &FieldError{Path: wholeFile, Where: file, Want: "it is empty or sets no key, so the defaults apply"})
+		d.warnings = append(d.warnings, &fieldError{Path: wholeFile, Where: file, Want: "it is empty or sets no key, so the defaults apply"})
 	}
 	return d, nil
 }
@@ -100,7 +100,7 @@ func (d *document) syntaxError(err error, text []byte) error {
 
 func (d *document) located(mistakes []yamltext.Mistake) (p problems) {
 	for _, m := range mistakes {
-		p = append(p, &FieldError{Path: wholeFile, Where: d.file + ":" + strconv.Itoa(m.Line), Want: m.Text})
+		p = append(p, &fieldError{Path: wholeFile, Where: d.file + ":" + strconv.Itoa(m.Line), Want: m.Text})
 	}
 	return p
 }

@@ -22,7 +22,7 @@ const (
 )
 
 // Load reads and validates a configuration. From highest precedence to lowest, the inputs are overrides (key to value, as
-// from flags), the environment, the file at path if given, and the defaults. The error joins a *FieldError for each problem.
+// from flags), the environment, the file at path if given, and the defaults. The error joins a *fieldError for each problem.
 //
 // If sources is empty, the result has the patterns *-delay and *-retry, so that Layout and the commands find topics by their
 // conventional names. A scheduler must not run on those: see LoadChosen.
@@ -165,7 +165,7 @@ func (d *decoder) decode(values map[string]any, known problems) (*Config, proble
 func (p problems) explain(lookalikes problems) problems {
 	all := slices.Clone(lookalikes)
 	for _, e := range p {
-		if slices.ContainsFunc(lookalikes, func(l *FieldError) bool { return l.Where == e.Where }) {
+		if slices.ContainsFunc(lookalikes, func(l *fieldError) bool { return l.Where == e.Where }) {
 			continue
 		}
 		if text := yamltext.Lookalike(e.Value); text != "" {
@@ -276,7 +276,7 @@ func unknownOverrides(overrides map[string]string) problems {
 			p[len(p)-1].Where = "flag"
 		}
 	}
-	slices.SortFunc(p, func(a, b *FieldError) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(p, func(a, b *fieldError) int { return strings.Compare(a.Path, b.Path) })
 	return p
 }
 
@@ -320,7 +320,7 @@ func nearestVariable(name string, known []string) string {
 // concern reports whether the list already has a problem for the key at path, or for a section that contains the
 // key. Callers use it so that a value that failed to parse is not also reported as missing.
 func (p problems) concern(path string) bool {
-	return slices.ContainsFunc(p, func(e *FieldError) bool {
+	return slices.ContainsFunc(p, func(e *fieldError) bool {
 		rest, ok := strings.CutPrefix(path, e.Path)
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	})

@@ -302,7 +302,7 @@ group.rebalance_drain is "2m" (scheduler.yaml:4): want less than group.rebalance
 	require.ErrorAs(t, err, &all)
 	require.Len(t, all.Unwrap(), 5)
 	for _, e := range all.Unwrap() {
-		var f *FieldError
+		var f *fieldError
 		require.True(t, errors.As(e, &f))
 		require.NotEmpty(t, f.Path)
 		require.NotEmpty(t, f.Want)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// FieldError is one problem in a configuration.
-type FieldError struct {
+// fieldError is one problem in a configuration.
+type fieldError struct {
 	Path  string // the key, such as sources[1].retry.jitter
 	Value string // the value as it was written
 	Want  string // what is wrong, and how to fix it
@@ -15,7 +15,7 @@ type FieldError struct {
 }
 
 // Error implements error.
-func (e *FieldError) Error() string {
+func (e *fieldError) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Path)
 	if e.Value != "" {
@@ -39,10 +39,10 @@ func shorten(s string) string {
 }
 
 // problems collects all errors of a configuration, so that a user can fix them in one pass.
-type problems []*FieldError
+type problems []*fieldError
 
 func (p *problems) add(path, value, want string) {
-	*p = append(*p, &FieldError{Path: path, Value: value, Want: want})
+	*p = append(*p, &fieldError{Path: path, Value: value, Want: want})
 }
 
 func (p problems) err() error {

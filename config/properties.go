@@ -47,7 +47,7 @@ func (d *decoder) readProperties(c *Config) bool {
 	}{{"ignored", r.Ignored}, {"overridden", r.Overridden}} {
 		if len(list.names) > 0 {
 			names := strings.Join(list.names[:min(len(list.names), maxProblems)], ", ")
-			d.warnings = append(d.warnings, &FieldError{Path: propertiesKey, Where: path, Want: list.what + ": " + names})
+			d.warnings = append(d.warnings, &fieldError{Path: propertiesKey, Where: path, Want: list.what + ": " + names})
 		}
 	}
 	d.origins = map[string]string{}
@@ -65,7 +65,7 @@ func (d *decoder) readProperties(c *Config) bool {
 
 func notesAt(file string, notes []clientprops.Note) (p problems) {
 	for _, n := range notes[:min(len(notes), maxProblems)] {
-		p = append(p, &FieldError{Path: n.Name, Where: lineOf(file, n.Property), Want: n.Text})
+		p = append(p, &fieldError{Path: n.Name, Where: lineOf(file, n.Property), Want: n.Text})
 	}
 	return p
 }
@@ -149,7 +149,7 @@ func mistakenProperties(file string, text []byte) error {
 	if line == 0 && filepath.Ext(file) != ".properties" {
 		return nil
 	}
-	return &FieldError{
+	return &fieldError{
 		Path: wholeFile, Where: lineOf(file, clientprops.Property{Line: line}),
 		Want: "found a Kafka client's properties, want YAML: name the properties file in " + propertiesKey + ", or pass --set " + propertiesKey + "=FILE",
 	}

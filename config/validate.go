@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Validate checks the whole configuration. The error joins a *FieldError for each problem.
+// Validate checks the whole configuration. The error joins a *fieldError for each problem.
 func (c *Config) Validate() error { return c.check().err() }
 
 func (c *Config) check() problems {

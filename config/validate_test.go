@@ -251,6 +251,6 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 
 func TestInvalidSettingErrorTruncatesLongSettingValue(t *testing.T) {
 	t.Parallel()
-	e := &FieldError{Path: "a", Value: string(make([]byte, 1000)), Want: "want b"}
+	e := &fieldError{Path: "a", Value: string(make([]byte, 1000)), Want: "want b"}
 	require.Less(t, len(e.Error()), 400)
 }
