@@ -18,7 +18,7 @@ type decoder struct {
 	expansions         []expansion
 	given              map[string]bool   // paths of the values and lists that were set
 	origins            map[string]string // for each key set by kafka.properties_file, the line and property that set it
-	ignoreBare         bool              // treat a "retry:" key without a value as absent, as release 0.1.0 does
+	ignoreBare         bool              // treat a "retry:" key without a value as absent
 }
 
 // section decodes a map into a struct. It ignores unknown keys, which were reported before decoding.

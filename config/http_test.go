@@ -27,6 +27,6 @@ func TestMetricsArePerPartitionByDefault(t *testing.T) {
 	require.ErrorContains(t, err, "want partition or topic")
 
 	c := Default()
-	c.HTTP = HTTP{Listen: "127.0.0.1:0"} // a Go program written for 0.1.0 leaves MetricsPer empty
+	c.HTTP = HTTP{Listen: "127.0.0.1:0"} // MetricsPer may be empty
 	require.NoError(t, c.Validate())
 }

@@ -102,12 +102,12 @@ func (ch choice) decodeFile(doc *document, values map[string]any, overrides map[
 	d := &decoder{choice: ch}
 	c, found := d.decode(values, slices.Concat(doc.problems, unknownOverrides(overrides)))
 	if len(found) > 0 && len(doc.problems) == 0 {
-		// The errors may come from a "retry:" key without a value, which release 0.1.0 ignored. Decode again without such
-		// keys, so that files written for 0.1.0 still load.
-		earlier := &decoder{choice: ch, ignoreBare: true}
-		if old, wrong := earlier.decode(values, unknownOverrides(overrides)); len(wrong) == 0 {
-			d = earlier
-			c = old
+		// The errors may come from a "retry:" key without a value, which turns on the default retry policy. Existing
+		// files have such keys beside settings that conflict with it, so decode again without them.
+		lenient := &decoder{choice: ch, ignoreBare: true}
+		if without, wrong := lenient.decode(values, unknownOverrides(overrides)); len(wrong) == 0 {
+			d = lenient
+			c = without
 			found = nil
 		}
 	}

@@ -45,7 +45,7 @@ func TestRateFlagParsesRatesPerSecondMinuteOrHour(t *testing.T) {
 	require.ErrorContains(t, new(RateFlag).Set("5/x"), "want a rate such as")
 }
 
-// Release 0.2.0 parsed --rate as a float.
+// Scripts pass --rate as a plain float.
 func FuzzRateFlagKeepsFloats(f *testing.F) {
 	for _, text := range []string{"0", "-0", "50", "1.000", "2.500", ".5", "5.", "+7", "-1", "010", "1e3", "1E-12", "1e300", "0x1p-2", "0x_1p4", "Inf", "NaN"} {
 		f.Add(text)

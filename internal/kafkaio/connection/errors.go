@@ -25,7 +25,7 @@ var ErrNoLeader = errors.New("the partition has no leader")
 // ErrForbidden means that an ACL denies an operation. Package kafka exports it.
 var ErrForbidden = acl.ErrDenied
 
-// ErrLogin means that the SASL login failed. Package kafka exports it.
+// ErrLogin means that a broker answers, but the SASL login fails.
 var ErrLogin = errors.New("the SASL login failed")
 
 // WrapForbidden wraps authorization errors in ErrForbidden.

@@ -13,7 +13,7 @@ import (
 // is wrongly given up can hide evidence of earlier deliveries.
 const unsupportedAfter = 3
 
-// ErrUnsupported means that the cluster does not implement a request. Package kafka exports it.
+// ErrUnsupported means that the cluster does not implement a request.
 var ErrUnsupported = errors.New("the cluster does not support the request")
 
 // unsupportedError names a request that the cluster lacks. However the cluster has shown that, it also matches sarama's error for it.

@@ -26,7 +26,7 @@ const singleTries = 3
 
 var errThrottled = errors.New("throttled by a broker quota: raise consumer_byte_rate (or request_percentage) for the Kafka user or client id")
 
-// ErrNoRecord means that an offset holds no record that a consumer would see. Package kafka exports it.
+// ErrNoRecord means that an offset holds no record that a consumer would see.
 var ErrNoRecord = errors.New("there is no record")
 
 // RecordAt reads the committed record at an offset. limit bounds the decompressed batch.

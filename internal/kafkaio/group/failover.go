@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
-// EvictedAfter is the silence after which a member with fast failover is evicted. Package kafka exports it.
+// EvictedAfter is the silence after which a member with fast failover is evicted.
 const EvictedAfter = 2 * time.Second
 
 const (

@@ -18,7 +18,7 @@ import (
 	"delay-scheduler/internal/offset/evidence"
 )
 
-// ErrFencedInstance means that another process has joined with our instance id. Package kafka exports it.
+// ErrFencedInstance means that another process has joined with our instance id.
 var ErrFencedInstance = errors.New("another process uses the same group.instance_id")
 
 var (

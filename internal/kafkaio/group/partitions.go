@@ -32,7 +32,7 @@ func (s subscription) counts() string {
 }
 
 // AnnouncedPartitions returns how many partitions each of a member's topics had when the member joined. It returns nil if the
-// member did not say so, as releases up to 0.3.0 do not.
+// member did not say so.
 func AnnouncedPartitions(member *sarama.ConsumerGroupMemberMetadata) map[string]int {
 	fields := strings.Split(parsePairs(member.UserData)[partitionsKey], countSeparator)
 	if len(fields) != len(member.Topics) {

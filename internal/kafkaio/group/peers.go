@@ -99,8 +99,7 @@ func (ps *peers) newPeer(id string, m *sarama.GroupMemberDescription) *peer {
 
 func (ps *peers) alone() bool { return ps.known && len(ps.byID) == 0 }
 
-// watched returns the peers whose commits can be read. There are none while the group has a member that does not take part, such
-// as one of release 0.3.0.
+// watched returns the peers whose commits can be read. There are none while the group has a member that does not take part.
 func (ps *peers) watched() (list []*peer) {
 	for _, p := range ps.byID {
 		if p.announced == "" {

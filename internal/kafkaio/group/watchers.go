@@ -46,5 +46,5 @@ func (s *strategy) AssignmentData(member string, topics map[string][]int32, gene
 	return data, err
 }
 
-// isExcused reports whether the current assignment excuses this member from watching. A leader of release 0.4.0 excuses nobody.
+// isExcused reports whether the current assignment excuses this member from watching.
 func (s *strategy) isExcused() bool { return parsePairs(s.assigned)[excusedKey] != "" }

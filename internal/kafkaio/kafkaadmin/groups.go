@@ -38,12 +38,11 @@ type GroupMember struct {
 type Subscription struct {
 	Topics []string
 	// Announced holds the key-value pairs that the member sent when it joined (group.Options.Announce).
-	// It is nil for other programs and for older schedulers.
+	// It is nil if the member announced nothing, as other programs do.
 	Announced map[string]string
 	// Assigned lists the member's partitions by topic. It is empty until the group is stable.
 	Assigned map[string][]int32
-	// Partitions is how many partitions each topic had when the member joined. It is nil for other programs and for releases
-	// up to 0.3.0.
+	// Partitions is how many partitions each topic had when the member joined. It is nil if the member did not say so.
 	Partitions map[string]int
 }
 

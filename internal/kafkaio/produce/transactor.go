@@ -23,10 +23,12 @@ import (
 // crashed producer's open transaction blocks consumers.
 const DefaultTransactionTimeout = 30 * time.Second
 
-// Package kafka exports and documents these errors.
 var (
+	// ErrReplaced means that another producer took over the transactional id. Its class is kafkaio.Fatal.
 	ErrReplaced = errors.New("another producer uses the transactional id")
-	ErrInDoubt  = errors.New("the transaction may or may not be committed")
+	// ErrInDoubt means that a transaction's commit was requested, but its outcome is unknown.
+	// To learn the outcome, read the group's committed offsets once the transaction has ended.
+	ErrInDoubt = errors.New("the transaction may or may not be committed")
 )
 
 // TransactorOptions configure a Transactor.
