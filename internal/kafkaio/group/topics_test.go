@@ -100,7 +100,7 @@ func TestMemberWithoutTopicsStaysOutOfGroup(t *testing.T) {
 
 func TestAssignmentConvergesAfterChurn(t *testing.T) {
 	t.Parallel()
-	b := testkafka.Fake(t)
+	b := testkafka.Need(t) // kfake may never evict a member whose connection closed while it waited for its join.
 	topic := testkafka.UniqueName(t)
 	b.CreateTopic(topic, 6, nil)
 	o := groupOptions(b, topic, topic)
