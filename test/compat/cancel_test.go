@@ -39,44 +39,6 @@ func (d *deployment) formats() map[string]int {
 	return formats
 }
 
-func TestRollbackAfterCancelsResendsNothing(t *testing.T) {
-	t.Parallel()
-	v010 := needRelease(t, "0.1.0")
-	d := deploy(t, 1, "")
-	d.produce(named(d.delayed(0, "pending", time.Hour), "pending")) // keeps the committed offset at 0
-	var records []*kgo.Record
-	var want []string
-	for i := range 90 {
-		name := fmt.Sprint("order-", i)
-		soon := named(d.delayed(0, name, time.Duration(i*37%300)*time.Millisecond), name)
-		// Version 0.1.0 ignores cancels, so the records to be cancelled must not fall due during the test.
-		victim := named(d.delayed(0, "victim", time.Hour), name)
-		victim.Key = soon.Key
-		switch i % 3 {
-		case 0:
-			records, want = append(records, soon), append(want, name)
-		case 1:
-			records, want = append(records, victim, soon), append(want, name)
-		case 2:
-			records = append(records, victim, d.record("-delay", 0, name, "delay-cancel", name))
-		}
-	}
-	d.produce(records...)
-	s := d.start(current, "run")
-	d.requireDelivered(d.name, want)
-	await(t, "pending records", 1, s.pending)
-	s.stop()
-	require.Equal(t, map[string]int{"ds1": 1}, d.formats())
-	d.requireDelivered(d.name+"-dlq", nil)
-
-	s = d.start(v010, "run")
-	want = append(want, d.wave("after", 1)...)
-	d.requireDelivered(d.name, want)
-	s.requireMetadataAccepted()
-	s.stop()
-	d.requireDelivered(d.name+"-dlq", nil)
-}
-
 // Version 0.1.0 keeps a record with a delay-name but no key pending. Later versions must dead-letter it, even though the
 // commit from 0.1.0 marks the dead-lettered records around it as complete.
 func TestKeylessRecordWithDelayNameMovesToDLQAfterUpgrade(t *testing.T) {
@@ -94,9 +56,8 @@ func TestKeylessRecordWithDelayNameMovesToDLQAfterUpgrade(t *testing.T) {
 	await(t, "pending records", 2, s.pending)
 	s.stop()
 
-	// The second start and the rollback read the commits that the upgrade wrote.
-	for i, v := range []version{current, current, v010} {
-		s = d.start(v, "run")
+	for i := range 2 { // The second start reads the commit of the first.
+		s = d.start(current, "run")
 		want = append(want, d.wave(fmt.Sprint("after-", i), 1)...)
 		d.requireDelivered(d.name, want)
 		d.requireDelivered(d.name+"-dlq", append(refused, "keyless"))

@@ -15,26 +15,6 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// Release 0.3.0 runs beside the checkpoints in its progress topic, and they are still found afterwards.
-func TestCheckpointSurvivesRollback(t *testing.T) {
-	eachDelivery(t, only("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
-		d.produce(d.delayed(0, "pending", time.Hour))
-		var want []string
-		for _, v := range []version{current, release} {
-			s := d.start(v, "run")
-			want = d.deliver(want, v.name, 1)
-			s.requireMetadataAccepted()
-			s.stop()
-		}
-		d.deleteGroup(d.name)
-
-		s := d.start(current, "run")
-		await(t, "the delivered records are held", true, func() bool { return slices.Contains(s.degraded(), "held") })
-		d.deliver(want, "after", 1)
-		s.stop()
-	})
-}
-
 func (d *deployment) deleteGroup(group string) {
 	d.t.Helper()
 	deleted, err := testkafka.Admin(d.t, d.broker).DeleteGroup(d.t.Context(), group)
@@ -45,7 +25,7 @@ func (d *deployment) deleteGroup(group string) {
 // All three partitions have committed offset 1. Partition 0 loses its commit, and the others are set back to 0. Only the
 // checkpoint says that 0 has delivered a record, and that 2 has a held one.
 func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 3, "")
 		source := d.name + "-delay"
 		want := d.produce(d.delayed(0, "commit lost", 0), d.delayed(1, "set back", 0))
@@ -80,7 +60,7 @@ func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
 // A copy arrives after its record was cancelled. The record and the cancel are then deleted, so only the checkpoint says that
 // the copy was rejected.
 func TestCheckpointKeepsVerdictsAfterUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		source := d.name + "-delay"
 		d.produce(d.delayed(0, "postponed", time.Hour))
@@ -106,9 +86,9 @@ func TestCheckpointKeepsVerdictsAfterUpgradeAndRollback(t *testing.T) {
 	})
 }
 
-// Releases up to 0.5.0 ignore the commit in a checkpoint, and still hold records because of the checkpoint itself.
+// The commit is deleted before it can have expired, so the checkpoint causes a hold although it has a copy of the commit.
 func TestCheckpointWithCommitIsReadAfterRollback(t *testing.T) {
-	eachDelivery(t, since("0.4.0"), 1, func(t *testing.T, d *deployment, release version) {
+	eachDelivery(t, lastRelease, 1, func(t *testing.T, d *deployment, release version) {
 		d.produce(d.delayed(0, "pending", time.Hour))
 		s := d.start(current, "run")
 		want := d.deliver(nil, "before", 1)
@@ -136,7 +116,7 @@ func (d *deployment) expireCommits() {
 }
 
 func TestCheckpointReplacesExpiredCommitAfterUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "").with("\nsources:", smallCommits)
 		paused := d.name + "-paused"
 		d.broker.CreateTopic(paused, 1, nil)

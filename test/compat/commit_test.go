@@ -37,16 +37,12 @@ func (d *deployment) requireSameAnswer(release version, args ...string) []string
 // predictionFields matches the JSON fields of predicted progress, which the current version omits for exact progress.
 var predictionFields = regexp.MustCompile(`^(len\()?\[\d+\]\.(encoding|lanes|pending_exceptions)\b`)
 
-// readingsLane matches the dummy lane that stores offset.Readings. Releases before 0.3.0 count its segment as predicted progress.
-var readingsLane = regexp.MustCompile(`\.lane = "c081`)
-
 // requireSameCommit requires that both versions decode the delay topic's commits alike.
 func (d *deployment) requireSameCommit(release version) []string {
 	d.t.Helper()
 	args := []string{"offsets", "show", "--topic", d.name + "-delay"}
 	was := d.answer(release, args...)
-	showsReadings := !release.since("0.3.0") && slices.ContainsFunc(was, readingsLane.MatchString)
-	if d.commits(exact) > 0 || showsReadings {
+	if d.commits(exact) > 0 {
 		was = slices.DeleteFunc(was, predictionFields.MatchString)
 	}
 	requireKept(d.t, was, d.answer(current, args...))
@@ -55,39 +51,51 @@ func (d *deployment) requireSameCommit(release version) []string {
 
 // The commit under test describes a hold, completed records above a pending one, and a target with overdue records.
 func TestCommitsSurviveUpgradeAndRollback(t *testing.T) {
-	eachCommit(t, since("0.1.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "")
-		var held []string
-		for i := range 3 {
-			r := d.delayed(0, fmt.Sprint("held-", i), time.Hour)
-			r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
-			held = append(held, d.produce(r)...)
+	eachMove(t, since("0.1.0"), moveCommit)
+}
+
+func moveCommit(t *testing.T, from, to version) {
+	d := deploy(t, 1, "")
+	var held []string
+	for i := range 3 {
+		r := d.delayed(0, fmt.Sprint("held-", i), time.Hour)
+		r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
+		held = append(held, d.produce(r)...)
+	}
+	s := d.start(from, "run")
+	isHeld := func() bool { return slices.Contains(s.degraded(), "held") }
+	await(t, "the hold", true, isHeld)
+	absent := d.name + "-absent"
+	d.produce(d.delayed(0, "pending", time.Hour), d.waiting(0, "waiting", absent))
+	want := d.wave("before", 1)
+	d.requireDelivered(d.name, want)
+	s.stop()
+
+	shown := d.requireSameCommit(older(from, to))
+	require.Subset(t, shown, []string{"[0].committed = 0", "[0].held.below = 3", "[0].counted.pending = 5", "[0].counted.done = 100"})
+
+	d.broker.CreateTopic(absent, 1, nil)
+	s = d.start(to, "run")
+	await(t, "the hold", true, isHeld)
+	want = append(want, d.wave("after", 1)...)
+	d.requireDelivered(d.name, want)
+	d.requireDelivered(absent, []string{"waiting"})
+	s.requireMetadataAccepted()
+
+	// The operator's decision on a hold is stored too, so write it with the version that is not running.
+	d.cli(from, "offsets", "accept", "--overdue", "send", "--yes", "--wait", timeout.String())
+	await(t, "pending records", 1, s.pending)
+	s.stop()
+	d.requireDelivered(d.name, append(want, held...))
+}
+
+func TestCommitsWithoutProgressTopicSurviveRollback(t *testing.T) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
+		for name, move := range map[string]func(t *testing.T, from, to version){
+			"hold": moveCommit, "cancels": moveCancels, "many targets": moveManyTargets, "carried": moveCarried,
+		} {
+			t.Run(name, func(t *testing.T) { t.Parallel(); move(t, predicting, release) })
 		}
-		s := d.start(from, "run")
-		isHeld := func() bool { return slices.Contains(s.degraded(), "held") }
-		await(t, "the hold", true, isHeld)
-		absent := d.name + "-absent"
-		d.produce(d.delayed(0, "pending", time.Hour), d.waiting(0, "waiting", absent))
-		want := d.wave("before", 1)
-		d.requireDelivered(d.name, want)
-		s.stop()
-
-		shown := d.requireSameCommit(older(from, to))
-		require.Subset(t, shown, []string{"[0].committed = 0", "[0].held.below = 3", "[0].counted.pending = 5", "[0].counted.done = 100"})
-
-		d.broker.CreateTopic(absent, 1, nil)
-		s = d.start(to, "run")
-		await(t, "the hold", true, isHeld)
-		want = append(want, d.wave("after", 1)...)
-		d.requireDelivered(d.name, want)
-		d.requireDelivered(absent, []string{"waiting"})
-		s.requireMetadataAccepted()
-
-		// The operator's decision on a hold is stored too, so write it with the version that is not running.
-		d.cli(from, "offsets", "accept", "--overdue", "send", "--yes", "--wait", timeout.String())
-		await(t, "pending records", 1, s.pending)
-		s.stop()
-		d.requireDelivered(d.name, append(want, held...))
 	})
 }
 

@@ -22,86 +22,118 @@ func position(r *kgo.Record) string {
 // The cancelled records are due, and their target is resumed while no scheduler runs. So the next version sends them at
 // once unless it obeys the cancels that follow them in the log.
 func TestCancelsSurviveUpgradeAndRollback(t *testing.T) {
-	eachCommit(t, since("0.2.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "")
-		paused, source := d.name+"-paused", d.name+"-delay"
-		d.broker.CreateTopic(paused, 1, nil)
-		d.cli(from, "targets", "pause", paused)
-		waiting := testkafka.ProduceTo(t, d.broker,
-			d.waiting(0, "kept", paused), d.waiting(0, "first", paused), d.waiting(0, "second", paused),
-			named(d.waiting(0, "named", paused), "order-1"), named(d.delayed(0, "moved", time.Hour), "order-2"))
-		s := d.start(from, "run")
-		want := d.wave("before", 1)
-		d.requireDelivered(d.name, want)
-		d.cli(from, "send", "--topic", source, "--key", "named", "--cancel", "order-1")
-		d.cli(from, "pending", "reschedule", "--name", "order-2", "--delay", "2h", "--yes")
-		d.cli(from, "pending", "cancel", position(waiting[1]), position(waiting[2]), "--yes")
-		await(t, "pending records", 2, s.pending)
-		s.stop()
+	eachMove(t, since("0.2.0"), moveCancels)
+}
 
-		format := "ds2"
-		if from.keepsExactProgress() { // The commit has the verdict on the rescheduled copy.
-			format = "ds3"
-		}
-		require.Equal(t, map[string]int{format: 1}, d.formats())
-		info, err := offset.Inspect(testkafka.Committed(t, d.broker, d.name, source)[0].Metadata)
-		require.NoError(t, err)
-		require.EqualValues(t, d.written(), info.Floor, "the control record is the last")
-		d.requireHeaderWritten("delay-control")
-		release := older(from, to)
-		require.Contains(t, d.requireSameCommit(release), "[0].counted.pending = 2")
-		require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(waiting[1])), `.state = "cancelled"`)
+func moveCancels(t *testing.T, from, to version) {
+	d := deploy(t, 1, "")
+	paused, source := d.name+"-paused", d.name+"-delay"
+	d.broker.CreateTopic(paused, 1, nil)
+	d.cli(from, "targets", "pause", paused)
+	waiting := testkafka.ProduceTo(t, d.broker,
+		d.waiting(0, "kept", paused), d.waiting(0, "first", paused), d.waiting(0, "second", paused),
+		named(d.waiting(0, "named", paused), "order-1"), named(d.delayed(0, "moved", time.Hour), "order-2"))
+	s := d.start(from, "run")
+	want := d.wave("before", 1)
+	d.requireDelivered(d.name, want)
+	d.cli(from, "send", "--topic", source, "--key", "named", "--cancel", "order-1")
+	d.cli(from, "pending", "reschedule", "--name", "order-2", "--delay", "2h", "--yes")
+	d.cli(from, "pending", "cancel", position(waiting[1]), position(waiting[2]), "--yes")
+	await(t, "pending records", 2, s.pending)
+	s.stop()
 
-		d.cli(from, "targets", "resume", paused)
-		s = d.start(to, "run")
-		d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
-		d.requireDelivered(paused, []string{"kept"})
-		await(t, "pending records", 1, s.pending)
+	format := "ds2"
+	if from.keepsExactProgress() { // The commit has the verdict on the rescheduled copy.
+		format = "ds3"
+	}
+	require.Equal(t, map[string]int{format: 1}, d.formats())
+	info, err := offset.Inspect(testkafka.Committed(t, d.broker, d.name, source)[0].Metadata)
+	require.NoError(t, err)
+	require.EqualValues(t, d.written(), info.Floor, "the control record is the last")
+	d.requireHeaderWritten("delay-control")
+	release := older(from, to)
+	require.Contains(t, d.requireSameCommit(release), "[0].counted.pending = 2")
+	require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(waiting[1])), `.state = "cancelled"`)
 
-		// One version's command must find the cancel's receipt in a commit that the other version writes.
-		d.cli(from, "pending", "cancel", "--name", "order-2", "--yes")
-		await(t, "pending records", 0, s.pending)
-		s.requireMetadataAccepted()
-		s.stop()
-		d.requireDelivered(d.name+"-dlq", nil)
-	})
+	d.cli(from, "targets", "resume", paused)
+	s = d.start(to, "run")
+	d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
+	d.requireDelivered(paused, []string{"kept"})
+	await(t, "pending records", 1, s.pending)
+
+	// One version's command must find the cancel's receipt in a commit that the other version writes.
+	d.cli(from.orCurrent(), "pending", "cancel", "--name", "order-2", "--yes")
+	await(t, "pending records", 0, s.pending)
+	s.requireMetadataAccepted()
+	s.stop()
+	d.requireDelivered(d.name+"-dlq", nil)
 }
 
 // The test uses 20 lanes, because the commit format ds1 can store horizons for only 15.
 func TestProgressOfManyTargetsSurvivesVersionChange(t *testing.T) {
-	eachCommit(t, since("0.2.0"), func(t *testing.T, from, to version) {
-		const lanes = 20
-		d := deploy(t, 1, "")
-		var records []*kgo.Record
-		for i := range 10 * lanes {
-			records = append(records, d.waiting(0, "waiting", fmt.Sprint(d.name, "-absent-", i%lanes)), d.delayed(0, fmt.Sprint("sent-", i), 0))
-		}
-		var want []string
-		for _, value := range d.produce(records...) {
-			if value != "waiting" {
-				want = append(want, value)
-			}
-		}
-		s := d.start(from, "run", "--set", "delivery=exactly-once")
-		d.requireDelivered(d.name, want)
-		hasLanes := !from.keepsExactProgress()
-		if hasLanes {
-			// A new group commits as ds1 until DescribeGroups has shown that all members read ds2.
-			await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
-		} else {
-			s.awaitProgress("exact")
-			await(t, "exact commits", 1, func() int { return d.commits(exact) })
-		}
-		s.Kill() // After a clean stop, the commit would list pending records instead of lanes.
-		shown := d.requireSameCommit(older(from, to))
-		if hasLanes {
-			require.Contains(t, shown, fmt.Sprint("len([0].lanes) = ", lanes))
-		}
+	eachMove(t, since("0.2.0"), moveManyTargets)
+}
 
-		s = d.start(to, "run", "--set", "delivery=exactly-once")
-		d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
-		await(t, "pending records", 10*lanes, s.pending)
-		s.requireMetadataAccepted()
-		s.stop()
-	})
+func moveManyTargets(t *testing.T, from, to version) {
+	const lanes = 20
+	d := deploy(t, 1, "")
+	var records []*kgo.Record
+	for i := range 10 * lanes {
+		records = append(records, d.waiting(0, "waiting", fmt.Sprint(d.name, "-absent-", i%lanes)), d.delayed(0, fmt.Sprint("sent-", i), 0))
+	}
+	var want []string
+	for _, value := range d.produce(records...) {
+		if value != "waiting" {
+			want = append(want, value)
+		}
+	}
+	s := d.start(from, "run", "--set", "delivery=exactly-once")
+	d.requireDelivered(d.name, want)
+	hasLanes := !from.keepsExactProgress()
+	if hasLanes {
+		// A release commits as ds1 until DescribeGroups has shown that all members read ds2.
+		await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
+	} else {
+		s.awaitProgress("exact")
+		await(t, "exact commits", 1, func() int { return d.commits(exact) })
+	}
+	s.Kill() // After a clean stop, the commit would list pending records instead of lanes.
+	shown := d.requireSameCommit(older(from, to))
+	if hasLanes {
+		require.Contains(t, shown, fmt.Sprint("len([0].lanes) = ", lanes))
+	}
+
+	s = d.start(to, "run", "--set", "delivery=exactly-once")
+	d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
+	await(t, "pending records", 10*lanes, s.pending)
+	s.requireMetadataAccepted()
+	s.stop()
+}
+
+// cancelAt appends a control record for a record that has been produced.
+func (d *deployment) cancelAt(victim *kgo.Record) {
+	d.t.Helper()
+	d.produce(d.controlFor(victim))
+}
+
+func (d *deployment) controlFor(victim *kgo.Record) *kgo.Record {
+	d.t.Helper()
+	topics, err := testkafka.Admin(d.t, d.broker).ListTopics(d.t.Context(), victim.Topic)
+	require.NoError(d.t, err)
+	control := delay.Control{
+		Topic: victim.Topic, TopicID: offset.TopicID(topics[victim.Topic].ID).String(),
+		Partition: victim.Partition, Offsets: []int64{victim.Offset},
+	}
+	out := control.Record()
+	return d.record("-delay", int(victim.Partition), string(out.Value), string(out.Headers[0].Key), string(out.Headers[0].Value))
+}
+
+// pendingIn writes a record to each partition that is not due during the test.
+func (d *deployment) pendingIn(partitions int) []*kgo.Record {
+	d.t.Helper()
+	var records []*kgo.Record
+	for p := range partitions {
+		records = append(records, d.delayed(p, "pending", time.Hour))
+	}
+	return testkafka.ProduceTo(d.t, d.broker, records...)
 }

@@ -5,10 +5,12 @@ package compat
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
@@ -17,61 +19,62 @@ import (
 // Partition 0 loses its original record, as if to retention, and partition 1 keeps its own. Each carried copy is in the
 // log twice, and only the commit says that the second was rejected.
 func TestCarriedRecordsArriveOnceAfterUpgradeOrRollback(t *testing.T) {
-	eachCommit(t, since("0.2.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 2, "").withBothGuarantees()
-		paused, source := d.name+"-paused", d.name+"-delay"
-		d.broker.CreateTopic(paused, 1, nil)
-		d.cli(from, "targets", "pause", paused)
-		var originals []*kgo.Record
-		for p := range 2 {
-			r := d.waiting(p, fmt.Sprint("carried-", p), paused)
-			r.Timestamp = time.Now().Add(-13 * time.Hour)
-			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace-id", Value: []byte{0, 0xff}})
-			originals = append(originals, r)
-		}
-		carried := d.produce(originals...)
-
-		s := d.start(from, "run")
-		for _, r := range testkafka.ReadAll(t, d.broker, source, 4, timeout) {
-			if header(r, "delay-carry") != "" {
-				d.produce(&kgo.Record{Topic: source, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
-			}
-		}
-		want := d.wave("before", 2)
-		d.requireDelivered(d.name, want)
-		s.stop()
-		require.Equal(t, map[string]int{"ds3": 2}, d.formats())
-		d.requireHeaderWritten("delay-carry")
-		testkafka.DeleteRecords(t, d.broker, source, 1)
-
-		release := older(from, to)
-		require.Subset(t, d.requireSameCommit(release), []string{
-			"[0].committed = 1", "[0].copies_judged_below = 3", "[0].copies_rejected = 1", "[0].counted.pending = 1",
-			"[1].committed = 1", "[1].copies_judged_below = 3", "[1].copies_rejected = 1", "[1].counted.pending = 1",
-		})
-		require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(originals[0])), `.state = "pending"`)
-
-		d.cli(from, "targets", "resume", paused)
-		s = d.start(to, "run")
-		d.requireDelivered(d.name, append(want, d.wave("after", 2)...))
-		await(t, "pending records", 0, s.pending)
-		s.requireMetadataAccepted()
-		s.stop()
-		d.requireDelivered(paused, carried)
-		d.requireDelivered(d.name+"-dlq", nil)
-		for _, got := range testkafka.ReadAll(t, d.broker, paused, 2, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {
-			original := originals[slices.Index(carried, string(got.Value))]
-			due := fmt.Sprint(original.Timestamp.UnixMilli())
-			require.Equal(t, position(original)+"/"+due, header(got, "delay-id"))
-			require.Equal(t, due, header(got, "delay-due"))
-			require.Equal(t, "\x00\xff", header(got, "trace-id"))
-		}
-	})
+	eachMove(t, since("0.2.0"), moveCarried)
 }
 
-// 0.2.0 does not carry held records, but it must hold the copies that later versions make of them.
+func moveCarried(t *testing.T, from, to version) {
+	d := deploy(t, 2, "").withBothGuarantees()
+	paused, source := d.name+"-paused", d.name+"-delay"
+	d.broker.CreateTopic(paused, 1, nil)
+	d.cli(from, "targets", "pause", paused)
+	var originals []*kgo.Record
+	for p := range 2 {
+		r := d.waiting(p, fmt.Sprint("carried-", p), paused)
+		r.Timestamp = time.Now().Add(-13 * time.Hour)
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace-id", Value: []byte{0, 0xff}})
+		originals = append(originals, r)
+	}
+	carried := d.produce(originals...)
+
+	s := d.start(from, "run")
+	for _, r := range testkafka.ReadAll(t, d.broker, source, 4, timeout) {
+		if header(r, "delay-carry") != "" {
+			d.produce(&kgo.Record{Topic: source, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
+		}
+	}
+	want := d.wave("before", 2)
+	d.requireDelivered(d.name, want)
+	s.stop()
+	require.Equal(t, map[string]int{"ds3": 2}, d.formats())
+	d.requireHeaderWritten("delay-carry")
+	testkafka.DeleteRecords(t, d.broker, source, 1)
+
+	release := older(from, to)
+	require.Subset(t, d.requireSameCommit(release), []string{
+		"[0].committed = 1", "[0].copies_judged_below = 3", "[0].copies_rejected = 1", "[0].counted.pending = 1",
+		"[1].committed = 1", "[1].copies_judged_below = 3", "[1].copies_rejected = 1", "[1].counted.pending = 1",
+	})
+	require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(originals[0])), `.state = "pending"`)
+
+	d.cli(from, "targets", "resume", paused)
+	s = d.start(to, "run")
+	d.requireDelivered(d.name, append(want, d.wave("after", 2)...))
+	await(t, "pending records", 0, s.pending)
+	s.requireMetadataAccepted()
+	s.stop()
+	d.requireDelivered(paused, carried)
+	d.requireDelivered(d.name+"-dlq", nil)
+	for _, got := range testkafka.ReadAll(t, d.broker, paused, 2, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {
+		original := originals[slices.Index(carried, string(got.Value))]
+		due := fmt.Sprint(original.Timestamp.UnixMilli())
+		require.Equal(t, position(original)+"/"+due, header(got, "delay-id"))
+		require.Equal(t, due, header(got, "delay-due"))
+		require.Equal(t, "\x00\xff", header(got, "trace-id"))
+	}
+}
+
 func TestCarriedHeldRecordStaysHeldAfterRollback(t *testing.T) {
-	eachRelease(t, since("0.2.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		d := deploy(t, 2, "").with("-delay]", "-delay], carry: true").exactlyOnce()
 		d.retain(30 * day)
 		var held []string
@@ -160,4 +163,39 @@ func TestMixedVersionGroupKeepsCarryAndExactlyOnceOn(t *testing.T) {
 		second.stop()
 		d.requireDelivered(d.name+"-dlq", nil)
 	})
+}
+
+// withBothGuarantees returns the deployment configured with carry and exactly-once. The delay topic's retention is then one day.
+func (d *deployment) withBothGuarantees() *deployment {
+	d.t.Helper()
+	d.retain(24 * time.Hour)
+	return d.with("-delay]", "-delay], carry: true").exactlyOnce()
+}
+
+// retain sets the retention of the delay topic. Do not raise it and then write records that the earlier value would
+// delete: the broker's retention check may still use that value.
+func (d *deployment) retain(retention time.Duration) {
+	d.t.Helper()
+	testkafka.SetTopicConfig(d.t, d.broker, d.name+"-delay", "retention.ms", strconv.FormatInt(retention.Milliseconds(), 10))
+}
+
+// halfRetained writes one record to each partition. Each record is 13 hours old and has a delay of 30 days.
+func (d *deployment) halfRetained(partitions int) {
+	d.t.Helper()
+	var records []*kgo.Record
+	for p := range partitions {
+		r := d.delayed(p, "old", 30*24*time.Hour)
+		r.Timestamp = time.Now().Add(-13 * time.Hour)
+		records = append(records, r)
+	}
+	d.produce(records...)
+}
+
+// written counts the offsets of the delay topic.
+func (d *deployment) written() (n int) {
+	d.t.Helper()
+	ends, err := testkafka.Admin(d.t, d.broker).ListEndOffsets(d.t.Context(), d.name+"-delay")
+	require.NoError(d.t, err)
+	ends.Each(func(o kadm.ListedOffset) { n += int(o.Offset) })
+	return n
 }

@@ -31,8 +31,8 @@ func (v version) mortalConsumer(t *testing.T, language string) []string {
 }
 
 // The test is not parallel, because it compiles.
-func TestReleasedConsumerContinuesFromCommitThatCountsCrashes(t *testing.T) {
-	for _, release := range needReleases(t, since("0.4.0")) {
+func TestCrashCountsSurviveUpgradeAndRollback(t *testing.T) {
+	for _, release := range needReleases(t, since("0.5.0")) {
 		t.Run(release.name, func(t *testing.T) { continueAfterCrashes(t, release) })
 	}
 }
@@ -50,10 +50,10 @@ func continueAfterCrashes(t *testing.T, release version) {
 			}
 			committed := func() int64 { return testkafka.Committed(t, broker, group, topic)[0].Offset }
 			// run returns the keys that a consumer handles before it dies or has committed all.
-			run := func(program []string, options, fatal string) []string {
+			run := func(program []string) []string {
 				cmd := exec.Command(program[0], program[1:]...)
-				cmd.Args = append(cmd.Args, broker.Addrs()[0], topic, group, options)
-				cmd.Env = []string{"FATAL_KEY=" + fatal}
+				cmd.Args = append(cmd.Args, broker.Addrs()[0], topic, group, counting)
+				cmd.Env = []string{"FATAL_KEY=d"}
 				p := testproc.Run(t, cmd)
 				await(t, "the consumer's end", true, func() bool { return !p.Running() || committed() == 6 })
 				if p.Running() {
@@ -64,21 +64,19 @@ func continueAfterCrashes(t *testing.T, release version) {
 
 			upgraded := current.mortalConsumer(t, language)
 			released := release.mortalConsumer(t, language)
-			if release.since("0.5.0") { // Each adds to the other's count.
-				broker.CreateTopic(topic+"-dlq", 1, nil)
-				for _, program := range [][]string{released, upgraded, released, upgraded} {
-					run(program, counting, "d")
-				}
-				require.Equal(t, []string{"e", "f"}, run(released, counting, "d"))
-				require.Equal(t, "d", string(testkafka.ReadAll(t, broker, topic+"-dlq", 1, timeout)[0].Key))
-				return
+			broker.CreateTopic(topic+"-dlq", 1, nil)
+			// Each run adds to the count of the one before.
+			crashing := [][]string{released, released, released, upgraded}
+			last := upgraded
+			if lastRelease(release) {
+				crashing = [][]string{released, upgraded, released, upgraded}
+				last = released
 			}
-			for range 4 {
-				run(upgraded, counting, "d")
+			for _, program := range crashing {
+				run(program)
 			}
-			require.EqualValues(t, 3, committed())
-			t.Logf("%+v", testkafka.Committed(t, broker, group, topic)[0])
-			require.Equal(t, []string{"d", "e", "f"}, run(released, "{}", "none"))
+			require.Equal(t, []string{"e", "f"}, run(last))
+			require.Equal(t, "d", string(testkafka.ReadAll(t, broker, topic+"-dlq", 1, timeout)[0].Key))
 		})
 	}
 }

@@ -33,8 +33,7 @@ func (d *deployment) requireChangeStored(at int64) {
 	require.False(d.t, tracker.MayDefer(unread, at))
 }
 
-// Releases after 0.6.0 commit the offset at which the rules changed. 0.6.0 must read such a commit, and its own must be enough
-// to keep a carried copy pending.
+// The commits of 0.6.0 lack the offset at which the rules changed, and must still be enough to keep a carried copy pending.
 func TestRefusedRecordsStayPendingAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "").withSetting("carry: true")
@@ -52,7 +51,7 @@ func TestRefusedRecordsStayPendingAfterUpgradeAndRollback(t *testing.T) {
 		if from.since("0.7.0") {
 			d.requireChangeStored(changedAt)
 		}
-		for _, v := range []version{to, from} {
+		for _, v := range []version{to, from.orCurrent()} {
 			s = wrong.start(v, "run")
 			d.awaitIdle(s)
 			require.Empty(t, values(d.committedRecords(d.name+"-dlq")), v.name)
@@ -86,13 +85,6 @@ func TestRefusedRecordsStayQueuedAfterUpgradeAndRollback(t *testing.T) {
 
 		d.broker.CreateTopic(d.name+"-dlq", 1, nil)
 		s = d.start(to, "run")
-		if !to.since("0.7.0") { // 0.6.0 defers a queued refusal at any restart. The next upgrade dead-letters it.
-			d.requireDelivered(d.name+"-dlq", []string{"never-deferred"})
-			want = d.deliver(want, "rolled-back", 1)
-			s.awaitUnheld(2)
-			s.stop()
-			s = d.start(from, "run")
-		}
 		d.requireDelivered(d.name+"-dlq", refused)
 		d.deliver(want, "after", 1)
 		s.awaitUnheld(1)

@@ -79,13 +79,12 @@ func upgradeDev(t *testing.T, release version, end func(*server)) {
 	s.requireMetadataAccepted()
 	s.stop()
 
-	// The files that the newer `scheduler dev` added to its directory must not prevent a rollback.
-	s = serve(t, release, addr, args...)
-	await(t, "pending records after a rollback", 1, s.pending)
-	if release.since("0.3.0") {
+	if lastRelease(release) { // The files that the current version added to the directory must not prevent a rollback.
+		s = serve(t, release, addr, args...)
+		await(t, "pending records after a rollback", 1, s.pending)
 		requireKept(t, schedule, d.answer(release, "schedules", "show", "report"))
+		s.stop()
 	}
-	s.stop()
 }
 
 // printedToken returns the token in the login link that `scheduler dev` prints.

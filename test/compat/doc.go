@@ -1,13 +1,14 @@
-// Package compat tests this checkout against the releases in testproc.Releases, which it builds from git history: the public
-// interfaces and stored data of every release, and mixed groups with the last one. The tests have the build tag compat; run them
-// with `make test-compat`.
+// Package compat tests this checkout against the releases in testproc.Releases, which it builds from git history. The tests have
+// the build tag compat; run them with `make test-compat`.
 //
-// Each test says which releases it is about: since("0.3.0") for a feature of that release, and before, only or needRelease
-// for releases that lack a feature. A new test needs a rollback only to the last release. Do not use lastRelease for a
-// release that lacks a feature, because the next one has it.
+// What any release has stored must open whole. A rollback, a mixed group and the public interfaces are promised only for the last
+// release. So a test takes one of these forms:
 //
-// A test of a mixed group uses lastRelease and never since, so that a new release does not add to its time. It names an older
-// release only if the product has code for members of that release, such as the old commit format for 0.1.0.
+//   - A stored format: eachMove(t, since("0.3.0"), ...), with the first release that writes it. That runs an upgrade from each
+//     such release, and a rollback to the last one. An older release must stop before the current version starts.
+//   - A mixed group, a rollback or an interface: lastRelease, so that a new release does not add to its time.
+//   - Data that only some releases leave behind: before, only or needRelease. Do not use lastRelease for a release that lacks
+//     a feature, because the next one has it.
 //
 // TestOperationsEndAsInLastRelease runs ordinary operations through the last release and this checkout, and compares the
 // targets, the dead letters and the commands' answers. An intended change needs an entry in differences, with its reason.

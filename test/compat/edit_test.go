@@ -36,33 +36,8 @@ func (d *deployment) stopEditedReplay(v version, broker *testkafka.FakeCluster) 
 	return id
 }
 
-func TestOldReleaseRefusesReplayOfEditedRecord(t *testing.T) {
-	eachRelease(t, only("0.2.0"), func(t *testing.T, release version) {
-		broker := testkafka.Fake(t)
-		old := deployOn(t, broker, 2, "mask: []")
-		d := old.with("mask: []", "allow_edits: true")
-		id := d.stopEditedReplay(current, broker)
-
-		s := old.start(release, "dlq", "run")
-		status, answer := s.request(http.MethodPost, api+"/replays/"+id, `{"action":"resume"}`)
-		require.Equal(t, http.StatusBadRequest, status, answer)
-		s.stop()
-		_, err := output("", release.binary, "dlq", "replay", "--resume", id, "--yes", "-c", old.config)
-		require.ErrorContains(t, err, "stderr: this replay sends an edited record")
-
-		answer, err = output("", release.binary, "dlq", "replay", d.name+"-dlq/1/0", "--precheck", editingPrecheck, "--yes", "-o", "json", "-c", old.config)
-		require.ErrorContains(t, err, "the precheck printed")
-
-		for _, id := range []string{id, decode[replay](t, answer).ID} {
-			d.cli(current, "dlq", "replay", "--resume", id, "--yes")
-			require.Contains(t, d.cli(current, "dlq", "replays", "show", id), "changed value line 1: Invalid-")
-		}
-		d.requireDelivered(d.name, []string{"by operator", "by precheck"})
-	})
-}
-
 func TestReplayEditsSurviveUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		t.Run("sqlite", func(t *testing.T) { moveEdits(t, from, to, "") })
 		t.Run("postgres", func(t *testing.T) { moveEdits(t, from, to, testpostgres.Need(t)) })
 	})

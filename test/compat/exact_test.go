@@ -17,7 +17,7 @@ import (
 
 // The backlog is too large for the commit, so a version that cannot read the progress records would hold it.
 func TestProgressRecordsSurviveUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		t.Run("at-least-once", func(t *testing.T) { moveProgress(deploy(t, 1, ""), from, to) })
 		t.Run("exactly-once", func(t *testing.T) { moveProgress(deploy(t, 1, "").exactlyOnce(), from, to) })
 	})
@@ -51,7 +51,7 @@ func moveProgress(d *deployment, from, to version) {
 
 // One ds3 commit has a verdict on a copy, a pointer to progress records, a change of the name scope and an expired range.
 func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "").with("\nsources:", smallCommits).with("-delay]}", "-delay], names: partition}")
 		reminders := d.name + "-reminders"
 		d.broker.CreateTopic(reminders, 1, nil)
@@ -83,9 +83,10 @@ func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 			require.Equal(t, map[string]int{"ds3": 1}, d.formats())
 			d.awaitRecords(1)
 			require.Equal(t, expiredDue, d.expiredUntil())
-			d.requireSameCommit(older(from, to))
 		}
 		requireWholeCommit()
+		release := older(from, to)
+		d.requireSameCommit(release)
 
 		d.cli(from, "targets", "resume", reminders)
 		s = d.start(to, "run")
@@ -93,6 +94,9 @@ func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 		d.requireDelivered(reminders, []string{"stranger", "ann", "bob"})
 		s.awaitUnheld(len(pending) + 2)
 		requireWholeCommit()
+		if lastRelease(release) {
+			d.requireSameCommit(release)
+		}
 	})
 }
 

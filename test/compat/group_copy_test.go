@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A release runs as one group, the current version continues it under another id, and the release takes the first id back.
+// A release runs as one group, the current version continues it under another id, and the last release takes the first id back.
 func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 	eachDelivery(t, since("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
 		d = d.withSchedules()
@@ -37,11 +37,15 @@ func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 		}
 		renamed.cli(current, "offsets", "copy", "--from-group", d.name, "--yes")
 		run(renamed, current, "renamed")
-		d.cli(current, "offsets", "copy", "--from-group", d.name+"-new", "--yes")
-		run(d, release, "back")
+		group := renamed
+		if lastRelease(release) {
+			d.cli(current, "offsets", "copy", "--from-group", d.name+"-new", "--yes")
+			run(d, release, "back")
+			group = d
+		}
 
-		d.cli(release, "targets", "resume", paused)
-		s := d.start(release, "run")
+		group.cli(release.orCurrent(), "targets", "resume", paused)
+		s := group.start(release.orCurrent(), "run")
 		d.requireDelivered(paused, waiting)
 		s.stop()
 	})
@@ -66,10 +70,10 @@ func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
 
 // commitGap deletes the commit of a running schedule, so that a version commits a gap. It returns the target of a schedule
 // that began after the gap.
-func (d *deployment) commitGap(first, v version) (target string) {
+func (d *deployment) commitGap(v version) (target string) {
 	d.t.Helper()
-	ticks := d.setTick(first, "all")
-	s := d.start(first, "run")
+	ticks := d.setTick(v, "all")
+	s := d.start(v, "run")
 	d.requireEveryTick(ticks)
 	s.stop()
 	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
@@ -90,24 +94,10 @@ func (s *server) awaitGap() {
 	await(s.t, "the gap is reported", true, func() bool { return slices.Contains(s.degraded(), "schedule_gap") })
 }
 
-// Release 0.3.0 does not know the field gap.
-func TestReleaseContinuesFromAScheduleCommitWithAGap(t *testing.T) {
-	t.Parallel()
-	release := needRelease(t, "0.3.0")
-	d := deploy(t, 1, "").withSchedules()
-	after := d.commitGap(release, current)
-	was := d.scheduleCommit()
-
-	s := d.start(release, "run")
-	d.requireEveryTick(after)
-	s.stop()
-	require.Equal(t, was["began"], d.scheduleCommit()["began"])
-}
-
 func TestScheduleGapSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "").withSchedules()
-		after := d.commitGap(from, from)
+		after := d.commitGap(from)
 		was := d.scheduleCommit()
 		require.Subset(t, fields("", was), []string{".gap.from float64", ".gap.to float64"})
 

@@ -43,7 +43,7 @@ func TestPauseSurvivesUpgradeAndRollback(t *testing.T) {
 		d.requireDelivered(paused, nil)
 		require.Contains(t, s.get("/metrics"), "\ndelay_scheduler_target_paused{target=\""+paused+"\"} 1\n")
 
-		d.changeTarget(from, 1, "resume", paused)
+		d.changeTarget(from.orCurrent(), 1, "resume", paused)
 		d.requireDelivered(paused, waiting)
 		s.stop()
 	})
@@ -51,7 +51,7 @@ func TestPauseSurvivesUpgradeAndRollback(t *testing.T) {
 
 // The redelivery topic is created after the pause, so only the flag in the pause's record covers it.
 func TestRedeliveryPauseSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		paused := d.name + "-paused"
 		d.broker.CreateTopic(paused, 1, nil)
@@ -72,7 +72,7 @@ func TestRedeliveryPauseSurvivesUpgradeAndRollback(t *testing.T) {
 
 // Only the claim in the state topic tells the next version that a target has had its one record of the hour.
 func TestRateLimitClaimSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		unused := d.name + "-unused"
 		d.broker.CreateTopic(unused, 1, nil)

@@ -6,20 +6,16 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
 )
-
-// The tests in this file are about the releases before 0.3.0, which cannot read the progress topic.
 
 const (
 	later        = ""   // as a target for scatter: the records wait for an hour
@@ -123,20 +119,17 @@ func (s *server) awaitUnheld(pending int) {
 	s.requireMetadataAccepted()
 }
 
-func TestProgressTopicIsUsedOnceOldVersionLeaves(t *testing.T) {
-	const partitions = 3 // With the retry partition, each member gets two.
+// Releases before 0.3.0 have no progress topic.
+func TestProgressTopicIsUsedAfterUpgrade(t *testing.T) {
+	const partitions = 3
 	eachDelivery(t, before("0.3.0"), partitions, func(t *testing.T, d *deployment, release version) {
 		want, pending := d.scatter(later, later, later)
-		old := d.start(release, "run")
-		d.requireDelivered(d.name, want)
-
-		s := d.start(current, "run")
-		awaitShared(old, s, len(pending))
-		want = d.deliver(want, "mixed", partitions)
-		s.awaitProgress("predicted")
+		s := d.start(release, "run")
+		want = d.deliver(want, "before", partitions)
+		s.stop()
 		require.Equal(t, partitions, d.commits(predicted))
 
-		old.stop()
+		s = d.start(current, "run")
 		s.awaitUnheld(len(pending))
 		s.awaitProgress("exact")
 		d.awaitRecords(partitions) // Nothing was produced: an idle partition changes too.
@@ -154,125 +147,4 @@ func TestProgressTopicIsUsedOnceOldVersionLeaves(t *testing.T) {
 func (d *deployment) withOtherRules() *deployment {
 	d.t.Helper()
 	return d.with("-delay]", "-delay], max_delay: 1000h")
-}
-
-func TestProgressTopicIsUnusedOnceOldVersionJoins(t *testing.T) {
-	const partitions = 3 // With the retry partition, each member gets two.
-	eachDelivery(t, before("0.3.0"), partitions, func(t *testing.T, d *deployment, release version) {
-		want, pending := d.scatter(later, later, later)
-		s := d.start(current, "run")
-		d.requireDelivered(d.name, want)
-		d.awaitRecords(partitions)
-
-		old := d.start(release, "run")
-		awaitShared(old, s, len(pending))
-		want = d.deliver(want, "mixed", partitions)
-		s.awaitProgress("predicted")
-		await(t, "predicted commits", partitions, func() int { return d.commits(predicted) })
-
-		s.stop()
-		old.awaitUnheld(len(pending))
-		d.deliver(want, "old", partitions)
-		old.stop()
-	})
-}
-
-func TestRollbackFromProgressTopicRepeatsNothing(t *testing.T) {
-	eachDelivery(t, before("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
-		want, pending := d.scatter(later)
-		// The old release must send this pending record, although the commit marks later records as complete.
-		late := d.name + "-late"
-		waiting := d.produce(d.waiting(0, "waiting", late))
-		s := d.start(current, "run")
-		want = d.deliver(want, "before", 1)
-		d.awaitRecords(1)
-		s.stop()
-		d.broker.CreateTopic(late, 1, nil)
-
-		for i, v := range []version{release, current, release} {
-			s = d.start(v, "run")
-			want = d.deliver(want, fmt.Sprint("start-", i), 1)
-			d.requireDelivered(late, waiting)
-			s.awaitUnheld(len(pending))
-			if v == current {
-				d.awaitRecords(1)
-			}
-			s.stop()
-		}
-		d.requireDelivered(d.name, want)
-	})
-}
-
-// stallFetches lets fetches return one batch at a time, but not the one that begins at an offset.
-func stallFetches(broker *testkafka.FakeCluster, topic string, at int64) (resume func()) {
-	var resumed atomic.Bool
-	id := broker.TopicInfo(topic).TopicID
-	broker.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		broker.KeepControl()
-		for _, t := range r.(*kmsg.FetchRequest).Topics {
-			if p := &t.Partitions[0]; !resumed.Load() && (t.Topic == topic || t.TopicID == id) {
-				p.PartitionMaxBytes = 1
-				if p.FetchOffset == at {
-					p.Partition = 1 // Fetch a partition that does not exist, so that the real one gets no answer.
-				}
-			}
-		}
-		return nil, nil, false
-	})
-	return func() { resumed.Store(true) }
-}
-
-// After a rollback, the old release is stopped before it has read half of the offsets that the exact commit covers.
-func TestInterruptedRollbackLosesNothing(t *testing.T) {
-	eachRelease(t, before("0.3.0"), func(t *testing.T, release version) {
-		t.Run("at-least-once", func(t *testing.T) { t.Parallel(); interruptRebuild(t, release, false) })
-		if release.since("0.2.0") {
-			t.Run("exactly-once", func(t *testing.T) { t.Parallel(); interruptRebuild(t, release, true) })
-		}
-	})
-}
-
-func interruptRebuild(t *testing.T, release version, exactlyOnce bool) {
-	broker := testkafka.Fake(t)
-	d := deployOn(t, broker, 1, "").with("\nsources:", smallCommits)
-	if exactlyOnce {
-		d = d.exactlyOnce()
-	}
-	read, unread := d.name+"-read", d.name+"-unread"
-	first := d.produce(d.waiting(0, "first", read))
-	want, pending := d.scatter(later)
-	half := int64(d.written())
-	last := d.produce(d.waiting(0, "last", unread))
-	moreWant, morePending := d.scatter(later)
-	want, pending = append(want, moreWant...), append(pending, morePending...)
-	s := d.start(current, "run")
-	d.requireDelivered(d.name, want)
-	d.awaitRecords(1)
-	s.stop()
-
-	broker.CreateTopic(read, 1, nil)
-	broker.CreateTopic(unread, 1, nil)
-	resume := stallFetches(broker, d.name+"-delay", half)
-	s = d.start(release, "run")
-	await(t, "the read position", half, func() (position int64) {
-		for _, p := range s.status().Partitions {
-			position += p.Position
-		}
-		return position
-	})
-	if !exactlyOnce { // exactly-once sends nothing during a rebuild
-		d.requireDelivered(read, first)
-		await(t, "predicted commits", 1, func() int { return d.commits(predicted) })
-	}
-	s.stop()
-	d.requireDelivered(unread, nil)
-	resume()
-
-	s = d.start(current, "run")
-	d.requireDelivered(unread, last)
-	s.awaitUnheld(len(pending))
-	d.awaitRecords(1)
-	d.deliver(want, "after", 1)
-	s.stop()
-	d.requireDelivered(read, first)
 }

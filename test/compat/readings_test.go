@@ -20,6 +20,7 @@ func withNull(r *kgo.Record, header string) *kgo.Record {
 func TestNullHeaderDeadLetterStaysDeadAcrossVersions(t *testing.T) {
 	t.Parallel()
 	v020 := needRelease(t, "0.2.0")
+	v100 := needRelease(t, "1.0.0")
 	for name, c := range map[string]struct {
 		upgraded    version
 		exactlyOnce bool
@@ -54,13 +55,15 @@ func TestNullHeaderDeadLetterStaysDeadAcrossVersions(t *testing.T) {
 
 			want = append(want, d.produce(withNull(d.delayed(0, "new due", 0), "delay-expires-at"))...)
 			d.produce(named(d.delayed(0, "victim", time.Hour), "victim"), cancel("victim"))
-			far := d.produce(withNull(d.delayed(0, "new far", time.Hour), "deliver-at"), withNull(d.delayed(0, "new unnamed", time.Hour), "delay-name"))
+			d.produce(withNull(d.delayed(0, "new far", time.Hour), "deliver-at"), withNull(d.delayed(0, "new unnamed", time.Hour), "delay-name"))
 			run(c.upgraded, 4)
 			run(c.upgraded, 4)
 
-			dead = append(dead, far...) // Version 0.2.0 cannot schedule them, and must not skip them.
-			run(v020, 2)
-			run(c.upgraded, 2)
+			// The commits of 1.0.0 also list the pending records with null headers.
+			listing := v100
+			listing.predicts = c.upgraded.predicts
+			run(listing, 4)
+			run(c.upgraded, 4)
 		})
 	}
 }
@@ -77,8 +80,6 @@ func TestPerKeyScopeRevivesNoReplacedRecordAfterUpgrade(t *testing.T) {
 	s.stop()
 
 	d = d.with("-delay]}", "-delay], names: key}")
-	_, err := output("", v020.binary, "config", "validate", "-c", d.config)
-	require.ErrorContains(t, err, "names", "0.2.0 must refuse a scope that it would ignore")
 	s = d.start(current, "run")
 	await(t, "offsets read", 3, s.position)
 	d.produce(remind("ann"), remind("bob"))

@@ -57,11 +57,6 @@ func only(name string) releaseFilter { return func(v version) bool { return v.ra
 
 func lastRelease(v version) bool { return v.rank == len(testproc.Releases)-1 }
 
-// lastReleaseAnd adds to the last release an older one, for which the product has code of its own.
-func lastReleaseAnd(name string) releaseFilter {
-	return func(v version) bool { return lastRelease(v) || only(name)(v) }
-}
-
 // needReleases returns the releases that a test is about. It skips the test if TEST_RELEASES leaves them all out.
 func needReleases(t *testing.T, about releaseFilter) (found []version) {
 	t.Helper()
@@ -93,19 +88,8 @@ func eachRelease(t *testing.T, about releaseFilter, test func(t *testing.T, rele
 	}
 }
 
-// bothWays runs a test as an upgrade from a release and as a rollback to it.
-func bothWays(t *testing.T, release version, test func(t *testing.T, from, to version)) {
-	t.Run("upgrade", func(t *testing.T) { t.Parallel(); test(t, release, current) })
-	t.Run("rollback", func(t *testing.T) { t.Parallel(); test(t, current, release) })
-}
-
-// eachMove runs a test as an upgrade and as a rollback, for the releases that it is about.
+// eachMove runs a test as an upgrade from each release that it is about, and as a rollback to the last release.
 func eachMove(t *testing.T, about releaseFilter, test func(t *testing.T, from, to version)) {
-	eachRelease(t, about, func(t *testing.T, release version) { bothWays(t, release, test) })
-}
-
-// eachSupportedMove is like eachMove, but tests a rollback only to the last release. Use it for new tests of stored data.
-func eachSupportedMove(t *testing.T, about releaseFilter, test func(t *testing.T, from, to version)) {
 	eachRelease(t, about, func(t *testing.T, release version) {
 		t.Run("upgrade", func(t *testing.T) { t.Parallel(); test(t, release, current) })
 		if lastRelease(release) {
@@ -114,12 +98,15 @@ func eachSupportedMove(t *testing.T, about releaseFilter, test func(t *testing.T
 	})
 }
 
-// eachCommit is like eachMove, but also tests a rollback from the current version with the progress topic turned off.
-func eachCommit(t *testing.T, about releaseFilter, test func(t *testing.T, from, to version)) {
-	eachRelease(t, about, func(t *testing.T, release version) {
-		bothWays(t, release, test)
-		t.Run("predicted rollback", func(t *testing.T) { t.Parallel(); test(t, predicting, release) })
-	})
+// readsCurrent reports whether v must be able to read what the current version writes.
+func (v version) readsCurrent() bool { return v.rank >= len(testproc.Releases)-1 }
+
+// orCurrent returns v for a step that reads what the current version wrote, or the current version if v is too old for that.
+func (v version) orCurrent() version {
+	if v.readsCurrent() {
+		return v
+	}
+	return current
 }
 
 func older(from, to version) version {

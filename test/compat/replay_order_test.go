@@ -12,7 +12,7 @@ import (
 
 // Releases after 0.4.0 reorder the records of a transaction. Both must read the other's progress in the same way.
 func TestKilledReplayOfShuffledKeysResumesAfterVersionChange(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		const n = 200
 		d := deploy(t, 1, "")
 		var records []*kgo.Record

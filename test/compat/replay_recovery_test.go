@@ -18,7 +18,7 @@ func (d *deployment) endReplayLeases() {
 }
 
 func TestReplayKeepsItsMergesAfterUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		want := d.deadLetters("Timeout", 1)
 		d.deadLetters("Timeout", 1)
@@ -34,7 +34,7 @@ func TestReplayKeepsItsMergesAfterUpgradeAndRollback(t *testing.T) {
 
 // One version finds that a killed replay has lost its commits, and stops it. Only the store tells the other that it may repeat records.
 func TestReplayStaysInDoubtAfterUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		const n = 200
 		d := deploy(t, 2, "")
 		d.deadLetters("Timeout", n)

@@ -38,30 +38,3 @@ func TestMisreadDueTimeIsCorrectedAfterUpgrade(t *testing.T) {
 	}
 	d.requireDelivered(d.name+"-dlq", refused)
 }
-
-// Two records are pending, but 0.1.0 computes earlier due times for them. It must not take them as complete because
-// those times are below the commit's horizon.
-func TestRollbackLosesNoRecordWithMisparsedDueTime(t *testing.T) {
-	t.Parallel()
-	v010 := needRelease(t, "0.1.0")
-	d := deploy(t, 1, "")
-	date := d.produce(d.record("-delay", 0, "date", "target-topic", d.name, "deliver-at", time.Now().Add(time.Hour).Format(time.RFC3339)))
-	inherited := d.record("-retry", 0, "inherited", "delay-ms", "1800000", "first-failure-time", strconv.FormatInt(time.Now().UnixMilli(), 10))
-	inherited.Timestamp = time.Now().Add(-time.Hour)
-	s := d.start(current, "run")
-	want := d.produce(d.record("-retry", 0, "first", "delay-ms", "0"))
-	d.requireDelivered(d.name, want)
-	d.produce(inherited)
-	retried := d.produce(d.record("-retry", 0, "retried", "delay-ms", "0"))
-	want = append(append(want, retried...), d.wave("before", 1)...)
-	d.requireDelivered(d.name, want)
-	await(t, "pending records", 2, s.pending)
-	s.stop()
-
-	s = d.start(v010, "run")
-	// As a side effect of the rollback, the retry that follows the record "inherited" is sent again.
-	d.requireDelivered(d.name, append(append(want, "inherited"), retried...))
-	d.requireDelivered(d.name+"-dlq", date)
-	s.requireMetadataAccepted()
-	s.stop()
-}

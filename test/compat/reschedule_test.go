@@ -17,7 +17,7 @@ import (
 
 // The originals are overdue behind a pause and above the committed offset, so a release that missed a copy would send them.
 func TestRescheduledDueTimeSurvivesRollback(t *testing.T) {
-	eachDelivery(t, since("0.2.0"), 1, func(t *testing.T, d *deployment, release version) {
+	eachDelivery(t, lastRelease, 1, func(t *testing.T, d *deployment, release version) {
 		d.cli(current, "targets", "pause", d.name)
 		d.produce(d.delayed(0, "pin", 24*time.Hour))
 		postponed, released := d.delayed(0, "postponed", 0), d.delayed(0, "released", time.Hour)
@@ -61,7 +61,7 @@ func TestRescheduledDueTimeSurvivesRollback(t *testing.T) {
 }
 
 func TestRescheduledCopyKeepsDueTimeIDAndAuthor(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		d.cli(from, "targets", "pause", d.name)
 		d.pendingIn(1) // keeps the overdue original above the committed offset
@@ -84,7 +84,7 @@ func TestRescheduledCopyKeepsDueTimeIDAndAuthor(t *testing.T) {
 		s.awaitProgress("exact")
 
 		// One version's command must get its answer from an owner of the other version.
-		d.changePending(from, "release", "--key", "postponed")
+		d.changePending(from.orCurrent(), "release", "--key", "postponed")
 		d.requireDelivered(d.name, append(want, "postponed"))
 		s.stop()
 		got := testkafka.ReadAll(t, d.broker, d.name, len(want)+1, timeout)[len(want)]

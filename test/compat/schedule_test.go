@@ -93,7 +93,7 @@ func (d *deployment) scheduleCommitOf(partition int32) map[string]any {
 
 // The commit under test has a downtime with skipped runs, and a schedule that was refused for exceeding the limit.
 func TestSchedulesSurviveUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		const missedAfter = 2 * time.Second
 		d := deploy(t, 1, "").exactlyOnce().withSchedules()
 		d = d.with("-schedule]", "-schedule], max_count: 3, missed_after: "+missedAfter.String())

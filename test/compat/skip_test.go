@@ -16,13 +16,16 @@ import (
 
 // A restart does not read the skip ranges, so afterwards only those ranges record that their offsets were delivered.
 func TestSkipRangesSurviveUpgradeAndRollback(t *testing.T) {
-	eachRelease(t, since("0.1.0"), func(t *testing.T, release version) {
-		for name, checkout := range map[string]version{"exact": current, "predicted": predicting} {
-			t.Run(name+" rollback", func(t *testing.T) { t.Parallel(); moveSkipRanges(t, checkout, release) })
-			if release.since("0.2.0") {
-				t.Run(name+" upgrade", func(t *testing.T) { t.Parallel(); moveSkipRanges(t, release, checkout) })
+	eachMove(t, since("0.2.0"), func(t *testing.T, from, to version) {
+		t.Run("exact", func(t *testing.T) { t.Parallel(); moveSkipRanges(t, from, to) })
+		t.Run("predicted", func(t *testing.T) {
+			t.Parallel()
+			if from == current {
+				moveSkipRanges(t, predicting, to)
+			} else {
+				moveSkipRanges(t, from, predicting)
 			}
-		}
+		})
 	})
 }
 
@@ -38,7 +41,11 @@ func moveSkipRanges(t *testing.T, from, to version) {
 		}
 		want = append(want, d.produce(records...)...)
 	}
-	for i, v := range []version{from, from, to, from, from} {
+	starts := []version{from, from, to, to}
+	if from.readsCurrent() {
+		starts = []version{from, from, to, from, from}
+	}
+	for i, v := range starts {
 		s := d.start(v, "run")
 		if i != 1 { // Start 1 completes no record, so its commit has no horizon.
 			want = append(want, d.wave(fmt.Sprint("wave-", i), 1)...)
@@ -51,12 +58,12 @@ func moveSkipRanges(t *testing.T, from, to version) {
 		require.Equal(t, map[string]int{"ds1": 1}, d.formats())
 		info, err := offset.Inspect(testkafka.Committed(t, d.broker, d.name, d.name+"-delay")[0].Metadata)
 		require.NoError(t, err)
-		// Only predicted progress has skip ranges. After exact progress, an old release reads the whole log once.
+		// Only predicted progress has skip ranges.
 		if info.Progress == nil {
-			require.Equal(t, v.since("0.2.0"), info.Skippable >= 2*history, "start %d: %+v", i, info)
+			require.True(t, info.Skippable >= 2*history, "start %d: %+v", i, info)
 		}
-		if release := older(from, to); i == 1 && release.since("0.2.0") { // 0.1.0 shows the ranges as exceptions.
-			d.requireSameCommit(release)
+		if i == 1 {
+			d.requireSameCommit(older(from, to))
 		}
 	}
 	d.requireDelivered(d.name, want)

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -15,10 +16,9 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// Release 0.4.0 keeps a part for each standby that does not report, and uses time slots if the parts are below one record. One of two
-// owners is rolled back in place, which causes no rebalance. Then a standby dies, and another takes over from the old owner.
-func TestRateLimitHoldsWithStandbysBesideOldRelease(t *testing.T) {
-	eachRelease(t, lastReleaseAnd("0.4.0"), rateLimitHoldsWithStandbys)
+// One of two owners is rolled back in place, which causes no rebalance. Then a standby dies, and another takes over from that owner.
+func TestRateLimitHoldsWithStandbysBesideLastRelease(t *testing.T) {
+	eachRelease(t, lastRelease, rateLimitHoldsWithStandbys)
 }
 
 func rateLimitHoldsWithStandbys(t *testing.T, old version) {
@@ -54,7 +54,7 @@ func rateLimitHoldsWithStandbys(t *testing.T, old version) {
 
 			members["two"].stop()
 			rolledBack := d.inGroup(d, "two").start(old, "run")
-			await(t, "reports of standbys", !old.since("0.5.0"), d.standbysReport)
+			await(t, "reports of standbys", false, d.standbysReport)
 			sendOn(2)
 			members["standby-1"].Kill()
 			sendOn(8)
@@ -84,9 +84,9 @@ func (d *deployment) standbysReport() bool {
 	return strings.Contains(strings.Join(values(next), ""), `"seat":"standby-`)
 }
 
-// The owner is the first leader. If it is of this release, it excuses standbys of 0.4.0, which pass that note on to the next leader.
+// The owner is the first leader.
 func TestStandbysOfBothReleasesTakeOverFromTheOnlyOwner(t *testing.T) {
-	eachMove(t, lastReleaseAnd("0.4.0"), func(t *testing.T, owner, standby version) {
+	eachMove(t, lastRelease, func(t *testing.T, owner, standby version) {
 		d := deploy(t, 1, "")
 		d = d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", "")
 		d = d.with("group: {", "group: {fast_failover: true, session_timeout: 10m, ") // Only an eviction is in time.
@@ -104,4 +104,24 @@ func TestStandbysOfBothReleasesTakeOverFromTheOnlyOwner(t *testing.T) {
 		d.deliver(want, "after", 1)
 		require.Len(t, d.memberIDs(), 4)
 	})
+}
+
+// memberIDs returns the client id of each member id.
+func (d *deployment) memberIDs() map[string]string {
+	d.t.Helper()
+	groups, err := testkafka.Admin(d.t, d.broker).DescribeGroups(d.t.Context(), d.name)
+	require.NoError(d.t, err)
+	require.NoError(d.t, groups.Error())
+	ids := map[string]string{}
+	for _, m := range groups[d.name].Members {
+		ids[m.MemberID] = m.ClientID
+	}
+	return ids
+}
+
+func (d *deployment) awaitNewCommit() {
+	d.t.Helper()
+	commits := func() map[int32]testkafka.Commit { return testkafka.Committed(d.t, d.broker, d.name, d.name+"-delay") }
+	was := commits()
+	await(d.t, "the commits are unchanged", false, func() bool { return maps.Equal(was, commits()) })
 }

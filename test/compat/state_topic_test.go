@@ -26,7 +26,7 @@ func (d *deployment) createStateTopic() string {
 // Only the claims in the state topic say that each target has had its one record of the hour, and they need two pages. The
 // embedded broker is used because a real one is slow to create so many topics.
 func TestPagedClaimsSurviveUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		const count = 1030 // A page has 1,024 claims.
 		d := deployOn(t, testkafka.Fake(t), 1, "")
 		d.createStateTopic()
@@ -72,7 +72,7 @@ func TestPagedClaimsSurviveUpgradeAndRollback(t *testing.T) {
 
 // The reports are so many and so old that a start reads only the topic's end, where the pause is in a checkpoint alone.
 func TestPauseInCheckpointSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		d := deploy(t, 1, "")
 		stateTopic := d.createStateTopic()
 		paused := d.name + "-paused"
@@ -93,7 +93,7 @@ func TestPauseInCheckpointSurvivesUpgradeAndRollback(t *testing.T) {
 		s = d.start(to, "run")
 		d.deliver(nil, "after", 1)
 		d.requireDelivered(paused, nil)
-		d.changeTarget(from, 1, "resume", paused)
+		d.changeTarget(from.orCurrent(), 1, "resume", paused)
 		d.requireDelivered(paused, waiting)
 		s.stop()
 	})
@@ -102,7 +102,7 @@ func TestPauseInCheckpointSurvivesUpgradeAndRollback(t *testing.T) {
 // A previous group has paused two targets, and this group resumes one. The resume's tombstone is then deleted, as if by
 // compaction, so only the record resumed/TARGET prevents a warning.
 func TestKeptResumeSurvivesUpgradeAndRollback(t *testing.T) {
-	eachSupportedMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
+	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
 		previous := deployOn(t, testkafka.Fake(t), 1, "") // A member searches all state topics of its cluster.
 		resumed := previous.name + "-resumed"
 		undecided := previous.name + "-undecided"
