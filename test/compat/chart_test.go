@@ -39,7 +39,7 @@ func (s valueSchema) names(path string, definitions map[string]valueSchema) []st
 
 // Helm refuses a value that the schema does not name, so the schema lists all that users can have set.
 func TestAPIKeepsChartValues(t *testing.T) {
-	eachRelease(t, since("0.2.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		names := func(v version) []string {
 			schema := decode[valueSchema](t, v.file(t, "deploy/helm/values.schema.json"))
 			return schema.names("", schema.Definitions)

@@ -25,33 +25,27 @@ type exercised struct {
 	replay string
 }
 
-// exercise runs a release and the current version with the features of that release.
+// exercise gives a release and the current version the same work.
 func exercise(t *testing.T, release version) (was, is exercised) {
-	was, is = startExercise(t, release, release), startExercise(t, current, release)
-	was.finish(release, release)
-	is.finish(current, release)
+	was, is = startExercise(t, release), startExercise(t, current)
+	was.finish(release)
+	is.finish(current)
 	return was, is
 }
 
-func startExercise(t *testing.T, v, release version) exercised {
+func startExercise(t *testing.T, v version) exercised {
 	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(webhook.Close)
 	d := deploy(t, 1, "enabled: true\n  alerts: {webhook: "+webhook.URL+"}")
 	d.broker.CreateTopic(d.name+"-billing-redelivery", 1, nil)
 	d = d.with("\nhttp:", "\n  - {topics: ['"+d.name+"-none*-retry']}\nhttp:") // A source without retry, so that check has a note.
-	if release.since("0.2.0") {
-		d = d.withBothGuarantees().with("\nsources:", "\ntargets: {limits: [{topics: ["+d.name+"], rate: 1000}]}\nsources:")
-		d.halfRetained(1)
-		d.produce(named(d.delayed(0, "named", time.Hour), "order-1"))
-		d.cli(v, "targets", "pause", d.name+"-billing-redelivery", "--reason", "migration")
-	}
-	if release.since("0.3.0") {
-		d = d.withSchedules()
-		d.setReport(v)
-	}
-	if release.since("0.6.0") {
-		d = d.with("\nsources:", "\nmemory: {cache_dir: "+t.TempDir()+"}\nsources:")
-	}
+	d = d.withBothGuarantees().with("\nsources:", "\ntargets: {limits: [{topics: ["+d.name+"], rate: 1000}]}\nsources:")
+	d.halfRetained(1)
+	d.produce(named(d.delayed(0, "named", time.Hour), "order-1"))
+	d.cli(v, "targets", "pause", d.name+"-billing-redelivery", "--reason", "migration")
+	d = d.withSchedules()
+	d.setReport(v)
+	d = d.with("\nsources:", "\nmemory: {cache_dir: "+t.TempDir()+"}\nsources:")
 	d.produce(
 		d.delayed(0, "pending", time.Hour), d.delayed(0, "due", 0),
 		d.record("-retry", 0, "retried", "original-topic", d.name, "retry-count", "1"),
@@ -61,19 +55,15 @@ func startExercise(t *testing.T, v, release version) exercised {
 	return exercised{server: d.start(v, "run"), deployment: d}
 }
 
-func (e *exercised) finish(v, release version) {
+func (e *exercised) finish(v version) {
 	t := e.server.t
 	e.awaitIncidents(2)
 	e.replay = decode[replay](t, e.cli(v, "dlq", "replay", e.name+"-dlq", "--key", "replayed", "--yes", "--server", "http://"+e.addr, "-o", "json")).ID
 	e.requireDelivered(e.name, []string{"due", "retried", "replayed"})
-	pending, format := 1, "ds1"
-	if release.since("0.2.0") {
-		pending, format = 3, "ds3"
-		await(t, "offsets with the copy", 5, e.written)
-		e.logIn(token)
-	}
-	await(t, "pending records", pending, e.pending)
-	require.Equal(t, map[string]int{format: 1}, e.formats())
+	await(t, "offsets with the copy", 5, e.written)
+	e.logIn(token)
+	await(t, "pending records", 3, e.pending)
+	require.Equal(t, map[string]int{"ds3": 1}, e.formats())
 }
 
 // metrics lists the product's metrics with their types and label names.
@@ -112,7 +102,7 @@ func (e exercised) answer(route string) []string {
 }
 
 func TestAPIKeepsRoutesMetricsAndCommandOutput(t *testing.T) {
-	eachRelease(t, since("0.1.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		was, is := exercise(t, release)
 		compareMetrics(t, release, was, is)
 		compareRoutes(t, release, was, is)
@@ -121,28 +111,20 @@ func TestAPIKeepsRoutesMetricsAndCommandOutput(t *testing.T) {
 }
 
 func compareMetrics(t *testing.T, release version, was, is exercised) {
-	page := "docs/operations.md"
-	if release.since("0.2.0") {
-		page = "docs/metrics.md"
-	}
-	if release.since("0.3.0") {
-		page = "docs/reference/metrics.md"
-	}
+	const page = "docs/reference/metrics.md"
 	documented := submatches(`(delay_scheduler_\w+[a-z])\b`, release.file(t, page)+release.file(t, "deploy/grafana/dashboard.json"), "")
 	require.NotEmpty(t, documented)
 	// These metrics exist only during a failure, so compare their names, types and labels in the reference pages.
 	// test/deploy checks that the program has them.
-	for metric, first := range map[string]string{
-		"delay_scheduler_uncarried_seconds_left":    "0.3.0",
-		"delay_scheduler_redelivery_unread_records": "0.5.0",
-		"delay_scheduler_source_awaiting_target":    "0.5.0",
-		"delay_scheduler_target_failing":            "0.5.0",
+	for _, metric := range []string{
+		"delay_scheduler_uncarried_seconds_left",
+		"delay_scheduler_redelivery_unread_records",
+		"delay_scheduler_source_awaiting_target",
+		"delay_scheduler_target_failing",
 	} {
-		if release.since(first) {
-			row := func(v version) []string { return submatches("("+metric+`. \|.*?\|.*?\|)`, v.file(t, page), "") }
-			requireKept(t, row(release), row(current))
-			documented = slices.DeleteFunc(documented, func(name string) bool { return name == metric })
-		}
+		row := func(v version) []string { return submatches("("+metric+`. \|.*?\|.*?\|)`, v.file(t, page), "") }
+		requireKept(t, row(release), row(current))
+		documented = slices.DeleteFunc(documented, func(name string) bool { return name == metric })
 	}
 	await(t, "documented metrics that the release does not show", "", func() string { return missing(documented, was.metrics()) })
 	metrics := was.metrics()
@@ -153,7 +135,11 @@ func compareRoutes(t *testing.T, release version, was, is exercised) {
 	description := decodeYAML(t, was.get(api+"/openapi.yaml"))
 	requireKept(t, fields("", description), fields("", decodeYAML(t, is.get(api+"/openapi.yaml"))))
 
-	routes := submatches(`"(GET /\S+)"`, release.file(t, "service/app/http.go"), "")
+	listener, console := "service/app/http.go", "service/console/web/route.go"
+	if only("1.0.0")(release) {
+		listener, console = "app/http.go", "internal/console/web/route.go"
+	}
+	routes := submatches(`"(GET /\S+)"`, release.file(t, listener), "")
 	for path, item := range description["paths"].(map[string]any) {
 		item, base := item.(map[string]any), api
 		if servers, ok := item["servers"].([]any); ok {
@@ -166,12 +152,10 @@ func compareRoutes(t *testing.T, release version, was, is exercised) {
 		}
 	}
 	require.Subset(t, routes, []string{"GET /v1/status", "POST " + api + "/replays/{id}"})
-	if release.since("0.2.0") {
-		require.Contains(t, routes, "POST /v1/targets/{topic}/pause")
-		sections := submatches(`Section = "([a-z-]+)"`, release.file(t, "service/console/web/route.go"), "GET /ui/")
-		require.Contains(t, sections, "GET /ui/dead-letters")
-		routes = append(append(routes, sections...), "GET /", "GET /ui/")
-	}
+	require.Contains(t, routes, "POST /v1/targets/{topic}/pause")
+	sections := submatches(`Section = "([a-z-]+)"`, release.file(t, console), "GET /ui/")
+	require.Contains(t, sections, "GET /ui/dead-letters")
+	routes = append(append(routes, sections...), "GET /", "GET /ui/")
 	for _, route := range routes {
 		// Ask both servers each time: some fields exist only for a while, such as the lateness of the last minute.
 		await(t, "changed or removed since the release", "", func() string {

@@ -36,10 +36,7 @@ func TestAPIKeepsGoConsumerMetrics(t *testing.T) {
 		require.Contains(t, out, "retry_consumer_records_total")
 		return strings.Split(regexp.MustCompile(`help: ".*?", `).ReplaceAllString(out, ""), "\n")
 	}
-	is := metrics(current)
-	for _, release := range releases {
-		t.Run(release.name, func(t *testing.T) { requireKept(t, metrics(release), is) })
-	}
+	requireKept(t, metrics(needReleases(t, lastRelease)[0]), metrics(current))
 }
 
 var (
@@ -96,6 +93,7 @@ func shape(flags []flag) (facts []string) {
 	return facts
 }
 
+// A command may accept an old name that its help no longer lists, so every release is compared.
 func TestAPIKeepsCommandsAndFlags(t *testing.T) {
 	t.Parallel()
 	is := flags(t, current)
@@ -126,6 +124,7 @@ func TestAPIKeepsCommandsAndFlags(t *testing.T) {
 	}
 }
 
+// Users keep the file that a release printed, so every release is compared.
 func TestAPIKeepsConfigKeys(t *testing.T) { eachRelease(t, since("0.1.0"), compareKeys) }
 
 func compareKeys(t *testing.T, release version) {

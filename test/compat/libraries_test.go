@@ -26,19 +26,18 @@ func TestAPIOfJavaHasNoIncompatibleChange(t *testing.T) {
 	// Both starters have the same sources, so the dependencies of one are enough.
 	classpath := dependencies(t, "spring/boot3", "junit")
 
-	is := current.compileJava(t, classpath)
-	for _, release := range needReleases(t, since("0.3.0")) {
-		args := []string{
-			"-XX:TieredStopAtLevel=1", "-cp", filepath.Join(japicmp, "libs", "*"), "japicmp.JApiCmp",
-			"--old", release.compileJava(t, classpath), "--old-classpath", classpath, "--new", is, "--new-classpath", classpath,
-			"--only-modified", "--error-on-binary-incompatibility", "--error-on-source-incompatibility",
-		}
-		if added := addedOptionalAttributes(t, release); len(added) > 0 {
-			args = append(args, "--exclude", strings.Join(added, ";"))
-		}
-		_, err := output("", "java", args...)
-		require.NoError(t, err, "since %s", release.name)
+	release := needReleases(t, lastRelease)[0]
+	args := []string{
+		"-XX:TieredStopAtLevel=1", "-cp", filepath.Join(japicmp, "libs", "*"), "japicmp.JApiCmp",
+		"--old", release.compileJava(t, classpath), "--old-classpath", classpath,
+		"--new", current.compileJava(t, classpath), "--new-classpath", classpath,
+		"--only-modified", "--error-on-binary-incompatibility", "--error-on-source-incompatibility",
 	}
+	if added := addedOptionalAttributes(t, release); len(added) > 0 {
+		args = append(args, "--exclude", strings.Join(added, ";"))
+	}
+	_, err = output("", "java", args...)
+	require.NoError(t, err, "since %s", release.name)
 }
 
 // dependencies returns a class path with the jars that the Maven modules need, each once.
@@ -61,11 +60,7 @@ func dependencies(t *testing.T, modules ...string) string {
 // They break no caller, but japicmp takes them for new abstract methods.
 func addedOptionalAttributes(t *testing.T, release version) []string {
 	t.Helper()
-	added := addedTo(t, release, "spring", "ScheduledRetry")
-	if release.since("0.4.0") {
-		added = append(added, addedTo(t, release, "junit", "DelaySchedulerTest")...)
-	}
-	return added
+	return append(addedTo(t, release, "spring", "ScheduledRetry"), addedTo(t, release, "junit", "DelaySchedulerTest")...)
 }
 
 func addedTo(t *testing.T, release version, module, annotation string) []string {
@@ -80,10 +75,7 @@ func addedTo(t *testing.T, release version, module, annotation string) []string 
 // javaSources lists the source files of the header library, the starter and the JUnit kit, relative to the version's directory.
 func (v version) javaSources(t *testing.T) (paths []string) {
 	t.Helper()
-	roots := []string{"clients/java/headers/src/main", "clients/java/spring/src/main"}
-	if v.since("0.4.0") {
-		roots = append(roots, "clients/java/junit/src/main")
-	}
+	roots := []string{"clients/java/headers/src/main", "clients/java/spring/src/main", "clients/java/junit/src/main"}
 	for _, root := range roots {
 		require.NoError(t, fs.WalkDir(os.DirFS(v.dir), root, func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".java") {
@@ -114,7 +106,7 @@ func (v version) compileJava(t *testing.T, classpath string) string {
 
 // A new component breaks users' record patterns, but japicmp accepts it if the old constructor stays.
 func TestAPIKeepsComponentsOfJavaRecords(t *testing.T) {
-	eachRelease(t, since("0.7.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		records := func(v version) (all []string) {
 			for _, path := range v.javaSources(t) {
 				source := strings.Join(strings.Fields(v.file(t, path)), " ")
@@ -134,11 +126,8 @@ func TestAPIKeepsComponentsOfJavaRecords(t *testing.T) {
 
 // The starter reads its properties by name and has no configuration metadata, so the names are compared in the source.
 func TestAPIKeepsStarterPropertiesAndMavenArtifacts(t *testing.T) {
-	eachRelease(t, since("0.3.0"), func(t *testing.T, release version) {
-		modules := []string{"headers", "spring/boot3", "spring/boot4"}
-		if release.since("0.4.0") {
-			modules = append(modules, "junit")
-		}
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
+		modules := []string{"headers", "spring/boot3", "spring/boot4", "junit"}
 		names := func(v version) (all []string) {
 			for _, path := range v.javaSources(t) {
 				all = append(all, submatches(`"((?:delay-scheduler|spring)\.[\w.-]+)"`, v.file(t, path), "property ")...)
@@ -158,7 +147,7 @@ func TestAPIKeepsStarterPropertiesAndMavenArtifacts(t *testing.T) {
 
 // The starter's meters and the test kits' variables are strings, which no comparison of signatures sees.
 func TestAPIKeepsMetersAndVariablesOfLibraries(t *testing.T) {
-	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		names := func(v version) (all []string) {
 			const variable = `"(DELAY_SCHEDULER_\w+)"`
 			for _, path := range v.javaSources(t) {
@@ -182,7 +171,7 @@ func TestAPIKeepsMetersAndVariablesOfLibraries(t *testing.T) {
 }
 
 func TestAPIOfPythonHasNoIncompatibleChange(t *testing.T) {
-	eachRelease(t, since("0.3.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		python := filepath.Join(current.dir, ".cache/clients/venv/bin/python")
 		require.FileExists(t, python, "run test/clients/install.sh first")
 		const sources = "clients/python/src"

@@ -14,32 +14,32 @@ import (
 )
 
 // outputs are the commands whose output scripts parse. TOPIC is the deployment's name. They change nothing.
-var outputs = []struct{ since, command string }{
-	{"0.1.0", "check --all -o json -c FILE"},
-	{"0.1.0", "explain TOPIC-retry/0/0 -o json -c FILE"},
-	{"0.1.0", "health --url URL -o json -c FILE"},
-	{"0.1.0", "offsets show -o json -c FILE"},
-	{"0.1.0", "stages TOPIC -o json -c FILE"},
-	{"0.1.0", "topics plan --topic TOPIC -o json -c FILE"},
-	{"0.1.0", "topics acls --principal User:scheduler -o json -c FILE"},
-	{"0.1.0", "version -o json"},
-	{"0.1.0", "dlq replay TOPIC-dlq --dry-run -o json -c FILE"},
-	{"0.1.0", "dlq export -o csv -c FILE"},
-	{"0.1.0", "dlq groups -o csv -c FILE"},
-	{"0.1.0", "dlq list -o csv -c FILE"},
-	{"0.1.0", "dlq replays -o csv -c FILE"},
-	{"0.1.0", "dlq stats -o csv -c FILE"},
-	{"0.2.0", "pending list -o json -c FILE"},
-	{"0.2.0", "pending list -o csv -c FILE"},
-	{"0.2.0", "pending stats -o json -c FILE"},
-	{"0.2.0", "pending stats -o csv -c FILE"},
-	{"0.2.0", "pending cancel --name order-1 --dry-run -o json -c FILE"},
-	{"0.2.0", "pending reschedule --name order-1 --delay 2h --dry-run -o json -c FILE"},
-	{"0.3.0", "pending release --name order-1 --dry-run -o json -c FILE"},
-	{"0.3.0", "schedules list -o json -c FILE"},
-	{"0.3.0", "schedules show report -o json -c FILE"},
-	{"0.3.0", "schedules pause report --dry-run -o json -c FILE"},
-	{"1.0.0", "schedules set other --target TOPIC --cron @daily --zone EST --dry-run -o json -c FILE"}, // The zone gets a warning.
+var outputs = []string{
+	"check --all -o json -c FILE",
+	"explain TOPIC-retry/0/0 -o json -c FILE",
+	"health --url URL -o json -c FILE",
+	"offsets show -o json -c FILE",
+	"stages TOPIC -o json -c FILE",
+	"topics plan --topic TOPIC -o json -c FILE",
+	"topics acls --principal User:scheduler -o json -c FILE",
+	"version -o json",
+	"dlq replay TOPIC-dlq --dry-run -o json -c FILE",
+	"dlq export -o csv -c FILE",
+	"dlq groups -o csv -c FILE",
+	"dlq list -o csv -c FILE",
+	"dlq replays -o csv -c FILE",
+	"dlq stats -o csv -c FILE",
+	"pending list -o json -c FILE",
+	"pending list -o csv -c FILE",
+	"pending stats -o json -c FILE",
+	"pending stats -o csv -c FILE",
+	"pending cancel --name order-1 --dry-run -o json -c FILE",
+	"pending reschedule --name order-1 --delay 2h --dry-run -o json -c FILE",
+	"pending release --name order-1 --dry-run -o json -c FILE",
+	"schedules list -o json -c FILE",
+	"schedules show report -o json -c FILE",
+	"schedules pause report --dry-run -o json -c FILE",
+	"schedules set other --target TOPIC --cron @daily --zone EST --dry-run -o json -c FILE", // The zone gets a warning.
 }
 
 // isPauseWarning matches the warning that a producer can end a pause, which no longer holds. Other changes keep the field.
@@ -66,14 +66,12 @@ func (e exercised) printed(t *testing.T, v version, command string) []string {
 }
 
 func compareCommands(t *testing.T, release version, was, is exercised) {
-	for _, o := range outputs {
-		if release.since(o.since) {
-			// A command leaves out what a slow broker does not tell it in time, and may add a warning.
-			await(t, "changed or removed since the release", "", func() string {
-				kept := slices.DeleteFunc(withoutDegraded(was.printed(t, release, o.command)), isPauseWarning)
-				return missing(kept, is.printed(t, current, o.command))
-			})
-		}
+	for _, command := range outputs {
+		// A command leaves out what a slow broker does not tell it in time, and may add a warning.
+		await(t, "changed or removed since the release", "", func() string {
+			kept := slices.DeleteFunc(withoutDegraded(was.printed(t, release, command)), isPauseWarning)
+			return missing(kept, is.printed(t, current, command))
+		})
 	}
 }
 
@@ -97,8 +95,5 @@ func TestAPIKeepsJSONFields(t *testing.T) {
 		}))
 		return all
 	}
-	is := append(names(current), retiredFields...)
-	for _, release := range releases {
-		t.Run(release.name, func(t *testing.T) { requireKept(t, names(release), is) })
-	}
+	requireKept(t, names(needReleases(t, lastRelease)[0]), append(names(current), retiredFields...))
 }

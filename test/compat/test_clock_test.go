@@ -102,7 +102,7 @@ func TestTestClockSurvivesUpgradeAndRollback(t *testing.T) {
 
 // The test kits of a release use these, and may run a later binary or image.
 func TestAPIKeepsDevRoutesAndOutput(t *testing.T) {
-	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		was := devInterface(t, release)
 		require.Subset(t, was, []string{
 			"dev .brokers string", "GET /v1/dev/clock 200 .offset_ms float64", "POST /v1/dev/advance 200 .sent[].count float64",
