@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/service/cli/detail"
 	"delay-scheduler/service/cli/terminal"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/schedules/manage"
 )
 
@@ -99,7 +99,7 @@ func printSchedule(w io.Writer, s *manage.Schedule) error {
 	fmt.Fprintln(w, "\nnext runs")
 	printRuns(w, s)
 	fmt.Fprintln(w)
-	return detail.Record(w, &deadletter.Shown{KeyText: s.Name}, s.Value, s.Headers)
+	return detail.Record(w, &recordview.Shown{KeyText: s.Name}, s.Value, s.Headers)
 }
 
 func printRuns(w io.Writer, s *manage.Schedule) {

@@ -117,7 +117,7 @@ func (d *storeOperations) GroupPage(ctx context.Context, q GroupQuery) (GroupPag
 	}
 	page, err := browse(d, func(b Browser) (GroupPage, error) { return b.GroupPage(ctx, q) })
 	for n := range page.Groups {
-		d.mask.applyToGroup(&page.Groups[n].Group)
+		maskGroup(d.mask, &page.Groups[n].Group)
 	}
 	return page, err
 }

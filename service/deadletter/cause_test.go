@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func springLetter(offset int64, class, message, cause string) delay.Record {
@@ -34,7 +35,7 @@ func TestErrorsAreGroupedByCauseInStackTrace(t *testing.T) {
 	ingested := map[GroupID]int64{}
 	for n := range log.records {
 		i := NewIncident(Log{Topic: "orders-dlq"}, &log.records[n])
-		NewMask(names).Apply(&i)
+		MaskIncident(mask.New(names), &i)
 		ingested[i.Group]++
 	}
 	groups, err := s.Groups(t.Context(), Filter{}, nil)

@@ -11,9 +11,10 @@
 //	scan*.go             queries and replays on the topics alone (Scanner, NewScanOperations)
 //	replay*.go           dead letters to their targets (Replayer)
 //	edit.go              changes to a record before its replay (Edit)
+//	mask.go, show.go     incidents and error groups as operators see them (package recordview)
 //	store.go             interfaces that package store implements
 //	cluster.go           interfaces to Kafka
-//	internal/            fingerprint, mask, display, refetch, precheck, edit; none imports this package
+//	internal/            fingerprint, refetch, precheck, edit; none imports this package
 //
 // Package api serves Operations over HTTP, and package alert reports error groups.
 //

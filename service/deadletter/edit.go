@@ -180,14 +180,14 @@ func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
 // maskReplay hides sensitive values in a replay's filter and list of edits. The edits were masked when they were stored, but the
 // configured mask may have changed since.
 func (d *storeOperations) maskReplay(r Replay) Replay {
-	r.Why = d.mask.storedNote(r.Why)
-	r.Request.Precheck = d.mask.storedNote(r.Request.Precheck)
-	r.Request.Filter = d.mask.filter(r.Request.Filter)
+	r.Why = maskStoredNote(d.mask, r.Why)
+	r.Request.Precheck = maskStoredNote(d.mask, r.Request.Precheck)
+	r.Request.Filter = maskFilter(d.mask, r.Request.Filter)
 	r.Edits = slices.Clone(r.Edits)
 	for n := range r.Edits {
 		all := slices.Clone(r.Edits[n].Differences)
 		for i := range all {
-			all[i] = Difference(edit.Difference(all[i]).Masked(d.mask.rules()))
+			all[i] = Difference(edit.Difference(all[i]).Masked(d.mask))
 		}
 		r.Edits[n].Differences = all
 	}

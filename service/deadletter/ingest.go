@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // Logs opens partitions of dead-letter topics for a Reader.
@@ -62,7 +63,7 @@ const readerMemory = 16 << 20
 // offsets saved in that store. It also commits offsets to its consumer group, but only so that tools can show the lag.
 type Reader struct {
 	opts    ReaderOptions
-	mask    *Mask
+	mask    *mask.Mask
 	logs    Logs
 	store   IngestStore
 	log     *zap.Logger
@@ -92,7 +93,7 @@ func NewReader(o ReaderOptions, logs Logs, in IngestStore, notify func([]News), 
 		return nil, errors.New("create a dead-letter reader: Cluster is required, and Retention and Memory must not be negative")
 	}
 	o.Memory = cmp.Or(o.Memory, readerMemory)
-	r := &Reader{opts: o, mask: NewMask(o.Mask), logs: logs, store: in, log: log.Named("deadletter"), buffer: newIngestBuffer(o.Memory)}
+	r := &Reader{opts: o, mask: mask.New(o.Mask), logs: logs, store: in, log: log.Named("deadletter"), buffer: newIngestBuffer(o.Memory)}
 	r.turns = make(chan struct{}, maxTurns)
 	r.metrics = newReaderMetrics(r, reg)
 	r.writer = &ingestWriter{buffer: r.buffer, store: in, metrics: r.metrics, mask: r.mask, notify: notify}

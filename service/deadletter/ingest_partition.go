@@ -220,7 +220,7 @@ func (p *partitionReader) ingest(ctx context.Context, a *readAttempt, b *kafkaio
 		for i := range chunk {
 			page.Incidents[i] = NewIncident(a.log, &chunk[i])
 			page.Incidents[i].Arrival = arrivalOf(&chunk[i], page.Incidents[i].Died, now)
-			p.r.mask.applyToRead(&page.Incidents[i], &chunk[i])
+			maskRead(p.r.mask, &page.Incidents[i], &chunk[i])
 		}
 		a.at = offset.Position{Next: page.Next, Epoch: page.Epoch}
 		if !p.r.buffer.tryPut(a, page) {

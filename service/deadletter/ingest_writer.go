@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // ingestBuffer is a bounded queue of incidents that have been read but not yet stored. Whatever arrives during one
@@ -123,7 +124,7 @@ type ingestWriter struct {
 	buffer  *ingestBuffer
 	store   IngestStore
 	metrics *readerMetrics
-	mask    *Mask
+	mask    *mask.Mask
 	notify  func([]News)
 	err     atomic.Pointer[string] // set while writes find the store unavailable
 }
@@ -206,7 +207,7 @@ func (w *ingestWriter) written(buffered []*bufferedPage, news []News) {
 		w.buffer.memory.Release(s.size)
 	}
 	for i := range news {
-		w.mask.applyToGroup(&news[i].Group)
+		maskGroup(w.mask, &news[i].Group)
 	}
 	if len(news) > 0 {
 		w.notify(news)

@@ -90,12 +90,3 @@ func (f *Filter) matchKey(key []byte) bool {
 	}
 	return string(key) == *f.Key
 }
-
-// withKeyText sets s.KeyText, the text that a user can paste into a filter to select this key or record name. The field stays
-// empty if the key is masked or truncated, or if s.Text can be pasted as it is.
-func withKeyText(s Shown, key []byte) Shown {
-	if text := notation.FormatKey(key); !s.Masked && !s.Cut && text != s.Text {
-		s.KeyText = text
-	}
-	return s
-}

@@ -8,18 +8,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // requireHidden checks that no view of a dead letter matches secret, and that a scan agrees with the ingest. It returns the
 // ingested incident.
 func requireHidden(t *testing.T, patterns []string, rec *delay.Record, secret string) Incident {
 	t.Helper()
-	m := NewMask(patterns)
+	m := mask.New(patterns)
 	log := Log{Topic: rec.Topic}
 	unmasked := NewIncident(log, rec)
 	ingested := unmasked
-	m.applyToRead(&ingested, rec)
-	view := NewDetailView(unmasked, rec, patterns)
+	maskRead(m, &ingested, rec)
+	view := maskedDetail(unmasked, rec, patterns)
 	require.NotRegexp(t, secret, fmt.Sprint(ingested.Message, ingested.Detail), "ingested")
 	require.NotRegexp(t, secret, fmt.Sprint(view.Incident.Message, view.Incident.Detail, view.Headers), "shown")
 	require.NotRegexp(t, secret, m.Letter(rec).Message, "in a history")
@@ -36,11 +38,11 @@ func requireHidden(t *testing.T, patterns []string, rec *delay.Record, secret st
 // requireHiddenInOldRow checks the incident and the error group of a dead letter that was stored unmasked.
 func requireHiddenInOldRow(t *testing.T, patterns []string, rec *delay.Record, secret string) {
 	t.Helper()
-	m := NewMask(patterns)
+	m := mask.New(patterns)
 	i := NewIncident(Log{}, rec)
 	g := Group{Sample: i.Message, Pattern: Fingerprint(i.Message)}
-	m.applyToStored(&i)
-	m.applyToGroup(&g)
+	maskStored(m, &i)
+	maskGroup(m, &g)
 	require.NotRegexp(t, secret, i.Message+g.Sample+g.Pattern)
 }
 
@@ -64,7 +66,7 @@ func TestF173CredentialInErrorIsHiddenWithoutMask(t *testing.T) {
 			rec := failureOf("k", 1, "last-error-msg", message, "error-stack", "Error: "+message+"\n\tat Pay.run")
 			requireHidden(t, nil, &rec, "SECRET")
 			requireHiddenInOldRow(t, nil, &rec, "SECRET")
-			require.NotContains(t, NewMask(nil).Refusal(&rec, &delay.Refusal{Detail: message}), "SECRET")
+			require.NotContains(t, mask.New(nil).Refusal(&rec, &delay.Refusal{Detail: message}), "SECRET")
 		})
 	}
 }
@@ -84,7 +86,7 @@ func TestF173CredentialInHeaderIsHiddenWithoutMask(t *testing.T) {
 		rec := failureOf("password=key", 1, header[0], header[1], "last-error-msg", "no")
 		rec.Value = []byte(`password=value`)
 		requireHidden(t, nil, &rec, "SECRET")
-		key, value, headers := NewMask(nil).Show(&rec)
+		key, value, headers := recordview.Show(mask.New(nil), &rec)
 		require.Equal(t, "password=key", key.Text)
 		require.Equal(t, "password=value", value.Text)
 		require.True(t, headers[3].Masked, header)
@@ -176,7 +178,7 @@ func TestFilterOfReplayHidesMaskedValues(t *testing.T) {
 		Key:     new(`{"id":7,"card":"SECRET"}`), Text: "SECRET", Payload: "SECRET",
 	}
 	shown := func(patterns ...string) Filter {
-		return (&storeOperations{mask: NewMask(patterns)}).maskReplay(Replay{Request: Request{Filter: stored}}).Request.Filter
+		return (&storeOperations{mask: mask.New(patterns)}).maskReplay(Replay{Request: Request{Filter: stored}}).Request.Filter
 	}
 	require.Equal(t, Filter{
 		Fields:  []string{"pay.card.number=***", "tenant=acme", "note=***"},
@@ -208,12 +210,12 @@ func BenchmarkIngest(b *testing.B) {
 			Value: []byte(`{"id":"order-17","customer":{"name":"Jane Doe","city":"Berlin"},"card_number":"4242424242424242","total":12.5}`),
 		}, "orders-dlq", delay.ReasonNonRetryable)
 		rec := &delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}
-		m := NewMask(c.mask)
+		m := mask.New(c.mask)
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				i := NewIncident(Log{Topic: "orders-dlq"}, rec)
-				m.applyToRead(&i, rec)
+				maskRead(m, &i, rec)
 			}
 		})
 	}

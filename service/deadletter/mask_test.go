@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestMaskedHeaderIsHiddenWhereverItIsRepeated(t *testing.T) {
@@ -33,13 +35,13 @@ func TestMaskedHeaderIsHiddenWhereverItIsRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			rec := failureOf("k", 1, c.headers...)
-			m := NewMask([]string{c.mask})
+			m := mask.New([]string{c.mask})
 			log := Log{Topic: rec.Topic}
 			unmasked := NewIncident(log, &rec)
 			ingested := unmasked
-			m.applyToRead(&ingested, &rec)
+			maskRead(m, &ingested, &rec)
 			require.Equal(t, c.cause, ingested.Cause())
-			require.NotContains(t, fmt.Sprint(ingested, NewDetailView(unmasked, &rec, []string{c.mask})), "secret")
+			require.NotContains(t, fmt.Sprint(ingested, maskedDetail(unmasked, &rec, []string{c.mask})), "secret")
 			require.NotContains(t, fmt.Sprint(m.Letter(&rec)), "secret")
 
 			scan := newMatcher(&Filter{Groups: []GroupID{ingested.Group}}, log, m)
@@ -52,12 +54,12 @@ func TestMaskedHeaderIsHiddenWhereverItIsRepeated(t *testing.T) {
 }
 
 func TestErrorGroupsDifferOnlyByWhatTheMaskShows(t *testing.T) {
-	m := NewMask([]string{"authorization", "card"})
+	m := mask.New([]string{"authorization", "card"})
 	log := Log{Topic: "orders-dlq"}
 	groupOf := func(message string) GroupID {
 		rec := failureOf("k", 1, "last-error-msg", message)
 		i := NewIncident(log, &rec)
-		m.applyToRead(&i, &rec)
+		maskRead(m, &i, &rec)
 		scan := newMatcher(&Filter{Groups: []GroupID{i.Group}}, log, m)
 		require.True(t, scan.prefilter(&rec), "a scan finds the same group")
 		return i.Group
@@ -78,7 +80,7 @@ func TestErrorGroupsDifferOnlyByWhatTheMaskShows(t *testing.T) {
 }
 
 func TestWhatEarlierReleasesStoredOfValuesIsHiddenInOutput(t *testing.T) {
-	m := NewMask([]string{"authorization", "card"})
+	m := mask.New([]string{"authorization", "card"})
 	for stored, want := range map[string]string{
 		"Authorization: *** secret":               "Authorization: ***",
 		"{'authorization': ***'secret'}":          "{'authorization': ***}",
@@ -86,14 +88,33 @@ func TestWhatEarlierReleasesStoredOfValuesIsHiddenInOutput(t *testing.T) {
 		`card="***" was declined`:                 `card="***" was declined`,
 	} {
 		i := Incident{Group: "stored", Message: stored, Detail: stored, Note: stored}
-		m.applyToStored(&i)
+		maskStored(m, &i)
 		require.Equal(t, Incident{Group: "stored", Message: want, Detail: want, Note: want}, i)
 		g := Group{ID: "stored", Sample: stored, Pattern: Fingerprint(stored)}
-		m.applyToGroup(&g)
+		maskGroup(m, &g)
 		require.Equal(t, Group{ID: "stored", Sample: want, Pattern: Fingerprint(want)}, g)
 		require.Equal(t, want, (&storeOperations{mask: m}).maskReplay(Replay{Why: stored}).Why)
 	}
 	i := Incident{Note: "card: replaced by the bank"}
-	m.applyToStored(&i)
+	maskStored(m, &i)
 	require.Equal(t, "card: replaced by the bank", i.Note, "an operator's note")
+}
+
+func TestErrorsDifferingOnlyInMaskedSecretShareAGroup(t *testing.T) {
+	groups := map[GroupID]bool{}
+	for _, card := range []string{"abcd", "efgh"} {
+		i := Incident{Message: "no card=" + card}
+		m := mask.New([]string{"card"})
+		MaskIncident(m, &i)
+		groups[i.Group] = true
+	}
+	require.Len(t, groups, 1)
+}
+
+func TestMaskHidesSecretsInErrorTextsAndRecordKey(t *testing.T) {
+	i := Incident{Message: "card=1", Detail: "no card=2", Key: []byte(`{"card":3}`)}
+	MaskIncident(mask.New(nil), &i)
+	require.Equal(t, "card=1", i.Message)
+	MaskIncident(mask.New([]string{"card"}), &i)
+	require.Equal(t, []string{"card=***", "no card=***", `{"card":"***"}`}, []string{i.Message, i.Detail, string(i.Key)})
 }

@@ -14,6 +14,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter/internal/edit"
 	"delay-scheduler/service/deadletter/internal/refetch"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -39,7 +41,7 @@ type storeOperations struct {
 	cluster  Cluster
 	replayer *Replayer
 	opts     Options
-	mask     *Mask
+	mask     *mask.Mask
 }
 
 var (
@@ -52,12 +54,14 @@ var (
 // NewOperations returns Operations on an incident store. Closing them closes the store and the cluster.
 func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) Operations {
 	o.ReplayerOptions = o.withDefaults()
-	d := &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: NewMask(o.Mask)}
-	d.replayer.editor = edit.Editor{Mask: d.mask.rules(), Schemas: o.Schemas}
+	d := &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: mask.New(o.Mask)}
+	d.replayer.editor = edit.Editor{Mask: d.mask, Schemas: o.Schemas}
 	return d
 }
 
-func (d *storeOperations) viewer() Viewer { return Viewer{Mask: d.mask, Schemas: d.opts.Schemas} }
+func (d *storeOperations) viewer() recordview.Viewer {
+	return recordview.Viewer{Mask: d.mask, Schemas: d.opts.Schemas}
+}
 
 // maskTimeout limits how long Get waits for a record. A page must still be shown while the brokers are down.
 const maskTimeout = 2 * time.Second
@@ -83,8 +87,8 @@ func (d *storeOperations) Get(ctx context.Context, p delay.Position) (Incident, 
 // stored returns an incident, masked as far as that is possible without its record.
 func (d *storeOperations) stored(ctx context.Context, p delay.Position) (Incident, error) {
 	i, err := d.store.Get(ctx, p)
-	d.mask.applyToStored(&i)
-	d.viewer().decodeKey(ctx, &i)
+	maskStored(d.mask, &i)
+	decodeKey(ctx, d.viewer(), &i)
 	return i, err
 }
 
@@ -92,8 +96,8 @@ func (d *storeOperations) stored(ctx context.Context, p delay.Position) (Inciden
 func (d *storeOperations) List(ctx context.Context, f Filter, o Order) (Listing, error) {
 	l, err := d.list(ctx, f, o)
 	for n := range l.Incidents {
-		d.mask.applyToStored(&l.Incidents[n])
-		d.viewer().decodeKey(ctx, &l.Incidents[n])
+		maskStored(d.mask, &l.Incidents[n])
+		decodeKey(ctx, d.viewer(), &l.Incidents[n])
 	}
 	return l, err
 }
@@ -105,7 +109,7 @@ func (d *storeOperations) Groups(ctx context.Context, f Filter, states []GroupSt
 	}
 	groups, err := d.store.Groups(ctx, f, states)
 	for n := range groups {
-		d.mask.applyToGroup(&groups[n])
+		maskGroup(d.mask, &groups[n])
 	}
 	return groups, err
 }
@@ -127,8 +131,8 @@ func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
 	s, err := d.store.Stats(ctx, f)
 	s.Unreadable = content.unreadable
 	s.Miss = content.miss
-	if err == nil && d.mask.rules().HidesClass() {
-		s.Classes = d.mask.classes(s.Classes)
+	if err == nil && d.mask.HidesClass() {
+		s.Classes = maskClasses(d.mask, s.Classes)
 		s.Judge() // The advice names classes.
 	}
 	return s, err
@@ -178,7 +182,7 @@ func (d *storeOperations) planOnce(ctx context.Context, r *Request) (Plan, error
 		return Plan{}, err
 	}
 	p, err := d.planKept(ctx, r, bundles)
-	p.Classes = d.mask.classes(p.Classes)
+	p.Classes = maskClasses(d.mask, p.Classes)
 	p.Differences = differences
 	return p, err
 }
@@ -297,7 +301,7 @@ func (d *storeOperations) ShowEach(ctx context.Context, all []Incident, take fun
 		}
 		e := DetailView{Incident: all[i], Gone: f.gone}
 		if f.record != nil {
-			e = d.viewer().detail(ctx, all[i], new(f.record.Record()))
+			e = detailView(ctx, d.viewer(), all[i], new(f.record.Record()))
 		}
 		if err := take(e); err != nil {
 			return err

@@ -14,17 +14,19 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testregistry"
 	"delay-scheduler/service/deadletter/internal/edit"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
 // bareAvroCard is a record with one string. Nothing in it says that the string is a card.
 const bareAvroCard = "\x20" + cardNumber
 
-func newViewer(t *testing.T, mask []string) (Viewer, *testregistry.Registry) {
+func newViewer(t *testing.T, patterns []string) (recordview.Viewer, *testregistry.Registry) {
 	r := testregistry.Start(t)
 	schemas, err := schemaregistry.New(schemaregistry.Options{URLs: []string{r.URL}, Timeout: time.Minute})
 	require.NoError(t, err)
-	return Viewer{Mask: NewMask(mask), Schemas: schemas}, r
+	return recordview.Viewer{Mask: mask.New(patterns), Schemas: schemas}, r
 }
 
 func avroBytes(content string) string {
@@ -72,7 +74,7 @@ func TestMaskHidesBytesFieldsThatMayHoldMaskedFields(t *testing.T) {
 		_, shown, _ := v.Show(t.Context(), &delay.Record{Value: value})
 		require.JSONEq(t, `{"n":1,"body":`+c.want+`}`, shown.Text, c.schema.Schema)
 
-		e := edit.Editor{Mask: v.Mask.rules(), Schemas: v.Schemas}
+		e := edit.Editor{Mask: v.Mask, Schemas: v.Schemas}
 		require.JSONEq(t, shown.Text, e.Draft(t.Context(), value, nil).Text)
 		patch, differences, err := e.Prepare(t.Context(), value, nil, &edit.Change{Text: new(`{"n":2,"body":` + c.want + `}`)})
 		require.NoError(t, err)
@@ -105,7 +107,7 @@ func TestMaskHidesBytesInKeysListsSearchesAndDifferences(t *testing.T) {
 	}
 
 	change := edit.Change{Text: new(`{"n":1,"body":"` + encoded + `"}`), Unmasked: true}
-	_, differences, err := edit.Editor{Mask: v.Mask.rules(), Schemas: v.Schemas}.Prepare(t.Context(), envelope(""), nil, &change)
+	_, differences, err := edit.Editor{Mask: v.Mask, Schemas: v.Schemas}.Prepare(t.Context(), envelope(""), nil, &change)
 	require.NoError(t, err)
 	require.Equal(t, []edit.Difference{{Field: "value.body", Change: edit.Changed, Before: `""`, After: `"***"`}}, differences)
 }
@@ -122,13 +124,13 @@ func TestMaskHidesEncodedRecordsInBase64OfPlainJSON(t *testing.T) {
 	} {
 		value, err := json.Marshal(map[string]string{c.field: in64(c.content), "token": in64("an opaque token")})
 		require.NoError(t, err)
-		_, shown, _ := NewMask(cardMask).Show(&delay.Record{Value: value})
+		_, shown, _ := recordview.Show(mask.New(cardMask), &delay.Record{Value: value})
 		require.JSONEq(t, `{"`+c.field+`":"***","token":"`+in64("an opaque token")+`"}`, shown.Text, "%q", c.content)
 	}
 }
 
 // search counts the matches among dead letters that have the keys, values and headers of records.
-func search(t *testing.T, v Viewer, mask []string, f Filter, records ...delay.Record) (int64, Progress) {
+func search(t *testing.T, v recordview.Viewer, mask []string, f Filter, records ...delay.Record) (int64, Progress) {
 	log := &fixedLog{}
 	for _, r := range records {
 		rec := deadLetter("orders-dlq", 0, log.end, time.Now(), "k", "Timeout", "no answer")
@@ -164,7 +166,7 @@ func TestF89OtherRegistriesFramingIsNamedAndCounted(t *testing.T) {
 		{"\xc3\x01checksum" + bareAvroCard, nil, "single-object"},
 	} {
 		rec := delay.Record{Key: []byte(c.data), Value: []byte(c.data), Headers: c.headers}
-		for _, v := range []Viewer{v, {}} {
+		for _, v := range []recordview.Viewer{v, {}} {
 			key, value, _ := v.Show(t.Context(), &rec)
 			require.Contains(t, key.Undecoded, c.want)
 			require.Contains(t, value.Undecoded, c.want)
@@ -173,14 +175,14 @@ func TestF89OtherRegistriesFramingIsNamedAndCounted(t *testing.T) {
 				n, progress := search(t, v, nil, f, rec)
 				require.Equal(t, []int64{0, 1}, []int64{n, progress.Undecoded}, c.want)
 			}
-			v.Mask = NewMask(cardMask)
-			detail := v.detail(t.Context(), NewIncident(Log{}, &rec), &rec)
+			v.Mask = mask.New(cardMask)
+			detail := detailView(t.Context(), v, NewIncident(Log{}, &rec), &rec)
 			require.Equal(t, []string{"", "", `"***"`}, []string{detail.Key.Text, detail.Value.Text, string(detail.Incident.Key)}, c.want)
 		}
 	}
 	require.Zero(t, r.Requests())
 
-	_, value, _ := Viewer{Mask: NewMask(cardMask)}.Show(t.Context(), &delay.Record{Value: []byte(cardJSON), Headers: idHeaders("globalId")})
+	_, value, _ := recordview.Viewer{Mask: mask.New(cardMask)}.Show(t.Context(), &delay.Record{Value: []byte(cardJSON), Headers: idHeaders("globalId")})
 	require.JSONEq(t, `{"card":"***"}`, value.Text)
 	require.Empty(t, value.Undecoded)
 }
@@ -198,7 +200,7 @@ func TestSearchCountsRecordsThatItCannotRead(t *testing.T) {
 		records = append(records, delay.Record{Key: []byte(data), Value: []byte(data)})
 	}
 	for _, c := range []struct {
-		viewer             Viewer
+		viewer             recordview.Viewer
 		filter             Filter
 		matches, undecoded int64
 	}{
@@ -206,10 +208,10 @@ func TestSearchCountsRecordsThatItCannotRead(t *testing.T) {
 		{v, Filter{Payload: `"n":1`}, 3, 2},
 		{v, Filter{Payload: cardNumber}, 1, 2},
 		{v, Filter{Payload: "absent", Text: "another error"}, 0, 0},
-		{Viewer{}, Filter{Payload: `"n":1`}, 1, 4},
+		{recordview.Viewer{}, Filter{Payload: `"n":1`}, 1, 4},
 		{v, Filter{Key: new(`{"n":1}`)}, 2, 2},
 		{v, Filter{Key: new(`{"n":1}`), Text: "another error"}, 0, 0},
-		{Viewer{}, Filter{Key: new(`{"n":1}`)}, 1, 3},
+		{recordview.Viewer{}, Filter{Key: new(`{"n":1}`)}, 1, 3},
 		{v, Filter{Key: new("text")}, 1, 0},
 	} {
 		n, progress := search(t, c.viewer, nil, c.filter, records...)

@@ -10,6 +10,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -50,7 +52,7 @@ const defaultScanTimeout = 15 * time.Second
 // Methods that need a store return ErrNoStore. It is safe for concurrent use.
 type Scanner struct {
 	opts   ScanOptions
-	mask   *Mask
+	mask   *mask.Mask
 	lister OffsetLister
 
 	open     func(Extent) kafkaio.Stream
@@ -64,10 +66,12 @@ func NewScanner(o ScanOptions, log kafkaio.Log, lister OffsetLister) *Scanner {
 		o.Now = wall.Now
 	}
 	open := func(e Extent) kafkaio.Stream { return log.Open(e.Log.Topic, e.Log.Partition, e.From) }
-	return &Scanner{opts: o, mask: NewMask(o.Mask), lister: lister, open: open, parallel: scanParallel}
+	return &Scanner{opts: o, mask: mask.New(o.Mask), lister: lister, open: open, parallel: scanParallel}
 }
 
-func (s *Scanner) viewer() Viewer { return Viewer{Mask: s.mask, Schemas: s.opts.Schemas} }
+func (s *Scanner) viewer() recordview.Viewer {
+	return recordview.Viewer{Mask: s.mask, Schemas: s.opts.Schemas}
+}
 
 // Read calls take for each matching dead letter, up to the current end offsets. Calls are in offset order
 // within a partition and concurrent across partitions. The arguments are valid only during the call, but take
@@ -143,7 +147,7 @@ var _ Operations = (*Scanner)(nil)
 func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 	var found Incident
 	gone, err := s.readOne(ctx, p, func(_ *delay.Record, i *Incident) { found = *i })
-	s.viewer().decodeKey(ctx, &found)
+	decodeKey(ctx, s.viewer(), &found)
 	if err == nil && gone != "" {
 		err = fmt.Errorf("%s: %w: %s", p, ErrUnknown, gone)
 	}
@@ -153,7 +157,7 @@ func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 // Show implements Operations.
 func (s *Scanner) Show(ctx context.Context, p delay.Position) (DetailView, error) {
 	shown := DetailView{Incident: Incident{Position: p}}
-	gone, err := s.readOne(ctx, p, func(rec *delay.Record, i *Incident) { shown = s.viewer().detail(ctx, *i, rec) })
+	gone, err := s.readOne(ctx, p, func(rec *delay.Record, i *Incident) { shown = detailView(ctx, s.viewer(), *i, rec) })
 	shown.Gone = gone
 	return shown, err
 }
@@ -178,7 +182,7 @@ func (s *Scanner) readOne(ctx context.Context, p delay.Position, take func(*dela
 	err = s.readAll(ctx, only, func(_ *scanRun, log Log) visitor {
 		return func(records []delay.Record) error {
 			i := NewIncident(log, &records[0])
-			s.mask.applyToRead(&i, &records[0])
+			maskRead(s.mask, &i, &records[0])
 			take(&records[0], &i)
 			gone = ""
 			return nil

@@ -146,7 +146,7 @@ func (s *Scanner) List(ctx context.Context, f Filter, o Order) (Listing, error) 
 	}
 	l := p.listing()
 	for n := range l.Incidents {
-		s.viewer().decodeKey(ctx, &l.Incidents[n])
+		decodeKey(ctx, s.viewer(), &l.Incidents[n])
 	}
 	return l, nil
 }

@@ -9,8 +9,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter/internal/fingerprint"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -20,7 +21,7 @@ type matcher struct {
 	delay.Envelope
 	filter     *Filter
 	log        Log
-	mask       *Mask
+	mask       *mask.Mask
 	unsearched *atomic.Int64 // counts the record values that the mask kept from being searched; shared by all partitions
 	undecoded  *atomic.Int64 // counts the records that may match, but could not be read; shared by all partitions
 	searched   int64         // the records that were searched by content, until the scan takes the count
@@ -40,7 +41,7 @@ type matcher struct {
 	incident      Incident // reused for each record, because it is larger than most records
 }
 
-func newMatcher(f *Filter, log Log, m *Mask) *matcher {
+func newMatcher(f *Filter, log Log, m *mask.Mask) *matcher {
 	return &matcher{
 		filter: f, log: log, mask: m, unsearched: new(atomic.Int64), undecoded: new(atomic.Int64), classes: map[string]bool{},
 		needsIncident: len(f.Positions) > 0 || f.TargetGroup != "",
@@ -60,7 +61,7 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		return false
 	}
 	m.rec = rec
-	m.Take(m.mask.rules().Errors(rec))
+	m.Take(m.mask.Errors(rec))
 	if !m.headersMatch() {
 		return false
 	}
@@ -90,7 +91,7 @@ const (
 )
 
 // useSchemas makes the matcher apply the filters by content, and search the JSON that keys decode to with their schemas.
-func (m *matcher) useSchemas(ctx context.Context, v Viewer, content *contentfilter.Matcher) {
+func (m *matcher) useSchemas(ctx context.Context, v recordview.Viewer, content *contentfilter.Matcher) {
 	if key := m.filter.Key; key != nil && mask.LooksLikeJSON([]byte(*key)) {
 		want := []byte(*key)
 		m.decodedKeyMatches = func(rec *delay.Record) (bool, error) { return v.MatchesKey(ctx, rec, want) }
@@ -139,7 +140,7 @@ func (m *matcher) searchContent(rec *delay.Record) searchResult {
 	case result == contentfilter.Withheld:
 		m.unsearched.Add(1)
 	case result == contentfilter.Undecoded:
-		if m.filter.Payload != "" && m.mask.rules().WithholdsValue(rec.Value) != "" { // Its bytes were not searched either.
+		if m.filter.Payload != "" && m.mask.WithholdsValue(rec.Value) != "" { // Its bytes were not searched either.
 			m.unsearched.Add(1)
 		}
 		return inconclusive
@@ -153,7 +154,7 @@ func (m *matcher) containsText(text string) bool {
 	if !strings.Contains(strings.ToLower(text), m.text) && !strings.Contains(m.text, "*") && !strings.Contains(mask.Marker, m.text) {
 		return false
 	}
-	return strings.Contains(strings.ToLower(m.mask.rules().RedactWith(text, m.mask.rules().SecretsOf(m.rec))), m.text)
+	return strings.Contains(strings.ToLower(m.mask.RedactWith(text, m.mask.SecretsOf(m.rec))), m.text)
 }
 
 func (m *matcher) matchesClass(class string) bool {
@@ -170,7 +171,7 @@ func (m *matcher) matchesClass(class string) bool {
 // read returns the current record's incident, valid until the next call, or nil if it does not match.
 func (m *matcher) read() *Incident {
 	m.incident = incidentOf(m.log, m.rec, m.unmaskedLetter())
-	m.mask.applyToRead(&m.incident, m.rec)
+	maskRead(m.mask, &m.incident, m.rec)
 	if len(m.filter.Groups) > 0 {
 		m.incident.Group = m.cause().group.id
 	}
@@ -221,8 +222,8 @@ func newCauseCache() causeCache {
 
 func (m *matcher) cause() cachedCause {
 	// The cache knows only the error, which another record with other secrets may have too.
-	if secrets := m.mask.rules().SecretsOf(m.rec); len(secrets) > 0 && secrets.OccurIn(m.causeText()) {
-		text := m.mask.rules().RedactWith(m.causeText(), secrets)
+	if secrets := m.mask.SecretsOf(m.rec); len(secrets) > 0 && secrets.OccurIn(m.causeText()) {
+		text := m.mask.RedactWith(m.causeText(), secrets)
 		return cachedCause{text, m.groupOf(text)}
 	}
 	c := &m.causes
@@ -235,7 +236,7 @@ func (m *matcher) cause() cachedCause {
 	if len(c.exact) < maxCachedCauses {
 		key = string(c.key)
 	}
-	t.text = m.mask.rules().Redact(m.causeText())
+	t.text = m.mask.Redact(m.causeText())
 	t.group = m.groupOf(t.text)
 	if key != "" {
 		c.exact[key] = t

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testseed"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // A scan decodes only the fields that it needs. It must select the same records as Filter.Match, which sees all fields.
@@ -131,7 +132,7 @@ func BenchmarkPrefilter(b *testing.B) {
 }
 
 func TestScanMasksErrorMessages(t *testing.T) {
-	by := newMatcher(&Filter{}, Log{Topic: "orders-dlq"}, NewMask([]string{"card"}))
+	by := newMatcher(&Filter{}, Log{Topic: "orders-dlq"}, mask.New([]string{"card"}))
 	rec := delay.Record{Headers: []delay.Header{{Key: []byte("last-error-msg"), Value: []byte("no card=4242, total=12")}}}
 	require.True(t, by.prefilter(&rec))
 	require.Equal(t, "no card=***, total=12", by.read().Message)

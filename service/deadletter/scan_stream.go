@@ -27,9 +27,9 @@ func (d *scanOperations) Stream(ctx context.Context, f Filter, records bool, tak
 		e := DetailView{Incident: *i}
 		e.Incident.Group, _ = GroupOf(i)
 		if records {
-			e = s.viewer().detail(ctx, e.Incident, rec)
+			e = detailView(ctx, s.viewer(), e.Incident, rec)
 		} else {
-			s.viewer().decodeKey(ctx, &e.Incident)
+			decodeKey(ctx, s.viewer(), &e.Incident)
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/recordview"
 )
 
 // BenchmarkSearch measures a value of about 300 B that does not match. The store's search and pending records use "match".
@@ -24,7 +25,7 @@ func BenchmarkSearch(b *testing.B) {
 		{"absent-field", "Miller", Filter{Fields: []string{"tenant=acme"}}},
 	} {
 		rec := &delay.Record{Value: []byte(strings.Replace(order, "NAME", c.customer, 1))}
-		content, err := Viewer{}.Matcher(c.filter.Fields, nil, c.filter.Payload)
+		content, err := recordview.Viewer{}.Matcher(c.filter.Fields, nil, c.filter.Payload)
 		require.NoError(b, err)
 		b.Run(c.name+"/match", func(b *testing.B) {
 			ctx := b.Context()
@@ -34,7 +35,7 @@ func BenchmarkSearch(b *testing.B) {
 		})
 		b.Run(c.name+"/scan", func(b *testing.B) {
 			m := newMatcher(&c.filter, Log{}, nil)
-			m.useSchemas(b.Context(), Viewer{}, content)
+			m.useSchemas(b.Context(), recordview.Viewer{}, content)
 			for b.Loop() {
 				m.prefilter(rec)
 			}

@@ -1,104 +1,45 @@
 package deadletter
 
 import (
-	"cmp"
 	"context"
-	"encoding/hex"
-	"strconv"
-	"strings"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/display"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // DetailView is a dead letter with its key, value and headers formatted for display.
 type DetailView struct {
-	Incident Incident `json:"incident"`
-	Key      Shown    `json:"key"`
-	Value    Shown    `json:"value"`
-	Headers  []Shown  `json:"headers"`
-	Gone     string   `json:"gone,omitempty"` // why the record is no longer in the topic
+	Incident Incident           `json:"incident"`
+	Key      recordview.Shown   `json:"key"`
+	Value    recordview.Shown   `json:"value"`
+	Headers  []recordview.Shown `json:"headers"`
+	Gone     string             `json:"gone,omitempty"` // why the record is no longer in the topic
 }
 
-// Shown is a key, value or header, masked and formatted for display.
-type Shown struct {
-	Name   string `json:"name,omitempty"` // set only for a header
-	Form   Form   `json:"form"`
-	Text   string `json:"text,omitempty"`
-	Size   int    `json:"size"` // the size in bytes before masking and formatting
-	Masked bool   `json:"masked,omitempty"`
-	Cut    bool   `json:"cut,omitempty"` // the text is truncated
-	// Withheld is why the value is hidden entirely instead of field by field, such as "it is not JSON". Masked
-	// is then set and Text is empty.
-	Withheld string `json:"withheld,omitempty"`
-	// KeyText is the record key or record name as a user can paste it into a command or filter. It is empty if Text can be used
-	// as it is, or if the value is masked or truncated.
-	KeyText string `json:"key_text,omitempty"`
-	// SchemaID or SchemaGUID is set if a key or value names a schema of a Schema Registry.
-	SchemaID     int    `json:"schema_id,omitempty"`
-	SchemaGUID   string `json:"schema_guid,omitempty"`
-	SchemaFormat string `json:"schema_format,omitempty"` // avro, protobuf or json
-	SchemaName   string `json:"schema_name,omitempty"`   // the full name of the Avro type or Protobuf message
-	Undecoded    string `json:"undecoded,omitempty"`     // why the whole of it, or one field, was not decoded
-}
-
-// Form is the format of Shown.Text.
-type Form string
-
-// The formats of Shown.Text.
-const (
-	FormNull   Form = "null"
-	FormText   Form = "text"
-	FormJSON   Form = "json" // indented
-	FormNumber Form = "number"
-	FormHex    Form = "hex"
-)
-
-// NewDetailView builds the detail view of a dead letter. Headers and JSON fields that match the mask (see
-// Mask) are hidden at any depth. With a mask, a value that is not a JSON object or array is hidden entirely.
-func NewDetailView(i Incident, rec *delay.Record, mask []string) DetailView {
-	return Viewer{Mask: NewMask(mask)}.detail(context.Background(), i, rec)
-}
-
-// Show masks and formats the key, value and headers of any record, as NewDetailView does.
-func (m *Mask) Show(rec *delay.Record) (key, value Shown, headers []Shown) {
-	return Viewer{Mask: m}.Show(context.Background(), rec)
-}
-
-// Schema returns a label for the schema of this key or value, such as "avro schema 7, shop.Payment". It returns ""
-// if it has no schema.
-func (s Shown) Schema() string {
-	if s.SchemaID == 0 && s.SchemaGUID == "" {
-		if s.Undecoded != "" {
-			return "unknown schema"
-		}
-		return ""
+// detailView builds the detail view of a dead letter.
+func detailView(ctx context.Context, v recordview.Viewer, i Incident, rec *delay.Record) DetailView {
+	group := i.Group
+	maskQuotedHeaders(v.Mask, &i, rec)
+	maskWithSecrets(v.Mask, &i, v.Secrets(ctx, rec))
+	i.Group = group
+	var hidden bool
+	if i.KeyJSON, hidden = v.Key(ctx, rec.Key, rec.Headers); hidden {
+		i.Key = []byte(mask.Hidden)
 	}
-	text := strings.TrimSpace(s.SchemaFormat + " schema " + cmp.Or(s.SchemaGUID, strconv.Itoa(s.SchemaID)))
-	if s.SchemaName != "" {
-		text += ", " + s.SchemaName
-	}
-	return text
+	e := DetailView{Incident: i}
+	e.Key, e.Value, e.Headers = v.Show(ctx, rec)
+	return e
 }
 
-// Block returns Text for display on lines of its own. Hexadecimal becomes a dump with offsets and a text column.
-func (s Shown) Block() string {
-	if b, err := hex.DecodeString(s.Text); s.Form == FormHex && err == nil {
-		return hex.Dump(b)
+// decodeKey sets i.KeyJSON, the key decoded with its schema, before an incident is shown. An incident has no record headers, so
+// this works only if the schema id is at the start of the key's bytes.
+func decodeKey(ctx context.Context, v recordview.Viewer, i *Incident) {
+	if v.Schemas == nil {
+		return
 	}
-	return s.Text
-}
-
-// ForPage truncates binary data to 8 KiB for a web page, because the hex dump (Shown.Block) is five times as large as the data.
-func (s Shown) ForPage() Shown {
-	const digits = 2 * (8 << 10)
-	if s.Form == FormHex && len(s.Text) > digits {
-		s.Text = s.Text[:digits]
-		s.Cut = true
+	var hidden bool
+	if i.KeyJSON, hidden = v.Key(ctx, i.Key, nil); hidden {
+		i.Key = []byte(mask.Hidden)
 	}
-	return s
-}
-
-func shownOf(f display.Field) Shown {
-	return Shown{Name: f.Name, Form: Form(f.Form), Text: f.Text, Size: f.Size, Masked: f.Masked, Cut: f.Truncated, Withheld: f.Withheld}
 }

@@ -44,7 +44,7 @@ func inStrings(document string, levels int) string {
 }
 
 func exhibitJSON(t *testing.T, rec *delay.Record, mask []string) (DetailView, string) {
-	e := NewDetailView(NewIncident(Log{}, rec), rec, mask)
+	e := maskedDetail(NewIncident(Log{}, rec), rec, mask)
 	text, err := json.Marshal(e)
 	require.NoError(t, err)
 	return e, string(text)

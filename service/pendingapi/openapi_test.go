@@ -12,13 +12,13 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/service/cluster/state"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/api"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/http/httpapi/apitest"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pending/pendingfilter"
 	"delay-scheduler/service/pendingapi/pendingservice"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/schedules/manage"
 	"delay-scheduler/service/targets"
 	"delay-scheduler/service/verdict"
@@ -30,7 +30,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 	routes := slices.DeleteFunc(New(pendingservice.New(config.Default(), zap.NewNop()), Options{}, zap.NewNop()).routes(), func(r httpapi.Route) bool { return r.Path == "/openapi.yaml" })
 	apitest.RequireRoutes(t, doc, routes)
 	apitest.RequireSchemas(t, doc, map[string]any{
-		"Problem": httpapi.Problem{}, "Shown": deadletter.Shown{}, "Basis": pending.Basis{}, "PendingRecord": pending.Record{},
+		"Problem": httpapi.Problem{}, "Shown": recordview.Shown{}, "Basis": pending.Basis{}, "PendingRecord": pending.Record{},
 		"PendingListing": pending.Listing{}, "PendingDetail": pending.Detail{}, "Content": pending.Content{}, "PendingStats": pending.Stats{},
 		"TopicCount": pending.TopicCount{}, "Bucket": pending.Bucket{}, "PendingFilter": pendingfilter.Form{}, "PendingChange": changeRequest{},
 		"Reschedule": rescheduleRequest{}, "ChangeReport": changeReport{}, "Result": pending.Result{}, "TargetList": targets.List{},

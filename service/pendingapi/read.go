@@ -6,9 +6,9 @@ import (
 
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending"
+	"delay-scheduler/service/recordview"
 )
 
 // The default and the largest page size are the same as in the dead-letter API.
@@ -56,7 +56,7 @@ func (s *Server) show(r *http.Request) (any, error) {
 	}
 	d, err := s.service.Show(r.Context(), s.caller(r), at)
 	if err == nil && d.Content != nil && d.Content.Headers == nil {
-		d.Content.Headers = []deadletter.Shown{}
+		d.Content.Headers = []recordview.Shown{}
 	}
 	return d, err
 }

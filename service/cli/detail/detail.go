@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"delay-scheduler/service/cli/terminal"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // Record prints a record's key, headers and value.
-func Record(w io.Writer, key, value *deadletter.Shown, headers []deadletter.Shown) error {
+func Record(w io.Writer, key, value *recordview.Shown, headers []recordview.Shown) error {
 	fmt.Fprintf(w, "%-13s %s\n", "key", formatKey(key))
-	if key.Schema() != "" && key.KeyText != "" && key.Form == deadletter.FormJSON {
+	if key.Schema() != "" && key.KeyText != "" && key.Form == recordview.FormJSON {
 		Fields(w, [][2]string{{"decoded key", oneLine(key.Text)}})
 	}
 	Fields(w, [][2]string{{"key schema", describeSchema(key)}, {"value schema", describeSchema(value)}})
@@ -33,7 +33,7 @@ func Fields(w io.Writer, fields [][2]string) {
 	}
 }
 
-func printHeaders(w io.Writer, headers []deadletter.Shown) {
+func printHeaders(w io.Writer, headers []recordview.Shown) {
 	if len(headers) == 0 {
 		return
 	}
@@ -54,11 +54,11 @@ func printHeaders(w io.Writer, headers []deadletter.Shown) {
 }
 
 // formatKey is like formatInline, but never shortens the key, because users copy it.
-func formatKey(s *deadletter.Shown) string {
-	if s.KeyText == "" && s.Form == deadletter.FormText && s.Text != "" && !s.Cut {
+func formatKey(s *recordview.Shown) string {
+	if s.KeyText == "" && s.Form == recordview.FormText && s.Text != "" && !s.Cut {
 		return terminal.EscapeN(s.Text, math.MaxInt)
 	}
-	if s.KeyText == "" && s.Schema() != "" && s.Form == deadletter.FormJSON {
+	if s.KeyText == "" && s.Schema() != "" && s.Form == recordview.FormJSON {
 		return terminal.EscapeN(oneLine(s.Text), math.MaxInt)
 	}
 	return formatInline(s)
@@ -73,14 +73,14 @@ func oneLine(text string) string {
 	return b.String()
 }
 
-func describeSchema(s *deadletter.Shown) string {
+func describeSchema(s *recordview.Shown) string {
 	if s.Undecoded != "" {
 		return s.Schema() + ", not decoded: " + s.Undecoded
 	}
 	return s.Schema()
 }
 
-func formatInline(s *deadletter.Shown) string {
+func formatInline(s *recordview.Shown) string {
 	switch {
 	case s.KeyText != "":
 		return terminal.EscapeN(s.KeyText, math.MaxInt)
@@ -88,11 +88,11 @@ func formatInline(s *deadletter.Shown) string {
 		return "<withheld: dead_letters.mask cannot be applied, because " + terminal.Escape(s.Withheld) + ">"
 	case s.Masked && s.Text == "":
 		return "<masked>"
-	case s.Form == deadletter.FormNull:
+	case s.Form == recordview.FormNull:
 		return "<null>"
 	case s.Size == 0:
 		return "<empty>"
-	case s.Form == deadletter.FormHex:
+	case s.Form == recordview.FormHex:
 		return "0x" + terminal.Escape(s.Text)
 	}
 	if s.Cut {
@@ -101,8 +101,8 @@ func formatInline(s *deadletter.Shown) string {
 	return terminal.Escape(s.Text)
 }
 
-func formatBlock(s *deadletter.Shown, indent string) string {
-	if s.Form == deadletter.FormNull || s.Size == 0 || s.Text == "" {
+func formatBlock(s *recordview.Shown, indent string) string {
+	if s.Form == recordview.FormNull || s.Size == 0 || s.Text == "" {
 		return indent + formatInline(s) + "\n"
 	}
 	var b strings.Builder
@@ -116,9 +116,9 @@ func formatBlock(s *deadletter.Shown, indent string) string {
 	return b.String()
 }
 
-func describeValue(s *deadletter.Shown) string {
+func describeValue(s *recordview.Shown) string {
 	text := terminal.Count(s.Size, "byte")
-	if s.Form != deadletter.FormNull && s.Size > 0 {
+	if s.Form != recordview.FormNull && s.Size > 0 {
 		text += " of " + string(s.Form)
 	}
 	if s.Cut {

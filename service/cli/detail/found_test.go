@@ -12,8 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func record(value string) *delay.Record { return &delay.Record{Value: []byte(value)} }
@@ -67,7 +68,7 @@ func drawDocument(t *rapid.T, depth int) string {
 }
 
 // printedValue returns the value as "dlq show" prints it.
-func printedValue(t *rapid.T, v deadletter.Viewer, rec *delay.Record) string {
+func printedValue(t *rapid.T, v recordview.Viewer, rec *delay.Record) string {
 	key, value, _ := v.Show(context.Background(), rec)
 	var out strings.Builder
 	require.NoError(t, Record(&out, &key, &value, nil))
@@ -86,16 +87,16 @@ func drawPart(t *rapid.T, text string) string {
 }
 
 func TestAnyPartOfWhatShowPrintsIsFound(t *testing.T) {
-	masked := deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}
+	masked := recordview.Viewer{Mask: mask.New([]string{"pin"})}
 	rapid.Check(t, func(t *rapid.T) {
 		doc := record(strings.ReplaceAll(drawDocument(t, 0), "SECRET", "4242"))
 		first, _ := drawString(t)
 		second, _ := drawString(t)
 		text := record("x" + strings.ReplaceAll(first+second, `\`, ""))
 		for _, c := range []struct {
-			viewer deadletter.Viewer
+			viewer recordview.Viewer
 			rec    *delay.Record
-		}{{deadletter.Viewer{}, doc}, {masked, doc}, {deadletter.Viewer{}, text}} {
+		}{{recordview.Viewer{}, doc}, {masked, doc}, {recordview.Viewer{}, text}} {
 			for shown := range strings.SplitSeq(printedValue(t, c.viewer, c.rec), `"***"`) {
 				for range 5 {
 					part := drawPart(t, shown)
@@ -115,14 +116,14 @@ func TestAnyPartOfWhatShowPrintsIsFound(t *testing.T) {
 }
 
 func TestAnswerNeverDependsOnAMaskedValue(t *testing.T) {
-	v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}
+	v := recordview.Viewer{Mask: mask.New([]string{"pin"})}
 	secrets := []string{`"4242"`, `4242`, `"*2"`, `null`, `"M\u00fcller"`, `{"owner": "4242", "a": 1}`}
 	rapid.Check(t, func(t *rapid.T) {
 		doc := `{"a":` + drawDocument(t, 1) + `,"pin":SECRET}`
 		with := func(secret string) *delay.Record { return record(strings.ReplaceAll(doc, "SECRET", secret)) }
 		guess := with(rapid.SampledFrom(secrets).Draw(t, "guess"))
 		for _, f := range []contentfilter.Filter{
-			{Payload: drawPart(t, printedValue(t, deadletter.Viewer{}, guess)) + `"`},
+			{Payload: drawPart(t, printedValue(t, recordview.Viewer{}, guess)) + `"`},
 			{Payload: drawPart(t, string(guess.Value)) + "2"},
 			{Payload: `"pin": "`},
 			{Payload: `"pin":"*`},

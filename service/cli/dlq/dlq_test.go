@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 func TestGroupsCommandPrintsTableAndNextSteps(t *testing.T) {
@@ -218,13 +219,13 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 	in.Key, in.Reason, in.Class, in.Message, in.Detail, in.TargetGroup, in.Note = []byte(testcli.ControlText), testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText
 	g := someGroups(time.Now())[0]
 	g.Pattern, g.Sample, g.Class, g.Reason, g.Note, g.By = testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText, testcli.ControlText
-	text := deadletter.Shown{Name: testcli.ControlText, Form: deadletter.FormText, Text: testcli.ControlText + "\n" + testcli.ControlText, Size: 9}
+	text := recordview.Shown{Name: testcli.ControlText, Form: recordview.FormText, Text: testcli.ControlText + "\n" + testcli.ControlText, Size: 9}
 	tallies := []deadletter.Tally{{Name: testcli.ControlText, Count: 1}}
 	replay := deadletter.Replay{ID: "r1", State: deadletter.ReplayStopped, Why: testcli.ControlText, Selected: 3, Sent: 1, Skipped: 1, Left: 1, DiedAgain: 1}
 	replay.Request.Note, replay.Request.By, replay.Request.Filter.Text = testcli.ControlText, testcli.ControlText, testcli.ControlText
 	d := &fakeBackend{
 		groups: []deadletter.Group{g}, incidents: []deadletter.Incident{in}, replay: replay,
-		detail: deadletter.DetailView{Incident: in, Key: text, Value: text, Headers: []deadletter.Shown{text}},
+		detail: deadletter.DetailView{Incident: in, Key: text, Value: text, Headers: []recordview.Shown{text}},
 		stats:  deadletter.Stats{Total: 1, Topics: tallies, Reasons: tallies, Classes: tallies, Attempts: tallies, Hours: tallies, Advice: []string{testcli.ControlText}},
 		plan:   deadletter.Plan{Total: 1, Topics: tallies, Classes: tallies, Targets: tallies},
 	}

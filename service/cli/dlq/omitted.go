@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/recordview/contentfilter"
 )
 
@@ -15,16 +16,16 @@ import (
 type omitted struct{ withheld, masked, truncated, unread, gone int }
 
 func (o *omitted) add(e *deadletter.DetailView) {
-	parts := append([]deadletter.Shown{e.Key, e.Value}, e.Headers...)
-	count := func(n *int, lacks func(deadletter.Shown) bool) {
+	parts := append([]recordview.Shown{e.Key, e.Value}, e.Headers...)
+	count := func(n *int, lacks func(recordview.Shown) bool) {
 		if slices.ContainsFunc(parts, lacks) {
 			*n++
 		}
 	}
-	count(&o.withheld, func(s deadletter.Shown) bool { return s.Withheld != "" })
-	count(&o.masked, func(s deadletter.Shown) bool { return s.Masked && s.Withheld == "" })
-	count(&o.truncated, func(s deadletter.Shown) bool { return s.Cut })
-	count(&o.unread, func(s deadletter.Shown) bool { return s.Undecoded != "" && s.Form == deadletter.FormJSON })
+	count(&o.withheld, func(s recordview.Shown) bool { return s.Withheld != "" })
+	count(&o.masked, func(s recordview.Shown) bool { return s.Masked && s.Withheld == "" })
+	count(&o.truncated, func(s recordview.Shown) bool { return s.Cut })
+	count(&o.unread, func(s recordview.Shown) bool { return s.Undecoded != "" && s.Form == recordview.FormJSON })
 	if e.Gone != "" {
 		o.gone++
 	}

@@ -13,11 +13,15 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func backendWithValue(value string) *fakeBackend {
 	i := anIncident(1, time.Minute)
-	return &fakeBackend{incidents: []deadletter.Incident{i, i}, detail: deadletter.NewDetailView(i, &delay.Record{Value: []byte(value)}, []string{"card"})}
+	detail := deadletter.DetailView{Incident: i}
+	detail.Key, detail.Value, detail.Headers = recordview.Show(mask.New([]string{"card"}), &delay.Record{Value: []byte(value)})
+	return &fakeBackend{incidents: []deadletter.Incident{i, i}, detail: detail}
 }
 
 func TestShowCommandSaysWhyMaskingHidesWholeValue(t *testing.T) {

@@ -16,10 +16,11 @@ import (
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
-func textValue(name, value string) deadletter.Shown {
-	return deadletter.Shown{Name: name, Form: deadletter.FormText, Text: value, Size: len(value)}
+func textValue(name, value string) recordview.Shown {
+	return recordview.Shown{Name: name, Form: recordview.FormText, Text: value, Size: len(value)}
 }
 
 func TestShowPrintsErrorAndRecordContentsOfDeadLetter(t *testing.T) {
@@ -27,12 +28,12 @@ func TestShowPrintsErrorAndRecordContentsOfDeadLetter(t *testing.T) {
 	in.FirstFailure, in.Detail = in.Died.Add(-time.Hour), "5 attempts failed"
 	e := deadletter.DetailView{
 		Incident: in, Key: textValue("", "order-17"),
-		Value: deadletter.Shown{Form: deadletter.FormJSON, Text: "{\n  \"card\": \"***\",\n  \"sum\": 12\n}", Size: 40, Masked: true},
-		Headers: []deadletter.Shown{
+		Value: recordview.Shown{Form: recordview.FormJSON, Text: "{\n  \"card\": \"***\",\n  \"sum\": 12\n}", Size: 40, Masked: true},
+		Headers: []recordview.Shown{
 			textValue("dlq-reason", "MAX_RETRY_EXCEEDED"),
-			{Name: "secret", Form: deadletter.FormText, Size: 9, Masked: true},
-			{Name: "null", Form: deadletter.FormNull},
-			{Name: "hex", Form: deadletter.FormHex, Text: "00ff", Size: 2},
+			{Name: "secret", Form: recordview.FormText, Size: 9, Masked: true},
+			{Name: "null", Form: recordview.FormNull},
+			{Name: "hex", Form: recordview.FormHex, Text: "00ff", Size: 2},
 			textValue("error-stack", "TimeoutException: no answer\n\tat Client.call"),
 		},
 	}

@@ -9,7 +9,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/retry"
 	"delay-scheduler/scheduler"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // Sources holds the rules and retry policy of each configured source. It is safe for concurrent
@@ -23,7 +23,7 @@ type Sources struct {
 // NewSources builds the rules, retry policy and circuit breaker of each configured source.
 func NewSources(c *config.Config) (*Sources, error) {
 	s := &Sources{config: c, byConfig: map[*config.Source]scheduler.Source{}}
-	mask := deadletter.NewMask(c.DeadLetters.Mask)
+	mask := mask.New(c.DeadLetters.Mask)
 	for i := range c.Sources {
 		src := &c.Sources[i]
 		source := scheduler.Source{Rules: s.rules(src), Carry: src.CarriesAll(), NamesPerKey: src.Names != "partition", Mask: mask}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestNewestErrorIsMasked(t *testing.T) {
@@ -15,5 +15,5 @@ func TestNewestErrorIsMasked(t *testing.T) {
 		{Key: []byte(delay.HeaderLastErrorMsg), Value: []byte("card=4242, password=hunter")},
 	}}
 	require.Equal(t, "Refused: card=4242, password=***hidden***", errorSummary(&rec, nil))
-	require.Equal(t, "Refused: card=***, password=***hidden***", errorSummary(&rec, deadletter.NewMask([]string{"card"})))
+	require.Equal(t, "Refused: card=***, password=***hidden***", errorSummary(&rec, mask.New([]string{"card"})))
 }

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 const maxGroups = 200
@@ -50,7 +50,7 @@ func Read(ctx context.Context, c *config.Config, selected []string) ([]Stage, er
 	if err != nil {
 		return nil, err
 	}
-	v.readRecords(ctx, admin, stages, deadletter.NewMask(c.DeadLetters.Mask))
+	v.readRecords(ctx, admin, stages, mask.New(c.DeadLetters.Mask))
 	return stages, nil
 }
 
@@ -122,7 +122,7 @@ func candidateGroups(ctx context.Context, admin *kafkaadmin.Admin, stages []Stag
 }
 
 // readRecords adds the time of each stage's oldest waiting record, and its newest error.
-func (v *offsets) readRecords(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage, mask *deadletter.Mask) {
+func (v *offsets) readRecords(ctx context.Context, admin *kafkaadmin.Admin, stages []Stage, mask *mask.Mask) {
 	next := maps.Clone(v.next)
 	failures := map[string]map[int32]kafkaadmin.Bounds{}
 	for i := range stages {
@@ -175,7 +175,7 @@ type stampedError struct {
 
 // newestErrors searches backwards from each partition's end for a failed record, because the last offsets may be transaction
 // markers or cancels. It adds the errors of reading to why.
-func newestErrors(ctx context.Context, admin *kafkaadmin.Admin, bounds map[string]map[int32]kafkaadmin.Bounds, why map[string]error, mask *deadletter.Mask) map[string]stampedError {
+func newestErrors(ctx context.Context, admin *kafkaadmin.Admin, bounds map[string]map[int32]kafkaadmin.Bounds, why map[string]error, mask *mask.Mask) map[string]stampedError {
 	newest := map[string]stampedError{}
 	left := map[string]map[int32]int64{}
 	for topic, partitions := range bounds {
@@ -206,7 +206,7 @@ func newestErrors(ctx context.Context, admin *kafkaadmin.Admin, bounds map[strin
 
 // errorSummary returns the reason and the masked error class and message from the headers of a retry or dead letter,
 // whichever framework wrote them.
-func errorSummary(rec *delay.Record, mask *deadletter.Mask) string {
+func errorSummary(rec *delay.Record, mask *mask.Mask) string {
 	l := mask.Letter(rec)
 	parts := []string{string(l.Reason), cmp.Or(l.Class, l.Detail), l.Message}
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")

@@ -14,6 +14,7 @@ import (
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/dlqfilter"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/recordview/contentfilter"
 )
 
@@ -133,7 +134,7 @@ type recordDetail struct {
 // fetched is a dead letter's key, headers and value, which are read from Kafka and not from the store.
 type fetched struct {
 	deadletter.DetailView
-	Stacks      []deadletter.Shown
+	Stacks      []recordview.Shown
 	MoreHeaders int
 	Err         error
 }
@@ -164,9 +165,9 @@ func fetch(ctx context.Context, r *request, at delay.Position) *fetched {
 	f := &fetched{}
 	f.DetailView, f.Err = r.backend.Show(ctx, at)
 	f.MoreHeaders = max(len(f.Headers)-maxHeaders, 0)
-	f.Headers = slices.DeleteFunc(f.Headers[:len(f.Headers)-f.MoreHeaders], func(h deadletter.Shown) bool {
+	f.Headers = slices.DeleteFunc(f.Headers[:len(f.Headers)-f.MoreHeaders], func(h recordview.Shown) bool {
 		// Show stack traces separately. The headers in which other frameworks store them all end in "stacktrace".
-		stack := (h.Name == delay.HeaderErrorStack || strings.HasSuffix(h.Name, "stacktrace")) && h.Form == deadletter.FormText && h.Text != ""
+		stack := (h.Name == delay.HeaderErrorStack || strings.HasSuffix(h.Name, "stacktrace")) && h.Form == recordview.FormText && h.Text != ""
 		if stack {
 			f.Stacks = append(f.Stacks, h)
 		}

@@ -22,8 +22,9 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/console/web/webtest"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/http/access"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func page(content string, data any) web.Page {
@@ -242,7 +243,7 @@ func TestPageLoadsNoExternalAssets(t *testing.T) {
 
 func TestTemplatesEscapeRecordData(t *testing.T) {
 	const script = `"><script>alert(1)</script>`
-	_, value, headers := deadletter.NewMask(nil).Show(&delay.Record{
+	_, value, headers := recordview.Show(mask.New(nil), &delay.Record{
 		Value:   []byte(script + strings.Repeat("x", 1<<20)),
 		Headers: []delay.Header{{Key: []byte(script), Value: []byte(script)}, {Key: []byte("binary"), Value: []byte{0xff, 0}}},
 	})

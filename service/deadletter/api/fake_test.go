@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // fakeOperations is a deadletter.Operations in memory.
@@ -200,14 +201,14 @@ func (s *fakeOperations) Show(ctx context.Context, p delay.Position) (deadletter
 	if err != nil {
 		return deadletter.DetailView{}, err
 	}
-	e := deadletter.DetailView{Incident: i, Key: deadletter.Shown{Form: deadletter.FormNull}, Value: deadletter.Shown{Form: deadletter.FormNull}}
+	e := deadletter.DetailView{Incident: i, Key: recordview.Shown{Form: recordview.FormNull}, Value: recordview.Shown{Form: recordview.FormNull}}
 	if p.Topic == "orders-dlq" {
 		e.Gone = "it was deleted by the topic's retention"
 		return e, nil
 	}
-	e.Key = deadletter.Shown{Form: deadletter.FormText, Text: string(i.Key), Size: len(i.Key)}
-	e.Value = deadletter.Shown{Form: deadletter.FormJSON, Text: "{\n  \"amount\": 1290\n}", Size: 15}
-	e.Headers = []deadletter.Shown{{Name: "trace", Form: deadletter.FormText, Text: "4711", Size: 4}, {Name: "session", Form: deadletter.FormText, Size: 32, Masked: true}}
+	e.Key = recordview.Shown{Form: recordview.FormText, Text: string(i.Key), Size: len(i.Key)}
+	e.Value = recordview.Shown{Form: recordview.FormJSON, Text: "{\n  \"amount\": 1290\n}", Size: 15}
+	e.Headers = []recordview.Shown{{Name: "trace", Form: recordview.FormText, Text: "4711", Size: 4}, {Name: "session", Form: recordview.FormText, Size: 32, Masked: true}}
 	return e, nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/service/deadletter/dlqfilter"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/http/httpapi/apitest"
+	"delay-scheduler/service/recordview"
 )
 
 func document3(t *testing.T) *openapi3.T {
@@ -46,7 +47,7 @@ type incidentJSON struct {
 var schemas = map[string]any{
 	"Change": deadletter.Change{}, "Changed": deadletter.Changed{}, "Count": Count{}, "Exhibit": deadletter.DetailView{},
 	"Filter": dlqfilter.Form{}, "Group": deadletter.Group{}, "Incident": incidentJSON{}, "Listing": deadletter.Listing{},
-	"IngestStatus": deadletter.IngestStatus{}, "Plan": deadletter.Plan{}, "Problem": Problem{}, "Replay": ReplayStatus{}, "Request": deadletter.Request{}, "Shown": deadletter.Shown{},
+	"IngestStatus": deadletter.IngestStatus{}, "Plan": deadletter.Plan{}, "Problem": Problem{}, "Replay": ReplayStatus{}, "Request": deadletter.Request{}, "Shown": recordview.Shown{},
 	"Edit": deadletter.Edit{}, "Difference": deadletter.Difference{}, "EditedRecord": deadletter.EditedRecord{},
 	"Silence": Silence{}, "Stats": deadletter.Stats{}, "Steering": ReplayAction{}, "Tally": deadletter.Tally{}, "Target": deadletter.Target{},
 }

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 func startScanner(t *testing.T, b testkafka.Endpoint, o deadletter.ScanOptions) *deadletter.Scanner {
@@ -114,7 +115,7 @@ func TestScanReadsSpringAndConnectDLQs(t *testing.T) {
 		}
 		shown, err := s.Show(t.Context(), delay.Position{Topic: topic, Partition: 1, Offset: 1})
 		require.NoError(t, err)
-		require.Equal(t, deadletter.FormJSON, shown.Value.Form)
+		require.Equal(t, recordview.FormJSON, shown.Value.Form)
 		shown, err = s.Show(t.Context(), delay.Position{Topic: topic, Partition: 1, Offset: 2})
 		require.NoError(t, err)
 		require.Contains(t, shown.Gone, "marker")

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/internal/testing/testpostgres"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 const constrainedTables = `
@@ -61,7 +62,7 @@ func TestViolationsOfOnePostgresConstraintFormOneGroup(t *testing.T) {
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), constrainedTables)
 	require.NoError(t, err)
-	mask := deadletter.NewMask([]string{"username"})
+	mask := mask.New([]string{"username"})
 	each(t, func(t *testing.T, d testDB) {
 		s := d.open(t)
 		var next int64
@@ -78,7 +79,7 @@ func TestViolationsOfOnePostgresConstraintFormOneGroup(t *testing.T) {
 			require.Equal(t, want, detail)
 
 			for _, i := range incidents {
-				mask.Apply(&i)
+				deadletter.MaskIncident(mask, &i)
 				require.Equal(t, news[0].Group.ID, i.Group)
 				if strings.Contains(want, "username") {
 					require.NotContains(t, i.Message, "secret")

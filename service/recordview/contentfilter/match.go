@@ -26,7 +26,7 @@ const (
 	Match
 )
 
-// Display says what an operator is shown of a record. deadletter.Viewer supplies it.
+// Display says what an operator is shown of a record. recordview.Viewer supplies it.
 type Display interface {
 	// Withholds reports whether the mask hides a whole value.
 	Withholds(value []byte) bool

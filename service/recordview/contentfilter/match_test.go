@@ -17,8 +17,9 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testregistry"
-	"delay-scheduler/service/deadletter"
-	. "delay-scheduler/service/recordview/contentfilter" // The mask comes from deadletter, which imports this package.
+	"delay-scheduler/service/recordview"
+	. "delay-scheduler/service/recordview/contentfilter" // The viewer comes from recordview, which imports this package.
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -34,7 +35,7 @@ func record(value string, headers ...string) *delay.Record {
 func fields(all ...string) Filter  { return Filter{Fields: all} }
 func headers(all ...string) Filter { return Filter{Headers: all} }
 
-func match(t require.TestingT, v deadletter.Viewer, f Filter, rec *delay.Record) Result {
+func match(t require.TestingT, v recordview.Viewer, f Filter, rec *delay.Record) Result {
 	m, err := v.Matcher(f.Fields, f.Headers, f.Payload)
 	require.NoError(t, err)
 	result, err := m.Match(context.Background(), rec)
@@ -48,7 +49,7 @@ type example struct {
 	want   Result
 }
 
-func check(t *testing.T, v deadletter.Viewer, examples []example) {
+func check(t *testing.T, v recordview.Viewer, examples []example) {
 	t.Helper()
 	for _, e := range examples {
 		require.Equal(t, e.want, match(t, v, e.filter, e.rec), "%+v in %q %q", e.filter, e.rec.Value, e.rec.Headers)
@@ -58,7 +59,7 @@ func check(t *testing.T, v deadletter.Viewer, examples []example) {
 func TestFiltersMatchExactly(t *testing.T) {
 	order := record(`{"customer": {"id": "c9"}, "n": 9007199254740993, "total": 1.50, "gift": null, "items": [{"sku": "a"}, {"sku": ["b"]}],
 		"a.b": "Jos\u00e9", "twice": 1, "twice": 2}`, "tenant=acme", "tag=x", "tag=y=z", "kafka_dlt-original-partition=\x00\x00\x00\x03")
-	check(t, deadletter.Viewer{}, []example{
+	check(t, recordview.Viewer{}, []example{
 		{Filter{}, order, Match},
 		{fields("customer.id=c9"), order, Match},
 		{fields("customer.id=c"), order, NoMatch},
@@ -89,7 +90,7 @@ func TestFiltersMatchExactly(t *testing.T) {
 }
 
 func TestUnreadableValuesDoNotMatchAndAreToldApart(t *testing.T) {
-	check(t, deadletter.Viewer{}, []example{
+	check(t, recordview.Viewer{}, []example{
 		{fields("a=1"), record(`{"a":1`), Undecoded},
 		{fields("a=1"), record(`a=1`), Undecoded},
 		{fields("a=1"), record(`"{\"a\":1}"`), Undecoded},
@@ -102,7 +103,7 @@ func TestUnreadableValuesDoNotMatchAndAreToldApart(t *testing.T) {
 }
 
 func TestMaskedValuesNeverMatch(t *testing.T) {
-	v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"*card*", "authorization", "delay-name"})}
+	v := recordview.Viewer{Mask: mask.New([]string{"*card*", "authorization", "delay-name"})}
 	long := strings.Repeat("x", 100_000)
 	rec := record(`{"pad":"`+long+`","card":"4242","note":"card=4242","inner":"{\"card\":1}","id":7}`,
 		"authorization=opensesame", "trace=card=4242", "last-error-msg=refused opensesame", `json={"card":1}`, "long="+long, "tenant=acme")
@@ -146,7 +147,7 @@ func TestAvroAndProtobufMatchAsTheirJSON(t *testing.T) {
 	protoID := registry.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message R { string channel = 1; int64 n = 2; }`})
 	avro := record(string(testregistry.Frame(avroID, []byte("\x06sms\x084242\x06abc"))))
 	proto := record(string(testregistry.Frame(protoID, []byte("\x00\x0a\x03sms\x10\x07"))))
-	v := deadletter.Viewer{Schemas: client(t, registry.URL)}
+	v := recordview.Viewer{Schemas: client(t, registry.URL)}
 	check(t, v, []example{
 		{fields("channel=sms", "blob=YWJj"), avro, Match},
 		{fields("channel=sm"), avro, NoMatch},
@@ -155,7 +156,7 @@ func TestAvroAndProtobufMatchAsTheirJSON(t *testing.T) {
 		{fields("channel=sms"), record(string(testregistry.Frame(99, []byte("\x06sms")))), Undecoded},
 		{fields("channel=sms"), record(string(testregistry.Frame(avroID, []byte("\x06sms")))), Undecoded},
 	})
-	v.Mask = deadletter.NewMask([]string{"card"})
+	v.Mask = mask.New([]string{"card"})
 	check(t, v, []example{
 		{fields("channel=sms"), avro, Match},
 		{fields("blob=YWJj", "blob=***"), avro, NoMatch},
@@ -172,7 +173,7 @@ func TestFailingRegistryIsAnError(t *testing.T) {
 	cancel()
 	for ctx, want := range map[context.Context]error{t.Context(): schemaregistry.ErrUnavailable, cancelled: context.Canceled} {
 		for _, f := range []Filter{fields("a=1"), {Payload: "a"}} {
-			m, err := deadletter.Viewer{Schemas: client(t, down.URL)}.Matcher(f.Fields, nil, f.Payload)
+			m, err := recordview.Viewer{Schemas: client(t, down.URL)}.Matcher(f.Fields, nil, f.Payload)
 			require.NoError(t, err)
 			result, err := m.Match(ctx, record("\x00\x00\x00\x00\x07\x02"))
 			require.ErrorIs(t, err, want)
@@ -233,7 +234,7 @@ func TestMatcherAgreesWithPlainReference(t *testing.T) {
 	paths := map[string][]string{"a": {"a"}, "b": {"b"}, "a.b": {"a", "b"}, `a\.b`: {"a.b"}, "a.a": {"a", "a"}}
 	names := slices.Sorted(maps.Keys(paths))
 	values := []string{"c9", "c90", "c", "1", "1.0", "true", "null", `]}"\`, "pin=1", "***"}
-	viewers := []deadletter.Viewer{{}, {Mask: deadletter.NewMask([]string{"pin"})}}
+	viewers := []recordview.Viewer{{}, {Mask: mask.New([]string{"pin"})}}
 	results := map[Result]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		for range 100 {
@@ -275,8 +276,8 @@ func FuzzMatch(f *testing.F) {
 		}
 		has := func(value string) bool { return value != "" && reference(decode(t, doc), []string{"a", "b"}, value) }
 		want := json.Valid([]byte(doc)) && slices.ContainsFunc(slices.Collect(maps.Keys(Spellings(value))), has)
-		require.Equal(t, want, match(t, deadletter.Viewer{}, filter, record(doc)) == Match)
-		v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"pin"})}
+		require.Equal(t, want, match(t, recordview.Viewer{}, filter, record(doc)) == Match)
+		v := recordview.Viewer{Mask: mask.New([]string{"pin"})}
 		if _, err := v.Matcher(filter.Fields, nil, ""); err != nil {
 			require.ErrorContains(t, err, "cannot be searched for this value")
 			return

@@ -12,11 +12,12 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testregistry"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	. "delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 )
 
-func miss(t require.TestingT, v deadletter.Viewer, f Filter, records ...*delay.Record) string {
+func miss(t require.TestingT, v recordview.Viewer, f Filter, records ...*delay.Record) string {
 	m, err := v.Matcher(f.Fields, f.Headers, f.Payload)
 	require.NoError(t, err)
 	for _, rec := range records {
@@ -38,9 +39,9 @@ func TestMissNamesTheAbsentPathAndASimilarOne(t *testing.T) {
 		want := searched + ` None has a value at the path "` + path + `".`
 		if similar != "" {
 			want += ` A similar one is "` + similar + `".`
-			require.Equal(t, Match, match(t, deadletter.Viewer{}, fields(similar+"="+value), order))
+			require.Equal(t, Match, match(t, recordview.Viewer{}, fields(similar+"="+value), order))
 		}
-		require.Equal(t, want, miss(t, deadletter.Viewer{}, fields(term), order))
+		require.Equal(t, want, miss(t, recordview.Viewer{}, fields(term), order))
 	}
 	for want, f := range map[string]Filter{
 		"":       fields("tenant=acme"),
@@ -48,15 +49,15 @@ func TestMissNamesTheAbsentPathAndASimilarOne(t *testing.T) {
 		searched + ` None has the header "Tenant". A similar one is "tenant".`:         headers("Tenant=acme"),
 		searched + ` None that passes the other filters has a value at the path "zz".`: {Headers: []string{"tenant=acme"}, Fields: []string{"zz=1"}},
 	} {
-		require.Equal(t, want, miss(t, deadletter.Viewer{}, f, order))
+		require.Equal(t, want, miss(t, recordview.Viewer{}, f, order))
 	}
-	require.Equal(t, searched, miss(t, deadletter.Viewer{}, Filter{Headers: []string{"tenant=other"}, Fields: []string{"tenant=acme"}}, order))
+	require.Equal(t, searched, miss(t, recordview.Viewer{}, Filter{Headers: []string{"tenant=other"}, Fields: []string{"tenant=acme"}}, order))
 }
 
 func TestMissSeesAPathThatOnlyOneOfManyRecordsHas(t *testing.T) {
 	records := slices.Repeat([]*delay.Record{record(`{"a":1}`)}, 1000)
 	records[777] = record(`{"tenant":"other"}`)
-	require.Equal(t, "Searched 1,000 records by content, without a match.", miss(t, deadletter.Viewer{}, fields("tenant=acme"), records...))
+	require.Equal(t, "Searched 1,000 records by content, without a match.", miss(t, recordview.Viewer{}, fields("tenant=acme"), records...))
 }
 
 func TestMissNamesAUnionsTagAndProtobufsOwnName(t *testing.T) {
@@ -65,7 +66,7 @@ func TestMissNamesAUnionsTagAndProtobufsOwnName(t *testing.T) {
 		{"name":"customer","type":["null","long",{"type":"record","name":"Customer","fields":[{"name":"id","type":["null","string","long"]}]}]}]}`})
 	protoID := registry.Add(t, "p", sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax = "proto3"; message R { string customer_id = 1; }`})
 	framed := func(id int, data string) *delay.Record { return record(string(testregistry.Frame(id, []byte(data)))) }
-	v := deadletter.Viewer{Schemas: client(t, registry.URL)}
+	v := recordview.Viewer{Schemas: client(t, registry.URL)}
 
 	avro := framed(avroID, "\x04\x02\x04c9")
 	const tagged = `customer.shop\.Customer.id.string`
@@ -83,11 +84,11 @@ func TestExclusionsAreRefused(t *testing.T) {
 		}
 	}
 	rec := record(`{"a!":"b","c":"d!=e"}`, "a!=b")
-	check(t, deadletter.Viewer{}, []example{{fields(`a\!=b`, "c=d!=e"), rec, Match}, {headers(`a\!=b`), rec, Match}})
+	check(t, recordview.Viewer{}, []example{{fields(`a\!=b`, "c=d!=e"), rec, Match}, {headers(`a\!=b`), rec, Match}})
 }
 
 func TestEveryUUIDMatchesUnderAMask(t *testing.T) {
-	v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"card"})}
+	v := recordview.Viewer{Mask: mask.New([]string{"card"})}
 	for start := range 1 << 12 {
 		id := fmt.Sprintf("%03X3F2C1-7D4E-4A9B-8C21-5E6F7A8B9C0D", start)
 		for _, id := range []string{id, strings.ReplaceAll(id, "-", "")} {

@@ -3,7 +3,7 @@ package contentfilter_test
 import (
 	"testing"
 
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	. "delay-scheduler/service/recordview/contentfilter"
 )
 
@@ -12,7 +12,7 @@ func payload(text string) Filter { return Filter{Payload: text} }
 func TestWhatIsShownIsFound(t *testing.T) {
 	python := record(`{"name": "M\u00fcller", "url": "a\/b", "mood": "\ud83d\ude00", "n": 42, "code": "\u00639", "say": "a \"b\""}`)
 	compact := record(`{"currency":"EUR","tags":["a","b"]}`, "id=\xde\xad\x00", "note=a\u200bb")
-	check(t, deadletter.Viewer{}, []example{
+	check(t, recordview.Viewer{}, []example{
 		{payload("Müller"), python, Match},
 		{payload(`M\u00fcller`), python, Match},
 		{payload("Möller"), python, NoMatch},

@@ -5,14 +5,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 	. "delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestSpacesAroundNamesAndValuesAreIgnored(t *testing.T) {
 	plain := record(`{"customer":{"id":"c9"}}`, "tenant=acme")
 	padded := record(`{"Name ":" Ada","blank":" "}`, "tenant = acme")
-	check(t, deadletter.Viewer{}, []example{
+	check(t, recordview.Viewer{}, []example{
 		{headers("tenant = acme"), plain, Match},
 		{headers("tenant= acme"), plain, Match},
 		{headers("tenant =acme"), plain, Match},
@@ -29,7 +30,7 @@ func TestSpacesAroundNamesAndValuesAreIgnored(t *testing.T) {
 	require.Len(t, ByName([]string{"tenant = a", "tenant=b"}), 1)
 	require.ErrorContains(t, headers(" =a").Validate(), "empty name")
 
-	v := deadletter.Viewer{Mask: deadletter.NewMask([]string{"card"})}
+	v := recordview.Viewer{Mask: mask.New([]string{"card"})}
 	for _, f := range []Filter{fields("card = 1"), headers(" card = 1")} {
 		_, err := v.Matcher(f.Fields, f.Headers, "")
 		require.ErrorContains(t, err, "dead_letters.mask hides it")

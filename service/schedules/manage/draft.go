@@ -11,7 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // maxDraft limits the bytes of a draft's value, and of its headers. Both then fit in a request, even if a browser sends
@@ -59,7 +59,7 @@ func (s *Service) draft(printed string, rec *delay.Record) Form {
 	if strings.ContainsFunc(printed, isMistyped) {
 		f.Name = "hex:" + hex.EncodeToString(rec.Key)
 	}
-	_, value, headers := s.mask.Show(&delay.Record{Value: d.Value, Headers: d.Headers})
+	_, value, headers := recordview.Show(s.mask, &delay.Record{Value: d.Value, Headers: d.Headers})
 	f.KeepValue = len(d.Value) > 0 && !isEditable(value, string(d.Value))
 	if !f.KeepValue {
 		f.Value = string(d.Value)
@@ -80,7 +80,7 @@ func (s *Service) draft(printed string, rec *delay.Record) Form {
 }
 
 // isEditable reports whether text may be shown in full and comes back unchanged from a text area. A carriage return does not.
-func isEditable(shown deadletter.Shown, text string) bool {
+func isEditable(shown recordview.Shown, text string) bool {
 	return !shown.Masked && !shown.Cut && len(text) <= maxDraft && utf8.ValidString(text) &&
 		!strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsGraphic(c) && c != '\n' && c != '\t' })
 }

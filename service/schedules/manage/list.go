@@ -16,8 +16,8 @@ import (
 	"delay-scheduler/internal/cron/calendar"
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/figures"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/http/httpapi"
+	"delay-scheduler/service/recordview"
 )
 
 // shownRuns is how many upcoming runs are listed in a preview or a detail view.
@@ -59,8 +59,8 @@ type Schedule struct {
 	RefusedChange *RefusedChange `json:"refused_change,omitempty"`
 
 	// Value, Headers and Changes are set only by Show. dead_letters.mask is applied to the value and headers.
-	Value   *deadletter.Shown  `json:"value,omitempty"`
-	Headers []deadletter.Shown `json:"headers,omitempty"`
+	Value   *recordview.Shown  `json:"value,omitempty"`
+	Headers []recordview.Shown `json:"headers,omitempty"`
 	Changes []audit.Entry      `json:"changes,omitempty"`
 }
 
@@ -196,7 +196,7 @@ func (s *Service) sorted(t *topic, text string) (rows []row) {
 
 func (s *Service) printed(v *version) string {
 	if s.mask != nil {
-		if key, _, _ := s.mask.Show(&delay.Record{Key: []byte(v.Name)}); key.Masked || key.Cut && key.Form == deadletter.FormJSON {
+		if key, _, _ := recordview.Show(s.mask, &delay.Record{Key: []byte(v.Name)}); key.Masked || key.Cut && key.Form == recordview.FormJSON {
 			return fmt.Sprintf("<masked %d/%d>", v.partition, v.offset)
 		}
 	}
@@ -231,7 +231,7 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 	rec := *found[0].record
 	d.Schedule.Changes = s.maskedChanges(audit.Of(rec.Headers))
 	rec.Headers = without(rec.Headers, delay.HeaderDelayChange)
-	_, value, headers := s.mask.Show(&rec)
+	_, value, headers := recordview.Show(s.mask, &rec)
 	d.Schedule.Value = &value
 	d.Schedule.Headers = headers
 	return d, nil
@@ -241,7 +241,7 @@ func (s *Service) Show(ctx context.Context, topic, printed string) (*Detail, err
 func (s *Service) maskedChanges(changes []audit.Entry) []audit.Entry {
 	for i := range changes {
 		for _, text := range []*string{&changes[i].By, &changes[i].Reason} {
-			_, _, shown := s.mask.Show(&delay.Record{Headers: []delay.Header{{Key: []byte(delay.HeaderDelayChange), Value: []byte(*text)}}})
+			_, _, shown := recordview.Show(s.mask, &delay.Record{Headers: []delay.Header{{Key: []byte(delay.HeaderDelayChange), Value: []byte(*text)}}})
 			if *text != "" && shown[0].Masked {
 				*text = "***"
 			}

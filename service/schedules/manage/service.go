@@ -17,8 +17,8 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/http/httpapi"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // The kinds of error that are not Kafka's fault. Test for them with errors.Is.
@@ -40,7 +40,7 @@ type Service struct {
 	config  *config.Config
 	limits  config.Schedules
 	sources *setup.Sources
-	mask    *deadletter.Mask
+	mask    *mask.Mask
 	cluster connection.Options
 	admin   *kafkaadmin.Admin
 	fetcher *fetch.Fetcher
@@ -53,7 +53,7 @@ func New(c *config.Config, log *zap.Logger) (_ *Service, err error) {
 	if !c.UsesSchedules() {
 		return nil, ErrDisabled
 	}
-	s := &Service{config: c, limits: c.Schedules.WithDefaults(), mask: deadletter.NewMask(c.DeadLetters.Mask), cluster: setup.Cluster(c, log), beforeWrite: func() {}}
+	s := &Service{config: c, limits: c.Schedules.WithDefaults(), mask: mask.New(c.DeadLetters.Mask), cluster: setup.Cluster(c, log), beforeWrite: func() {}}
 	if s.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
 	}

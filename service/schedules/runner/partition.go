@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 const (
@@ -41,7 +41,7 @@ type partition struct {
 	topicID offset.TopicID
 	source  string
 	rules   *delay.Rules
-	mask    *deadletter.Mask
+	mask    *mask.Mask
 	log     *zap.Logger
 	status  status
 	visits  chan func() // a function sent here starts a round, and is called after it

@@ -28,7 +28,7 @@ import (
 	starts "delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/service/cluster/ownership"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // fetchBytes limits a fetch response.
@@ -195,7 +195,7 @@ func (h *handler) partition(c kafkaio.Claim) *partition {
 	source, _ := h.config.ScheduleSource(c.Topic)
 	return &partition{
 		clients: &h.clients, topic: c.Topic, id: c.Partition, topicID: c.TopicID, source: source, rules: h.sources.Of(source).Rules,
-		mask:   deadletter.NewMask(h.config.DeadLetters.Mask),
+		mask:   mask.New(h.config.DeadLetters.Mask),
 		log:    h.log.With(zap.String("topic", c.Topic), zap.Int32("partition", c.Partition)),
 		limit:  metadataLimit{bytes: h.config.Commit.MetadataLimit},
 		status: status{checked: make(chan struct{}, 1)},

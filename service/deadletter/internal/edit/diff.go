@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // The values of Difference.Change.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // maxExactInteger is the magnitude up to which a double holds every integer.

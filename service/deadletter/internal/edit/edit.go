@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testregistry"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/display"
+	"delay-scheduler/service/recordview"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -79,7 +79,7 @@ func (e Editor) hidesHeader(name string, value []byte) bool {
 	if e.Mask.OccursIn(string(value)) || e.Mask.WithholdsHeader(value) != "" {
 		return true
 	}
-	return display.MasksHeader(e.Mask, &delay.Record{Headers: []delay.Header{{Key: []byte(name), Value: append([]byte{}, value...)}}}, 0)
+	return recordview.MasksHeader(e.Mask, name, string(value))
 }
 
 // editHeaders validates the header changes in c, and adds those that have an effect to the patch p. It returns the differences.

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/pgdetail"
+	"delay-scheduler/service/recordview/mask"
+	"delay-scheduler/service/recordview/pgdetail"
 )
 
 // maxPattern limits a pattern in bytes. Error messages are truncated at 1 KiB, and where that cut falls varies between
@@ -21,13 +22,10 @@ const (
 	placeholderEmail  = "<email>"
 )
 
-// Marker stands for a value that a mask has hidden. It counts as an id, as most such values did.
-const Marker = "***hidden***"
-
 // Pattern replaces the variable parts of a message with placeholders, in linear time.
 func Pattern(message string) string {
-	message = delay.WithoutHint(message) // A refusal has the same error group with and without a hint.
-	message = strings.ReplaceAll(message, Marker, "000000")
+	message = delay.WithoutHint(message)                         // A refusal has the same error group with and without a hint.
+	message = strings.ReplaceAll(message, mask.Marker, "000000") // A hidden value counts as an id.
 	message = pgdetail.Replace(message, valuesPlaceholder)
 	s := lexer{text: message, end: len(message), out: make([]byte, 0, min(len(message), maxPattern)+32)}
 	s.run(len(message))

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/pgdetail"
+	"delay-scheduler/service/recordview/pgdetail"
 )
 
 // Mask is a set of case-insensitive name patterns with * and ?. A nil Mask hides only credentials.
@@ -144,6 +144,14 @@ func (m *Mask) RedactWith(text string, s Secrets) string {
 
 // RedactNamed is like Redact, without the built-in mask.
 func (m *Mask) RedactNamed(text string) string { return m.redact(text, valueScanner.replacement) }
+
+// RedactSearch masks a text that was searched for. It names no field, so it may be the value of any masked one.
+func (m *Mask) RedactSearch(text string) string {
+	if m != nil && text != "" {
+		return Stars
+	}
+	return m.Redact(text)
+}
 
 // Redact hides the secrets and all credentials in a text to which the mask has been applied.
 func (s Secrets) Redact(text string) string { return hideCredentials(s.hide(text, Marker)) }

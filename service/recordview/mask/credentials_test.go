@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
 var builtIn *mask.Mask

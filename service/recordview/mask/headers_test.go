@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestErrorHidesMaskedValueThatContainsAnother(t *testing.T) {

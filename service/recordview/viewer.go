@@ -1,4 +1,4 @@
-package deadletter
+package recordview
 
 import (
 	"bytes"
@@ -8,51 +8,49 @@ import (
 	"math"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/display"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
 // Viewer decodes, masks and formats records for every command, API and page. The zero value has neither a mask nor a
 // Schema Registry.
 type Viewer struct {
-	Mask    *Mask
+	Mask    *mask.Mask
 	Schemas *schemaregistry.Client
 }
 
-// Show formats the key, value and headers of a record.
-func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, headers []Shown) {
-	return v.show(ctx, rec, v.secrets(ctx, rec))
-}
-
-// secrets returns what the error of a record must not quote, including the masked fields of a value with a schema.
-func (v Viewer) secrets(ctx context.Context, rec *delay.Record) mask.Secrets {
+// Secrets returns what the error of a record must not quote, including the masked fields of a value with a schema.
+func (v Viewer) Secrets(ctx context.Context, rec *delay.Record) mask.Secrets {
 	decoded := *rec
 	if v.Mask != nil {
 		if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil && d.Err == nil {
 			decoded.Value = d.JSON
 		}
 	}
-	return v.Mask.rules().SecretsOf(&decoded)
+	return v.Mask.SecretsOf(&decoded)
 }
 
-func (v Viewer) show(ctx context.Context, rec *delay.Record, secrets mask.Secrets) (key, value Shown, headers []Shown) {
-	k, val, fields := display.Record(v.Mask.rules(), rec, secrets)
-	headers = make([]Shown, len(fields))
-	for n, h := range fields {
-		headers[n] = shownOf(h)
-		if display.IsRecordName(h.Name) {
-			headers[n] = withKeyText(headers[n], rec.Headers[n].Value)
+// Show masks and formats a record without a Schema Registry.
+func Show(m *mask.Mask, rec *delay.Record) (key, value Shown, headers []Shown) {
+	return Viewer{Mask: m}.Show(context.Background(), rec)
+}
+
+// Show formats the key, value and headers of a record. Headers and JSON fields that match the mask are hidden at any
+// depth. With a mask, a value that is not a JSON object or array is hidden entirely, unless its schema decodes it.
+func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, headers []Shown) {
+	key, value, headers = formatRecord(v.Mask, rec, v.Secrets(ctx, rec))
+	for n, h := range headers {
+		if isRecordName(h.Name) {
+			headers[n] = withKeyText(h, rec.Headers[n].Value)
 		}
 	}
-	value = shownOf(val) // With a mask, a value that is not JSON stays hidden unless its schema decodes it below.
 	if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil {
 		if d.Err == nil {
-			value = shownOf(display.Decoded(v.Mask.rules().ForValue(d.Bytes), d.JSON, len(rec.Value), v.Mask.rules().WithholdsValue(d.JSON)))
+			value = formatDecoded(v.Mask.ForValue(d.Bytes), d.JSON, len(rec.Value), v.Mask.WithholdsValue(d.JSON))
 		}
 		value.describe(d)
 	}
-	return v.showKey(ctx, withKeyText(shownOf(k), rec.Key), rec), value, headers
+	return v.showKey(ctx, withKeyText(key, rec.Key), rec), value, headers
 }
 
 // showKey decodes a record's key with its schema, and formats it for display. If the key has no schema, it returns raw, the
@@ -64,13 +62,13 @@ func (v Viewer) showKey(ctx context.Context, raw Shown, rec *delay.Record) Shown
 	case d == nil:
 		return raw
 	case d.Err == nil:
-		key = shownOf(display.Decoded(v.Mask.rules().ForKey(d.Bytes), d.JSON, len(rec.Key), ""))
+		key = formatDecoded(v.Mask.ForKey(d.Bytes), d.JSON, len(rec.Key), "")
 		if v.Mask == nil { // With a mask, omit the raw bytes: they may hold sensitive data that decoding left out.
 			key = withKeyText(key, rec.Key)
 		}
 	case isPlainID(d, rec.Key):
 		return raw
-	case v.Mask != nil && (v.Mask.hidesBareKey(rec) || !d.InHeader && v.Schemas != nil):
+	case v.Mask != nil && (HidesBareKey(v.Mask, rec) || !d.InHeader && v.Schemas != nil):
 		key = Shown{Form: FormHex, Size: len(rec.Key), Masked: true, Withheld: mask.WhyFramed}
 	}
 	key.describe(d)
@@ -98,8 +96,11 @@ func (s *Shown) describe(d *schemaregistry.Decoded) {
 	}
 }
 
+// maxListedKey is as long as the part of a key that the incident store keeps.
+const maxListedKey = 256
+
 // Key decodes a record key with its schema, for a listing. text is the masked JSON on one line, or "" if the key has no schema
-// or the JSON is longer than MaxKey. hidden is true if the caller must not show the key's raw bytes.
+// or the JSON is longer than maxListedKey. hidden is true if the caller must not show the key's raw bytes.
 func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (text string, hidden bool) {
 	rec := &delay.Record{Key: key, Headers: headers}
 	if !schemaregistry.HasID(schemaregistry.Key, key, headers) {
@@ -107,7 +108,7 @@ func (v Viewer) Key(ctx context.Context, key []byte, headers []delay.Header) (te
 	}
 	s := v.showKey(ctx, Shown{}, rec)
 	var line bytes.Buffer
-	if s.Form == FormJSON && json.Compact(&line, []byte(s.Text)) == nil && line.Len() <= MaxKey {
+	if s.Form == FormJSON && json.Compact(&line, []byte(s.Text)) == nil && line.Len() <= maxListedKey {
 		text = line.String()
 	}
 	return text, s.Masked || v.Mask != nil && s.Form == FormJSON
@@ -118,7 +119,7 @@ var errMaskedKey = errors.New("dead_letters.mask hides a field of it")
 // MatchesKey reports whether a record's key, decoded with its schema, equals the JSON in want. It calls the Schema Registry
 // only if want is a JSON object, array or string. A key with a masked field never matches, so guesses cannot reveal the field.
 //
-// The error says why a key with a schema id could not be compared. It wraps ErrSchemas if the registry is unavailable.
+// The error says why a key with a schema id could not be compared. It wraps schemaregistry.ErrUnavailable if the registry is unavailable.
 func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) (bool, error) {
 	if !mask.LooksLikeJSON(want) || !schemaregistry.HasID(schemaregistry.Key, rec.Key, rec.Headers) || !json.Valid(want) {
 		return false, nil
@@ -133,43 +134,15 @@ func (v Viewer) MatchesKey(ctx context.Context, rec *delay.Record, want []byte) 
 		return false, errors.New(d.Unread)
 	}
 	// Do not compare the masked JSON: a search for "***" would select all keys that differ only in the masked field.
-	if _, masked, _ := v.Mask.rules().ForKey(d.Bytes).JSON(d.JSON, math.MaxInt, ""); masked {
+	if _, masked, _ := v.Mask.ForKey(d.Bytes).JSON(d.JSON, math.MaxInt, ""); masked {
 		return false, errMaskedKey
 	}
 	return schemaregistry.Equal(d.JSON, want), nil
 }
 
-// decodeKey sets i.KeyJSON, the key decoded with its schema, before an incident is shown. An incident has no record headers, so
-// this works only if the schema id is at the start of the key's bytes.
-func (v Viewer) decodeKey(ctx context.Context, i *Incident) {
-	if v.Schemas == nil {
-		return
-	}
-	var hidden bool
-	if i.KeyJSON, hidden = v.Key(ctx, i.Key, nil); hidden {
-		i.Key = []byte(mask.Hidden)
-	}
-}
-
-// detail builds the detail view of a dead letter.
-func (v Viewer) detail(ctx context.Context, i Incident, rec *delay.Record) DetailView {
-	group := i.Group
-	v.Mask.applyHeaders(&i, rec)
-	secrets := v.secrets(ctx, rec)
-	v.Mask.applyWith(&i, secrets)
-	i.Group = group
-	var hidden bool
-	if i.KeyJSON, hidden = v.Key(ctx, rec.Key, rec.Headers); hidden {
-		i.Key = []byte(mask.Hidden)
-	}
-	e := DetailView{Incident: i}
-	e.Key, e.Value, e.Headers = v.show(ctx, rec, secrets)
-	return e
-}
-
-// hidesBareKey reports whether the mask must hide a non-JSON key whose schema id is in a header, or whose framing is not
+// HidesBareKey reports whether the mask must hide a non-JSON key whose schema id is in a header, or whose framing is not
 // Confluent's. Such a key looks like a plain binary id, but may encode sensitive fields.
-func (m *Mask) hidesBareKey(rec *delay.Record) bool {
+func HidesBareKey(m *mask.Mask, rec *delay.Record) bool {
 	if m == nil || rec.Key == nil || mask.LooksLikeJSON(rec.Key) && json.Valid(rec.Key) {
 		return false
 	}

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"delay-scheduler/service/deadletter/internal/fingerprint"
-	"delay-scheduler/service/deadletter/internal/pgdetail"
+	"delay-scheduler/service/recordview/pgdetail"
 )
 
 // Marker replaces a credential, and a masked value that does not follow its name. Unlike Stars, it counts as an id in the
 // pattern of an error group, so hiding a value that the pattern left out already keeps the group.
-const Marker = fingerprint.Marker
+const Marker = "***hidden***"
 
 // hideCredentials is the built-in mask. It runs for every error, so it hides only the credential itself, and nothing that
 // reads like the rest of a sentence. It takes linear time, and allocates nothing for an ordinary text.

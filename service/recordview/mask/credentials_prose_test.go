@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestBuiltInMaskHidesKeysInProseAndMySQLLogins(t *testing.T) {

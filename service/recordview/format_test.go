@@ -1,4 +1,4 @@
-package display_test
+package recordview
 
 import (
 	"encoding/json"
@@ -9,41 +9,40 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter/internal/display"
-	"delay-scheduler/service/deadletter/internal/mask"
+	"delay-scheduler/service/recordview/mask"
 )
 
-func format(value []byte, names ...string) display.Field {
-	_, field, _ := display.Record(mask.New(names), &delay.Record{Value: value}, nil)
+func formatValue(value []byte, names ...string) Shown {
+	_, field, _ := formatRecord(mask.New(names), &delay.Record{Value: value}, nil)
 	return field
 }
 
 func TestValueIsShownAsJSONTextOrHex(t *testing.T) {
 	for _, tt := range []struct {
 		value string
-		form  string
+		form  Form
 		text  string
 	}{
-		{"", display.Text, ""},
-		{"payment-1", display.Text, "payment-1"},
-		{"größe\n5", display.Text, "größe\n5"},
-		{"\x1b[2Jhidden\u202e", display.Text, `\u001b[2Jhidden\u202e`},
-		{`{"b":1e3,"a":[1.50,{}, []],"a":null}`, display.JSON, "{\n  \"b\": 1e3,\n  \"a\": [\n    1.50,\n    {},\n    []\n  ],\n  \"a\": null\n}"},
-		{`{"a":"<b>\u001b"}`, display.JSON, "{\n  \"a\": \"<b>\\u001b\"\n}"},
-		{`{"a":`, display.Text, `{"a":`},
-		{"42", display.Text, "42"},
-		{"\x00\x01\xff", display.Hex, "0001ff"},
+		{"", FormText, ""},
+		{"payment-1", FormText, "payment-1"},
+		{"größe\n5", FormText, "größe\n5"},
+		{"\x1b[2Jhidden\u202e", FormText, `\u001b[2Jhidden\u202e`},
+		{`{"b":1e3,"a":[1.50,{}, []],"a":null}`, FormJSON, "{\n  \"b\": 1e3,\n  \"a\": [\n    1.50,\n    {},\n    []\n  ],\n  \"a\": null\n}"},
+		{`{"a":"<b>\u001b"}`, FormJSON, "{\n  \"a\": \"<b>\\u001b\"\n}"},
+		{`{"a":`, FormText, `{"a":`},
+		{"42", FormText, "42"},
+		{"\x00\x01\xff", FormHex, "0001ff"},
 	} {
-		got := format([]byte(tt.value))
-		require.Equal(t, display.Field{Form: tt.form, Text: tt.text, Size: len(tt.value)}, got, "%q", tt.value)
+		got := formatValue([]byte(tt.value))
+		require.Equal(t, Shown{Form: tt.form, Text: tt.text, Size: len(tt.value)}, got, "%q", tt.value)
 	}
-	require.Equal(t, display.Field{Form: display.Null}, format(nil))
+	require.Equal(t, Shown{Form: FormNull}, formatValue(nil))
 }
 
 func TestDelayNameHeadersAreDisplayedLikeRecordKeys(t *testing.T) {
 	name := []byte(strings.Repeat("\xff\x01", 10)) // binary and longer than a UUID, so other headers would be withheld
 	for _, header := range []string{delay.HeaderDelayName, delay.HeaderDelayCancel, delay.HeaderDLQName, delay.HeaderDLQCancel} {
-		key, _, headers := display.Record(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}}, nil)
+		key, _, headers := formatRecord(mask.New([]string{"card"}), &delay.Record{Key: name, Headers: []delay.Header{{Key: []byte(header), Value: name}}}, nil)
 		key.Name = header
 		require.Equal(t, key, headers[0])
 	}
@@ -51,11 +50,11 @@ func TestDelayNameHeadersAreDisplayedLikeRecordKeys(t *testing.T) {
 
 func TestRecordValueIsTruncatedTo64KiBForDisplay(t *testing.T) {
 	for _, v := range []string{strings.Repeat("é", 1<<20), `"x` + strings.Repeat("é", 1<<20), "[" + strings.Repeat("1,", 1<<20) + "1]", strings.Repeat("\x00", 1<<20), strings.Repeat("[", 9000) + strings.Repeat("]", 9000), strings.Repeat("\x1b", 1<<20)} {
-		got := format([]byte(v))
+		got := formatValue([]byte(v))
 		if json.Valid([]byte(v)) {
-			got = format([]byte(v), "secret")
+			got = formatValue([]byte(v), "secret")
 		}
-		require.True(t, got.Truncated, "%.20q", v)
+		require.True(t, got.Cut, "%.20q", v)
 		require.Equal(t, len(v), got.Size)
 		require.LessOrEqual(t, len(got.Text), 64<<10)
 		require.Greater(t, len(got.Text), 63<<10)
@@ -88,17 +87,17 @@ func TestSensitiveFieldsAreHiddenAtAnyDepthOfRecordValue(t *testing.T) {
 		"after a byte of noise": "\xff{\"card\":\"4242-4242\"}",
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := format([]byte(v), "card", "*PAN*")
+			got := formatValue([]byte(v), "card", "*PAN*")
 			require.True(t, got.Masked)
 			require.NotContains(t, got.Text, secret)
 			require.NotContains(t, got.Text, "343234322d34323432")
-			shown := format([]byte(v))
+			shown := formatValue([]byte(v))
 			require.False(t, shown.Masked)
 			require.NotEmpty(t, shown.Text)
 		})
 	}
 	t.Run("and all else is there", func(t *testing.T) {
-		got := format([]byte(`{"card":"4242","a":{"cards":1,"note":"the card was declined"},"body":"{\"card\":1,\"b\":[2]}"}`), "card")
+		got := formatValue([]byte(`{"card":"4242","a":{"cards":1,"note":"the card was declined"},"body":"{\"card\":1,\"b\":[2]}"}`), "card")
 		require.Equal(t, "{\n  \"card\": \"***\",\n  \"a\": {\n    \"cards\": 1,\n    \"note\": \"the card was declined\"\n  },\n  \"body\": \"{\\\"card\\\":\\\"***\\\",\\\"b\\\":[2]}\"\n}", got.Text)
 	})
 }
@@ -116,20 +115,20 @@ func FuzzRecord(f *testing.F) {
 		f.Add([]byte(v), v)
 	}
 	f.Fuzz(func(t *testing.T, v []byte, around string) {
-		got := format(v, "card")
-		require.Equal(t, got, format(v, "card"))
+		got := formatValue(v, "card")
+		require.Equal(t, got, formatValue(v, "card"))
 		require.LessOrEqual(t, len(got.Text), 64<<10)
 		for _, c := range got.Text {
 			require.False(t, c < ' ' && c != '\n' && c != '\t' || c == 0x7f || c == 0x9b, "%U in %q", c, got.Text)
 		}
-		if got := format(v); got.Form == display.JSON && !got.Truncated {
+		if got := formatValue(v); got.Form == FormJSON && !got.Cut {
 			var before, after any
 			require.NoError(t, json.Unmarshal(v, &before))
 			require.NoError(t, json.Unmarshal([]byte(got.Text), &after))
 			require.Equal(t, before, after)
 		}
-		require.True(t, got.Text == "" || got.Form == display.JSON)
-		if got.Form == display.JSON && !got.Truncated {
+		require.True(t, got.Text == "" || got.Form == FormJSON)
+		if got.Form == FormJSON && !got.Cut {
 			m := mask.New([]string{"card"})
 			shown, _, _ := m.JSON(v, math.MaxInt, "")
 			searched, _, _ := mask.New(nil).JSON(m.InPlace(v), math.MaxInt, "")
@@ -143,7 +142,7 @@ func FuzzRecord(f *testing.F) {
 			`{"x":` + string(quoted) + `,"card":"` + secret + `"}`,
 			`{` + string(quoted) + `:{"card":["` + secret + `"]}}`,
 		} {
-			require.NotContains(t, format([]byte(hiding), "card").Text, secret)
+			require.NotContains(t, formatValue([]byte(hiding), "card").Text, secret)
 		}
 	})
 }
