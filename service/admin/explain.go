@@ -17,8 +17,9 @@ import (
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/sourcelog"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/pending"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // ErrNoSource means that no source of the configuration matches a topic.
@@ -339,7 +340,7 @@ func maskedName(c *config.Config, name string) string {
 		return ""
 	}
 	rec := delay.Record{Headers: []delay.Header{{Key: []byte(delay.HeaderDelayName), Value: []byte(name)}}}
-	if _, _, headers := deadletter.NewMask(c.DeadLetters.Mask).Show(&rec); headers[0].Masked {
+	if _, _, headers := recordview.Show(mask.New(c.DeadLetters.Mask), &rec); headers[0].Masked {
 		return "***"
 	}
 	return name

@@ -15,8 +15,8 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testregistry"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -151,7 +151,7 @@ func TestCancelByNameAndContentSparesNewerRecordWithThatName(t *testing.T) {
 
 func TestContentFilterObeysTheMask(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
-	f.mask = deadletter.NewMask([]string{"card"})
+	f.mask = mask.New([]string{"card"})
 	f.produce(f.delayed("a", `{"card":"4242"}`, time.Hour, "card", "4242"), f.delayed("b", "4242", time.Hour))
 	for _, content := range []contentfilter.Filter{{Fields: []string{"card=4242"}}, {Headers: []string{"card=4242"}}} {
 		_, err := f.Plan(t.Context(), Change{Action: Cancel, Filter: Filter{Content: content}}, nil)

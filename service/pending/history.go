@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"delay-scheduler/delay"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 const (
@@ -50,7 +50,7 @@ func (i identity) names() (names []string) {
 // partitions backwards from their ends, in growing offset ranges (windows), and stops after the first round with a match.
 type history struct {
 	filter   *Filter
-	viewer   deadletter.Viewer
+	viewer   recordview.Viewer
 	parallel int
 	offsets  int64 // the number of offsets in all partitions
 	deleted  bool  // Kafka has deleted the offset in the filter's delay-id

@@ -4,6 +4,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // masked returns text that was taken from a header, or stars if the mask hides that header.
@@ -11,7 +12,7 @@ func (s *Service) masked(header, text string) string {
 	if text == "" {
 		return ""
 	}
-	_, _, shown := s.mask.Show(&delay.Record{Headers: []delay.Header{{Key: []byte(header), Value: []byte(text)}}})
+	_, _, shown := recordview.Show(s.mask, &delay.Record{Headers: []delay.Header{{Key: []byte(header), Value: []byte(text)}}})
 	if shown[0].Masked {
 		return "***"
 	}
@@ -21,7 +22,7 @@ func (s *Service) masked(header, text string) string {
 // cause returns the masked text of a failure, with its consumer group.
 func (s *Service) cause(l *delay.Letter) string {
 	i := deadletter.Incident{Reason: l.Reason, Detail: l.Detail, Class: l.Class, Message: l.Message}
-	s.mask.Apply(&i)
+	deadletter.MaskIncident(s.mask, &i)
 	group := s.masked(delay.HeaderTargetGroup, l.TargetGroup)
 	if i.Cause() != i.Message {
 		return join(": ", group, i.Cause())

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/cluster/sourcelog"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 const maxKey = 512
@@ -177,7 +177,7 @@ func (s *Service) describe(ctx context.Context, m match, parser *delay.Parser, r
 }
 
 func (s *Service) identify(r *Record, key, name []byte) {
-	shown, _, headers := s.mask.Show(&delay.Record{Key: key, Headers: []delay.Header{{Key: []byte(delay.HeaderDelayName), Value: name}}})
+	shown, _, headers := recordview.Show(s.mask, &delay.Record{Key: key, Headers: []delay.Header{{Key: []byte(delay.HeaderDelayName), Value: name}}})
 	if key != nil {
 		r.Key = new(string)
 		r.KeyTruncated = len(key) > maxKey
@@ -194,9 +194,9 @@ func (s *Service) identify(r *Record, key, name []byte) {
 
 // encode returns a key or name as text or hexadecimal. It hides the whole value if the mask hides any part of
 // it.
-func (s *Service) encode(b []byte, shown deadletter.Shown) (string, Encoding) {
+func (s *Service) encode(b []byte, shown recordview.Shown) (string, Encoding) {
 	// Hide truncated JSON too, because the mask rules have not checked the part that was cut off.
-	if shown.Masked || s.mask != nil && shown.Cut && shown.Form == deadletter.FormJSON {
+	if shown.Masked || s.mask != nil && shown.Cut && shown.Form == recordview.FormJSON {
 		return "***", EncodingMasked
 	}
 	text := string(b[:min(len(b), maxKey)])

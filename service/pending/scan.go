@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // scan finds the pending records of one partition that match a filter.
@@ -38,7 +39,7 @@ type scan struct {
 	// partial says that if the context ends, the scan still reports the matches found so far.
 	partial bool
 
-	viewer deadletter.Viewer
+	viewer recordview.Viewer
 	// filterErr is set if the filter cannot be applied, for example because the Schema Registry is unavailable.
 	filterErr error
 	unread    unreadKeys

@@ -21,7 +21,8 @@ import (
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/recordview/schemaregistry"
 )
 
@@ -49,7 +50,7 @@ type Service struct {
 	sources  *setup.Sources
 	admin    *kafkaadmin.Admin
 	loader   Loader
-	mask     *deadletter.Mask
+	mask     *mask.Mask
 	schemas  *schemaregistry.Client
 	capacity int
 	parallel int
@@ -76,7 +77,7 @@ func New(c *config.Config, o Options) (*Service, error) {
 		return nil, err
 	}
 	return &Service{
-		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: deadletter.NewMask(c.DeadLetters.Mask), schemas: schemas,
+		config: c, sources: sources, admin: admin, loader: NewLoader(c, admin, o.Cache), mask: mask.New(c.DeadLetters.Mask), schemas: schemas,
 		capacity: cmp.Or(o.Capacity, DefaultCapacity), parallel: cmp.Or(o.Parallel, defaultParallel), log: cmp.Or(o.Log, zap.NewNop()),
 		maxCandidates: o.MaxCandidates,
 		newWriter:     func(ctx context.Context, topic string) (writer, error) { return newKafkaWriter(ctx, c, topic) },
@@ -84,8 +85,8 @@ func New(c *config.Config, o Options) (*Service, error) {
 	}, nil
 }
 
-func (s *Service) viewer() deadletter.Viewer {
-	return deadletter.Viewer{Mask: s.mask, Schemas: s.schemas}
+func (s *Service) viewer() recordview.Viewer {
+	return recordview.Viewer{Mask: s.mask, Schemas: s.schemas}
 }
 
 // Ping checks that a broker answers.

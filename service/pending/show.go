@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // appendMargin is how long before a record's due time its cancel must be appended, for the cancel to be
@@ -38,9 +38,9 @@ type Detail struct {
 
 // Content is a record as the DLQ commands show it, with dead_letters.mask applied.
 type Content struct {
-	Key     deadletter.Shown   `json:"key"`
-	Value   deadletter.Shown   `json:"value"`
-	Headers []deadletter.Shown `json:"headers"`
+	Key     recordview.Shown   `json:"key"`
+	Value   recordview.Shown   `json:"value"`
+	Headers []recordview.Shown `json:"headers"`
 }
 
 // Show returns the record at a position, in any state. If the record was carried or rescheduled,

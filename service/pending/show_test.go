@@ -11,13 +11,14 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func TestLookupByOffsetTellsPendingDoneCancelledAndReplaced(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, nil)
-		f.mask = deadletter.NewMask([]string{"card"})
+		f.mask = mask.New([]string{"card"})
 		f.produce(
 			f.delayed("", "sent", 0), f.delayed("late", "", 0), f.delayed("a", "", time.Hour), f.delayed("b", "", time.Hour),
 			f.cancelOf("late"), f.cancelOf("a"), f.delayed("b", `{"card":"4242"}`, time.Hour, "card", "4242"), f.delayed("", "", time.Hour), f.controlOf(7),
@@ -34,7 +35,7 @@ func TestLookupByOffsetTellsPendingDoneCancelledAndReplaced(t *testing.T) {
 		content := f.show(6).Content
 		require.NotContains(t, content.Value.Text, "4242")
 		require.True(t, content.Headers[0].Masked)
-		require.Equal(t, deadletter.Shown{Form: deadletter.FormText, Size: 4, Masked: true, Withheld: "it is not JSON"}, f.show(0).Content.Value)
+		require.Equal(t, recordview.Shown{Form: recordview.FormText, Size: 4, Masked: true, Withheld: "it is not JSON"}, f.show(0).Content.Value)
 		_, err := f.Show(t.Context(), f.at(9), nil)
 		require.ErrorIs(t, err, ErrNoRecord)
 	})

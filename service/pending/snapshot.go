@@ -21,7 +21,7 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 const (
@@ -53,7 +53,7 @@ type Basis struct {
 
 // snapshot holds the commits and log bounds of the selected partitions, sorted by topic and partition.
 type snapshot struct {
-	viewer     deadletter.Viewer
+	viewer     recordview.Viewer
 	partitions []*Partition
 	basis      Basis
 	started    []*scan // what scans returned last

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 const targetPartitions = 3
@@ -287,7 +287,7 @@ func TestHistoryHidesMaskedHeaders(t *testing.T) {
 				return string(text)
 			}
 			require.Contains(t, shown(), "secret")
-			f.mask = deadletter.NewMask([]string{name})
+			f.mask = mask.New([]string{name})
 			require.NotContains(t, shown(), "secret")
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 	"delay-scheduler/service/targets"
 )
 
@@ -228,7 +229,7 @@ func TestHistoryFollowsRecordWithoutKeyByItsID(t *testing.T) {
 
 func TestHistoryMasksKeysAndErrorsAndRefusesAmbiguousName(t *testing.T) {
 	f := newHistoryFixture(t)
-	f.mask = deadletter.NewMask([]string{"card"})
+	f.mask = mask.New([]string{"card"})
 	records := append(spaced(f.timer("n", 0)), f.letterOf(0, time.Now(), "dlq-detail", "card=visa"))
 	for _, r := range records {
 		r.Key = []byte(`{"card":"visa"}`)

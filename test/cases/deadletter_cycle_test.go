@@ -17,6 +17,7 @@ import (
 
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview"
 )
 
 // dlq runs a scheduler dlq command and decodes its JSON output.
@@ -56,7 +57,7 @@ func TestF13_DLQReplayKeepsNullRecordValue(t *testing.T) {
 	a.dlq(&list, "list", "--key", "customer-7")
 	require.Len(t, list.Incidents, 1)
 	require.Equal(t, a.topic("dlq")+"/0/0", list.Incidents[0].Position.String())
-	for offset, form := range []deadletter.Form{deadletter.FormNull, deadletter.FormText} {
+	for offset, form := range []recordview.Form{recordview.FormNull, recordview.FormText} {
 		var shown deadletter.DetailView
 		a.dlq(&shown, "show", fmt.Sprintf("%s/0/%d", a.topic("dlq"), offset))
 		require.Equal(t, form, shown.Value.Form)
