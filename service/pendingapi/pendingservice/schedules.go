@@ -3,17 +3,40 @@ package pendingservice
 import (
 	"context"
 	"errors"
+	"time"
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/config"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/http/httpapi"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/schedules/manage"
 )
 
 var errNames = httpapi.Mark(errors.New("a schedule's name is a record key, and reading keys needs a token, except on loopback"), ErrUntrusted)
 
 func (s *Service) openSchedules(log *zap.Logger) (*manage.Service, error) {
-	return manage.New(s.config, log)
+	return manage.New(s.config, CountDueRuns, log)
+}
+
+// CountDueRuns is a manage.DueCounter that reads the source.
+func CountDueRuns(ctx context.Context, c *config.Config, runs []manage.Runs) ([]int64, error) {
+	service, err := pending.New(c, pending.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer service.Close()
+	var counts []int64
+	for _, r := range runs {
+		due := pending.Filter{Sources: []string{r.Source}, Targets: []string{r.Target}, Key: []byte(r.Name), DueBefore: wall.Now().Add(time.Millisecond)}
+		stats, err := service.Stats(ctx, pending.StatsQuery{Filter: due}, nil)
+		if err != nil {
+			return counts, err
+		}
+		counts = append(counts, stats.Pending)
+	}
+	return counts, nil
 }
 
 // Schedules lists schedules. An untrusted caller gets only their counts.

@@ -14,7 +14,7 @@ const Invalid = "invalid"
 
 // ListOnce connects, returns the schedules that match q, and disconnects.
 func ListOnce(ctx context.Context, c *config.Config, q Query) (*Listing, error) {
-	s, err := New(c, zap.NewNop())
+	s, err := New(c, nil, zap.NewNop())
 	if err != nil {
 		return nil, err
 	}

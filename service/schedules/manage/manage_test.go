@@ -38,7 +38,7 @@ func setUp(t *testing.T, partitions int, change ...func(*config.Config)) *fixtur
 	for _, f := range change {
 		f(c)
 	}
-	s, err := New(c, zap.NewNop())
+	s, err := New(c, nil, zap.NewNop())
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
 	return &fixture{s, t, b}

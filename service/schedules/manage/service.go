@@ -37,23 +37,27 @@ func invalidf(format string, args ...any) error {
 
 // Service reads and writes schedule topics.
 type Service struct {
-	config  *config.Config
-	limits  config.Schedules
-	sources *setup.Sources
-	mask    *mask.Mask
-	cluster connection.Options
-	admin   *kafkaadmin.Admin
-	fetcher *fetch.Fetcher
+	config   *config.Config
+	limits   config.Schedules
+	sources  *setup.Sources
+	mask     *mask.Mask
+	cluster  connection.Options
+	admin    *kafkaadmin.Admin
+	fetcher  *fetch.Fetcher
+	countDue DueCounter
 	// beforeWrite is a test hook that runs before each write, so that a test can make a concurrent change.
 	beforeWrite func()
 }
 
-// New returns a Service that connects at its first call.
-func New(c *config.Config, log *zap.Logger) (_ *Service, err error) {
+// New returns a Service that connects at its first call. If countDue is nil, plans leave Change.Waiting at 0.
+func New(c *config.Config, countDue DueCounter, log *zap.Logger) (_ *Service, err error) {
 	if !c.UsesSchedules() {
 		return nil, ErrDisabled
 	}
-	s := &Service{config: c, limits: c.Schedules.WithDefaults(), mask: mask.New(c.DeadLetters.Mask), cluster: setup.Cluster(c, log), beforeWrite: func() {}}
+	s := &Service{
+		config: c, limits: c.Schedules.WithDefaults(), mask: mask.New(c.DeadLetters.Mask), cluster: setup.Cluster(c, log),
+		countDue: countDue, beforeWrite: func() {},
+	}
 	if s.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
 	}

@@ -7,14 +7,20 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/config"
 	"delay-scheduler/internal/base/human"
-	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/pending"
 	"delay-scheduler/service/targets"
 )
 
 // countTimeout limits the count of waiting runs, which reads the source, so that a long log cannot hold up a change.
 const countTimeout = 5 * time.Second
+
+// Runs selects the records that one schedule has written to its source.
+type Runs struct{ Source, Target, Name string }
+
+// A DueCounter counts the pending records that are already due, for each of runs. With an error, it returns the counts
+// that it got before.
+type DueCounter func(ctx context.Context, c *config.Config, runs []Runs) ([]int64, error)
 
 // WaitingNote describes the runs that wait for a paused target. It is empty if there are none.
 func (c Change) WaitingNote() string { return waitingNote(c.Waiting) }
@@ -46,7 +52,7 @@ func (c Change) current() *version {
 // countWaiting sets Change.Waiting. A failure is only a warning, because the change does not depend on the count.
 func (s *Service) countWaiting(ctx context.Context, p *Plan) {
 	source, read := s.config.ScheduleSource(p.Topic)
-	if !read || !slices.ContainsFunc(p.Changes, func(c Change) bool { return c.current() != nil }) {
+	if s.countDue == nil || !read || !slices.ContainsFunc(p.Changes, func(c Change) bool { return c.current() != nil }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
@@ -82,27 +88,20 @@ func (s *Service) pausedTargets(ctx context.Context, p *Plan) (map[string]bool, 
 }
 
 func (s *Service) countPending(ctx context.Context, p *Plan, source string, paused map[string]bool) error {
-	service, err := pending.New(s.config, pending.Options{})
-	if err != nil {
-		return err
-	}
-	defer service.Close()
-	for i := range p.Changes {
-		c := &p.Changes[i]
-		v := c.current()
-		if v == nil || !paused[v.Target] {
-			continue
-		}
-		// Runs that are not due yet are in Change.Remaining.
-		due := pending.Filter{Sources: []string{source}, Targets: []string{v.Target}, Key: []byte(v.Name), DueBefore: wall.Now().Add(time.Millisecond)}
-		stats, err := service.Stats(ctx, pending.StatsQuery{Filter: due}, nil)
-		if err != nil {
-			return err
-		}
-		c.Waiting = stats.Pending
-		if c.Action == Trigger {
-			c.Waiting++
+	var changes []*Change
+	var runs []Runs
+	for i, c := range p.Changes {
+		if v := c.current(); v != nil && paused[v.Target] {
+			changes = append(changes, &p.Changes[i])
+			runs = append(runs, Runs{Source: source, Target: v.Target, Name: v.Name})
 		}
 	}
-	return nil
+	counts, err := s.countDue(ctx, s.config, runs) // Runs that are not due yet are in Change.Remaining.
+	for i, count := range counts {
+		changes[i].Waiting = count
+		if changes[i].Action == Trigger {
+			changes[i].Waiting++
+		}
+	}
+	return err
 }
