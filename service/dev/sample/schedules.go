@@ -25,7 +25,7 @@ func SetSchedules(ctx context.Context, c *config.Config) error {
 	if !c.IsScheduleTopic(scheduleTopic) {
 		return nil
 	}
-	service, err := manage.New(c, zap.NewNop())
+	service, err := manage.New(c, nil, zap.NewNop())
 	if err != nil {
 		return err
 	}
