@@ -12,7 +12,6 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
-	"delay-scheduler/service/dev/measure"
 )
 
 // committed reads n records of a topic with read_committed isolation.
@@ -48,7 +47,7 @@ func TestReplayCommitsRecordsAndProgressInOneTransaction(t *testing.T) {
 
 		further := mark
 		further.Below++
-		large := string(measure.Noise(nil, 1, 5000))
+		large := string(incompressible(5000))
 		var refused *deadletter.RefusedError
 		err = first.Send(t.Context(), []delay.Outgoing{record(origin, "x"), record(origin, large), record(origin, "y"), record(origin, large)}, further)
 		require.ErrorAs(t, err, &refused)

@@ -2,6 +2,7 @@ package dlqservice
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,7 +22,6 @@ import (
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
 	"delay-scheduler/service/deadletter/store"
-	"delay-scheduler/service/dev/measure"
 )
 
 // letters produces dead letters of a business topic and adds them to a store.
@@ -122,7 +122,7 @@ func TestDeadLetterStaysOpenIfTargetRejectsItsReplay(t *testing.T) {
 		b.CreateTopic(origin, 1, map[string]string{"max.message.bytes": "2000"})
 		b.CreateTopic(origin+"-dlq", 1, nil)
 		d, s := replayOperations(t, b)
-		large := measure.Noise(nil, 1, 5000)
+		large := incompressible(5000)
 		letters(t, b, s, origin+"-dlq", origin, "1", string(large), "2", string(large), "3")
 		done, err := d.Replay(t.Context(), deadletter.Request{}, nil)
 		require.NoError(t, err)
@@ -195,4 +195,10 @@ func TestReplayRetriesProduceErrorsAndCompresses(t *testing.T) {
 		}
 		require.Equal(t, values, got)
 	})
+}
+
+func incompressible(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
 }
