@@ -39,20 +39,16 @@ type ReaderOptions struct {
 	Memory int64
 	// Mask lists the patterns of header and field names whose values are hidden before an incident is stored.
 	Mask []string
-	// Desk is the store that is queried for the gauges of open error groups and replays. Nil omits those gauges.
-	Desk GaugeSource
+	// Gauges is the store that is queried for the gauges of open error groups and replays. Nil omits those gauges.
+	Gauges GaugeSource
 }
 
 // GaugeSource is the part of a store that the Reader queries for its gauges.
 type GaugeSource interface {
 	Groups(ctx context.Context, f Filter, states []GroupState) ([]Group, error)
-	Replays(ctx context.Context, limit int) ([]Replay, error)
-}
-
-// AgeSource is an optional interface of a GaugeSource. Without it, an open error group's age counts from its first incident.
-type AgeSource interface {
 	// OldestOpen returns when the oldest open incident of the open error groups was dead-lettered, or the zero time.
 	OldestOpen(ctx context.Context) (time.Time, error)
+	Replays(ctx context.Context, limit int) ([]Replay, error)
 }
 
 // readerMemory is the default of ReaderOptions.Memory, about 20,000 incidents. Larger store transactions are
@@ -320,16 +316,16 @@ func (r *Reader) expireLoop(ctx context.Context) {
 // gaugeLoop refreshes the gauges of open error groups and replays. Its queries also detect a store outage
 // while the topics are idle.
 func (r *Reader) gaugeLoop(ctx context.Context) {
-	for r.opts.Desk != nil {
+	for r.opts.Gauges != nil {
 		limited, cancel := context.WithTimeout(ctx, gaugeTimeout)
-		groups, err := r.opts.Desk.Groups(limited, Filter{}, []GroupState{GroupOpen})
-		open := tallyOpen(groups)
-		if ages, ok := r.opts.Desk.(AgeSource); ok && err == nil {
-			open.oldest, err = ages.OldestOpen(limited)
+		groups, err := r.opts.Gauges.Groups(limited, Filter{}, []GroupState{GroupOpen})
+		open := &openGroups{count: len(groups)}
+		if err == nil {
+			open.oldest, err = r.opts.Gauges.OldestOpen(limited)
 		}
 		var replays []Replay
 		if err == nil {
-			replays, err = r.opts.Desk.Replays(limited, recentReplays)
+			replays, err = r.opts.Gauges.Replays(limited, recentReplays)
 		}
 		cancel()
 		if ctx.Err() != nil {

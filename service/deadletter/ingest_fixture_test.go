@@ -244,6 +244,12 @@ func (f *fakeIngestStore) Next(_ context.Context, log Log) (int64, error) {
 	return f.position(log), nil
 }
 
+// Reached implements IngestStore. The fake keeps no epochs.
+func (f *fakeIngestStore) Reached(ctx context.Context, log Log) (offset.Position, error) {
+	next, err := f.Next(ctx, log)
+	return offset.Position{Next: next}, err
+}
+
 func (f *fakeIngestStore) position(log Log) int64 {
 	if at, ok := f.next[log]; ok {
 		return at

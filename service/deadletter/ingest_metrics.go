@@ -39,16 +39,6 @@ type openGroups struct {
 	oldest time.Time
 }
 
-func tallyOpen(groups []Group) *openGroups {
-	t := &openGroups{count: len(groups)}
-	for i := range groups {
-		if first := groups[i].First; t.oldest.IsZero() || first.Before(t.oldest) {
-			t.oldest = first
-		}
-	}
-	return t
-}
-
 // replayWindow is how long after its start a replay counts in the replayed_records gauge.
 const replayWindow = 24 * time.Hour
 

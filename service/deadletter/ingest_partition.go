@@ -108,7 +108,7 @@ func (p *partitionReader) read(ctx context.Context) error {
 		return err
 	}
 	log := Log{Cluster: cluster, TopicID: p.claim.TopicID, Topic: p.claim.Topic, Partition: p.claim.Partition}
-	at, err := p.position(ctx, log)
+	at, err := p.r.store.Reached(ctx, log)
 	if trackAvailability(&p.r.queryErr, err) != nil {
 		if !isUnavailable(err) { // A store outage is not this partition's error: the Reader reports it once for all partitions.
 			p.setReadError(fmt.Errorf("load the read position from the incident store: %w", err))
@@ -172,14 +172,6 @@ func (p *partitionReader) readStream(ctx context.Context, a *readAttempt) (overf
 		}
 	}
 	return overflow, nil
-}
-
-func (p *partitionReader) position(ctx context.Context, log Log) (offset.Position, error) {
-	if in, ok := p.r.store.(EpochIngestStore); ok {
-		return in.Reached(ctx, log)
-	}
-	next, err := p.r.store.Next(ctx, log)
-	return offset.Position{Next: next}, err
 }
 
 func (p *partitionReader) open(log Log, at offset.Position) kafkaio.Stream {

@@ -66,12 +66,6 @@ type IngestChecker interface {
 
 var _ IngestChecker = (*storeOperations)(nil)
 
-// BulkIngestStore is an optional interface of an IngestStore that looks up many read positions at once.
-type BulkIngestStore interface {
-	// NextOfAll returns the read position of each partition, as IngestStore.Next does.
-	NextOfAll(ctx context.Context, logs []Log) ([]int64, error)
-}
-
 const (
 	// IngestCheckTimeout limits CheckIngest, so that queries to the store still work while the brokers are
 	// down.
@@ -137,7 +131,7 @@ func (d *storeOperations) deadLetterExtents(ctx context.Context) (extents []Exte
 	return extents, listed, err
 }
 
-var errNoOffsetLister = errors.New("the Desk needs Cluster.Chart and Places.IsDeadLetter")
+var errNoOffsetLister = errors.New("the ingest check needs Cluster.Chart and Places.IsDeadLetter")
 
 func (d *storeOperations) unread(ctx context.Context, extents []Extent) ([]Extent, error) {
 	isEmpty := func(e Extent) bool { return e.From >= e.Below }
@@ -146,7 +140,7 @@ func (d *storeOperations) unread(ctx context.Context, extents []Extent) ([]Exten
 	for i, e := range extents {
 		logs[i] = e.Log
 	}
-	next, err := nextOfAll(ctx, d.store, logs)
+	next, err := d.store.NextOfAll(ctx, logs)
 	if err != nil {
 		return nil, err
 	}
@@ -154,17 +148,6 @@ func (d *storeOperations) unread(ctx context.Context, extents []Extent) ([]Exten
 		extents[i].From = max(extents[i].From, next[i])
 	}
 	return slices.DeleteFunc(extents, isEmpty), nil
-}
-
-func nextOfAll(ctx context.Context, in IngestStore, logs []Log) (next []int64, err error) {
-	if bulk, ok := in.(BulkIngestStore); ok {
-		return bulk.NextOfAll(ctx, logs)
-	}
-	next = make([]int64, len(logs))
-	for i := 0; i < len(logs) && err == nil; i++ {
-		next[i], err = in.Next(ctx, logs[i])
-	}
-	return next, err
 }
 
 // behind returns the status of a lagging store. It names the topics with the most unread offsets.

@@ -250,6 +250,7 @@ func TestIncidentsPastRetentionAreDeletedInBatches(t *testing.T) {
 type gaugeStore struct {
 	away    atomic.Bool
 	groups  []Group
+	oldest  time.Time
 	replays []Replay
 }
 
@@ -260,20 +261,23 @@ func (s *gaugeStore) Groups(context.Context, Filter, []GroupState) ([]Group, err
 	return s.groups, nil
 }
 
+func (s *gaugeStore) OldestOpen(context.Context) (time.Time, error) { return s.oldest, nil }
+
 func (s *gaugeStore) Replays(context.Context, int) ([]Replay, error) { return s.replays, nil }
 
 func TestIngestIsDegradedWhenStoreQueryForMetricsFails(t *testing.T) {
 	withIngestEnv(t, func(t *testing.T, m *ingestEnv) {
 		began := time.Now()
 		gauges := &gaugeStore{
-			groups: []Group{{First: began.Add(-time.Minute)}, {First: began.Add(-time.Hour)}},
+			groups: make([]Group, 2),
+			oldest: began.Add(-time.Hour),
 			replays: []Replay{
 				{Began: began.Add(-time.Hour), Sent: 10, Skipped: 2, DiedAgain: 3},
 				{Began: began.Add(-2 * time.Hour), Sent: 5, Left: 7},
 				{Began: began.Add(-25 * time.Hour), Sent: 1000},
 			},
 		}
-		r := m.open(ReaderOptions{Desk: gauges})
+		r := m.open(ReaderOptions{Gauges: gauges})
 		defer r.Stop()
 		after(time.Second)
 		require.Equal(t, &openGroups{count: 2, oldest: began.Add(-time.Hour)}, r.metrics.open.Load())
@@ -300,7 +304,7 @@ func TestDLQReaderMetricsPassPedanticPrometheusRegistry(t *testing.T) {
 		m.set("a-dlq", 1, 0, 10)
 		r, err := NewReader(ReaderOptions{
 			Cluster: func(context.Context) (string, error) { return "cluster", nil },
-			Desk:    &gaugeStore{},
+			Gauges:  &gaugeStore{},
 		}, m, m.store, func([]News) {}, m.logger(), reg)
 		require.NoError(t, err)
 		defer r.Stop()

@@ -14,16 +14,6 @@ import (
 	"delay-scheduler/service/recordview/contentfilter"
 )
 
-// contentStore is an optional interface of a Store that lists the candidates of a filter by content, and obeys
-// Filter.Matches. Any other store might ignore that field and select too much, so it gets no such filter.
-// All offsets are in ascending order.
-type contentStore interface {
-	// Candidates returns the offsets of the incidents that a filter selects: at most the given number, unless that is 0.
-	Candidates(ctx context.Context, f Filter, most int64) (map[Log][]int64, error)
-	// ListMatching is like Querier.List, but lists only the matches. It calls match with further candidates until the page is full.
-	ListMatching(ctx context.Context, f Filter, o Order, match func(candidates map[Log][]int64) (matches, unreadable map[Log][]int64, err error)) (Listing, error)
-}
-
 const (
 	// searchParallel is how many partitions a search reads at once. Each buffers a few MiB.
 	searchParallel = 8
@@ -31,14 +21,11 @@ const (
 	progressStep = 1000
 )
 
-var (
-	errContentStore  = fmt.Errorf("%w: this incident store cannot filter by field, header or payload: use scheduler dlq with --scan", ErrRequest)
-	errContentGroups = fmt.Errorf("%w: error groups cannot be selected by field, header or payload: use these filters on records, or leave them out", ErrRequest)
-)
+var errContentGroups = fmt.Errorf("%w: error groups cannot be selected by field, header or payload: use these filters on records, or leave them out", ErrRequest)
 
 // contentSearch reads candidates from Kafka, and applies a filter by content to them.
 type contentSearch struct {
-	store   contentStore
+	store   Store
 	cluster Cluster
 	matcher *contentfilter.Matcher
 	limit   int64 // see Options.MaxCandidates
@@ -61,15 +48,11 @@ func (s *contentSearch) outcome() contentReport {
 
 // newSearch splits a filter into a search of the records and the rest, which the store applies.
 func (d *storeOperations) newSearch(f Filter) (*contentSearch, Filter, error) {
-	store, ok := d.store.(contentStore)
-	if !ok {
-		return nil, f, errContentStore
-	}
 	matcher, err := d.viewer().Matcher(f.Fields, f.Headers, f.Payload)
 	if err != nil {
 		return nil, f, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
-	s := &contentSearch{store: store, cluster: d.cluster, matcher: matcher, limit: d.opts.MaxCandidates, notify: d.opts.Progress}
+	s := &contentSearch{store: d.store, cluster: d.cluster, matcher: matcher, limit: d.opts.MaxCandidates, notify: d.opts.Progress}
 	return s, f.withoutContent(), nil
 }
 

@@ -97,15 +97,11 @@ func (d *storeOperations) selectStale(ctx context.Context, r *Request) error {
 	if !r.Stale {
 		return nil
 	}
-	store, ok := d.store.(contentStore)
-	if !ok {
-		return errContentStore
-	}
 	f := r.Filter
 	if len(f.States) == 0 && !r.Again {
 		f.States = []State{Open}
 	}
-	candidates, err := retryTimeouts(ctx, d.replayer, func() (map[Log][]int64, error) { return store.Candidates(ctx, f, 0) })
+	candidates, err := retryTimeouts(ctx, d.replayer, func() (map[Log][]int64, error) { return d.store.Candidates(ctx, f, 0) })
 	if err != nil {
 		return err
 	}

@@ -54,19 +54,14 @@ type News struct {
 type IngestStore interface {
 	// Next returns the next offset to read in a dead-letter partition, or -1 if it was never read.
 	Next(ctx context.Context, log Log) (int64, error)
+	// Reached is like Next, but adds the leader epoch. With it, a Reader detects a log truncation that happened while it was stopped.
+	Reached(ctx context.Context, log Log) (offset.Position, error)
 	// Add stores the incidents and read positions of all pages in one transaction. It returns ErrMoved if a page's
 	// From is not the stored read position. An incident that is already stored stays unchanged.
 	Add(ctx context.Context, pages []Page) ([]News, error)
 	// Expire deletes up to limit incidents that arrived before a time, except those in a replay whose process is
 	// alive, and returns their number. It also deletes groups that become empty, and replays as old as that.
 	Expire(ctx context.Context, before time.Time, limit int) (int, error)
-}
-
-// EpochIngestStore is an optional interface of an IngestStore that keeps Page.Epoch. A Reader can then detect
-// a log truncation that happened while it was stopped.
-type EpochIngestStore interface {
-	// Reached returns the next offset to read in a dead-letter partition, with its leader epoch.
-	Reached(ctx context.Context, log Log) (offset.Position, error)
 }
 
 // Order selects one page of a listing, which is sorted newest first.
@@ -183,5 +178,14 @@ type Store interface {
 	Querier
 	Journal
 	Bundler
+	GaugeSource
+	// NextOfAll returns the read position of each partition, as IngestStore.Next does.
+	NextOfAll(ctx context.Context, logs []Log) ([]int64, error)
+	// Candidates returns the offsets of the incidents that a filter selects, in ascending order: at most the given number,
+	// unless that is 0.
+	Candidates(ctx context.Context, f Filter, most int64) (map[Log][]int64, error)
+	// ListMatching is like Querier.List, but lists only the matches. It calls match with further candidates until the page is
+	// full. All offsets are in ascending order.
+	ListMatching(ctx context.Context, f Filter, o Order, match func(candidates map[Log][]int64) (matches, unreadable map[Log][]int64, err error)) (Listing, error)
 	Close() error
 }

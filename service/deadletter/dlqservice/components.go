@@ -84,7 +84,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	history := &deadLetterHistory{admin: clients.admin, config: c}
 	p.reader, err = deadletter.NewReader(deadletter.ReaderOptions{
 		Cluster: clusterID(clients.admin), Retention: c.DeadLetters.Retention, Mask: c.DeadLetters.Mask,
-		Desk: incidents, History: history.end,
+		Gauges: incidents, History: history.end,
 	}, clients.fetcher, incidents, alerter.Notify, log, p.registry)
 	if err != nil {
 		return p, err

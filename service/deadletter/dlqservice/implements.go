@@ -7,9 +7,7 @@ import (
 
 // The optional interfaces that package deadletter looks for in what this package passes to it.
 var (
-	_ deadletter.BulkIngestStore     = (*store.Store)(nil)
 	_ deadletter.Catalog             = (*store.Store)(nil)
-	_ deadletter.EpochIngestStore    = (*store.Store)(nil)
 	_ deadletter.CheckpointRetention = replayProducers{}
 	_ deadletter.VisibilityChecker   = lister{}
 )

@@ -29,7 +29,7 @@ func TestGaugeOfReopenedGroupIsAgeOfItsOldestOpenIncident(t *testing.T) {
 		add(t, s, died("orders-dlq", 1, ago(5*time.Hour)), died("orders-dlq", 2, ago(0)))
 
 		registry := prometheus.NewRegistry()
-		options := deadletter.ReaderOptions{Desk: s, Cluster: func(context.Context) (string, error) { return "", nil }}
+		options := deadletter.ReaderOptions{Gauges: s, Cluster: func(context.Context) (string, error) { return "", nil }}
 		reader, err := deadletter.NewReader(options, nil, s, nil, zap.NewNop(), registry)
 		require.NoError(t, err)
 		defer reader.Stop()

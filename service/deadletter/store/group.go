@@ -94,9 +94,7 @@ func (c *cause) save(ctx context.Context, t *txn) error {
 	return err
 }
 
-var _ deadletter.AgeSource = (*Store)(nil)
-
-// OldestOpen implements deadletter.AgeSource.
+// OldestOpen implements deadletter.GaugeSource.
 func (s *Store) OldestOpen(ctx context.Context) (time.Time, error) {
 	var died int64
 	err := s.read(ctx, "look up the oldest open incident", func(t *txn) error {

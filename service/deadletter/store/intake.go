@@ -20,7 +20,7 @@ func (s *Store) Next(ctx context.Context, log deadletter.Log) (next int64, err e
 	return next, err
 }
 
-// NextOfAll implements deadletter.BulkIngestStore.
+// NextOfAll implements deadletter.Store.
 func (s *Store) NextOfAll(ctx context.Context, logs []deadletter.Log) ([]int64, error) {
 	next := make([]int64, len(logs))
 	err := s.read(ctx, "look up the read positions", func(t *txn) (err error) {
@@ -32,7 +32,7 @@ func (s *Store) NextOfAll(ctx context.Context, logs []deadletter.Log) ([]int64, 
 	return next, err
 }
 
-// Reached implements deadletter.EpochIngestStore.
+// Reached implements deadletter.IngestStore.
 func (s *Store) Reached(ctx context.Context, log deadletter.Log) (at offset.Position, err error) {
 	err = s.read(ctx, "look up a partition's read position", func(t *txn) error {
 		id, next, err := position(ctx, t, log)
