@@ -66,16 +66,6 @@ type Request struct {
 	Checkpoints map[string][]Checkpoint `json:"-"`
 }
 
-// PrecheckHelp documents the protocol of Request.Precheck. Its value is part of the released API.
-const PrecheckHelp = `The command is started once, by sh, and gets each record as a line of JSON on its standard input:
-  {"position":"orders-dlq/0/42","topic":"orders","key":"4711","value":"{\"total\":3}","headers":[{"name":"type","value":"order"}]}
-position is where the dead letter is, topic where the record will go. What is no UTF-8 is in key_base64 or value_base64
-instead; null is null. It answers with a line of JSON for each, in the same order, and flushes it:
-  {"ok":true}
-  {"ok":false,"reason":"total must not be negative"}
-Records that do not pass stay open, with the reason as their note. If the command ends, is silent for a minute or says
-anything else, the replay stops. What it writes to standard error is shown then.`
-
 // ReplayState is the state of a replay.
 type ReplayState string
 

@@ -1,7 +1,10 @@
 package dlqfilter
 
 import (
+	"math"
 	"reflect"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,10 +48,24 @@ func FuzzForm(f *testing.F) {
 				require.Equal(t, c.literal, got)
 			}
 		}
-		if want, err := deadletter.ParseWhen(text, now); err == nil {
+		if want, ok := plainTime(text, now); ok {
 			got, errs := (&Form{Until: &text}).Parse(now)
 			require.Empty(t, errs)
 			require.True(t, want.Equal(got.Until))
 		}
 	})
+}
+
+// plainTime parses the forms that a time filter must always accept: an RFC 3339 time, or an age such as 30m or 7d.
+func plainTime(s string, now time.Time) (time.Time, bool) {
+	if t, err := time.Parse(time.RFC3339Nano, s); err == nil {
+		return t, true
+	}
+	if days, ok := strings.CutSuffix(s, "d"); ok {
+		const day = 24 * time.Hour
+		n, err := strconv.ParseUint(days, 10, 63)
+		return now.Add(-time.Duration(n) * day), err == nil && n <= math.MaxInt64/uint64(day)
+	}
+	ago, err := time.ParseDuration(s)
+	return now.Add(-ago), err == nil && ago >= 0
 }

@@ -1,5 +1,5 @@
 // Package precheck runs the user's command that accepts, rejects or edits each record of a replay. The
-// protocol is one line of JSON per record in each direction (see deadletter.PrecheckHelp).
+// protocol is one line of JSON per record in each direction (see scheduler dlq replay --help).
 package precheck
 
 import (
