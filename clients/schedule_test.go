@@ -48,7 +48,8 @@ func TestScheduleTestVectorsMatchSchedulersParser(t *testing.T) {
 	each(t, "bad_schedule", func(t *testing.T, v schedule) {
 		d := v.definition()
 		d.Headers = v.Call.Headers.list()
-		_, err := d.Compile()
+		out := d.Record("")
+		_, _, err := new(spec.Parser).Parse(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
 		require.Error(t, err)
 	})
 }
