@@ -91,13 +91,6 @@ func (d *Definition) Size() int {
 	return n
 }
 
-// Compile validates d as the runner would, and returns the times of its runs.
-func (d *Definition) Compile() (*Timing, error) {
-	out := d.Record("")
-	_, t, err := new(Parser).Parse(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
-	return t, err
-}
-
 // Run returns the delayed record of one run, for the source topic. It shares memory with d.
 func (d *Definition) Run(source string, nominal, due, skipped int64) delay.Outgoing {
 	text := make([]byte, 0, len(d.Name)+len(d.Target)+32) // one allocation for the key and the added values

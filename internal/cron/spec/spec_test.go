@@ -104,7 +104,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := d.Compile()
+		out := d.Record("")
+		_, again, err := new(Parser).Parse(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
 		require.NoError(t, err)
 		require.True(t, timing.Equal(again))
 		if at, ok := timing.Next(epoch); ok {

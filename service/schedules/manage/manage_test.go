@@ -293,7 +293,7 @@ func FuzzReadFile(f *testing.F) {
 		}
 		if definitions, _, err := (&Request{Action: Set, Forms: file.Schedules}).validate(); err == nil {
 			for _, d := range definitions {
-				_, err := d.Compile()
+				_, err := compile(d)
 				require.NoError(t, err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
 )
 
@@ -103,7 +104,7 @@ func TestF83EndWithoutATimeWarnsOfTheRunThatItLeavesOut(t *testing.T) {
 func TestF84RemainingRunsAreThoseThatJitterDelaysBeyondTheChange(t *testing.T) {
 	const began, paused, now = 1_800_000_000_000, 1_800_000_100_000, 1_800_000_105_000
 	d := spec.Definition{Name: "a", Target: "orders", Every: 2 * time.Second, Jitter: 20 * time.Second}
-	timing, err := d.Compile()
+	timing, err := compile(d)
 	require.NoError(t, err)
 	var runs, lastDue int64
 	for at := int64(began + 2000); at <= paused+2000; at += 2000 {
@@ -114,7 +115,7 @@ func TestF84RemainingRunsAreThoseThatJitterDelaysBeyondTheChange(t *testing.T) {
 	}
 	require.Positive(t, runs)
 	d.Paused = true
-	stopped, err := d.Compile()
+	stopped, err := compile(d)
 	require.NoError(t, err)
 	v := &version{Definition: d, periods: []period{{timing, began}, {stopped, paused}}}
 
@@ -140,4 +141,11 @@ func TestZoneWithoutDaylightSavingWarnsOnlyWhenNewlyGiven(t *testing.T) {
 		require.Empty(t, f.show("a").Warning)
 		require.Empty(t, f.list(Query{States: []string{Suspect}}).Schedules, "status and check report these")
 	}
+}
+
+// compile validates d as the runner would, and returns the times of its runs.
+func compile(d spec.Definition) (*spec.Timing, error) {
+	out := d.Record("")
+	_, timing, err := new(spec.Parser).Parse(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
+	return timing, err
 }
