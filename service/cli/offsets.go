@@ -151,7 +151,7 @@ func progressCell(p *admin.PartitionOffsets) string {
 
 func metadataCell(p *admin.PartitionOffsets) string {
 	cell := fmt.Sprintf("%d characters", p.MetadataCharacters)
-	if p.MetadataVersion > 1 { // Show a commit format newer than ds1: a rollback to an old version must wait until no commit uses it.
+	if p.MetadataVersion > 1 { // ds1 is the usual format, and is not named.
 		cell += fmt.Sprintf(" (ds%d)", p.MetadataVersion)
 	}
 	if n := p.PendingExceptions + p.DoneExceptions; n > 0 {

@@ -21,7 +21,7 @@ func eachFlag(visit func(c *cobra.Command, f *pflag.Flag)) {
 
 func TestFlagTypesAndShorthandsAgreeAcrossCommands(t *testing.T) {
 	t.Parallel()
-	// These names were released with two meanings or types. Spellings gives --wait a second name that has only one.
+	// These names have two meanings or types. Spellings gives --wait a second name that has only one.
 	released := []string{"wait", "consumer-group", "topic", "target", "reason", "partitions", "replication"}
 	byName, byLetter := map[string]*pflag.Flag{}, map[string]string{}
 	eachFlag(func(c *cobra.Command, f *pflag.Flag) {

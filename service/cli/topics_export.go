@@ -80,7 +80,7 @@ Roles may share a principal. The principal "none" leaves a role out.`,
 	flags.StringArrayVar(&o.Topics, "topic", nil, "business topic whose sources match a pattern, such as orders (repeatable)")
 	flags.StringSliceVar(&f.partitions, "partitions", nil, "partitions per topic: N, or TOPIC=N for one topic or business topic (required, repeatable)")
 	flags.Int16Var(&o.Replication, "replication", 3, "replication factor")
-	// This command cannot call --group --consumer-group, as the others do: it was released with both.
+	// This command cannot call --group --consumer-group, as the others do: it has both, with different meanings.
 	flags.StringArrayVar(&f.retries.groups, "group", nil, redeliveryUsage)
 	f.retries.addLadder(c)
 	flags.StringArrayVar(&o.Consumers, "consumer-group", nil, "consumer group of the application that has no redelivery topic (repeatable)")

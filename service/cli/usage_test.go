@@ -69,7 +69,7 @@ func TestGroupFlagIsNamedForItsKindOfGroup(t *testing.T) {
 	t.Parallel()
 	for _, c := range everyCommand(tree()) {
 		f := c.Flags().Lookup("group")
-		if f == nil || c.CommandPath() == "scheduler topics export" { // Its --consumer-group was released with another meaning.
+		if f == nil || c.CommandPath() == "scheduler topics export" { // Its --consumer-group has another meaning.
 			continue
 		}
 		want := "group-id"

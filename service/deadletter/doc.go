@@ -58,6 +58,4 @@
 // A replay's goroutines last as long as the call. Other processes see its progress in the journal.
 // A record that fails again is linked to its replay by the replayed-from header, or by the position
 // that the replay wrote ([Tracer]).
-//
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package deadletter

@@ -68,7 +68,7 @@ type SharedJournal interface {
 	// the meantime. resumes is the value of Replay.Resumes that the caller got when it began or resumed the replay.
 	EndOwned(ctx context.Context, id string, resumes int64, s ReplayState, why string) (Replay, error)
 	// SkipClosed makes a replay skip its unsent incidents that are no longer open, unless Request.Again is set. This
-	// repairs data from earlier releases, which let operators resolve or discard an incident without updating its replay.
+	// repairs stored rows in which an incident is resolved or discarded, but still waits in its replay.
 	SkipClosed(ctx context.Context, id string) error
 }
 

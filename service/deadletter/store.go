@@ -163,7 +163,7 @@ type Bundle struct {
 	Limited      bool // the incidents have reached the replay limit
 	Count        int64
 	Route        delay.Route
-	RouteUnknown bool // the incidents were stored by a release that did not record Route
+	RouteUnknown bool // the stored rows have no Route
 }
 
 // Bundler counts the incidents that match a replay request's filter, for a dry run. The counts include the incidents that the

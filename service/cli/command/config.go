@@ -41,7 +41,7 @@ func (f KeyFlag) help() string { return f.Usage + " (" + f.Key + ")" }
 // GroupIDFlag is the --group-id flag.
 var GroupIDFlag = KeyFlag{Name: "group-id", Key: "group.id", Usage: "consumer group of the scheduler"}
 
-// GroupFlag is GroupIDFlag for the commands that were released with the name --group.
+// GroupFlag is GroupIDFlag for the commands that also take it as --group.
 var GroupFlag = KeyFlag{Name: GroupIDFlag.Name, Alias: "group", Key: GroupIDFlag.Key, Usage: GroupIDFlag.Usage}
 
 // ClusterFlags is like KeyFlags and also adds --brokers. It is for commands that only talk to a cluster.

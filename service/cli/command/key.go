@@ -46,7 +46,7 @@ func (k *RecordKey) Bytes(c *cobra.Command) ([]byte, error) {
 }
 
 // RecordBytes parses a flag value that becomes a record's key or delay-name. Forms such as hex:ff00 and <null> are decoded. It
-// prints a note in that case, because versions up to 0.2.0 took such values literally.
+// prints a note in that case, because the user may have meant the text itself.
 func RecordBytes(c *cobra.Command, flag, text string) ([]byte, error) {
 	key := notation.ParseKey(text)
 	if key.Cut {

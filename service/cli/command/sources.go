@@ -83,7 +83,7 @@ func (s *Config) LoadForTopics(topics []string) (*config.Config, error) {
 // NoSources is the problem of a configuration without sources.
 const NoSources = "sources is not set, and a scheduler reads only the topics that you choose"
 
-// SourcesAdvice returns the lines that say how to choose sources. The patterns are the default of releases up to 1.0.0.
+// SourcesAdvice returns the lines that say how to choose sources. The patterns are those of a group that ran without the setting.
 // Their order is a part of the fingerprint in commits.
 func SourcesAdvice(cfg *config.Config) []string {
 	return []string{

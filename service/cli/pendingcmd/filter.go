@@ -79,7 +79,7 @@ func (f *filterFlags) parse(now time.Time) (pending.Filter, error) {
 }
 
 // parseForChange is like parse, for the commands that change records. It refuses a comma-separated list in --target.
-// In release 0.2.0 such a list matched nothing, so accepting it could make an old script start to cancel records.
+// A script may pass one by mistake, and accepting it would cancel or move those targets' records.
 func (f *filterFlags) parseForChange(now time.Time) (pending.Filter, error) {
 	filter, err := f.parse(now)
 	for _, value := range f.form.Targets {

@@ -142,7 +142,7 @@ func TestInvalidOrOutdatedDecisionOnHeldRecordsIsRejected(t *testing.T) {
 	require.Contains(t, c.Partial("holds-decide?overdue=drop").Text(), "This replaces an earlier decision")
 	require.Regexp(t, `send all not applied yet – hidden –`, webtest.Stranger(t, Routes(f)).Partial("holds").Text())
 
-	// A decision without a name, as 0.2.0 stores it, is not taken for the earlier operator's.
+	// A stored decision without a name is not taken for the earlier operator's.
 	require.NoError(t, admin.Accept(t.Context(), f.config, f.holds().Held, admin.Choice{Since: offset.Everything}))
 	require.Regexp(t, `drop all not applied yet – not known`, reader.Partial("holds").Text())
 }

@@ -54,7 +54,7 @@ func (r replayRow) RepeatRisk() string {
 	if r.State != deadletter.ReplayStopped {
 		return ""
 	}
-	// Releases up to 0.5.0 stored only this text.
+	// A stored replay may have only this text, and no MayRepeat.
 	if cause, refused := strings.CutSuffix(r.Why, ". Pass --again to accept that"); refused {
 		return cause
 	}

@@ -23,8 +23,8 @@ const (
 	matchingParameter = "matching"
 	dueParameter      = "due"
 	limitParameter    = "limit"
-	// byContent ends the action of a change that filters by content. Release 0.9.0 ignores such filters, and would change every
-	// record that passes the others. It refuses an action that it does not know.
+	// byContent ends the action of a change that filters by content. During a rolling upgrade the form may be posted to
+	// a member of another version, which expects this name.
 	byContent = "-by-content"
 )
 

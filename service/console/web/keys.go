@@ -11,7 +11,7 @@ import (
 // TrimKeys removes the white space that was pasted with the keys or names in the given parameters. The page says so, and links to
 // the exact search. No listed key is affected, because lists print one with such spaces in hexadecimal.
 //
-// Only searches call it. A change must select what its preview did, which an older release may have shown.
+// Only searches call it. A change must select exactly what its preview did.
 func (r *Request) TrimKeys(parameters ...string) {
 	exact := maps.Clone(r.Form)
 	for _, name := range parameters {

@@ -47,7 +47,7 @@ func (c *client) CheckIngest(ctx context.Context) deadletter.IngestStatus {
 	defer cancel()
 	status, err := get[deadletter.IngestStatus](ctx, c, "/ingest", nil)
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "path" {
-		err = errNoCheck // servers of release 0.2.0 or earlier have no /ingest route
+		err = errNoCheck // the server has no /ingest route
 	}
 	if err != nil {
 		return unknownIngest(err)

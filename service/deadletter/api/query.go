@@ -62,8 +62,7 @@ func queryOf(f *deadletter.Filter) url.Values {
 	}
 	if f.Key != nil {
 		q.Set("key", *f.Key)
-		// Use the key's printed form only if the key is null or looks like a printed form such as <null>. Servers of release
-		// 0.2.0 take every key literally.
+		// Use the key's printed form only if the key is null or looks like a printed form such as <null>.
 		if f.NullKey || !notation.IsLiteralKey(*f.Key) {
 			q.Set("key", f.KeyText())
 		}

@@ -148,7 +148,7 @@ func TestDiscardIsRefusedUntilReplayStops(t *testing.T) {
 	x.requireSent("a", "c")
 }
 
-// In versions 0.1.0 and 0.2.0, discarding a dead letter did not remove it from a stopped replay.
+// A store may hold a discarded dead letter that still waits in a stopped replay.
 func TestResumedReplaySkipsDeadLettersDiscardedByEarlierRelease(t *testing.T) {
 	x := newSharedStore(t)
 	d := x.process(0, nil)

@@ -13,13 +13,11 @@ import (
 )
 
 // editGuard is a shell command that always fails. A replay of an edited record stores it, followed by the edit in Base64, as
-// its per-record check command (Request.Precheck). Releases up to 0.2.0 know no edits, and would otherwise resume the replay
-// and send the original record. Their servers refuse a replay with a check command, and their CLI runs it and fails.
+// its per-record check command (Request.Precheck). That is how an edit is stored, and how it is recognised when it is read.
 // Do not change the text.
 const editGuard = `echo 'this replay sends an edited record: resume it with a release after 0.2.0' >&2; exit 1 # edit `
 
-// storedRequest is the JSON in the SQL column replay.request. Older releases read only the embedded Request, and
-// ignore the other fields.
+// storedRequest is the JSON in the SQL column replay.request. A row may lack any field beside the embedded Request.
 type storedRequest struct {
 	deadletter.Request
 	Resumes  int64         `json:"resumes,omitempty"`

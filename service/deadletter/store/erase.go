@@ -163,7 +163,7 @@ const (
 	sweepBatch = 100
 )
 
-// sweep erases the quotations that no deletion of an incident leads to, which releases up to 0.4.0 left behind.
+// sweep erases the stored quotations that no deletion of an incident leads to, because their incidents are already gone.
 // It works on the first call, and then once in sweepInterval.
 func (s *Store) sweep(ctx context.Context) error {
 	now := s.now()

@@ -9,7 +9,7 @@ import (
 )
 
 // ID returns a short id of this incident store. It is the same for all processes that share the database, and for a copy of the
-// database. It needs no schema migration, which would keep earlier releases from opening the store.
+// database. It needs no schema migration, which would prevent a rollback.
 func (s *Store) ID(ctx context.Context) (string, error) {
 	var seed int64
 	read := func(t *txn) error { return one(ctx, t, sqlf(s.engine.seedQuery()), &seed) }

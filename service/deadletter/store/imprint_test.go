@@ -87,7 +87,7 @@ func TestTextSearchFindsAllMatches(t *testing.T) {
 		}
 		requireTexts(t, s, incidents)
 
-		// Empty some of the Bloom filters, as the migration does for incidents stored by an older release.
+		// Empty some of the Bloom filters, as the migration does for the incidents that it finds.
 		_, err := s.db.ExecContext(t.Context(), "update imprint set bits = $1 where block % 2 = 0", []byte{})
 		require.NoError(t, err)
 		requireTexts(t, s, incidents)

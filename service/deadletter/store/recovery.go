@@ -9,8 +9,8 @@ import (
 	"delay-scheduler/service/deadletter"
 )
 
-// recovery is what the next process needs to know if a replay crashes. Releases up to 0.5.0 drop it when they resume a
-// replay, so the zero value must be safe.
+// recovery is what the next process needs to know if a replay crashes. A stored replay may lack it,
+// so the zero value must be safe.
 type recovery struct {
 	// Stopped is set from the resumption of a stopped replay until it may send.
 	Stopped bool `json:"stopped,omitempty"`

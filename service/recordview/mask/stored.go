@@ -2,7 +2,7 @@ package mask
 
 import "strings"
 
-// RedactStored is like Redact, for text from the incident store. Releases up to 0.9.0 hid an object such as
+// RedactStored is like Redact, for text from the incident store. A stored row may hide an object such as
 // Card[number=1, holder=Jane] only up to its first field. Its other fields then look like those of the enclosing object,
 // so RedactStored hides everything up to the closing bracket that is one too many.
 func (m *Mask) RedactStored(text string) string {

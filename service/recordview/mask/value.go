@@ -52,8 +52,8 @@ func (s valueScanner) replacement(rest string) string {
 	if s.endsBefore(rest) {
 		return Stars
 	}
-	// Without the quotes, masking again would take the rest for a part of the value. It has to, because releases
-	// up to 0.9.0 stored messages such as "Authorization: *** SECRET".
+	// Without the quotes, masking again would take the rest for a part of the value. It has to, because stored
+	// rows hold messages such as "Authorization: *** SECRET".
 	return Hidden
 }
 

@@ -66,7 +66,7 @@ func (p *partition) gather(ctx context.Context, c kafkaio.Claim, now int64) (*ev
 	return e, context.Cause(ctx)
 }
 
-// completeOffsets gives Offsets to a commit of release 1.0.0. Its offset stays at a record whose dead letter waits, but it has acted
+// completeOffsets gives Offsets to a commit that lacks them. Its offset stays at a record whose dead letter waits, but it has acted
 // on every record that is older than its time.
 func (p *partition) completeOffsets(ctx context.Context, progress *spec.Progress, committed int64) {
 	if progress.Offsets != nil {

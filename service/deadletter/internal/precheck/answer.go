@@ -28,8 +28,7 @@ type Answer struct {
 }
 
 // parseAnswer parses one line of output from the user's precheck command, which approves, rejects or edits each record of a
-// replay. An edit counts only if the line has no field "ok". That keeps releases up to 0.2.0 from sending the record unedited:
-// they ignore "edit", but stop at a line without "ok".
+// replay. An edit counts only if the line has no field "ok".
 func parseAnswer(line []byte) (Answer, error) {
 	var v struct {
 		OK     *bool           `json:"ok"`
