@@ -97,7 +97,7 @@ func TestF173CredentialInHeaderIsHiddenWithoutMask(t *testing.T) {
 	requireHidden(t, nil, &rec, fmt.Sprintf("%x", "SECRET"))
 }
 
-// A process of 1.0.0 then files these under the same error group, so an upgrade alerts nobody.
+// A process that does not hide them then files these under the same error group, so an upgrade alerts nobody.
 func TestHidingKeepsErrorGroupWhosePatternHadNoSecret(t *testing.T) {
 	for _, message := range []string{
 		"cannot connect to postgres://app:SECRET@db:5432/shop", `Get "https://example.com/geo?key=SECRET": timeout`,

@@ -192,8 +192,7 @@ func TestDueTimesParseInCLIAPIAndConsole(t *testing.T) {
 	require.Equal(t, "012", offsets(s.request(http.MethodPost, "/pending/reschedule", map[string]any{"by": "test", "all": true, "dry_run": true, "delay": "1w"})))
 }
 
-// Version 0.2.0 reads --target a,b as one pattern that matches nothing. If it were now read as a list, an existing
-// script would suddenly cancel or release records.
+// If --target a,b were read as a list, a script that passes one by mistake would cancel or release records.
 func TestCancelAndReleaseRefuseCommaSeparatedTargets(t *testing.T) {
 	s := newSurfaces(t)
 	for _, value := range []string{"orders,bills", "orders,", " orders"} {

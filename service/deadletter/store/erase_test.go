@@ -37,8 +37,8 @@ func expireAged(t *testing.T, s *Store) {
 	requireRight(t, s)
 }
 
-// expireAgedAsReleased deletes incidents as release 0.4.0 does, which erases nothing else.
-func expireAgedAsReleased(t *testing.T, s *Store) {
+// expireWithoutErasing deletes incidents, and leaves their quotations in the store.
+func expireWithoutErasing(t *testing.T, s *Store) {
 	t.Helper()
 	require.NoError(t, s.write(t.Context(), "expire", func(tx *txn) error {
 		log, _, err := position(t.Context(), tx, ordersLog)
@@ -62,7 +62,7 @@ func eachExpiry(t *testing.T, test func(t *testing.T, s *Store, expire func())) 
 		each(t, func(t *testing.T, d testDB) {
 			s := d.open(t)
 			test(t, s, func() {
-				expireAgedAsReleased(t, s)
+				expireWithoutErasing(t, s)
 				expireAged(t, s)
 			})
 		})

@@ -116,7 +116,7 @@ func TestRewriteThatCompactionMayHaveLeftAloneGetsNoFirstRun(t *testing.T) {
 	}
 }
 
-// The offset of release 1.0.0's commit stays at an invalid record for as long as its dead letter cannot be written.
+// The offset of a commit without Offsets stays at an invalid record for as long as its dead letter cannot be written.
 func TestRecordsThatAnOlderReleaseHasReadAboveItsCommitAreFinished(t *testing.T) {
 	eachDelivery(t, func(f *fixture) {
 		topic := f.name + "-schedule"
