@@ -21,14 +21,15 @@ type DetailView struct {
 func detailView(ctx context.Context, v recordview.Viewer, i Incident, rec *delay.Record) DetailView {
 	group := i.Group
 	maskQuotedHeaders(v.Mask, &i, rec)
-	maskWithSecrets(v.Mask, &i, v.Secrets(ctx, rec))
+	secrets := v.Secrets(ctx, rec)
+	maskWithSecrets(v.Mask, &i, secrets)
 	i.Group = group
 	var hidden bool
 	if i.KeyJSON, hidden = v.Key(ctx, rec.Key, rec.Headers); hidden {
 		i.Key = []byte(mask.Hidden)
 	}
 	e := DetailView{Incident: i}
-	e.Key, e.Value, e.Headers = v.Show(ctx, rec)
+	e.Key, e.Value, e.Headers = v.ShowWith(ctx, rec, secrets)
 	return e
 }
 

@@ -38,7 +38,12 @@ func Show(m *mask.Mask, rec *delay.Record) (key, value Shown, headers []Shown) {
 // Show formats the key, value and headers of a record. Headers and JSON fields that match the mask are hidden at any
 // depth. With a mask, a value that is not a JSON object or array is hidden entirely, unless its schema decodes it.
 func (v Viewer) Show(ctx context.Context, rec *delay.Record) (key, value Shown, headers []Shown) {
-	key, value, headers = formatRecord(v.Mask, rec, v.Secrets(ctx, rec))
+	return v.ShowWith(ctx, rec, v.Secrets(ctx, rec))
+}
+
+// ShowWith is Show for a caller that already has the record's Secrets.
+func (v Viewer) ShowWith(ctx context.Context, rec *delay.Record, secrets mask.Secrets) (key, value Shown, headers []Shown) {
+	key, value, headers = formatRecord(v.Mask, rec, secrets)
 	for n, h := range headers {
 		if isRecordName(h.Name) {
 			headers[n] = withKeyText(h, rec.Headers[n].Value)

@@ -158,7 +158,7 @@ func TestF160StartOfNowIsTheNextRunAndThenTheLast(t *testing.T) {
 	requireRuns(f.show("a"), time.Time{}, start)
 	require.ErrorIs(t, p.checkFirstRuns(start.Add(61*time.Second)), ErrConflict)
 
-	f.commit(1, spec.Progress{}) // Release 1.0.0 has passed the record, and sent nothing.
+	f.commit(1, spec.Progress{}) // A commit without Offsets has passed the record, and sent nothing.
 	requireRuns(f.show("a"), time.Time{}, start.Add(720*time.Hour))
 	f.commit(1, spec.Progress{Offsets: &spec.Offsets{First: 1}})
 	requireRuns(f.show("a"), start, start.Add(720*time.Hour))
