@@ -114,6 +114,7 @@ func TestCheckCommandReportsUnsafeKafkaTopicSettings(t *testing.T) {
 		{Key: "target-topic", Value: []byte(base)}, {Key: "delay-ms", Value: []byte("7200000")},
 	}})
 	c.Sources[0].Topics = append(c.Sources[0].Topics, base+"-none")
+	c.Sources[0].Carry = "false" // With carry, a short retention is safe.
 	c.Group.InstanceID = ""
 	findings := findingsOf(t, c)
 	for _, want := range []preflight.Finding{

@@ -27,7 +27,7 @@ func TestHistoryOfRecreatedTargetDoesNotCallSentRecordCancelled(t *testing.T) {
 	cancel.Timestamp = payment.Timestamp.Add(time.Second)
 	w.produce(cancel)
 	w.awaitCommit(0, 2)
-	w.requireHistory(p, "sent")
+	w.requireHistory(p, "sent; 1 later cancel")
 
 	w.broker.DeleteTopic(w.topic("a"))
 	w.createWith("a", 1, createTime)
