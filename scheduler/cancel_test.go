@@ -432,27 +432,6 @@ func TestRecordsCancelledByOffsetAreNotSentWhenIndexIsFull(t *testing.T) {
 	})
 }
 
-func TestCommitUsesFormatVersion1UntilAllMembersAreUpgraded(t *testing.T) {
-	withHarness(t, func(t *testing.T, w *harness) {
-		var all, known bool
-		w.upgraded = func() (a, k bool) {
-			w.out.set(func() { a, k = all, known })
-			return a, k
-		}
-		w.topic.add("a", time.Hour)
-		w.control(w.topic.add("a", time.Hour))
-		w.start()
-		for _, step := range []struct {
-			all, known bool
-			version    int
-		}{{false, false, 1}, {false, true, 1}, {true, true, 2}, {false, false, 2}, {false, true, 1}} {
-			w.out.set(func() { all, known = step.all, step.known })
-			w.after(5 * time.Second)
-			require.Equal(t, step.version, w.commitVersion(), "%+v", step)
-		}
-	})
-}
-
 func TestCancelledRecordStaysUnsentAfterHoldEnds(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.group.keptFor, w.topic.fetchTime = time.Minute, time.Second

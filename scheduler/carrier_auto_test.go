@@ -249,26 +249,19 @@ func TestAutoCarryWithoutWriteChangesNothingAndRecovers(t *testing.T) {
 }
 
 func TestAutoCarryIsSilentOnceTheRecordThatItCannotCopyHasEnded(t *testing.T) {
-	for name, prevent := range map[string]func(w *verifier){
-		"no Write":   func(w *verifier) { w.topic.appendWith(appendOutcome{err: errors.New("not authorized")}) },
-		"old member": func(w *verifier) { w.upgraded = func() (all, known bool) { return false, true } },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withAutoCarry(t, func(t *testing.T, w *verifier) {
-				prevent(w)
-				w.add("", 15*sixteenth)
-				long := w.add("long", 40*sixteenth)
-				w.start()
-				w.after(7 * sixteenth)
-				require.False(t, w.degraded(DegradedCarry))
-				w.after(2 * sixteenth)
-				require.True(t, w.degraded(DegradedCarry))
-				w.cancel("long", long)
-				w.after(sixteenth)
-				require.False(t, w.degraded(DegradedCarry))
-			})
-		})
-	}
+	withAutoCarry(t, func(t *testing.T, w *verifier) {
+		w.topic.appendWith(appendOutcome{err: errors.New("not authorized")})
+		w.add("", 15*sixteenth)
+		long := w.add("long", 40*sixteenth)
+		w.start()
+		w.after(7 * sixteenth)
+		require.False(t, w.degraded(DegradedCarry))
+		w.after(2 * sixteenth)
+		require.True(t, w.degraded(DegradedCarry))
+		w.cancel("long", long)
+		w.after(sixteenth)
+		require.False(t, w.degraded(DegradedCarry))
+	})
 }
 
 // The owner without carry must keep the verdicts in its commits, or its successor would accept the copy of a delivered record.

@@ -3,7 +3,6 @@ package scheduler
 import (
 	"errors"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -193,19 +192,12 @@ func TestCarriedRecordCanBeCancelled(t *testing.T) {
 	})
 }
 
-func TestCarryWaitsUntilAllMembersAreUpgraded(t *testing.T) {
+func TestCarryWaitsForACommitWithRoomForCopies(t *testing.T) {
 	withCarry(t, time.Minute, func(t *testing.T, w *verifier) {
-		var upgraded atomic.Bool
-		w.upgraded = func() (bool, bool) { return upgraded.Load(), true }
 		w.add("", 2*time.Minute)
-		w.start()
 		w.after(40 * time.Second)
-		require.Zero(t, w.topic.appended().calls, "an old member would send both the original and the copy")
-		require.Equal(t, 1, w.commitVersion())
-		require.Contains(t, w.degradedDetail(DegradedCarry), "member")
-
 		w.group.refuse(kafkaio.ErrUnavailable)
-		upgraded.Store(true)
+		w.start()
 		w.after(3 * time.Second)
 		require.Zero(t, w.topic.appended().calls)
 		w.group.refuse(nil)

@@ -50,10 +50,13 @@ func (p *partition) commitAnswered(r commitResult) {
 	}
 }
 
-// format returns the metadata format for the next commit. Under exactly-once, or once a target was paused or rate-limited, it
-// prefers the format with separate progress for each lagging target, so that a crash does not repeat records already sent.
+// format returns the newest metadata format that the next commit may use. Under exactly-once, or once a target was paused or
+// rate-limited, that has separate progress for each lagging target, so that a crash does not repeat records already sent.
 func (p *partition) format() offset.Format {
-	return p.committer.format(p.sender.limits.used() || p.transactions != nil)
+	if p.sender.limits.used() || p.transactions != nil {
+		return offset.DS2AllLanes
+	}
+	return offset.DS2
 }
 
 func (p *partition) mayCommit() bool { return p.commitMode() != commitNever && !p.committer.fenced() }

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -58,7 +57,6 @@ type committer struct {
 	*scope
 
 	interval      time.Duration
-	upgraded      func() (all, known bool)
 	transactional bool
 
 	session kafkaio.Session
@@ -114,7 +112,6 @@ func newCommitter(sc *scope, o Options, onLease func(time.Duration)) *committer 
 	return &committer{
 		scope:         sc,
 		interval:      o.commitInterval(),
-		upgraded:      o.Upgraded,
 		transactional: o.TransactionInterval > 0,
 		lease:         lease{groupTimeout: o.groupTimeout(), renewEvery: o.renewEvery(), onChange: onLease, jumps: jumps},
 		doubt:         doubt{uncommitted: noDoubt, committing: noDoubt},
@@ -275,33 +272,6 @@ func (c *committer) renewAt() time.Duration {
 		return 0
 	}
 	return max(c.sent.at, c.lease.from) + c.lease.renewEvery
-}
-
-// format returns the newest commit metadata format that all group members can read. A member that cannot read a commit would send
-// records again, even those held for an operator. limited is true under exactly-once, or once a target was paused or rate-limited.
-func (c *committer) format(limited bool) offset.Format {
-	switch {
-	case !c.allUpgraded():
-		return offset.DS1
-	case limited: // Use this format only when it is needed, because it prevents a rollback to an older release.
-		return offset.DS2AllLanes
-	}
-	return offset.DS2
-}
-
-// allUpgraded reports whether all members read format ds2. While their releases are unknown, the last commit's format tells.
-func (c *committer) allUpgraded() bool {
-	if c.upgraded == nil {
-		return true
-	}
-	if all, known := c.upgraded(); known {
-		return all
-	}
-	inherited := c.claim.Metadata
-	if c.expired != nil {
-		inherited = c.expired.Commit
-	}
-	return offset.Version(cmp.Or(c.sent.metadata, inherited)) >= 2
 }
 
 // commit sends a commit. Under exactly-once, records go in the same transaction. The result arrives on c.results and must be passed

@@ -47,8 +47,7 @@ type harness struct {
 	limiter           Limiter
 	searchSoon        func()
 	searchTakes       time.Duration // if not 0, the harness itself searches
-	upgraded          func() (all, known bool)
-	metadataLimit     int // 0: 4096
+	metadataLimit     int           // 0: 4096
 	exactlyOnce       bool
 	cache             fakeCache
 	progress          *fakeProgress
@@ -125,7 +124,7 @@ func (w *harness) start() {
 		TransactionInterval: interval, Retention: func(string) time.Duration { return time.Duration(w.reportedRetention.Load()) },
 		SearchSoon: w.searchSoon,
 		Precision:  w.precision, Lookups: w.lookups, scale: w.scale,
-		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), Upgraded: w.upgraded, SessionTimeout: 10 * time.Second,
+		CommitInterval: time.Second, MetadataLimit: cmp.Or(w.metadataLimit, 4096), SessionTimeout: 10 * time.Second,
 		RebalanceTimeout: cmp.Or(w.rebalance, time.Minute), EvictedAfter: w.evictedAfter, ExactProgress: w.progress.allowed, ProgressRetention: w.progress.keptFor,
 		Source: func(string) Source {
 			src := w.source

@@ -56,7 +56,7 @@ func (p *partition) commitsAreIdle() bool {
 	case p.phase != running, p.drains.any(), p.port.InFlight() > 0:
 	case !p.committer.saved(), p.committer.fenced(), !p.progress.idle():
 	case p.clock.unconfirmed(): // A clock jump is checked against the timestamps of new commits.
-	case p.format() != p.sentFormat: // Commit again, in a format that every member can read.
+	case p.format() != p.sentFormat: // Commit again, with room for more lagging targets.
 	default:
 		return true
 	}

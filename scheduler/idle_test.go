@@ -23,11 +23,10 @@ const idlePartitions = 50
 type idleHarness struct {
 	*harness
 
-	logs       [idlePartitions]*fakeTopic
-	budget     *bucket.Budget
-	turns      atomic.Int64
-	retention  atomic.Int64
-	oldMembers atomic.Bool
+	logs      [idlePartitions]*fakeTopic
+	budget    *bucket.Budget
+	turns     atomic.Int64
+	retention atomic.Int64
 
 	mu      sync.Mutex // guards what follows
 	commits [idlePartitions]int
@@ -50,7 +49,6 @@ func whenIdle(t *testing.T, f func(t *testing.T, b *idleHarness)) {
 			CommitInterval: time.Second, MetadataLimit: 4096, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
 			Source:    func(string) Source { return Source{Rules: w.rules} },
 			Retention: func(string) time.Duration { return time.Duration(b.retention.Load()) },
-			Upgraded:  func() (bool, bool) { return !b.oldMembers.Load(), true },
 		}, Parts{
 			Log: b, Recaller: b, Outlet: countingOutlet{b}, Budget: b.budget, Clock: NewClock(w.clock.wall, w.clock.boot, time.Minute, JumpSend),
 		}, zap.NewNop(), nil)
@@ -253,15 +251,6 @@ func TestShortenedRetentionMarksIdlePartitionsRecordsAtRisk(t *testing.T) {
 		for _, st := range b.s.Partitions() {
 			require.EqualValues(t, 1, st.AtRisk)
 		}
-	})
-}
-
-func TestIdlePartitionsCommitWhenMemberWithOldVersionJoins(t *testing.T) {
-	whenIdle(t, func(t *testing.T, b *idleHarness) {
-		b.takeCommits()
-		b.oldMembers.Store(true)
-		b.after(4 * time.Second)
-		require.Positive(t, slices.Min(b.takeCommits()))
 	})
 }
 

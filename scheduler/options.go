@@ -29,9 +29,6 @@ type Options struct {
 	// Protected reports whether a topic's Source.CarryAuto is known to work, so that no record counts as at risk. It is called like
 	// Retention, and may be nil.
 	Protected func(topic string) bool
-	// Upgraded reports whether every group member can read the newest commit format (ds3), and whether that is known yet.
-	// Every commit calls it, so it must not block. Nil means that all members can.
-	Upgraded func() (all, known bool)
 	// TransactionInterval, if above 0, selects exactly-once delivery. Due records are collected for this long, and then written in
 	// one transaction with the commit. Every Session must then implement Transactor, and every Port must implement Batcher.
 	TransactionInterval time.Duration

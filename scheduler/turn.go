@@ -2,8 +2,6 @@ package scheduler
 
 import (
 	"time"
-
-	"delay-scheduler/internal/offset"
 )
 
 // maxSleep is the longest time between two readings of the clock. It limits how late a clock step can make a record.
@@ -162,8 +160,6 @@ func (p *partition) carry(now instant) (wakeAt time.Duration) {
 	case p.carrier.hasNothingChosen():
 	case p.s.parts.Appender == nil:
 		blocked = "the scheduler has no Appender"
-	case p.format() == offset.DS1:
-		blocked = "the group has an old member, or commit.format is ds1: upgrade all members, and remove that setting"
 	case !p.mayCommitCopies(now.boot):
 		blocked = cannotCommit
 	case !judgedAll: // Copy nothing yet: the unread part of the log may already have copies of the pending records.

@@ -15,10 +15,9 @@ type watcher struct {
 
 // conditions are the process-wide states that idle partitions must react to. No event signals a change, so they are polled.
 type conditions struct {
-	jumps           int    // clock jumps so far
-	memoryRequest   uint64 // changes each time the memory budget asks the partitions to free memory
-	upgraded, known bool
-	exact           bool
+	jumps         int    // clock jumps so far
+	memoryRequest uint64 // changes each time the memory budget asks the partitions to free memory
+	exact         bool
 }
 
 func (w *watcher) run() {
@@ -77,9 +76,6 @@ func (w *watcher) observe(jumps int) bool {
 	now := conditions{jumps: jumps}
 	before := w.seen
 	_, now.memoryRequest = w.s.parts.Budget.Asked()
-	if upgraded := w.s.opts.Upgraded; upgraded != nil {
-		now.upgraded, now.known = upgraded()
-	}
 	use, known := w.s.opts.exactProgress()
 	now.exact = known && use || !known && before.exact
 	w.seen = now

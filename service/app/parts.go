@@ -137,7 +137,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		SessionTimeout: c.Group.SessionTimeout, RebalanceTimeout: c.Group.RebalanceTimeout, Precision: c.Forward.Precision,
 		CacheDir: cache.Dir, CacheSize: cache.Size, CacheMemory: cache.Memory,
 		SearchSoon: func() { p.monitors.SearchSoon() },
-		Source:     p.sources.Of, Retention: retention.Of, Protected: retention.Protected, Upgraded: p.members.Upgraded,
+		Source:     p.sources.Of, Retention: retention.Of, Protected: retention.Protected,
 		ExactProgress: p.progress.Exact, ProgressRetention: p.progress.Retention, EvictedAfter: evictedAfter(&c.Group),
 		Lookups: []evidence.Lookup{p.progress.CheckpointLookup(), ownership.Sources(c, adminClient, listings, log), adminClient.RetentionLookup(log)},
 	}, scheduler.Parts{

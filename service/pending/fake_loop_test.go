@@ -86,7 +86,6 @@ func (c *loopCluster) startScheduler(t *testing.T) *scheduler.Scheduler {
 		CommitInterval: time.Second, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, MetadataLimit: 4096, Lookups: c.lookups(),
 		Source:        func(string) scheduler.Source { return c.source },
 		ExactProgress: func() (bool, bool) { return c.exact, true },
-		Upgraded:      func() (bool, bool) { return true, true },
 	}, scheduler.Parts{
 		Log: c, Recaller: c, Outlet: loopOutlet{c}, Budget: bucket.NewBudget(64 << 20), Progress: &c.progress,
 		Clock: scheduler.NewClock(time.Now, func() time.Duration { return time.Since(began) }, time.Minute, scheduler.JumpHold),

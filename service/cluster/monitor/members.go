@@ -29,7 +29,6 @@ const (
 // Members tracks the size of the consumer group and which features its members support. No exported method blocks.
 type Members struct {
 	membership func() group.Status
-	pinned     bool     // commit.format is set to the old format ds1, so the group is always treated as not upgraded
 	limited    []string // the patterns of this process's rate limits
 	wake       chan struct{}
 	size       atomic.Int64
@@ -39,12 +38,10 @@ type Members struct {
 	troubled   atomic.Bool // the last description showed a problem, whose end must be noticed soon
 }
 
-// verdict records which features all members of the consumer group support. It is valid for only one group generation, because a
-// member of an old version may join in the next generation.
+// verdict is what the members of one group generation announce and own.
 type verdict struct {
 	member          string
 	generation      int32
-	upgraded        bool
 	withoutProgress []string // the members that cannot use the progress topic
 	seats           []string // the sorted names of the members that share our rate limits; seat is this process's index, or -1
 	seat            int
@@ -54,7 +51,7 @@ type verdict struct {
 
 // NewMembers returns an empty Members. Pass it in Options.Members, and Set.Run keeps it up to date.
 func NewMembers(c *config.Config, membership func() group.Status) *Members {
-	return &Members{membership: membership, pinned: c.Commit.Format == "ds1", limited: setup.LimitedPatterns(c), wake: make(chan struct{}, 1)}
+	return &Members{membership: membership, limited: setup.LimitedPatterns(c), wake: make(chan struct{}, 1)}
 }
 
 // MemberID returns this process's id in the group, or "".
@@ -74,16 +71,6 @@ func (m *Members) Seats() (names, owners []string, own int, known bool) {
 
 // Partitions returns the last known number of partitions that the members own, or 0.
 func (m *Members) Partitions() int { return int(m.partitions.Load()) }
-
-// Upgraded reports whether all members of the group support the newer commit formats. It implements
-// scheduler.Options.Upgraded.
-func (m *Members) Upgraded() (all, known bool) {
-	if m.pinned {
-		return false, true
-	}
-	v := m.current()
-	return v != nil && v.upgraded, v != nil
-}
 
 // WithoutProgress names the members that cannot use the progress topic.
 func (m *Members) WithoutProgress() (members []string, known bool) {
@@ -166,7 +153,7 @@ func (m *Members) observe(st group.Status, group preflight.Group) {
 	m.unassigned.observe(group, time.Now())
 	assigned := group.MembersKnown() && !inspect.Rebalancing(group)
 	if st.Joined && assigned {
-		v := &verdict{member: st.Member, generation: st.Generation, upgraded: group.OldMembers() == nil}
+		v := &verdict{member: st.Member, generation: st.Generation}
 		v.seats, v.seat = inspect.Seats(group, st.Member, m.limited)
 		v.owners = inspect.Owners(group, v.seats)
 		standby := st.Claims == 0 && v.owners != nil

@@ -20,44 +20,39 @@ import (
 func groupWith(upgraded ...bool) *preflight.Group {
 	g := &preflight.Group{}
 	for _, u := range upgraded {
-		g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Upgraded: u}})
+		g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Upgraded: u, Progress: u}})
 	}
 	return g
 }
 
-func TestMemberVersionsAreRecheckedAfterRebalance(t *testing.T) {
+func TestMemberFeaturesAreRecheckedAfterRebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var generation atomic.Int32
 		var described atomic.Pointer[preflight.Group]
 		m := NewMembers(config.Default(), func() group.Status { return group.Status{Joined: true, Member: "m", Generation: generation.Load()} })
-		upgraded := func() [2]bool { all, known := m.Upgraded(); return [2]bool{all, known} }
+		allUseProgress := func() [2]bool {
+			without, known := m.WithoutProgress()
+			return [2]bool{known && without == nil, known}
+		}
 		described.Store(groupWith(true))
-		require.Equal(t, [2]bool{false, false}, upgraded())
+		require.Equal(t, [2]bool{false, false}, allUseProgress())
 		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group { return *described.Load() })
 		synctest.Wait()
-		require.Equal(t, [2]bool{true, true}, upgraded())
+		require.Equal(t, [2]bool{true, true}, allUseProgress())
 
 		described.Store(&preflight.Group{Members: make([]preflight.Member, 2)}) // rebalancing
 		generation.Add(1)
 		wait.Sleep(t.Context(), time.Second)
-		require.Equal(t, [2]bool{false, false}, upgraded())
+		require.Equal(t, [2]bool{false, false}, allUseProgress())
 		require.Equal(t, 2, m.Size())
 		described.Store(groupWith(true, false))
 		wait.Sleep(t.Context(), 2*describeGap)
-		require.Equal(t, [2]bool{false, true}, upgraded())
+		require.Equal(t, [2]bool{false, true}, allUseProgress())
 
-		described.Store(groupWith(true, true)) // a static member was upgraded
+		described.Store(groupWith(true, true)) // a static member has restarted
 		wait.Sleep(t.Context(), time.Minute+time.Second)
-		require.Equal(t, [2]bool{true, true}, upgraded())
+		require.Equal(t, [2]bool{true, true}, allUseProgress())
 	})
-}
-
-func TestCommitFormatV1SettingMarksConsumerGroupNotUpgraded(t *testing.T) {
-	c := config.Default()
-	c.Commit.Format = "ds1"
-	all, known := NewMembers(c, nil).Upgraded()
-	require.True(t, known)
-	require.False(t, all)
 }
 
 func TestMemberOnOlderReleaseDegradesHealthIfCancelsAreUsed(t *testing.T) {
