@@ -179,12 +179,9 @@ type Commit struct {
 	// Keep it within the brokers' offset.metadata.max.bytes: if they reject a commit, a partition lowers its limit to half of that commit.
 	// Default: 4096.
 	MetadataLimit int `mapstructure:"metadata_limit" range:"256..32767"`
-	// Format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a
-	// partition moves to a newer version when it needs one and every member can read it. Set ds1 before a rollback to
-	// a release that reads only ds1 (docs/operate/upgrade-earlier.md). Cancelling by position needs ds2, and sources[].carry
-	// needs ds3. With ds1, the progress topic is not used.
+	// Format can only be auto or empty. Each commit has the oldest version of the metadata, ds1 to ds3, that can express it.
 	// Default: auto.
-	Format string `mapstructure:"format" oneof:"auto ds1" optional:"true"`
+	Format string `mapstructure:"format" optional:"true"`
 }
 
 // Clock configures the response to clock skew and clock jumps.

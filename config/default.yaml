@@ -481,11 +481,7 @@ commit:
   # Keep it within the brokers' offset.metadata.max.bytes: if they reject a commit, a partition lowers its limit to half of that commit.
   # Range: 256 to 32767.
   metadata_limit: 4096
-  # format selects the version of commit metadata: ds1 is the oldest, and ds2 and ds3 are newer. With auto, a
-  # partition moves to a newer version when it needs one and every member can read it. Set ds1 before a rollback to
-  # a release that reads only ds1 (docs/operate/upgrade-earlier.md). Cancelling by position needs ds2, and sources[].carry
-  # needs ds3. With ds1, the progress topic is not used.
-  # One of: auto, ds1.
+  # format can only be auto or empty. Each commit has the oldest version of the metadata, ds1 to ds3, that can express it.
   format: auto
 
 # progress configures the progress topic, which stores exactly which records are complete, so
@@ -494,7 +490,7 @@ progress:
   # enabled turns the progress topic on or off. If empty, the group uses it when it can, and otherwise logs a
   # warning. With true, a process that cannot use the topic is not ready and does not join the group. With false,
   # members still read and write the topic until no partition's commit refers to it, so keep its ACLs until then.
-  # The topic needs commit.format auto and a commit.metadata_limit of at least 512.
+  # The topic needs a commit.metadata_limit of at least 512.
   # One of: true, false.
   enabled: ""
   # topic names the progress topic. It is never a source or a target. Empty means

@@ -35,17 +35,15 @@ func (c *Config) TransactionalIDPrefix() string { return c.Group.ID + "-forward-
 // CarriesAll reports whether the source sets carry: true.
 func (s *Source) CarriesAll() bool { return s.Carry == "true" }
 
+// CarriesAuto reports whether the source has carry: auto.
+func (s *Source) CarriesAuto() bool { return s.Carry == "auto" }
+
 // Carries reports whether any source sets carry: true.
 func (c *Config) Carries() bool {
 	return slices.ContainsFunc(c.Sources, func(s Source) bool { return s.CarriesAll() })
 }
 
 func (c *Config) checkDelivery(p *problems) {
-	for i := range c.Sources {
-		if c.Sources[i].CarriesAll() && c.Commit.Format == "ds1" {
-			p.add(indexed("sources", i)+".carry", "true", "want false while commit.format is ds1, which cannot record copies: set commit.format to auto")
-		}
-	}
 	if !c.ExactlyOnce() {
 		return
 	}

@@ -34,7 +34,6 @@ func TestCarryIsAutoUnlessItIsABoolean(t *testing.T) {
 			require.Equal(t, c.Sources, load(t, c.Show()).Sources, key)
 		}
 	}
-	require.Equal(t, "auto", load(t, "sources: [{topics: [a], carry: auto}]\ncommit: {format: ds1}").Sources[0].Carry)
 }
 
 func TestOnlyExactlyOnceNeedsTransactionSettings(t *testing.T) {
@@ -57,7 +56,6 @@ func TestInvalidExactlyOnceAndCarrySettingsAreRefused(t *testing.T) {
 		"transaction: {interval: 2s, timeout: 3s}" + once:                      `transaction.interval is "2s" (scheduler.yaml:1): want at most half of transaction.timeout (3s)`,
 		"transaction: {interval: 4s}" + once:                                   `transaction.interval is "4s" (scheduler.yaml:1): want at most a third of group.session_timeout (10s)`,
 		"kafka: {version: 2.4.0}" + once:                                       `kafka.version is "2.4.0" (scheduler.yaml:1): want Kafka version 2.8 or later, such as 3.9, or an empty value`,
-		"sources: [{topics: [a], carry: true}]\ncommit: {format: ds1}":         `sources[0].carry is "true" (scheduler.yaml:1): want false while commit.format is ds1, which cannot record copies: set commit.format to auto`,
 		"commit: {metadata_limit: 255}\nsources: [{topics: [a], carry: true}]": `commit.metadata_limit is "255" (scheduler.yaml:1): want 256 to 32767`,
 	} {
 		require.Equal(t, []string{want}, refused(t, text, nil), text)

@@ -83,7 +83,7 @@ sources:
 targets: {allow: [orders], deny: ["secret*"], allow_sources: true, max_hops: 3}
 memory: {budget: 2GiB, max_in_flight: 67108864}
 forward: {timestamp: source, give_up_after: 1m, max_lanes: 5, compression: lz4, linger: 0s}
-commit: {interval: 250ms, metadata_limit: 8192, format: ds1}
+commit: {interval: 250ms, metadata_limit: 8192, format: auto}
 clock: {max_skew: 10s, on_jump: send}
 http: {listen: ":9999", pprof: true}
 log: {level: debug, format: console}
@@ -104,7 +104,7 @@ shutdown: {drain_timeout: 3s}
 	require.Equal(t, Targets{Allow: []string{"orders"}, Deny: []string{"secret*"}, AllowSources: true, MaxHops: 3}, c.Targets)
 	require.Equal(t, Memory{Budget: 2 * gib, MaxInFlight: 64 * mib, CacheSize: 2 * gib}, c.Memory)
 	require.Equal(t, Forward{Timestamp: "source", Partitioner: "murmur2", GiveUpAfter: time.Minute, MaxLanes: 5, Compression: "lz4", Precision: time.Millisecond, RequestTimeout: 10 * time.Second}, c.Forward)
-	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "ds1"}, c.Commit)
+	require.Equal(t, Commit{Interval: 250 * time.Millisecond, MetadataLimit: 8192, Format: "auto"}, c.Commit)
 	require.Equal(t, Clock{MaxSkew: 10 * time.Second, OnJump: "send"}, c.Clock)
 	require.Equal(t, HTTP{Listen: ":9999", MetricsPer: "partition", PProf: true}, c.HTTP)
 	require.Equal(t, Log{Level: "debug", Format: "console"}, c.Log)
@@ -140,7 +140,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 		"forward.timestamp": "source", "forward.keep_scheduling_headers": "false", "forward.give_up_after": "1d",
 		"forward.max_lanes": "9", "forward.compression": "zstd", "forward.linger": "1ms", "forward.precision": "20ms",
 		"forward.partitioner": "crc32", "forward.request_timeout": "30s", "forward.max_request_size": "1000000",
-		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "ds1", "clock.max_skew": "2s", "clock.on_jump": "send",
+		"commit.interval": "2s", "commit.metadata_limit": "1000", "commit.format": "auto", "clock.max_skew": "2s", "clock.on_jump": "send",
 		"dead_letters.enabled": "true", "dead_letters.topics": "a-dlq,b", "dead_letters.store": "postgres://db/x", "dead_letters.data_dir": "/x",
 		"dead_letters.server": "http://dlq:8080", "dead_letters.retention": "7d", "dead_letters.replay_limit": "1", "dead_letters.mask": "authorization,*card*",
 		"dead_letters.alerts.webhook": "https://chat/x", "dead_letters.alerts.secret": "x", "dead_letters.alerts.rate": "100", "dead_letters.alerts.repeat": "1h",
@@ -156,7 +156,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			byFlag, err := Load("", map[string]string{path: value})
 			require.NoError(t, err)
 			require.Equal(t, byFlag, byEnvironment)
-			if value != "false" {
+			if value != "false" && path != "commit.format" { // That key has only its default value.
 				require.NotEqual(t, Default(), byEnvironment)
 			}
 		})

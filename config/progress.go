@@ -13,7 +13,7 @@ type Progress struct {
 	// Enabled turns the progress topic on or off. If empty, the group uses it when it can, and otherwise logs a
 	// warning. With true, a process that cannot use the topic is not ready and does not join the group. With false,
 	// members still read and write the topic until no partition's commit refers to it, so keep its ACLs until then.
-	// The topic needs commit.format auto and a commit.metadata_limit of at least 512.
+	// The topic needs a commit.metadata_limit of at least 512.
 	// Default: empty.
 	Enabled string `mapstructure:"enabled" oneof:"true false" optional:"true"`
 	// Topic names the progress topic. It is never a source or a target. Empty means
@@ -31,16 +31,13 @@ func (c *Config) DefaultProgressTopic() string { return c.groupTopic("progress")
 
 // UsesProgressTopic reports whether a member tries to use the progress topic.
 func (c *Config) UsesProgressTopic() bool {
-	return c.Progress.Enabled != "false" && c.Commit.Format != "ds1" && c.Commit.MetadataLimit >= offset.MinProgressLimit
+	return c.Progress.Enabled != "false" && c.Commit.MetadataLimit >= offset.MinProgressLimit
 }
 
 // RequiresProgressTopic reports whether a member refuses to work without the progress topic.
 func (c *Config) RequiresProgressTopic() bool { return c.Progress.Enabled == "true" }
 
 func (c *Config) checkProgress(p *problems) {
-	if c.RequiresProgressTopic() && c.Commit.Format == "ds1" {
-		p.add("progress.enabled", "true", "want false or an empty value while commit.format is ds1, or set commit.format to auto")
-	}
 	if c.RequiresProgressTopic() && c.Commit.MetadataLimit < offset.MinProgressLimit {
 		p.add("progress.enabled", "true", fmt.Sprintf("want false or an empty value while commit.metadata_limit is %d, or raise that to at least %d",
 			c.Commit.MetadataLimit, offset.MinProgressLimit))

@@ -18,7 +18,6 @@ func TestProgressTopicIsUsedUnlessTurnedOff(t *testing.T) {
 		`progress: {enabled: yes}`:      {true, true},
 		`progress: {enabled: off}`:      {false, false},
 		`progress: {enabled: false}`:    {false, false},
-		`commit: {format: ds1}`:         {false, false},
 		`commit: {metadata_limit: 511}`: {false, false},
 		`commit: {metadata_limit: 512}`: {true, false},
 	} {
@@ -34,7 +33,6 @@ func TestProgressTopicIsUsedUnlessTurnedOff(t *testing.T) {
 func TestInvalidProgressTopicSettingsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`progress: {enabled: maybe}`:                                          "progress.enabled",
-		`{progress: {enabled: true}, commit: {format: ds1}}`:                  "while commit.format is ds1",
 		`{progress: {enabled: true}, commit: {metadata_limit: 511}}`:          "at least 512",
 		`progress: {topic: "a b"}`:                                            "legal topic name",
 		`progress: {topic: a-dlq}`:                                            "a topic of its own",
@@ -68,4 +66,17 @@ func TestProgressTopicCannotBeSourceOrTarget(t *testing.T) {
 			require.NotEmpty(t, (&delay.Rules{Allow: rules.Allow, Deny: rules.Deny}).Refuses(name), name)
 		}
 	}
+}
+
+func TestCommitFormatDS1IsRefusedWithTheFix(t *testing.T) {
+	for _, text := range []string{`commit: {format: auto}`, `commit: {format: ""}`} {
+		_, err := build("f", []byte(text), nil)
+		require.NoError(t, err, text)
+	}
+	_, err := build("f", []byte(`commit: {format: ds1}`), nil)
+	require.ErrorContains(t, err, `commit.format is "ds1" (f:1): want auto: remove this setting`)
+
+	t.Setenv("SCHEDULER_COMMIT_FORMAT", "ds1")
+	_, err = Load("", nil)
+	require.ErrorContains(t, err, "remove this setting")
 }

@@ -80,6 +80,9 @@ func unprintable(c rune) bool { return c < ' ' || c == 0x7f }
 // checkCommit checks that commit.interval is well below the group's timeouts. A process sends records only
 // while a recent commit proves that it is still a member of the group.
 func (c *Config) checkCommit(p *problems) {
+	if format := c.Commit.Format; format != "auto" && format != "" {
+		p.add("commit.format", format, "want auto: remove this setting, and use version 1.0.0 for a rollback that needs ds1")
+	}
 	least, name := c.membershipTimeout()
 	if c.Commit.Interval > least/3 {
 		p.add("commit.interval", formatDuration(c.Commit.Interval),

@@ -200,7 +200,7 @@ func (a *accessList) addConfigured(ctx context.Context) error {
 
 // addPrefix adds the ACL resources for a source pattern such as orders-*, including its dead-letter topics.
 func (a *accessList) addPrefix(res preflight.Resource, src *config.Source) {
-	a.addRead(res, src.CarriesAll() || setup.CarriesAuto(a.config, src))
+	a.addRead(res, src.CarriesAll() || src.CarriesAuto())
 	dead := res
 	if src.DeadLetterTopic != "" {
 		dead, _ = preflight.TopicResource(src.DeadLetterTopic)

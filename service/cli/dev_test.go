@@ -215,12 +215,13 @@ func TestDevDataDirDefaultsToXDGDataHome(t *testing.T) {
 
 func TestDevDeliversWithExactlyOnceAndCarry(t *testing.T) {
 	t.Parallel()
-	_, brokers, _ := dev(t, t.TempDir(), "--set", "delivery=exactly-once", "--carry")
+	d, brokers, _ := dev(t, t.TempDir(), "--set", "delivery=exactly-once", "--carry")
 	r := scheduler(t, "send", "--brokers", brokers, "--topic", "orders-delay", "--target", "orders", "--delay", "0s", "--wait", "hello")
 	require.Zero(t, r.Code, "%+v", r)
 
-	r = scheduler(t, "dev", "--data", t.TempDir(), "--carry", "--set", "commit.format=ds1")
-	require.Contains(t, r.Stderr, "sources[0].carry")
+	settings, err := os.ReadFile(d.configFile())
+	require.NoError(t, err)
+	require.Contains(t, string(settings), "carry: true")
 }
 
 func TestDevSetFlagOverridesSchedulerConfig(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 const (
 	namedSources = "group: {id: g}\nsources: [{topics: [orders-delay]}, {topics: [orders-retry], retry: {}}]\n"
+	withoutCarry = "group: {id: g}\nsources: [{topics: [orders-delay], carry: false}, {topics: [orders-retry], retry: {}, carry: false}]\n"
 	allFeatures  = `group: {id: g}
 delivery: exactly-once
 dead_letters: {enabled: true}
@@ -87,8 +88,6 @@ func TestExportGrantsEachACLOnlyToRolesThatNeedIt(t *testing.T) {
 	for _, c := range []struct{ flags, acl, who string }{
 		{"", "Write topic orders-delay", "scheduler dlq operator application"},
 		{"--changes=false", "Write topic orders-delay", "scheduler dlq operator application"},
-		{"--changes=false --set commit.format=ds1", "Write topic orders-delay", "dlq operator application"}, // It turns carry off.
-		{"--changes=false --set commit.format=ds1 --set dead_letters.enabled=true", "Write topic orders-delay", "scheduler dlq operator application"},
 		{"--changes=false --checks=false", "Read group g-accepted", "operator"},
 		{"--changes=false --checks=false", "Describe group g-accepted", "scheduler dlq"},
 		{"", "Read group g", "scheduler"},
@@ -115,6 +114,12 @@ func TestExportGrantsEachACLOnlyToRolesThatNeedIt(t *testing.T) {
 		{"--dlq-principal User:g --app-principal none", "Write topic orders", "scheduler+dlq operator"},
 	} {
 		require.Equal(t, c.who, exportList(t, namedSources, c.flags).who(c.acl), "%s with %s", c.acl, c.flags)
+	}
+	for flags, who := range map[string]string{
+		"--changes=false": "dlq operator application",
+		"--changes=false --set dead_letters.enabled=true": "scheduler dlq operator application",
+	} {
+		require.Equal(t, who, exportList(t, withoutCarry, flags).who("Write topic orders-delay"), flags)
 	}
 }
 
@@ -195,9 +200,9 @@ func TestExportRejectsBadInputAndPrintsNothing(t *testing.T) {
 
 func TestChangesFlagAddsACLsOfConsole(t *testing.T) {
 	t.Parallel()
-	const flags = "--principal User:a --topic orders --set commit.format=ds1 " // Without carry, which also writes to the sources.
-	without := testcli.RequireOK(t, topicsCommand(t, namedSources, "acls", flags)).Stdout
-	with := testcli.RequireOK(t, topicsCommand(t, namedSources, "acls", flags+"--changes")).Stdout
+	const flags = "--principal User:a --topic orders "
+	without := testcli.RequireOK(t, topicsCommand(t, withoutCarry, "acls", flags)).Stdout // Carry also writes to the sources.
+	with := testcli.RequireOK(t, topicsCommand(t, withoutCarry, "acls", flags+"--changes")).Stdout
 	for _, acl := range []string{"Write --topic orders-delay ", "Write --topic orders-retry ", "Write --topic __g-targets ", "Read --group g-accepted "} {
 		require.NotContains(t, without, acl)
 		require.Equal(t, 1, strings.Count(with, acl), acl)

@@ -11,7 +11,6 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
-	"delay-scheduler/service/cluster/setup"
 )
 
 // readTimeout limits one call of Topic.Facts. It is long because that call may read all pending records of a source topic.
@@ -40,7 +39,7 @@ func (t Topic) Facts(ctx context.Context) (Facts, error) {
 		return Facts{}, err
 	}
 	src, _ := t.Config.SourceFor(t.Name)
-	f := Facts{Carry: src.CarriesAll(), CarryAuto: setup.CarriesAuto(t.Config, src)}
+	f := Facts{Carry: src.CarriesAll(), CarryAuto: src.CarriesAuto()}
 	var ok bool
 	if f.Retention, ok = duration(configs[t.Name]["retention.ms"]); !ok {
 		return Facts{}, fmt.Errorf("the broker does not report retention.ms of %s, so any value might lower it", t.Name)

@@ -58,8 +58,6 @@ func progressOff(c *config.Config) string {
 		return ""
 	case c.Progress.Enabled == "false":
 		return "progress.enabled: false"
-	case c.Commit.Format == "ds1":
-		return "commit.format: ds1"
 	}
 	return fmt.Sprintf("a commit.metadata_limit below %d", offset.MinProgressLimit)
 }

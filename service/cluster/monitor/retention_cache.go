@@ -14,7 +14,6 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
-	"delay-scheduler/service/cluster/setup"
 )
 
 // RetentionCache caches each source topic's retention.ms, so that a partition loop never waits for a broker to
@@ -130,7 +129,7 @@ func (r *RetentionCache) readRights(ctx context.Context, admin *kafkaadmin.Admin
 
 func carriesAuto(c *config.Config, topic string) bool {
 	src, ok := c.SourceFor(topic)
-	return ok && setup.CarriesAuto(c, src)
+	return ok && src.CarriesAuto()
 }
 
 // follow refreshes all cached topics at an interval and after a cache miss. It refreshes sources with carry: true

@@ -86,7 +86,7 @@ func TestRulesFingerprintIgnoresExpiryAndRateLimits(t *testing.T) {
 		return all.Of("a-delay")
 	}
 	c := config.Default()
-	c.Sources[0].MaxLateness, c.Commit.Format = time.Minute, "ds1"
+	c.Sources[0].MaxLateness = time.Minute
 	c.Targets.Limits = []config.TargetLimit{{Topics: []string{"*"}, Rate: 5}}
 	require.Equal(t, time.Minute, of(c).Rules.MaxLateness)
 	require.Equal(t, of(config.Default()).Fingerprint, of(c).Fingerprint)

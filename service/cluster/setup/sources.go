@@ -28,7 +28,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 		src := &c.Sources[i]
 		source := scheduler.Source{Rules: s.rules(src), Carry: src.CarriesAll(), NamesPerKey: src.Names != "partition", Mask: mask}
 		source.DueOrder = src.KeepsDueOrder()
-		source.CarryAuto = CarriesAuto(c, src)
+		source.CarryAuto = src.CarriesAuto()
 		var policy retry.Policy
 		if src.Retry != nil {
 			p, err := newPolicy(src.Retry)

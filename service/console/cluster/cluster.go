@@ -15,7 +15,6 @@ import (
 	"delay-scheduler/internal/base/cached"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/monitor"
-	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/console/scope"
 	"delay-scheduler/service/console/web"
 )
@@ -84,7 +83,7 @@ func show(r *web.Request, p Process, group scope.Source, c *config.Config) (web.
 		if c.Sources[i].CarriesAll() {
 			data.Carried = append(data.Carried, c.Sources[i].Topics...)
 		}
-		data.CarriesAuto = data.CarriesAuto || setup.CarriesAuto(c, &c.Sources[i])
+		data.CarriesAuto = data.CarriesAuto || c.Sources[i].CarriesAuto()
 	}
 	if kafka := data.Scope.Kafka; kafka.Lost {
 		data.Assignment = cached.Result[inspect.Assignment]{Err: errors.New(cmp.Or(kafka.Why, "no broker answers")), At: time.Now()}

@@ -231,9 +231,10 @@ func TestClusterPageWorksInDLQOnlyProcess(t *testing.T) {
 func TestClusterPageShowsDeliveryModeAndCarry(t *testing.T) {
 	p, c := twoMembers(), config.Default()
 	requireText(t, p.get(t, ""), "at-least-once", "only if they would outlast")
-	c.Commit.Format = "ds1"
+	for i := range c.Sources {
+		c.Sources[i].Carry = "false"
+	}
 	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "must cover its longest delay")
-	c.Commit.Format = "auto"
 	c.Delivery, c.Sources[0].Carry = "exactly-once", "true"
 	requireText(t, webtest.Reader(t, Routes(p, p.Group, c)).Get("cluster"), "sees no record twice", c.Sources[0].Topics[0], "copied after half")
 }
