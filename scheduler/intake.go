@@ -36,7 +36,7 @@ type intake struct {
 	heldBecause string // why this owner began the hold; empty if it has not
 	uncounted   bool   // the hold may cover copies that were read before it began; see recountHold
 	seen        seen
-	lifecycle   bool // a record had a name, cancel, expiry or control header, which old releases ignore
+	lifecycle   bool // a record had a name, cancel, expiry or control header
 
 	candidate candidate
 	rebuild   rebuild

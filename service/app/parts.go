@@ -165,7 +165,7 @@ func newParts(c *config.Config, test *devClock, closers *lifecycle.Closers, log 
 		return nil, err
 	}
 	p.monitors = monitor.New(monitor.Options{
-		Config: c, Sources: p.sources, Retention: retention, Members: p.members, AnyPaused: func() bool { return len(p.targets.Pauses()) > 0 },
+		Config: c, Sources: p.sources, Retention: retention, Members: p.members,
 		Scheduler: p.scheduler, Membership: p.group.Status, DecisionGroup: admin.DecisionGroup(c),
 		ProgressWarned: p.progress.Warned, ProgressChecking: p.progress.Checking, Targets: p.activeTargets, Appender: appender,
 	}, log, reg)

@@ -91,22 +91,25 @@ func TestNothingIsSentIfTopicStoringPausesHasTwoPartitions(t *testing.T) {
 	r.shutDown()
 }
 
-func TestPauseIsRefusedIfItCouldExpireOrAMemberWouldIgnoreIt(t *testing.T) {
+func TestPauseIsRefusedIfItCouldExpire(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	service := targetsOf(t, c)
 	b.CreateTopic(c.StateTopic(), 1, map[string]string{"cleanup.policy": "delete"})
 	_, err := service.Pause(t.Context(), targets.Request{Target: base})
 	require.ErrorContains(t, err, "would expire")
+}
 
-	testkafka.Client(t, b, kgo.ConsumerGroup(c.Group.ID), kgo.ConsumeTopics(base+"-delay"), kgo.InstanceID("old"))
-	c.Sources[0].MaxLateness = time.Minute
+func TestAnotherProgramInTheGroupFailsCheckAndConfirmsNoPause(t *testing.T) {
+	b := testkafka.Fake(t)
+	base, c := planned(t, b, time.Hour)
+	testkafka.Client(t, b, kgo.ConsumerGroup(c.Group.ID), kgo.ConsumeTopics(base+"-delay"), kgo.InstanceID("other"))
 	require.Eventually(t, func() bool {
 		return about(findingsOf(t, c), preflight.IDOldMembers, c.Group.ID).Severity == preflight.Fail
 	}, waitLimit, 50*time.Millisecond)
-	_, err = service.Pause(t.Context(), targets.Request{Target: base})
-	require.ErrorIs(t, err, targets.ErrOldMembers)
-	require.ErrorContains(t, err, `"old" at`)
+	change, err := targetsOf(t, c).Pause(t.Context(), targets.Request{Target: base, Wait: time.Second})
+	require.NoError(t, err)
+	require.False(t, change.InEffect)
 }
 
 func TestUnusedRateLimitShareGoesToBusyMember(t *testing.T) {

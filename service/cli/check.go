@@ -27,8 +27,8 @@ func newCheck() *cobra.Command {
 		Long: `Check the configuration against the cluster and this machine: broker features, topic settings,
 retention, dead-letter topics, the progress topic, ACLs, paused targets, the group members' rules
 and versions, other scheduler groups, the clock and memory. The service runs the same checks at
-startup. If retention.ms endangers records or the group has an old member, the command reads all
-pending records, for up to half of --timeout. The command also tries the Schema Registry.
+startup. If retention.ms endangers records, the command reads all pending records, for up to half
+of --timeout. The command also tries the Schema Registry.
 
 Run it with a new configuration before you deploy that. It reads the progress records of each
 commit, and warns if the new settings would repeat records or stop a partition.

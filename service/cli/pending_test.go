@@ -131,19 +131,6 @@ func TestInvalidPendingCommandArgumentsExitWithUsageError(t *testing.T) {
 	require.Contains(t, run("show", "orders-delay/0/1").Stderr, "there is no record at orders-delay/0/1")
 }
 
-func TestCancelIsRefusedIfAMemberRunsOldVersion(t *testing.T) {
-	t.Parallel()
-	brokers := broker(t, "orders-delay")
-	produceTo(t, brokers, delayed("k", "n", time.Hour))
-	old := client(t, brokers, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders-delay"), kgo.DisableAutoCommit())
-	require.NoError(t, old.PollRecords(t.Context(), 1).Err())
-
-	r := pendingOn(t, brokers)("cancel", "--name", "n", "--yes", "--group", "g")
-
-	require.Equal(t, command.ExitFailure, r.Code)
-	require.Contains(t, r.Stderr, pending.ErrOldMembers.Error())
-}
-
 func TestCancelAndReleaseCommandsTakeEffect(t *testing.T) {
 	t.Parallel()
 	_, brokers, _ := dev(t, t.TempDir())

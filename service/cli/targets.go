@@ -159,7 +159,7 @@ well, including any that is created later. Without it they keep running, and a w
 A dead-letter topic, or a topic that no source may send to, cannot be paused.
 
 The pause is stored in the state topic (targets.state_topic), which the first pause creates. It
-survives restarts and never expires. The command refuses if the group has an old member.
+survives restarts and never expires.
 
 The exit code is 1 if a member does not confirm the pause within --wait. It stays stored.`,
 		Example: `  scheduler targets pause orders -c scheduler.yaml

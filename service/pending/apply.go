@@ -101,7 +101,7 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 }
 
 func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), onProgress Progress) error {
-	group, err := s.upgradedGroup(ctx, plan.change.Timeout)
+	group, err := s.awaitStableGroup(ctx, plan.change.Timeout)
 	if err != nil {
 		return err
 	}

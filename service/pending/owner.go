@@ -36,7 +36,7 @@ func whyNoOwners(g preflight.Group) string {
 	}
 	for _, m := range g.Members {
 		if !m.Subscription.Progress {
-			return fmt.Sprintf("member %s does not use the progress topic: upgrade it if it runs 0.2.0, or run scheduler check to see why", m.Name())
+			return fmt.Sprintf("member %s does not use the progress topic: run scheduler check to see why", m.Name())
 		}
 	}
 	return ""

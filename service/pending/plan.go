@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,9 +23,6 @@ const (
 	MaxPositions = 100_000
 	sampleSize   = 10
 )
-
-// ErrOldMembers says that some group members run an old release, which would ignore a cancel or reschedule.
-var ErrOldMembers = errors.New("the group has members that ignore cancels and replacements")
 
 // ErrUnknownState means that a change was refused, because the progress topic cannot be read to tell whether a
 // selected record was sent.
@@ -146,7 +142,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 	if c.Confirmed != nil {
 		scans = c.Confirmed.narrow(scans, &c)
 	}
-	group, err := s.upgradedGroup(ctx, c.Timeout)
+	group, err := s.awaitStableGroup(ctx, c.Timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -281,13 +277,9 @@ func (p *Plan) limitTo(first []match) {
 	}
 }
 
-// upgradedGroup describes the group's members. It fails if one runs an old release that ignores cancels and replacements.
-func (s *Service) upgradedGroup(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout) // stableGroup waits for a rebalance to end, so it needs a deadline.
+// awaitStableGroup waits up to timeout for a rebalance to end, and describes the group's members.
+func (s *Service) awaitStableGroup(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	group, err := s.stableGroup(ctx)
-	if old := group.OldMembers(); err == nil && len(old) > 0 {
-		err = fmt.Errorf("%w: upgrade %s first", ErrOldMembers, strings.Join(old, ", "))
-	}
-	return group, err
+	return s.stableGroup(ctx)
 }

@@ -10,8 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"delay-scheduler/config"
-	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pendingapi/pendingservice"
@@ -131,14 +129,4 @@ func TestPauseAlsoCoversRedeliveryTopicsIfRequested(t *testing.T) {
 	require.True(t, ok[targets.Change](f, `POST /targets/orders/pause {"by": "anna", "redelivery": true}`).Redelivery[0].Paused)
 	require.False(t, ok[targets.Change](f, `POST /targets/orders/resume {"by": "anna", "redelivery": true}`).Redelivery[0].Paused)
 	f.refused(`POST /targets/orders-dlq/pause {"by": "anna", "dry_run": true}`, 400, "request", "dead-letter topic")
-}
-
-func TestCancelAndPauseGet409UntilAllMembersAreUpgraded(t *testing.T) {
-	f := serve(t, admits)
-	f.produce(order("a", "a"))
-	old := testkafka.Client(t, f.broker, kgo.ConsumerGroup(config.Default().Group.ID), kgo.ConsumeTopics("orders-delay"), kgo.DisableAutoCommit())
-	require.NoError(t, old.PollFetches(t.Context()).Err())
-	f.refused(`POST /pending/cancel {"by": "anna", "all": true}`, 409, "old_members", "upgrade")
-	f.refused(`POST /targets/orders/pause {"by": "anna"}`, 409, "old_members", "upgrade")
-	require.Contains(t, f.logged("change request failed")["error"], "old members")
 }

@@ -38,8 +38,6 @@ var codes = httpapi.NewCodes(
 	httpapi.NewCode("slow", http.StatusServiceUnavailable, pendingservice.ErrSlow),
 	httpapi.NewCode("unknown", http.StatusNotFound, pending.ErrNoRecord),
 	httpapi.NewCode("unknown", http.StatusNotFound, verdict.ErrNoMember),
-	httpapi.NewCode("old_members", http.StatusConflict, pending.ErrOldMembers),
-	httpapi.NewCode("old_members", http.StatusConflict, targets.ErrOldMembers),
 	httpapi.NewCode("progress", http.StatusConflict, pending.ErrUnknownState),
 	httpapi.NewCode("request", http.StatusBadRequest, targets.ErrInvalid),
 	httpapi.NewCode("request", http.StatusBadRequest, manage.ErrInvalid),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -13,18 +12,13 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/cluster/topicadmin"
 )
 
-var (
-	// ErrInvalid means that a request is invalid. Nothing was changed.
-	ErrInvalid = errors.New("invalid request")
-	// ErrOldMembers means that a member would ignore a pause. Nothing was changed.
-	ErrOldMembers = errors.New("the group has old members, which ignore pauses")
-)
+// ErrInvalid means that a request is invalid. Nothing was changed.
+var ErrInvalid = errors.New("invalid request")
 
 // DefaultWait is the default of Request.Wait. It is longer than a rebalance after a crash takes, with the default
 // session timeout.
@@ -76,9 +70,6 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 		_, err = s.plan(r, r.pause(), exists, nil) // Reject an invalid request before creating the state topic.
 	}
 	if err == nil {
-		err = s.checkMembers(ctx, r.Wait)
-	}
-	if err == nil {
 		err = s.prepareTopic(ctx)
 	}
 	if err == nil {
@@ -88,16 +79,6 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 		return c, fmt.Errorf("pause %s: %w", r.Target, err)
 	}
 	return c, nil
-}
-
-func (s *Service) checkMembers(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	old, err := inspect.OldMembers(ctx, s.topic.Admin, s.config.Group.ID)
-	if err == nil && len(old) > 0 {
-		return fmt.Errorf("%w: upgrade or stop %s", ErrOldMembers, strings.Join(old, ", "))
-	}
-	return err
 }
 
 // Resume ends a pause. It also ends the warning about a previous group's pause of the target.

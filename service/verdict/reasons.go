@@ -126,8 +126,8 @@ var explanations = map[string]explanation{
 		"It asks again and goes on by itself. If the detail has an error, restore that broker: after 10 minutes without progress, overdue records may be held.", toPartitions,
 	},
 	"old_member": {
-		Bad, "A member runs version 0.1.0, which ignores cancels, expiry, pauses and rate limits",
-		"Finish the upgrade, or stop that member.", toMembers,
+		Bad, "A member is another program or runs version 0.1.0: records can repeat, and it ignores cancels, expiry, pauses and rate limits",
+		"Stop that member.", toMembers,
 	},
 	"other_cluster": {
 		Bad, "A broker address leads to another Kafka cluster, and is not used",

@@ -87,19 +87,7 @@ func Settings(c *config.Config) preflight.Settings {
 	if len(c.Sources) == 0 {
 		s.Allow = c.Targets.Allow
 	}
-	if len(c.Targets.Limits) > 0 {
-		s.Use(preflight.FeatureLimits)
-	}
-	if c.ExactlyOnce() {
-		s.Use(preflight.FeatureExactlyOnce)
-	}
-	if c.Carries() {
-		s.Use(preflight.FeatureCarry)
-	}
 	for i := range c.Sources {
-		if c.Sources[i].MaxLateness > 0 {
-			s.Use(preflight.FeatureLateness)
-		}
 		rules := c.TargetsOf(&c.Sources[i])
 		allow := rules.Allow
 		if len(allow) == 0 {

@@ -13,15 +13,8 @@ import (
 
 const rebalancePoll = 100 * time.Millisecond
 
-// ErrRebalancing means that the consumer group was still rebalancing at the deadline, so its members' versions are unknown.
+// ErrRebalancing means that the consumer group was still rebalancing at the deadline, so what its members announce is unknown.
 var ErrRebalancing = errors.New("the group is rebalancing: try again when it is stable")
-
-// OldMembers names the group's members that run an old scheduler version, which ignores cancels, expiry, pauses and rate limits.
-// OldMembers waits for a rebalance to end, so ctx needs a deadline.
-func OldMembers(ctx context.Context, admin *kafkaadmin.Admin, groupID string) ([]string, error) {
-	group, err := StableGroup(ctx, admin, groupID)
-	return group.OldMembers(), err
-}
 
 // StableGroup waits until a group is not rebalancing, and describes it. During a rebalance, brokers omit the
 // members' metadata.

@@ -95,9 +95,6 @@ func (g *gatherer) readOldest(ctx context.Context, from map[string]map[int32]int
 
 func (g *gatherer) addOldest(ctx context.Context, rec delay.Record) {
 	g.starts[progress.Source{Topic: rec.Topic, Partition: rec.Partition}].SetFirstRecord(rec.Offset, rec.Timestamp, rec.AppendTime)
-	if delay.EffectOf(&rec).Extended {
-		g.facts.Settings.Use(preflight.FeatureHeaders)
-	}
 	s := g.sourceNamed(rec.Topic)
 	s.Pending = append(s.Pending, Pending(rec, g.sources.Of(rec.Topic), g.progressOf(ctx, rec.Topic, rec.Partition)))
 }

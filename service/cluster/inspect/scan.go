@@ -71,7 +71,7 @@ func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, reten
 		endangered = preflight.AutoCarryBehind
 	}
 	old := limited && slices.ContainsFunc(s.Pending, func(p preflight.Pending) bool { return endangered(p, retention, g.facts.Now) != "" })
-	return risky || old || g.facts.Group.OldMembers() != nil
+	return risky || old
 }
 
 // useScans adds the results of reading a source's partitions to s. It also replaces each partition's entry in
@@ -80,9 +80,6 @@ func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
 	var pending []preflight.Pending
 	for k, one := range scans {
 		s.Risks = append(s.Risks, one.risk)
-		if one.extended {
-			g.facts.Settings.Use(preflight.FeatureHeaders)
-		}
 		first := s.Pending[k]
 		p := one.oldest
 		switch {
@@ -131,9 +128,8 @@ type scan struct {
 	first  uncancelled[preflight.Pending] // the oldest records that are not cancelled so far, at most maxTracked
 	atRisk uncancelled[int64]             // the delays of the records that retention could delete before they are due
 
-	risk     preflight.Risk
-	oldest   *preflight.Pending // the oldest uncancelled record; valid only after scan.finish
-	extended bool               // a record has a header that members of an old version ignore
+	risk   preflight.Risk
+	oldest *preflight.Pending // the oldest uncancelled record; valid only after scan.finish
 }
 
 func newScan(p SourcePartition, retention time.Duration) *scan {
@@ -182,7 +178,6 @@ func readStream(ctx context.Context, stream kafkaio.Stream, yield func(*delay.Re
 
 func (s *scan) add(rec *delay.Record) {
 	effect := s.reader.EffectOf(rec)
-	s.extended = s.extended || effect.Extended
 	isOwnCopy := effect.Copy && !effect.Misplaced
 	verdict, judged := s.Commit.VerdictOn(rec.Offset)
 	switch {

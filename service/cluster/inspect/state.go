@@ -41,9 +41,6 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	g.pauses = pauses
 	g.resumes = resumes
 	s.Paused = pausedTargets(pauses)
-	if s.Paused != nil {
-		g.facts.Settings.Use(preflight.FeaturePause)
-	}
 	return nil
 }
 

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
@@ -31,21 +29,18 @@ const (
 type groupMonitor struct {
 	config     *config.Config
 	partitions func() []scheduler.PartitionStatus
-	anyPaused  func() bool
-	log        *zap.Logger
 	grace      time.Duration
 
-	// mismatchSince and oldMembers need no lock: only the goroutine that runs groupMonitor.watch uses them.
+	// mismatchSince needs no lock: only the goroutine that runs groupMonitor.watch uses it.
 	mismatchSince time.Time // when the members' configurations began to differ; zero if they agree
-	oldMembers    string    // the last logged message about members of an old version
 
 	mu                    sync.Mutex // guards what follows
 	mismatch, old, others []kafkaio.Trouble
 }
 
-func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionStatus, anyPaused func() bool, log *zap.Logger) *groupMonitor {
+func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionStatus) *groupMonitor {
 	return &groupMonitor{
-		config: c, partitions: partitions, anyPaused: anyPaused, log: log.Named("group"),
+		config: c, partitions: partitions,
 		grace: min(mismatchGrace, max(c.Kafka.MetadataRefresh, time.Second)),
 	}
 }
@@ -60,19 +55,6 @@ func (m *groupMonitor) watch(ctx context.Context, admin *kafkaadmin.Admin, membe
 		m.observeMembers(group)
 		return group
 	})
-}
-
-// settings returns this process's configuration, plus the features in use that an old scheduler version would ignore: paused
-// targets, and newer headers such as delay-name. An old member counts as a failure only if such a feature is in use.
-func (m *groupMonitor) settings() preflight.Settings {
-	s := inspect.Settings(m.config)
-	if m.anyPaused() {
-		s.Use(preflight.FeaturePause)
-	}
-	if slices.ContainsFunc(m.partitions(), func(st scheduler.PartitionStatus) bool { return st.Lifecycle }) {
-		s.Use(preflight.FeatureHeaders)
-	}
-	return s
 }
 
 func (m *groupMonitor) search(ctx context.Context, admin *kafkaadmin.Admin) {
@@ -108,13 +90,10 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 		return
 	}
 	var mismatch, old []kafkaio.Trouble
-	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: m.settings(), Group: group}) {
+	for _, f := range preflight.JudgeGroups(preflight.Facts{Settings: inspect.Settings(m.config), Group: group}) {
 		switch {
-		case f.ID == preflight.IDOldMembers && f.Severity == preflight.Fail:
+		case f.ID == preflight.IDOldMembers:
 			old = append(old, kafkaio.Trouble{Reason: reasonOldMember, Subject: f.Subject, Detail: f.Found + ": " + f.Do})
-		case f.ID == preflight.IDOldMembers && f.Found != m.oldMembers:
-			m.oldMembers = f.Found
-			m.log.Info(f.Found)
 		case f.ID == preflight.IDRules && f.Severity == preflight.Unknown:
 			return
 		case f.Severity == preflight.Fail:
@@ -122,7 +101,7 @@ func (m *groupMonitor) observeMembers(group preflight.Group) {
 		}
 	}
 	m.mu.Lock()
-	m.old = old // Report members of an old version at once, because they are already ignoring cancels or pauses.
+	m.old = old // Report these at once: unlike different settings, they are no part of a normal rollout.
 	m.mu.Unlock()
 	switch {
 	case mismatch == nil:

@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
@@ -16,13 +15,13 @@ import (
 func TestLastingConfigMismatchDegradesHealth(t *testing.T) {
 	group := func(digests ...string) (g preflight.Group) {
 		for _, d := range digests {
-			g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Topics: []string{"a"}, Rules: map[string]string{"k": d}}})
+			g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Topics: []string{"a"}, Rules: map[string]string{"k": d}, Upgraded: true}})
 		}
 		return g
 	}
 	rebalancing := preflight.Group{Members: []preflight.Member{{}}}
 	synctest.Test(t, func(t *testing.T) {
-		m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return nil }, func() bool { return false }, zap.NewNop())
+		m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return nil })
 		for i, step := range []struct {
 			group    preflight.Group
 			troubles int
@@ -48,7 +47,7 @@ func TestIncompleteSearchDecidesOnlyOnGroupsThatItExamined(t *testing.T) {
 	running := func(id string) preflight.OtherGroup {
 		return preflight.OtherGroup{ID: id, Topics: topics, Reading: topics}
 	}
-	m := newGroupMonitor(config.Default(), nil, nil, zap.NewNop())
+	m := newGroupMonitor(config.Default(), nil)
 	after := func(err string, found ...preflight.OtherGroup) []string {
 		m.observeOthers(&preflight.GroupSearch{Found: found, Err: err})
 		return subjects(m.troubles())

@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio/group"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -55,12 +53,8 @@ func TestMemberFeaturesAreRecheckedAfterRebalance(t *testing.T) {
 	})
 }
 
-func TestMemberOnOlderReleaseDegradesHealthIfCancelsAreUsed(t *testing.T) {
-	parts := []scheduler.PartitionStatus{{}}
-	m := newGroupMonitor(config.Default(), func() []scheduler.PartitionStatus { return parts }, func() bool { return false }, zap.NewNop())
-	m.observeMembers(*groupWith(true, false))
-	require.Empty(t, m.troubles())
-	parts[0].Lifecycle = true
+func TestMemberThatAnnouncesNothingDegradesHealth(t *testing.T) {
+	m := newGroupMonitor(config.Default(), nil)
 	m.observeMembers(*groupWith(true, false))
 	require.Equal(t, reasonOldMember, m.troubles()[0].Reason)
 	m.observeMembers(*groupWith(true, true))

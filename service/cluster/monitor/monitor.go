@@ -62,7 +62,6 @@ type Options struct {
 	Appender   kafkaio.Appender
 	Membership func() group.Status
 	Members    *Members
-	AnyPaused  func() bool
 	Targets    func() []string // the topics to which the member has sent lately; may be nil
 	// ProgressWarned reports whether the process has already warned that it has no progress topic.
 	ProgressWarned func() bool
@@ -101,7 +100,7 @@ func New(o Options, log *zap.Logger, reg prometheus.Registerer) *Set {
 			},
 		},
 		retention: &retentionMonitor{config: c, sources: o.Sources, partitions: o.Scheduler.EachPartition, cache: o.Retention, carries: c.Carries(), log: log.Named("retention")},
-		group:     newGroupMonitor(c, partitions, o.AnyPaused, log),
+		group:     newGroupMonitor(c, partitions),
 		missed:    newMissedMonitor(o.Scheduler, o.Appender, o.Sources.Of, log.Named("cancels")),
 		Stages:    stage.NewMonitor(c, o.Sources, partitions, o.Targets, log),
 	}

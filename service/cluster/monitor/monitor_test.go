@@ -57,7 +57,7 @@ func runSet(t *testing.T, s *fakeScheduler) (*Set, *kafkaadmin.Admin) {
 	t.Cleanup(admin.Close)
 	set := New(Options{
 		Config: c, Sources: sources, Retention: NewRetentionCache(), Scheduler: s, DecisionGroup: "decisions",
-		Members: NewMembers(c, func() group.Status { return group.Status{} }), AnyPaused: func() bool { return false },
+		Members: NewMembers(c, func() group.Status { return group.Status{} }),
 	}, zap.NewNop(), prometheus.NewRegistry())
 	t.Cleanup(start(t, func(ctx context.Context) { set.Run(ctx, true) }))
 	return set, admin

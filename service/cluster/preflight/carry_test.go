@@ -89,14 +89,3 @@ func TestRetentionOfNewTopicWithCarryDoesNotDependOnMaxDelay(t *testing.T) {
 	require.Equal(t, map[string]string{keyRetention: millis(14 * day)}, p.Topics[2].Fixes())
 	require.Equal(t, millis(28*day), p.Topics[3].Configs[keyRetention])
 }
-
-func TestCheckFailsIfAMemberCannotDoExactlyOnceOrCarry(t *testing.T) {
-	for feature, want := range map[string]string{FeatureExactlyOnce: "exactly-once does not hold for its partitions", FeatureCarry: "no member carries"} {
-		f := healthy()
-		f.Settings.Rules, f.Group.Members = map[string]string{"delivery": "1"}, []Member{member("old", "x", nil)}
-		f.Settings.Use(feature)
-		got := only(t, Judge(f), IDOldMembers, "g")
-		require.Equal(t, Fail, got.Severity)
-		require.Contains(t, got.Found, want)
-	}
-}

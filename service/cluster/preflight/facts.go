@@ -75,26 +75,6 @@ type Settings struct {
 	// Rules maps each configuration key that all group members must agree on to a hash of its value. If Rules
 	// is empty, the members' settings are not compared.
 	Rules map[string]string
-	// Features lists the features in use that a member of an older release would ignore.
-	Features []string
-}
-
-// The features that a member of an older release ignores.
-const (
-	FeatureHeaders  = "records that name, cancel or expire"
-	FeatureLateness = "sources[].max_lateness"
-	FeatureLimits   = "targets.limits"
-	FeaturePause    = "a paused target"
-
-	FeatureExactlyOnce = "delivery: exactly-once"
-	FeatureCarry       = "sources[].carry"
-)
-
-// Use adds a feature to Features unless it is there already.
-func (s *Settings) Use(feature string) {
-	if !slices.Contains(s.Features, feature) {
-		s.Features = append(s.Features, feature)
-	}
 }
 
 // Rights are the operations that our principal may perform on a resource, by their Kafka names, such as
@@ -255,8 +235,7 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // hashes of the member's settings, as in Settings.Rules; empty if it announces none
-	// Upgraded means that the member runs release 0.2.0 or later, and so understands commit format ds3, the
-	// delay-carry header, cancels, expiry, pauses and rate limits.
+	// Upgraded means that the member announces that it reads every commit format and obeys cancels, expiry, pauses and rate limits.
 	Upgraded bool
 	// Progress means that the member can use the progress topic.
 	Progress bool

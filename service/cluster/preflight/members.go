@@ -21,7 +21,7 @@ func (g Group) MembersKnown() bool {
 	return g.Err == "" && !slices.ContainsFunc(g.Members, func(m Member) bool { return m.Subscription == nil })
 }
 
-// OldMembers returns the sorted names of the group members that are known to run a release older than 0.2.0.
+// OldMembers returns the sorted names of the members that do not announce what every scheduler must support.
 func (g Group) OldMembers() (names []string) {
 	for _, m := range g.Members {
 		if m.Subscription != nil && !m.Subscription.Upgraded {
@@ -68,27 +68,11 @@ func (j *judge) memberRules() {
 }
 
 func (j *judge) oldMembers() {
-	old := j.Group.OldMembers()
-	if len(old) == 0 {
-		return
+	if old := j.Group.OldMembers(); len(old) > 0 {
+		j.add(IDOldMembers, Fail, j.Settings.Group,
+			"an older scheduler or another program is in the group; it cannot read all commits, so records can repeat, and it ignores cancels, expiry, pauses and limits: "+listNames(old),
+			"stop it, or give another program its own group.id")
 	}
-	const harm = "sends cancelled records, dead-letters cancels, and ignores expiry, pauses and limits"
-	if used := j.Settings.Features; len(used) > 0 {
-		j.add(IDOldMembers, Fail, j.Settings.Group, fmt.Sprintf("an older scheduler %s (in use: %s): %s", harm, strings.Join(used, "; "), listNames(old))+lostGuarantees(used), "upgrade or stop every old member")
-		return
-	}
-	j.add(IDOldMembers, Unknown, j.Settings.Group, "the rules of an older scheduler or another program cannot be compared: "+listNames(old), "upgrade every member: an older scheduler "+harm)
-}
-
-// lostGuarantees describes which guarantees of the features in use are lost if a group member runs an older release.
-func lostGuarantees(used []string) (text string) {
-	if slices.Contains(used, FeatureExactlyOnce) {
-		text += "; exactly-once does not hold for its partitions, where a crash or rebalance can repeat records"
-	}
-	if slices.Contains(used, FeatureCarry) {
-		text += "; no member carries records while it is in the group, so retention may delete them, and it delivers each existing copy as a record"
-	}
-	return text
 }
 
 // firstMismatch describes two group members whose settings differ, or returns "". If it finds such a pair that

@@ -23,7 +23,7 @@ func TestCheckReportsMembersWithDifferentSettings(t *testing.T) {
 		"no shared source":       {IDRules, Warn, "share no source", []Member{a, member("b", "y", other)}},
 		"change not deployed":    {IDRules, Warn, "this configuration differs", []Member{member("b", "x", other)}},
 		"key of a later version": {IDRules, Pass, "2 members", []Member{a, member("b", "x", map[string]string{"targets.allow": "1", "new": "1"})}},
-		"older member":           {IDOldMembers, Unknown, `"b" at /host`, []Member{a, member("b", "x", nil)}},
+		"older member":           {IDOldMembers, Fail, `"b" at /host`, []Member{a, member("b", "x", nil)}},
 		"rebalance":              {IDRules, Unknown, "cannot be read", []Member{{ID: "a"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,15 +53,13 @@ func TestFindingIsUnknownIfConsumerGroupsCannotBeListed(t *testing.T) {
 	require.Equal(t, Unknown, only(t, Judge(f), IDOtherGroup, "groups").Severity)
 }
 
-func TestMemberOnEarlierReleaseFailsCheckOnlyIfNewFeatureIsUsed(t *testing.T) {
+func TestMemberWithoutAnnouncedFeaturesFailsCheckDespiteEqualSettings(t *testing.T) {
 	rules := map[string]string{"targets.allow": "1"}
 	old := member("old", "x", rules)
 	old.Subscription.Upgraded = false
 	f := healthy()
 	f.Settings.Rules, f.Group.Members = rules, []Member{member("new", "x", rules), old}
-	require.Equal(t, Unknown, only(t, Judge(f), IDOldMembers, "g").Severity)
-	f.Settings.Use(FeatureLimits)
 	got := only(t, Judge(f), IDOldMembers, "g")
 	require.Equal(t, Fail, got.Severity)
-	require.Contains(t, got.Found, `(in use: targets.limits): "old" at /host`)
+	require.Contains(t, got.Found, `"old" at /host`)
 }

@@ -87,8 +87,6 @@ func explain(err error, retry string) *problem {
 	case errors.Is(err, pending.ErrNoRecord):
 		p.Title = "No such record"
 		p.Retry = ""
-	case errors.Is(err, pending.ErrOldMembers):
-		p.Title = "An old member would ignore this change"
 	case errors.Is(err, pending.ErrUnknownState):
 		p.Title = "The progress of these records cannot be read"
 	case errors.Is(err, pendingservice.ErrBusy):

@@ -113,7 +113,7 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 }
 
 func explain(err error) *problem {
-	if errors.Is(err, targets.ErrOldMembers) || errors.Is(err, targets.ErrInvalid) {
+	if errors.Is(err, targets.ErrInvalid) {
 		return &problem{Title: "Nothing was changed", Text: err.Error()}
 	}
 	if errors.Is(err, acl.ErrDenied) {

@@ -705,7 +705,7 @@ components:
       properties:
         code:
           type: string
-          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, schema_registry, replaced, brokers, slow, request, internal, busy, old_members, conflict, progress]
+          enum: [token, no_token, read_only, no_role, cross_origin, attempts, host, path, method, too_large, content_type, ambiguous, unknown, running, other_store, no_store, unavailable, schema_registry, replaced, brokers, slow, request, internal, busy, conflict, progress]
         message: {type: string, description: The error and its fix}
         problems: {type: array, items: {type: string}, description: "The individual errors, if there are several"}
     Group:

@@ -80,7 +80,7 @@ func TestURLQuerySupportsEveryFilterField(t *testing.T) {
 }
 
 func TestOpenAPIHasEveryErrorCode(t *testing.T) {
-	apitest.RequireCodes(t, document3(t), codes, "busy", "old_members", "conflict", "progress")
+	apitest.RequireCodes(t, document3(t), codes, "busy", "conflict", "progress")
 }
 
 func TestOpenAPIFileIsServed(t *testing.T) {
