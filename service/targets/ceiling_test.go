@@ -164,17 +164,15 @@ func TestProcessOutsideGroupSharesGroupsRateLimit(t *testing.T) {
 	require.Positive(t, guest.lanes[0].sent)
 }
 
-func TestRateLimitShareIsReservedForMemberOnOlderVersion(t *testing.T) {
+func TestRateLimitShareIsReservedForMemberThatRequestsNone(t *testing.T) {
 	s := newSimulation(t, 1, "900/s", true)
-	s.seats = []string{"old"}
+	s.seats = []string{"silent"}
 	s.group(flood, 0)
 	require.InEpsilon(t, 3000, s.measure(5*time.Second), 0.03)
-	require.True(t, slices.ContainsFunc(s.log, func(e state.Entry) bool { return e.Report.Demand["slow"] == state.Backlog }))
 
-	// The old member shares by the reported demand, so it now takes half.
-	s.log = append(s.log, state.Entry{Report: &state.Report{Member: "old", Demand: map[string]float64{"slow": state.Backlog}}})
+	s.log = append(s.log, state.Entry{Report: &state.Report{Member: "silent", Demand: map[string]float64{"slow": state.Backlog}}})
 	s.run(time.Second)
-	require.LessOrEqual(t, s.measure(2*time.Second), 600)
+	require.InEpsilon(t, 3000, s.measure(5*time.Second), 0.03)
 }
 
 func TestRateAllowanceUnusedByBlockedLaneGoesToOthers(t *testing.T) {

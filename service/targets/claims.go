@@ -79,12 +79,8 @@ func (w window) needsReports() bool { return w.length > startWait }
 // maxInFlight returns the most unacknowledged records that this process may have for a target: the rate limit divided by the
 // number of owners. If a slow broker holds up this member's reports, the other members reserve only that share for it. More
 // unacknowledged records could then exceed the limit when the broker appends them.
-func (l *Limiter) maxInFlight(lim *limit, now time.Duration) int {
-	most := cmp.Or(l.seats.ownerPart(lim, l.seats.own), lim.n)
-	if l.besideOlder(now) {
-		return cmp.Or(lim.part(l.seats.own, len(l.seats.names)), most)
-	}
-	return most
+func (l *Limiter) maxInFlight(lim *limit) int {
+	return cmp.Or(l.seats.ownerPart(lim, l.seats.own), lim.n)
 }
 
 // claims returns the pages of this member's next report, with the shares of the rate limits that it requests, or nil if it
@@ -118,7 +114,7 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	}
 	promoted := wasQuiet && now-l.seats.joined > startWait
 	l.sequence++
-	if !l.beyondPart(now) {
+	if !l.beyondPart() {
 		l.reportedOwners = len(l.seats.owners)
 	}
 	pages = l.newPages(role, promoted)
@@ -177,21 +173,16 @@ func (l *Limiter) noteSharing(lim *limit, now time.Duration) {
 	lim.sharedAt = now
 }
 
-// capacity returns how much of a target's limit the reporting members may divide among themselves. That is the whole limit,
+// capacity returns how much of a limit the reporting members may divide among themselves. That is the whole limit,
 // minus the part of each owner that does not report (l.silent), and what else is reserved.
-func (l *Limiter) capacity(target string, lim *limit, now time.Duration) int {
+func (l *Limiter) capacity(lim *limit, now time.Duration) int {
+	if len(l.silent) > 0 && lim.n < len(l.seats.owners) {
+		return 0
+	}
 	n := lim.n - l.reserved(lim, now)
 	for _, i := range l.silent {
 		reported := l.senders[l.seats.names[i]].reportedPart(lim, len(l.seats.owners))
 		n -= max(l.seats.ownerPart(lim, i), reported)
-	}
-	switch _, demanded := l.demanded[target]; {
-	case len(l.silent) == 0:
-	case lim.n < len(l.seats.owners), demanded && l.seats.own < 0:
-		return 0
-	case demanded:
-		// Use only our equal part of the limit: a member of release 0.2.0 that sends to this target may exceed its own part.
-		n = min(n, max(lim.part(l.seats.own, len(l.seats.names)), 1))
 	}
 	return max(n, 0)
 }
@@ -224,7 +215,7 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 			needs = append(needs, need{min(other.Need, lim.n), other.Ticket, p.Process})
 		}
 	}
-	share, spare := fairShare(l.capacity(target, lim, now), needs, l.process)
+	share, spare := fairShare(l.capacity(lim, now), needs, l.process)
 	c.Count = share
 	if now-b.asked <= idleAfter && lim.n > 1 {
 		// Add only this member's fraction of the spare capacity, which no member needs now. The rest stays free, so that a member
@@ -290,7 +281,7 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 			continue
 		}
 		claimed, over, until := l.held(target, b.limit, now)
-		free := int64(l.capacity(target, b.limit, now)) - claimed
+		free := int64(l.capacity(b.limit, now)) - claimed
 		b.granted = max(b.at(now), int(max(min(int64(b.claimed), free-over), 0)))
 		b.later = int(max(min(int64(b.claimed), free), 0))
 		b.laterAt = until

@@ -99,7 +99,7 @@ func (g *Guest) Shared() bool {
 	return reading && !l.fallback
 }
 
-// Silent returns the owners that have not recently written a rate-limit report, such as those of release 0.2.0. Each keeps an
+// Silent returns the owners that have not recently written a rate-limit report. Each keeps an
 // equal part of every limit, which can leave nothing for the Guest. Just after the Guest starts, Silent returns all owners.
 func (g *Guest) Silent() (names []string) {
 	l := g.member.Limiter

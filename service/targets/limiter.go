@@ -47,18 +47,14 @@ type Limiter struct {
 	pages    pageSizes
 	seats    seats
 
-	peers    map[string]*peer         // the last report of each other process, by process id
-	silent   []int                    // the indexes in seats.names of the owners with no recent rate-limit report
-	demanded map[string]time.Duration // by target: when a member that requests no shares (0.2.0) last reported sending to it
-	relayed  map[string]time.Duration // by target without a limit here: until when a stopped process's record counts against its limit
-	offset   int64                    // the state topic offset of the last report read
+	peers   map[string]*peer         // the last report of each other process, by process id
+	silent  []int                    // the indexes in seats.names of the owners with no recent rate-limit report
+	relayed map[string]time.Duration // by target without a limit here: until when a stopped process's record counts against its limit
+	offset  int64                    // the state topic offset of the last report read
 
 	senders        map[string]sender // by member
 	silentFormer   []int             // the indexes in seats.names of the senders that have neither partitions nor a recent report
-	unheardAt      time.Duration     // when any member, even a standby, was last found without a recent report
 	reportedOwners int               // see state.Limits.Owners
-	olderAt        time.Duration     // when a process of a release up to 0.4.0 last reported
-	olderInSlots   int               // how many owners of such a release may be using time slots, although they report
 	owesReports    bool              // the others may keep a part free for this member until it reports as a standby
 	reportUntil    time.Duration     // until when this member reports even as a standby
 	quiet          bool              // this member writes no reports, because it is a standby
@@ -76,9 +72,9 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 	l := &Limiter{
 		targets: targets, group: group, wall: time.Now, boot: boottime.Now, process: rand.Text(), wake: make(chan struct{}, 1),
 		limits: make([]limit, len(targets.Limits)), buckets: map[string]*bucket{}, seats: seats{own: -1},
-		peers: map[string]*peer{}, demanded: map[string]time.Duration{}, relayed: map[string]time.Duration{},
+		peers: map[string]*peer{}, relayed: map[string]time.Duration{},
 		unread: longAgo, readBack: longAgo, lentUntil: longAgo,
-		senders: map[string]sender{}, unheardAt: longAgo, olderAt: longAgo, reportUntil: longAgo, resumed: make(chan struct{}, 1),
+		senders: map[string]sender{}, reportUntil: longAgo, resumed: make(chan struct{}, 1),
 	}
 	for i := range l.limits {
 		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: longAgo, sharedAt: longAgo}
@@ -122,7 +118,7 @@ func (l *Limiter) stopped(target string) (scheduler.Limit, bool) {
 	pauses := l.pauses.Load()
 	if pauses == nil || behind {
 		// It is not known yet which targets are paused, so allow no records. Do not report this target as paused: the
-		// partition would wait longer before asking again, and would switch its commit metadata to a newer format (ds2).
+		// partition would wait longer before asking again, and would allow its commits a larger format (offset.DS2AllLanes).
 		return scheduler.Limit{}, true
 	}
 	_, paused := pauses.Of(target)
@@ -202,7 +198,7 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
 	l.observe(now)
 	allowance := l.allowance(b, now)
-	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit, now), now)
+	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit), now)
 	if allowance == 0 && !b.announced {
 		b.announced = true
 		l.signal()
@@ -212,29 +208,22 @@ func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (i
 
 func (l *Limiter) signal() { wait.Signal(l.wake) }
 
-// demand returns this member's sending rate for each rate-limited target. Members of release 0.2.0 divide the limits by
-// these rates. It also deletes the buckets of idle targets; active says whether any buckets are left.
-func (l *Limiter) demand(now time.Duration) (demand map[string]float64, active bool) {
+// dropIdle deletes the buckets of idle targets, and the senders that have stopped waiting. active says whether any buckets are left.
+func (l *Limiter) dropIdle(now time.Duration) (active bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.limits) == 0 {
-		return nil, false
+		return false
 	}
 	l.observe(now)
-	demand = map[string]float64{}
 	for target, b := range l.buckets {
-		switch used := b.used(now); {
-		case b.idle(now):
+		b.queue.scan(now)
+		if b.idle(now) {
 			delete(l.buckets, target)
 			l.pages[b.page]--
-		case len(l.buckets) > state.MaxDemands/2: // With this many targets, a report has room only for the share requests, not for the rates too.
-		case b.queue.waiting(1, now) > 0:
-			demand[target] = state.Backlog
-		case used > 0 && now-b.asked < idleAfter:
-			demand[target] = b.limit.rate(used)
 		}
 	}
-	return demand, len(l.buckets) > 0
+	return len(l.buckets) > 0
 }
 
 // setFallback notes whether this member is unable to write its reports, and whether it knows that the state topic exists.

@@ -48,7 +48,7 @@ func TestRecordCountsAgainstRateLimitForOneWindowAfterAck(t *testing.T) {
 		return may
 	}
 	require.Equal(t, 1, send(0))
-	l.demand(time.Minute)
+	l.dropIdle(time.Minute)
 	require.Zero(t, send(time.Minute))
 	m.End(1, true)
 	require.Zero(t, send(61*time.Second))
@@ -104,6 +104,5 @@ func TestLimiterKeepsABoundedNumberOfTokenBuckets(t *testing.T) {
 	may, _ := l.Take("slow-late", math.MaxInt32, time.Second)
 	require.Equal(t, 11, may, "further targets are still limited, and still served")
 	l.settle(time.Second)
-	_, active := l.demand(2 * idleAfter)
-	require.False(t, active)
+	require.False(t, l.dropIdle(2*idleAfter))
 }

@@ -47,25 +47,11 @@ func (l *Limiter) receive(e state.Entry, live bool, now time.Duration) {
 	r := e.Report.Limits
 	switch {
 	case r == nil:
-		l.noteDemand(e.Report, read)
 	case r.Process == l.process: // The first page is written last.
 		l.grant(r.Sequence, now)
 	case l.isFurtherPage(r.Process):
 	default:
 		l.notePeer(&peer{Limits: r, offset: e.Offset, read: read, heard: heard, sending: read + grantTime}, now)
-	}
-}
-
-// noteDemand remembers the targets for which another member has records to send. It is for reports that name targets but request
-// no share of their rate limits, such as those from release 0.2.0.
-func (l *Limiter) noteDemand(r *state.Report, read time.Duration) {
-	if r.Member == l.seats.member {
-		return
-	}
-	for target := range r.Demand {
-		if _, known := l.demanded[target]; known || len(l.demanded) < maxBuckets {
-			l.demanded[target] = read
-		}
 	}
 }
 
@@ -152,18 +138,11 @@ func (l *Limiter) findSilent(now time.Duration) {
 		if i == l.seats.own || heard[name] {
 			continue
 		}
-		l.unheardAt = now
 		if l.seats.owns(name) {
 			l.silent = append(l.silent, i)
 		} else if _, former := l.senders[name]; former {
 			l.silentFormer = append(l.silentFormer, i)
 		}
-	}
-	// An older release takes to time slots even for a silent standby. Afterwards it needs time to report what it sent in them.
-	l.olderInSlots = 0
-	viewsDiffer := l.besideOlder(now) && !l.seats.mixed
-	if viewsDiffer && now-l.unheardAt < 2*grantTime {
-		l.olderInSlots = l.ownersIn("")
 	}
 }
 
@@ -174,7 +153,6 @@ func (l *Limiter) survey(now time.Duration) {
 	for _, b := range l.buckets {
 		b.inherited = longAgo // Count stopped processes' sends anew below, because one of them may have reported again.
 	}
-	maps.DeleteFunc(l.demanded, func(_ string, at time.Duration) bool { return now-at > silentAfter })
 	maps.DeleteFunc(l.peers, func(_ string, p *peer) bool {
 		switch {
 		case now-p.heard < silentAfter && slices.Contains(l.seats.names, p.Seat):

@@ -77,7 +77,7 @@ func (r *reporter) turn(ctx context.Context) (busy bool) {
 		next.Checkpoint = r.checkpoint
 	}
 	r.mu.Unlock()
-	next.Demand, busy = r.Limiter.demand(r.now())
+	busy = r.Limiter.dropIdle(r.now())
 	if !reading {
 		r.last = state.Report{} // Report again once the state topic can be read, because it may have been recreated.
 	}

@@ -23,7 +23,7 @@ const (
 type seats struct {
 	names    []string // sorted
 	owners   []string // those of names that have partitions
-	mixed    bool     // some member is of a release up to 0.4.0, so this process acts like one, and owners has all names
+	unowned  bool     // no member is known to have partitions, so owners has all names
 	own      int      // the index of this process in names, or -1 if it is not a member (a Guest)
 	member   string   // this process's member id
 	known    bool     // names is up to date for the group's current generation
@@ -33,7 +33,7 @@ type seats struct {
 
 func (s *seats) same(other *seats) bool {
 	sameMembers := slices.Equal(s.names, other.names) && slices.Equal(s.owners, other.owners)
-	return sameMembers && s.member == other.member && s.mixed == other.mixed
+	return sameMembers && s.member == other.member && s.unowned == other.unowned
 }
 
 // limit is one entry of targets.limits, with the state that all targets under that entry share.
@@ -65,7 +65,7 @@ func (l *Limiter) observe(now time.Duration) {
 	next := seats{names: names, owners: owners, own: own, member: l.group.MemberID(), known: true, observed: now, joined: s.joined}
 	if len(owners) == 0 && len(names) > 0 {
 		next.owners = names
-		next.mixed = true
+		next.unowned = true
 	}
 	if !known || next.same(s) {
 		return
@@ -117,7 +117,7 @@ func (l *Limiter) delayClaims(lim *limit, next *seats, silentLeft []int, now tim
 // delayPart keeps this member's default share from growing until the others' records from before the change have left the window.
 func (l *Limiter) delayPart(lim *limit, next *seats, now time.Duration) {
 	s := &l.seats
-	mayHaveStoodBy := s.standby() || s.mixed && !next.mixed
+	mayHaveStoodBy := s.standby() || s.unowned && !next.unowned
 	switch {
 	case next.member != s.member, mayHaveStoodBy:
 		lim.settling = 0

@@ -49,9 +49,8 @@ type simulation struct {
 	log       []state.Entry
 	compacted int // a new reader starts at this index of log
 
-	partitions  int  // 0: one for each member
-	startsOlder bool // new processes act as release 0.4.0
-	olderSeats  map[string]bool
+	partitions int  // 0: one for each member
+	unassigned bool // no member gets a partition
 
 	seats     []string
 	owners    []string
@@ -68,18 +67,16 @@ type batch struct {
 type process struct {
 	s        *simulation
 	name, id string // name is empty for a guest
-	older    bool   // like release 0.4.0, it neither writes nor reads roles, and takes all members for owners
 	reporter reporter
 	lanes    []*lane
 
 	seats, owners        []string      // the group as this process knows it
 	noticesAt, knowsAt   time.Duration // when it notices the last change of the group, and learns the new members
-	mixed                bool          // it knows of a member of release 0.4.0
-	describesAt          time.Duration
 	stalledUntil         time.Duration
 	blockedUntil         time.Duration // the broker appends none of the process's records and reports before this time
 	inFlight, answered   []batch       // the first have the time at which they are appended
 	cannotWrite          bool
+	omitsRole            bool // like release 1.0.0, it reports no role while the group has no owners
 	writesOneRecord      bool // the further records of a report fail
 	position             int
 	readAt               time.Duration
@@ -101,15 +98,14 @@ type lane struct {
 func newSimulation(t *testing.T, seed uint64, rate string, topic bool) *simulation {
 	c := config.Default()
 	c.Targets.Limits = []config.TargetLimit{limitOf(t, rate)}
-	return &simulation{t: t, olderSeats: map[string]bool{}, r: rand.New(rand.NewPCG(seed, 1)), config: c, step: minRetry, topic: topic, latency: 15 * time.Millisecond}
+	return &simulation{t: t, r: rand.New(rand.NewPCG(seed, 1)), config: c, step: minRetry, topic: topic, latency: 15 * time.Millisecond}
 }
 
 func (s *simulation) upTo(d time.Duration) time.Duration { return time.Duration(s.r.Int64N(int64(d))) }
 
 // start starts a process with one lane for each arrival rate. It joins the group, unless its name is empty or is there already.
 func (s *simulation) start(name string, arrivals ...float64) *process {
-	p := &process{s: s, name: name, older: s.startsOlder, id: name + "-" + strconv.Itoa(s.r.Int())}
-	s.olderSeats[name] = p.older
+	p := &process{s: s, name: name, id: name + "-" + strconv.Itoa(s.r.Int())}
 	m := NewMember(s.config, connection.Options{}, nil, p, zap.NewNop())
 	skew := s.upTo(minSlot / 4)
 	m.Limiter.process, m.Limiter.wall = p.id, func() time.Time { return epoch.Add(s.now + skew) }
@@ -139,7 +135,7 @@ func (s *simulation) rebalance(seats []string) {
 	s.owners = slices.DeleteFunc(slices.Clone(s.owners), func(name string) bool { return !slices.Contains(seats, name) })
 	for _, name := range seats {
 		vacant := s.partitions == 0 || len(s.owners) < s.partitions
-		if vacant && !slices.Contains(s.owners, name) {
+		if vacant && !s.unassigned && !slices.Contains(s.owners, name) {
 			s.owners = append(s.owners, name)
 		}
 	}
@@ -148,7 +144,6 @@ func (s *simulation) rebalance(seats []string) {
 		if p.noticesAt <= s.now {
 			p.noticesAt = s.now + s.upTo(100*time.Millisecond)
 		}
-		p.describesAt = 0
 		p.knowsAt = p.noticesAt + s.upTo(100*time.Millisecond)
 	}
 }
@@ -168,24 +163,15 @@ func (p *process) Seats() ([]string, []string, int, bool) {
 	if p.s.now >= p.knowsAt {
 		p.seats = p.s.seats
 		p.owners = p.s.owners
-		// A restart in place shows only in the next description of the group.
-		if p.s.now >= p.describesAt {
-			p.describesAt = p.s.now + 10*time.Second
-			p.mixed = slices.ContainsFunc(p.seats, func(name string) bool { return p.s.olderSeats[name] })
-		}
 	}
-	owners := p.owners
-	if p.older || p.mixed {
-		owners = nil
-	}
-	return p.seats, owners, slices.Index(p.seats, p.name), p.s.now >= p.knowsAt || p.s.now < p.noticesAt && p.seats != nil
+	return p.seats, p.owners, slices.Index(p.seats, p.name), p.s.now >= p.knowsAt || p.s.now < p.noticesAt && p.seats != nil
 }
 
 func (p *process) write(_ context.Context, e state.Entry) (int64, error) {
 	if p.cannotWrite || p.writesOneRecord && p.writing != nil {
 		return 0, io.EOF
 	}
-	if p.older && e.Report.Limits != nil {
+	if p.omitsRole && len(p.owners) == 0 && e.Report.Limits != nil {
 		e.Report.Limits.Role = ""
 	}
 	e.Timestamp = epoch.Add(p.s.now).UnixMilli()
@@ -199,10 +185,6 @@ func (p *process) receive(live bool) {
 	if e.Report = &report; report.Limits != nil {
 		limits := *report.Limits
 		report.Limits, limits.Claims = &limits, maps.Clone(limits.Claims)
-		if p.older {
-			limits.Role = state.RoleOwner
-			limits.Promoted = false
-		}
 	}
 	p.reporter.Limiter.receive(e, live, p.s.now)
 }

@@ -9,14 +9,8 @@ import (
 )
 
 // A standby is a member without partitions. It sends nothing, so it writes no reports, and no part of a limit stays free for it.
-//
-// Releases up to 0.4.0 know no standbys, so there are none while the group has such a member. But their processes can also appear
-// without a rebalance: as a replay, or as a static member that is rolled back. Their reports give them away. And what a member
-// sends without reports is still its part among all members, as they expect.
 
 const (
-	// olderFor is how long after its last report a process of such an older release counts as present.
-	olderFor = 10 * time.Second
 	// formerOwnerFor is how long a part stays free for a member that has lost its partitions, unless it reports that it has no
 	// records in flight. It is longer than a broker takes to answer or time out a write.
 	formerOwnerFor = time.Minute
@@ -28,7 +22,6 @@ const (
 type sender struct {
 	at       time.Duration // when it last reported or had partitions
 	wasOwner bool          // its last report had state.RoleOwner
-	older    bool          // its last report had no role
 	owners   int           // as in its last report
 }
 
@@ -59,26 +52,21 @@ func (s *seats) ownerPart(lim *limit, index int) int {
 	return lim.part(slices.Index(s.owners, s.names[index]), len(s.owners))
 }
 
-func (l *Limiter) besideOlder(now time.Duration) bool { return now-l.olderAt < olderFor }
-
 // noteRole records what a report says about its writer.
 func (l *Limiter) noteRole(p *peer) {
-	if p.Role == "" {
-		l.olderAt = max(l.olderAt, p.read)
-	}
 	_, known := l.senders[p.Seat]
 	switch {
 	case p.Role == state.RoleStandby:
 		delete(l.senders, p.Seat)
 	case known || len(l.senders) < maxPeers:
-		l.senders[p.Seat] = sender{at: p.read, wasOwner: p.Role == state.RoleOwner, older: p.Role == "", owners: p.Owners}
+		l.senders[p.Seat] = sender{at: p.read, wasOwner: p.Role == state.RoleOwner, owners: p.Owners}
 	}
 }
 
 // beyondPart reports whether records that were handed over under a larger part are still in flight.
-func (l *Limiter) beyondPart(now time.Duration) bool {
+func (l *Limiter) beyondPart() bool {
 	for _, b := range l.buckets {
-		if b.taken > l.maxInFlight(b.limit, now) {
+		if b.taken > l.maxInFlight(b.limit) {
 			return true
 		}
 	}
@@ -87,39 +75,23 @@ func (l *Limiter) beyondPart(now time.Duration) bool {
 
 // role returns the role for this process's next report.
 func (l *Limiter) role(now time.Duration) state.Role {
-	beyondPart := l.beyondPart(now)
 	counting := false
 	for _, b := range l.buckets {
 		counting = counting || b.used(now) > 0
 	}
-	switch {
-	case l.seats.mixed && !beyondPart:
-		return ""
-	case l.seats.standby() && !counting:
+	if l.seats.standby() && !counting {
 		return state.RoleStandby
-	case l.besideOlder(now) && !beyondPart:
-		return state.RoleMember
 	}
 	return state.RoleOwner
 }
 
 // mustReport reports whether a process in the given role writes a report now.
 func (l *Limiter) mustReport(role state.Role, now time.Duration) bool {
-	// An older process needs the standbys' reports to use their parts. But it keeps too little free for an owner that falls silent,
-	// so the owners must first have lowered their records in flight.
-	lowered := func() bool { return l.ownersIn(state.RoleOwner) == 0 }
-	stillIdle := l.quiet && len(l.buckets) == 0
-	if l.seats.mixed && stillIdle {
-		return lowered()
-	}
 	if role != state.RoleStandby || l.owesReports {
 		l.owesReports = false
 		l.reportUntil = now + silentAfter // Several reports as a standby follow, for the members that notice the rebalance late.
 	}
-	if now < l.reportUntil {
-		return true
-	}
-	return l.besideOlder(now) && lowered()
+	return now < l.reportUntil
 }
 
 // delayRead waits if this member writes no reports, so that it fetches the others' together and not one by one.
@@ -137,39 +109,14 @@ func (l *Limiter) delayRead(ctx context.Context) {
 	}
 }
 
-// ownersIn counts the other owners whose last report has the given role.
-func (l *Limiter) ownersIn(role state.Role) (n int) {
-	last := map[string]*peer{}
-	for _, p := range l.peers {
-		if other := last[p.Seat]; other == nil || p.offset > other.offset {
-			last[p.Seat] = p
-		}
-	}
-	if l.seats.own >= 0 {
-		delete(last, l.seats.names[l.seats.own]) // That is this process's predecessor.
-	}
-	for name, p := range last {
-		if p.Role == role && l.seats.owns(name) {
-			n++
-		}
-	}
-	return n
-}
-
 // reserved returns how much of a limit stays free for records that no claim covers, other than those of silent owners.
 func (l *Limiter) reserved(lim *limit, now time.Duration) (n int) {
 	for _, i := range l.silentFormer {
-		switch s := l.senders[l.seats.names[i]]; {
-		case s.wasOwner:
+		if s := l.senders[l.seats.names[i]]; s.wasOwner {
 			n += max(lim.part(0, len(l.seats.owners)), s.reportedPart(lim, len(l.seats.owners)))
-		case s.older: // It would use its part or its time slot as soon as it got a partition.
-			n += max(lim.part(i, len(l.seats.names)), 1)
-		default:
+		} else {
 			n += lim.part(0, len(l.seats.names))
 		}
-	}
-	if lim.n < len(l.seats.names) {
-		n += l.olderInSlots
 	}
 	if now < lim.leftUntil {
 		n += lim.left

@@ -145,66 +145,29 @@ func TestOwnerThatReturnsAsStandbyKeepsNoPart(t *testing.T) {
 	require.InEpsilon(t, 1000, s.measure(10*time.Second), 0.02)
 }
 
-// Neither a rollback in place nor a replay causes a rebalance.
-func TestStandbysReportWhileAnOlderProcessDoes(t *testing.T) {
+func TestLimitHoldsWhileTheGroupLosesAndRegainsItsOwners(t *testing.T) {
 	for rate, want := range map[string]int{"3/s": 30, "100/s": 1000} {
-		for _, name := range []string{"0", ""} {
+		for _, gap := range []time.Duration{300 * time.Millisecond, 3 * time.Second, 15 * time.Second} {
 			s := simulateStandbys(t, 1, rate, 2, 5)
-			if name != "" {
-				s.kill(s.processes[0])
-			}
-			old := s.startOlder(name, flood)
+			s.processes[0].omitsRole = true
+			s.processes[3].omitsRole = true
+			s.start("", 0)
+			s.floodAll()
 			s.run(warmUp)
-			require.InEpsilon(t, want, s.measure(10*time.Second), 0.1, "%s, seat %q", rate, name)
-			s.kill(old)
-			s.dropDead()
-			s.run(olderFor + time.Second)
-			require.Equal(t, 2*5, s.reportsIn(5*time.Second))
+
+			s.unassigned = true
+			s.owners = nil
+			s.rebalance(s.seats)
+			s.run(gap)
+			s.unassigned = false
+			s.owners = []string{"3", "4"}
+			s.rebalance(s.seats)
+			s.run(2 * warmUp)
+			require.InEpsilon(t, want, s.measure(10*time.Second), 0.1, "%s after %v", rate, gap)
 		}
 	}
 }
 
-func TestLimitHoldsWhileASilentStandbyPutsAnOlderOwnerInTimeSlots(t *testing.T) {
-	s := simulateStandbys(t, 1, "3/s", 2, 5)
-	s.kill(s.processes[4])
-	s.kill(s.processes[0])
-	old := s.startOlder("0", 0.2) // It seldom waits, so the other owner sees no need to share.
-	for _, p := range s.processes {
-		p.describesAt = s.now + time.Hour
-	}
-	s.processes[0].lanes[0].arrivals = flood
-	s.measure(3 * time.Minute)
-	require.Positive(t, old.lanes[0].sent)
-}
-
-func TestLimitHoldsIfASilentStandbyOfAnOlderReleaseTakesOver(t *testing.T) {
-	s := simulateStandbys(t, 1, "100/s", 2, 3)
-	old := s.startOlder("old", flood)
-	old.cannotWrite = true
-	s.floodAll()
-	s.run(10 * time.Second)
-	s.movePartition(0, "old")
-	s.measure(5 * time.Second)
-	require.Positive(t, old.lanes[0].sent)
-}
-
-func TestLimitHoldsIfAnOlderProcessStartsWhileAnOwnersWritesAreBlocked(t *testing.T) {
-	for _, name := range []string{"1", ""} {
-		s := simulateStandbys(t, 1, "100/s", 2, 6)
-		s.processes[0].lanes[0].arrivals = flood
-		s.run(2 * time.Second)
-		s.processes[0].blockedUntil = s.now + 20*time.Second
-		s.run(time.Second)
-		if name != "" {
-			s.kill(s.processes[1])
-		}
-		old := s.startOlder(name, flood)
-		s.measure(30 * time.Second)
-		require.Positive(t, old.lanes[0].sent)
-	}
-}
-
-// In every second run, a third of the processes start as release 0.4.0.
 func TestRateLimitHoldsWithStandbysUnderRandomFaults(t *testing.T) {
 	rates := []string{"1/s", "2/s", "3/s", "30/m", "2.5/s", "40/s", "1000/s"}
 	for seed := range testseed.Range(t, 28) {
@@ -217,7 +180,6 @@ func TestRateLimitHoldsWithStandbysUnderRandomFaults(t *testing.T) {
 			}
 			s.run(warmUp)
 			for range 25 {
-				s.startsOlder = seed%2 == 1 && s.r.IntN(3) == 0
 				s.disturb()
 				if len(s.seats) > 0 && s.r.IntN(4) == 0 {
 					s.movePartition(s.r.IntN(len(s.owners)), s.seats[s.r.IntN(len(s.seats))])
@@ -247,12 +209,6 @@ func (s *simulation) movePartition(i int, to string) {
 		s.owners[i] = to
 		s.rebalance(s.seats)
 	}
-}
-
-func (s *simulation) startOlder(name string, arrivals ...float64) *process {
-	s.startsOlder = true
-	defer func() { s.startsOlder = false }()
-	return s.start(name, arrivals...)
 }
 
 func TestLimitHoldsIfMembersJoinWhileAnOwnersWritesAreBlocked(t *testing.T) {

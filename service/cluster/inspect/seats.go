@@ -27,7 +27,7 @@ func Seats(group preflight.Group, id string, limited []string) (names []string, 
 }
 
 // Owners returns those of the names from Seats whose members have partitions. It returns none if every member needs a part of the
-// limits: one of a release up to 0.4.0 uses its part as soon as it gets a partition.
+// limits, because one does not announce that it can stand by.
 func Owners(group preflight.Group, names []string) (owners []string) {
 	for _, m := range group.Members {
 		name := cmp.Or(m.InstanceID, m.ID)
@@ -51,7 +51,7 @@ func Rebalancing(group preflight.Group) bool {
 // sharers returns the members that may limit the same targets as the patterns, directly or through other members. All of them
 // get the same result, so that their shares add up to the limit.
 //
-// If one member's patterns are unknown, sharers returns all members: releases up to 0.3.0 divide a limit among all.
+// If one member's patterns are unknown, sharers returns all members, because that one may limit any target.
 func sharers(members []preflight.Member, patterns []string) (found []preflight.Member) {
 	unknown := func(m preflight.Member) bool { return m.Subscription == nil || !m.Subscription.LimitedKnown }
 	if slices.ContainsFunc(members, unknown) {

@@ -80,5 +80,5 @@ func TestOwnersAreTakenOnlyFromAFinishedAssignment(t *testing.T) {
 	group.State = "Stable"
 	require.Equal(t, []string{"0"}, owners(group))
 	group.Members[1].Subscription.Standby = false
-	require.Empty(t, owners(group), "beside release 0.4.0")
+	require.Empty(t, owners(group), "beside a member that cannot stand by")
 }

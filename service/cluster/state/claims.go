@@ -12,26 +12,26 @@ const maxCount = 1_000_000_000
 
 // Limits is the part of a Report in which a process requests shares of the rate limits. By writing it, a member
 // gives up its default share of every limit (the limit divided by the number of members), and keeps only what it
-// requests. Release 0.2.0 ignores it.
+// requests.
 type Limits struct {
 	Process  string           `json:"process"`        // random, and new at each start
 	Seat     string           `json:"seat,omitempty"` // the member's instance id, or else its member id; empty for a non-member
 	Sequence int64            `json:"seq"`            // increases by one with each report of the process
 	Claims   map[string]Claim `json:"claims,omitempty"`
 	Role     Role             `json:"role,omitempty"`
-	// Owners is the number by which a process with RoleOwner divides the limits. Releases up to 0.5.0 leave it zero and ignore it.
+	// Owners is the number by which a process with RoleOwner divides the limits, or 0 if the report does not say.
 	Owners int `json:"owners,omitempty"`
 	// Promoted marks the first report of a process that has been a standby for a while, and so has not just replaced another.
 	Promoted bool `json:"promoted,omitempty"`
 }
 
-// Role says how many records a process may have in flight if its reports stop. Releases up to 0.4.0 leave it empty and ignore it.
+// Role says how many records a process may have in flight if its reports stop. Any other value than these, such as
+// "member" or none, means each limit divided by all members. Release 1.0.0 writes those in and after a group without owners.
 type Role string
 
 // The roles of a process.
 const (
 	RoleOwner   Role = "owner"   // each limit divided by the members that have partitions
-	RoleMember  Role = "member"  // each limit divided by all members, as those releases expect
 	RoleStandby Role = "standby" // none
 )
 

@@ -28,7 +28,7 @@ const (
 
 	// MaxText limits a pause's reason and author, in bytes.
 	MaxText = 500
-	// MaxDemands is the most targets in Report.Demand.
+	// MaxDemands is the most targets in Report.Demand, and in Limits.Claims.
 	MaxDemands = 1024
 	// maxValue limits a record value in bytes. It is above the largest valid report.
 	maxValue = 512 << 10
@@ -51,13 +51,13 @@ type Pause struct {
 	Except []string `json:"-"`
 }
 
-// Report is a member's message to the group. It confirms pauses and gives the member's sending rates.
+// Report is a member's message to the group. It confirms pauses and requests shares of the rate limits.
 type Report struct {
 	Member string `json:"member"` // the member's id in the consumer group
 	// Applied is the offset in the state topic below which the member obeys every pause and resume.
 	Applied int64 `json:"applied"`
-	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. Members of release 0.2.0 use it
-	// to divide the limits; later ones use Limits.
+	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. It is no longer written or
+	// used, but stored reports have it.
 	Demand map[string]float64 `json:"demand,omitempty"`
 	Limits *Limits            `json:"limits,omitempty"`
 	// Checkpoint repeats all pauses now and then; see Reader.Checkpoint.
