@@ -120,8 +120,7 @@ func parse(metadata string) (*Set, []layout, error) {
 			if !s.readReadings(&seg) {
 				return nil, nil, fmt.Errorf("%w: segment %d", ErrDamaged, i+1)
 			}
-		case seg.listsForNulls() && s.readings.Known():
-			s.listing.done = seg.done
+		case seg.listsForNulls() && s.readings.Known(): // Only a reader that ignores Readings needs this list.
 		case seg.isPointer():
 			s.readPointer(&seg)
 		default:

@@ -269,6 +269,10 @@ func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(dst, s.horizon.Due-done.Due), done.Offset-offset)
 }
 
+// encode returns the set as commit metadata of at most limit characters. It also returns the offset from which completed records
+// had to be left out to fit.
+func (s *Set) encode(limit int) (string, int64) { return s.withReadings().encodePlain(limit) }
+
 // encodePlain returns the set as commit metadata of at most limit characters, and the first offset that it left out to fit.
 // Unlike encode, it does not add the extra segment that says how record headers were parsed (Readings).
 func (s *Set) encodePlain(limit int) (string, int64) {

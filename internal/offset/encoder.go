@@ -54,7 +54,6 @@ func (enc *encoder) header() *Set {
 	s.receipts = enc.cancels.receipts
 	if enc.readings.Known() {
 		s.readings = enc.readings.Readings
-		s.listing = enc.listing()
 	}
 	s.skips = clip(enc.skips.restored, enc.low, maxOffset)
 	s.skipsDone = later(enc.order.done, enc.skips.done)

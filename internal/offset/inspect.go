@@ -78,7 +78,7 @@ func Inspect(metadata string) (Info, error) {
 		Skippable: length(s.skips), Reached: s.Reached(), Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
 	}
 	if x := s.exact; x != nil {
-		info.Progress = &ProgressInfo{Position: x.end, Records: x.chain.records, Last: x.last.Address, RollbackHolds: x.rollbackHold != nil || s.listing.partial}
+		info.Progress = &ProgressInfo{Position: x.end, Records: x.chain.records, Last: x.last.Address, RollbackHolds: x.rollbackHold != nil || s.heldForNulls}
 		if x.lastDue != noKey {
 			info.Progress.Horizon = new(x.lastDue)
 		}

@@ -344,7 +344,6 @@ func (j *Journal) set(limit int, batch []span) *Set {
 	enc := j.enc
 	s := enc.header()
 	s.exact = enc.exactSet()
-	s.listing = s.listing.completing(batch)
 	s.segments, s.exact.predictable = enc.rollbackSegments(batch, 2*limit)
 	return enc.format.restrict(s)
 }

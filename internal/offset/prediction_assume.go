@@ -18,7 +18,6 @@ func (t *Tracker) EncodeWhole(limit int, assume func()) (Encoded, bool) {
 	}
 	t.prediction.rollBack(before, shows)
 	t.holds.assumedRefusals = nil
-	t.readings.assumed = nil
 	return e, whole
 }
 
@@ -30,9 +29,6 @@ func (t *Tracker) Assume(offset, due int64, lane uint64) {
 			t.prediction.assumedPending++
 		}
 		t.holds.assumeRefusal(offset)
-		if offset < t.readings.nullsEnd {
-			t.readings.assumed = append(t.readings.assumed, offset)
-		}
 	}
 }
 

@@ -156,14 +156,11 @@ func (r Readings) NullsFrom() int64 { return r.nullsFrom }
 // Tracker.ScopeNames makes that known.
 func (r Readings) Known() bool { return r.writer == currentWriter }
 
-// readings holds a tracker's header-parsing settings (Readings). The other fields are needed to change those settings, and to
-// keep commits safe for older releases, which treat null headers differently.
+// readings holds a tracker's header-parsing settings (Readings). The other fields are needed to change those settings.
 type readings struct {
 	Readings
 
-	reached  int64   // how far the restored commit's writer had read
-	restored listing // the offsets that the restored commit listed for older releases; needed until their records are reread
-	assumed  []int64 // offsets below nullsEnd that count as done because they are in an open transaction; only in EncodeWhole
+	reached int64 // how far the restored commit's writer had read
 
 	ambiguous ambiguousRecords
 }
@@ -171,8 +168,7 @@ type readings struct {
 // restore takes the settings from primary, the committed set, which may be nil. all has every restored set.
 func (r *readings) restore(primary *Set, all []*Set) {
 	if primary != nil {
-		*r = readings{Readings: primary.storedReadings(), reached: primary.Reached(), restored: primary.listing}
-		r.restored.partial = r.restored.partial || len(all) > 1
+		*r = readings{Readings: primary.storedReadings(), reached: primary.Reached()}
 		return
 	}
 	for _, s := range all { // A set would count a record that it had accepted as complete, if that were refused now.
@@ -209,8 +205,8 @@ func (t *Tracker) PinReadings(offset int64) {
 	t.readings.pinnedEnd = max(t.readings.pinnedEnd, offset+1)
 }
 
-// MarkNull notes that a record has a null header, which was treated as absent. Release 0.2.0 and older find such a record invalid,
-// so commits must list it in case of a rollback. Call MarkNull before passing the record to Read, Keep or Advance.
+// MarkNull notes that a record has a null header, which was treated as absent. Commits say so, because the next owner must read
+// the record in the same way. Call MarkNull before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkNull(offset, timestamp int64) {
 	r := &t.readings
 	r.nullsEnd = max(r.nullsEnd, offset+1)

@@ -23,10 +23,12 @@ import (
 const (
 	readingsTag     = 0x72656164 // must be even, because the lowest bit says whether names are per-key
 	readingsVersion = 0x81       // first byte of this part of the metadata; the link to the progress topic starts with another (pointerVersion)
+	// nullsLane is a dummy lane id. In stored commits it labels a list of completed offsets for a reader that ignores Readings.
+	nullsLane = listLane + 1
 )
 
 const (
-	readingsHolds = 1 << iota // the commit's Hold is meant only for older releases; see rollback_nulls.go
+	readingsHolds = 1 << iota // only read: the commit's Hold is meant for a reader that ignores Readings
 	readingsRealHold
 	readingsStrict
 )
@@ -53,9 +55,8 @@ func readingsOfNonce(nonce uint64) Readings {
 }
 
 // withReadings returns the set with an extra first segment that stores its header-parsing settings, if a record above the
-// watermark depends on them. rollback, if not nil, makes older releases keep records waiting for an operator. It is stored as
-// the commit's Hold, and the real s.Hold moves into the extra segment.
-func (s *Set) withReadings(rollback *Hold) *Set {
+// watermark depends on them.
+func (s *Set) withReadings() *Set {
 	r := s.readings
 	if max(r.pinnedEnd, r.nullsFrom, r.nullsEnd) <= s.Offset {
 		if r.strict.from == 0 {
@@ -73,26 +74,20 @@ func (s *Set) withReadings(rollback *Hold) *Set {
 		b = binary.AppendUvarint(b, uint64(at-last))
 		last = at
 	}
-	with := *s
-	if rollback != nil {
-		with.Hold = rollback
-		b[1] = readingsHolds
-		if s.Hold != nil {
-			b[1] |= readingsRealHold
-			b = s.Hold.append(b, s.Offset)
-		}
-	}
 	if r.strict.from > 0 {
 		b[1] |= readingsStrict
 		b = binary.AppendUvarint(b, uint64(r.strict.from))
 	}
 	first := span{s.Offset, s.Offset + 1}
 	seg := segment{from: first.from, to: first.to, horizon: noKey, pending: []span{first}, lanes: lanesOf(b, s.Offset)}
+	with := *s
 	with.segments = slices.Concat([]segment{seg}, s.segments)
 	return &with
 }
 
 func (s *segment) hasReadings() bool { return s.packs(readingsVersion) }
+
+func (s *segment) listsForNulls() bool { return s.isList(nullsLane) }
 
 // readReadings unpacks the header-parsing settings that withReadings stored in seg. It ignores a segment that an older release
 // has copied from an earlier commit. It returns false if the segment is damaged.
@@ -119,7 +114,7 @@ func (s *Set) readReadings(seg *segment) bool {
 	}
 	if flags&readingsHolds != 0 {
 		s.Hold = nil
-		s.listing.partial = true
+		s.heldForNulls = true
 		if flags&readingsRealHold != 0 {
 			s.Hold = r.hold(s.Offset)
 		}

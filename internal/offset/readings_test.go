@@ -1,8 +1,6 @@
 package offset
 
 import (
-	"encoding/binary"
-	"hash/crc32"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -11,21 +9,6 @@ import (
 
 	"delay-scheduler/internal/testing/testseed"
 )
-
-func withBody(version string, body []byte) string {
-	return version + encoding.EncodeToString(binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli)))
-}
-
-// withoutReadings decodes a commit without the tag in its nonce, so that only what release 0.2.0 understands counts.
-func withoutReadings(t *testing.T, e Encoded) *Set {
-	t.Helper()
-	body, err := unwrap(e.Metadata)
-	require.NoError(t, err)
-	binary.LittleEndian.PutUint64(body[headerBytes-8:], 99)
-	s, err := Decode(withBody(e.Metadata[:len(prefix)], body), TopicID{}, e.Offset)
-	require.NoError(t, err)
-	return s
-}
 
 func takeOver(t *testing.T, e Encoded, perKey bool) *Tracker {
 	t.Helper()
@@ -122,49 +105,52 @@ func nullTimers(n int64, exact bool) *Tracker {
 	return tr
 }
 
-func TestDowngradeDoesNotSkipPendingRecordsWithNullHeaders(t *testing.T) {
-	for _, exact := range []bool{false, true} {
-		tr := nullTimers(30, exact)
-		tr.Due(0, 9000, 7)
-		var e Encoded
-		var fits bool
-		if exact {
-			e, fits = tr.Journal().Encode(4096, []int64{0}, 1000)
-		} else {
-			e, fits = tr.EncodeWhole(4096, func() { tr.Assume(0, 9000, 7) })
-		}
-		require.True(t, fits)
-
-		s := withoutReadings(t, e)
-		require.Nil(t, s.Hold)
-		old := New(Options{})
-		old.Restore(s)
-		for at := range int64(30) {
-			due := Refused
-			if at%3 == 1 { // A cancelled record may have no null header itself.
-				due = 9999
-			}
-			require.Equal(t, at == 0 || at%3 != 0, old.Read(at, due, 7, false), "exact %v, offset %d", exact, at)
+// requireNullTimers requires that a commit gives the state of nullTimers(n). A rebuild learns of cancels from the log.
+func requireNullTimers(t *testing.T, metadata string, n int64) *Set {
+	t.Helper()
+	s, err := Decode(metadata, TopicID{}, 0)
+	require.NoError(t, err)
+	require.Equal(t, n, s.readings.nullsEnd)
+	require.EqualValues(t, 500, s.readings.nullsTime)
+	tr := New(Options{})
+	tr.Restore(load(t, Encoded{Metadata: metadata}, new(memoryLog)))
+	for at := range n {
+		done := tr.Read(at, []int64{9000, 9000, 100}[at%3], 7, false)
+		if at%3 != 1 {
+			require.Equal(t, at%3 == 2, done, "offset %d", at)
 		}
 	}
+	return s
 }
 
-func TestDowngradeAwaitsOperatorIfManyRecordsHaveNullHeaders(t *testing.T) {
-	const n = 3 * (maxListedRuns + 1)
-	tr := nullTimers(n, false)
-	own := &Hold{From: 1, Below: 2, Due: 5}
-	tr.SetHold(own)
-	e := tr.Encode(4096)
-	require.Zero(t, e.Dropped)
+func TestCommitKeepsRecordsWithNullHeadersPending(t *testing.T) {
+	require.Nil(t, requireNullTimers(t, nullTimers(6147, false).Encode(4096).Metadata, 6147).Hold)
 
-	for range 2 { // The second commit is written before anything is read again.
-		require.Equal(t, &Hold{From: 0, Below: n, Due: 500}, withoutReadings(t, e).Hold)
-		s, err := Decode(e.Metadata, TopicID{}, e.Offset)
-		require.NoError(t, err)
-		require.Equal(t, own, s.Hold)
-		tr = takeOver(t, e, false)
-		tr.SetHold(s.Hold)
-		e = tr.Encode(4096)
+	e, fits := nullTimers(30, true).Journal().Encode(4096, nil, 1000)
+	require.True(t, fits)
+	require.Nil(t, requireNullTimers(t, e.Metadata, 30).Hold)
+}
+
+// The commits are of nullTimers, in the form that release 1.0.0 stores.
+func TestStoredListsAndHoldsForNullHeadersAreIgnored(t *testing.T) {
+	const head = "ds1.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAGRhZXIA"
+	for name, c := range map[string]struct {
+		rest    string
+		records int64
+		hold    *Hold
+	}{
+		"lists": {"AxgAAQAH6B4AAACBwAAAAQQAABQAHsgBOgERAEmSJAkoAR0ABAAAAAAAAAAA____________AQERANu2bRvc2AH7", 30, nil},
+		"lists, exact": {
+			"BBgAAQAH6B4AAACBwAAAAQQAABQAHsgBOgERAEmSJAkYAB4AyAAAAAAEAcD_____v04AAREB27ZtGygBHQAEAAAAAAAAAAD___________8BAREA27ZtG6uD_t8", 30, nil,
+		},
+		"hold": {"EgCGYOgHAAAYAAEA6DCDAAABgcD______78DAAEEAAAEAIMwyAGEYJCcGFY", 6147, nil},
+		"hold beside a real one": {
+			"EgCGYOgHAAAYAAEA6DCDAAADgcD_p6CggMADAAEEAAAMAIMwyAGEYAABAAAAAAAAALf-_________wH___________8BDu07-w", 6147, &Hold{From: 1, Below: 2, Due: 5},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.hold, requireNullTimers(t, head+c.rest, c.records).Hold)
+		})
 	}
 }
 

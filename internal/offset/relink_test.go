@@ -81,7 +81,7 @@ func TestRelinkKeepsHoldVerdictsAndReadings(t *testing.T) {
 		s.Nonce, s.Floor, s.receipts = 77, 900, []Receipt{{899, "\x01"}}
 		s.judgedAll, s.copies = true, verdicts{judged: 800, rejected: []span{{700, 705}}, requestEnd: 801}
 		s.readings = Readings{writer: currentWriter, perKey: true, pinnedEnd: 50, changes: []int64{20}, nullsFrom: 10, nullsEnd: 30}
-		s.listing.done, s.exact.predictable = []span{{12, 14}}, predictable
+		s.exact.predictable = predictable
 		committed, fits := s.encodeExact(4096, 1500)
 		require.True(t, fits)
 		old, other := load(t, committed, log), new(memoryLog)

@@ -80,6 +80,17 @@ func (s *Set) holdDueBy(due int64) *Hold {
 	return h.including(s.Hold)
 }
 
+// including widens the hold h so that it also covers the records of other, which may be nil. h must have no operator's decision
+// yet.
+func (h *Hold) including(other *Hold) *Hold {
+	if other != nil {
+		h.From = min(h.From, other.From)
+		h.Below = max(h.Below, other.Below)
+		h.Due = max(h.Due, other.Due)
+	}
+	return h
+}
+
 // WithoutProgress returns the set to use if the records in the progress topic are lost. It falls back on the commit's data for
 // older releases, which says what is done by due time. If the settings for due times have changed, that data is useless, so all
 // of the set's records wait for an operator (see Hold).

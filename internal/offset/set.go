@@ -45,7 +45,6 @@ type Set struct {
 	Floor int64
 
 	readings  Readings
-	listing   listing
 	receipts  []Receipt
 	copies    verdicts
 	judgedAll bool   // the commit says of every copied record below copies.judged whether it replaced its original
@@ -58,6 +57,8 @@ type Set struct {
 	// completedEnd is the offset after the highest completed record. It is zero in a set straight from Decode.
 	completedEnd int64
 	merging      bool // the set is for a temporary tracker that only shortens the commit; see ForMerging
+	// heldForNulls says that the decoded commit had a hold for readers that take a null header as empty; see readingsHolds.
+	heldForNulls bool
 	// exact lists the completed records by offset, or is nil. If it is set, s.segments is kept only for older releases.
 	exact *exactSet
 }
@@ -165,7 +166,6 @@ func (s *Set) Below(end int64) *Set {
 	cut.copies = s.copies.below(end)
 	cut.exact = s.exact.below(end)
 	cut.readings = s.readings.below(end)
-	cut.listing = s.listing.below(end)
 	cut.receipts = slices.DeleteFunc(slices.Clone(s.receipts), func(r Receipt) bool { return r.Control >= end })
 	return &cut
 }
