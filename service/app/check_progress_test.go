@@ -59,6 +59,14 @@ func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 	}
 	const before, after = time.Millisecond, 2 * time.Millisecond
 	changed, due := with(after, ""), scatter(t, b)
+	awaitRollbackHolds := func(want bool) {
+		t.Helper()
+		require.Eventually(t, func() bool {
+			info, err := offset.Inspect(testkafka.Committed(t, b, group, "a-delay")[0].Metadata)
+			holds := info.Progress != nil && info.Progress.RollbackHolds
+			return err == nil && holds == want
+		}, waitLimit, 50*time.Millisecond)
+	}
 
 	r := run(t, with(before, "false"))
 	require.Len(t, testkafka.ReadAll(t, b, "a", due, waitLimit), due)
@@ -74,15 +82,14 @@ func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 	await(changed, preflight.IDProgressCommits, preflight.Pass)
 	await(changed, preflight.IDProgressMembers, preflight.Pass)
 	await(changed, preflight.IDChangedRules, "")
-	await(changed, preflight.IDRollback, "")
 	stop(r)
 
 	r = run(t, changed)
-	require.Contains(t, await(changed, preflight.IDRollback, preflight.Pass).Found, "a-delay/0 would be held")
+	awaitRollbackHolds(true)
 	stop(r)
 
 	r = run(t, with(after, "false"))
-	await(changed, preflight.IDRollback, "")
+	awaitRollbackHolds(false)
 	stop(r)
 	require.Len(t, testkafka.ReadAll(t, b, "a", due, waitLimit), due)
 

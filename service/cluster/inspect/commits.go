@@ -10,7 +10,6 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -70,7 +69,6 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 				} else if scan := newRuleScan(s.Name, g.sources.Of(s.Name), c.set); scan.needed(c.info) {
 					found.OtherRules, found.RulesErr = scan.run(ctx, g.fetcher.Open(s.Name, c.partition, c.start))
 				}
-				found.KeyedNames = c.hasKeyedNames(g.sources.Of(s.Name))
 				return nil
 			})
 		}
@@ -78,21 +76,12 @@ func (g *gatherer) examineCommits(ctx context.Context) error {
 	return running.Wait()
 }
 
-// hasKeyedNames reports whether a restart from this commit may read a record whose delay-name is per key (sources[].names: key).
-// That can be so after the setting was turned off: a record and its copies keep the setting under which it was first read.
-func (c ownCommit) hasKeyedNames(source scheduler.Source) bool {
-	r := c.set.Readings(source.NamesPerKey, c.end)
-	perKey, changedAt := r.Scope()
-	carried := source.Carry || source.CarryAuto && c.set.Judged() > 0
-	return r.PinnedEnd() > c.start && (perKey || changedAt > c.start || changedAt > 0 && carried)
-}
-
 // load reads the progress records that a commit refers to, as a restarted scheduler would.
 func (c ownCommit) load(ctx context.Context, reader offset.ProgressReader) preflight.CommitProgress {
 	_, err := c.set.Load(ctx, reader)
 	gone := errors.Is(err, offset.ErrProgressGone)
 	return preflight.CommitProgress{
-		Partition: c.partition, Exact: true, RollbackHolds: c.info.Progress.RollbackHolds,
+		Partition: c.partition, Exact: true,
 		LoadErr: ErrText(err), Gone: gone, Unfinished: err != nil && !gone && ctx.Err() != nil,
 	}
 }

@@ -73,8 +73,6 @@ const (
 	IDProgressSettings = "progress_settings"
 	IDProgressMembers  = "progress_members"
 	IDProgressCommits  = "progress_commits"
-	IDRollback         = "rollback"
-	IDRollbackNames    = "rollback_names"
 	IDChangedRules     = "changed_rules"
 	IDPaused           = "paused_target"
 	IDPreviousPause    = "previous_pause"

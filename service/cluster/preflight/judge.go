@@ -51,7 +51,6 @@ func Judge(f Facts) []Finding {
 	j.otherGroups()
 	j.commits()
 	j.progressCommits()
-	j.keyedNames()
 	j.changedRules()
 	j.startPositions()
 	j.starts()

@@ -13,13 +13,9 @@ type CommitProgress struct {
 	// which records count as complete.
 	Exact bool
 	// LoadErr is the error from reading the progress topic's records that the commit refers to.
-	LoadErr       string
-	Gone          bool // LoadErr is permanent: the progress records are deleted or damaged
-	Unfinished    bool // the check timed out before the progress records were read
-	RollbackHolds bool // after a rollback to 0.2.0 or older, overdue records would wait for an operator
-	// KeyedNames means that records above the committed offset may have been read with names: key, under which
-	// different keys may use the same delay-name.
-	KeyedNames bool
+	LoadErr    string
+	Gone       bool // LoadErr is permanent: the progress records are deleted or damaged
+	Unfinished bool // the check timed out before the progress records were read
 
 	// OtherRules means that the commit would be misread. It identifies completed records by due time and
 	// target, and the settings that determine those have changed.
@@ -69,20 +65,6 @@ func (j *judge) progressCommits() {
 	}
 	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.LoadErr != "" }); len(names) == 0 {
 		j.add(IDProgressCommits, Pass, group, fmt.Sprintf("the commits of %d partitions list their completed records exactly", len(exact)), "")
-	}
-	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.RollbackHolds }); len(names) > 0 {
-		j.add(IDRollback, Pass, group, "after a rollback to 0.2.0 or older, the overdue records of "+listNames(names)+" would be held",
-			"only before a rollback: run this version with progress.enabled: false until this line is gone (docs/operate/upgrade.md)")
-	}
-}
-
-// keyedNames reports the partitions where a rollback to 0.2.0 could lose records. That release ignores record keys when it
-// compares delay-name headers. A record would then cancel one with the same delay-name but another key, even one that waits for
-// an operator.
-func (j *judge) keyedNames() {
-	if names, _ := j.commitsWhere(func(c CommitProgress) bool { return c.KeyedNames }); len(names) > 0 {
-		j.add(IDRollbackNames, Pass, j.Settings.Group, "a rollback to 0.2.0 would drop the pending records of "+listNames(names)+" whose name another key also uses",
-			"only before a rollback, helm rollback too: make new names unique across keys, and wait until the older records are delivered (docs/operate/upgrade.md)")
 	}
 }
 

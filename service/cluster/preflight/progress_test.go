@@ -99,15 +99,6 @@ func TestCheckReportsProgressTopicProblems(t *testing.T) {
 	}
 }
 
-func TestRecordsThatDowngradeWouldHoldGetAdviceNotWarning(t *testing.T) {
-	f := withProgress()
-	f.Sources[0].Commits = []CommitProgress{{Partition: 0, Exact: true}, {Partition: 1, Exact: true, RollbackHolds: true}}
-	require.Empty(t, problems(f))
-	got := only(t, Judge(f), IDRollback, "g")
-	require.Contains(t, got.Found, "of orders-delay/1 would be held")
-	require.Contains(t, got.Do, "progress.enabled: false")
-}
-
 func TestOnlyUnsafeProgressTopicSettingsAreListedForFixing(t *testing.T) {
 	is := &ExistingTopic{Partitions: 1, Replication: 3, Configs: maps.Clone(wantedProgress)}
 	is.Configs[keyRetention], is.Configs[keySize] = millis(14*day), "300000"
