@@ -24,6 +24,8 @@ type Logs interface {
 	// OpenLog streams a partition from an offset, or from the log start if from is -1. If the topic was
 	// recreated with another id, the stream returns none of the new records.
 	OpenLog(topic string, partition int32, id offset.TopicID, from int64) kafkaio.Stream
+	// Resume is like OpenLog, but first checks whether the log was truncated below reached; see kafkaio.Log.
+	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream
 }
 
 // ReaderOptions configure ingestion.

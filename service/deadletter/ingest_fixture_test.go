@@ -104,6 +104,11 @@ func (m *ingestEnv) Commit(commits []kafkaio.Commit) {
 // ID implements kafkaio.Session.
 func (m *ingestEnv) ID() string { return "session" }
 
+// Resume implements Logs. It does not check for a truncation.
+func (m *ingestEnv) Resume(topic string, partition int32, id offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
+	return m.OpenLog(topic, partition, id, from)
+}
+
 // OpenLog implements Logs.
 func (m *ingestEnv) OpenLog(topic string, _ int32, id offset.TopicID, from int64) kafkaio.Stream {
 	s := &fakeStream{batches: make(chan kafkaio.Batch), quit: make(chan struct{})}

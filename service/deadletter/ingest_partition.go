@@ -175,8 +175,8 @@ func (p *partitionReader) readStream(ctx context.Context, a *readAttempt) (overf
 }
 
 func (p *partitionReader) open(log Log, at offset.Position) kafkaio.Stream {
-	if logs, ok := p.r.logs.(kafkaio.Resumer); ok && at.Next > 0 {
-		return logs.Resume(log.Topic, log.Partition, log.TopicID, at.Next, at)
+	if at.Next > 0 {
+		return p.r.logs.Resume(log.Topic, log.Partition, log.TopicID, at.Next, at)
 	}
 	return p.r.logs.OpenLog(log.Topic, log.Partition, log.TopicID, at.Next)
 }

@@ -59,8 +59,13 @@ type Scanner struct {
 	parallel int // how many partitions are read at once
 }
 
+// Opener opens a stream of a partition at an offset.
+type Opener interface {
+	Open(topic string, partition int32, from int64) kafkaio.Stream
+}
+
 // NewScanner returns a Scanner. The caller closes log and lister.
-func NewScanner(o ScanOptions, log kafkaio.Log, lister OffsetLister) *Scanner {
+func NewScanner(o ScanOptions, log Opener, lister OffsetLister) *Scanner {
 	o.Patience = cmp.Or(o.Patience, defaultScanTimeout)
 	if o.Now == nil {
 		o.Now = wall.Now

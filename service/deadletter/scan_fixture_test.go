@@ -26,7 +26,7 @@ type fixedLog struct {
 	mute  bool
 }
 
-// fixedTopics are in-memory topics that implement kafkaio.Log and OffsetLister.
+// fixedTopics are in-memory topics that implement Opener and OffsetLister.
 type fixedTopics struct {
 	logs  map[string][]*fixedLog
 	ended atomic.Int32 // how many streams were closed
