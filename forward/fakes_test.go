@@ -165,6 +165,9 @@ func (c *cluster) ResolvePart(_ context.Context, name string, part int32) *kafka
 	return nil
 }
 
+// Throttled implements Producer.
+func (*cluster) Throttled(string) bool { return false }
+
 // Produce implements Producer.
 func (c *cluster) Produce(name string, records []delay.Outgoing) {
 	c.mu.Lock()

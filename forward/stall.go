@@ -47,10 +47,6 @@ func (u *unanswered) find(second int32) int {
 	return i
 }
 
-// throttler is an optional interface of a Producer. Throttled reports whether a broker quota is the only reason why a
-// topic's records are delayed.
-type throttler interface{ Throttled(topic string) bool }
-
 // stalled returns a message about the lane's records that have had no produce response for stalledAfter, or "" if there are
 // none. throttled is true if a broker quota is the cause. Called with mu held.
 func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled bool) {
@@ -66,7 +62,7 @@ func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled
 		return "", false
 	}
 	lasts := time.Duration(secondOf(at)-u[0].second) * time.Second
-	if p, ok := f.producer.current.(throttler); ok && p.Throttled(l.target) {
+	if p := f.producer.current; p != nil && p.Throttled(l.target) {
 		return fmt.Sprintf("throttled by a broker quota for %v; stalled records: %d", lasts, n), true
 	}
 	return fmt.Sprintf("no produce response for %v; stalled records: %d", lasts, n), false

@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"sync/atomic"
@@ -24,8 +23,6 @@ const (
 
 	maxWatermarkTimeout = 30 * time.Second
 )
-
-var errNoWatermarks = errors.New("the log does not implement scheduler.Watermarker")
 
 // barrier is a partition's read barrier: a due record waits until every cancel that Kafka acknowledged before its due time was
 // read. For a record with a delay-name, that means reading up to a high watermark requested at or after the due time.
@@ -91,20 +88,16 @@ func (b *barrier) reset() {
 // requestWatermark returns a function that fetches the high watermark on another goroutine. The answers channel must be
 // buffered.
 func (s *Scheduler) requestWatermark(c kafkaio.Claim) func(chan<- watermark, watermark) {
-	log, ok := s.parts.Log.(kafkaio.Watermarker)
 	var took atomic.Int64 // by the last request
 	return func(answers chan<- watermark, w watermark) {
 		s.wg.Go(func() {
-			w.err = errNoWatermarks
-			if ok {
-				// A short timeout finds a new leader soon, but would never let a slow one answer.
-				timeout := min(barrierGrace+time.Duration(took.Load()), maxWatermarkTimeout)
-				began := time.Now()
-				ctx, cancel := context.WithTimeout(s.ctx, timeout)
-				defer cancel()
-				w.offset, w.err = log.HighWatermark(ctx, c.Topic, c.Partition, c.TopicID)
-				took.Store(int64(time.Since(began)))
-			}
+			// A short timeout finds a new leader soon, but would never let a slow one answer.
+			timeout := min(barrierGrace+time.Duration(took.Load()), maxWatermarkTimeout)
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(s.ctx, timeout)
+			defer cancel()
+			w.offset, w.err = s.parts.Log.HighWatermark(ctx, c.Topic, c.Partition, c.TopicID)
+			took.Store(int64(time.Since(began)))
 			answers <- w
 		})
 	}

@@ -176,15 +176,11 @@ func (c *canceller) control(store *pendingstore.Store, control int64, listed []i
 // inFlight returns an outcome for each of the ascending offsets: InFlight if it is being sent, else Cancelled.
 func (c *canceller) inFlight(offsets []int64) []offset.Outcome {
 	outcomes := make([]offset.Outcome, len(offsets))
-	if port, ok := c.port.(InFlightLister); ok {
-		port.EachInFlight(func(at int64) {
-			if i, found := slices.BinarySearch(offsets, at); found {
-				outcomes[i] = offset.InFlight
-			}
-		})
-	} else if c.port.InFlight() > 0 {
-		return slices.Repeat([]offset.Outcome{offset.InFlight}, len(offsets))
-	}
+	c.port.EachInFlight(func(at int64) {
+		if i, found := slices.BinarySearch(offsets, at); found {
+			outcomes[i] = offset.InFlight
+		}
+	})
 	return outcomes
 }
 

@@ -19,6 +19,10 @@ type Port interface {
 	SendPart(target string, part delay.Part, entries []bucket.Entry) int
 	// SendDeadLetters is like Send, for entries that go to the dead-letter topic.
 	SendDeadLetters(entries []bucket.Entry) int
+	// Parked reports whether a target accepts no record, without offering one.
+	Parked(target string) bool
+	// StopWaiting says that no records wait for a target any more, so that the port stops reporting that it fails.
+	StopWaiting(target string)
 	// Expect prefetches the metadata of a target whose records are due soon. It may be repeated.
 	Expect(target string)
 	// Drain calls its argument for each entry whose send has had an outcome since the last Drain.
@@ -27,6 +31,8 @@ type Port interface {
 	Ready() <-chan struct{}
 	// InFlight counts the entries that the port has accepted and Drain has not yet reported.
 	InFlight() int
+	// EachInFlight reports the offsets of those entries.
+	EachInFlight(func(offset int64))
 	// Held counts the entries in flight that wait for an unavailable dead-letter topic. The caller must not let them block other
 	// records.
 	Held() int
@@ -38,15 +44,10 @@ type Port interface {
 	// Abandon stops waiting for the entries in flight, and reports them all as in doubt (possibly delivered).
 	Abandon()
 	Close()
-}
 
-// InFlightLister is a Port that can list the offsets of its records in flight.
-type InFlightLister interface {
-	EachInFlight(func(offset int64))
-}
+	// Under exactly-once, a port collects records for a transaction instead of producing them. They count as in flight. Only then
+	// are the methods below called.
 
-// Batcher is a Port that collects records for a transaction instead of producing them. They count as in flight.
-type Batcher interface {
 	// Batched counts the records that wait for a transaction. full means that the batch has no capacity for further due
 	// records, so the transaction should begin now. Port.Ready is signalled when n or full changes.
 	Batched() (n int, full bool)
@@ -98,10 +99,12 @@ type Limiter interface {
 	Take(target string, n int, now time.Duration) (may int, limit Limit)
 	// GiveBack refunds n records that Take allowed but that were not sent.
 	GiveBack(target string, n int)
-}
-
-// Pauser is an optional interface of a Limiter. It lets a partition drop a paused target's payloads before they are due.
-type Pauser interface {
-	// Paused reports whether the target is paused, without using up any of its rate.
+	// Pace returns the rate limiter for one source partition's queue for the target, or nil if the target has no rate limit. It
+	// shares the limit fairly among the source partitions.
+	Pace(target string) Pace
+	// Paused reports whether the target is paused, without using up any of its rate. A partition can thus drop a paused target's
+	// payloads before they are due.
 	Paused(target string) bool
+	// KnowsPauses is false until the Limiter has learned which targets are paused.
+	KnowsPauses() bool
 }

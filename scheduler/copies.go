@@ -249,21 +249,17 @@ func (p *partition) takeBack() {
 }
 
 func (c *copies) isInFlight(at int64) bool {
-	if _, ok := c.port.(InFlightLister); !ok {
-		return c.port.InFlight() > 0
-	}
 	_, found := slices.BinarySearch(c.listInFlight(), at)
 	return found
 }
 
-// listInFlight returns the ascending offsets of the records in flight, if the port can list them.
+// listInFlight returns the ascending offsets of the records in flight.
 func (c *copies) listInFlight() []int64 {
-	port, ok := c.port.(InFlightLister)
-	if !ok || c.port.InFlight() == 0 {
+	if c.port.InFlight() == 0 {
 		return nil
 	}
 	if !c.listed {
-		port.EachInFlight(func(at int64) { c.inFlight = append(c.inFlight, at) })
+		c.port.EachInFlight(func(at int64) { c.inFlight = append(c.inFlight, at) })
 		slices.Sort(c.inFlight)
 		c.listed = true
 	}

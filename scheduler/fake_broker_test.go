@@ -97,8 +97,8 @@ func (c generatedLog) record(at int64) delay.Record {
 	}
 }
 
-// Open implements Log.
-func (c *generatedLogs) Open(topic string, partition int32, from int64) kafkaio.Stream {
+// Resume implements Log. The logs are never truncated.
+func (c *generatedLogs) Resume(topic string, partition int32, _ offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
 	return startCountedStream(func(s *countedStream) {
 		if time.Now().Before(c.written) && !s.give(0, kafkaio.Batch{}) {
 			return
@@ -115,6 +115,14 @@ func (c *generatedLogs) Open(topic string, partition int32, from int64) kafkaio.
 			}
 		}
 	})
+}
+
+func (c *generatedLogs) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, _ func(int64) int64) kafkaio.Stream {
+	return c.Resume(topic, partition, id, from, reached)
+}
+
+func (c *generatedLogs) HighWatermark(_ context.Context, topic string, partition int32, _ offset.TopicID) (int64, error) {
+	return c.logOf(topic, partition).logEnd(), nil
 }
 
 // Recall implements Recaller.

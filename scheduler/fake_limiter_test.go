@@ -54,3 +54,13 @@ func (f *fakeLimiter) GiveBack(target string, n int) {
 		l.tokens += float64(n)
 	}
 }
+
+func (f *fakeLimiter) Paused(target string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.targets[target] != nil && f.targets[target].Paused
+}
+
+func (*fakeLimiter) KnowsPauses() bool { return true }
+
+func (*fakeLimiter) Pace(string) Pace { return nil }

@@ -78,3 +78,5 @@ type forwarderOutlet struct{ *forward.Forwarder }
 func (o forwarderOutlet) Open(topic string, partition int32, rules *delay.Rules) Port {
 	return o.Forwarder.Open(topic, partition, rules)
 }
+
+func (*linkProducer) Throttled(string) bool { return false }

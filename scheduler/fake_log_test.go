@@ -45,17 +45,12 @@ func newFakeTopic() *fakeTopic { return &fakeTopic{changed: make(chan struct{})}
 
 type fakeLogs map[string]*fakeTopic
 
-// Open implements Log.
-func (f fakeLogs) Open(topic string, partition int32, from int64) kafkaio.Stream {
-	return f.Resume(topic, partition, offset.TopicID{}, from, offset.Position{})
-}
-
-// Resume implements Resumer.
+// Resume implements Log.
 func (f fakeLogs) Resume(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	return f[topic].open(from, reached, nil)
 }
 
-// ResumeSparse implements sparseResumer.
+// ResumeSparse implements Log.
 func (f fakeLogs) ResumeSparse(topic string, _ int32, _ offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream {
 	if !reached.Epoch.Known() {
 		skipTo = nil
@@ -68,7 +63,7 @@ func (f fakeLogs) Recall(topic string, partition int32, id offset.TopicID, range
 	return f[topic].Recall(topic, partition, id, ranges)
 }
 
-// HighWatermark implements Watermarker.
+// HighWatermark implements Log.
 func (f fakeLogs) HighWatermark(ctx context.Context, topic string, _ int32, _ offset.TopicID) (int64, error) {
 	t := f[topic]
 	if t.watermarkTime > 0 && !wait.Sleep(ctx, t.watermarkTime) {

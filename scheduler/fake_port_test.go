@@ -40,7 +40,7 @@ type fakeOut struct {
 	expected []sent
 	ports    []*fakePort
 	opening  func() // if set, called before a port is opened
-	// batchSize, if above 0, makes the next ports Batchers with room for that many records.
+	// batchSize, if above 0, makes the next ports collect records for transactions, up to that many.
 	batchSize int
 	// capacity, if above 0, is how many records of one lane may be in flight.
 	capacity int
@@ -61,9 +61,7 @@ func (o *fakeOut) Open(string, int32, *delay.Rules) Port {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ports = append(o.ports, p)
-	if p.room = o.batchSize; p.room > 0 {
-		return fakeBatcher{p}
-	}
+	p.room = o.batchSize
 	return p
 }
 
@@ -100,7 +98,7 @@ type fakePort struct {
 
 	returning int // returned records that are not drained
 
-	// The fields below are used only when the port is a fakeBatcher.
+	// The fields below are used only when the port collects records for transactions.
 	room    int
 	waiting []batched
 	listed  int // number of waiting records that the last call of Batch returned
@@ -135,7 +133,7 @@ func (o *fakeOut) isRefusing(target string) bool {
 	return o.refuse[target]
 }
 
-// EachInFlight implements InFlightLister.
+// EachInFlight implements Port.
 func (p *fakePort) EachInFlight(report func(int64)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,7 +145,10 @@ func (p *fakePort) EachInFlight(report func(int64)) {
 	}
 }
 
-// StopWaiting implements waitingPort.
+// Parked implements Port. The fake tells that a target refuses records only when it is offered some.
+func (*fakePort) Parked(string) bool { return false }
+
+// StopWaiting implements Port.
 func (p *fakePort) StopWaiting(target string) {
 	p.out.set(func() { p.out.stoppedWaiting = append(p.out.stoppedWaiting, target) })
 }

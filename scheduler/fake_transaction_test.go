@@ -145,9 +145,6 @@ type batched struct {
 	rejected bool // its target rejects it permanently
 }
 
-// fakeBatcher is a port in transactional mode.
-type fakeBatcher struct{ *fakePort }
-
 // keep adds entries to the batch. The caller holds both locks.
 func (p *fakePort) keep(target string, entries []bucket.Entry, o delay.Outcome) int {
 	if p.returning > 0 && p.out.ordered {
@@ -213,15 +210,15 @@ func (p *fakePort) answer(batch []batched, err error) {
 	}
 }
 
-// Batched implements Batcher.
-func (p fakeBatcher) Batched() (int, bool) {
+// Batched implements Port.
+func (p *fakePort) Batched() (int, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.waiting), p.full
 }
 
-// Batch implements Batcher.
-func (p fakeBatcher) Batch(dst []bucket.Entry) []bucket.Entry {
+// Batch implements Port.
+func (p *fakePort) Batch(dst []bucket.Entry) []bucket.Entry {
 	p.out.mu.Lock()
 	defer p.out.mu.Unlock()
 	p.mu.Lock()
@@ -234,8 +231,8 @@ func (p fakeBatcher) Batch(dst []bucket.Entry) []bucket.Entry {
 	return dst
 }
 
-// Seal implements Batcher.
-func (p fakeBatcher) Seal(last bucket.Key) (records []delay.Outgoing) {
+// Seal implements Port.
+func (p *fakePort) Seal(last bucket.Key) (records []delay.Outgoing) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, b := range p.waiting[:p.listed] {
@@ -250,9 +247,9 @@ func (p fakeBatcher) Seal(last bucket.Key) (records []delay.Outgoing) {
 	return records
 }
 
-// Unbatch implements Batcher. It keeps the dead letter of a record that its target rejected. If returned, that record would be
+// Unbatch implements Port. It keeps the dead letter of a record that its target rejected. If returned, that record would be
 // sent and rejected again for ever.
-func (p fakeBatcher) Unbatch() {
+func (p *fakePort) Unbatch() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.returnWaiting(func(b batched) bool { return b.outcome == delay.Sent || b.e.Message.Refused() })

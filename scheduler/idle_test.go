@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -59,8 +60,16 @@ func whenIdle(t *testing.T, f func(t *testing.T, b *idleHarness)) {
 	})
 }
 
-func (b *idleHarness) Open(_ string, partition int32, from int64) kafkaio.Stream {
+func (b *idleHarness) Resume(_ string, partition int32, _ offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
 	return b.logs[partition].open(from, offset.Position{}, nil)
+}
+
+func (b *idleHarness) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, _ func(int64) int64) kafkaio.Stream {
+	return b.Resume(topic, partition, id, from, reached)
+}
+
+func (b *idleHarness) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
+	return fakeLogs{topic: b.logs[partition]}.HighWatermark(ctx, topic, partition, id)
 }
 
 func (b *idleHarness) Recall(topic string, partition int32, id offset.TopicID, ranges []kafkaio.Range) kafkaio.Stream {

@@ -30,7 +30,7 @@ type Options struct {
 	// Retention, and may be nil.
 	Protected func(topic string) bool
 	// TransactionInterval, if above 0, selects exactly-once delivery. Due records are collected for this long, and then written in
-	// one transaction with the commit. Every Session must then implement Transactor, and every Port must implement Batcher.
+	// one transaction with the commit. Every Session must then implement Transactor, and every Port must collect its records.
 	TransactionInterval time.Duration
 	// ExactProgress reports whether commits may refer to the progress topic, which every group member must be able to read. known is
 	// false until that has been determined. The function must not block. Nil means that the topic is not used.

@@ -3,14 +3,9 @@ package scheduler
 import (
 	"time"
 
+	"delay-scheduler/scheduler/internal/admission"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
-
-// Pacer is an optional interface of a Limiter. It shares a target's rate limit fairly among the source partitions.
-type Pacer interface {
-	// Pace returns the rate limiter for one source partition's queue for the target, or nil if the target has no rate limit.
-	Pace(target string) Pace
-}
 
 // Pace limits the rate of one source partition's queue (lane) for one target, in place of Limiter.Take and Limiter.GiveBack. Only
 // the partition's goroutine calls it, no method may block, and it needs no closing. Times are on the boot clock.
@@ -33,6 +28,8 @@ type pacedLane struct {
 	taken int
 	again time.Duration
 }
+
+var _ admission.Pacer = (*pacedLane)(nil)
 
 func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused bool, rate float64) {
 	var limit Limit

@@ -9,12 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (f *fakeLimiter) Paused(target string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.targets[target] != nil && f.targets[target].Paused
-}
-
 func TestPausedBacklogIsNotRefetched(t *testing.T) {
 	slow(t)
 	t.Run("predicted", func(t *testing.T) { testPausedBacklog(t, false) })

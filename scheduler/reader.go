@@ -58,11 +58,6 @@ func (c *cursor) close() {
 	c.endBatch()
 }
 
-// sparseResumer is a Resumer whose streams can leave out the offsets below reached that skipTo passes over. skipTo may be nil.
-type sparseResumer interface {
-	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) kafkaio.Stream
-}
-
 // reader owns the stream of a partition's new records, and the last known state of its log.
 type reader struct {
 	*scope
@@ -99,18 +94,11 @@ func (r *reader) open(at int64) {
 }
 
 func (r *reader) openStream(at int64) {
-	if log, ok := r.from.(sparseResumer); ok {
-		r.stream = log.ResumeSparse(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached, r.offsets().Skipper())
-		return
-	}
-	r.stream = r.resume(at, r.reached)
+	r.stream = r.from.ResumeSparse(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, r.reached, r.offsets().Skipper())
 }
 
 func (r *reader) resume(at int64, reached offset.Position) kafkaio.Stream {
-	if log, ok := r.from.(kafkaio.Resumer); ok {
-		return log.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, reached)
-	}
-	return r.from.Open(r.claim.Topic, r.claim.Partition, at)
+	return r.from.Resume(r.claim.Topic, r.claim.Partition, r.claim.TopicID, at, reached)
 }
 
 func (r *reader) close() {

@@ -28,16 +28,6 @@ type sender struct {
 	dlqRefusedAt time.Duration // when the DLQ began to refuse expired records, in boot time; the constant never if it accepts them
 }
 
-// waitingPort is a Port that must be told when no records wait for a target any more, to stop reporting that it fails.
-type waitingPort interface {
-	StopWaiting(target string)
-}
-
-// parkingPort is a Port that knows without being offered a record that a target accepts none.
-type parkingPort interface {
-	Parked(target string) bool
-}
-
 type limits struct {
 	Limiter
 
@@ -53,18 +43,7 @@ func (l *limits) Take(target string, n int, boot time.Duration) (admitted int, p
 // used reports whether any target of this partition has ever been paused or rate-limited.
 func (l *limits) used() bool { return l != nil && l.seen }
 
-// loadingLimiter is a Limiter that learns only after its start which targets are paused.
-type loadingLimiter interface {
-	KnowsPauses() bool
-}
-
-func (l *limits) knowsPauses() bool {
-	if l == nil {
-		return true
-	}
-	loading, ok := l.Limiter.(loadingLimiter)
-	return !ok || loading.KnowsPauses()
-}
+func (l *limits) knowsPauses() bool { return l == nil || l.KnowsPauses() }
 
 type sendLimits struct {
 	inFlight int
@@ -84,9 +63,7 @@ func (s *sender) configure(l *pendingstore.Lane) {
 	if !l.DLQ {
 		l.Partitioner = s.source.Rules.PartitionerFor(l.Target)
 	}
-	if port, ok := s.port.(parkingPort); ok {
-		l.Parked = func() bool { return port.Parked(l.Target) }
-	}
+	l.Parked = func() bool { return s.port.Parked(l.Target) }
 	if s.source.Guard != nil && !l.DLQ {
 		outage := admission.NewOutage(s.source.Guard, l.Target, s.source.CatchUp)
 		l.Admission = outage
@@ -95,17 +72,13 @@ func (s *sender) configure(l *pendingstore.Lane) {
 	if s.limits != nil && !l.DLQ {
 		l.Limit = admission.NewLimit(s.limiterOf(l), l.Target, l.Admission)
 		l.Admission = l.Limit
-		if p, ok := s.limits.Limiter.(Pauser); ok {
-			l.Paused = func() bool { return p.Paused(l.Target) }
-		}
+		l.Paused = func() bool { return s.limits.Paused(l.Target) }
 	}
 }
 
 func (s *sender) limiterOf(l *pendingstore.Lane) admission.Limiter {
-	if pacer, ok := s.limits.Limiter.(Pacer); ok {
-		if pace := pacer.Pace(l.Target); pace != nil {
-			return &pacedLane{pace: pace, lane: l, limits: s.limits, clock: s.clock}
-		}
+	if pace := s.limits.Pace(l.Target); pace != nil {
+		return &pacedLane{pace: pace, lane: l, limits: s.limits, clock: s.clock}
 	}
 	return s.limits
 }
@@ -230,9 +203,7 @@ func (s *sender) releaseEmptyLanes() {
 			continue
 		}
 		delete(s.blocked, l)
-		if port, ok := s.port.(waitingPort); ok {
-			port.StopWaiting(l.Target)
-		}
+		s.port.StopWaiting(l.Target)
 	}
 }
 

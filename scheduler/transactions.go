@@ -27,7 +27,7 @@ var batches = sync.Pool{New: func() any { return new([]bucket.Entry) }}
 // transactions implements exactly-once delivery for a partition. It decides when the records waiting in the port are
 // written in a transaction, and how many. It is nil under at-least-once. Times are on the boot clock.
 type transactions struct {
-	port     Batcher
+	port     Port
 	interval time.Duration
 	sealAt   time.Duration // when to commit the current batch; never: there is no batch
 	cut      bool          // only part of the last batch fitted in its commit's metadata
@@ -53,11 +53,7 @@ func newTransactions(port Port, interval time.Duration) *transactions {
 	if interval <= 0 {
 		return nil
 	}
-	batcher, ok := port.(Batcher)
-	if !ok {
-		panic("scheduler: Options.TransactionInterval needs an Outlet whose ports implement Batcher")
-	}
-	return &transactions{port: batcher, interval: interval, sealAt: never, limit: anySize}
+	return &transactions{port: port, interval: interval, sealAt: never, limit: anySize}
 }
 
 // lastBatchCut reports whether the last transaction left out records because its commit metadata was full. The caller must then

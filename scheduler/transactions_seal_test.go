@@ -10,9 +10,9 @@ import (
 	"delay-scheduler/internal/offset"
 )
 
-// fixedBatch is a Batcher with given records. It tags each with its offset.
+// fixedBatch is a Port whose batch has given records. It tags each with its offset.
 type fixedBatch struct {
-	Batcher
+	Port
 
 	entries []bucket.Entry
 }

@@ -31,7 +31,7 @@ type Batch struct {
 	// Truncated says that the log was truncated below the read position, even if it has grown again since. Reading continues at the
 	// truncation point.
 	Truncated bool
-	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Resumer.Resume.
+	// Reached is the furthest offset read so far, with its leader epoch. It is never below the position given to Log.Resume.
 	// After a truncation, its epoch is known only if the records below Batch.Next are certainly unchanged.
 	Reached offset.Position
 	// Hanging is a transaction that has been open for too long, or nil. It begins at LogEnd, and no later record can be
@@ -71,20 +71,12 @@ type Stream interface {
 
 // Log reads partitions.
 type Log interface {
-	Open(topic string, partition int32, from int64) Stream
-}
-
-// Resumer is a Log that also detects truncation that happened while no stream was open.
-type Resumer interface {
-	// Resume is like Log.Open, but first checks whether the log was truncated below reached, the position where an earlier reader
-	// stopped. If so, the first batch has Truncated set, and reading continues at the truncation point, even if that is above
-	// the offset from.
+	// Resume opens a stream at the offset from. It first checks whether the log was truncated below reached, the position where an
+	// earlier reader stopped. If so, the first batch has Truncated set, and reading continues at the truncation point, even if that
+	// is above from.
 	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) Stream
-}
-
-// Watermarker is a Log that can ask for a partition's high watermark. If the Log is no Watermarker, records with a delay-name are
-// never sent, because the scheduler cannot tell whether it has read all their cancels.
-type Watermarker interface {
+	// ResumeSparse is like Resume, but may leave out the offsets below reached that skipTo passes over. skipTo may be nil.
+	ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, skipTo func(int64) int64) Stream
 	// HighWatermark returns the offset after the last replicated record, whether or not its
 	// transaction has ended. The request is sent to the leader after the call began.
 	HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error)

@@ -81,6 +81,8 @@ type Producer interface {
 	// all later records for that partition fail too, until the next Resolve or ResolvePart. Otherwise a
 	// later record would overtake the failed one.
 	Produce(topic string, records []delay.Outgoing)
+	// Throttled reports whether a broker quota is the only reason why a topic's records are delayed.
+	Throttled(topic string) bool
 }
 
 // Appender appends copies of pending records to their source partition, so that retention does not delete them.

@@ -11,6 +11,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 	"delay-scheduler/internal/testing/testseed"
 	"delay-scheduler/scheduler"
@@ -66,7 +67,7 @@ func (m *loopModel) predict() (said prediction) {
 		}
 	}
 	checked := inspect.SourcePartition{Topic: modelTopic, TopicID: modelID, End: m.end, Source: m.source, Commit: p.set, Progress: p.rebuild(p.set)}
-	risk := checked.Risk(ctx, m.Open(modelTopic, 0, p.from), 0)
+	risk := checked.Risk(ctx, m.Resume(modelTopic, 0, modelID, p.from, offset.Position{}), 0)
 	require.Empty(m.t, risk.Err)
 	said.longest = time.Duration(risk.DelayMillis) * time.Millisecond
 	said.atRisk = int64(risk.Records)

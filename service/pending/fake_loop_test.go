@@ -38,11 +38,15 @@ type loopCluster struct {
 
 var loopEpoch = offset.EpochOf(1)
 
-func (c *loopCluster) Open(_ string, _ int32, from int64) kafkaio.Stream {
+func (c *loopCluster) Resume(_ string, _ int32, _ offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
 	records := slices.DeleteFunc(slices.Clone(c.records), func(r delay.Record) bool { return r.Offset < from })
 	s := make(memoryStream, 1)
 	s <- kafkaio.Batch{Records: records, From: from, Next: c.end, LogStart: c.start, LogEnd: c.end, Reached: offset.Position{Next: c.end, Epoch: loopEpoch}}
 	return s
+}
+
+func (c *loopCluster) ResumeSparse(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position, _ func(int64) int64) kafkaio.Stream {
+	return c.Resume(topic, partition, id, from, reached)
 }
 
 func (c *loopCluster) Recall(string, int32, offset.TopicID, []kafkaio.Range) kafkaio.Stream {
@@ -118,6 +122,8 @@ func (o loopOutlet) Open(string, int32, *delay.Rules) scheduler.Port {
 
 // loopPort delivers every record at once.
 type loopPort struct {
+	scheduler.Port // nil: only exactly-once calls the other methods
+
 	c       *loopCluster
 	ready   chan struct{}
 	entries []bucket.Entry
@@ -146,11 +152,19 @@ func (p *loopPort) Drain(report func(bucket.Entry, delay.Outcome)) {
 	}
 }
 
+func (p *loopPort) EachInFlight(report func(int64)) {
+	for _, e := range p.entries {
+		report(e.Offset)
+	}
+}
+
 func (p *loopPort) Send(_ string, e []bucket.Entry) int { return p.SendDeadLetters(e) }
 func (p *loopPort) SendPart(_ string, _ delay.Part, e []bucket.Entry) int {
 	return p.SendDeadLetters(e)
 }
 func (p *loopPort) Apart(string) []delay.Part { return nil }
+func (p *loopPort) Parked(string) bool        { return false }
+func (p *loopPort) StopWaiting(string)        {}
 func (p *loopPort) Expect(string)             {}
 func (p *loopPort) Ready() <-chan struct{}    { return p.ready }
 func (p *loopPort) InFlight() int             { return len(p.entries) }

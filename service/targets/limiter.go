@@ -96,18 +96,13 @@ func MostLimited(targets *config.Targets) (n int) {
 	return min(n, maxBuckets)
 }
 
-var _ scheduler.Pauser = (*Limiter)(nil)
-
-// Paused implements scheduler.Pauser.
+// Paused implements scheduler.Limiter.
 func (l *Limiter) Paused(target string) (paused bool) {
 	if pauses := l.pauses.Load(); pauses != nil {
 		_, paused = pauses.Of(target)
 	}
 	return paused
 }
-
-// Package scheduler looks for this method, but does not export the interface.
-var _ interface{ KnowsPauses() bool } = (*Limiter)(nil)
 
 // KnowsPauses reports whether the member has read the latest pauses since it joined its group.
 func (l *Limiter) KnowsPauses() bool { return !l.behind.Load() && l.pauses.Load() != nil }

@@ -24,9 +24,7 @@ type pace struct {
 	refusedUntil time.Duration
 }
 
-var _ scheduler.Pacer = (*Limiter)(nil)
-
-// Pace implements scheduler.Pacer.
+// Pace implements scheduler.Limiter.
 func (l *Limiter) Pace(target string) scheduler.Pace {
 	if lim := l.limitOf(target); lim != nil {
 		return &pace{limiter: l, target: target, limit: lim}

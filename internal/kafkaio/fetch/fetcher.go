@@ -159,7 +159,7 @@ func (f *Fetcher) OpenLog(topic string, partition int32, id offset.TopicID, from
 }
 
 // Resume starts a stream at offset from. The stream also checks that the log was not truncated below reached, the furthest
-// position that the caller has read before. It implements kafkaio.Resumer.
+// position that the caller has read before. It implements kafkaio.Log.
 func (f *Fetcher) Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream {
 	return f.ResumeSparse(topic, partition, id, from, reached, nil)
 }

@@ -17,7 +17,7 @@ import (
 var errClosed = errors.New("the fetcher is closed")
 
 // HighWatermark asks a partition's leader for its high watermark. After a failure, the next call looks up the leader again.
-// It implements kafkaio.Watermarker.
+// It implements kafkaio.Log.
 func (f *Fetcher) HighWatermark(ctx context.Context, topic string, partition int32, id offset.TopicID) (int64, error) {
 	f.mu.Lock()
 	closed := f.closed
