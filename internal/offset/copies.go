@@ -85,7 +85,7 @@ func (t *Tracker) ObserveLog(start, end int64) {
 }
 
 // Verdict tells whether to accept the record at offset, which is a copy of the record at original. Call AcceptCopy or
-// RejectCopy next. A caller that scans ahead of the reading position may leave a copy undecided, but must then leave all
+// RejectCopyAhead next. A caller that scans ahead of the reading position may leave a copy undecided, but must then leave all
 // later copies undecided too.
 func (t *Tracker) Verdict(offset, original int64) Verdict {
 	return t.copies.judge(offset, original, &t.pending)
@@ -98,14 +98,8 @@ func (t *Tracker) AcceptCopy(offset, original int64) {
 	t.cancels.raiseFloor(offset)
 }
 
-// RejectCopy records that the copy at offset does not replace its original and will never be sent. It moves the reading position
-// past the copy.
-func (t *Tracker) RejectCopy(offset int64) {
-	t.RejectCopyAhead(offset)
-	t.Advance(offset + 1)
-}
-
-// RejectCopyAhead rejects a copy above the reading position, without moving that position.
+// RejectCopyAhead records that the copy at offset does not replace its original and will never be sent. It does not move the
+// reading position.
 func (t *Tracker) RejectCopyAhead(offset int64) { t.copies.reject(offset) }
 
 // LacksVerdictAt reports whether an offset may hold a copy that an earlier owner has judged, although no commit says how.

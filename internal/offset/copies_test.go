@@ -30,7 +30,7 @@ func (j *judging) read(n int, copies float64) {
 		at := j.Next() + j.r.Int64N(3)
 		if original := at - 1 - j.r.Int64N(50); original >= 0 && j.r.Float64() < copies {
 			if j.Verdict(at, original) != OriginalPending {
-				j.RejectCopy(at)
+				j.rejectCopy(at)
 				j.verdicts[at] = CopyRejected
 				continue
 			}
@@ -102,7 +102,7 @@ func TestCompletedSetSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
 		s := j.Snapshot()
 		before, _ := s.encode(math.MaxInt)
 		other := restored(s)
-		other.RejectCopy(s.Judged() + 7)
+		other.rejectCopy(s.Judged() + 7)
 		j.read(200, 0.7)
 		after, _ := s.encode(math.MaxInt)
 		require.Equal(t, before, after)
@@ -226,4 +226,10 @@ func TestResetsInDoubtSkipNoCopyWhoseVerdictTheyForgot(t *testing.T) {
 		require.True(t, tr.LacksVerdictAt(30))
 		require.False(t, tr.LacksVerdictAt(31))
 	}
+}
+
+// rejectCopy rejects the copy at the reading position, and moves past it.
+func (t *Tracker) rejectCopy(offset int64) {
+	t.RejectCopyAhead(offset)
+	t.Advance(offset + 1)
 }

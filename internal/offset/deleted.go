@@ -39,9 +39,6 @@ func (d *deleted) add(sp span) {
 	}
 }
 
-// MarkDeleted records that Kafka deleted the records below an offset, and that they may have been pending.
-func (t *Tracker) MarkDeleted(below int64) { t.copies.deleted.add(span{0, below}) }
-
 // MarkLost notes that Kafka deleted a pending record before it was sent, so that a copy of the record may still be accepted.
 func (t *Tracker) MarkLost(offset int64) { t.copies.deleted.add(span{offset, offset + 1}) }
 

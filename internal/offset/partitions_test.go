@@ -11,7 +11,7 @@ func TestFailingTargetPartitionKeepsCommitSmall(t *testing.T) {
 	const n, since = 200_000, 1000
 	bad := Part{Index: 3, Of: 12}
 	tr := newTracker(0)
-	own := tr.Part(laneA, bad)
+	own := tr.PartBy(laneA, bad, 0)
 	for o := range int64(n) {
 		tr.Read(o, o, laneA, false)
 		tr.Due(o, o, laneA)

@@ -1,11 +1,8 @@
 package offset
 
-// Part returns a separate lane for one partition of a target. When only that partition fails, its records lag behind the rest of
-// the topic. With a separate lane, a commit can describe them by one due time instead of listing their offsets.
-func (t *Tracker) Part(lane uint64, part Part) uint64 { return t.PartBy(lane, part, 0) }
-
-// PartBy is like Part, but takes the partitioner's id. The older commit format, ds1, supports only id 0. With any other id, it
-// still has to list the target partition's pending records by offset.
+// PartBy returns a separate lane for one partition of a target. When only that partition fails, its records lag behind the rest of
+// the topic. With a separate lane, a commit can describe them by one due time instead of listing their offsets. Format ds1 can do
+// that only for the partitioner with id 0.
 func (t *Tracker) PartBy(lane uint64, part Part, partitioner uint32) uint64 {
 	return t.prediction.open.addPartition(partOf{lane, part, partitioner})
 }

@@ -38,7 +38,7 @@ func TestRecordCompletedBeforeSwitchStaysDoneBehindIsolatedPartition(t *testing.
 	for at := range int64(last) {
 		switching.Read(at, dueOf(at), lane, false)
 	}
-	failing := switching.Part(lane, Part{Index: 0, Of: 2})
+	failing := switching.PartBy(lane, Part{Index: 0, Of: 2}, 0)
 	for at := range int64(last) {
 		switching.Move(at, dueOf(at), lane, failing)
 	}

@@ -52,7 +52,7 @@ func TestOverflowingCommitOmitsOldestCopyVerdictsButAltersNone(t *testing.T) {
 	const copies = 4000
 	for at := int64(1); at <= copies; at++ {
 		if rejected[at] = at*at%7 < 2; rejected[at] {
-			tr.RejectCopy(at)
+			tr.rejectCopy(at)
 		} else {
 			tr.AcceptCopy(at, 0)
 		}
@@ -80,7 +80,7 @@ func TestCopyingMustWaitBeforeRejectedCopiesFillCommitMetadata(t *testing.T) {
 	tr.Read(0, 1<<40, 5, false)
 	tr.AnswerRequest(1)
 	for at := int64(2); commitOf(t, tr, 1024).HasRoomForCopies(1024); at += 1000 {
-		tr.RejectCopy(at)
+		tr.rejectCopy(at)
 	}
 	require.InDelta(t, 512, len(tr.Encode(1024).Metadata), 200)
 }

@@ -78,18 +78,3 @@ func (t *Tracker) PendingIn(from, to int64) iter.Seq[int64] {
 		}
 	}
 }
-
-// Carriable returns the first n pending offsets in [from, to) that are not held.
-//
-// Deprecated: held records are carried too. Use PendingIn.
-func (t *Tracker) Carriable(from, to int64, n int) (offsets []int64) {
-	for at := range t.PendingIn(from, to) {
-		if len(offsets) == n {
-			break
-		}
-		if !t.IsKept(at) {
-			offsets = append(offsets, at)
-		}
-	}
-	return offsets
-}

@@ -258,12 +258,7 @@ func (x *explainer) parser(topic string, r *delay.Rules) *delay.Parser {
 // ErrPosition means that a string is not a valid topic/partition/offset.
 var ErrPosition = errors.New("want TOPIC/PARTITION/OFFSET, such as orders-delay/0/42")
 
-// ReadRecord reads the record at position, given as topic/partition/offset.
-func ReadRecord(ctx context.Context, c *config.Config, position string) (*delay.Record, error) {
-	rec, _, err := readRecord(ctx, c, position)
-	return rec, err
-}
-
+// readRecord reads the record at position, given as topic/partition/offset.
 func readRecord(ctx context.Context, c *config.Config, position string) (_ *delay.Record, id offset.TopicID, _ error) {
 	at, err := parsePosition(strings.Split(position, "/"))
 	if err != nil {

@@ -32,7 +32,7 @@ type Stage struct {
 // GroupLag is how far a consumer group is behind the end of a topic.
 type GroupLag = stage.GroupLag
 
-// StagesOptions select the business topics that Stages reports.
+// StagesOptions select the business topics that ReadStages reports.
 type StagesOptions struct {
 	Topics []string // business topics, or any topic that belongs to one; empty means all
 	// Read limits how many records of each source partition are read to count the pending ones. 0 reads none.
@@ -43,14 +43,8 @@ type StagesOptions struct {
 // ErrNoStage means that no delay or retry topic was found for the given topic.
 var ErrNoStage = stage.ErrNotFound
 
-// Stages reports how many records wait in each business topic and its delay, retry and dead-letter topics. It needs no
+// ReadStages reports how many records wait in each business topic and its delay, retry and dead-letter topics. It needs no
 // running scheduler.
-func Stages(ctx context.Context, c *config.Config, o StagesOptions) ([]Stage, error) {
-	stages, err := ReadStages(ctx, c, o)
-	return ExportStages(stages), err
-}
-
-// ReadStages is like Stages, but its result also says where an ACL is missing.
 func ReadStages(ctx context.Context, c *config.Config, o StagesOptions) ([]stage.Stage, error) {
 	stages, err := stage.Read(ctx, c, o.Topics)
 	for i := range stages { // Count last, because counting may run until ctx's deadline.

@@ -79,17 +79,16 @@ func TestExplainAtExplainsTheStoredRecord(t *testing.T) {
 	require.ErrorIs(t, err, admin.ErrPosition)
 }
 
-func TestReadRecordReturnsTheRecordAtAPosition(t *testing.T) {
+func TestExplainAtReadsTheRecordAtAPosition(t *testing.T) {
 	t.Parallel()
 	_, c := ordersDueAt(t, time.Now(), time.Now())
 
-	rec, err := admin.ReadRecord(t.Context(), c, "orders-delay/0/1")
+	e, err := admin.ExplainAt(t.Context(), c, "orders-delay/0/1")
 	require.NoError(t, err)
-	require.Equal(t, "order", string(rec.Key))
-	require.Equal(t, "1", string(rec.Value))
-	require.Contains(t, rec.Headers, delay.Header{Key: []byte(delay.HeaderTargetTopic), Value: []byte("orders")})
+	require.Equal(t, "orders", e.Target)
+	require.Contains(t, e.DelayID, "orders-delay/0/1/")
 
-	_, err = admin.ReadRecord(t.Context(), c, "orders-delay/0/2")
+	_, err = admin.ExplainAt(t.Context(), c, "orders-delay/0/2")
 	require.ErrorIs(t, err, fetch.ErrNoRecord)
 }
 

@@ -77,15 +77,16 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		r.stop()
 		require.NoError(t, r.ended())
 
-		all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
+		read, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
 		require.NoError(t, err)
+		all := admin.ExportStages(read)
 		requireStages(t, base, all)
 		require.Equal(t, "Timeout: no answer", all[2].LastError)
 		require.Equal(t, "NON_RETRYABLE: CardRefused", all[4].LastError)
 		require.NotNil(t, all[0].Oldest)
 		require.NotNil(t, all[4].Oldest)
 		require.False(t, all[2].Estimated)
-		_, err = admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-none"}})
+		_, err = admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-none"}})
 		require.ErrorIs(t, err, admin.ErrNoStage)
 	})
 }
@@ -132,7 +133,7 @@ func TestStagesDoNotCountCancelsAsPending(t *testing.T) {
 		})
 	}
 
-	all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Topics: []string{base}, Read: 1000})
+	all, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base}, Read: 1000})
 
 	require.NoError(t, err)
 	require.EqualValues(t, 1, *all[1].Waiting)

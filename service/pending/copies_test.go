@@ -221,7 +221,8 @@ func TestOriginalIsListedAsPendingIfSchedulerRejectedItsCopy(t *testing.T) {
 	tracker := f.tracker(1)
 	tracker.ObserveLog(0, 2)
 	tracker.Read(0, first.Timestamp.Add(time.Hour).UnixMilli(), offset.LaneOf("orders"), false)
-	tracker.RejectCopy(1)
+	tracker.RejectCopyAhead(1)
+	tracker.Advance(2)
 	f.commit(tracker)
 
 	records := f.records(byName("a"))

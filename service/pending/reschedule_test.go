@@ -68,7 +68,8 @@ func (o *fakeOwner) read() {
 		case delay.IsVerdictRequest(rec):
 			t.AnswerRequest(rec.Offset)
 		case effect.Copy && (!isPending || o.inFlight):
-			t.RejectCopy(rec.Offset)
+			t.RejectCopyAhead(rec.Offset)
+			t.Advance(rec.Offset + 1)
 		case effect.IsCommand():
 			var outcomes []offset.Outcome
 			for _, at := range effect.Cancelled {

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wait"
@@ -15,9 +14,6 @@ import (
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
-
-// GuestPoll is how soon a Guest should ask again after Take has allowed nothing.
-const GuestPoll = 20 * time.Millisecond
 
 // Guest lets a sender outside the group, such as a replay, obey pauses and take a share of rate limits. It is safe for
 // concurrent use.

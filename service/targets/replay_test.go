@@ -59,7 +59,7 @@ func TestReplayNeedsWriteACLToShareRateLimit(t *testing.T) {
 	throttle := s.Throttle()
 	defer throttle.Close()
 	require.Equal(t, 1000, mayTake(t, throttle, "orders"))
-	require.Eventually(t, func() bool { return mayTake(t, throttle, "sms") > 0 || throttle.Rules().Unshared("sms") != "" }, time.Minute, GuestPoll)
+	require.Eventually(t, func() bool { return mayTake(t, throttle, "sms") > 0 || throttle.Rules().Unshared("sms") != "" }, time.Minute, 20*time.Millisecond)
 	require.Zero(t, mayTake(t, throttle, "sms"))
 	require.Contains(t, throttle.Rules().Unshared("sms"), "READ and WRITE")
 }

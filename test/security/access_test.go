@@ -184,8 +184,9 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	read.Add(kadm.Offset{Topic: l.redelivery(), At: 1, LeaderEpoch: -1})
 	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), redelivered, read))
 	stage := func(topic string) admin.Stage {
-		all, err := admin.Stages(t.Context(), c, admin.StagesOptions{Read: 1000})
+		stages, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Read: 1000})
 		require.NoError(t, err)
+		all := admin.ExportStages(stages)
 		i := slices.IndexFunc(all, func(s admin.Stage) bool { return s.Topic == topic })
 		require.GreaterOrEqual(t, i, 0, topic)
 		return all[i]

@@ -8,9 +8,6 @@ import (
 	"delay-scheduler/service/dev/load"
 )
 
-// InFlight is the most bytes that a Sender leaves unacknowledged. It equals the scheduler's default memory.max_in_flight.
-const InFlight = load.InFlight
-
 // Sender writes records through the scheduler's producer. It is safe for concurrent use.
 type Sender struct{ sender *load.Sender }
 
@@ -20,7 +17,7 @@ func NewSender(o produce.Options) (*Sender, error) {
 	return &Sender{s}, err
 }
 
-// Send queues records for the topic, and overwrites their Tag field. It blocks while InFlight bytes are unacknowledged.
+// Send queues records for the topic, and overwrites their Tag field. It blocks while load.InFlight bytes are unacknowledged.
 // It returns the first error of any record sent so far.
 func (s *Sender) Send(ctx context.Context, topic string, records []delay.Outgoing) error {
 	return s.sender.Send(ctx, topic, records)
