@@ -36,5 +36,5 @@
 // The package reads no clock, imports no Kafka client and takes no lock: time is an argument. An Index, a
 // Queue and an Account belong to the goroutine of one partition. All accounts share one Budget, which is atomic.
 //
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
+// Any name in this package may change in any release. docs/reference/libraries.md lists the packages for applications.
 package bucket

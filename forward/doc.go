@@ -30,5 +30,6 @@
 // idle lanes and sends queued dead letters, and each parked or new lane has a goroutine that probes the
 // cluster. Lock order: Forwarder.dlqSending, Forwarder.mu, Port.mu.
 //
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
+// Any name in this package but Ack and Error may change in any release. docs/reference/libraries.md lists the packages for
+// applications.
 package forward

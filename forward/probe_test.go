@@ -257,7 +257,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 		o.send("bills", entries(200, 10, 5)...)
 		pass(time.Minute)
 		require.Equal(t, 10, o.outcome(delay.Sent))
-		require.Equal(t, []kafkaio.Trouble{{DegradedProducer, "producer", "fenced"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{degradedProducer, "producer", "fenced"}}, w.f.Degraded())
 
 		second := newCluster("orders", "bills")
 		second.sink = w.f.Acks
@@ -280,7 +280,7 @@ func TestFatalErrorStopsAllSendingEvenIfRecordMayBeWritten(t *testing.T) {
 		pass(time.Minute)
 		require.Equal(t, 1, o.outcome(delay.InDoubt))
 		require.Zero(t, w.cluster.produced("bills"))
-		require.Contains(t, w.f.Degraded(), kafkaio.Trouble{DegradedProducer, "producer", "fenced"})
+		require.Contains(t, w.f.Degraded(), kafkaio.Trouble{degradedProducer, "producer", "fenced"})
 	})
 }
 

@@ -65,17 +65,17 @@ func (f *Forwarder) presumedRecovered(l *lane, at time.Duration) bool {
 
 // Reasons for which the forwarder reports itself degraded.
 const (
-	// DegradedProducer means that the producer has failed, so nothing is sent.
-	DegradedProducer = "producer"
+	// degradedProducer means that the producer has failed, so nothing is sent.
+	degradedProducer = "producer"
 	// DegradedLane means that a target is failing, so its records wait or are dead-lettered.
 	DegradedLane = "lane"
-	// DegradedDeadLetterTopic means that a dead-letter topic rejects some or all records, which stay pending.
-	DegradedDeadLetterTopic = "dead_letter_topic"
+	// degradedDeadLetterTopic means that a dead-letter topic rejects some or all records, which stay pending.
+	degradedDeadLetterTopic = "dead_letter_topic"
 )
 
 // DegradedReasons lists all reasons, so that a metric can export zeros for them.
 func DegradedReasons() []string {
-	return []string{DegradedProducer, DegradedLane, DegradedDeadLetterTopic, kafkaio.DegradedQuota, kafkaio.DegradedOtherCluster}
+	return []string{degradedProducer, DegradedLane, degradedDeadLetterTopic, kafkaio.DegradedQuota, kafkaio.DegradedOtherCluster}
 }
 
 // Degraded returns the current problems, sorted by reason and subject.
@@ -85,12 +85,12 @@ func (f *Forwarder) Degraded() []kafkaio.Trouble {
 	at := f.boot()
 	var all []kafkaio.Trouble
 	if f.producer.err != nil {
-		all = append(all, kafkaio.Trouble{DegradedProducer, "producer", f.producer.err.Error()})
+		all = append(all, kafkaio.Trouble{degradedProducer, "producer", f.producer.err.Error()})
 	}
 	for _, l := range f.lanes.byName {
 		reason := DegradedLane
 		if l.isDLQ {
-			reason = DegradedDeadLetterTopic
+			reason = degradedDeadLetterTopic
 		}
 		switch failure := f.failure(l, at); {
 		case failure != "":
@@ -98,7 +98,7 @@ func (f *Forwarder) Degraded() []kafkaio.Trouble {
 		case l.stuckAt != notYet && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Report a rejected dead letter only if the rejection is recent. A lasting problem stays visible, because the
 			// dead letter is sent and rejected again every Options.ProbeMax.
-			all = append(all, kafkaio.Trouble{DegradedDeadLetterTopic, l.name, fmt.Sprintf(
+			all = append(all, kafkaio.Trouble{degradedDeadLetterTopic, l.name, fmt.Sprintf(
 				"rejects dead letters, which stay pending: %v", l.stuckErr.Err)})
 		}
 	}

@@ -303,7 +303,7 @@ func TestCancelsApplyWhenIndexIsFull(t *testing.T) {
 		}
 		w.start()
 		w.after(5 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		w.after(30 * time.Minute)
 		require.Equal(t, sorted(want), sorted(w.offsets()))
 		require.Zero(t, w.counted("delay_scheduler_unmatched_cancels_total"))
@@ -414,7 +414,7 @@ func TestRecordsCancelledByOffsetAreNotSentWhenIndexIsFull(t *testing.T) {
 		wanted := w.topic.add("b", 30*time.Second)
 		w.start()
 		w.after(time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		for from := int64(n); from > 0; from -= delay.MaxControlOffsets { // The highest offsets are still unread.
 			offsets := make([]int64, delay.MaxControlOffsets)
 			for i := range offsets {
@@ -474,7 +474,7 @@ func TestTruncationIsDetectedWithFullIndex(t *testing.T) {
 		}
 		w.start()
 		w.after(10 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		w.topic.truncate(100)
 		w.after(2 * time.Minute)
 		w.once(100)

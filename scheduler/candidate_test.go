@@ -21,7 +21,7 @@ func TestGlobMatchedTopicOfOtherFrameworkIsIgnoredWithWarning(t *testing.T) {
 		require.Empty(t, w.out.all(), "nothing is dead-lettered")
 		o, _, _ := w.group.committed()
 		require.Zero(t, o, "nothing is done, so naming the topic adopts all of it")
-		require.Equal(t, DegradedForeign, w.s.Troubles()[0].Reason)
+		require.Equal(t, degradedForeign, w.s.Troubles()[0].Reason)
 		require.Len(t, w.s.Troubles(), 1)
 		require.Len(t, w.topic.opened, 1)
 
@@ -112,7 +112,7 @@ func TestOtherFrameworksRetryTopicIsIgnored(t *testing.T) {
 				w.start()
 				w.after(time.Hour)
 				require.Empty(t, w.out.all())
-				require.Equal(t, DegradedForeign, w.s.Troubles()[0].Reason)
+				require.Equal(t, degradedForeign, w.s.Troubles()[0].Reason)
 			})
 		})
 	}

@@ -25,7 +25,7 @@ func (l *verifier) overfill(wait time.Duration) {
 	l.addNamed(4000, wait)
 	l.start()
 	l.after(2 * time.Second)
-	require.True(l.t, l.degraded(DegradedBudget))
+	require.True(l.t, l.degraded(degradedBudget))
 }
 
 func TestCarryKeepsAllRecordsWithNearlyFullIndex(t *testing.T) {

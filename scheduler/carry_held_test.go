@@ -164,7 +164,7 @@ func TestNewRecordsOutliveRetentionAfterDelaySettingsChange(t *testing.T) {
 		w.land(late)
 		require.Len(t, w.topic.positions(1), 1, "a record that may be delivered has no copy")
 		w.after(10 * time.Second)
-		require.True(t, w.degraded(DegradedRulesChanged))
+		require.True(t, w.degraded(degradedRulesChanged))
 		require.Greater(t, w.topic.logStart(), raced+1)
 
 		w.ladder(time.Second)

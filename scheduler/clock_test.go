@@ -22,7 +22,7 @@ func TestClockJumpIsIgnoredUntilBrokerTimestampConfirmsIt(t *testing.T) {
 		require.Equal(t, []int64{0}, w.out.offsets(), "due by both")
 		w.after(time.Minute)
 		require.Equal(t, []int64{0}, w.out.offsets())
-		require.Equal(t, []kafkaio.Trouble{{DegradedJump, "clock", "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{degradedJump, "clock", "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
 		require.Zero(t, w.s.Partitions()[0].OldestOverdue)
 		// A record from a broker whose clock made the same jump.
 		w.topic.putAt(w.clock.wall().UnixMilli(), header("target-topic", "b"), header("delay-ms", "0"))
@@ -94,8 +94,8 @@ func TestClockBehindEndsIfNoNewRecordShowsIt(t *testing.T) {
 		w.start()
 		w.topic.putAt(w.clock.wall().Add(time.Hour).UnixMilli(), header("target-topic", "b"), header("delay-ms", "0"))
 		w.after(14 * time.Minute)
-		require.True(t, w.degraded(DegradedBehind))
+		require.True(t, w.degraded(degradedBehind))
 		w.after(2 * time.Minute)
-		require.False(t, w.degraded(DegradedBehind))
+		require.False(t, w.degraded(degradedBehind))
 	})
 }

@@ -165,7 +165,7 @@ func TestCopiesAndCancelsApplyWhileReaderIsStalled(t *testing.T) {
 		}
 		w.start()
 		w.after(2 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		w.land(w.copyOf(replaced), w.copyOf(carried), w.copyOf(cancelled))
 		w.cancel("z", cancelled)
 		control := w.control(w.land(w.copyOf(byPosition)))
@@ -187,7 +187,7 @@ func TestConfirmedCancelOfCopiedRecordSurvivesCrash(t *testing.T) {
 		}
 		w.start()
 		w.after(2 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		w.land(w.copyOf(original))
 		control := w.control(original)
 		w.after(3 * time.Second)
@@ -212,7 +212,7 @@ func TestCancelByOriginalOffsetDoesNotCancelAcceptedCopy(t *testing.T) {
 		w.land(w.copyOf(original))
 		w.limit = small / 4
 		w.crashAndRestart(2 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		control := w.control(original)
 		w.after(3 * time.Second)
 		require.NotContains(t, w.receipt(control, 1), offset.Cancelled)
@@ -266,7 +266,7 @@ func TestCommitsRenewLeaseDespiteManyRejectedCopies(t *testing.T) {
 		w.land(copies...)
 		w.after(15 * time.Second)
 		require.False(t, w.degraded(DegradedLease))
-		require.True(t, w.degraded(DegradedCommitFull))
+		require.True(t, w.degraded(degradedCommitFull))
 		w.crashAndRestart(0)
 		w.finish(2 * time.Minute)
 		require.Equal(t, w.topic.logEnd(), w.status().Committed)

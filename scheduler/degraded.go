@@ -18,38 +18,38 @@ const (
 
 // Reasons for which the scheduler reports itself degraded.
 const (
-	DegradedBudget        = "budget"
+	degradedBudget        = "budget"
 	DegradedFetch         = "fetch"
 	DegradedCommit        = "commit"
 	DegradedLease         = "lease"
-	DegradedGone          = "topic_deleted"
-	DegradedStuck         = "stuck"
-	DegradedJump          = "clock_jump"
-	DegradedBehind        = "clock_behind"
+	degradedGone          = "topic_deleted"
+	degradedStuck         = "stuck"
+	degradedJump          = "clock_jump"
+	degradedBehind        = "clock_behind"
 	DegradedHeld          = "held"
-	DegradedForeign       = "foreign_topic"
-	DegradedHanging       = "hanging_transaction"
-	DegradedGoneRecords   = "gone_records"
+	degradedForeign       = "foreign_topic"
+	degradedHanging       = "hanging_transaction"
+	degradedGoneRecords   = "gone_records"
 	DegradedPayload       = "payload_late"
-	DegradedBatchTooLarge = "batch_too_large"
+	degradedBatchTooLarge = "batch_too_large"
 	DegradedBarrier       = "read_barrier"
-	DegradedLanes         = "lagging_lanes"
-	DegradedBackoff       = "backoff_skipped"
-	DegradedCommitFull    = "commit_full"
-	DegradedRulesChanged  = "rules_changed"
+	degradedLanes         = "lagging_lanes"
+	degradedBackoff       = "backoff_skipped"
+	degradedCommitFull    = "commit_full"
+	degradedRulesChanged  = "rules_changed"
 	DegradedCarry         = "carry"
-	DegradedProgress      = "progress"
-	DegradedNameCollision = "name_collision"
-	DegradedDropped       = "commit_dropped"
-	DegradedResent        = "offset_reset"
-	DegradedUnaccounted   = "unaccounted"
-	DegradedLookup        = "lookup"
+	degradedProgress      = "progress"
+	degradedNameCollision = "name_collision"
+	degradedDropped       = "commit_dropped"
+	degradedResent        = "offset_reset"
+	degradedUnaccounted   = "unaccounted"
+	degradedLookup        = "lookup"
 	DegradedOtherGroup    = "other_group"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
 func DegradedReasons() []string {
-	return []string{DegradedBudget, DegradedFetch, DegradedCommit, DegradedLease, DegradedGone, DegradedStuck, DegradedJump, DegradedBehind, DegradedHeld, DegradedForeign, DegradedHanging, DegradedGoneRecords, DegradedPayload, DegradedBatchTooLarge, DegradedBarrier, DegradedLanes, DegradedBackoff, DegradedCommitFull, DegradedRulesChanged, DegradedCarry, DegradedProgress, DegradedNameCollision, DegradedDropped, DegradedResent, DegradedUnaccounted, DegradedLookup, DegradedOtherGroup}
+	return []string{degradedBudget, DegradedFetch, DegradedCommit, DegradedLease, degradedGone, degradedStuck, degradedJump, degradedBehind, DegradedHeld, degradedForeign, degradedHanging, degradedGoneRecords, DegradedPayload, degradedBatchTooLarge, DegradedBarrier, degradedLanes, degradedBackoff, degradedCommitFull, degradedRulesChanged, DegradedCarry, degradedProgress, degradedNameCollision, degradedDropped, degradedResent, degradedUnaccounted, degradedLookup, DegradedOtherGroup}
 }
 
 // Troubles returns the current degraded reasons.
@@ -59,7 +59,7 @@ func (s *Scheduler) Troubles() []kafkaio.Trouble {
 	out = append(out, s.warnings.degradations(boot)...)
 	for _, p := range s.all() {
 		if d := p.sleeper.stuckFor(boot); d > stuckAfter {
-			out = append(out, kafkaio.Trouble{DegradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
+			out = append(out, kafkaio.Trouble{degradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
 		}
 		if st := p.status.latest.Load(); st != nil {
 			out = append(out, st.degradations(p.name)...)
@@ -71,10 +71,10 @@ func (s *Scheduler) Troubles() []kafkaio.Trouble {
 func (st *PartitionStatus) degradations(subject string) []kafkaio.Trouble {
 	var out []kafkaio.Trouble
 	if st.stalled {
-		out = append(out, kafkaio.Trouble{DegradedBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
+		out = append(out, kafkaio.Trouble{degradedBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
 	}
 	if errors.Is(st.fetchErr, kafkaio.ErrBatchTooLarge) {
-		out = append(out, kafkaio.Trouble{DegradedBatchTooLarge, subject, st.Fetch})
+		out = append(out, kafkaio.Trouble{degradedBatchTooLarge, subject, st.Fetch})
 	} else if st.fetchErr != nil {
 		out = append(out, kafkaio.Trouble{DegradedFetch, subject, st.Fetch})
 	}
@@ -88,51 +88,51 @@ func (st *PartitionStatus) degradations(subject string) []kafkaio.Trouble {
 		out = append(out, kafkaio.Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
 	}
 	if st.lookup != "" {
-		out = append(out, kafkaio.Trouble{DegradedLookup, subject, st.lookup})
+		out = append(out, kafkaio.Trouble{degradedLookup, subject, st.lookup})
 	}
 	if st.LeftAlone() {
 		out = append(out, kafkaio.Trouble{DegradedOtherGroup, subject, st.Fetch + ": " + evidence.LeftAdvice})
 	}
 	if st.foreign != "" {
-		out = append(out, kafkaio.Trouble{DegradedForeign, subject, st.foreign})
+		out = append(out, kafkaio.Trouble{degradedForeign, subject, st.foreign})
 	}
 	if h := st.hanging; h != nil {
-		out = append(out, kafkaio.Trouble{DegradedHanging, subject, describeTransaction(h)})
+		out = append(out, kafkaio.Trouble{degradedHanging, subject, describeTransaction(h)})
 	}
 	if st.barrier != "" {
 		out = append(out, kafkaio.Trouble{DegradedBarrier, subject, st.barrier})
 	}
 	if st.CommitCrowded && st.CommitDropped > 0 {
-		out = append(out, kafkaio.Trouble{DegradedLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
+		out = append(out, kafkaio.Trouble{degradedLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
 			"resume or repair targets, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", st.CommitDropped)})
 	}
 	if st.CommitDropped > 0 {
-		out = append(out, kafkaio.Trouble{DegradedDropped, subject, fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
+		out = append(out, kafkaio.Trouble{degradedDropped, subject, fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
 			"use the progress topic (scheduler check says what it needs)", st.CommitDropped)})
 	}
 	if st.progress != "" {
-		out = append(out, kafkaio.Trouble{DegradedProgress, subject, st.progress})
+		out = append(out, kafkaio.Trouble{degradedProgress, subject, st.progress})
 	}
 	if st.payloadLate {
 		out = append(out, kafkaio.Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
 	}
 	if st.skipped != "" {
-		out = append(out, kafkaio.Trouble{DegradedBackoff, subject, st.skipped})
+		out = append(out, kafkaio.Trouble{degradedBackoff, subject, st.skipped})
 	}
 	if st.collision != "" {
-		out = append(out, kafkaio.Trouble{DegradedNameCollision, subject, st.collision})
+		out = append(out, kafkaio.Trouble{degradedNameCollision, subject, st.collision})
 	}
 	if st.commitFull != "" {
-		out = append(out, kafkaio.Trouble{DegradedCommitFull, subject, st.commitFull})
+		out = append(out, kafkaio.Trouble{degradedCommitFull, subject, st.commitFull})
 	}
 	if st.rulesChanged {
-		out = append(out, kafkaio.Trouble{DegradedRulesChanged, subject, rulesChanged})
+		out = append(out, kafkaio.Trouble{degradedRulesChanged, subject, rulesChanged})
 	}
 	if st.carry != "" {
 		out = append(out, kafkaio.Trouble{DegradedCarry, subject, st.carry})
 	}
 	if st.gone {
-		out = append(out, kafkaio.Trouble{DegradedGone, subject, "the topic was deleted with records pending or unread"})
+		out = append(out, kafkaio.Trouble{degradedGone, subject, "the topic was deleted with records pending or unread"})
 	}
 	return out
 }

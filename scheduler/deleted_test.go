@@ -34,7 +34,7 @@ func TestLossByDeletedSourceEndsWithoutRebalance(t *testing.T) {
 		w.start()
 		w.after(5 * time.Second)
 		deleteSource(w)
-		require.True(t, w.degraded(DegradedGone))
+		require.True(t, w.degraded(degradedGone))
 		w.after(lossReportedFor)
 		require.Empty(t, w.s.Troubles())
 		require.Zero(t, w.status().Overdue)
@@ -48,6 +48,6 @@ func TestDeletedSourceWithUnreadRecordsDegradesHealth(t *testing.T) {
 	} {
 		troubles := st.afterDeletion(time.Minute).degradations("a")
 		require.Len(t, troubles, 1, name)
-		require.Equal(t, DegradedGone, troubles[0].Reason, name)
+		require.Equal(t, degradedGone, troubles[0].Reason, name)
 	}
 }

@@ -7,5 +7,5 @@
 // read its published snapshot. The state survives a rebalance if the group still has exactly our
 // last commit. The Scheduler and the Clock each have a mutex, never held while waiting for a loop.
 //
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
+// Any name in this package may change in any release. docs/reference/libraries.md lists the packages for applications.
 package scheduler

@@ -89,7 +89,7 @@ func TestUnreadableProgressTopicBlocksSending(t *testing.T) {
 		w.topic.add("a", 0)
 		w.after(time.Minute)
 		require.Equal(t, "loading", w.status().Progress)
-		require.Contains(t, w.degradedDetail(DegradedProgress), errNoLeader.Error())
+		require.Contains(t, w.degradedDetail(degradedProgress), errNoLeader.Error())
 		w.stopCleanly()
 		_, kept, more := w.group.committed()
 		require.Equal(t, metadata, kept)
@@ -112,7 +112,7 @@ func TestProgressTopicOutageStopsOnlyExactlyOnceSending(t *testing.T) {
 		w.progress.fail(nil, errNoLeader)
 		w.addHalfDue("a", scattered)
 		w.after(time.Minute)
-		require.Contains(t, w.degradedDetail(DegradedProgress), errNoLeader.Error())
+		require.Contains(t, w.degradedDetail(degradedProgress), errNoLeader.Error())
 		require.False(t, w.degraded(DegradedLease))
 		require.Equal(t, !w.exactlyOnce, len(w.out.all())-sent > scattered*2/5, "at-least-once keeps sending, and exactly-once waits")
 
@@ -292,7 +292,7 @@ func TestFullCommitMetadataIsReportedAsDegraded(t *testing.T) {
 		}
 		w.start()
 		w.after(10 * time.Second)
-		require.Contains(t, w.degradedDetail(DegradedDropped), "progress topic")
+		require.Contains(t, w.degradedDetail(degradedDropped), "progress topic")
 	})
 }
 

@@ -160,7 +160,7 @@ func TestExpiredCommitNeedsItsProgressRecords(t *testing.T) {
 			w.start()
 			w.after(20 * time.Second)
 			require.Equal(t, noCommit, w.group.save())
-			require.True(t, w.degraded(DegradedProgress))
+			require.True(t, w.degraded(degradedProgress))
 			w.progress.fail(nil, nil)
 			w.after(chainDelay + time.Minute)
 			w.once(scattered)

@@ -246,10 +246,10 @@ func TestDeletedTopicDegradesHealthEvenIfPartitionIsIdle(t *testing.T) {
 		b.fail(40, kafkaio.ErrGone)
 		b.logs[40].notify(kafkaio.Batch{Err: kafkaio.ErrGone})
 		b.after(4 * time.Second)
-		require.Equal(t, 1, b.count(DegradedGone), "soon after a fetch error")
+		require.Equal(t, 1, b.count(degradedGone), "soon after a fetch error")
 		b.fail(41, kafkaio.ErrGone)
 		b.after(repeatEvery + 2*time.Second)
-		require.Equal(t, 2, b.count(DegradedGone), "and without one")
+		require.Equal(t, 2, b.count(degradedGone), "and without one")
 	})
 }
 
@@ -286,6 +286,6 @@ func TestIdleLoopThatHangsIsReportedAsStuck(t *testing.T) {
 		b.after(stuckAfter)
 		require.Empty(t, b.s.Troubles())
 		b.after(time.Second)
-		require.Equal(t, []kafkaio.Trouble{{DegradedStuck, "a-delay/7", "the partition loop has made no progress for 11s"}}, b.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{degradedStuck, "a-delay/7", "the partition loop has made no progress for 11s"}}, b.s.Troubles())
 	})
 }

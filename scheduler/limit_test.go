@@ -131,7 +131,7 @@ func TestTooManyPausedTargetsAreReportedAsDegraded(t *testing.T) {
 				w.start()
 				w.after(10 * time.Second)
 				require.Equal(t, 2, w.commitVersion())
-				require.Equal(t, !fits, w.degraded(DegradedLanes))
+				require.Equal(t, !fits, w.degraded(degradedLanes))
 				if fits {
 					w.crash()
 					w.limiter = nil

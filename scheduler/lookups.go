@@ -226,6 +226,6 @@ func (in *intake) warnOfLateEvidence(before evidence.Facts) {
 		return
 	}
 	if d := evidence.Decide(in.start.facts); d.Action == evidence.Hold {
-		in.warn(DegradedResent, d.Why+", and the search for it ended after the partition's start: "+evidence.SentAnyway)
+		in.warn(degradedResent, d.Why+", and the search for it ended after the partition's start: "+evidence.SentAnyway)
 	}
 }

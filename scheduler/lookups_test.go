@@ -24,7 +24,7 @@ func TestPartitionWithoutCommitWaitsForEachLookup(t *testing.T) {
 				w.rebalanceGroup(time.Second, true)
 				w.after(3 * time.Minute)
 				require.Len(t, w.s.Troubles(), 1)
-				require.Contains(t, w.trouble(DegradedLookup), "waiting for "+name+" (last error: connection closed)")
+				require.Contains(t, w.trouble(degradedLookup), "waiting for "+name+" (last error: connection closed)")
 				require.Empty(t, w.out.all())
 				require.Equal(t, noCommit, w.group.save())
 
@@ -37,7 +37,7 @@ func TestPartitionWithoutCommitWaitsForEachLookup(t *testing.T) {
 }
 
 func TestLookupWithoutProgressIsGivenUp(t *testing.T) {
-	for name, reason := range map[string]string{"checkpoints": DegradedHeld, "groups": DegradedResent} {
+	for name, reason := range map[string]string{"checkpoints": DegradedHeld, "groups": degradedResent} {
 		t.Run(name, func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				newVerifier(w).add("", 0)
@@ -132,7 +132,7 @@ func TestIntactCommitWaitsBrieflyAndKeptPartitionNever(t *testing.T) {
 }
 
 func TestGroupThatIsAheadIsReportedEvenIfFoundLate(t *testing.T) {
-	for outage, reason := range map[time.Duration]string{time.Second: DegradedHeld, time.Minute: DegradedResent} {
+	for outage, reason := range map[time.Duration]string{time.Second: DegradedHeld, time.Minute: degradedResent} {
 		t.Run(reason, func(t *testing.T) {
 			withHarness(t, func(t *testing.T, w *harness) {
 				w.start()

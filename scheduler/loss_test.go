@@ -18,10 +18,10 @@ func TestRecordsDeletedDuringDowntimeAreReported(t *testing.T) {
 		w.topic.cut(1000)
 		w.start()
 		w.after(time.Second)
-		require.Contains(t, w.degradedDetail(DegradedGoneRecords), "1000 offsets")
+		require.Contains(t, w.degradedDetail(degradedGoneRecords), "1000 offsets")
 		w.lose() // As when the second member starts.
 		w.after(lossReportedFor - 2*time.Second)
-		require.True(t, w.degraded(DegradedGoneRecords))
+		require.True(t, w.degraded(degradedGoneRecords))
 		w.after(2 * time.Second)
 		require.Empty(t, w.s.Troubles())
 	})

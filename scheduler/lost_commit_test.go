@@ -169,7 +169,7 @@ func TestHoldNamesItsCause(t *testing.T) {
 		w.start()
 		w.after(30 * time.Second)
 		require.Contains(t, w.trouble(DegradedHeld), "the offset was set to 1 by hand")
-		require.Contains(t, w.trouble(DegradedUnaccounted), "past offsets 0 to 0")
+		require.Contains(t, w.trouble(degradedUnaccounted), "past offsets 0 to 0")
 	})
 }
 
@@ -185,7 +185,7 @@ func TestOffsetThatWasSetBackRepeatsOnlyDeliveredRecords(t *testing.T) {
 		w.after(30 * time.Second)
 		require.Nil(t, w.held())
 		require.Len(t, w.out.all(), 2*before)
-		require.Contains(t, w.trouble(DegradedResent), "set back from at least 2 to 1")
+		require.Contains(t, w.trouble(degradedResent), "set back from at least 2 to 1")
 		w.after(time.Hour)
 		require.Empty(t, w.s.Troubles())
 		w.verify()
@@ -200,7 +200,7 @@ func TestOffsetSetByHandWithoutEvidenceSendsAndWarns(t *testing.T) {
 		w.start()
 		w.after(time.Second)
 		require.Equal(t, []int64{1}, w.offsets())
-		require.Contains(t, w.trouble(DegradedResent), "set to 1 by hand")
+		require.Contains(t, w.trouble(degradedResent), "set to 1 by hand")
 	})
 }
 
@@ -332,10 +332,10 @@ func TestStopBeyondCommitsAndRetentionIsReported(t *testing.T) {
 		lost              int
 		reason            string
 	}{
-		"with a checkpoint":            {traced: true, lost: 100, reason: DegradedGoneRecords},
-		"with a checkpoint, a pattern": {traced: true, candidate: true, lost: 100, reason: DegradedGoneRecords},
-		"without a trace":              {reason: DegradedUnaccounted},
-		"without a trace, a pattern":   {candidate: true, reason: DegradedUnaccounted},
+		"with a checkpoint":            {traced: true, lost: 100, reason: degradedGoneRecords},
+		"with a checkpoint, a pattern": {traced: true, candidate: true, lost: 100, reason: degradedGoneRecords},
+		"without a trace":              {reason: degradedUnaccounted},
+		"without a trace, a pattern":   {candidate: true, reason: degradedUnaccounted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
@@ -602,7 +602,7 @@ func TestTruncatedCopyThatNextOwnerNeverReadIsReportedAsLost(t *testing.T) {
 		w.after(5 * time.Second)
 		require.NotContains(t, w.firstOffsets("a"), original)
 		require.Positive(t, w.valueOf(w.s.metrics.lost))
-		require.True(t, w.degraded(DegradedGoneRecords))
+		require.True(t, w.degraded(degradedGoneRecords))
 	})
 }
 

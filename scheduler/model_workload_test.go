@@ -159,7 +159,7 @@ func (m *workloadModel) run() {
 		m.disturb()
 		m.after(time.Millisecond + m.millis(1000))
 		if m.exact {
-			require.False(m.t, m.degraded(DegradedCommitFull) || m.degraded(DegradedRulesChanged) || m.degraded(DegradedHeld), "%v", m.s.Troubles())
+			require.False(m.t, m.degraded(degradedCommitFull) || m.degraded(degradedRulesChanged) || m.degraded(DegradedHeld), "%v", m.s.Troubles())
 		}
 	}
 	m.allWell()

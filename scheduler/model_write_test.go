@@ -414,12 +414,12 @@ func (m *writeModel) pass(d time.Duration) {
 	m.noteLosses()
 	if lostNothing := m.decideAt == 0 && !m.toggles; lostNothing {
 		require.Nil(m.t, m.status().Held, "records need an operator, although neither a commit nor progress was lost")
-		require.False(m.t, m.degraded(DegradedResent))
+		require.False(m.t, m.degraded(degradedResent))
 	}
 	if h := m.status().Held; h != nil && nowMilli() >= m.decideAt {
 		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due, Since: m.since(h)})
 	}
-	if m.degraded(DegradedRulesChanged) {
+	if m.degraded(degradedRulesChanged) {
 		require.False(m.t, m.exact, "the rules matter in spite of the progress topic")
 		m.crash()
 		_, metadata, _ := m.group.committed()
@@ -640,5 +640,5 @@ func drainBacklog(w *harness, seed uint64, cause string) {
 	}
 	m.ending(false)
 	m.verify()
-	require.False(w.t, w.degraded(DegradedCommitFull))
+	require.False(w.t, w.degraded(degradedCommitFull))
 }

@@ -29,7 +29,7 @@ func (w *harness) count(c prometheus.Counter) float64 {
 
 func (w *harness) skippedBackoffs() (count float64, detail string) {
 	for _, t := range w.s.Troubles() {
-		if t.Reason == DegradedBackoff {
+		if t.Reason == degradedBackoff {
 			detail = t.Detail
 		}
 	}

@@ -64,8 +64,8 @@ func TestDelayNameCollisionIsCountedOnceAcrossRestarts(t *testing.T) {
 		w.remind("four", time.Hour)
 		w.after(3 * time.Second)
 		require.EqualValues(t, 2, w.counted("delay_scheduler_name_collisions_total"))
-		require.Contains(t, w.degradedDetail(DegradedNameCollision), "set sources[].names to key")
-		require.Contains(t, w.degradedDetail(DegradedNameCollision), "the latest at offset 4: ", "the name may be masked")
+		require.Contains(t, w.degradedDetail(degradedNameCollision), "set sources[].names to key")
+		require.Contains(t, w.degradedDetail(degradedNameCollision), "the latest at offset 4: ", "the name may be masked")
 
 		w.stopCleanly()
 		w.remind("five", time.Hour)

@@ -43,7 +43,7 @@ func (l *verifier) shrinkAfterCopy() int64 {
 	l.limit = small / 4
 	l.crashAndRestart(0)
 	l.after(2 * time.Second)
-	require.True(l.t, l.degraded(DegradedBudget))
+	require.True(l.t, l.degraded(degradedBudget))
 	return records - 1
 }
 

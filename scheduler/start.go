@@ -108,7 +108,7 @@ func (in *intake) reportGap(b *kafkaio.Batch, losses *losses) {
 	switch {
 	case gap.Unaccounted == "":
 	case !mayBeForeign:
-		in.warn(DegradedUnaccounted, gap.Unaccounted)
+		in.warn(degradedUnaccounted, gap.Unaccounted)
 		gap.Unaccounted = ""
 	case in.candidate.foreign():
 		gap.Unaccounted = ""
@@ -152,7 +152,7 @@ func (in *intake) decideStart(offsets *offset.Tracker, b *kafkaio.Batch, wall ti
 	case evidence.Hold:
 		in.holdOnProof(offsets, &d)
 	case evidence.SendAndWarn:
-		in.warn(DegradedResent, d.Why+": "+evidence.SentAnyway)
+		in.warn(degradedResent, d.Why+": "+evidence.SentAnyway)
 	case evidence.Send:
 	}
 	usesAppendTime := hasOldRecord && b.Records[0].AppendTime

@@ -76,16 +76,16 @@ type PartitionStatus struct {
 	// Progress says how commits describe the completed records: "exact" (by offset, with the progress topic) or "predicted" (by due
 	// time). It is "loading" while the progress topic is read, or the partition waits for a lookup.
 	Progress          string `json:"progress"`
-	progress          string // detail text of DegradedProgress
-	lookup            string // detail text of DegradedLookup
+	progress          string // detail text of degradedProgress
+	lookup            string // detail text of degradedLookup
 	barrier           string // detail text of DegradedBarrier
-	commitFull, carry string // detail texts of DegradedCommitFull and DegradedCarry
-	collision         string // detail text of DegradedNameCollision
+	commitFull, carry string // detail texts of degradedCommitFull and DegradedCarry
+	collision         string // detail text of degradedNameCollision
 	heldBecause       string // why the records are held, if this owner knows
 	rulesChanged      bool
 	retries           bool // the topic is a retry source
 	stalled           bool
-	skipped           string // detail text of DegradedBackoff
+	skipped           string // detail text of degradedBackoff
 	payloadLate       bool
 	payloadErr        error
 	hasCache          bool

@@ -172,7 +172,7 @@ func TestDeletedRecordsAreCountedAsLost(t *testing.T) {
 		st := w.status()
 		require.NotZero(t, st.Gone)
 		require.EqualValues(t, 5000, len(w.out.all())+int(st.Gone))
-		require.True(t, w.degraded(DegradedGoneRecords))
+		require.True(t, w.degraded(degradedGoneRecords))
 		o, _, _ := w.group.committed()
 		require.EqualValues(t, 5000, o, "they pin the watermark")
 		require.Zero(t, st.Pending)

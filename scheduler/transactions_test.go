@@ -210,7 +210,7 @@ func TestTransactionsGetSmallerWhenCommitMetadataIsFull(t *testing.T) {
 		for i := 1; len(w.offsets()) <= n; i++ {
 			require.Less(t, i, 300, "no progress: %+v", w.status())
 			w.after(100 * time.Millisecond)
-			reported = reported || w.degraded(DegradedCommitFull)
+			reported = reported || w.degraded(degradedCommitFull)
 			if require.Zero(t, w.status().CommitDropped); i%20 == 0 {
 				w.crashAndRestart(0)
 			}
@@ -300,7 +300,7 @@ func TestExactlyOnceStopsSendingIfNewLadderInvalidatesPrediction(t *testing.T) {
 		w.topic.change(func() { w.topic.fetchTime = 5 * time.Second })
 		w.crashAndRestart(2 * time.Minute)
 		require.Equal(t, []int64{1}, w.offsets())
-		require.Contains(t, w.degradedDetail(DegradedRulesChanged), "restore the previous settings")
+		require.Contains(t, w.degradedDetail(degradedRulesChanged), "restore the previous settings")
 		_, repeated, _ := w.group.committed()
 		require.Equal(t, metadata, repeated)
 
@@ -515,10 +515,10 @@ func TestLaggingTargetsGetRecordsWhenIndexIsFull(t *testing.T) {
 		w.after(15 * time.Second)
 		w.limit = small / 4
 		w.crashAndRestart(2 * time.Second)
-		require.True(t, w.degraded(DegradedBudget))
+		require.True(t, w.degraded(degradedBudget))
 		w.limits()
 		w.crashAndRestart(time.Minute)
-		require.False(t, w.degraded(DegradedCommitFull))
+		require.False(t, w.degraded(degradedCommitFull))
 		require.Greater(t, len(w.offsets()), n/4)
 		w.limit = 64 << 20
 		w.crashAndRestart(10 * time.Second)

@@ -27,6 +27,4 @@
 //
 // A record that was neither completed nor cancelled is never reported as done, and the watermark never
 // passes it, even when completions are dropped to make a commit fit.
-//
-// This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package offset
