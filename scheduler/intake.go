@@ -258,7 +258,7 @@ func (in *intake) index(store *pendingstore.Store, rec *delay.Record, effect del
 	return true
 }
 
-// applyEarlierRules tells the tracker if release 0.1.0 reads a record differently, and defers the refusal of a record that was
+// applyEarlierRules tells the tracker of a reread record, and defers the refusal of a record that was
 // pending before the rules changed. It returns the refusal that applies now.
 func (in *intake) applyEarlierRules(
 	offsets *offset.Tracker, rec *delay.Record, req *delay.Request, ref *delay.Refusal, extended bool,

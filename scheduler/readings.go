@@ -46,9 +46,8 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 		offsets.PinReadings(rec.Offset)
 	default:
 		offsets.MarkNull(rec.Offset, rec.Timestamp)
-		// Release 0.2.0 flags its commit when it dead-letters a record with a null header, and after a rollback would distrust a
-		// commit without that flag. So set the flag too, except in the read-ahead scan: there it would invalidate what the
-		// commit says about unread records.
+		// Stored commits have this flag for a record with a null header, and their readers expect it. So set the flag, except in
+		// the read-ahead scan: there it would invalidate what the commit says about unread records.
 		if !ahead {
 			offsets.MarkExtended()
 		}

@@ -69,8 +69,8 @@ func (s Source) Judge(p *delay.Parser, rec *delay.Record) (delay.Request, *delay
 	return req, p.After(&req, interval)
 }
 
-// MarkReread handles a record whose headers release 0.1.0 may parse differently. It gives the offset tracker the due time and
-// target that 0.1.0 would compute, to keep commits compatible with 0.1.0. Call it after parsing the record and before tracking it.
+// MarkReread handles a record whose headers the writer of a stored commit may have parsed differently. It gives the offset
+// tracker the due time and target of that former reading. Call it after parsing the record and before tracking it.
 func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser, rec *delay.Record, req *delay.Request, ref *delay.Refusal) {
 	if !p.Last().Reread {
 		return

@@ -168,7 +168,7 @@ func readRecord(ctx context.Context, from ProgressReader, l link) (record, error
 }
 
 // NeedsLoad reports whether some of the set's completed offsets are in the progress topic, and Load has not read them yet.
-// Without Load, a restored Tracker sees only the less precise summary that the commit has for older releases.
+// Without Load, a restored Tracker sees only the less precise fallback of the commit.
 func (s *Set) NeedsLoad() bool {
 	return s.exact != nil && s.exact.needsLoad()
 }

@@ -79,7 +79,7 @@ func (s *state) describeTooLong() (l tooLong) {
 	return l
 }
 
-// impliedChange returns changedAt for a commit that does not store it. Release 0.6.0 only raises unpredictedEnd at a change.
+// impliedChange returns changedAt for a commit that does not store it. There, a change has only raised unpredictedEnd.
 func (x *exactSet) impliedChange(watermark int64) int64 {
 	switch {
 	case x.unpredictedEnd <= watermark:

@@ -6,7 +6,7 @@
 // that Set tells which of those records were already done. The set has two forms.
 //
 // "Exact progress" lists the completed offsets. A Journal writes them to the progress topic and into commits, and Set.Load reads
-// them back. Such a commit is also valid for older releases, which know only the second form.
+// them back. Such a commit also has a "fallback" in the second form, in case the topic is lost (rollback.go).
 //
 // The "prediction" needs no topic. Almost all records complete in due order, so it stores a "horizon": a due time and an offset
 // up to which records count as done, also called the "due-time cutoff". The records for which the horizon is wrong are listed

@@ -63,8 +63,7 @@ func (enc *encoder) header() *Set {
 }
 
 // markerLanes returns up to two dummy lane entries that serve as flags in a commit. One, HeldLane, keeps held records pending
-// until an operator decides about them. The other says that some record with an offset >= from has headers that release 0.1.0
-// would parse differently.
+// until an operator decides about them. The other says that some record with an offset >= from is a reread record (see rules.go).
 func (enc *encoder) markerLanes(from int64) (lanes []laneHorizon) {
 	if h := enc.hold(); h != nil && !h.Decided {
 		lanes = []laneHorizon{{id: HeldLane, done: noKey}}

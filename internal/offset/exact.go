@@ -16,9 +16,9 @@ type exactState struct {
 	lastDue        Key
 	unpredictedEnd int64
 	effectsEnd     int64 // the offset after the last record that can cancel an earlier one
-	// rereadEnd is the offset after the last record whose headers release 0.1.0 parses differently. movedEnd is the offset after
-	// the last record to which 0.1.0 would give an earlier due time or another lane. Commits store both, because the partition's
-	// next owner may skip those records, and then could not compute them.
+	// rereadEnd is the offset after the last reread record (see rules.go). movedEnd is the offset after
+	// the last record to which the former reading gives an earlier due time or another lane. Commits store both, because the
+	// partition's next owner may skip those records, and then could not compute them.
 	rereadEnd, movedEnd int64
 	// reopened is true if the next owner must read completed records again too, as after a truncation. A completed record then
 	// becomes pending again if its offset is at least reopenedFrom and it is due after doneUntil.
@@ -53,8 +53,8 @@ type exactSet struct {
 	last    link
 	tail    []span
 
-	predictable  bool  // the Set also describes the completed records by due time, for older releases
-	rollbackHold *Hold // records that only an older release would keep back for an operator; nil if the field predictable is true
+	predictable  bool  // the Set also describes the completed records by due time, in the fallback
+	rollbackHold *Hold // records that only the fallback keeps back for an operator; nil if the field predictable is true
 	predict      bool  // a tracker restored from this set must switch to describing records by due time; see ForPrediction
 	unverified   bool  // the log may have been truncated unnoticed; see Unverified
 
@@ -68,7 +68,7 @@ type exact struct {
 
 	// These fields are set only while the partition is read again after a restart. That reading stops at the offset in the field
 	// end. restored has the offsets that the restored commit lists as pending. segments describes the offsets not yet read by
-	// due-time cutoffs, which older releases need after a rollback.
+	// due-time cutoffs, which the fallback needs.
 	rebuild     rebuildState
 	end         int64
 	restored    offsetSet
@@ -96,8 +96,8 @@ const (
 func (t *Tracker) IsExact() bool { return t.exact != nil }
 
 // Postpone tells the tracker whether the caller has overdue records that it has not passed to Tracker.Due. The caller may have
-// such records only if Tracker.Ordered is false. Meanwhile a commit cannot say "everything due so far is done", so after a
-// rollback an older release would keep all overdue records back until an operator decides.
+// such records only if Tracker.Ordered is false. Meanwhile a commit cannot say "everything due so far is done", so its fallback
+// keeps all overdue records back until an operator decides.
 func (t *Tracker) Postpone(some bool) {
 	if t.exact != nil {
 		t.exact.postponed = some
@@ -198,8 +198,8 @@ func (x *exact) markOpen(offset int64) {
 	}
 }
 
-// markUnpredicted notes that a record was completed before its due time. Until the watermark passes that record, commits cannot
-// describe progress to older releases as "all records up to some due time".
+// markUnpredicted notes that a record was completed before its due time. Until the watermark passes that record, a commit's
+// fallback cannot describe progress as "all records up to some due time".
 func (x *exact) markUnpredicted(offset int64) {
 	if x != nil {
 		x.unpredictedEnd = max(x.unpredictedEnd, offset+1)

@@ -1,8 +1,7 @@
 package offset
 
-// A record that expires before it is due is dead-lettered as soon as it is read. An older release assumes that a record which is
-// not due yet is pending, so after a rollback it would send or dead-letter the record again. Commits therefore list such records
-// as done.
+// A record that expires before it is due is dead-lettered as soon as it is read. By a commit's fallback, a record which is not
+// due yet is pending, so it would be sent or dead-lettered again. The fallback therefore lists such records as done.
 
 // expiredRange gives upper bounds on the offsets and due times of the expired records that were
 // dead-lettered before they were due.
@@ -75,7 +74,7 @@ func (x *exact) expiredSpans(from, to int64, most int) (spans []span, ok bool) {
 }
 
 // restoreExpired loads from a decoded commit, s, which records were dead-lettered before their due time. If s does not list them,
-// later commits cannot list them either. After a rollback, an older release then makes those records wait for an operator's
+// later commits cannot list them either. Their fallback then makes those records wait for an operator's
 // decision.
 func (x *exact) restoreExpired(s *Set) {
 	if x.expiredRange.end <= s.Offset {

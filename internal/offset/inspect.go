@@ -24,8 +24,7 @@ type Info struct {
 	RejectedCopies int64 // the number of rejected copies above Offset
 	Characters     int
 	Bytes          int // the metadata's size before base64 encoding
-	// Progress is nil unless the commit lists completed offsets exactly. If it is set, only older releases
-	// use Segments and Skippable.
+	// Progress is nil unless the commit lists completed offsets exactly. If it is set, Segments and Skippable are only the fallback.
 	Progress *ProgressInfo
 }
 
@@ -35,7 +34,7 @@ type ProgressInfo struct {
 	Records  int     // the number of records in the progress topic; 0 if the commit needs none
 	Last     Address // the address of the last progress record
 	Horizon  *Key    // the latest record that has fallen due; nil: none
-	// RollbackHolds is true if, after a rollback, an older release would keep the overdue records back
+	// RollbackHolds is true if a reader that cannot load the exact offsets would keep the overdue records back
 	// for an operator's decision.
 	RollbackHolds bool
 }

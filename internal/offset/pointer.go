@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A commit stores its exact list of completed offsets in a form that older releases can parse and will ignore: an extra "pointer"
-// segment, from the watermark to the reading position. An older release finds nothing done in it, because it has no due-time
+// A commit stores its exact list of completed offsets within formats ds1 to ds3: in an extra "pointer"
+// segment, from the watermark to the reading position. The fallback counts nothing as done by it, because it has no due-time
 // cutoff and no done list.
 //
 // The segment's fields are reused. Its pending list holds the completed offsets that are not in the progress topic yet. Each of
@@ -21,7 +21,7 @@ import (
 //	changed at uvarint, unless the other fields imply it; the first record above max_delay - the set's offset uvarint and
 //	the shortest such delay varint
 //
-// While an older release reads the partition again, it copies the segment into its own commits. The nonce in the segment then
+// A writer that knows no pointers may have copied the segment into its own commit. The nonce in the segment then
 // differs from the commit's nonce, which shows that the segment is outdated.
 
 const (
@@ -29,14 +29,14 @@ const (
 	// pointerLane marks the dummy lane entries that carry the data about exact offsets in a commit. The id of the n-th such
 	// entry begins with the byte pointerLane + n, because lane ids must ascend.
 	pointerLane = 0xc0
-	// Commits hide data from older releases in dummy lane entries: idBytes bytes in the lane's id, and numberBytes each in its
+	// Commits pack data into dummy lane entries: idBytes bytes in the lane's id, and numberBytes each in its
 	// due time and its offset. Six bytes keep the dummy due time before every real one, so the entry marks no record as done.
 	idBytes, numberBytes = 7, 6
 	laneCapacity         = idBytes + 2*numberBytes
 )
 
 const (
-	pointerHolds = 1 << iota // the commit's Hold is meant only for older releases, which cannot read exact offsets
+	pointerHolds = 1 << iota // the commit's Hold belongs only to the fallback
 	pointerRealHold
 	pointerLastDue
 	pointerReopened
@@ -46,8 +46,8 @@ const (
 	pointerTooLong
 )
 
-// pointerSegment packs the set's exact offsets into a dummy segment (offset range), in which older releases find nothing done.
-// Pass holds as true if the commit's Hold field is used to stop older releases from sending. The real Hold is then packed too.
+// pointerSegment packs the set's exact offsets into a dummy segment (offset range), which counts nothing as done.
+// Pass holds as true if the commit's Hold field is used for the fallback. The real Hold is then packed too.
 func (s *Set) pointerSegment(holds bool) segment {
 	x := s.exact
 	b := binary.LittleEndian.AppendUint32([]byte{pointerVersion, 0}, uint32(s.Nonce))
@@ -91,7 +91,7 @@ func (s *Set) pointerSegment(holds bool) segment {
 	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
 }
 
-// lanesOf packs arbitrary bytes into dummy lane entries, so that a commit can carry data that older releases ignore.
+// lanesOf packs arbitrary bytes into dummy lane entries, so that a commit can carry them in formats ds1 to ds3.
 // offset is the set's watermark.
 func lanesOf(b []byte, offset int64) (lanes []laneHorizon) {
 	for part := range slices.Chunk(b, laneCapacity) {
@@ -141,7 +141,7 @@ func (s *segment) packs(version uint64) bool {
 func (s *segment) isPointer() bool { return s.packs(pointerVersion) }
 
 // readPointer unpacks the exact offsets that pointerSegment stored in seg, into s. If seg is outdated or invalid, s keeps only
-// the less precise data that the commit has for older releases.
+// the commit's fallback.
 func (s *Set) readPointer(seg *segment) {
 	b := bytesOf(seg.lanes, s.Offset)
 	flags := b[1]
@@ -194,9 +194,9 @@ func (s *Set) readPointer(seg *segment) {
 	}
 }
 
-// encodeExact encodes a set that lists completed records by offset, and reports whether it fits in limit. Older releases cannot
-// read that list, so the commit also describes the records by due time. If that is impossible or too long, the commit instead
-// makes older releases hold the overdue records for an operator.
+// encodeExact encodes a set that lists completed records by offset, and reports whether it fits in limit. As its fallback, the
+// commit also describes the records by due time. If that is impossible or too long, the fallback instead holds the overdue
+// records for an operator.
 func (s *Set) encodeExact(limit int, now int64) (Encoded, bool) {
 	if s.exact.predictable {
 		if e, fits := s.encodeWith(s.pointerSegment(false), limit); fits {

@@ -24,20 +24,20 @@ type Readings struct {
 	// pinnedEnd is the offset below which the settings cannot change, because they decided what an earlier record did or cancelled.
 	pinnedEnd int64
 
-	nullsFrom int64 // null headers are absent from this offset on; below it they are empty, as in release 0.2.0
+	nullsFrom int64 // null headers are absent from this offset on; below it they are empty
 	nullsEnd  int64 // the offset after the last record that had a null header which counted as absent
 	nullsTime int64 // the latest timestamp of a record whose null header counted as absent
 
 	strict strictness
 }
 
-// writerKind says which kind of release wrote the commit that a Readings was restored from.
+// writerKind says what kind of commit a Readings was restored from.
 type writerKind uint8
 
 const (
 	noWriter      writerKind = iota // there was no usable commit
-	oldWriter                       // release 0.2.0 or older, whose commits store no Readings
-	currentWriter                   // a release whose commits store Readings
+	oldWriter                       // the commit stores no Readings
+	currentWriter                   // the commit stores Readings
 )
 
 // Readings returns the header-parsing settings that a new owner would use after restoring s. perKey is that owner's
@@ -54,8 +54,8 @@ func (s *Set) storedReadings() Readings {
 	if s.readings.writer == currentWriter {
 		return s.readings
 	}
-	// The commit is from release 0.2.0 or older, which treats a null header as empty. Keep that for all offsets that the commit
-	// covers. That is enough, because such a release dead-letters a record with a null header as soon as it reads it.
+	// The writer of a commit without Readings treated a null header as empty. Keep that for all offsets that the commit
+	// covers. That is enough, because such a writer dead-lettered a record with a null header as soon as it read it.
 	r := Readings{writer: oldWriter}
 	if s.Reached() > s.Offset {
 		r.nullsFrom = s.Reached()
@@ -69,7 +69,7 @@ func (r Readings) with(perKey bool, low, reached, logEnd int64) Readings {
 	switch r.writer {
 	case noWriter:
 		return Readings{writer: currentWriter, perKey: perKey, strict: r.strict}
-	case oldWriter: // The old release may have applied any cancel in the log, so perKey applies only from the log's end on.
+	case oldWriter: // That writer may have applied any cancel in the log, so perKey applies only from the log's end on.
 		r.writer = currentWriter
 		r.pinnedEnd = logEnd
 	case currentWriter:
@@ -188,8 +188,8 @@ func (s *Set) readsLike(primary *Set) bool {
 // ScopeNames sets whether a delay-name matches only within one record key, for the records that no owner has read yet. From then
 // on, commits store that setting. Call it after Restore and before the first Read.
 //
-// logEnd is the log's end offset, or negative if that is not known yet. If it is negative and release 0.2.0 or older wrote the
-// restored commit, ScopeNames does nothing and must be called again.
+// logEnd is the log's end offset, or negative if that is not known yet. If it is negative and the restored commit stores no
+// Readings, ScopeNames does nothing and must be called again.
 func (t *Tracker) ScopeNames(perKey bool, logEnd int64) {
 	if r := &t.readings; r.writer != oldWriter || logEnd >= 0 {
 		r.Readings = r.with(perKey, t.low, r.reached, logEnd)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A commit stores its header-parsing settings (Readings) in two places that older releases ignore. The first is the upper half
+// A commit stores its header-parsing settings (Readings) in two places within formats ds1 to ds3. The first is the upper half
 // of the nonce, which is readingsTag, plus 1 if names are now per-key. The second is used only if a record above the watermark
 // needs more detail. It is an extra first segment, which covers one offset and lists it as pending. Its lane entries are only
 // containers (see lanesOf) for these fields:
@@ -17,7 +17,7 @@ import (
 // The segment is also written whenever "strict from" is above 0, because copies and histories need that offset after the watermark
 // has passed it. If it is 0, the varint of the commit's own offset has a needless byte instead. Release 1.0.0 ignores both.
 //
-// An older release may copy that segment into its own commits. Their nonce lacks readingsTag, which shows
+// A writer that knows no Readings may have copied that segment into its own commit. The nonce then lacks readingsTag, which shows
 // that the segment is outdated.
 
 const (
@@ -89,8 +89,8 @@ func (s *segment) hasReadings() bool { return s.packs(readingsVersion) }
 
 func (s *segment) listsForNulls() bool { return s.isList(nullsLane) }
 
-// readReadings unpacks the header-parsing settings that withReadings stored in seg. It ignores a segment that an older release
-// has copied from an earlier commit. It returns false if the segment is damaged.
+// readReadings unpacks the header-parsing settings that withReadings stored in seg. It ignores a segment that a writer without
+// Readings has copied from an earlier commit. It returns false if the segment is damaged.
 func (s *Set) readReadings(seg *segment) bool {
 	if !s.readings.Known() {
 		return true

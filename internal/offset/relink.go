@@ -13,7 +13,7 @@ var ErrNoRoom = errors.New("the commit does not fit in the metadata limit")
 // names no topic if it leads to the group's default one, so another group can use only such a commit. s must come from Load.
 //
 // All else in the commit stays as it is, including the nonce, without which the link would count as outdated. The exception is
-// the description for older releases: if it no longer fits beside the link, they get a hold instead, as in Journal.Encode.
+// the fallback: if it no longer fits beside the link, it becomes a hold, as in Journal.Encode.
 func (s *Set) Relink(ctx context.Context, log ProgressLog, source string, partition int32, limit int, now int64) (Encoded, error) {
 	if s.exact == nil || s.exact.pending == nil {
 		return Encoded{}, errors.New("relink a commit whose progress records were not loaded")
@@ -41,7 +41,7 @@ func (s *Set) Relink(ctx context.Context, log ProgressLog, source string, partit
 	relinked.exact = &x
 	holdDue := now
 	if x.rollbackHold != nil {
-		holdDue = x.rollbackHold.Due // Nothing was sent since the commit, so older releases need not hold more.
+		holdDue = x.rollbackHold.Due // Nothing was sent since the commit, so the fallback need not hold more.
 	}
 	e, fits := relinked.encodeExact(limit, holdDue)
 	if !fits {

@@ -149,7 +149,7 @@ type parsedRecord struct {
 	refused   bool
 }
 
-// as returns the record as release 0.1.0 reads it.
+// as returns the record in its former reading.
 func (r *parsedRecord) as(f *Former) *parsedRecord {
 	heldRefusal := r.refused && r.key.Due != Refused
 	return &parsedRecord{
@@ -161,7 +161,7 @@ func (r *parsedRecord) as(f *Former) *parsedRecord {
 }
 
 // isDone reports whether any restored set counts a record as done. If none does, unsure reports whether the record may still
-// have been completed, under settings that have since changed. former is the due time and lane that release 0.1.0 gives the
+// have been completed, under settings that have since changed. former is the due time and lane that the former reading gives the
 // record, or nil if they are the same as now.
 func (r *restoredSets) isDone(current *parsedRecord, at Placement, former *Former) (done, unsure bool) {
 	offset := current.key.Offset

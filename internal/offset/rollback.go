@@ -2,12 +2,12 @@ package offset
 
 import "slices"
 
-// Operators may roll back at any time to an older release, which cannot read exact lists of completed offsets. So every commit
-// also gives such a release a due time up to which records are done, and a list of exceptions. If that would be wrong or too
-// long, the commit has a Hold on all overdue records instead, because any of them may have been delivered.
+// A commit with exact offsets also has a fallback, for a reader that cannot load them; see Set.WithoutProgress. The fallback is a
+// due time up to which records are done, and a list of exceptions. If that would be wrong or too long, it is a Hold on all overdue
+// records instead (the "rollback hold"), because any of them may have been delivered.
 
 const (
-	// maxSnapshotExceptions limits the ranges of overdue pending offsets that Tracker.Snapshot lists for older releases. More
+	// maxSnapshotExceptions limits the ranges of overdue pending offsets that Tracker.Snapshot lists in the fallback. More
 	// would not fit in any commit.
 	maxSnapshotExceptions = 1 << 16
 	// anyDelay is ten years in ms, long enough for a Hold to cover records of any due time. The constant Everything cannot serve
@@ -39,8 +39,8 @@ func (enc *encoder) horizonSegment(batch []span, most int) (_ segment, ok bool) 
 	return segment{from: enc.low, to: enc.next, horizon: enc.order.lastDue, lanes: lanes, pending: pending, done: subtract(expired, pending)}, ok
 }
 
-// rollbackSegments describes the completed records by due time, for older releases that cannot read exact offsets. It fails if
-// that is impossible, as when a record was completed before it was due.
+// rollbackSegments describes the completed records by due time, for the fallback. It fails if that is impossible, as when a
+// record was completed before it was due.
 func (enc *encoder) rollbackSegments(batch []span, most int) (segments []segment, ok bool) {
 	x := enc.exact
 	if !x.fitsHorizon(enc.low) {
@@ -91,9 +91,9 @@ func (h *Hold) including(other *Hold) *Hold {
 	return h
 }
 
-// WithoutProgress returns the set to use if the records in the progress topic are lost. It falls back on the commit's data for
-// older releases, which says what is done by due time. If the settings for due times have changed, that data is useless, so all
-// of the set's records wait for an operator (see Hold).
+// WithoutProgress returns the set to use if the records in the progress topic are lost. It uses the commit's fallback, which
+// says what is done by due time. If the settings for due times have changed, that data is useless, so all of the set's records
+// wait for an operator (see Hold).
 func (s *Set) WithoutProgress(fingerprint uint64, now int64) *Set {
 	if s.exact == nil {
 		return s

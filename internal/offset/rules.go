@@ -1,18 +1,16 @@
 package offset
 
-// Release 0.1.0 reads some headers differently, even with the same settings: it refuses an RFC 3339 time, for example. The code
-// calls a record with such headers a "reread record". A commit's due-time cutoff is valid only for the due times that its writer
-// computed. So a segment that covers such a record is marked, in a way that 0.1.0 can parse and that keeps it safe:
+// The writer of a stored ds1 commit may have read some headers differently, even with the same settings: this "former reading"
+// (delay.Parser.Released) refuses an RFC 3339 time, for example. A record with such headers is a "reread record". A commit's
+// due-time cutoff is valid only for the due times that its writer computed. So a segment that covers a reread record is marked,
+// which tells its reader that the former reading was not used:
 //
-//   - It has an entry for refusedLane that counts no record as done. 0.1.0 then dead-letters the records that
-//     it refuses instead of skipping them. Later releases treat that entry only as the mark.
-//   - If 0.1.0 would give a record an earlier due time or another lane, laterMark changes the fingerprint.
-//     0.1.0 then ignores the cutoffs for records whose due time depends on the settings.
+//   - The mark is an entry for refusedLane that counts no record as done.
+//   - If the former reading gives a record an earlier due time or another lane, laterMark also changes the fingerprint.
 
 const (
-	// laterMark is XORed into a commit's hash of the settings if release 0.1.0 would give some record an earlier due time or
-	// another lane. 0.1.0 then sees a change of settings, and does not trust the commit's due times. The mark changes only the
-	// lower 32 bits, which hash the settings for due times.
+	// laterMark is XORed into a commit's hash of the settings if the former reading gives some record an earlier due time or
+	// another lane. The mark changes only the lower 32 bits, which hash the settings for due times.
 	laterMark = 0x6c617465
 	// extendedMark is XORed into the hash of the settings after Tracker.MarkExtended. It changes the upper 32 bits, which hash
 	// the settings for refusing records. A reader of the commit then knows that its writer may have refused different records.
@@ -21,33 +19,33 @@ const (
 
 var rereadMark = laneHorizon{id: refusedLane, done: noKey}
 
-// Former holds the due time and lane that release 0.1.0 computes for a record whose headers it reads differently.
+// Former holds the due time and lane of a reread record in the former reading.
 type Former struct {
 	Due       int64
 	Lane      uint64
 	FromRules bool
-	// Moved is true if both releases accept the record, but this release makes it due later or puts it in another lane.
+	// Moved is true if both readings accept the record, but the current one makes it due later or puts it in another lane.
 	Moved bool
 }
 
 // rules holds the fingerprint: a hash of the settings that decide a record's due time and lane, and whether it is refused. It
-// also tracks the records that release 0.1.0 reads differently, because they change the fingerprint in commits.
+// also tracks the reread records, because they change the fingerprint in commits.
 type rules struct {
 	fingerprint uint64
-	extended    bool // a refused record has a header that release 0.1.0 ignores; see MarkExtended
+	extended    bool // a refused record has a header that the former reading ignores; see MarkExtended
 
-	// end is the offset after the last record that release 0.1.0 reads differently. movedEnd is the same, but only for records to
-	// which 0.1.0 would give an earlier due time or another lane.
+	// end is the offset after the last reread record. movedEnd is the same, but only for records to
+	// which the former reading gives an earlier due time or another lane.
 	end, movedEnd int64
-	former        Former // how release 0.1.0 reads the record at end-1
+	former        Former // the former reading of the record at end-1
 	skippedEnd    int64  // the field end as restored from a commit, for records that this tracker may skip instead of reading
-	restoredMoved bool   // the restored commit covers records, at unknown offsets, that 0.1.0 would send earlier or in another lane
+	restoredMoved bool   // the restored commit covers records, at unknown offsets, that the former reading sends earlier or in another lane
 }
 
-// MarkExtended tells the tracker that the next record is refused and has a header that release 0.1.0 ignores. Call it before
+// MarkExtended tells the tracker that the next record is refused and has a header that the former reading ignores. Call it before
 // Read.
 //
-// Release 0.1.0 may have found this record valid and left it pending. So the tracker stops assuming that earlier owners have
+// An earlier owner may have found this record valid and left it pending. So the tracker stops assuming that earlier owners have
 // dead-lettered the refused records. It also changes the hash of the settings in all later commits.
 func (t *Tracker) MarkExtended() {
 	if r := &t.rules; !r.extended {
@@ -57,7 +55,7 @@ func (t *Tracker) MarkExtended() {
 	}
 }
 
-// MarkReread notes that release 0.1.0 reads the headers of the record at offset differently; f is what 0.1.0 makes of them. Call
+// MarkReread notes that the record at offset is a reread record; f is its former reading. Call
 // it before passing the record to Read, Keep or Advance.
 func (t *Tracker) MarkReread(offset int64, f Former) {
 	if offset >= t.next {
@@ -76,7 +74,7 @@ func (r *rules) addReread(offset int64, f Former) {
 	}
 }
 
-// formerOf returns how release 0.1.0 reads the record at an offset, or nil if MarkReread was not just called for it.
+// formerOf returns the former reading of the record at an offset, or nil if MarkReread was not just called for it.
 func (r *rules) formerOf(offset int64) *Former {
 	if r.end != offset+1 {
 		return nil
@@ -84,18 +82,17 @@ func (r *rules) formerOf(offset int64) *Former {
 	return &r.former
 }
 
-// restore notes whether the restored commit told release 0.1.0 to ignore its due-time cutoffs (see laterMark). If so, new
-// commits must do the same until all restored offsets have been read again.
+// restore notes whether the restored commit has laterMark. If so, new commits must have it too until all restored offsets have
+// been read again.
 func (r *rules) restore(s *Set) {
 	r.restoredMoved = r.restoredMoved || uint32(s.Fingerprint) == uint32(r.fingerprint)^laterMark
 }
 
-// rereadEnd returns the offset after the last record that release 0.1.0 reads differently, whether this
-// tracker read or skipped it.
+// rereadEnd returns the offset after the last reread record, whether this tracker read or skipped it.
 func (r *rules) rereadEnd() int64 { return max(r.end, r.skippedEnd) }
 
-// markRereads flags a commit that covers a record which release 0.1.0 reads differently, by prepending a dummy entry to its
-// lanes. Only records at or above the given offset count.
+// markRereads flags a commit that covers a reread record, by prepending a dummy entry to its lanes. Only records at or above the
+// given offset count.
 func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	if r.rereadEnd() <= from {
 		return lanes
@@ -103,7 +100,7 @@ func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 	return append([]laneHorizon{rereadMark}, lanes...)
 }
 
-// marks returns 1 if a commit needs the dummy lane entry that flags records which release 0.1.0 reads differently, and otherwise
+// marks returns 1 if a commit needs the dummy lane entry that flags reread records, and otherwise
 // 0. Only records at or above the given offset count.
 func (r *rules) marks(from int64) int {
 	if r.rereadEnd() <= from {
@@ -113,8 +110,7 @@ func (r *rules) marks(from int64) int {
 }
 
 // written returns the hash of the settings to put in a commit whose watermark is low. It alters the hash if the commit may cover
-// a record to which release 0.1.0 gives an earlier due time or another lane. After a rollback, 0.1.0 then distrusts the commit's
-// due times.
+// a record to which the former reading gives an earlier due time or another lane.
 func (r *rules) written(low int64, restoring bool) uint64 {
 	movedAhead := r.restoredMoved && restoring
 	if r.movedEnd > low || movedAhead {
@@ -123,12 +119,11 @@ func (r *rules) written(low int64, restoring bool) uint64 {
 	return r.fingerprint
 }
 
-// marked reports whether s is flagged as covering a record that release 0.1.0 reads differently. The flag is a dummy lane entry,
-// which only later releases write.
+// marked reports whether s is flagged as covering a reread record. The flag is a dummy lane entry.
 func (s *segment) marked() bool { return len(s.lanes) > 0 && s.lanes[0].id == refusedLane }
 
 // horizons returns, for each lane of s that lags behind the others, the due time and offset up to which its records are done. It
-// leaves out the dummy lane entry that flags records which release 0.1.0 reads differently (see marked).
+// leaves out the dummy lane entry that flags reread records (see marked).
 func (s *segment) horizons() []laneHorizon {
 	if s.marked() {
 		return s.lanes[1:]

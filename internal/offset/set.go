@@ -59,7 +59,7 @@ type Set struct {
 	merging      bool // the set is for a temporary tracker that only shortens the commit; see ForMerging
 	// heldForNulls says that the decoded commit had a hold for readers that take a null header as empty; see readingsHolds.
 	heldForNulls bool
-	// exact lists the completed records by offset, or is nil. If it is set, s.segments is kept only for older releases.
+	// exact lists the completed records by offset, or is nil. If it is set, s.segments is only the fallback.
 	exact *exactSet
 }
 

@@ -10,9 +10,8 @@ import "sort"
 //   - A tracker does not know the due times of skipped records, so it cannot describe them by due time. It
 //     repeats the restored ranges in its commits until the watermark passes them.
 //
-// The ranges are encoded as the done list of a segment with one dummy lane, skipLane. Release 0.1.0 can parse that: it reads the
-// records in the ranges and finds them done. The dummy lane's due time is that of the latest completed record. Without it, 0.1.0
-// would take each record for one that was completed before it was due, and keep it in memory.
+// The ranges are encoded as the done list of a segment with one dummy lane, skipLane. That is valid ds1. The dummy lane's due
+// time is that of the latest completed record.
 
 const (
 	// minSkip is the fewest completed offsets in a row that are worth skipping after a restart: about one fetch of small

@@ -43,7 +43,7 @@ type state struct {
 	cancels  cancels        // the results of cancel requests, and how far a new owner must read to see them all
 	copies   copies         // which copies of pending records were accepted or rejected
 	skips    skips          // offset ranges that need not be read after a restart
-	rules    rules          // the settings' hash, and which records have headers that release 0.1.0 parses differently
+	rules    rules          // the settings' hash, and the reread records
 	readings readings       // how delay-name and null headers are interpreted, by offset
 }
 

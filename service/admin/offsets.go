@@ -43,8 +43,8 @@ type PartitionOffsets struct {
 	// counts are set only for "predicted".
 	Progress        string `json:"progress,omitempty"`
 	ProgressRecords int    `json:"progress_records"` // progress topic records that the commit refers to
-	// RollbackHolds is true if, after a rollback to a release that cannot read the progress topic, this partition's
-	// overdue records would wait for an operator's decision instead of being sent.
+	// RollbackHolds is true if, without the records in the progress topic, this partition's overdue records would wait for an
+	// operator's decision instead of being sent.
 	RollbackHolds bool `json:"rollback_holds"`
 
 	MetadataCharacters int        `json:"metadata_characters"`
@@ -229,7 +229,7 @@ func (p *PartitionOffsets) describe(info offset.Info) {
 		held := newHeldPartition(p.Topic, p.Partition, h)
 		p.Held = &held
 	}
-	if x := info.Progress; x != nil { // The commit lists exact offsets. Ignore its due-time summary, which is only for older releases.
+	if x := info.Progress; x != nil { // The commit lists exact offsets. Ignore its due-time summary, which is only the fallback.
 		p.ProgressRecords = x.Records
 		p.RollbackHolds = x.RollbackHolds
 		p.observeHorizon(x.Horizon)

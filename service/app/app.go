@@ -41,7 +41,7 @@ type App struct {
 	reporter *reporter
 	group    *status.Reader        // reads the status reports of all group members
 	parts    atomic.Pointer[parts] // nil until the scheduler runs
-	closers  *lifecycle.Closers    // a pointer, so that App stays comparable, as in earlier releases
+	closers  *lifecycle.Closers
 
 	dlqOnly       bool // the process runs the DLQ service and no scheduler
 	skipPreflight bool // skips the startup checks; for dev and bench, whose topics are not for production

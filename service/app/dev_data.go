@@ -62,8 +62,7 @@ const devConfigHeader = `# The configuration of "scheduler dev", for other comma
 # Secrets are not stored here. Pass them to each command, for example in SCHEDULER_HTTP_TOKEN.
 `
 
-// newerKeys are left out of that file. No command needs them, and the commands of releases up to 0.5.0 reject them.
-// Each source already has the value of the top-level names.
+// newerKeys are left out of that file. No command needs them. Each source already has the value of the top-level names.
 var newerKeys = regexp.MustCompile(`(?m)^(  cache_(dir|size)|names): .*\n`)
 
 // writeDevConfig writes a configuration file that lets other commands use the broker, the incident store and the

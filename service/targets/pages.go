@@ -9,7 +9,7 @@ import (
 )
 
 // A record of the state topic has room for the claims of state.MaxDemands targets. A process with more targets writes its report
-// as several records (pages). To the others, including release 0.3.0, each page is a process of its own on the same seat.
+// as several records (pages). To the others, each page is a process of its own on the same seat.
 
 const (
 	// maxPages bounds the traffic: a full page has about 60 kB, and is written five times a second.

@@ -65,7 +65,7 @@ func (c catalog) plan(r Request, pause *state.Pause, exists map[string]bool, pau
 	if r.Redelivery {
 		own.Redelivery = true
 		own.Except = others
-		// Also pause each existing redelivery topic by name, because version 0.2.0 ignores Pause.Redelivery.
+		// Also pause each existing redelivery topic by name, because 1.0.0 reads and writes those pauses too.
 		for _, name := range e.redelivery {
 			if _, is := pauses[name]; !is {
 				e.entries = append(e.entries, state.Entry{Target: name, Pause: pause})

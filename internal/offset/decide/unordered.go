@@ -9,7 +9,7 @@ import (
 // Parsed says under which settings a record was parsed.
 type Parsed struct {
 	Fingerprint uint64
-	Reread      bool // release 0.1.0 reads the record differently
+	Reread      bool // the former reading of the record differs; see offset.Former
 }
 
 // ContinuedBy returns a group that may have completed a record which our commit counts as pending, or "".

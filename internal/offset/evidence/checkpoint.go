@@ -23,7 +23,7 @@ type Checkpoint struct {
 	// deleted topic's, so the next one must follow at once. The field is not stored.
 	Provisional bool
 
-	// Commit is the commit's metadata, and Epoch its leader epoch. Releases up to 0.5.0 store neither.
+	// Commit is the commit's metadata, and Epoch its leader epoch. A stored checkpoint may have neither.
 	Commit string
 	Epoch  offset.Epoch
 	// Drained is true if the commit was the last of a clean stop, and no send was unanswered.
@@ -44,13 +44,13 @@ func CheckpointOf(topic string, partition int32, id offset.TopicID, committed in
 	return c, true
 }
 
-// A checkpoint record has the checkpoints of one member's partitions. No commit leads to it, so older releases ignore it. Its
+// A checkpoint record has the checkpoints of one member's partitions. No commit leads to it. Its
 // value is "dsc1" and then JSON:
 //
 //	{"group":"billing","topics":[{"name":"orders-delay","id":"BASE64","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.…"},
 //	"commits":{"0":{"epoch":4,"drained":true},"3":{"metadata":"ds1.…","epoch":4}}}]}
 //
-// Releases up to 0.5.0 ignore "commits", and take verdicts from "metadata". A commit that is there is not repeated in "commits".
+// "commits" may be missing. A commit with verdicts is in "metadata", and is not repeated in "commits".
 const (
 	checkpointPrefix = "dsc1"
 	// A record is full at recordBytes, which leaves room below offset.SplitProgressAt for one more checkpoint of any size.

@@ -72,7 +72,7 @@ type Traces struct {
 	CheckpointAt time.Time
 	// CheckpointAge is how old the checkpoint was when it was found.
 	CheckpointAge time.Duration
-	// HasProgress is true if the progress topic has completed offsets of the partition. Release 0.3.0 writes no checkpoints.
+	// HasProgress is true if the progress topic has completed offsets of the partition. It may have them without a checkpoint.
 	HasProgress bool
 	// ProgressErr says why the progress topic could not be searched. Like OthersErr, it is set only once the search is given up.
 	ProgressErr string

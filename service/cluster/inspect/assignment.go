@@ -25,7 +25,7 @@ type Member struct {
 	// Known is true if the fields Upgraded and Differs are valid. They come from the member's subscription metadata, which
 	// DescribeGroups omits during a rebalance.
 	Known    bool
-	Upgraded bool     // the member supports every feature of scheduler version 0.2.0
+	Upgraded bool     // see preflight.Subscription
 	Differs  []string // the configuration keys in which the member differs from this process
 }
 

@@ -24,7 +24,7 @@ const (
 	searchPausePerGroup = 50 * time.Millisecond
 )
 
-// groupMonitor reports members of an old version, members with a different configuration, and other scheduler
+// groupMonitor reports members that announce no features, members with a different configuration, and other scheduler
 // groups that read the same partitions. It polls, because a static member restarts without a rebalance.
 type groupMonitor struct {
 	config     *config.Config
@@ -46,7 +46,7 @@ func newGroupMonitor(c *config.Config, partitions func() []scheduler.PartitionSt
 }
 
 // watch sends DescribeGroups requests until ctx ends. It passes each response to members, and checks the response for schedulers
-// with an old version or a different configuration.
+// that announce no features or a different configuration.
 func (m *groupMonitor) watch(ctx context.Context, admin *kafkaadmin.Admin, members *Members) {
 	members.run(ctx, m.grace/3, func(ctx context.Context) preflight.Group {
 		limited, cancel := wait.WithTimeout(ctx, checkTimeout)

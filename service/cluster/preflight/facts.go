@@ -243,12 +243,12 @@ type Subscription struct {
 	Partitions int
 	// Assigned is that number for each topic.
 	Assigned map[string]int
-	// Seen is how many partitions each of Topics had when the member joined. It is nil for releases up to 0.3.0.
+	// Seen is how many partitions each of Topics had when the member joined. It is nil if the member does not say.
 	Seen map[string]int
 	// Limited has the patterns of the member's targets.limits, if LimitedKnown is true.
 	Limited      []string
 	LimitedKnown bool
-	// Standby means that the member needs no part of a rate limit while it has no partitions. Releases up to 0.4.0 need one.
+	// Standby means that the member needs no part of a rate limit while it has no partitions.
 	Standby bool
 }
 

@@ -21,8 +21,8 @@ const rulePrefix = "rule."
 const (
 	canDS2 = "can.ds2" // the member reads commit format ds2 and obeys cancels, expiry, pauses and rate limits
 	canDS3 = "can.ds3" // the member reads commit format ds3, recognises carried copies and can deliver exactly once
-	// canProgress says that the member can use the progress topic. The function Upgraded does not require this key. If it did,
-	// one missing ACL would force the whole group back to the oldest commit format.
+	// canProgress says that the member can use the progress topic. The function Upgraded does not require this key, because one
+	// missing ACL removes it.
 	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
 	canStatus   = "can.status"   // the member's version writes reports to the status topic
 	canStandby  = "can.standby"  // the member needs no part of a rate limit while it has no partitions
@@ -49,7 +49,7 @@ func LimitedPatterns(c *config.Config) (patterns []string) {
 	return patterns
 }
 
-// AnnouncedLimits returns the patterns of a member's rate limits. Of a release up to 0.3.0 they are known only if it has none.
+// AnnouncedLimits returns the patterns of a member's rate limits. If it announces none, known says whether it has no limits.
 func AnnouncedLimits(pairs map[string]string) (patterns []string, known bool) {
 	if list := pairs[limitedKey]; list != "" {
 		return strings.Fields(list), true
@@ -83,7 +83,7 @@ func WithProgress(pairs map[string]string) map[string]string {
 	return with
 }
 
-// Upgraded reports whether a member's JoinGroup metadata lists every feature of scheduler version 0.2.0.
+// Upgraded reports whether a member's JoinGroup metadata lists the features that every member must have.
 func Upgraded(pairs map[string]string) bool { return pairs[canDS2] != "" && pairs[canDS3] != "" }
 
 // Announcement returns the metadata that a member sends when it joins its consumer group: the features that it supports, and a
@@ -102,7 +102,7 @@ func Announcement(c *config.Config) map[string]string {
 	var limits []any
 	for _, limit := range c.Targets.Limits {
 		limits = append(limits, set(limit.Topics), limit.Rate)
-		if limit.Period() != time.Second { // Omit the default period, so that the hash still equals that of version 0.2.0.
+		if limit.Period() != time.Second { // Omit the default period, so that the hash equals the one that 1.0.0 announces.
 			limits = append(limits, limit.Per)
 		}
 	}

@@ -12,7 +12,7 @@ type Rebuild struct {
 	TopicID     offset.TopicID
 	Fingerprint uint64      // the hash of the source's configuration
 	Set         *offset.Set // the commit's completed set; may be nil
-	// Extended must be set by the caller after it reads an invalid record with a header that version 0.1.0 ignores, such as
+	// Extended must be set by the caller after it reads an invalid record with a header that the former reading ignores, such as
 	// delay-name. That version may have treated the record differently, so the tracker is told through MarkExtended.
 	Extended bool
 	// Hold is a hold that a scheduler would add to the commit's at its start, or nil.

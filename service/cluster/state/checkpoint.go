@@ -21,7 +21,7 @@ const (
 )
 
 // checkpoint is what compaction would leave of the topic below an offset, without the reports. A reader that finds one need not
-// read the records before it. It is a field of a report, so that older releases ignore it and compaction removes it.
+// read the records before it. It is a field of a report, so that compaction removes it.
 type checkpoint struct {
 	// TopicID keeps a checkpoint from being used in a mirrored or recreated topic, whose offsets differ.
 	TopicID string             `json:"topic_id"`

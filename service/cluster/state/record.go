@@ -19,8 +19,7 @@ const (
 	// pausePrefix, followed by the target's name, is the record key of a pause. A null value resumes the
 	// target.
 	pausePrefix = "pause/"
-	// resumedPrefix, followed by the target's name, is the record key of Entry.Resumed. Releases up to 0.3.0 log such a record
-	// as invalid and ignore it.
+	// resumedPrefix, followed by the target's name, is the record key of Entry.Resumed.
 	resumedPrefix = "resumed/"
 	// reportKey is the record key of all members' reports. Only the newest reports matter, and with a single
 	// key, compaction removes the reports of members that have left.
