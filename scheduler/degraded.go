@@ -18,33 +18,34 @@ const (
 
 // Reasons for which the scheduler reports itself degraded.
 const (
+	DegradedFetch      = "fetch"
+	DegradedCommit     = "commit"
+	DegradedLease      = "lease"
+	DegradedHeld       = "held"
+	DegradedPayload    = "payload_late"
+	DegradedBarrier    = "read_barrier"
+	DegradedCarry      = "carry"
+	DegradedOtherGroup = "other_group"
+
 	degradedBudget        = "budget"
-	DegradedFetch         = "fetch"
-	DegradedCommit        = "commit"
-	DegradedLease         = "lease"
 	degradedGone          = "topic_deleted"
 	degradedStuck         = "stuck"
 	degradedJump          = "clock_jump"
 	degradedBehind        = "clock_behind"
-	DegradedHeld          = "held"
 	degradedForeign       = "foreign_topic"
 	degradedHanging       = "hanging_transaction"
 	degradedGoneRecords   = "gone_records"
-	DegradedPayload       = "payload_late"
 	degradedBatchTooLarge = "batch_too_large"
-	DegradedBarrier       = "read_barrier"
 	degradedLanes         = "lagging_lanes"
 	degradedBackoff       = "backoff_skipped"
 	degradedCommitFull    = "commit_full"
 	degradedRulesChanged  = "rules_changed"
-	DegradedCarry         = "carry"
 	degradedProgress      = "progress"
 	degradedNameCollision = "name_collision"
 	degradedDropped       = "commit_dropped"
 	degradedResent        = "offset_reset"
 	degradedUnaccounted   = "unaccounted"
 	degradedLookup        = "lookup"
-	DegradedOtherGroup    = "other_group"
 )
 
 // DegradedReasons lists every reason why the scheduler can be degraded, so that a metric can export 0 for the inactive ones.
