@@ -104,8 +104,8 @@ func TestMissingDLQBlocksNoOtherRecord(t *testing.T) {
 		require.Equal(t, 1, o.port.Held(), "what waits for its dead-letter topic is not under way")
 		require.Equal(t, 1, w.lane("a-dlq").Waiting)
 		require.Equal(t, []kafkaio.Trouble{
-			{degradedDeadLetterTopic, "a-dlq", errUnknown.Error()},
-			{DegradedLane, "typo", errUnknown.Error()},
+			{Reason: degradedDeadLetterTopic, Subject: "a-dlq", Detail: errUnknown.Error()},
+			{Reason: DegradedLane, Subject: "typo", Detail: errUnknown.Error()},
 		}, w.f.Degraded())
 
 		w.cluster.set("a-dlq", func(t *topic) { t.missing = false })
@@ -113,7 +113,7 @@ func TestMissingDLQBlocksNoOtherRecord(t *testing.T) {
 		require.Equal(t, 12, o.outcome(delay.DeadLettered))
 		require.Zero(t, o.port.Held())
 		require.Len(t, w.cluster.log("a-dlq"), 12)
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "typo", Detail: errUnknown.Error()}}, w.f.Degraded())
 	})
 }
 
@@ -175,7 +175,7 @@ func TestRecordThatDLQRejectsStaysPending(t *testing.T) {
 		o.send("orders", entries(0, 5, 20)...)
 		pass(time.Minute)
 		require.Equal(t, 4, o.outcome(delay.DeadLettered))
-		require.Equal(t, []kafkaio.Trouble{{degradedDeadLetterTopic, "a-dlq", "rejects dead letters, which stay pending: invalid record"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: degradedDeadLetterTopic, Subject: "a-dlq", Detail: "rejects dead letters, which stay pending: invalid record"}}, w.f.Degraded())
 		require.Less(t, w.cluster.produced("a-dlq"), 20)
 		w.cluster.set("a-dlq", func(t *topic) { t.refuse = nil })
 		pass(11 * time.Second)

@@ -62,7 +62,7 @@ func TestLeaderlessPartitionDelaysNoOtherPartition(t *testing.T) {
 			require.LessOrEqual(t, o.at[i].Sub(at), 50*time.Millisecond)
 		}
 		require.Zero(t, waiting)
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders/3", "no leader"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "orders/3", Detail: "no leader"}}, w.f.Degraded())
 		w.cluster.set("orders", ledBy(12))
 		pass(11 * time.Second)
 		require.Equal(t, 1500, o.outcome(delay.Sent))

@@ -68,7 +68,7 @@ func TestRecordsAreDeliveredOnceTargetIsCreated(t *testing.T) {
 		pass(20 * time.Second)
 		require.Equal(t, "parked", w.lane("late").State)
 		require.Contains(t, w.lane("late").Error, "unknown topic")
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "late", "unknown topic or partition"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "late", Detail: "unknown topic or partition"}}, w.f.Degraded())
 		w.cluster.set("late", func(t *topic) { t.missing = false })
 		pass(11 * time.Second)
 		require.Equal(t, 1000, o.outcome(delay.Sent))
@@ -257,7 +257,7 @@ func TestFailedProducerIsReplaced(t *testing.T) {
 		o.send("bills", entries(200, 10, 5)...)
 		pass(time.Minute)
 		require.Equal(t, 10, o.outcome(delay.Sent))
-		require.Equal(t, []kafkaio.Trouble{{degradedProducer, "producer", "fenced"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: degradedProducer, Subject: "producer", Detail: "fenced"}}, w.f.Degraded())
 
 		second := newCluster("orders", "bills")
 		second.sink = w.f.Acks
@@ -280,7 +280,7 @@ func TestFatalErrorStopsAllSendingEvenIfRecordMayBeWritten(t *testing.T) {
 		pass(time.Minute)
 		require.Equal(t, 1, o.outcome(delay.InDoubt))
 		require.Zero(t, w.cluster.produced("bills"))
-		require.Contains(t, w.f.Degraded(), kafkaio.Trouble{degradedProducer, "producer", "fenced"})
+		require.Contains(t, w.f.Degraded(), kafkaio.Trouble{Reason: degradedProducer, Subject: "producer", Detail: "fenced"})
 	})
 }
 
@@ -365,7 +365,7 @@ func TestUnresponsiveTargetIsReported(t *testing.T) {
 		require.Empty(t, w.f.Degraded())
 		pass(3 * time.Second)
 		want := "no produce response for 12s; stalled records: 3"
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "orders", Detail: want}}, w.f.Degraded())
 		require.Equal(t, want, w.lane("orders").Error)
 		require.Empty(t, w.lane("well").Error)
 
@@ -375,7 +375,7 @@ func TestUnresponsiveTargetIsReported(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 8, o.outcome(delay.Sent))
 		want = "no produce response for 12s; stalled records: 1"
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "orders", want}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "orders", Detail: want}}, w.f.Degraded())
 		w.cluster.set("orders", func(t *topic) { t.mute = "" })
 		o.send("orders", entry(30, 5))
 		synctest.Wait()

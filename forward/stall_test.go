@@ -25,7 +25,7 @@ func TestThrottlingIsNotReportedAsStall(t *testing.T) {
 			o.send(name, entry(int64(i), 5))
 		}
 		pass(12 * time.Second)
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "silent", "no produce response for 12s; stalled records: 1"}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "silent", Detail: "no produce response for 12s; stalled records: 1"}}, w.f.Degraded())
 		require.Equal(t, "throttled by a broker quota for 12s; stalled records: 1", w.lane("orders").Error)
 	})
 }

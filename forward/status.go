@@ -85,7 +85,7 @@ func (f *Forwarder) Degraded() []kafkaio.Trouble {
 	at := f.boot()
 	var all []kafkaio.Trouble
 	if f.producer.err != nil {
-		all = append(all, kafkaio.Trouble{degradedProducer, "producer", f.producer.err.Error()})
+		all = append(all, kafkaio.Trouble{Reason: degradedProducer, Subject: "producer", Detail: f.producer.err.Error()})
 	}
 	for _, l := range f.lanes.byName {
 		reason := DegradedLane
@@ -94,11 +94,11 @@ func (f *Forwarder) Degraded() []kafkaio.Trouble {
 		}
 		switch failure := f.failure(l, at); {
 		case failure != "":
-			all = append(all, kafkaio.Trouble{reason, l.name, failure})
+			all = append(all, kafkaio.Trouble{Reason: reason, Subject: l.name, Detail: failure})
 		case l.stuckAt != notYet && at-l.stuckAt < 2*f.opts.ProbeMax:
 			// Report a rejected dead letter only if the rejection is recent. A lasting problem stays visible, because the
 			// dead letter is sent and rejected again every Options.ProbeMax.
-			all = append(all, kafkaio.Trouble{degradedDeadLetterTopic, l.name, fmt.Sprintf(
+			all = append(all, kafkaio.Trouble{Reason: degradedDeadLetterTopic, Subject: l.name, Detail: fmt.Sprintf(
 				"rejects dead letters, which stay pending: %v", l.stuckErr.Err)})
 		}
 	}

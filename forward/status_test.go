@@ -22,7 +22,7 @@ func TestFailingTargetIsReportedOnlyWhileRecordsWaitForIt(t *testing.T) {
 
 		one.StopWaiting("typo")
 		pass(time.Minute)
-		require.Equal(t, []kafkaio.Trouble{{DegradedLane, "typo", errUnknown.Error()}}, w.f.Degraded())
+		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "typo", Detail: errUnknown.Error()}}, w.f.Degraded())
 
 		two.StopWaiting("typo")
 		require.Empty(t, w.f.Degraded())

@@ -147,13 +147,13 @@ func (c *Clock) degradations() []kafkaio.Trouble {
 	jump := fmt.Sprintf("wall time jumped ahead by %v", c.jump.Round(time.Second))
 	switch {
 	case c.jump > 0 && c.refuted:
-		return []kafkaio.Trouble{{degradedJump, "clock", jump + ", and the brokers' clocks did not: the jump is ignored; set this machine's clock"}}
+		return []kafkaio.Trouble{{Reason: degradedJump, Subject: "clock", Detail: jump + ", and the brokers' clocks did not: the jump is ignored; set this machine's clock"}}
 	case c.jump > 0 && c.brokerErr != nil:
-		return []kafkaio.Trouble{{degradedJump, "clock", fmt.Sprintf("%s: the jump is ignored until a new LogAppendTime record confirms it (clock.on_jump); cannot read the brokers' time: %v", jump, c.brokerErr)}}
+		return []kafkaio.Trouble{{Reason: degradedJump, Subject: "clock", Detail: fmt.Sprintf("%s: the jump is ignored until a new LogAppendTime record confirms it (clock.on_jump); cannot read the brokers' time: %v", jump, c.brokerErr)}}
 	case c.jump > 0:
-		return []kafkaio.Trouble{{degradedJump, "clock", jump + ": the jump is ignored until the brokers confirm it (clock.on_jump)"}}
+		return []kafkaio.Trouble{{Reason: degradedJump, Subject: "clock", Detail: jump + ": the jump is ignored until the brokers confirm it (clock.on_jump)"}}
 	case c.behind > 0 && c.boot()-c.behindAt < behindReportedFor:
-		return []kafkaio.Trouble{{degradedBehind, "clock", fmt.Sprintf("the brokers' clocks are %v ahead of this machine's (clock.max_skew %v): records are sent late", c.behind.Round(time.Second), c.maxSkew)}}
+		return []kafkaio.Trouble{{Reason: degradedBehind, Subject: "clock", Detail: fmt.Sprintf("the brokers' clocks are %v ahead of this machine's (clock.max_skew %v): records are sent late", c.behind.Round(time.Second), c.maxSkew)}}
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func TestClockJumpIsIgnoredUntilBrokerTimestampConfirmsIt(t *testing.T) {
 		require.Equal(t, []int64{0}, w.out.offsets(), "due by both")
 		w.after(time.Minute)
 		require.Equal(t, []int64{0}, w.out.offsets())
-		require.Equal(t, []kafkaio.Trouble{{degradedJump, "clock", "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{Reason: degradedJump, Subject: "clock", Detail: "wall time jumped ahead by 3h0m0s: the jump is ignored until the brokers confirm it (clock.on_jump)"}}, w.s.Troubles())
 		require.Zero(t, w.s.Partitions()[0].OldestOverdue)
 		// A record from a broker whose clock made the same jump.
 		w.topic.putAt(w.clock.wall().UnixMilli(), header("target-topic", "b"), header("delay-ms", "0"))

@@ -66,7 +66,7 @@ func TestClockJumpIsIgnoredIfBrokersDisagree(t *testing.T) {
 		w.after(time.Second)
 		w.clock.stepBy(3 * time.Hour)
 		w.after(10 * time.Second)
-		require.Equal(t, []kafkaio.Trouble{{degradedJump, "clock", "wall time jumped ahead by 3h0m0s, and the brokers' clocks did not: the jump is ignored; set this machine's clock"}}, w.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{Reason: degradedJump, Subject: "clock", Detail: "wall time jumped ahead by 3h0m0s, and the brokers' clocks did not: the jump is ignored; set this machine's clock"}}, w.s.Troubles())
 		w.after(time.Hour)
 		require.Empty(t, w.out.all())
 		require.Less(t, brokerClock.asked.Load(), int32(130), "twice a minute is enough")

@@ -60,7 +60,7 @@ func (s *Scheduler) Troubles() []kafkaio.Trouble {
 	out = append(out, s.warnings.degradations(boot)...)
 	for _, p := range s.all() {
 		if d := p.sleeper.stuckFor(boot); d > stuckAfter {
-			out = append(out, kafkaio.Trouble{degradedStuck, p.name, fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
+			out = append(out, kafkaio.Trouble{Reason: degradedStuck, Subject: p.name, Detail: fmt.Sprintf("the partition loop has made no progress for %v", d.Round(time.Second))})
 		}
 		if st := p.status.latest.Load(); st != nil {
 			out = append(out, st.degradations(p.name)...)
@@ -72,68 +72,68 @@ func (s *Scheduler) Troubles() []kafkaio.Trouble {
 func (st *PartitionStatus) degradations(subject string) []kafkaio.Trouble {
 	var out []kafkaio.Trouble
 	if st.stalled {
-		out = append(out, kafkaio.Trouble{degradedBudget, subject, fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
+		out = append(out, kafkaio.Trouble{Reason: degradedBudget, Subject: subject, Detail: fmt.Sprintf("memory.budget is used up: reading is paused at offset %d of %d", st.Position, st.LogEnd)})
 	}
 	if errors.Is(st.fetchErr, kafkaio.ErrBatchTooLarge) {
-		out = append(out, kafkaio.Trouble{degradedBatchTooLarge, subject, st.Fetch})
+		out = append(out, kafkaio.Trouble{Reason: degradedBatchTooLarge, Subject: subject, Detail: st.Fetch})
 	} else if st.fetchErr != nil {
-		out = append(out, kafkaio.Trouble{DegradedFetch, subject, st.Fetch})
+		out = append(out, kafkaio.Trouble{Reason: DegradedFetch, Subject: subject, Detail: st.Fetch})
 	}
 	if st.commitErrors >= maxCommitFailures {
-		out = append(out, kafkaio.Trouble{DegradedCommit, subject, st.CommitError})
+		out = append(out, kafkaio.Trouble{Reason: DegradedCommit, Subject: subject, Detail: st.CommitError})
 	}
 	if st.leaseOver {
-		out = append(out, kafkaio.Trouble{DegradedLease, subject, "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator and, under exactly-once, for a slow target"})
+		out = append(out, kafkaio.Trouble{Reason: DegradedLease, Subject: subject, Detail: "no recent commit succeeded: sending is paused because another process may own the partition; raise the quota if one is reported, or else check the group coordinator and, under exactly-once, for a slow target"})
 	}
 	if st.Held != nil {
-		out = append(out, kafkaio.Trouble{DegradedHeld, subject, st.Held.describe(st.heldBecause)})
+		out = append(out, kafkaio.Trouble{Reason: DegradedHeld, Subject: subject, Detail: st.Held.describe(st.heldBecause)})
 	}
 	if st.lookup != "" {
-		out = append(out, kafkaio.Trouble{degradedLookup, subject, st.lookup})
+		out = append(out, kafkaio.Trouble{Reason: degradedLookup, Subject: subject, Detail: st.lookup})
 	}
 	if st.LeftAlone() {
-		out = append(out, kafkaio.Trouble{DegradedOtherGroup, subject, st.Fetch + ": " + evidence.LeftAdvice})
+		out = append(out, kafkaio.Trouble{Reason: DegradedOtherGroup, Subject: subject, Detail: st.Fetch + ": " + evidence.LeftAdvice})
 	}
 	if st.foreign != "" {
-		out = append(out, kafkaio.Trouble{degradedForeign, subject, st.foreign})
+		out = append(out, kafkaio.Trouble{Reason: degradedForeign, Subject: subject, Detail: st.foreign})
 	}
 	if h := st.hanging; h != nil {
-		out = append(out, kafkaio.Trouble{degradedHanging, subject, describeTransaction(h)})
+		out = append(out, kafkaio.Trouble{Reason: degradedHanging, Subject: subject, Detail: describeTransaction(h)})
 	}
 	if st.barrier != "" {
-		out = append(out, kafkaio.Trouble{DegradedBarrier, subject, st.barrier})
+		out = append(out, kafkaio.Trouble{Reason: DegradedBarrier, Subject: subject, Detail: st.barrier})
 	}
 	if st.CommitCrowded && st.CommitDropped > 0 {
-		out = append(out, kafkaio.Trouble{degradedLanes, subject, fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
+		out = append(out, kafkaio.Trouble{Reason: degradedLanes, Subject: subject, Detail: fmt.Sprintf("more targets are paused, limited or failing than the commit metadata can describe: a crash would repeat up to %d records; "+
 			"resume or repair targets, or raise commit.metadata_limit and the broker's offset.metadata.max.bytes", st.CommitDropped)})
 	}
 	if st.CommitDropped > 0 {
-		out = append(out, kafkaio.Trouble{degradedDropped, subject, fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
+		out = append(out, kafkaio.Trouble{Reason: degradedDropped, Subject: subject, Detail: fmt.Sprintf("the commit metadata has no room for all completed records: a restart, even a clean one, would repeat up to %d; "+
 			"use the progress topic (scheduler check says what it needs)", st.CommitDropped)})
 	}
 	if st.progress != "" {
-		out = append(out, kafkaio.Trouble{degradedProgress, subject, st.progress})
+		out = append(out, kafkaio.Trouble{Reason: degradedProgress, Subject: subject, Detail: st.progress})
 	}
 	if st.payloadLate {
-		out = append(out, kafkaio.Trouble{DegradedPayload, subject, fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
+		out = append(out, kafkaio.Trouble{Reason: DegradedPayload, Subject: subject, Detail: fmt.Sprintf("%d records are due and their payloads are not refetched yet: %s", st.AwaitingPayload, st.whyPayloadsAreLate())})
 	}
 	if st.skipped != "" {
-		out = append(out, kafkaio.Trouble{degradedBackoff, subject, st.skipped})
+		out = append(out, kafkaio.Trouble{Reason: degradedBackoff, Subject: subject, Detail: st.skipped})
 	}
 	if st.collision != "" {
-		out = append(out, kafkaio.Trouble{degradedNameCollision, subject, st.collision})
+		out = append(out, kafkaio.Trouble{Reason: degradedNameCollision, Subject: subject, Detail: st.collision})
 	}
 	if st.commitFull != "" {
-		out = append(out, kafkaio.Trouble{degradedCommitFull, subject, st.commitFull})
+		out = append(out, kafkaio.Trouble{Reason: degradedCommitFull, Subject: subject, Detail: st.commitFull})
 	}
 	if st.rulesChanged {
-		out = append(out, kafkaio.Trouble{degradedRulesChanged, subject, rulesChanged})
+		out = append(out, kafkaio.Trouble{Reason: degradedRulesChanged, Subject: subject, Detail: rulesChanged})
 	}
 	if st.carry != "" {
-		out = append(out, kafkaio.Trouble{DegradedCarry, subject, st.carry})
+		out = append(out, kafkaio.Trouble{Reason: DegradedCarry, Subject: subject, Detail: st.carry})
 	}
 	if st.gone {
-		out = append(out, kafkaio.Trouble{degradedGone, subject, "the topic was deleted with records pending or unread"})
+		out = append(out, kafkaio.Trouble{Reason: degradedGone, Subject: subject, Detail: "the topic was deleted with records pending or unread"})
 	}
 	return out
 }

@@ -286,6 +286,6 @@ func TestIdleLoopThatHangsIsReportedAsStuck(t *testing.T) {
 		b.after(stuckAfter)
 		require.Empty(t, b.s.Troubles())
 		b.after(time.Second)
-		require.Equal(t, []kafkaio.Trouble{{degradedStuck, "a-delay/7", "the partition loop has made no progress for 11s"}}, b.s.Troubles())
+		require.Equal(t, []kafkaio.Trouble{{Reason: degradedStuck, Subject: "a-delay/7", Detail: "the partition loop has made no progress for 11s"}}, b.s.Troubles())
 	})
 }

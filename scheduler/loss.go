@@ -96,7 +96,7 @@ func (r *recentLosses) degradations(boot time.Duration) (out []kafkaio.Trouble) 
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.all, func(_ topicPartition, l loss) bool { return boot-l.last >= lossReportedFor })
 	for at, l := range r.all {
-		out = append(out, kafkaio.Trouble{degradedGoneRecords, fmt.Sprintf("%s/%d", at.topic, at.partition), l.describe()})
+		out = append(out, kafkaio.Trouble{Reason: degradedGoneRecords, Subject: fmt.Sprintf("%s/%d", at.topic, at.partition), Detail: l.describe()})
 	}
 	slices.SortFunc(out, func(a, b kafkaio.Trouble) int { return strings.Compare(a.Subject, b.Subject) })
 	return out

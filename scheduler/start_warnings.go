@@ -27,7 +27,7 @@ func (w *startWarnings) add(c kafkaio.Claim, reason, detail string, boot time.Du
 	if w.all == nil {
 		w.all = map[kafkaio.Trouble]time.Duration{}
 	}
-	w.all[kafkaio.Trouble{reason, fmt.Sprintf("%s/%d", c.Topic, c.Partition), detail}] = boot
+	w.all[kafkaio.Trouble{Reason: reason, Subject: fmt.Sprintf("%s/%d", c.Topic, c.Partition), Detail: detail}] = boot
 }
 
 func (w *startWarnings) degradations(boot time.Duration) []kafkaio.Trouble {

@@ -52,7 +52,7 @@ func requireStages(t *testing.T, base string, all []admin.Stage) {
 		}
 		require.Equal(t, want.waiting, *all[i].Waiting, all[i].Stage)
 	}
-	require.Equal(t, []admin.GroupLag{{"billing", 1}}, all[0].Groups)
+	require.Equal(t, []admin.GroupLag{{Group: "billing", Waiting: 1}}, all[0].Groups)
 	require.InDelta(t, 2*time.Hour, time.Since(*all[2].Oldest), float64(10*time.Minute))
 }
 
