@@ -205,7 +205,7 @@ test-libraries: ## Lint, type-check, build and unit-test the Java and Python lib
 	test/clients/python.sh
 
 .PHONY: test-compat
-test-compat: test-libraries $(TOOLS)/broker ## Check the APIs and stored data of every release (or TEST_RELEASES=last), and mixed groups with the last
+test-compat: test-libraries $(TOOLS)/broker ## Check the stored data of every release (or TEST_RELEASES=last), and the APIs and mixed groups of the last
 	internal/testing/testpostgres/install.sh
 	@TEST_POSTGRES=required $(WITH_BROKER) $(GOTEST) -tags compat -timeout 20m $(FLAGS) ./test/compat
 

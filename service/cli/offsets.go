@@ -196,7 +196,7 @@ func offsetsNotes(p *admin.PartitionOffsets, limit int) []string {
 			name, p.CopiesJudged, p.CopiesRejected))
 	}
 	if p.RollbackHolds {
-		out = append(out, name+": a rollback to 0.2.0 or earlier would hold the overdue records; losing the progress topic would hold them too")
+		out = append(out, name+": losing the progress topic would hold the overdue records")
 	}
 	if p.Skippable > 0 && p.Progress != pending.Exact { // With exact offsets, the DONE ABOVE column already shows the count.
 		out = append(out, fmt.Sprintf("%s: a restart skips %d of the %d offsets above the commit", name, p.Skippable, p.Lag))

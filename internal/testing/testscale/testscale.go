@@ -1,4 +1,4 @@
-// Package testscale draws the pending.Scale of a model's run. It has no state, and only tests import it.
+// Package testscale draws the pendingstore.Scale of a model's run. It has no state, and only tests import it.
 package testscale
 
 import (
