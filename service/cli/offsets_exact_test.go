@@ -74,7 +74,7 @@ func TestOffsetsCommandReadsProgressTopic(t *testing.T) {
 		text := testcli.RequireOK(t, scheduler(t, "offsets", "show", "--brokers", brokers, "--group", "g")).Stdout
 		require.Contains(t, text, "exact, 1 record")
 		if rollbackHolds {
-			require.Contains(t, text, "orders-delay/0: a rollback to 0.2.0 or earlier would hold")
+			require.Contains(t, text, "orders-delay/0: losing the progress topic would hold")
 		} else {
 			require.NotContains(t, text, "rollback")
 		}
