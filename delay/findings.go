@@ -22,7 +22,7 @@ func (f Findings) SwappedHint() string {
 // Last returns diagnostics about the record that was last passed to Parse.
 func (p *Parser) Last() Findings { return p.numbers.Findings }
 
-// Released returns a parser with the original reading of headers, that of release 0.1.0. A commit without the mark of
+// Released returns a parser with the original reading of headers. A commit without the mark of
 // offset.Tracker.MarkReread describes due times and targets by that reading. It accepts only plain digits or binary as numbers,
 // and it ignores failure times and Kafka Streams headers.
 func (p *Parser) Released() *Parser {

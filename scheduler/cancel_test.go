@@ -361,7 +361,7 @@ func TestMalformedDelayNameOrCancelIsDeadLettered(t *testing.T) {
 
 func TestUpgradeDeadLettersPendingRecordWithEmptyDelayName(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
-		// Simulate a commit by release 0.1.0, which ignores the delay-name header: add the invalid header only after the commit.
+		// Simulate a commit whose writer ignored the delay-name header: add the invalid header only after the commit.
 		w.topic.add("a", time.Hour)
 		w.topic.add("a", time.Second)
 		w.start()

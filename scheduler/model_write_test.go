@@ -216,7 +216,7 @@ func (m *writeModel) down(crash bool) {
 	m.begin()
 }
 
-// rollBack leaves the next owner only what an old release can read in the commit. The operator then releases the held
+// rollBack leaves the next owner only the commit's fallback, without its exact offsets. The operator then releases the held
 // records.
 func (m *writeModel) rollBack() {
 	m.stopZombies()

@@ -111,7 +111,7 @@ func TestMetricCountsLittleEndianDelayHeader(t *testing.T) {
 	})
 }
 
-// Commits with the extra marks for release 0.1.0 must restore the same state as other commits.
+// Commits with the mark of offset.Tracker.MarkReread must restore the same state as other commits.
 func TestRetryHeadersThatFirstReleaseMisreadsCauseNoDuplicates(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.retrying(3, 10*time.Second)

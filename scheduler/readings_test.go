@@ -136,7 +136,7 @@ func TestSwitchingPerKeyDelayNamesAffectsOnlyNewRecords(t *testing.T) {
 	}
 }
 
-// The commit is that of release 0.2.0: it has dead-lettered a timer and a cancel for their null headers.
+// The commit has no Readings: its writer has dead-lettered a timer and a cancel for their null headers.
 func TestUpgradeDoesNotResendRecordsWithNullHeaders(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		now := time.Now().UnixMilli()

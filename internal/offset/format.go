@@ -10,7 +10,7 @@ type Format uint8
 
 // The formats of commit metadata.
 const (
-	// DS1 can be read by every release. It stores nothing about cancels by offset: neither their results nor how far a restart
+	// DS1 is the oldest format. It stores nothing about cancels by offset: neither their results nor how far a restart
 	// must read to see them (Set.Floor).
 	DS1 Format = iota
 	// DS2 adds cancels by offset (their results and Set.Floor) and partitioner ids. It also allows format ds3, which stores which

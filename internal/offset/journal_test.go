@@ -64,7 +64,7 @@ func load(t testing.TB, enc Encoded, log *memoryLog) *Set {
 	return s
 }
 
-// asOldRelease decodes a commit like an older release, which understands predictions but not exact offsets.
+// asOldRelease decodes a commit like a reader that understands predictions but not exact offsets.
 func asOldRelease(t testing.TB, enc Encoded) *Set {
 	t.Helper()
 	s, err := Decode(enc.Metadata, TopicID{}, enc.Offset)
@@ -218,7 +218,7 @@ func (m *journalModel) makeSpace(j *Journal) {
 	}
 }
 
-// checkRollback checks that an old release would lose no record, and would repeat none without an operator's decision.
+// checkRollback checks that the commit's fallback alone loses no record, and repeats none without an operator's decision.
 func (m *journalModel) checkRollback() {
 	old := asOldRelease(m.t, m.commit)
 	tr := New(Options{Start: old.Offset})

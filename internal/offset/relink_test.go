@@ -98,7 +98,7 @@ func TestRelinkKeepsHoldVerdictsAndReadings(t *testing.T) {
 
 func TestRelinkKeepsToTheLimit(t *testing.T) {
 	tr, log := partlyDone(20_000, 2), new(memoryLog)
-	for at := int64(20_000); at < 24_000; at++ { // Overdue pending records, which older releases need listed.
+	for at := int64(20_000); at < 24_000; at++ { // Overdue pending records, which the commit's fallback must list.
 		tr.Read(at, 1000, 7, false)
 		tr.Due(at, 1000, 7)
 		if at%7%3 == 0 {

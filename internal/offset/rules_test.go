@@ -9,7 +9,7 @@ import (
 func TestUpgradeKeepsCompletedSetIfDueTimesNowParseDifferently(t *testing.T) {
 	const lane = 7
 	old := New(Options{})
-	old.Read(0, 9000, lane, false) // 0.1.0 misreads this record, which is due at 10
+	old.Read(0, 9000, lane, false) // delay.Parser.Released misreads this record, which is due at 10
 	old.Read(1, Refused, lane, false)
 	old.Read(2, 100, lane, false)
 	old.Due(2, 100, lane)

@@ -241,7 +241,7 @@ func TestTruncationShortensSkippedOffsetRanges(t *testing.T) {
 	require.False(t, tracker.Read(70_000, 1000, 7, false))
 }
 
-// Release 0.1.0 does not know skip ranges. It reads their records and must find them done without storing each one.
+// A reader that ignores skip ranges reads their records, and must find them done without storing each one.
 func TestReleaseWithoutSkipRangesSeesTheirRecordsAsComplete(t *testing.T) {
 	const n = 2 * minSkip
 	tracker := withPending(1, 0)

@@ -11,7 +11,7 @@ import (
 )
 
 // planProgress adds the progress topic to a plan. If the topic is optional and access is denied, it adds a note instead of
-// failing. The denial is expected after an upgrade, because ACLs that were granted for an earlier release do not cover the topic.
+// failing. The group works without the topic, so its ACLs need not cover it.
 func (f topicFacts) planProgress(c *config.Config, brokers int, plan *preflight.TopicPlan) error {
 	name := c.ProgressTopic()
 	minutes, err := f.offsetsRetentionMinutes()

@@ -8,8 +8,8 @@ import (
 	"delay-scheduler/service/cluster/preflight"
 )
 
-// planStatus adds the status topic to a plan. If access is denied, it adds a note instead: ACLs that were granted for an
-// earlier release do not cover the topic.
+// planStatus adds the status topic to a plan. If access is denied, it adds a note instead, because the group works
+// without the topic.
 func (f topicFacts) planStatus(name string, brokers int, plan *preflight.TopicPlan) error {
 	switch existing, err := f.describe(name); {
 	case errors.Is(err, connection.ErrForbidden):

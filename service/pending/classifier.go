@@ -31,7 +31,7 @@ func newClassifierOf(p *Partition, set *offset.Set) *classifier {
 }
 
 // detectUnsent makes the classifier flag the completed records that were certainly cancelled rather than sent. The commit's list
-// of completed offsets does not tell the two apart. But the commit also has, for older releases, the due time up to which each
+// of completed offsets does not tell the two apart. But the commit also has, as a fallback, the due time up to which each
 // target's records were sent. A completed record that is due later must have been cancelled.
 func (c *classifier) detectUnsent() {
 	set := c.commit.Set

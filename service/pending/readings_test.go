@@ -54,7 +54,7 @@ func TestRecordStaysPendingIfOlderReleaseDeadLetteredItsCancel(t *testing.T) {
 		return r
 	}
 	f.produce(f.delayed("one", "survivor", time.Hour), cancel("one"), f.delayed("two", "cancelled", time.Hour), cancel("two"))
-	old := f.tracker(1) // Its commit is that of release 0.2.0.
+	old := f.tracker(1) // Its commit has no Readings.
 	old.Read(0, time.Now().Add(time.Hour).UnixMilli(), offset.LaneOf("orders"), false)
 	old.MarkExtended()
 	old.Read(1, offset.Refused, 0, true)

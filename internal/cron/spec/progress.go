@@ -32,7 +32,7 @@ type Progress struct {
 	Step *Step `json:"step,omitempty"`
 	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
-	// Gap is set if the runner began without a commit, although runs may have been written before. Release 0.3.0 drops it.
+	// Gap is set if the runner began without a commit, although runs may have been written before.
 	Gap *Gap `json:"gap,omitempty"`
 	// Refusals lists the schedule records that were over a limit.
 	Refusals Refusals `json:"refused,omitzero"`

@@ -19,7 +19,7 @@ func TestRateLimitIsSharedOnlyWithMembersThatMayLimitTheSameTargets(t *testing.T
 		many += " " + strings.Repeat("y", 200+i)
 	}
 	for name, c := range map[string]struct {
-		limits map[string]string // each member's patterns; a name that begins with "old" is of release 0.3.0
+		limits map[string]string // each member's patterns; a name that begins with "old" announces none
 		want   string            // the seats that member a sees
 	}{
 		"others without limits":     {map[string]string{"a": "sms", "a2": "sms", "b": "", "old": ""}, "a a2"},

@@ -103,7 +103,7 @@ func TestStaticMemberThatRestartsWithOtherLimitsIsNoticedBeforeItSends(t *testin
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"sms"}, Rate: 100}}
 		m := NewMembers(c, func() group.Status { return group.Status{Joined: true, Member: "a"} })
 		var other atomic.Pointer[preflight.Subscription]
-		other.Store(&preflight.Subscription{}) // of release 0.3.0, with limits
+		other.Store(&preflight.Subscription{}) // has limits, but does not announce their patterns
 		own := &preflight.Subscription{Limited: []string{"sms"}, LimitedKnown: true}
 		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group {
 			return preflight.Group{Members: []preflight.Member{{ID: "a", Subscription: own}, {ID: "b", Subscription: other.Load()}}}
