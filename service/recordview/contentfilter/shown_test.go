@@ -5,6 +5,7 @@ import (
 
 	"delay-scheduler/service/recordview"
 	. "delay-scheduler/service/recordview/contentfilter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 func payload(text string) Filter { return Filter{Payload: text} }
@@ -32,5 +33,13 @@ func TestWhatIsShownIsFound(t *testing.T) {
 		{fields(`a=""`), record(`{"a":""}`), NoMatch},
 		{headers("id=0xdead00", `note=a\u200bb`), compact, Match},
 		{headers("id=0xdead"), compact, NoMatch},
+	})
+}
+
+// The zero-width space is shown as \u200b, which has a 2.
+func TestMaskedValueDoesNotDecideAMatchInsideAnEscape(t *testing.T) {
+	check(t, recordview.Viewer{Mask: mask.New([]string{"pin"})}, []example{
+		{payload("2"), record("{\"a\":\"\\n\u200b\",\"pin\":4242}"), NoMatch},
+		{payload("2"), record("{\"a\":\"\\n\u200b\",\"pin\":1111}"), NoMatch},
 	})
 }

@@ -109,7 +109,8 @@ func (t *text) isIn(value []byte, bytesFields map[string][][]byte) bool {
 		return false
 	}
 	masked := t.display.Masked(value, bytesFields)
-	return bytes.Equal(masked, value) || t.isInAnyForm(masked, containsBesideHidden)
+	// The fast test is repeated, because a hidden value may have been what passed it.
+	return bytes.Equal(masked, value) || t.mayBeIn(masked) && t.isInAnyForm(masked, containsBesideHidden)
 }
 
 // containsBesideHidden leaves out the stars and their quotes, so that a match says nothing about what they hide.
