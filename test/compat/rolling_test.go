@@ -53,8 +53,9 @@ func roll(t *testing.T, from, to version) {
 	d.requireDelivered(d.name+"-dlq", nil)
 }
 
-// changingFacts matches the values of /v1/group that depend on the time of the request, and texts that may be reworded.
-var changingFacts = regexp.MustCompile(`^\.time |_seconds |\.last_minute\.|^\.due\.\w+\.(start|counts)|\.(title|text|summary|remedy) `)
+// changingFacts matches the values of /v1/group that depend on the time of the request, and texts that may be reworded. The due
+// ranges have one step more than in 1.0.0, so only their totals are compared.
+var changingFacts = regexp.MustCompile(`^\.time |_seconds |\.last_minute\.|\.due\.\w+\.(start|counts)|\.(title|text|summary|remedy) `)
 
 // Each member knows the other's partitions only from its status reports.
 func TestMixedVersionGroupSharesStatusReports(t *testing.T) {

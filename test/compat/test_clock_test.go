@@ -68,7 +68,7 @@ func (d devWithClock) serve(v version, flags ...string) *server {
 }
 
 // newSettings matches what a rollback removes from a file.
-var newSettings = regexp.MustCompile(`(?m)^ +(overdue_order: .*|carry: auto|integers: auto)\n`)
+var newSettings = regexp.MustCompile(`(?m)^ +(overdue_order: .*|carry: auto|integers: auto|topics: \[\])\n`)
 
 // shareFile makes the file that dev has written readable for a release's commands.
 func (d devWithClock) shareFile() {
