@@ -1,6 +1,7 @@
 package app
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
@@ -71,6 +72,10 @@ func TestPartitionMetricsAggregateByTopic(t *testing.T) {
 	require.Contains(t, names, "delay_scheduler_retention_margin_seconds")
 	for _, name := range names {
 		require.False(t, strings.HasSuffix(name, "_total"), "%s would fall when a partition moves: count it by topic", name)
-		require.True(t, topicmetrics.HasRule(name), "%s has a partition label: give it a rule in service/http/topicmetrics", name)
+		one := prometheus.NewRegistry()
+		one.MustRegister(prometheus.NewGauge(prometheus.GaugeOpts{Name: name, ConstLabels: prometheus.Labels{"partition": "0"}}))
+		families, err := topicmetrics.Gatherer(one).Gather()
+		require.NoError(t, err)
+		require.NotContains(t, fmt.Sprint(families), `"partition"`, "%s has a partition label: give it a rule in service/http/topicmetrics", name)
 	}
 }

@@ -44,12 +44,6 @@ var rules = map[string]rule{
 	"delay_scheduler_watermark_offset": omit,
 }
 
-// HasRule reports whether a rule aggregates or drops the metric of that name.
-func HasRule(name string) bool {
-	_, ok := rules[name]
-	return ok
-}
-
 func (r rule) combine(a, b float64) float64 {
 	switch {
 	case r == sum:
