@@ -23,14 +23,7 @@ type difference struct {
 }
 
 // differences lists the changes since the last release. A pattern that matches nothing fails, so a release empties the list.
-var differences = []difference{
-	{"timers and retries", laterCancelReason, laterCancel},
-	{"target loses records", laterCancelReason, laterCancel},
-}
-
-const laterCancelReason = "a key's summary names both a send and a cancel"
-
-var laterCancel = []string{`- \w+: history of cancelled-late: sent \[`, `+ \w+: history of cancelled-late: sent; 1 later cancel \[`}
+var differences []difference
 
 func TestOperationsEndAsInLastRelease(t *testing.T) {
 	eachRelease(t, lastRelease, func(t *testing.T, release version) {

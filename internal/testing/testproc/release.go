@@ -24,6 +24,7 @@ var Releases = []Release{
 	{"0.8.0", "900d850a84b3a66d6055cbcf4ff3965e624daf34"},
 	{"0.9.0", "c5004e6a14baa30ad3c7a3e714e06b4519f90e67"},
 	{"1.0.0", "feb1a071d8a1f759c9943bab03c56635c277c60d"},
+	{"1.1.0", "823c97bc6396df39c37271bb0f6b891a6e55f02e"},
 }
 
 // EnvReleases limits the compatibility tests to the last release if its value is "last".
