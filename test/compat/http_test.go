@@ -136,10 +136,7 @@ func compareRoutes(t *testing.T, release version, was, is exercised) {
 	description := decodeYAML(t, was.get(api+"/openapi.yaml"))
 	requireKept(t, fields("", description), fields("", decodeYAML(t, is.get(api+"/openapi.yaml"))))
 
-	listener, console := "service/app/http.go", "service/console/web/route.go"
-	if only("1.0.0")(release) {
-		listener, console = "app/http.go", "internal/console/web/route.go"
-	}
+	const listener, console = "service/app/http.go", "service/console/web/route.go"
 	routes := submatches(`"(GET /\S+)"`, release.file(t, listener), "")
 	for path, item := range description["paths"].(map[string]any) {
 		item, base := item.(map[string]any), api

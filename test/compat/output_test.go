@@ -90,9 +90,6 @@ func compareThroughOldServer(t *testing.T, release version, was exercised) {
 	was.requireSameAnswer(release, "dlq", "replays", "show", was.replay, server)
 }
 
-// retiredFields are JSON fields that no manual has shown, and that stored data does not need.
-var retiredFields = []string{"pauses_ended"}
-
 // Many fields appear only in states that no test here produces, so their names are compared in the source.
 func TestAPIKeepsJSONFields(t *testing.T) {
 	t.Parallel()
@@ -110,5 +107,5 @@ func TestAPIKeepsJSONFields(t *testing.T) {
 		}))
 		return all
 	}
-	requireKept(t, names(needReleases(t, lastRelease)[0]), append(names(current), retiredFields...))
+	requireKept(t, names(needReleases(t, lastRelease)[0]), names(current))
 }
