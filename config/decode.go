@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"delay-scheduler/internal/base/notation"
 )
@@ -17,6 +19,7 @@ type decoder struct {
 	problems, warnings problems
 	expansions         []expansion
 	given              map[string]bool   // paths of the values and lists that were set
+	lists              []string          // paths of the lists of plain values that were set
 	origins            map[string]string // for each key set by kafka.properties_file, the line and property that set it
 	ignoreBare         bool              // treat a "retry:" key without a value as absent
 }
@@ -73,6 +76,7 @@ func (d *decoder) list(v any, to reflect.Value, f field, path string) {
 		}
 		return
 	}
+	d.lists = append(d.lists, path)
 	if !ok {
 		d.commaList(fmt.Sprint(v), to, f, path)
 		return
@@ -119,6 +123,19 @@ func splitCommas(s string) (items []string) {
 	return items
 }
 
+// isSeparator reports whether people put c between the items of a list.
+func isSeparator(c rune) bool { return unicode.IsSpace(c) || strings.ContainsRune(",;|，、", c) }
+
+// suggestCommas adds the fix to each problem of a list's item that looks like several items.
+func (d *decoder) suggestCommas(found problems) {
+	for _, e := range found {
+		inList := slices.ContainsFunc(d.lists, func(list string) bool { return e.Path == list || strings.HasPrefix(e.Path, list+"[") })
+		if inList && len(strings.FieldsFunc(e.Value, isSeparator)) > 1 {
+			e.Want += "; for several, write a list with commas, as in [a, b]"
+		}
+	}
+}
+
 func (d *decoder) objects(items []any, to reflect.Value, path string) {
 	to.SetZero()
 	for i, item := range items {
@@ -157,7 +174,7 @@ func optionalDuration(s string, f field) (time.Duration, error) {
 	if f.optional && s == "" {
 		return 0, nil
 	}
-	d, err := notation.Duration(s)
+	d, err := notation.SingleDuration(s)
 	if err == nil && f.optional && d == 0 {
 		return 0, fmt.Errorf("%s, or an empty value", wantRange(f))
 	}

@@ -29,7 +29,7 @@ func TestInvalidSettingErrorShowsItsPathValueAndFix(t *testing.T) {
 		"group: {rebalance_drain: 60s}":                                     `group.rebalance_drain is "1m" (scheduler.yaml:1): want less than group.rebalance_timeout (1m)`,
 		"group: {rebalance_drain: -1s}":                                     `group.rebalance_drain is "-1s" (scheduler.yaml:1): want 0s to 1h`,
 		"sources: [{}]":                                                     `sources[0].topics is "[]" (scheduler.yaml:1): want at least one name or pattern`,
-		"sources: [{topics: ['a b']}]":                                      `sources[0].topics[0] is "a b" (scheduler.yaml:1): want a legal topic name, in which * stands for any number of characters and ? for one`,
+		"sources: [{topics: ['a b']}]":                                      `sources[0].topics[0] is "a b" (scheduler.yaml:1): want a legal topic name, in which * stands for any number of characters and ? for one; for several, write a list with commas, as in [a, b]`,
 		"sources: [{topics: [a, 'x-dlq']}]":                                 `sources[0].topics[1] is "x-dlq" (scheduler.yaml:1): a dead-letter topic (*-dlq) is never a source`,
 		"sources: [{topics: ['__x']}]":                                      `sources[0].topics[0] is "__x" (scheduler.yaml:1): an internal topic (__*) is never a source`,
 		"sources: [{topics: [a], delay: 0s}]":                               `sources[0].delay is "0s" (scheduler.yaml:1): want 1ms to 36500d, or an empty value`,

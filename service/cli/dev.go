@@ -105,9 +105,9 @@ func newDev(version string) *cobra.Command {
 
 func parseRetrySteps(texts []string) (steps []time.Duration, err error) {
 	for _, text := range texts {
-		step, err := notation.Duration(text)
+		step, err := notation.SingleDuration(text)
 		if err != nil {
-			return nil, command.Usagef("--retry-steps has %q, must be %w", text, err)
+			return nil, command.Usagef("--retry-steps has %q, must be %w; put commas between the steps", text, err)
 		}
 		steps = append(steps, step)
 	}

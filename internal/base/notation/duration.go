@@ -14,6 +14,7 @@ var (
 	errCalendar = errors.New("a duration in weeks or smaller units, such as 30d, because months and years vary in length (five minutes are 5m or PT5M)")
 	errCapitalM = errors.New("m for minutes or d for days, such as 5m or 30d, because M can mean minutes or months")
 	errTooLong  = errors.New("a duration of less than 292 years")
+	errSeveral  = errors.New("one duration, with its larger units first, such as 1h 30m")
 )
 
 const decimal = `(?:[0-9]+\.?[0-9]*|\.[0-9]+)`
@@ -68,6 +69,28 @@ func Duration(s string) (time.Duration, error) {
 	}
 	if negative {
 		return -sum, nil
+	}
+	return sum, nil
+}
+
+// SingleDuration is like Duration, but refuses a list without its commas, such as "30s 5m", which Duration would add up.
+// A term after a space must be less than one unit of the term before it, as in "1h 30m".
+func SingleDuration(s string) (time.Duration, error) {
+	sum, err := Duration(s)
+	if err != nil {
+		return 0, err
+	}
+	below := time.Duration(math.MaxInt64)
+	for rest := strings.TrimLeft(strings.TrimSpace(s), "+-"); term.MatchString(rest); {
+		m := term.FindStringSubmatch(rest)
+		if d, _ := termDuration(m[1], m[2]); d >= below { // Duration has checked each term.
+			return 0, errSeveral
+		}
+		below = math.MaxInt64
+		if strings.HasSuffix(m[0], " ") {
+			below, _ = termDuration("1", m[2])
+		}
+		rest = rest[len(m[0]):]
 	}
 	return sum, nil
 }

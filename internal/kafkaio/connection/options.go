@@ -64,7 +64,7 @@ func (o Options) Validate() error {
 	}
 	for _, addr := range o.Brokers {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers (Options.Brokers in Go)", addr))
+			errs = append(errs, fmt.Errorf("broker address %q is not host:port: check kafka.brokers (Options.Brokers in Go), and put commas between addresses", addr))
 		}
 	}
 	if o.MetadataRefresh < 0 {

@@ -159,7 +159,7 @@ func checkBroker(broker string) error {
 	}
 	_, err := config.Overridden(map[string]string{"kafka.brokers": broker})
 	if err != nil || !addressCharacters.MatchString(broker) {
-		return fmt.Errorf("--brokers has %q, must be host:port, such as localhost:9092; for TLS or a login, set kafka.properties_file in the file", broker)
+		return fmt.Errorf("--brokers has %q, must be host:port, such as localhost:9092, with commas between several; for TLS or a login, set kafka.properties_file in the file", broker)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func CheckTopic(origin, topic string) error {
 	business = strings.TrimSuffix(business, delay.DeadLetterTopic(""))
 	switch {
 	case !delay.ValidTopic(topic), strings.HasPrefix(topic, "__"):
-		return fmt.Errorf("%s is %q, must be one topic's name: at most 249 letters, digits, dots, _ and -, without __ in front", origin, topic)
+		return fmt.Errorf("%s is %q, must be one topic's name: at most 249 letters, digits, dots, _ and -, without __ in front; put commas between several", origin, topic)
 	case business != topic:
 		return fmt.Errorf("%s is %q, which is a delay, retry or dead-letter topic: name the one that your consumers read, such as %q", origin, topic, business)
 	case !delay.ValidGlob(delay.RedeliveryTopic(topic, "*")):

@@ -24,6 +24,14 @@ func snakeCase(text string) (snake string, changed bool) {
 	return strings.ToLower(b.String() + text[copied:]), true
 }
 
+var (
+	// wordSeparators turns date_of_birth into the spelling of a field Date of Birth.
+	wordSeparators = strings.NewReplacer("_", " ", "-", " ")
+	// looseSpace matches a space that does not join two given words. Such a spelling is for the names of fields only: in free
+	// text, "card *" would hide the cause in "card declined: no funds".
+	looseSpace = regexp.MustCompile(`(?:^|\*) | (?:$|\*)`)
+)
+
 var wordStart = regexp.MustCompile(`_(?:[a-z]|\*)`)
 
 // camelPattern returns the regular expression for the names in camel case that fit a pattern in snake case.
