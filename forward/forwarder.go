@@ -23,6 +23,8 @@ type Options struct {
 	// GiveUpAfter is how long a target may be missing or forbidden, counted from the first such error,
 	// before its records go to the dead-letter topic. See also Forwarder.UsePauses. Default 10 min.
 	GiveUpAfter time.Duration
+	// WaitsFor reports whether a target is exempt from GiveUpAfter. It must not block. Default: none is.
+	WaitsFor func(target string) bool
 	// IdleAfter is how long a target without records is remembered. Default 10 min.
 	IdleAfter time.Duration
 	// ProbeMin and ProbeMax bound the backoff between probes of a failing target. Defaults 100 ms and 10 s.
@@ -41,6 +43,9 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.ProbeMin, 100*time.Millisecond)
 	setDefault(&o.ProbeMax, 10*time.Second)
 	o.ProbeMax = max(o.ProbeMax, o.ProbeMin)
+	if o.WaitsFor == nil {
+		o.WaitsFor = func(string) bool { return false }
+	}
 	return o
 }
 

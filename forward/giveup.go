@@ -22,8 +22,8 @@ func (f *Forwarder) UsePauses(paused func(target string) bool) {
 }
 
 // noteRefusal tracks how long a target has been missing or forbidden. After Options.GiveUpAfter, its records are
-// dead-lettered. A successful write resets the timer. A successful metadata probe does not, because a topic may be
-// visible and still deny writes.
+// dead-lettered, unless Options.WaitsFor exempts it. A successful write resets the timer. A successful metadata probe does
+// not, because a topic may be visible and still deny writes.
 func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
 	reason, refuses := refusalOf(err.Class)
 	if !refuses || pr.lanes.paused(l.target) {
@@ -39,7 +39,8 @@ func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
 	r.probeOKAt = notYet
 	lasted := at - r.firstAt
 	// An invalid topic name never becomes valid, so its records are dead-lettered without waiting for GiveUpAfter.
-	if lasted < pr.opts.GiveUpAfter && err.Class != kafkaio.Rejected {
+	waits := lasted < pr.opts.GiveUpAfter || pr.opts.WaitsFor(l.target)
+	if waits && err.Class != kafkaio.Rejected {
 		return
 	}
 	first := r.reason == nil
@@ -57,6 +58,11 @@ func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
 // result wakes the waiting ports.
 func (pr *prober) mayGiveUp(l *lane, at time.Duration) bool {
 	if !l.givenUp() {
+		return false
+	}
+	if pr.opts.WaitsFor(l.target) && l.err.Class != kafkaio.Rejected { // It became exempt after it was given up.
+		l.refused.reason = nil
+		l.refused.diverted = false
 		return false
 	}
 	if at-l.refused.lastAt <= answerLife {

@@ -79,6 +79,34 @@ func TestF67_PausedTimeDoesNotCountTowardsGivingUpOnTarget(t *testing.T) {
 	})
 }
 
+func TestRecordsWaitForExemptTargetWhileItIsReportedAsFailing(t *testing.T) {
+	for _, wasGivenUp := range []bool{false, true} {
+		eachRefusal(t, func(t *testing.T, w *world, fix func()) {
+			o := w.owner("a-delay", 0)
+			dead := 0
+			if wasGivenUp {
+				o.send("late", entry(0, 5))
+				pass(2 * time.Minute)
+				dead = 1
+			}
+			w.f.mu.Lock()
+			w.f.opts.WaitsFor = func(target string) bool { return target == "late" }
+			w.f.mu.Unlock()
+			o.send("late", entries(1, 20, 5)...)
+			for range 600 {
+				pass(time.Second)
+				require.Len(t, w.f.Degraded(), 1)
+				require.False(t, w.lane("late").GivenUp)
+			}
+			fix()
+			pass(11 * time.Second)
+			require.Equal(t, 20, o.outcome(delay.Sent))
+			require.Equal(t, dead, o.outcome(delay.DeadLettered))
+			require.Empty(t, w.f.Degraded())
+		})
+	}
+}
+
 func TestPauseRestartsWaitBeforeGivingUpOnMissingTarget(t *testing.T) {
 	inBubble(t, Options{GiveUpAfter: time.Minute}, []string{"a-dlq"}, func(w *world) {
 		var paused atomic.Bool

@@ -52,7 +52,7 @@ func TestReplayedTimerDoesNotWaitAgain(t *testing.T) {
 	// A compacted topic rejects a record without a key. That has the same reason as a target that is refused on reading.
 	d.createWith("compacted", 1, map[string]string{"cleanup.policy": "compact"})
 	d.produce(timer("not a name", 0))
-	p := d.start("forward:\n  give_up_after: 1s")
+	p := d.startGivingUp()
 	d.arrived("pay-dlq", 1, waitTimeout) // A new group would hold records that are a month old at its start.
 	d.produce(timer("pay", month), timer("compacted", month))
 	d.filled(3)

@@ -18,11 +18,18 @@ func (d *dlqCLI) paymentTimer(name, value, ms string, more ...kgo.RecordHeader) 
 	return r
 }
 
+// startGivingUp starts a scheduler that soon dead-letters records for a missing topic pay, which is not its business topic.
+func (d *dlqCLI) startGivingUp() *process {
+	d.t.Helper()
+	return d.start("forward: {give_up_after: 1s}", fmt.Sprintf("sources: [{topics: [%s], business_topic: %s, dead_letter_topic: %s}]",
+		d.topic("pay-delay"), d.topic("other"), d.topic("pay-dlq")))
+}
+
 // failOnSending has a scheduler dead-letter timers because the topic pay is missing, and then creates it.
 func (d *dlqCLI) failOnSending(timers ...*kgo.Record) {
 	d.t.Helper()
 	d.create("pay-delay", "pay-dlq")
-	p := d.start("forward:\n  give_up_after: 1s")
+	p := d.startGivingUp()
 	d.produce(timers...)
 	d.filled(len(timers))
 	p.stop()
