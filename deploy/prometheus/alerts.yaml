@@ -84,7 +84,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The target {{ $labels.target }} does not accept records"
-          description: Its records wait, or are dead-lettered after forward.give_up_after. Run scheduler status for the error.
+          description: Its records wait, or are dead-lettered if the configuration does not name it. Run scheduler status for the error.
           runbook_url: docs/alerts.md#delayschedulertargetfailing
 
       # The alert above fires sooner, and replaces this one for the sources that wait for the target.

@@ -9,6 +9,10 @@ import (
 	"delay-scheduler/service/cluster/status"
 )
 
+// whileMissing says what happens to the due records of a missing or forbidden target.
+const whileMissing = "Due records wait without limit for a business topic or one that an `allow` lists by name. " +
+	"Those for other topics are dead-lettered after `forward.give_up_after`."
+
 // missingByName returns the topics that any member misses.
 func missingByName(v *status.View) map[string]missing.Topic {
 	all := slices.Clone(v.MissingSources)
@@ -39,8 +43,7 @@ func missingTopics(v *status.View) []Problem {
 	sources.Title = human.Plural(len(sources.Parts)+sources.More, "source topic is", "source topics are") + " missing"
 	targets := Problem{
 		Severity: Info, Link: toTargets, Title: "Pending records have a target that is missing",
-		Remedy: "Create the topic or grant Write on it, or cancel the records and fix the producer. " +
-			"Once due, they wait for `forward.give_up_after` and are then dead-lettered.",
+		Remedy: "Create the topic or grant Write on it, or cancel the records and fix the producer. " + whileMissing,
 	}
 	for i := range v.Targets {
 		target := &v.Targets[i]
