@@ -165,19 +165,29 @@ func (j *replayJob) mayHaveExpired(ctx context.Context, age time.Duration, other
 	if age < leastKeptFor {
 		return false, nil
 	}
-	var keptFor time.Duration
-	if brokers, ok := j.cluster.Outlets.(CheckpointRetention); ok {
-		ctx, cancel := context.WithTimeout(ctx, j.opts.Patience)
-		defer cancel()
-		var err error
-		if keptFor, err = brokers.KeptFor(ctx); err != nil {
-			return false, fmt.Errorf("read the brokers' offsets.retention.minutes: %w", brokerError{err})
-		}
+	keptFor, err := j.keptFor(ctx)
+	if err != nil {
+		return false, err
 	}
 	if keptFor == 0 && othersKept {
 		keptFor = defaultKeptFor
 	}
 	return age >= keptFor, nil
+}
+
+// keptFor returns how long the brokers keep a checkpoint, or 0 if they do not tell.
+func (j *replayJob) keptFor(ctx context.Context) (time.Duration, error) {
+	brokers, ok := j.cluster.Outlets.(CheckpointRetention)
+	if !ok {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience)
+	defer cancel()
+	keptFor, err := brokers.KeptFor(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("read the brokers' offsets.retention.minutes: %w", brokerError{err})
+	}
+	return keptFor, nil
 }
 
 // lostProgress describes the shares that are in doubt. It returns "" if there are none.

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/database"
+
+	"delay-scheduler/internal/base/wall"
 )
 
 //go:embed migrations
@@ -36,7 +39,7 @@ func (s *Store) migrate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, err := goose.NewProvider(database.DialectCustom, s.db, steps, goose.WithStore(&versions{Store: notes}))
+	p, err := goose.NewProvider(database.DialectCustom, s.db, steps, goose.WithStore(&versions{Store: notes, birth: s.now().Add(wall.Offset())}))
 	if err != nil {
 		return err
 	}
@@ -62,7 +65,8 @@ func (s *Store) migrate(ctx context.Context) error {
 // error to record a version twice, and runs every read in a transaction.
 type versions struct {
 	database.Store
-	readErr error // of the last GetMigration
+	birth   time.Time // see selectBirth
+	readErr error     // of the last GetMigration
 }
 
 // CreateVersionTable implements database.Store.
@@ -74,8 +78,10 @@ func (v *versions) CreateVersionTable(ctx context.Context, db database.DBTxConn)
 	if err := v.Store.CreateVersionTable(ctx, db); err != nil {
 		return err
 	}
-	_, err := db.ExecContext(ctx, "create unique index version_once on version (version_id)")
-	return err
+	if _, err := db.ExecContext(ctx, "create unique index version_once on version (version_id)"); err != nil {
+		return err
+	}
+	return v.Insert(ctx, db, database.InsertRequest{Version: -millis(v.birth)})
 }
 
 // GetMigration implements database.Store.

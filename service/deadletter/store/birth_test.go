@@ -1,0 +1,49 @@
+package store
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/service/deadletter"
+)
+
+func TestOnlyUntouchedDeadLettersFromBeforeTheStoreAreInherited(t *testing.T) {
+	each(t, func(t *testing.T, d testDB) {
+		d.open(t)
+		d.pass(month)
+		s := d.open(t)
+		ctx := t.Context()
+		aged := func(offset int64, age time.Duration) deadletter.Incident {
+			return died("orders-dlq", offset, func(i *deadletter.Incident) { i.Died = start.Add(-age) })
+		}
+		page := pageOf(t, s, aged(0, 2*month), aged(1, month), aged(2, -time.Hour), aged(3, 3*month))
+		page.History = 3
+		_, err := s.Add(ctx, []deadletter.Page{page})
+		require.NoError(t, err)
+		_, err = s.Begin(ctx, "r", deadletter.Request{}, 3)
+		require.NoError(t, err)
+		age := func() time.Duration {
+			died, birth, err := s.OldestInherited(ctx, "r")
+			require.NoError(t, err)
+			return birth.Sub(died)
+		}
+		require.Equal(t, 2*month, age())
+
+		require.NoError(t, s.Skip(ctx, "r", ordersLog, []deadletter.Skip{{Position: page.Incidents[0].Position, Why: "it has expired"}}))
+		require.Equal(t, month, age())
+		_, err = s.End(ctx, "r", deadletter.ReplayStopped, "")
+		require.NoError(t, err)
+		stoppedReplay(t, s, "next", deadletter.Request{}, "")
+		oldest, _, err := s.OldestInherited(ctx, "next")
+		require.NoError(t, err)
+		require.Equal(t, start.Add(-month), oldest, "the skipped one needs no second consent")
+
+		_, err = s.db.ExecContext(ctx, "delete from version where version_id < 0")
+		require.NoError(t, err)
+		oldest, _, err = d.open(t).OldestInherited(ctx, "next")
+		require.NoError(t, err)
+		require.Zero(t, oldest, "an older release made the store")
+	})
+}
