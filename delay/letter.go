@@ -189,7 +189,7 @@ func (h *history) originPosition() Position {
 	return p
 }
 
-// previous returns where the record was read before it was dead-lettered, from the dlq-detail or previous-topic header.
+// previous returns where the record was read before it was dead-lettered, from the dlq-detail, dlq-pointer or previous-topic header.
 func (h *history) previous() Position {
 	if t := h.Get(dialect.DLQDetail); t != nil {
 		end := t.Bytes[max(0, len(t.Bytes)-len(readAt)-maxPosition):]
@@ -199,7 +199,12 @@ func (h *history) previous() Position {
 			}
 		}
 	}
-	return h.position(dialect.PreviousTopic)
+	previous := h.position(dialect.PreviousTopic)
+	// The scheduler's pointer gives the position that its dead letter would have in dlq-detail.
+	if at := h.position(dialect.DLQPointer); !at.IsZero() && at.Topic != previous.Topic && at != h.originPosition() {
+		return at
+	}
+	return previous
 }
 
 // NumberIn decodes the binary value of a numeric failure header, such as Spring Kafka's original offset. It

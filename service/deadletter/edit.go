@@ -113,17 +113,19 @@ func (d *storeOperations) readForEdit(ctx context.Context, p delay.Position) (*d
 	}
 	var found *delay.Record
 	gone := refetch.WhyRecreated
-	r := d.cluster.refetcher(i.Log(), showTimeout)
-	r.Found = func(_ context.Context, rec *delay.Record) error { found = rec; return nil }
-	r.Missing = func(_ int64, why string) { gone = why }
 	recreated, err := d.cluster.recreated(ctx, i.Log())
 	if err == nil && !recreated {
-		err = r.Read(ctx, []int64{p.Offset}, true)
+		found, gone, err = d.cluster.readOne(ctx, i.Log(), p.Offset, showTimeout)
 	}
-	switch {
-	case err != nil && !errors.Is(err, refetch.ErrRecreated):
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", p, brokerError{err})
-	case found == nil:
+	}
+	if found != nil {
+		if found, gone, err = d.replayer.originals(p.Topic, showTimeout).restore(ctx, found); err != nil {
+			return nil, err
+		}
+	}
+	if gone != "" {
 		return nil, fmt.Errorf("%w: cannot edit %s: %s", ErrRequest, p, gone)
 	}
 	if _, err := (delay.Replay{}).Make(found); err != nil {

@@ -121,11 +121,13 @@ func (d *storeOperations) staleAmong(ctx context.Context, to Target, log Log, of
 	}
 	r := d.cluster.refetcher(log, showTimeout)
 	r.Missing = func(int64, string) {}
-	r.Found = func(_ context.Context, rec *delay.Record) error {
+	originals := d.replayer.originals(log.Topic, showTimeout)
+	r.Found = func(ctx context.Context, rec *delay.Record) error {
+		rec, _, err := originals.restore(ctx, rec)
 		if kind, _ := to.staleness(rec, d.opts.Now()); kind != 0 {
 			stale = append(stale, rec.Offset)
 		}
-		return nil
+		return err
 	}
 	err = r.Read(ctx, offsets, false)
 	if errors.Is(err, refetch.ErrRecreated) {

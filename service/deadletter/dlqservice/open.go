@@ -99,7 +99,7 @@ func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadlette
 	return deadletter.Options{
 		ReplayerOptions: deadletter.ReplayerOptions{
 			Limit: int32(c.DeadLetters.ReplayLimit), Prechecks: local, Edits: c.DeadLetters.AllowEdits, Layouts: c, SourceRules: dueTimeRules(c),
-			Retention: c.DeadLetters.Retention,
+			Retention: c.DeadLetters.Retention, IsSchedules: c.IsScheduleTopic,
 		},
 		Places: deadletter.Places{
 			IsDeadLetter: c.IsDeadLetter,
