@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/redelivery"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/topicadmin"
 )
@@ -32,6 +34,8 @@ type TopicsOptions struct {
 	// Pause asks for the state topic, which stores the paused targets. If Pause is false, PlanTopics includes that topic only if it
 	// exists or the configuration uses it.
 	Pause bool
+	// KeepExisting plans no automatic change to a topic that exists.
+	KeepExisting bool
 }
 
 // Rung is one retry topic of a ladder. For the topic orders.retry.30s, the name is "30s" and the delay is 30 seconds.
@@ -70,11 +74,49 @@ func PlanTopics(ctx context.Context, c *config.Config, o TopicsOptions) (preflig
 	if err != nil {
 		return plan, err
 	}
+	if err := addOutgrown(ctx, c, describer, request, &plan); err != nil {
+		return plan, err
+	}
 	plan.Notes = append(notes, plan.Notes...)
 	for i := range plan.Topics {
-		topicadmin.MarkRefused(ctx, admin, &plan.Topics[i])
+		t := &plan.Topics[i]
+		topicadmin.MarkRefused(ctx, admin, t)
+		for k := range t.Drift {
+			d := &t.Drift[k]
+			d.Automatic = d.Automatic && d.Fixable && !o.KeepExisting
+		}
 	}
 	return plan, nil
+}
+
+// addOutgrown adds the business topic's other sources and redelivery topics, such as another team's, if their size limits are too low.
+func addOutgrown(ctx context.Context, c *config.Config, describer *topicDescriber, r preflight.TopicRequest, plan *preflight.TopicPlan) error {
+	listed := slices.Sorted(maps.Keys(describer.listed))
+	for _, name := range listed {
+		role := "redelivery"
+		business := redelivery.Owner(name, listed)
+		if src, isSource := c.SourceFor(name); isSource {
+			business, _ = c.Locate(name)
+			role = "delay"
+			if src.Retry != nil {
+				role = "retry"
+			}
+		}
+		if business != r.Topic || slices.ContainsFunc(plan.Topics, func(t preflight.PlannedTopic) bool { return t.Name == name }) {
+			continue
+		}
+		existing, err := describer.describe(ctx, name)
+		if err != nil {
+			return err
+		}
+		if existing == nil {
+			continue
+		}
+		if t := preflight.PlanSizeLimit(r, name, role, *existing); len(t.Drift) > 0 {
+			plan.Topics = append(plan.Topics, t)
+		}
+	}
+	return nil
 }
 
 // topicRequest derives the names of a business topic's delay, retry and dead-letter topics, and checks that the scheduler is
@@ -237,7 +279,7 @@ func addExistingTopics(ctx context.Context, describer *topicDescriber, r *prefli
 	if err != nil {
 		return err
 	}
-	settings, _ := inspect.ExistingConfigs(ctx, admin, states)
+	settings := describer.configs(ctx, states)
 	r.Existing = map[string]preflight.ExistingTopic{}
 	for name, state := range states {
 		switch {
@@ -248,20 +290,13 @@ func addExistingTopics(ctx context.Context, describer *topicDescriber, r *prefli
 		}
 		r.Existing[name] = existingTopic(state, settings[name])
 	}
+	r.Dev = cluster.ID == devcluster.ID
 	// "scheduler dev" creates the business topic on first use, so it need not exist.
-	if _, exists := r.Existing[r.Topic]; !exists && cluster.ID == devcluster.ID {
+	if _, exists := r.Existing[r.Topic]; !exists && r.Dev {
 		r.Partitions = cmp.Or(r.Partitions, devcluster.Partitions)
 		r.Replication = cmp.Or(r.Replication, 1)
 	}
 	return nil
-}
-
-func existingTopic(state kafkaadmin.TopicState, configs map[string]string) preflight.ExistingTopic {
-	e := preflight.ExistingTopic{Partitions: int32(len(state.Partitions)), Configs: configs}
-	if len(state.Partitions) > 0 {
-		e.Replication = int16(state.Partitions[0].Replicas)
-	}
-	return e
 }
 
 // brokerSetting returns the numeric broker setting key, from the first broker that reports its settings, or 0.
@@ -288,56 +323,4 @@ func addOldest(ctx context.Context, admin *kafkaadmin.Admin, group string, r *pr
 			r.Existing[name] = e
 		}
 	}
-}
-
-// CreateTopics takes the result of PlanTopics and creates the missing topics. If fix is set, it also corrects the settings of
-// existing ones. It calls report for each step. It skips a topic that was created meanwhile, and an optional topic that the
-// cluster refuses. Pass a recent plan: its changes are safe only while the topics have the settings that PlanTopics read.
-func CreateTopics(ctx context.Context, c *config.Config, plan preflight.TopicPlan, fix bool, report func(string)) error {
-	admin, err := setup.Admin(c)
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	for _, t := range plan.Topics {
-		switch {
-		case !t.Exists:
-			err = createTopic(ctx, admin, t, report)
-		case fix:
-			err = fixTopic(ctx, admin, t, report)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func createTopic(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic, report func(string)) error {
-	_, warnings, err := topicadmin.Create(ctx, admin, t)
-	refused := errors.Is(err, connection.ErrForbidden) || errors.Is(err, kafkaadmin.ErrConfigRefused)
-	switch {
-	case err == nil:
-		report("created " + t.Name)
-	case t.Optional && refused:
-		report(fmt.Sprintf("left out %s, which the scheduler can work without: %v", t.Name, err))
-	default:
-		return err
-	}
-	for _, warning := range warnings {
-		report("warning: " + warning)
-	}
-	return nil
-}
-
-func fixTopic(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedTopic, report func(string)) error {
-	fixes := t.Fixes()
-	warnings, err := topicadmin.Alter(ctx, admin, t.Name, fixes)
-	if err == nil && len(warnings) < len(fixes) {
-		report("changed the settings of " + t.Name)
-	}
-	for _, warning := range warnings {
-		report("warning: " + warning)
-	}
-	return err
 }

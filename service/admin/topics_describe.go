@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
-	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/topicadmin"
 )
 
 // topicDescriber describes topics for a plan. It requests no metadata of a missing topic, which "scheduler dev" would then create.
@@ -57,6 +58,27 @@ func (d *topicDescriber) describe(ctx context.Context, name string) (*preflight.
 	case state.Err != nil:
 		return nil, fmt.Errorf("describe topic %s: %w", name, state.Err)
 	}
-	settings, _ := inspect.ExistingConfigs(ctx, d.admin, states)
-	return new(existingTopic(state, settings[name])), nil
+	return new(existingTopic(state, d.configs(ctx, states)[name])), nil
+}
+
+// configs returns the settings of the topics that exist, as far as they can be read.
+func (d *topicDescriber) configs(ctx context.Context, states map[string]kafkaadmin.TopicState) map[string]map[string]kafkaadmin.ConfigValue {
+	all, _ := d.admin.AllTopicConfigs(ctx, slices.Sorted(maps.Keys(states))...)
+	return all
+}
+
+func existingTopic(state kafkaadmin.TopicState, configs map[string]kafkaadmin.ConfigValue) preflight.ExistingTopic {
+	e := preflight.ExistingTopic{Partitions: int32(len(state.Partitions)), Inherited: map[string]bool{}}
+	if len(state.Partitions) > 0 {
+		// A partition has extra replicas while it is reassigned.
+		e.Replication = int16(slices.MinFunc(state.Partitions, func(a, b kafkaadmin.PartitionState) int { return a.Replicas - b.Replicas }).Replicas)
+		e.InSync = slices.MinFunc(state.Partitions, func(a, b kafkaadmin.PartitionState) int { return a.InSync - b.InSync }).InSync
+	}
+	if configs != nil {
+		e.Configs = topicadmin.Values(configs)
+	}
+	for key, value := range configs {
+		e.Inherited[key] = !value.Own
+	}
+	return e
 }

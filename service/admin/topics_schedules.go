@@ -17,9 +17,9 @@ func scheduleTopicOf(c *config.Config, source string) (string, bool) {
 	return name, read && feeds == source && c.IsScheduleTopic(name)
 }
 
-// planSchedules adds to a plan the schedule topic whose runs go to source, if there is one.
-func (f topicFacts) planSchedules(c *config.Config, source string, plan *preflight.TopicPlan) error {
-	name, used := scheduleTopicOf(c, source)
+// planSchedules adds to a plan the schedule topic whose runs go to the request's first delay topic, if there is one.
+func (f topicFacts) planSchedules(c *config.Config, r preflight.TopicRequest, plan *preflight.TopicPlan) error {
+	name, used := scheduleTopicOf(c, r.Delay)
 	if !used {
 		return nil
 	}
@@ -27,8 +27,8 @@ func (f topicFacts) planSchedules(c *config.Config, source string, plan *preflig
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(plan.Topics, func(t preflight.PlannedTopic) bool { return t.Name == source })
-	plan.Topics = append(plan.Topics, preflight.PlanScheduleTopic(name, plan.Topics[i], spec.TopicSettings(), existing))
+	i := slices.IndexFunc(plan.Topics, func(t preflight.PlannedTopic) bool { return t.Name == r.Delay })
+	plan.Topics = append(plan.Topics, preflight.PlanScheduleTopic(r, name, plan.Topics[i], spec.TopicSettings(), existing))
 	return nil
 }
 

@@ -120,7 +120,7 @@ func TestCheckCommandReportsUnsafeKafkaTopicSettings(t *testing.T) {
 	for _, want := range []preflight.Finding{
 		{ID: preflight.IDRetention, Severity: preflight.Warn, Subject: delayed, Found: "kept for 1h"},
 		{ID: preflight.IDCleanup, Severity: preflight.Fail, Subject: delayed, Found: "compact"},
-		{ID: preflight.IDRetentionBytes, Severity: preflight.Warn, Subject: delayed, Found: "976.5KiB"},
+		{ID: preflight.IDRetentionBytes, Severity: preflight.Fail, Subject: delayed, Found: "976.5KiB"},
 		{ID: preflight.IDTimestamp, Severity: preflight.Warn, Subject: base + "-retry", Found: "CreateTime"},
 		{ID: preflight.IDDeadLetterSize, Severity: preflight.Warn, Subject: dead, Found: "1000 bytes"},
 		{ID: preflight.IDReplication, Severity: preflight.Fail, Subject: dead, Found: "every write is refused"},

@@ -37,7 +37,7 @@ func TestTopicsCreateAcceptsWhatCheckAccepts(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		name := testkafka.UniqueName(t)
 		b.CreateTopic(name, 2, nil)
-		b.CreateTopic(name+"-delay", 1, nil)
+		b.CreateTopic(name+"-delay", 1, map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "604800000"})
 		b.CreateTopic(name+"-dlq", 1, nil)
 		file := settingsFile(t, strings.ReplaceAll("{group: {id: X}, sources: [{topics: [X-delay], carry: false}], targets: {allow: [X]}}", "X", name))
 		run := func(args ...string) testcli.Result {

@@ -62,7 +62,10 @@ func printDrift(w io.Writer, plan preflight.TopicPlan) error {
 	for _, p := range plan.Topics {
 		for _, d := range p.Drift {
 			do := d.Do
-			if d.Fixable {
+			switch {
+			case d.Automatic:
+				do = "topics create changes it"
+			case d.Fixable:
 				do = "topics create --fix-drift changes it"
 			}
 			switch {

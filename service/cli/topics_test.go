@@ -38,14 +38,14 @@ func TestTopicsCreateNeedsConfirmationAndIsIdempotent(t *testing.T) {
 	require.NotContains(t, again.Stderr, "created")
 }
 
-func TestTopicsCreateAltersExistingTopicOnlyWithFixDriftFlag(t *testing.T) {
+func TestTopicsCreateAltersTimestampTypeOnlyWithFixDriftFlag(t *testing.T) {
 	t.Parallel()
 	args := []string{"--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--yes"}
 
 	first := scheduler(t, append([]string{"topics", "create", "--strict"}, args...)...)
 	require.Equal(t, command.ExitFailure, first.Code, first.Stdout)
 	require.Regexp(t, `orders-delay +message.timestamp.type +CreateTime +LogAppendTime +topics create --fix-drift changes it`, first.Stdout)
-	require.Contains(t, first.Stdout, "3 settings differ, of which --fix-drift changes 3")
+	require.Contains(t, first.Stdout, "1 settings differ, of which --fix-drift changes 1")
 	plan := testcli.RequireOK(t, scheduler(t, append([]string{"topics", "plan"}, args[:4]...)...))
 	require.Contains(t, plan.Stdout, "differs")
 

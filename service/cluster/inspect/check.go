@@ -157,6 +157,7 @@ func (g *gatherer) steps() []step {
 		{"the retention of all pending records", g.scanPending},
 		{"other readers of the sources", g.sourceReaders},
 		{"the readers of the redelivery topics", g.redeliveries},
+		{"the size limits", g.stages},
 	}...)
 }
 

@@ -95,11 +95,6 @@ func configTexts(all map[string]map[string]kafkaadmin.ConfigValue, failed map[st
 	return settings, why
 }
 
-// ExistingConfigs is like TopicConfigs, but asks only about the topics that were described without an error.
-func ExistingConfigs(ctx context.Context, admin *kafkaadmin.Admin, states map[string]kafkaadmin.TopicState) (settings map[string]map[string]string, why map[string]string) {
-	return TopicConfigs(ctx, admin, existing(states))
-}
-
 func existing(states map[string]kafkaadmin.TopicState) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(name string) bool { return states[name].Err != nil })
 }

@@ -60,8 +60,8 @@ func (g *gatherer) topics(ctx context.Context, all []kafkaadmin.TopicInfo) (err 
 	return nil
 }
 
-// configs is like ExistingConfigs. In a running scheduler, a temporary failure leaves the check unfinished, so that it is soon
-// repeated. A wrong setting would otherwise count as corrected.
+// configs is like TopicConfigs, for the topics that exist. In a running scheduler, a temporary failure leaves the check unfinished, so
+// that it is soon repeated. A wrong setting would otherwise count as corrected.
 func (g *gatherer) configs(ctx context.Context, states map[string]kafkaadmin.TopicState) (settings map[string]map[string]string, why map[string]string) {
 	all, failed := g.admin.AllTopicConfigs(ctx, existing(states)...)
 	for topic, err := range failed {

@@ -50,7 +50,7 @@ func TestCheckReportsACLsAndTopicSettingsThatBreakCarry(t *testing.T) {
 		"not reported":    {IDCarry, Fail, "nothing is carried", func(s *Source) { delete(s.Configs, keyRetention) }},
 		"short retention": {IDCarry, Warn, "as long as 7.5s", func(s *Source) { s.Configs[keyRetention], s.Pending = "15000", nil }},
 		"no retention":    {IDCarry, Warn, "kept for 0s", func(s *Source) { s.Configs[keyRetention], s.Pending = "0", nil }},
-		"size retention":  {IDRetentionBytes, Warn, "carry does not prevent", func(s *Source) { s.Configs[keyRetentionBytes] = "1000000" }},
+		"size retention":  {IDRetentionBytes, Fail, "carry does not prevent", func(s *Source) { s.Configs[keyRetentionBytes] = "1000000" }},
 		"compaction":      {IDCleanup, Fail, "even pending ones", func(s *Source) { s.Configs[keyCleanup] = "compact,delete" }},
 		"no room":         {IDCarrySize, Warn, "above 1048388 bytes", func(s *Source) { s.Configs[keySize] = "1048588" }},
 		"behind":          {IDPending, Fail, "may be deleted in 5h", func(s *Source) { s.Pending[0].Timestamp = now.Add(-19 * time.Hour) }},

@@ -37,6 +37,10 @@ func (j *judge) deadLetter(d *DeadLetter) {
 	j.add(IDDeadLetter, Pass, d.Name, fmt.Sprintf("the dead-letter topic of %s exists", listNames(d.Sources)), "")
 	j.cleanup(&d.Topic)
 	j.deadLetterSize(d)
+	if n, err := strconv.ParseInt(d.Configs[keyRetentionBytes], 10, 64); err == nil && n >= 0 {
+		j.add(IDRetentionBytes, Warn, d.Name, fmt.Sprintf("%s is %s per partition: a burst can delete dead letters before they are replayed", keyRetentionBytes, size(n)),
+			alter(d.Name, keyRetentionBytes, unlimited))
+	}
 }
 
 // deadLetterSize checks that the dead-letter topic accepts the largest record of its sources, plus headers.

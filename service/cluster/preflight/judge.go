@@ -33,6 +33,7 @@ func Judge(f Facts) []Finding {
 		j.pendingRules(&j.Sources[i])
 	}
 	j.deadLetters()
+	j.sizeLimits()
 	j.targets()
 	j.redeliveries()
 	j.stateTopic()

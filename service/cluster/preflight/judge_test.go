@@ -132,7 +132,7 @@ func TestCheckReportsEachProblemWithAFix(t *testing.T) {
 		"settings hidden": {IDRetention, "orders-delay", Unknown, "not allowed", func(f *Facts) {
 			f.Sources[0].Configs, f.Sources[0].ConfigsErr = nil, "not allowed"
 		}},
-		"retention by size": {IDRetentionBytes, "orders-delay", Warn, "1GiB per partition", func(f *Facts) {
+		"retention by size": {IDRetentionBytes, "orders-delay", Fail, "1GiB per partition", func(f *Facts) {
 			f.Sources[0].Configs[keyRetentionBytes] = "1073741824"
 		}},
 		"tiered": {IDTiering, "orders-delay", Warn, "on the brokers' disks for 1d", func(f *Facts) {

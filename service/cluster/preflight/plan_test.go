@@ -37,14 +37,15 @@ func TestTopicSetupListsRequiredTopicsAndConfigs(t *testing.T) {
 		{Name: "orders", Role: "business", Partitions: 12, Replication: 3, Configs: map[string]string{"min.insync.replicas": "2"}},
 		{Name: "orders-delay", Role: "delay", Partitions: 12, Replication: 3, Configs: map[string]string{
 			"message.timestamp.type": "LogAppendTime", "retention.ms": "1209600000", "cleanup.policy": "delete", "max.message.bytes": "1065536", "min.insync.replicas": "2",
-			"retention.bytes": "-1",
+			"retention.bytes": "-1", "unclean.leader.election.enable": "false",
 		}},
 		{Name: "orders-retry", Role: "retry", Partitions: 12, Replication: 3, Configs: map[string]string{
 			"message.timestamp.type": "LogAppendTime", "retention.ms": "1209600000", "cleanup.policy": "delete", "max.message.bytes": "1065536", "min.insync.replicas": "2",
-			"retention.bytes": "-1",
+			"retention.bytes": "-1", "unclean.leader.election.enable": "false",
 		}},
 		{Name: "orders-dlq", Role: "dead letters", Partitions: 12, Replication: 3, Configs: map[string]string{
 			"retention.ms": "2419200000", "cleanup.policy": "delete", "max.message.bytes": "1131072", "min.insync.replicas": "2",
+			"retention.bytes": "-1", "unclean.leader.election.enable": "false",
 		}},
 		{Name: "orders-billing-redelivery", Role: "redelivery", Partitions: 12, Replication: 3, Configs: map[string]string{
 			"cleanup.policy": "delete", "max.message.bytes": "1065536", "min.insync.replicas": "2",

@@ -2,6 +2,8 @@ package preflight
 
 import (
 	"fmt"
+	"maps"
+	"strconv"
 	"strings"
 )
 
@@ -27,7 +29,11 @@ type ScheduleTopic struct {
 
 // PlanScheduleTopic plans a topic that stores recurring schedules, with the given topic configs. source is
 // the delay topic to which their runs are written. Pass nil for existing if the topic is missing.
-func PlanScheduleTopic(name string, source PlannedTopic, settings map[string]string, existing *ExistingTopic) PlannedTopic {
+func PlanScheduleTopic(r TopicRequest, name string, source PlannedTopic, settings map[string]string, existing *ExistingTopic) PlannedTopic {
+	settings = maps.Clone(settings)
+	settings[keyUnclean] = "false"
+	// The delay topic's higher limit leaves room for the headers of a run.
+	settings[keySize] = strconv.FormatInt((&planner{r}).bodySize(), 10)
 	// Use one partition, so that producers with different partitioners cannot write the same schedule to two partitions.
 	p := planner{TopicRequest{Partitions: 1, Replication: source.Replication}}
 	if existing != nil {

@@ -4,8 +4,10 @@ package redelivery
 
 import (
 	"context"
+	"slices"
 	"strings"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -37,6 +39,20 @@ func Split(name string, businesses []string) (business, group string) {
 		}
 	}
 	return business, group
+}
+
+// Owner returns the topic among all of a cluster to which a redelivery topic belongs, or "". Unlike Split with our own business
+// topics, it does not mistake another scheduler's orders-eu-billing-redelivery for a topic of orders.
+func Owner(name string, all []string) string {
+	if !strings.HasSuffix(name, Suffix) {
+		return ""
+	}
+	isStage := func(topic string) bool { // The group retry-worker does not make its topic one of orders-retry.
+		business, _ := delay.Locate(topic)
+		return business != topic
+	}
+	business, _ := Split(name, slices.DeleteFunc(slices.Clone(all), isStage))
+	return business
 }
 
 // List returns the redelivery topics of the sources' business topics.

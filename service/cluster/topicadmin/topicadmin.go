@@ -19,8 +19,6 @@ import (
 type optionalSetting struct {
 	key    string
 	effect string // what follows if it is left out
-	// newOnly means that it is required in a change: a topic that stops being compacted would lose records to its old size limit.
-	newOnly bool
 }
 
 // optionalSettings is in the order in which the settings are given up.
@@ -28,7 +26,15 @@ var optionalSettings = []optionalSetting{
 	{key: "segment.ms", effect: "the topic needs more disk"},
 	{key: "min.insync.replicas", effect: "the cluster decides how many replicas a write needs"},
 	{key: "min.compaction.lag.ms", effect: "a schedule that is changed while no scheduler runs can lose missed runs"},
-	{key: "retention.bytes", effect: "the cluster's size limit can delete records of any age", newOnly: true},
+	{key: "unclean.leader.election.enable", effect: "the cluster decides whether a replica that lacks records can become the leader"},
+	{key: "retention.bytes", effect: "the cluster's size limit can delete records of any age"},
+}
+
+// optionalIn returns the settings that a change can leave out. A topic that stops being compacted would lose records to its old
+// size limit.
+func optionalIn(changes map[string]string) []optionalSetting {
+	endsCompaction := changes["cleanup.policy"] == "delete"
+	return slices.DeleteFunc(slices.Clone(optionalSettings), func(s optionalSetting) bool { return endsCompaction && s.key == "retention.bytes" })
 }
 
 // Create creates a topic unless it exists. It returns a warning for each setting that it has left out.
@@ -65,15 +71,19 @@ func Validate(ctx context.Context, admin *kafkaadmin.Admin, t preflight.PlannedT
 	return err
 }
 
-// Alter changes settings of a topic. It returns a warning for each setting that it has left out.
-func Alter(ctx context.Context, admin *kafkaadmin.Admin, name string, configs map[string]string) (warnings []string, err error) {
-	optional := slices.DeleteFunc(slices.Clone(optionalSettings), func(s optionalSetting) bool { return s.newOnly })
-	return withoutRefused(configs, optional, func(configs map[string]string) error {
+// Alter changes settings of a topic. It returns those that it has changed, and a warning for each that it has left out.
+func Alter(ctx context.Context, admin *kafkaadmin.Admin, name string, configs map[string]string) (changed map[string]string, warnings []string, err error) {
+	warnings, err = withoutRefused(configs, optionalIn(configs), func(configs map[string]string) error {
+		changed = configs
 		if len(configs) == 0 {
 			return nil
 		}
 		return admin.AlterTopic(ctx, name, configs)
 	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return changed, warnings, nil
 }
 
 // withoutRefused calls apply with the settings. While the cluster refuses them, it tries again without each combination of the
@@ -106,16 +116,17 @@ func withoutRefused(configs map[string]string, optional []optionalSetting, apply
 // MarkRefused marks a topic's differences from the plan as optional if the scheduler can work with them and the cluster
 // would refuse to change them. It changes nothing in the cluster.
 func MarkRefused(ctx context.Context, admin *kafkaadmin.Admin, t *preflight.PlannedTopic) {
+	optional := optionalIn(t.Fixes())
 	for i := range t.Drift {
 		d := &t.Drift[i]
-		k := slices.IndexFunc(optionalSettings, func(s optionalSetting) bool { return s.key == d.Setting && !s.newOnly })
+		k := slices.IndexFunc(optional, func(s optionalSetting) bool { return s.key == d.Setting })
 		if k < 0 || d.Optional {
 			continue
 		}
 		if err := admin.ValidateAlter(ctx, t.Name, map[string]string{d.Setting: d.Want}); errors.Is(err, kafkaadmin.ErrConfigRefused) {
-			d.Optional = true
+			d.Optional = d.Risk == ""
 			d.Fixable = false
-			d.Do = "the cluster refuses it, so " + optionalSettings[k].effect
+			d.Do = "the cluster refuses it, so " + optional[k].effect
 		}
 	}
 }
