@@ -155,6 +155,24 @@ func (s *Server) URL() string { return address(s.port) }
 // Addr returns the server's address, as host:port.
 func (s *Server) Addr() string { return net.JoinHostPort("127.0.0.1", fmt.Sprint(s.port)) }
 
+// UseTLS restarts the server with a certificate and its key, both in PEM. From then on, Log has each login.
+func (s *Server) UseTLS(cert, key []byte) error {
+	settings := []byte("ssl = on\nlog_connections = on\n")
+	for name, content := range map[string][]byte{"server.crt": cert, "server.key": key, "postgresql.auto.conf": settings} {
+		path := filepath.Join(s.data(), name)
+		if err := errors.Join(os.WriteFile(path, content, 0o600), s.owner.give(path)); err != nil {
+			return fmt.Errorf("turn on TLS: %w", err)
+		}
+	}
+	if err := s.Stop(); err != nil {
+		return err
+	}
+	return s.Start()
+}
+
+// Log returns the server's output.
+func (s *Server) Log() ([]byte, error) { return os.ReadFile(s.dir + "/output") }
+
 // Stop shuts the server down. It closes connections and rolls back open transactions.
 func (s *Server) Stop() error { return s.end(syscall.SIGINT) }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/x509"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -51,6 +52,9 @@ func (p *postgres) explain(err error) error {
 			return refusal
 		}
 		return p.explainStatement(refusal, e.Code)
+	}
+	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+		err = fmt.Errorf("%w: connect to a host that the certificate names, or set sslmode=verify-ca with the server's own CA in sslrootcert", err)
 	}
 	var network net.Error
 	if errors.As(err, &connect) || errors.As(err, &network) || pgconn.Timeout(err) ||
