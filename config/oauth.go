@@ -94,7 +94,7 @@ func (c *Config) checkOAuth(p *problems) {
 		return
 	case o.TokenFile != "":
 		p.checkUnused(oauthSection, "the token comes from kafka.sasl.oauth.token_file: remove one of the two keys", o.issuerSettings()...)
-		if file, err := credential.OpenSecret(o.TokenFile, nil); err != nil {
+		if file, err := credential.OpenSecret(oauthSection+".token", o.TokenFile, nil); err != nil {
 			p.add(oauthSection+".token_file", o.TokenFile, "want a readable file that contains only the token: "+err.Error())
 		} else if token := file.Now(); !bearer.Valid(token) || token[0] == '{' {
 			p.add(oauthSection+".token_file", o.TokenFile, "want a file that contains only the token, without Bearer, JSON or spaces")

@@ -54,8 +54,8 @@ func (p *problems) checkToken(path string, token Secret, file string) string {
 	if strings.ContainsFunc(token.Reveal(), func(c rune) bool { return c <= ' ' || c > '~' }) {
 		p.add(path, "", "want printable ASCII characters without spaces")
 	}
-	if f, err := credential.OpenSecret(file, nil); err == nil {
-		return strings.TrimSpace(f.Now())
+	if f, err := credential.OpenSecret(path, file, nil); err == nil {
+		return f.Now()
 	}
 	return token.Reveal()
 }
@@ -123,7 +123,7 @@ func (p *problems) checkSecret(path string, secret Secret, file string) {
 	if secret != "" {
 		p.add(path+"_file", file, "want one of "+path+" and "+path+"_file, not both")
 	}
-	if _, err := credential.OpenSecret(file, nil); err != nil {
+	if _, err := credential.OpenSecret(path, file, nil); err != nil {
 		p.add(path+"_file", file, "want a readable file that contains only the secret: "+err.Error())
 	}
 }

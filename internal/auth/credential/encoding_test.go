@@ -34,7 +34,7 @@ func TestFilesAsWindowsSavesThemAreRead(t *testing.T) {
 				return write(t, filepath.Join(t.TempDir(), "file"), file)
 			}
 			t.Run("password", func(t *testing.T) {
-				secret, err := OpenSecret(save([]byte("Schlüssel\n")), nil)
+				secret, err := OpenSecret("password", save([]byte("Schlüssel\n")), nil)
 				require.NoError(t, err)
 				require.Equal(t, "Schlüssel", secret.Now())
 			})
@@ -55,7 +55,7 @@ func TestFilesAsWindowsSavesThemAreRead(t *testing.T) {
 }
 
 func TestSecretThatIsNotUTF8KeepsItsBytes(t *testing.T) {
-	secret, err := OpenSecret(write(t, filepath.Join(t.TempDir(), "password"), "Schl\xfcssel"), nil)
+	secret, err := OpenSecret("password", write(t, filepath.Join(t.TempDir(), "password"), "Schl\xfcssel"), nil)
 	require.NoError(t, err)
 	require.Equal(t, "Schl\xfcssel", secret.Now())
 }

@@ -20,7 +20,7 @@ func write(t *testing.T, path, text string) string {
 
 func TestSecretFileIsReloaded(t *testing.T) {
 	path := write(t, filepath.Join(t.TempDir(), "password"), "first\r\n")
-	secret, err := OpenSecret(path, nil)
+	secret, err := OpenSecret("password", path, nil)
 	require.NoError(t, err)
 	require.Equal(t, "first", secret.Now())
 
@@ -32,7 +32,7 @@ func TestSecretFileIsReloaded(t *testing.T) {
 func TestInvalidSecretFileKeepsPreviousSecret(t *testing.T) {
 	path := write(t, filepath.Join(t.TempDir(), "password"), "geheim")
 	var told []string
-	secret, err := OpenSecret(path, func(err error) {
+	secret, err := OpenSecret("password", path, func(err error) {
 		if err == nil {
 			err = errors.New("over")
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"delay-scheduler/internal/auth/credential/internal/keystore"
 )
@@ -47,18 +48,27 @@ func parsePair(contents ...[]byte) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// OpenSecret reads a password or token: the whole file, without trailing line breaks.
-func OpenSecret(path string, report func(error)) (*File[string], error) {
+// unspaced are the endings of the settings that are a token or a URL. Any other secret, such as a password or a signing key, may
+// begin or end with a space.
+var unspaced = []string{"token", "routing_key", "webhook", "store"}
+
+// OpenSecret reads the file of a secret setting, such as http.token. It drops blank lines at the end, and all white space
+// around a token or a URL.
+func OpenSecret(setting, path string, report func(error)) (*File[string], error) {
+	if slices.ContainsFunc(unspaced, func(ending string) bool { return strings.HasSuffix(setting, ending) }) {
+		return Open(report, func(contents ...[]byte) (string, error) { return parseSecret(bytes.TrimSpace(contents[0])) }, path)
+	}
 	return Open(report, parseSecret, path)
 }
 
 func parseSecret(contents ...[]byte) (string, error) {
-	text := bytes.TrimRight(contents[0], "\r\n")
+	text, rest, _ := bytes.Cut(contents[0], []byte("\n"))
+	text = bytes.TrimRight(text, "\r")
 	switch {
+	case bytes.ContainsAny(text, "\r\x00"), len(bytes.TrimSpace(rest)) > 0:
+		return "", errors.New("it has more than one line: the file must contain only the secret")
 	case len(text) == 0:
 		return "", errors.New("it is empty")
-	case bytes.ContainsAny(text, "\r\n\x00"):
-		return "", errors.New("it has more than one line: the file must contain only the secret")
 	}
 	return string(text), nil
 }

@@ -83,7 +83,7 @@ func (c ClientCredentials) secret() (string, error) {
 	if c.SecretFile == "" {
 		return c.Secret(), nil
 	}
-	file, err := credential.OpenSecret(c.SecretFile, nil)
+	file, err := credential.OpenSecret("kafka.sasl.oauth.client_secret", c.SecretFile, nil)
 	if err != nil {
 		return "", fmt.Errorf("kafka.sasl.oauth.client_secret_file: %w", err)
 	}

@@ -45,7 +45,7 @@ func (s *Security) openTokens() error {
 	if s.opts.TokenFile == "" {
 		return fmt.Errorf("SASL mechanism %s needs a token source or a token file", s.opts.Mechanism)
 	}
-	file, err := credential.OpenSecret(s.opts.TokenFile, logReload(s.log, "kafka.sasl.oauth.token_file"))
+	file, err := credential.OpenSecret("kafka.sasl.oauth.token", s.opts.TokenFile, logReload(s.log, "kafka.sasl.oauth.token_file"))
 	s.tokens = tokenFile{file}
 	return withKey("kafka.sasl.oauth.token_file", err)
 }

@@ -95,7 +95,7 @@ func NewSecurity(o SecurityOptions, log *zap.Logger) *Security {
 		errs = append(errs, s.openTokens())
 	} else if s.mechanism != "" && s.password == nil && !keytab {
 		var file *credential.File[string]
-		file, err = credential.OpenSecret(o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
+		file, err = credential.OpenSecret("kafka.sasl.password", o.PasswordFile, logReload(log, "kafka.sasl.password_file"))
 		errs = append(errs, withKey("kafka.sasl.password_file", err))
 		if err == nil {
 			s.password = file.Now

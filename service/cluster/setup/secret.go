@@ -14,7 +14,7 @@ import (
 func Secret(key string, secret config.Secret, file string, log *zap.Logger) (func() string, error) {
 	switch {
 	case file != "":
-		watched, err := credential.OpenSecret(file, LogReload(log, key+"_file"))
+		watched, err := credential.OpenSecret(key, file, LogReload(log, key+"_file"))
 		if err != nil {
 			return nil, fmt.Errorf("%s_file: %w", key, err)
 		}

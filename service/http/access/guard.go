@@ -114,7 +114,7 @@ func (g *Guard) tokens() []token {
 			all = append(all, token{secret, t.role})
 		}
 	}
-	equal := len(all) == 2 && strings.TrimSpace(all[0].secret) == strings.TrimSpace(all[1].secret)
+	equal := len(all) == 2 && all[0].secret == all[1].secret
 	if logged := g.equal.Swap(equal); equal && !logged {
 		g.options.Log.Error("http.token and http.read_token are equal, so the token can only read: change one of them")
 	}
@@ -128,7 +128,7 @@ func (g *Guard) tokens() []token {
 // failed logins.
 func (g *Guard) tryToken(r *http.Request, given string) (token, error) {
 	var found token
-	sum := sha256.Sum256([]byte(given))
+	sum := sha256.Sum256([]byte(strings.TrimSpace(given))) // A client may send a token file's spaces too.
 	for _, t := range g.tokens() {
 		// Compare hashes, so that the time taken reveals neither the token nor its length.
 		if want := sha256.Sum256([]byte(t.secret)); subtle.ConstantTimeCompare(want[:], sum[:]) == 1 {

@@ -63,6 +63,7 @@ func TestRequestGetsRoleOfItsBearerTokenOrProxyUser(t *testing.T) {
 	}{
 		"nothing":                {request: request(proxy)},
 		"token":                  {request: request(stranger, bearer, "bearer write"), want: operator("")},
+		"token with spaces":      {request: request(stranger, bearer, "Bearer  write "), want: operator("")},
 		"read token":             {request: request(stranger, bearer, "Bearer read"), want: viewer("")},
 		"wrong token":            {request: request(stranger, bearer, "Bearer writ")},
 		"user with both roles":   {request: request(proxy, user, "ann"), want: operator("ann")},
