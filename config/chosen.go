@@ -10,7 +10,8 @@ import (
 // LoadChosen is like Load, but assumes no sources: Sources is empty unless the settings or topics choose some.
 //
 // topics are business topics. They stand for the sources, group.id, targets.allow and dead_letters.topics that
-// "scheduler config init" writes for them. The settings may override the last three, and must have no sources.
+// "scheduler config init" writes for them, but with the default retry policy. The settings may override the last three, and must
+// have no sources.
 func LoadChosen(path string, overrides map[string]string, topics ...string) (*Config, error) {
 	return choice{only: true, topics: topics}.load(path, overrides)
 }

@@ -12,7 +12,7 @@ group:
 
 sources:
   - {topics: [orders-delay]}
-  - {topics: [orders-retry], retry: {}}
+  - {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}
 
 targets:
   # Producers choose the target in a header, so list the targets that they may use.

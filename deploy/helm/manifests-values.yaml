@@ -2,7 +2,7 @@
 config:
   sources:
     - {topics: [orders-delay]}
-    - {topics: [orders-retry], retry: {}}
+    - {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}
   targets:
     allow: [orders, orders-*-redelivery]
 topics:

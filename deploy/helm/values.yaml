@@ -29,7 +29,7 @@ config:
   # Required: the delay and retry topics of this installation.
   # sources:
   #   - {topics: [orders-delay]}
-  #   - {topics: [orders-retry], retry: {}}
+  #   - {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}
   # Users that a proxy such as oauth2-proxy has logged in, and their roles (docs/operate/security.md):
   # access:
   #   proxies: [10.42.0.0/16]

@@ -30,7 +30,13 @@ data:
     sources:
     - topics:
       - orders-delay
-    - retry: {}
+    - retry:
+        steps:
+        - 2s
+        - 30s
+        - 5m
+        - 30m
+        - 2h
       topics:
       - orders-retry
     targets:

@@ -20,7 +20,7 @@ data:
     sources:  # a topic that two scheduler groups read is delivered twice
       - topics: [orders-delay]
       - topics: [orders-retry]
-        retry: {}  # five retries within about a minute; or {steps: [30s, 5m, 1h]}
+        retry: {steps: [2s, 30s, 5m, 30m, 2h]}  # the wait before each retry; the sixth failure is dead-lettered
     targets:  # records for any other topic are dead-lettered
       allow: [orders, "orders-*-redelivery"]  # * is any consumer group; it also matches orders-eu's redelivery topics
     forward:

@@ -5,9 +5,9 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: delay-scheduler-topics-9292ac0d
+  name: delay-scheduler-topics-ef2bb756
   labels:
-    app.kubernetes.io/name: delay-scheduler-topics-9292ac0d
+    app.kubernetes.io/name: delay-scheduler-topics-ef2bb756
 spec:
   # About 20 minutes of attempts, for brokers that are installed at the same time.
   backoffLimit: 8

@@ -80,6 +80,7 @@ func TestTopicFlagAndVariableChooseWhatConfigInitDoes(t *testing.T) {
 		t.Setenv("SCHEDULER_TOPIC", topics)
 		require.Equal(t, byFlag, shownConfig(t, flags[1:]...))
 
+		want.Sources[1].Retry = loadWithoutWarnings(t, "sources: [{topics: [a], retry: {}}]").Sources[0].Retry // The flag has no steps.
 		require.Equal(t, want.Sources, byFlag.Sources)
 		require.Equal(t, want.Group, byFlag.Group)
 		require.Equal(t, want.Targets, byFlag.Targets)
