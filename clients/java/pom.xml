@@ -105,6 +105,18 @@
                 </goals>
                 <configuration>
                   <outputFile>${project.build.directory}/classpath.txt</outputFile>
+                  <!-- Programs run without JPA, unless they add it. -->
+                  <excludeScope>provided</excludeScope>
+                </configuration>
+              </execution>
+              <execution>
+                <id>compile-classpath</id>
+                <phase>package</phase>
+                <goals>
+                  <goal>build-classpath</goal>
+                </goals>
+                <configuration>
+                  <outputFile>${project.build.directory}/compile-classpath.txt</outputFile>
                 </configuration>
               </execution>
             </executions>

@@ -31,11 +31,17 @@ type bootProgram struct{ classpath, main string }
 // buildBoot compiles source files against a starter, its version of Spring Boot, and Apache Avro.
 func buildBoot(t *testing.T, starter, mainClass string, sources ...string) bootProgram {
 	t.Helper()
+	return buildBootWith(t, starter, nil, mainClass, sources...)
+}
+
+// buildBootWith adds entries to the class path.
+func buildBootWith(t *testing.T, starter string, more []string, mainClass string, sources ...string) bootProgram {
+	t.Helper()
 	target := path(t, javaClients+"/spring/"+starter+"/target")
 	jars, err := os.ReadFile(filepath.Join(target, "classpath.txt"))
 	require.NoError(t, err, "run test/clients/maven.sh")
 	dir := t.TempDir()
-	classpath := strings.Join([]string{dir, filepath.Join(target, "classes"), strings.TrimSpace(string(jars))}, ":")
+	classpath := strings.Join(append([]string{dir, filepath.Join(target, "classes"), strings.TrimSpace(string(jars))}, more...), ":")
 	args := append([]string{"-J-XX:TieredStopAtLevel=1", "-proc:none", "-parameters", "-cp", classpath, "-d", dir}, sources...)
 	output, err := exec.Command("javac", args...).CombinedOutput()
 	require.NoError(t, err, "%s", output)

@@ -56,7 +56,7 @@ func (p probe) checkTimersAfterTransactions(t *testing.T) {
 
 func (p probe) checkSchedulesAfterTransactions(t *testing.T) {
 	exists := map[string]bool{}
-	for _, r := range testkafka.ReadOn(t, p.broker, p.name("orders-schedule"), 5, patience, 200*time.Millisecond) {
+	for _, r := range testkafka.ReadOn(t, p.broker, p.name("orders-schedule"), 6, patience, 200*time.Millisecond) {
 		exists[string(r.Key)] = r.Value != nil
 	}
 	require.Equal(t, map[string]bool{"committed": false, "rolled-back": true, "renewed": true}, exists)

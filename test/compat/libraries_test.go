@@ -45,7 +45,7 @@ func dependencies(t *testing.T, modules ...string) string {
 	t.Helper()
 	var jars []string
 	for _, module := range modules {
-		text, err := os.ReadFile(filepath.Join(current.dir, "clients/java", module, "target/classpath.txt"))
+		text, err := os.ReadFile(filepath.Join(current.dir, "clients/java", module, "target/compile-classpath.txt"))
 		require.NoError(t, err, "run test/clients/maven.sh first")
 		for _, jar := range filepath.SplitList(strings.TrimSpace(string(text))) {
 			if !slices.Contains(jars, jar) {

@@ -2,6 +2,7 @@ package delayscheduler.spring;
 
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
@@ -34,6 +35,11 @@ public class DelaySchedulerAutoConfiguration {
             }
             registry.setBeanClassName(RetryRegistry.class.getName());
         };
+    }
+
+    @Bean
+    static BeanPostProcessor delaySchedulerCommitHooks() {
+        return new CommitHooks();
     }
 
     @Bean

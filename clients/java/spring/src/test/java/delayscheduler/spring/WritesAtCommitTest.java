@@ -17,6 +17,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Function;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.PartitionInfo;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
@@ -25,6 +26,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.kafka.KafkaException;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
@@ -36,35 +39,47 @@ import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
-/** A cancel or the deletion of a schedule takes effect only if its transaction commits. */
+/** Named timers and schedules are written just before their transaction commits. test/clients has the cases that need JPA. */
 @Timeout(120) // Only a hang takes this long.
-class CancelInTransactionTest {
+class WritesAtCommitTest {
     private static final String CANCEL = "cancel orders-delay order-7 close";
     private static final String TIMER = "send orders-delay order-7 close";
     private static final String DELETE = "cancel reports-schedule daily";
+    private static final String PUT = "send reports-schedule daily";
+    private static final String COMMIT = "commit";
+    private static final Schedule<String> DAILY = Schedule.cron("reports", "daily", "sales", "@daily");
     private static final Duration DELAY = Duration.ofMinutes(30);
 
     private final DefaultKafkaProducerFactory<String, String> producers =
             new DefaultKafkaProducerFactory<>(Map.of(), new StringSerializer(), new StringSerializer());
     private final DelayTemplate delays = new DelayTemplate(producers);
-    private final Database database = new Database(new ArrayList<>());
+    private final List<Long> committed = new ArrayList<>();
+    private final Database database = new Database(committed);
     private final List<String> sent = new CopyOnWriteArrayList<>();
+    private String missingTopic;
     private Function<String, CompletableFuture<Void>> broker = record -> CompletableFuture.completedFuture(null);
 
     @BeforeEach
-    void replaceProducer() {
+    void setUp() {
+        new CommitHooks().postProcessAfterInitialization(database, "database");
         replaceProducer(delays);
     }
 
     private DelayTemplate templateFor(Object brokers) {
-        var other = new DelayTemplate(
-                new DefaultKafkaProducerFactory<>(Map.of("bootstrap.servers", brokers), new StringSerializer(), new StringSerializer()));
-        replaceProducer(other);
-        return other;
+        return replaceProducer(new DelayTemplate(
+                new DefaultKafkaProducerFactory<>(Map.of("bootstrap.servers", brokers), new StringSerializer(), new StringSerializer())));
     }
 
-    private void replaceProducer(DelayTemplate owner) {
+    private DelayTemplate replaceProducer(DelayTemplate owner) {
         var template = new KafkaTemplate<byte[], byte[]>(new DefaultKafkaProducerFactory<>(Map.of())) {
+            @Override
+            public List<PartitionInfo> partitionsFor(String topic) {
+                if (topic.equals(missingTopic)) {
+                    throw new TimeoutException("not present in metadata", new UnknownTopicOrPartitionException());
+                }
+                return List.of();
+            }
+
             @Override
             public CompletableFuture<SendResult<byte[], byte[]>> send(ProducerRecord<byte[], byte[]> record) {
                 sent.add(describe(record));
@@ -73,6 +88,7 @@ class CancelInTransactionTest {
             }
         };
         new DirectFieldAccessor(owner).setPropertyValue("template", template);
+        return owner;
     }
 
     @Test
@@ -80,6 +96,8 @@ class CancelInTransactionTest {
         rollBack(TransactionDefinition.PROPAGATION_REQUIRED, () -> {
             cancel();
             delays.send(Delayed.cancel("orders", "order-8", "close").via("shared-delay"));
+            replace();
+            delays.pause(DAILY);
             delays.deleteSchedule("reports", "daily");
         });
         database.inNew(() -> { });
@@ -91,7 +109,7 @@ class CancelInTransactionTest {
         String advice = "the topic reports-schedule does not exist: create it with scheduler topics create, after you add reports-schedule"
                 + " to schedules.topics in the scheduler's configuration (scheduler config init --schedules writes a file that has it)";
         var missing = new TimeoutException("not present in metadata", new UnknownTopicOrPartitionException());
-        Runnable put = () -> delays.schedule(Schedule.cron("reports", "daily", "sales", "@daily"));
+        Runnable put = () -> delays.schedule(DAILY);
         Runnable delete = () -> delays.deleteSchedule("reports", "daily");
         List<Function<String, CompletableFuture<Void>>> refusals = List.of(record -> CompletableFuture.failedFuture(missing), record -> {
             throw new KafkaException("Send failed", missing);
@@ -103,16 +121,34 @@ class CancelInTransactionTest {
         }
         broker = record -> CompletableFuture.failedFuture(new TimeoutException("no broker"));
         assertTrue(assertThrows(KafkaException.class, put::run).getMessage().contains("may or may not be written"));
+
+        sent.clear();
+        missingTopic = "reports-schedule";
+        assertEquals(advice, assertThrows(KafkaException.class, () -> database.inNew(() -> {
+            cancel();
+            put.run();
+        })).getMessage());
+        assertEquals(List.of(), sent);
     }
 
     @Test
-    void commitSendsInOrder() {
-        database.inNew(() -> {
+    void commitSendsAllInOrderAndThenWaits() throws InterruptedException {
+        commitDuring(null, List.of(CANCEL, TIMER, DELETE, PUT), () -> {
             assertFalse(cancel().hasOffset());
-            assertFalse(delays.deleteSchedule("reports", "daily").hasOffset());
-            assertEquals(List.of(), sent);
+            replace();
+            delays.deleteSchedule("reports", "daily");
+            delays.schedule(DAILY);
         });
-        assertEquals(List.of(CANCEL, DELETE), sent);
+        assertEquals(List.of(CANCEL, TIMER, DELETE, PUT, COMMIT), sent);
+    }
+
+    @Test
+    void secondTemplateWaitsForFirst() throws InterruptedException {
+        commitDuring(null, List.of(CANCEL), () -> {
+            cancel();
+            templateFor("a.invalid:9092").replace("orders", "order-7", "close", "", DELAY);
+        });
+        assertEquals(List.of(CANCEL, TIMER, COMMIT), sent);
     }
 
     @Test
@@ -120,43 +156,54 @@ class CancelInTransactionTest {
         assertTrue(cancel().hasOffset());
         run(TransactionDefinition.PROPAGATION_SUPPORTS, () -> assertTrue(cancel().hasOffset()));
         rollBack(TransactionDefinition.PROPAGATION_REQUIRED, () -> {
-            assertTrue(replace().hasOffset());
+            assertTrue(delays.sendAfter("orders", "order-7", "", DELAY).hasOffset());
             assertTrue(delays.sendAsync(Delayed.cancel("orders", "order-7", "close")).join().hasOffset());
         });
-        assertEquals(List.of(CANCEL, CANCEL, TIMER, CANCEL), sent);
+        assertEquals(List.of(CANCEL, CANCEL, "send orders-delay order-7", CANCEL), sent);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void callAfterCommitGoesAtOnceAndThrows(boolean bean) {
+        useManagerAsBean(bean);
+        broker = record -> timeOut();
+        assertThrows(KafkaException.class, () -> database.inNew(() -> afterCommit(this::cancel)));
+        assertEquals(List.of(CANCEL), sent);
     }
 
     @Test
-    void callbacksAfterCommitSendAtOnce() {
-        List<Boolean> offsets = new ArrayList<>();
-        database.inNew(() -> {
-            afterCommit(() -> offsets.add(cancel().hasOffset()));
-            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-                @Override
-                public void afterCompletion(int status) {
-                    offsets.add(delays.deleteSchedule("reports", "daily").hasOffset());
-                }
+    void writesFollowEveryCallback() {
+        Runnable work = () -> {
+            cancel();
+            beforeCommit(() -> {
+                sent.add("callback");
+                replace();
             });
-        });
-        assertEquals(List.of(true, true), offsets);
-        assertEquals(List.of(CANCEL, DELETE), sent);
+        };
+        database.inNew(work);
+        assertEquals(List.of("callback", CANCEL, TIMER), sent);
+
+        sent.clear();
+        assertThrows(IllegalStateException.class, () -> database.inNew(() -> {
+            work.run();
+            beforeCommit(WritesAtCommitTest::refuse);
+        }));
+        assertEquals(List.of("callback"), sent);
     }
 
     @Test
-    void callbackBeforeCommitWaits() {
-        assertThrows(IllegalStateException.class, () -> database.inNew(() ->
-                TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-                    @Override
-                    public void beforeCommit(boolean readOnly) {
-                        cancel();
-                        refuse();
-                    }
-                })));
-        assertEquals(List.of(), sent);
+    void managerThatIsNoBeanWritesBeforeCommit() throws InterruptedException {
+        useManagerAsBean(false);
+        rollBack(TransactionDefinition.PROPAGATION_REQUIRED, this::replace);
+        commitDuring(null, List.of(CANCEL), this::cancel);
+        commitDuring(null, List.of(CANCEL, COMMIT, TIMER), () -> beforeCommit(this::replace));
+        assertEquals(List.of(CANCEL, COMMIT, TIMER, COMMIT), sent);
     }
 
-    @Test
-    void transactionsInCallbackDecideForThemselves() {
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void transactionsInCallbackDecideForThemselves(boolean bean) {
+        useManagerAsBean(bean);
         database.inNew(() -> afterCommit(() -> {
             rollBack(TransactionDefinition.PROPAGATION_REQUIRES_NEW, this::cancel);
             run(TransactionDefinition.PROPAGATION_REQUIRED, () -> delays.deleteSchedule("reports", "daily"));
@@ -164,17 +211,10 @@ class CancelInTransactionTest {
         assertEquals(List.of(DELETE), sent);
     }
 
-    @Test
-    void failingCallbackDoesNotLoseCancel() {
-        assertThrows(IllegalStateException.class, () -> database.inNew(() -> {
-            afterCommit(CancelInTransactionTest::refuse);
-            cancel();
-        }));
-        assertEquals(List.of(CANCEL), sent);
-    }
-
-    @Test
-    void innerRollbackDropsOnlyItsOwn() {
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void innerRollbackDropsOnlyItsOwn(boolean bean) {
+        useManagerAsBean(bean);
         for (int inner : List.of(TransactionDefinition.PROPAGATION_NESTED, TransactionDefinition.PROPAGATION_REQUIRES_NEW)) {
             sent.clear();
             database.inNew(() -> {
@@ -187,133 +227,78 @@ class CancelInTransactionTest {
     }
 
     @Test
-    void laterSendOrScheduleDropsWaitingOne() {
-        database.inNew(() -> {
-            cancel();
-            replace();
-            delays.deleteSchedule("reports", "daily");
-            database.inNew(() -> delays.schedule(Schedule.every("reports", "daily", "sales", DELAY)));
-        });
-        assertEquals(List.of(TIMER, "send reports-schedule daily"), sent);
-    }
-
-    @Test
-    void laterSendOfAnotherThreadDropsWaitingOne() {
-        database.inNew(() -> {
-            cancel();
-            CompletableFuture.runAsync(this::replace).join();
+    void onlyOwnTransactionCommitsItsWrites() {
+        rollBack(TransactionDefinition.PROPAGATION_REQUIRED, () -> {
+            run(TransactionDefinition.PROPAGATION_NESTED, this::cancel);
+            database.inNew(this::replace);
         });
         assertEquals(List.of(TIMER), sent);
     }
 
     @Test
-    void laterSendOfAnotherTemplateDropsWaitingOne() {
+    void sendAsyncDropsOnlyEarlierWritesOfItsTimer() {
         DelayTemplate first = templateFor("a.invalid:9092, b.invalid:9092");
-        DelayTemplate second = templateFor(List.of("b.invalid:9092", "a.invalid:9092"));
         database.inNew(() -> {
             first.cancel("orders", "order-7", "close");
-            second.replace("orders", "order-7", "close", "", DELAY);
-            first.deleteSchedule("reports", "daily");
-            second.schedule(Schedule.every("reports", "daily", "sales", DELAY));
+            first.cancel("orders", "order-8", "close");
+            first.cancel("orders", "order-7", "remind");
+            first.cancel("invoices", "order-7", "close");
+            cancel(); // in another cluster
+            replaceAsync(templateFor(List.of("b.invalid:9092", "a.invalid:9092")));
+            first.replace("orders", "order-7", "close", "", DELAY);
         });
-        assertEquals(List.of(TIMER, "send reports-schedule daily"), sent);
+        assertEquals(List.of(TIMER, "cancel orders-delay order-8 close", "cancel orders-delay order-7 remind",
+                "cancel invoices-delay order-7 close", CANCEL, TIMER), sent);
     }
 
     @Test
-    void laterSendToAnotherClusterDropsNothing() {
-        database.inNew(() -> {
-            templateFor("a.invalid:9092").cancel("orders", "order-7", "close");
-            templateFor("b.invalid:9092").replace("orders", "order-7", "close", "", DELAY);
-        });
-        assertEquals(List.of(TIMER, CANCEL), sent);
-    }
-
-    @Test
-    void earlierOrUnrelatedSendDropsNothing() {
-        database.inNew(() -> {
-            replace();
-            cancel();
-            delays.replace("invoices", "order-7", "close", "", DELAY);
-            delays.replace("orders", "order-8", "close", "", DELAY);
-            delays.replace("orders", "order-7", "remind", "", DELAY);
-            delays.sendAfter("orders", "order-7", "", DELAY);
-            sent.clear();
-        });
-        assertEquals(List.of(CANCEL), sent);
-    }
-
-    @Test
-    void failedSendDropsNothing() {
-        broker = record -> record.equals(TIMER) ? timeOut() : CompletableFuture.completedFuture(null);
+    void sendAsyncOfAnotherOrRolledBackTransactionDropsNothing() {
         database.inNew(() -> {
             cancel();
-            assertThrows(KafkaException.class, this::replace);
+            database.inNew(() -> replaceAsync(delays));
+            rollBack(TransactionDefinition.PROPAGATION_NESTED, () -> replaceAsync(delays));
         });
-        assertEquals(List.of(TIMER, CANCEL), sent);
+        assertEquals(List.of(TIMER, TIMER, CANCEL), sent);
     }
 
     @Test
-    void commitAwaitsOutcomeOfLaterSend() throws InterruptedException {
-        for (boolean acknowledged : List.of(true, false)) {
-            sent.clear();
-            CompletableFuture<Void> outcome = new CompletableFuture<>();
-            broker = record -> record.equals(TIMER) ? outcome : CompletableFuture.completedFuture(null);
-            Thread committer = new Thread(() -> database.inNew(() -> {
-                cancel();
-                delays.sendAsync(Delayed.after("orders", "order-7", "", DELAY).named("close")).cancel(false);
-            }));
-            committer.start();
-            while (committer.isAlive() && committer.getState() != Thread.State.WAITING) {
-                committer.join(1);
-            }
-            if (acknowledged) {
-                outcome.complete(null);
-            } else {
-                outcome.completeExceptionally(new TimeoutException());
-            }
-            committer.join();
-            assertEquals(acknowledged ? List.of(TIMER) : List.of(TIMER, CANCEL), sent);
-        }
+    void commitAwaitsOutcomeOfSendAsync() throws InterruptedException {
+        Runnable work = () -> {
+            cancel();
+            replaceAsync(delays).cancel(false);
+        };
+        commitDuring(null, List.of(TIMER), work);
+        assertEquals(List.of(TIMER, COMMIT), sent);
+
+        sent.clear();
+        commitDuring(new TimeoutException(), List.of(TIMER), work);
+        assertEquals(List.of(TIMER, CANCEL, COMMIT), sent);
     }
 
-    @Test
-    void failureAfterCommitIsThrown() {
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void failedWriteRollsBack(boolean bean) {
+        useManagerAsBean(bean);
         broker = record -> record.equals(CANCEL) ? timeOut() : CompletableFuture.completedFuture(null);
-        KafkaException error = assertThrows(KafkaException.class, () -> database.inNew(() -> {
-            cancel();
-            delays.deleteSchedule("reports", "daily");
-        }));
-        assertTrue(error.getMessage().contains("committed") && error.getMessage().contains("orders-delay"), error.getMessage());
-        assertEquals(List.of(CANCEL, DELETE), sent);
-    }
-
-    @Test
-    void failureAfterCommitSkipsNoOtherCallback() {
-        broker = record -> timeOut();
-        List<String> called = new ArrayList<>();
         assertThrows(KafkaException.class, () -> database.inNew(() -> {
+            database.charge(7);
             cancel();
-            afterCommit(() -> called.add("send the receipt"));
+            delays.schedule(DAILY);
         }));
-        assertEquals(List.of("send the receipt"), called);
-        assertEquals(List.of(CANCEL), sent);
+        assertEquals(List.of(), committed);
+        assertEquals(List.of(CANCEL, PUT), sent);
     }
 
-    /** Each send to a topic without metadata blocks for max.block.ms. */
     @Test
-    void missingTopicIsTriedOnce() {
+    void refusedWriteStopsLaterOnes() {
         broker = record -> {
-            if (record.contains("orders-delay")) {
-                throw new KafkaException("Send failed", new TimeoutException());
-            }
-            return CompletableFuture.completedFuture(null);
+            throw new KafkaException("Send failed", new TimeoutException());
         };
         assertThrows(KafkaException.class, () -> database.inNew(() -> {
             cancel();
-            delays.cancel("orders", "order-8", "close");
-            delays.deleteSchedule("reports", "daily");
+            delays.schedule(DAILY);
         }));
-        assertEquals(List.of(CANCEL, DELETE), sent);
+        assertEquals(List.of(CANCEL), sent);
     }
 
     @Test
@@ -338,6 +323,37 @@ class CancelInTransactionTest {
         return delays.replace("orders", "order-7", "close", "", DELAY);
     }
 
+    private static CompletableFuture<?> replaceAsync(DelayTemplate template) {
+        return template.sendAsync(Delayed.after("orders", "order-7", "", DELAY).named("close"));
+    }
+
+    private void useManagerAsBean(boolean bean) {
+        if (!bean) {
+            database.setTransactionExecutionListeners(List.of());
+        }
+    }
+
+    /** Commits while Kafka does not answer, checks what is sent by then, and lets those writes succeed or fail. */
+    private void commitDuring(Throwable failure, List<String> sentBeforeAnswer, Runnable work) throws InterruptedException {
+        CompletableFuture<Void> answer = new CompletableFuture<>();
+        broker = record -> answer.isDone() ? CompletableFuture.completedFuture(null) : answer;
+        Thread committer = new Thread(() -> database.inNew(() -> {
+            afterCommit(() -> sent.add(COMMIT));
+            work.run();
+        }));
+        committer.start();
+        while (committer.isAlive() && committer.getState() != Thread.State.WAITING) {
+            committer.join(1);
+        }
+        assertEquals(sentBeforeAnswer, sent);
+        if (failure == null) {
+            answer.complete(null);
+        } else {
+            answer.completeExceptionally(failure);
+        }
+        committer.join();
+    }
+
     private void run(int propagation, Runnable work) {
         new TransactionTemplate(database, new DefaultTransactionDefinition(propagation)).executeWithoutResult(status -> work.run());
     }
@@ -355,6 +371,15 @@ class CancelInTransactionTest {
 
     private static CompletableFuture<Void> timeOut() {
         return CompletableFuture.failedFuture(new TimeoutException());
+    }
+
+    private static void beforeCommit(Runnable work) {
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void beforeCommit(boolean readOnly) {
+                work.run();
+            }
+        });
     }
 
     private static void afterCommit(Runnable work) {
