@@ -8,6 +8,7 @@ import (
 	"github.com/IBM/sarama"
 
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
@@ -22,6 +23,19 @@ func (a *Admin) Committed(ctx context.Context, group string, topics ...string) (
 // group: a busy exactly-once group always has an open transaction.
 func (a *Admin) LastCommitted(ctx context.Context, group string, topics ...string) (map[string]map[int32]connection.Committed, error) {
 	return a.committed(ctx, group, topics, (*connection.Coordinator).LastOffsets)
+}
+
+// LastCommit is like LastCommitted for one partition. Unless fresh is set, it takes one request, to the coordinator that was last known.
+func (a *Admin) LastCommit(ctx context.Context, group string, p connection.TopicPartition, fresh bool) (connection.Committed, error) {
+	c := &connection.Coordinator{Handle: a.handle, Key: group, Fresh: fresh}
+	found, err := committedBy(ctx, c, []connection.TopicPartition{p}, (*connection.Coordinator).LastOffsets)
+	if err != nil {
+		return connection.Committed{}, fmt.Errorf("read the offsets of group %s: %w", group, connection.Needs(err, acl.Describe, acl.Group, group))
+	}
+	if commit, ok := found[p]; ok {
+		return commit, nil
+	}
+	return connection.Committed{Offset: -1}, nil
 }
 
 type offsetFetch func(*connection.Coordinator, context.Context, []connection.TopicPartition) (map[connection.TopicPartition]connection.Committed, error)
@@ -66,9 +80,12 @@ func (a *Admin) partitions(ctx context.Context, topics []string) (all []connecti
 	return all, nil
 }
 
-func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition, read offsetFetch) (found map[connection.TopicPartition]connection.Committed, err error) {
+func (a *Admin) committedAt(ctx context.Context, group string, keys []connection.TopicPartition, read offsetFetch) (map[connection.TopicPartition]connection.Committed, error) {
 	// Look the coordinator up: a former one that is cut off from the cluster would answer with old offsets.
-	c := &connection.Coordinator{Handle: a.handle, Key: group, Fresh: true}
+	return committedBy(ctx, &connection.Coordinator{Handle: a.handle, Key: group, Fresh: true}, keys, read)
+}
+
+func committedBy(ctx context.Context, c *connection.Coordinator, keys []connection.TopicPartition, read offsetFetch) (found map[connection.TopicPartition]connection.Committed, err error) {
 	err = connection.Retry(ctx, func() (err error) {
 		found, err = read(c, ctx, keys)
 		return err
@@ -84,7 +101,7 @@ func (a *Admin) committedAt(ctx context.Context, group string, keys []connection
 const commitRequestBytes = 256 << 10
 
 // Commit stores offsets for a group. Brokers reject it while the group has members. Many commits take several requests, so
-// some may be stored after an error.
+// some may be stored after an error. The error may wrap kafkaio.ErrGone or kafkaio.ErrMetadataTooLarge.
 func (a *Admin) Commit(ctx context.Context, group string, commits map[string]map[int32]connection.Committed) error {
 	const fixedBytes = 64 // of a commit's record in __consumer_offsets
 	batch := map[string]map[int32]connection.Committed{}
@@ -130,6 +147,12 @@ func (a *Admin) commitBatch(ctx context.Context, group string, commits map[strin
 		}
 		return nil
 	})
+	switch {
+	case errors.Is(err, sarama.ErrUnknownTopicOrPartition):
+		err = fmt.Errorf("%w: %w", kafkaio.ErrGone, err)
+	case errors.Is(err, sarama.ErrOffsetMetadataTooLarge):
+		err = fmt.Errorf("%w: %w", kafkaio.ErrMetadataTooLarge, err)
+	}
 	if err != nil {
 		return fmt.Errorf("commit to group %s: %w", group, connection.Needs(err, acl.Read, acl.Group, group))
 	}

@@ -173,7 +173,7 @@ func (bt *brokerTable) connect(n *node, slow bool, now time.Time) *conn {
 	c := &conn{
 		node: n, slow: slow, lastUse: now,
 		link:     bt.handle.NewLink(bt.config, n.addr),
-		socket:   &socket{maxRequest: bt.opts.MaxRequestBytes, writeTimeout: bt.config.Net.WriteTimeout},
+		socket:   &socket{maxRequest: bt.opts.MaxRequestBytes, writeTimeout: bt.config.Net.WriteTimeout, permit: bt.permit},
 		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
 	}

@@ -31,7 +31,7 @@
 // with the same sequence number until the outcome is known. A SyncProducer stops that, and reports the batch as uncertain, only
 // if it is a record that closes every connection (oversize.go), if the broker rejects it, or if its topic has returned with another
 // number of partitions. The partition then goes on under a higher epoch: in the first case, only once no call waits for another
-// batch in doubt.
+// batch in doubt. A BatchWriter does the same if the broker rejects the batch.
 //
 // A rejected batch is split to find the bad record. A single record that is too large is retried with gzip, then zstd.
 //

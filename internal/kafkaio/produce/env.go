@@ -27,6 +27,9 @@ type loopEnv struct {
 	transaction *loopTxn // nil unless the producer is transactional
 	// synchronous means that each caller waits for its record, so none can overtake a failed one of the same caller.
 	synchronous bool
+	// reportsDoubt means that a batch in doubt is reported as uncertain, where it would be resent under new sequence numbers.
+	reportsDoubt bool
+	permit       func() error // may be nil; see NewBatchWriter
 
 	ctx  context.Context //nolint:containedctx // for background requests; stop cancels it
 	stop context.CancelFunc

@@ -234,7 +234,7 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 	switch b := p.window[0]; {
 	case ps.transaction != nil && s.action == actionResequence:
 		ps.failAll(p, partitionError(p, kafkaio.Fatal, s.err), now)
-	case s.action == actionSplit && b.ambiguous && ps.synchronous:
+	case s.action == actionSplit && b.ambiguous && ps.reportsDoubt:
 		ps.abandonRejected(p, s, now)
 	case s.action == actionSplit && b.restamp(s.err, now):
 		ps.resend(p, s.err, outcome{class: kafkaio.Transient}, now)
@@ -244,7 +244,7 @@ func (ps *partitionScheduler) applyDeferred(p *partitionState, now time.Time) {
 		ps.failAll(p, partitionError(p, s.class, s.err), now)
 	case s.action == actionResequence && p.probeNext(s.err):
 		ps.schedule(p, now)
-	case s.action == actionResequence && b.ambiguous && ps.synchronous:
+	case s.action == actionResequence && b.ambiguous && ps.reportsDoubt:
 		ps.abandonRejected(p, s, now)
 	default:
 		if s.action == actionResequence {

@@ -54,6 +54,7 @@ func NewSync(o Options, log *zap.Logger) (*SyncProducer, error) {
 		return nil, err
 	}
 	p.loop.synchronous = true
+	p.loop.reportsDoubt = true
 	p.loop.start()
 	return &SyncProducer{producer: p, ended: map[call]bool{}}, nil
 }
